@@ -254,13 +254,20 @@ static void observe_outdated(const struct scheduler *scheduler, const struct ins
         observe_trouble(scheduler, instance, watch);
 }
 
+/* Whether the instance runs on, as far as is known, if the fleetd of its machine does not answer. */
+static bool is_steady(const struct instance *instance, const struct instance_watch *watch)
+{
+    if (!instance->outdated)
+        return watch->state == INSTANCE_GOOD || watch->state == INSTANCE_UNHEARD;
+    return host_report(instance->host, instance->unit->name) == NULL ||
+           is_as_wanted(instance, outcome_of(instance));
+}
+
 void instance_watch_update(const struct scheduler *scheduler, const struct registry_revision *rollout,
                            uint64_t watch_ms, const struct instance *instance, struct instance_watch *watch)
 {
     const struct host *host = instance->host;
-    /* Whether it is known that the instance runs on if its fleetd does not answer. */
-    const bool steady =
-        instance->outdated || watch->state == INSTANCE_GOOD || watch->state == INSTANCE_UNHEARD;
+    const bool steady = host != NULL && is_steady(instance, watch);
 
     if (watch->since != rollout->since) {
         watch->since = rollout->since;
@@ -272,8 +279,7 @@ void instance_watch_update(const struct scheduler *scheduler, const struct regis
     watch->stale = false;
     watch->outdated = instance->outdated;
     watch->due_ms = UINT64_MAX;
-    if (host != NULL && host->state == MACHINE_HUNG && steady &&
-        !scheduler_lease_runs_out(host, instance->unit))
+    if (steady && host->state == MACHINE_HUNG && !scheduler_lease_runs_out(host, instance->unit))
         set_state(watch, INSTANCE_UNHEARD,
                   xasprintf("fleetd does not answer on %s", scheduler_hostname(scheduler, host->id)));
     else if (host != NULL && host->state != MACHINE_READY && host->state != MACHINE_LOST)

@@ -363,6 +363,26 @@ static void a_silent_fleetd_is_skipped_and_named_and_updated_later(void **state)
     world_done(&w);
 }
 
+/* web@1 has failed already, so no other replica may be away. */
+static void a_failed_replica_on_a_silent_machine_counts(void **state)
+{
+    struct world w;
+
+    three_replicas(&w, FIRST);
+    fails(&w, "a", "web@1.service", "failed");
+    falls_silent(&w, "a");
+    advance_probing(&w, "a", true, 3 * TTL_MS);
+    assert_int_equal(state_of(&w, "a"), MACHINE_HUNG);
+    user_applies(&w, WEB, SECOND);
+    advance_probing(&w, "a", true, 3000);
+    assert_int_equal(count_updated(&w), 0);
+    opens_session(&w, "a");
+    advance(&w, 1000);
+    assert_text(&w, "web@1.service", SECOND);
+    assert_int_equal(count_updated(&w), 1);
+    world_done(&w);
+}
+
 /* Each replica needs a machine of its own, and one machine is lost. That says nothing of the content, but no
  * other replica may be away, too, unless a user wants it. */
 static void a_replica_without_a_machine_is_no_failure(void **state)
@@ -514,6 +534,7 @@ int main(void)
         cmocka_unit_test(no_replicas_are_a_valid_goal),
         cmocka_unit_test(options_of_fleet_alone_move_nothing),
         cmocka_unit_test(a_silent_fleetd_is_skipped_and_named_and_updated_later),
+        cmocka_unit_test(a_failed_replica_on_a_silent_machine_counts),
         cmocka_unit_test(a_replica_without_a_machine_is_no_failure),
         cmocka_unit_test(a_power_cut_is_no_failure_of_the_content),
         cmocka_unit_test(an_instance_that_is_about_to_restart_counts_as_away),
