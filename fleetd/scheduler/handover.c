@@ -130,9 +130,14 @@ bool scheduler_hands_over(const struct scheduler *scheduler, const struct host *
            find_keeper(scheduler, unit) == host;
 }
 
+bool scheduler_is_handed_over(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    return unit->handover && find_keeper(scheduler, unit) != NULL &&
+           !scheduler_handover_is_done(scheduler, unit);
+}
+
 bool scheduler_may_start_beside(const struct scheduler *scheduler, const struct host *host,
                                 const struct registry_unit *unit)
 {
-    return unit->handover && strlist_has(&unit->previous_machines, host->id) &&
-           !scheduler_handover_is_done(scheduler, unit) && find_keeper(scheduler, unit) != NULL;
+    return strlist_has(&unit->previous_machines, host->id) && scheduler_is_handed_over(scheduler, unit);
 }

@@ -27,6 +27,9 @@ bool scheduler_conflicts_with_itself(const struct registry_unit *unit);
 bool scheduler_hands_over(const struct scheduler *scheduler, const struct host *host,
                           const struct registry_unit *unit);
 
+/* Whether a previous machine runs the unit until it is up on its new one. */
+bool scheduler_is_handed_over(const struct scheduler *scheduler, const struct registry_unit *unit);
+
 /* Whether the unit can be started on its new machine before this host has stopped it: the host, or another
  * one, hands it over. */
 bool scheduler_may_start_beside(const struct scheduler *scheduler, const struct host *host,

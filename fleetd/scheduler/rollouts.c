@@ -12,6 +12,7 @@
 #include "base/times.h"
 #include "fleetd/scheduler/handover.h"
 #include "fleetd/scheduler/instance_watch.h"
+#include "fleetd/scheduler/plan.h"
 #include "fleetd/scheduler/rollout_deadline.h"
 #include "fleetd/scheduler/rollout_instances.h"
 #include "fleetd/scheduler/tied_updates.h"
@@ -161,14 +162,21 @@ static void add_instance(struct scheduler_rollout *step, const char *name, struc
 }
 
 /* Whether the instance can run elsewhere with the new content before it stops. Not if the content is the same
- * to systemd: then nothing is restarted. */
+ * to systemd: then nothing is restarted. Not if other units come with it (MachineOf=): they would have to
+ * stop before it runs there. */
 static bool starts_first(const struct review *r, const struct rollout_instance *instance)
 {
     const struct registry_unit *unit = registry_unit(r->scheduler->registry, instance->target);
     _cleanup_(unit_file_freep) struct unit_file *before = NULL, *after = NULL;
 
-    if (!r->view->policy.start_first || r->unit->requirements->global || !instance_runs(r->scheduler, unit) ||
-        unit->desired != UNIT_STATE_LAUNCHED || scheduler_needs_lease(unit))
+    if (r->unit->requirements->global || unit->desired != UNIT_STATE_LAUNCHED || scheduler_needs_lease(unit))
+        return false;
+    /* It is not up on its new machine. Whatever the new content says, the old copy runs until another one is
+     * up. */
+    if (scheduler_is_handed_over(r->scheduler, unit))
+        return true;
+    if (!r->view->policy.start_first || !instance_runs(r->scheduler, unit) ||
+        plan_follower(scheduler_plan(r->scheduler), unit->name, 0) != NULL)
         return false;
     return r->rollout->restart > 0 ||
            unit_file_parse(unit->content->text, unit->content->text_size, &before, NULL) < 0 ||

@@ -199,6 +199,67 @@ static void start_first_survives_a_start_that_fails_late(void **state)
     world_done(&w);
 }
 
+/* The new content has failed on "b", and "a" runs the old one. What comes next has no UpdateOrder=. */
+static void what_runs_on_is_kept(void **state)
+{
+    static const char order[] = "UpdateOrder=start-first\n", options[] = "[X-Fleet]\nUpdateWatchSec=5\n";
+    _cleanup_(freep) char *first = xasprintf("%s%s", PLAIN, options),
+                          *second = xasprintf("%s%s%s", OTHER, options, order),
+                          *mended = xasprintf("%s%sLabels=a=b\n", OTHER, options);
+    const char *const next[] = {NULL, first, mended};
+
+    for (size_t i = 0; i < ARRAY_SIZE(next); i++) {
+        struct world w;
+
+        three_machines(&w);
+        raise_level(&w);
+        user_applies(&w, "db.service", first);
+        all_report(&w, "active");
+        advance(&w, 5000);
+        user_applies(&w, "db.service", second);
+        reports(&w, "b", "db.service", "active");
+        fails(&w, "b", "db.service", "failed");
+        advance(&w, 6000);
+        assert_true(is_assigned(&w, "a", "db.service"));
+        if (next[i] != NULL)
+            user_applies(&w, "db.service", next[i]);
+        else
+            user_changes_rollout(&w, "db.service", FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK);
+        assert_true(is_assigned(&w, "a", "db.service"));
+        all_report(&w, "active");
+        advance(&w, 10000);
+        all_report(&w, "active");
+        advance(&w, 10000);
+        assert_int_equal(registry_newest_revision(registry_unit(w.registry, "db.service"))->state,
+                         ROLLOUT_DONE);
+        assert_string_not_equal(placed_on(&w, "db.service"), "");
+        world_done(&w);
+    }
+}
+
+/* Another unit is where "db" is. */
+static void start_first_stops_no_follower(void **state)
+{
+    static const char options[] = "[X-Fleet]\nUpdateWatchSec=5\nUpdateOrder=start-first\n";
+    _cleanup_(freep) char *first = xasprintf("%s%s", PLAIN, options),
+                          *second = xasprintf("%s%s", OTHER, options);
+    struct world w;
+
+    three_machines(&w);
+    raise_level(&w);
+    user_applies(&w, "db.service", first);
+    user_applies(&w, "side.service", PLAIN "[X-Fleet]\nMachineOf=db.service\n");
+    all_report(&w, "active");
+    advance(&w, 15000);
+    user_applies(&w, "db.service", second);
+    assert_string_equal(placed_on(&w, "db.service"), "a");
+    assert_true(is_assigned(&w, "a", "db.service") && is_assigned(&w, "a", "side.service"));
+    all_report(&w, "active");
+    advance(&w, 5000);
+    assert_int_equal(registry_newest_revision(registry_unit(w.registry, "db.service"))->state, ROLLOUT_DONE);
+    world_done(&w);
+}
+
 /* "a" is drained, and "b" is about to take over the old content when the new one goes to "c". */
 static void start_first_keeps_one_old_copy_during_a_drain(void **state)
 {
@@ -521,6 +582,8 @@ int main(void)
         cmocka_unit_test(start_first_moves),
         cmocka_unit_test(start_first_survives_a_start_that_fails_late),
         cmocka_unit_test(start_first_keeps_one_old_copy_during_a_drain),
+        cmocka_unit_test(what_runs_on_is_kept),
+        cmocka_unit_test(start_first_stops_no_follower),
         cmocka_unit_test(the_third_further_start_fails),
         cmocka_unit_test(a_global_unit_is_watched),
         cmocka_unit_test(a_global_unit_rolls_over_machines),
