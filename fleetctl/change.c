@@ -81,8 +81,9 @@ void change_collect(const json_t *replies, const char *key, json_t *ret)
     const json_t *unit;
     size_t i;
 
-    json_array_foreach(replies, i, unit) if (json_is_integer(json_object_get(unit, key)))
-        json_object_set(ret, ctl_api_text(unit, "name"), json_object_get(unit, key));
+    json_array_foreach (replies, i, unit)
+        if (json_is_integer(json_object_get(unit, key)))
+            json_object_set(ret, ctl_api_text(unit, "name"), json_object_get(unit, key));
 }
 
 int change_post(struct ctl_api *api, const json_t *units, json_t *generations, struct err *err)

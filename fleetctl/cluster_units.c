@@ -26,7 +26,8 @@ static int read_list(struct cluster_units *s, struct err *err)
     if (r < 0)
         return r;
     json_object_clear(s->units);
-    json_array_foreach(list, i, unit) json_object_set(s->units, ctl_api_text(unit, "name"), unit);
+    json_array_foreach (list, i, unit)
+        json_object_set(s->units, ctl_api_text(unit, "name"), unit);
     s->listed = true;
     return 0;
 }
@@ -135,9 +136,9 @@ int cluster_units_resolve(struct cluster_units *s, const char *arg, struct strli
         r = s->listed ? 0 : read_list(s, err);
         if (r < 0)
             return r;
-        json_object_foreach(s->units, name, unit) if (json_is_object(unit) && matches(wanted, name) &&
-                                                      cluster_units_has_labels(s->ctl, unit))
-            strlist_add(&found, name);
+        json_object_foreach (s->units, name, unit)
+            if (json_is_object(unit) && matches(wanted, name) && cluster_units_has_labels(s->ctl, unit))
+                strlist_add(&found, name);
         strlist_sort(&found);
     }
     for (size_t i = 0; i < found.count; i++)
@@ -206,9 +207,9 @@ bool cluster_units_add_replicas(const json_t *template, struct strlist *names)
     const json_t *name;
     size_t i;
 
-    json_array_foreach(json_object_get(template, "replicaUnits"), i,
-                       name) if (json_is_string(name) && !strlist_has(names, json_string_value(name)))
-        strlist_add(names, json_string_value(name));
+    json_array_foreach (json_object_get(template, "replicaUnits"), i, name)
+        if (json_is_string(name) && !strlist_has(names, json_string_value(name)))
+            strlist_add(names, json_string_value(name));
     return json_object_get(template, "replicas") != NULL;
 }
 
@@ -240,8 +241,9 @@ struct unit_file *cluster_units_options(const json_t *unit)
     const json_t *option;
     size_t i;
 
-    json_array_foreach(json_object_get(unit, "options"), i, option) unit_file_add(
-        file, ctl_api_text(option, "section"), ctl_api_text(option, "name"), ctl_api_text(option, "value"));
+    json_array_foreach (json_object_get(unit, "options"), i, option)
+        unit_file_add(file, ctl_api_text(option, "section"), ctl_api_text(option, "name"),
+                      ctl_api_text(option, "value"));
     return file;
 }
 

@@ -131,7 +131,7 @@ const json_t *ctl_machine(struct ctl *ctl, const char *machine_id)
         ctl->machines = json_object();
         /* If this fails, only addresses are missing: the list itself was read. */
         if (ctl_read_all(ctl, "machines?lost=yes", "machines", true, &list, NULL) == 0)
-            json_array_foreach(list, i, machine)
+            json_array_foreach (list, i, machine)
                 json_object_set(ctl->machines, ctl_api_text(machine, "id"), (json_t *)machine);
     }
     return json_object_get(ctl->machines, machine_id);

@@ -12,8 +12,7 @@ void say_machines(const json_t *unit)
     const json_int_t left_out = json_integer_value(json_object_get(unit, "machinesLeftOut"));
     size_t i;
 
-    json_array_foreach(json_object_get(unit, "machines"), i, machine)
-    {
+    json_array_foreach (json_object_get(unit, "machines"), i, machine) {
         const char *id = ctl_api_text(machine, "machineID"), *hostname = ctl_api_text(machine, "hostname");
 
         print_error("  %s (%.8s): %s", hostname[0] != '\0' ? hostname : "-", id,

@@ -91,13 +91,12 @@ static void print_table(struct ctl *ctl, const struct listing *l, const json_t *
     for (const char *p = chosen(ctl, l); *p != '\0' && (field = next_field(l, &p)) != NULL; t.column_count++)
         if (!ctl->options.no_legend)
             add_header(&t, field->name);
-    json_array_foreach(entities, i, entity) for (const char *p = chosen(ctl, l);
-                                                 *p != '\0' && (field = next_field(l, &p)) != NULL;)
-    {
-        _cleanup_(freep) char *cell = field->cell(ctl, entity);
+    json_array_foreach (entities, i, entity)
+        for (const char *p = chosen(ctl, l); *p != '\0' && (field = next_field(l, &p)) != NULL;) {
+            _cleanup_(freep) char *cell = field->cell(ctl, entity);
 
-        table_add(&t, cell[0] != '\0' ? cell : "-");
-    }
+            table_add(&t, cell[0] != '\0' ? cell : "-");
+        }
     text = table_render(&t);
     fputs(text, stdout);
     table_done(&t);
@@ -119,7 +118,8 @@ int listing_print(struct ctl *ctl, const struct listing *l, const json_t *entiti
         return CTL_EXIT_DONE;
     }
     array = json_array();
-    json_array_foreach(entities, i, entity) json_array_append_new(array, l->to_json(ctl, entity));
+    json_array_foreach (entities, i, entity)
+        json_array_append_new(array, l->to_json(ctl, entity));
     listing_print_json(ctl, array);
     return CTL_EXIT_DONE;
 }
@@ -160,7 +160,7 @@ char *listing_labels(struct ctl *ctl, const json_t *entity)
     const char *key;
     json_t *value;
 
-    json_object_foreach(labels, key, value)
+    json_object_foreach (labels, key, value)
         strlist_take(&words, xasprintf("%s=%s", key, ctl_api_text(labels, key)));
     strlist_sort(&words);
     for (size_t i = 0; i < words.count; i++)

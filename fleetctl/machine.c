@@ -14,8 +14,7 @@ int machine_find(const json_t *machines, const char *word, const json_t **ret, s
     const json_t *machine, *is = NULL, *begins = NULL;
     size_t i, is_count = 0, begins_count = 0;
 
-    json_array_foreach(machines, i, machine)
-    {
+    json_array_foreach (machines, i, machine) {
         const char *id = ctl_api_text(machine, "id");
 
         if (streq(id, word) || (word[0] != '\0' && streq(ctl_api_text(machine, "hostname"), word))) {
@@ -42,8 +41,9 @@ static int add_machine(const json_t *machines, const char *word, json_t *ids, st
 
     if (r < 0)
         return r;
-    json_array_foreach(
-        ids, i, id) if (json_equal(id, json_object_get(machine, "id"))) return 0; /* It was named twice. */
+    json_array_foreach (ids, i, id)
+        if (json_equal(id, json_object_get(machine, "id")))
+            return 0; /* It was named twice. */
     json_array_append(ids, json_object_get(machine, "id"));
     return 0;
 }

@@ -61,8 +61,9 @@ static size_t add_machines(const struct overview *o, const char *key, const char
     const json_t *machine;
     size_t i;
 
-    json_array_foreach(o->machines, i, machine) if (streq(ctl_api_text(machine, key), word))
-        strlist_add(&names, ctl_api_text(machine, "hostname"));
+    json_array_foreach (o->machines, i, machine)
+        if (streq(ctl_api_text(machine, key), word))
+            strlist_add(&names, ctl_api_text(machine, "hostname"));
     if (names.count == 0)
         return 0;
     joined = join(&names);
@@ -95,8 +96,7 @@ static char *voters_text(struct overview *o)
     const json_t *member;
     size_t i, count = 0;
 
-    json_array_foreach(json_object_get(o->members, "members"), i, member)
-    {
+    json_array_foreach (json_object_get(o->members, "members"), i, member) {
         const char *state = ctl_api_text(member, "state");
 
         if (json_is_true(json_object_get(member, "leader")))
@@ -126,9 +126,9 @@ static char *hostname_of(const struct overview *o, const char *machine_id)
     const json_t *machine;
     size_t i;
 
-    json_array_foreach(o->machines, i,
-                       machine) if (streq(ctl_api_text(machine, "id"),
-                                          machine_id)) return xstrdup(ctl_api_text(machine, "hostname"));
+    json_array_foreach (o->machines, i, machine)
+        if (streq(ctl_api_text(machine, "id"), machine_id))
+            return xstrdup(ctl_api_text(machine, "hostname"));
     return xasprintf("%.8s", machine_id);
 }
 
@@ -138,8 +138,7 @@ static void sort_states(struct overview *o)
     const json_t *state;
     size_t i;
 
-    json_array_foreach(o->states, i, state)
-    {
+    json_array_foreach (o->states, i, state) {
         const char *active = ctl_api_text(state, "systemdActiveState"), *name = ctl_api_text(state, "name");
         const char *error = streq(active, "failed") ? "" : ctl_api_text(state, "error");
         const bool is_failed = unit_report_has_failed(state);
@@ -163,8 +162,10 @@ static void add_failed_jobs(struct overview *o)
     const json_t *unit;
     size_t i;
 
-    json_array_foreach(o->units, i, unit) if (unit_report_is_failed_job(unit)) strlist_take(
-        &o->failed, xasprintf("%s has ended: %s", ctl_api_text(unit, "name"), ctl_api_text(unit, "reason")));
+    json_array_foreach (o->units, i, unit)
+        if (unit_report_is_failed_job(unit))
+            strlist_take(&o->failed, xasprintf("%s has ended: %s", ctl_api_text(unit, "name"),
+                                               ctl_api_text(unit, "reason")));
 }
 
 /* Finds the units that should be on a machine, but have none. */
@@ -173,8 +174,7 @@ static void find_waiting(const struct overview *o, struct strlist *waiting)
     const json_t *unit;
     size_t i;
 
-    json_array_foreach(o->units, i, unit)
-    {
+    json_array_foreach (o->units, i, unit) {
         const char *name = ctl_api_text(unit, "name"), *reason = ctl_api_text(unit, "reason");
 
         if (!streq(ctl_api_text(unit, "desiredState"), "inactive") &&
@@ -199,7 +199,8 @@ static void print_units(struct overview *o)
     for (size_t w = 0; w < ARRAY_SIZE(words); w++) {
         size_t count = 0;
 
-        json_array_foreach(o->units, i, unit) count += streq(ctl_api_text(unit, "desiredState"), words[w]);
+        json_array_foreach (o->units, i, unit)
+            count += streq(ctl_api_text(unit, "desiredState"), words[w]);
         if (count > 0)
             printf(", %zu %s", count, words[w]);
     }
@@ -241,8 +242,7 @@ static void print_rollouts(struct ctl *ctl)
 
     if (ctl_read_all(ctl, "rollouts", "rollouts", true, &list, NULL) < 0)
         return;
-    json_array_foreach(list, i, rollout)
-    {
+    json_array_foreach (list, i, rollout) {
         const char *state = ctl_api_text(rollout, "state");
 
         if (streq(state, "running") || streq(state, "paused"))

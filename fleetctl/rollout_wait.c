@@ -73,8 +73,7 @@ static size_t say_unplaced(struct ctl *ctl, json_t *names)
 
     if (json_array_size(names) > 0)
         ctl_api_call(ctl->api, "POST", "wait", body, 0, &reply, NULL);
-    json_array_foreach(json_object_get(reply, "units"), i, unit)
-    {
+    json_array_foreach (json_object_get(reply, "units"), i, unit) {
         if (!streq(ctl_api_text(unit, "state"), "unplaced"))
             continue;
         outcome_report(&aim, unit, &arrived);
@@ -120,7 +119,8 @@ static void tell_failed(struct follower *f, const json_t *rollout)
     const json_t *instance;
     size_t i;
 
-    json_array_foreach(json_object_get(rollout, "failed"), i, instance) tell_more(f, instance);
+    json_array_foreach (json_object_get(rollout, "failed"), i, instance)
+        tell_more(f, instance);
 }
 
 /* ---- how a rollout ends ---- */
@@ -133,8 +133,7 @@ static json_int_t find_healthy(const json_t *history, json_int_t before, const c
     json_int_t found = 0;
     size_t i;
 
-    json_array_foreach(json_object_get(history, "revisions"), i, revision)
-    {
+    json_array_foreach (json_object_get(history, "revisions"), i, revision) {
         if (number(revision, "revision") < before && json_is_true(json_object_get(revision, "healthy")) &&
             streq(ctl_api_text(revision, "hash"), hash) == same)
             found = number(revision, "revision");
@@ -158,8 +157,7 @@ static json_t *find_homeless(const json_t *rollout)
     const json_t *instance;
     size_t i;
 
-    json_array_foreach(json_object_get(rollout, "units"), i, instance)
-    {
+    json_array_foreach (json_object_get(rollout, "units"), i, instance) {
         if (streq(ctl_api_text(instance, "state"), "failed") &&
             ctl_api_text(instance, "machineID")[0] == '\0' && json_array_size(names) < WAIT_UNITS_MAX)
             json_array_append(names, json_object_get(instance, "name"));
@@ -231,8 +229,7 @@ static int explain_newer(struct follower *f, const char *name, const json_t *new
 
     if (r < 0)
         return r;
-    json_array_foreach(json_object_get(history, "revisions"), i, revision)
-    {
+    json_array_foreach (json_object_get(history, "revisions"), i, revision) {
         if (number(revision, "revision") != goal || !streq(ctl_api_text(revision, "state"), "failed"))
             continue;
         follow_back(f, name, history, revision, newest);
@@ -274,7 +271,7 @@ static int wait_a_while(struct follower *f, struct err *err)
     const char *name;
     json_t *goal;
 
-    json_object_foreach(f->goals, name, goal)
+    json_object_foreach (f->goals, name, goal)
         json_array_append_new(json_object_get(body, "units"), json_string(name));
     return ctl_api_call(f->ctl->api, "POST", "wait", body, ROUND_MS, NULL, err);
 }
@@ -286,8 +283,7 @@ static int look(struct follower *f, struct err *err)
     void *next;
     int r = 0;
 
-    json_object_foreach_safe(f->goals, next, name, goal)
-    {
+    json_object_foreach_safe (f->goals, next, name, goal) {
         r = check_unit(f, name, err);
         if (r < 0)
             return r;

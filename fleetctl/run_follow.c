@@ -62,8 +62,7 @@ static void say_interrupted(struct follow *f, const json_t *unit)
     const json_int_t told = json_integer_value(json_object_get(f->told, name));
     size_t i;
 
-    json_array_foreach(runs, i, run)
-    {
+    json_array_foreach (runs, i, run) {
         const json_int_t number = json_integer_value(json_object_get(run, "run"));
         const bool last = i + 1 == json_array_size(runs) && ctl_api_text(unit, "result")[0] != '\0';
 
@@ -216,11 +215,12 @@ static void take_answer(struct follow *f, const json_t *reply)
     const json_t *item;
     size_t i;
 
-    json_array_foreach(json_object_get(reply, "entries"), i, item) run_output_print(item, f->several);
+    json_array_foreach (json_object_get(reply, "entries"), i, item)
+        run_output_print(item, f->several);
     fflush(stdout);
-    json_array_foreach(json_object_get(reply, "machines"), i, item) say_silent(f, item);
-    json_array_foreach(json_object_get(reply, "units"), i, item)
-    {
+    json_array_foreach (json_object_get(reply, "machines"), i, item)
+        say_silent(f, item);
+    json_array_foreach (json_object_get(reply, "units"), i, item) {
         say_interrupted(f, item);
         if (!json_is_true(json_object_get(item, "ended")))
             say_waiting(f, item);

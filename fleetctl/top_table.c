@@ -48,8 +48,7 @@ static void add_units(const json_t *machine, const struct strlist *patterns, jso
     const json_t *unit;
     size_t i;
 
-    json_array_foreach(json_object_get(machine, "units"), i, unit)
-    {
+    json_array_foreach (json_object_get(machine, "units"), i, unit) {
         const char *name = ctl_api_text(unit, "name");
         json_t *row;
 
@@ -121,8 +120,7 @@ json_t *top_rows(const json_t *machines, const struct strlist *patterns, struct 
     const json_t *machine;
     size_t i;
 
-    json_array_foreach(machines, i, machine)
-    {
+    json_array_foreach (machines, i, machine) {
         json_array_append_new(all, machine_row(machine));
         add_units(machine, patterns, units);
     }

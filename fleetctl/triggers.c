@@ -39,8 +39,7 @@ static bool is_active_on(const json_t *answers, const char *name, const char *ma
     const json_t *machine;
     size_t i;
 
-    json_array_foreach(machines_of(answers, name), i, machine)
-    {
+    json_array_foreach (machines_of(answers, name), i, machine) {
         if (streq(ctl_api_text(machine, "machineID"), machine_id))
             return streq(ctl_api_text(json_object_get(machine, "unit"), "activeState"), "active");
     }
@@ -54,14 +53,13 @@ static void find_triggers(const json_t *answers, const struct strlist *stopped, 
     size_t j, k;
 
     for (size_t i = 0; i < stopped->count; i++)
-        json_array_foreach(machines_of(answers, stopped->items[i]), j, machine)
-            json_array_foreach(triggers_of(machine), k, trigger)
-        {
-            const char *name = json_string_value(trigger);
+        json_array_foreach (machines_of(answers, stopped->items[i]), j, machine)
+            json_array_foreach (triggers_of(machine), k, trigger) {
+                const char *name = json_string_value(trigger);
 
-            if (name != NULL && !strlist_has(stopped, name) && !strlist_has(triggers, name))
-                strlist_add(triggers, name);
-        }
+                if (name != NULL && !strlist_has(stopped, name) && !strlist_has(triggers, name))
+                    strlist_add(triggers, name);
+            }
 }
 
 static void warn(const json_t *answers, const json_t *triggers, const char *name)
@@ -70,17 +68,16 @@ static void warn(const json_t *answers, const json_t *triggers, const char *name
     const json_t *machine, *trigger;
     size_t i, k;
 
-    json_array_foreach(machines_of(answers, name), i, machine)
-        json_array_foreach(triggers_of(machine), k, trigger)
-    {
-        const char *by = json_string_value(trigger);
+    json_array_foreach (machines_of(answers, name), i, machine)
+        json_array_foreach (triggers_of(machine), k, trigger) {
+            const char *by = json_string_value(trigger);
 
-        if (by == NULL || strlist_has(&said, by) ||
-            !is_active_on(triggers, by, ctl_api_text(machine, "machineID")))
-            continue;
-        strlist_add(&said, by);
-        print_error("Unit %s was stopped, but %s can start it again", name, by);
-    }
+            if (by == NULL || strlist_has(&said, by) ||
+                !is_active_on(triggers, by, ctl_api_text(machine, "machineID")))
+                continue;
+            strlist_add(&said, by);
+            print_error("Unit %s was stopped, but %s can start it again", name, by);
+        }
 }
 
 void triggers_warn(struct ctl *ctl, const struct strlist *stopped)

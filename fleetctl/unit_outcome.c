@@ -40,7 +40,9 @@ static bool is_away(const json_t *away, const char *machine_id)
     const json_t *id;
     size_t i;
 
-    json_array_foreach(away, i, id) if (streq(json_string_value(id), machine_id)) return false;
+    json_array_foreach (away, i, id)
+        if (streq(json_string_value(id), machine_id))
+            return false;
     return true;
 }
 
@@ -101,8 +103,7 @@ bool outcome_is_early(const struct outcome_goal *aim, const json_t *unit)
     const json_t *machine;
     size_t i;
 
-    json_array_foreach(json_object_get(unit, "unheard"), i, machine)
-    {
+    json_array_foreach (json_object_get(unit, "unheard"), i, machine) {
         const char *state = ctl_api_text(machine, "machineState");
 
         if (streq(state, "suspected") || streq(state, "expected"))
@@ -137,8 +138,7 @@ static bool say_unheard(const struct outcome_goal *aim, const json_t *unit)
     const json_t *list = ends_what_runs(aim) ? json_object_get(unit, "unheard") : NULL, *machine;
     size_t i;
 
-    json_array_foreach(list, i, machine)
-    {
+    json_array_foreach (list, i, machine) {
         if (!streq(ctl_api_text(machine, "reason"),
                    ctl_api_text(unit, "reason"))) /* The unit's reason is printed, too. */
             print_error("%s", ctl_api_text(machine, "reason"));
@@ -153,8 +153,7 @@ static void say_each(const json_t *unit, const char *key, const char *before, co
     const char *name = ctl_api_text(unit, "name");
     size_t i;
 
-    json_array_foreach(list, i, machine)
-    {
+    json_array_foreach (list, i, machine) {
         if (i == OUTCOME_NOTES_MAX) {
             print_error("... and %zu more machines (fleetctl explain %s, fleetctl status %s)",
                         json_array_size(list) - i, name, name);

@@ -44,10 +44,11 @@ int unit_questions_send(struct ctl *ctl, const char *path, json_t *body, const s
                        "the fleetd that was asked, or the one that leads, is too old for this: upgrade it");
     if (r < 0)
         return err_set(err, r, "%s", err_text(&why, r));
-    json_array_foreach(json_object_get(reply, "units"), i, item)
+    json_array_foreach (json_object_get(reply, "units"), i, item)
         json_object_set(answers, ctl_api_text(item, "name"), item);
-    json_array_foreach(json_object_get(reply, "unknown"), i, item) json_object_set_new(
-        answers, json_string_value(item) != NULL ? json_string_value(item) : "", json_null());
+    json_array_foreach (json_object_get(reply, "unknown"), i, item)
+        json_object_set_new(answers, json_string_value(item) != NULL ? json_string_value(item) : "",
+                            json_null());
     if (json_object_get(answers, names->items[start]) == NULL)
         return err_set(err, -EBADMSG, "fleetd's answer to POST /fleet/v1/%s says nothing about unit %s", path,
                        names->items[start]);

@@ -124,8 +124,7 @@ static void print_plan(const struct change_request *c)
     const json_t *unit;
     size_t i;
 
-    json_array_foreach(c->replies, i, unit)
-    {
+    json_array_foreach (c->replies, i, unit) {
         const char *action = ctl_api_text(unit, "action");
 
         print_line("Unit %s would be %s", ctl_api_text(unit, "name"),
@@ -156,8 +155,9 @@ static int announce_pruned(struct ctl *ctl, const struct change_request *c, stru
     int r;
 
     r = change_send(ctl->api, &dry, err);
-    json_array_foreach(replies, i, unit) if (is_destroyed(unit))
-        print_line("Unit %s is destroyed: its folder has it no more", ctl_api_text(unit, "name"));
+    json_array_foreach (replies, i, unit)
+        if (is_destroyed(unit))
+            print_line("Unit %s is destroyed: its folder has it no more", ctl_api_text(unit, "name"));
     fflush(stdout);
     return r;
 }
@@ -183,8 +183,7 @@ static void sort_replies(const struct apply_files *files, const json_t *replies,
     const json_t *unit;
     size_t i;
 
-    json_array_foreach(replies, i, unit)
-    {
+    json_array_foreach (replies, i, unit) {
         const char *name = ctl_api_text(unit, "name"), *action = ctl_api_text(unit, "action"),
                    *state = ctl_api_text(unit, "desiredState");
         json_t *revision = json_object_get(unit, "revision");
@@ -214,9 +213,10 @@ static void print_revisions(const json_t *revisions)
     const char *name;
     json_t *revision;
 
-    json_object_foreach((json_t *)revisions, name, revision) print_line(
-        "Unit %s gets revision %" JSON_INTEGER_FORMAT " (fleetctl list-rollouts shows how far it is)", name,
-        json_integer_value(revision));
+    json_object_foreach ((json_t *)revisions, name, revision)
+        print_line("Unit %s gets revision %" JSON_INTEGER_FORMAT
+                   " (fleetctl list-rollouts shows how far it is)",
+                   name, json_integer_value(revision));
 }
 
 /* Waits for units that had the content already, and were unloaded. */

@@ -116,8 +116,9 @@ static char *place_text(struct ctl *ctl, const json_t *answer)
 
     if (target[0] != '\0')
         return xasprintf("on %s", legend);
-    json_array_foreach(json_object_get(answer, "machines"), i,
-                       machine) if (is_wanted(answer, machine)) return xstrdup("global");
+    json_array_foreach (json_object_get(answer, "machines"), i, machine)
+        if (is_wanted(answer, machine))
+            return xstrdup("global");
     return xstrdup("on no machine");
 }
 
@@ -126,8 +127,7 @@ static bool any_has(const json_t *machines, const char *key)
     const json_t *machine;
     size_t i;
 
-    json_array_foreach(machines, i, machine)
-    {
+    json_array_foreach (machines, i, machine) {
         if (json_object_get(machine, key) != NULL)
             return true;
     }
@@ -152,8 +152,7 @@ static void print_machines(struct ctl *ctl, const json_t *answer)
         if (shown[j])
             table_add(&t, numbers[j].title);
     table_add(&t, "REASON");
-    json_array_foreach(machines, i, machine)
-    {
+    json_array_foreach (machines, i, machine) {
         const char *id = ctl_api_text(machine, "machineID"), *why = ctl_api_text(machine, "reason");
         _cleanup_(freep) char *short_id = ctl_legend(ctl, id, "");
 

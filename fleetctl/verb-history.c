@@ -121,8 +121,9 @@ int verb_list_rollouts(struct ctl *ctl, const struct strlist *args)
     r = ctl_read_all(ctl, path, "rollouts", true, &list, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error retrieving rollouts");
-    json_array_foreach(list, i, rollout) if (cluster_units_has_labels(ctl, rollout))
-        json_array_append(wanted, rollout);
+    json_array_foreach (list, i, rollout)
+        if (cluster_units_has_labels(ctl, rollout))
+            json_array_append(wanted, rollout);
     return listing_print(ctl, &rollouts, wanted);
 }
 

@@ -55,12 +55,10 @@ static bool take_unheard(struct question *q, const json_t *answer)
     bool is_early = false;
     size_t i, j;
 
-    json_array_foreach(json_object_get(answer, "units"), i, unit)
-    {
+    json_array_foreach (json_object_get(answer, "units"), i, unit) {
         json_t *machines = json_object();
 
-        json_array_foreach(json_object_get(unit, "unheard"), j, machine)
-        {
+        json_array_foreach (json_object_get(unit, "unheard"), j, machine) {
             if (is_silent(machine))
                 json_object_set(machines, ctl_api_text(machine, "machineID"), (json_t *)machine);
             is_early |= streq(ctl_api_text(machine, "machineState"), "expected");
@@ -131,8 +129,7 @@ static int read_states(struct question *q, const char *name, struct err *err)
 
     if (r < 0)
         return r;
-    json_array_foreach(list, i, state)
-    {
+    json_array_foreach (list, i, state) {
         const char *unit = ctl_api_text(state, "name"), *active = ctl_api_text(state, "systemdActiveState");
         const char *word = streq(active, "inactive") && unit_report_has_failed(state) ? "failed" : active;
         const json_t *old = json_object_get(q->states, unit);
@@ -185,7 +182,7 @@ static void say_unheard(const struct question *q, const char *name)
     const char *id;
     json_t *machine;
 
-    json_object_foreach(json_object_get(q->unheard, name), id, machine)
+    json_object_foreach (json_object_get(q->unheard, name), id, machine)
         print_error("%s", ctl_api_text(machine, "reason"));
 }
 

@@ -101,16 +101,14 @@ static void note_safe(struct journal *j, const json_t *reply)
     uint64_t safe = UINT64_MAX;
     size_t i, k;
 
-    json_array_foreach(json_object_get(reply, "machines"), i, machine)
-    {
+    json_array_foreach (json_object_get(reply, "machines"), i, machine) {
         uint64_t last = j->safe_usec;
 
         if (!json_is_true(json_object_get(machine, "more")))
             continue;
-        json_array_foreach(
-            json_object_get(reply, "entries"), k,
-            entry) if (streq(ctl_api_text(entry, "_MACHINE_ID"), ctl_api_text(machine, "machineID"))) last =
-            journal_line_usec(entry);
+        json_array_foreach (json_object_get(reply, "entries"), k, entry)
+            if (streq(ctl_api_text(entry, "_MACHINE_ID"), ctl_api_text(machine, "machineID")))
+                last = journal_line_usec(entry);
         if (last < safe)
             safe = last;
     }
@@ -135,8 +133,7 @@ static void note_machines(struct journal *j, const json_t *reply)
     size_t i;
 
     j->machines = j->reached = 0;
-    json_array_foreach(json_object_get(reply, "machines"), i, machine)
-    {
+    json_array_foreach (json_object_get(reply, "machines"), i, machine) {
         const char *id = ctl_api_text(machine, "machineID"), *error = ctl_api_text(machine, "error");
 
         j->machines++;

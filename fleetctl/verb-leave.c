@@ -62,7 +62,7 @@ static int drain(struct ctl *ctl, const char *machine)
 
     if (r < 0)
         return ctl_fail(&err, r, "Error draining this host");
-    json_array_foreach(json_object_get(reply, "units"), i, name)
+    json_array_foreach (json_object_get(reply, "units"), i, name)
         strlist_add(&units, json_string_value(name) != NULL ? json_string_value(name) : "");
     return units.count > 0 ? wait_until_elsewhere(ctl, &units, ids) : CTL_EXIT_DONE;
 }

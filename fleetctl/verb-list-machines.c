@@ -71,7 +71,8 @@ static char *cell_metadata(struct ctl *ctl, const json_t *entity)
     struct strbuf b = {0};
     const char *key;
 
-    json_object_foreach(metadata, key, value) strlist_add(&keys, key);
+    json_object_foreach (metadata, key, value)
+        strlist_add(&keys, key);
     strlist_sort(&keys);
     for (size_t i = 0; i < keys.count; i++)
         strbuf_addf(&b, "%s%s=%s", i > 0 ? "," : "", keys.items[i], ctl_api_text(metadata, keys.items[i]));
@@ -125,7 +126,8 @@ static void say_missing(const json_t *list)
     const json_t *machine;
     size_t missing = 0, i;
 
-    json_array_foreach(list, i, machine) missing += streq(ctl_api_text(machine, "state"), "missing");
+    json_array_foreach (list, i, machine)
+        missing += streq(ctl_api_text(machine, "state"), "missing");
     if (missing > 0)
         print_error(
             "WARNING: %zu of %zu machines are missing, all at once: their units are not started elsewhere "
@@ -140,10 +142,12 @@ static void say_hung(const json_t *list)
     const json_t *machine;
     size_t i;
 
-    json_array_foreach(list, i, machine) if (streq(ctl_api_text(machine, "state"), "hung")) print_error(
-        "fleetd does not answer on %s, though the machine does: its units run on, and are not started "
-        "elsewhere until the machine goes down (see there: systemctl status fleetd)",
-        ctl_api_text(machine, "hostname"));
+    json_array_foreach (list, i, machine)
+        if (streq(ctl_api_text(machine, "state"), "hung"))
+            print_error("fleetd does not answer on %s, though the machine does: its units run on, and are "
+                        "not started "
+                        "elsewhere until the machine goes down (see there: systemctl status fleetd)",
+                        ctl_api_text(machine, "hostname"));
 }
 
 static json_int_t level_of(const json_t *machine)
@@ -161,13 +165,15 @@ static void say_waiting(struct ctl *ctl, const json_t *list)
     struct err err = {0};
     size_t i, count = 0;
 
-    json_array_foreach(list, i, machine) newest = level_of(machine) > newest ? level_of(machine) : newest;
-    json_array_foreach(list, i, machine) if (level_of(machine) < newest)
-        strbuf_addf(&behind, "%s%s (%s)", count++ > 0 ? ", " : "", ctl_api_text(machine, "hostname"),
-                    ctl_api_text(machine, "version"));
+    json_array_foreach (list, i, machine)
+        newest = level_of(machine) > newest ? level_of(machine) : newest;
+    json_array_foreach (list, i, machine)
+        if (level_of(machine) < newest)
+            strbuf_addf(&behind, "%s%s (%s)", count++ > 0 ? ", " : "", ctl_api_text(machine, "hostname"),
+                        ctl_api_text(machine, "version"));
     if (count == 0 || ctl_read(ctl, "level", &level, &err) < 0) /* The leader may have the old version. */
         return;
-    json_array_foreach(json_object_get(level, "waits"), i, row)
+    json_array_foreach (json_object_get(level, "waits"), i, row)
         print_error("What came with fleet %s waits until %s %s upgraded: %s", ctl_api_text(row, "version"),
                     behind.text, count == 1 ? "is" : "are", ctl_api_text(row, "features"));
 }

@@ -148,12 +148,11 @@ static json_t *choose(const struct ctl *ctl, const struct strlist *args, const j
     json_t *chosen = json_array(), *run;
     size_t i, count = 0;
 
-    json_array_foreach(all, i, run) if (cluster_units_matches(args, ctl_api_text(run, "name")) &&
-                                        cluster_units_has_labels(ctl, run))
-    {
-        rows[count] = make_row(run, count);
-        count++;
-    }
+    json_array_foreach (all, i, run)
+        if (cluster_units_matches(args, ctl_api_text(run, "name")) && cluster_units_has_labels(ctl, run)) {
+            rows[count] = make_row(run, count);
+            count++;
+        }
     if (count > 1)
         qsort(rows, count, sizeof *rows, compare_rows);
     for (i = 0; i < count; i++)

@@ -20,8 +20,7 @@ static char *cell_ports(struct ctl *ctl, const json_t *entity)
     json_t *port;
     size_t i;
 
-    json_array_foreach(json_object_get(entity, "ports"), i, port)
-    {
+    json_array_foreach (json_object_get(entity, "ports"), i, port) {
         const char *name = ctl_api_text(port, "name");
         _cleanup_(freep) char *number = listing_number(port, "port");
 
@@ -44,10 +43,10 @@ static char *cell_addresses(struct ctl *ctl, const json_t *entity)
     json_t *instance, *address;
     size_t i, j;
 
-    json_array_foreach(json_object_get(entity, "instances"), i, instance)
-        json_array_foreach(json_object_get(instance, "addresses"), j,
-                           address) if (!strlist_has(&seen, json_string_value(address)))
-            strlist_add(&seen, json_string_value(address));
+    json_array_foreach (json_object_get(entity, "instances"), i, instance)
+        json_array_foreach (json_object_get(instance, "addresses"), j, address)
+            if (!strlist_has(&seen, json_string_value(address)))
+                strlist_add(&seen, json_string_value(address));
     for (i = 0; i < seen.count; i++)
         strbuf_addf(&text, "%s%s", i > 0 ? " " : "", seen.items[i]);
     return strbuf_take(&text);
@@ -60,7 +59,7 @@ static char *cell_units(struct ctl *ctl, const json_t *entity)
     json_t *unit;
     size_t i;
 
-    json_array_foreach(json_object_get(entity, "units"), i, unit)
+    json_array_foreach (json_object_get(entity, "units"), i, unit)
         strbuf_addf(&text, "%s%s", i > 0 ? " " : "", json_string_value(unit));
     return strbuf_take(&text);
 }
@@ -97,9 +96,11 @@ int verb_list_services(struct ctl *ctl, const struct strlist *args)
     r = ctl_read_all(ctl, path, "services", false, &list, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error retrieving services");
-    json_array_foreach(list, i, service) if (args->count == 0 ||
-                                             requirements_glob_any(args, ctl_api_text(service, "name")))
-        json_array_append(wanted, service);
-    json_array_foreach(wanted, i, service) if (*ctl_api_text(service, "address") != '\0') shown = &addressed;
+    json_array_foreach (list, i, service)
+        if (args->count == 0 || requirements_glob_any(args, ctl_api_text(service, "name")))
+            json_array_append(wanted, service);
+    json_array_foreach (wanted, i, service)
+        if (*ctl_api_text(service, "address") != '\0')
+            shown = &addressed;
     return listing_print(ctl, shown, wanted);
 }

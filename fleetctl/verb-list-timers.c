@@ -102,9 +102,11 @@ int verb_list_timers(struct ctl *ctl, const struct strlist *args)
     if (r < 0)
         return ctl_fail(&err, r, "Error retrieving timers");
     sorted = xcalloc(json_array_size(all), sizeof *sorted);
-    json_array_foreach(all, i, timer) if ((cluster_units_matches(args, ctl_api_text(timer, "name")) ||
-                                           cluster_units_matches(args, ctl_api_text(timer, "activates"))) &&
-                                          cluster_units_has_labels(ctl, timer)) sorted[count++] = timer;
+    json_array_foreach (all, i, timer)
+        if ((cluster_units_matches(args, ctl_api_text(timer, "name")) ||
+             cluster_units_matches(args, ctl_api_text(timer, "activates"))) &&
+            cluster_units_has_labels(ctl, timer))
+            sorted[count++] = timer;
     if (count > 1)
         qsort(sorted, count, sizeof *sorted, compare_timers);
     for (i = 0; i < count; i++)

@@ -49,8 +49,7 @@ static void say_silent(struct ctl *ctl, const json_t *states)
     const json_t *entity;
     size_t i;
 
-    json_array_foreach(states, i, entity)
-    {
+    json_array_foreach (states, i, entity) {
         const char *id = ctl_api_text(entity, "machineID");
         const json_t *machine = id[0] != '\0' ? ctl_machine(ctl, id) : NULL;
         const char *state = ctl_api_text(machine, "state");
@@ -86,7 +85,9 @@ static int list(struct ctl *ctl, const struct listing *l, const struct strlist *
     r = ctl_read_all(ctl, path, key, true, &all, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error retrieving list of units from repository");
-    json_array_foreach(all, i, entity) if (is_wanted(ctl, args, entity)) json_array_append(wanted, entity);
+    json_array_foreach (all, i, entity)
+        if (is_wanted(ctl, args, entity))
+            json_array_append(wanted, entity);
     code = listing_print(ctl, l, wanted);
     if (streq(key, "states") && ctl->machines != NULL) /* The list has read the machines already. */
         say_silent(ctl, wanted);

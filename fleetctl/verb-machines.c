@@ -29,8 +29,7 @@ static void say_each(struct ctl *ctl, const json_t *ids, const char *what)
     const json_t *id;
     size_t i;
 
-    json_array_foreach(ids, i, id)
-    {
+    json_array_foreach (ids, i, id) {
         _cleanup_(freep) char *legend = legend_of(ctl, json_string_value(id));
 
         print_line("Machine %s %s", legend, what);
@@ -58,7 +57,7 @@ static int set_availability(struct ctl *ctl, json_t *ids, const char *availabili
         return ctl_fail(&err, r, "Error changing the machines' availability");
     if (ret_jobs != NULL)
         *ret_jobs = json_array_size(json_object_get(reply, "runningJobs")) > 0;
-    json_array_foreach(json_object_get(reply, "units"), i, name)
+    json_array_foreach (json_object_get(reply, "units"), i, name)
         strlist_add(ret, json_string_value(name) != NULL ? json_string_value(name) : "");
     return CTL_EXIT_DONE;
 }
@@ -145,8 +144,7 @@ int verb_remove_machine(struct ctl *ctl, const struct strlist *args)
 
     if (code != CTL_EXIT_DONE)
         return code;
-    json_array_foreach(ids, i, id)
-    {
+    json_array_foreach (ids, i, id) {
         _cleanup_(freep) char *legend = legend_of(ctl, json_string_value(id));
         _cleanup_(freep) char *path =
             xasprintf("machines/%s%s", json_string_value(id), ctl->options.force ? "?force=yes" : "");

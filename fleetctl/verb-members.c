@@ -153,8 +153,9 @@ static bool has_role(const json_t *list, const char *id, const char *role)
     const json_t *member;
     size_t i;
 
-    json_array_foreach(list, i, member) if (streq(ctl_api_text(member, "machineID"), id)) return streq(
-        ctl_api_text(member, "role"), role);
+    json_array_foreach (list, i, member)
+        if (streq(ctl_api_text(member, "machineID"), id))
+            return streq(ctl_api_text(member, "role"), role);
     return false;
 }
 
@@ -164,8 +165,9 @@ static const char *leader_of(const json_t *list)
     const json_t *member;
     size_t i;
 
-    json_array_foreach(list, i, member) if (json_is_true(json_object_get(
-                                                member, "leader"))) return ctl_api_text(member, "machineID");
+    json_array_foreach (list, i, member)
+        if (json_is_true(json_object_get(member, "leader")))
+            return ctl_api_text(member, "machineID");
     return "";
 }
 
@@ -177,7 +179,9 @@ static bool is_reached(const struct goal *goal, const json_t *list)
 
     if (goal->role == NULL)
         return leader[0] != '\0' && !streq(leader, goal->from);
-    json_array_foreach(goal->ids, i, id) if (!has_role(list, json_string_value(id), goal->role)) return false;
+    json_array_foreach (goal->ids, i, id)
+        if (!has_role(list, json_string_value(id), goal->role))
+            return false;
     return true;
 }
 
@@ -246,8 +250,7 @@ static void say_each(struct ctl *ctl, const json_t *ids, const char *what)
     const json_t *id;
     size_t i;
 
-    json_array_foreach(ids, i, id)
-    {
+    json_array_foreach (ids, i, id) {
         const json_t *machine = ctl_machine(ctl, json_string_value(id));
         _cleanup_(freep) char *legend =
             ctl_legend(ctl, json_string_value(id), machine != NULL ? ctl_api_text(machine, "primaryIP") : "");

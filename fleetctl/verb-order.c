@@ -23,8 +23,7 @@ static int check_answer(struct ctl *ctl, const char *name, const json_t *answer,
     int code = unit_questions_check_answer(name, answer);
     size_t i;
 
-    json_array_foreach(machines, i, machine)
-    {
+    json_array_foreach (machines, i, machine) {
         const char *error = ctl_api_text(machine, "error");
         _cleanup_(freep) char *legend =
             ctl_legend(ctl, ctl_api_text(machine, "machineID"), ctl_api_text(machine, "machineIP"));

@@ -92,7 +92,8 @@ static int show_plan(struct ctl *ctl)
         if (json_array_size(moves) == 0 && ctl->options.output == OUTPUT_TEXT)
             return CTL_EXIT_DONE;
     }
-    json_array_foreach(moves, i, move) say_move(ctl, move, "would move");
+    json_array_foreach (moves, i, move)
+        say_move(ctl, move, "would move");
     say_end(ctl, moves, "would move",
             ctl->options.max_moves == 0 && json_is_true(json_object_get(plan, "more")) ? "At least " : "");
     return CTL_EXIT_DONE;
@@ -134,8 +135,7 @@ static bool was_moved(const struct rebalancing *b, const json_t *move)
     const json_t *other;
     size_t i;
 
-    json_array_foreach(b->made, i, other)
-    {
+    json_array_foreach (b->made, i, other) {
         if (streq(ctl_api_text(other, "unit"), ctl_api_text(move, "unit")))
             return true;
     }

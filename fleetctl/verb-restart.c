@@ -188,8 +188,7 @@ static int check_taken(const struct restart *m, const json_t *generations, struc
     const char *name;
     json_t *before;
 
-    json_object_foreach(m->before, name, before)
-    {
+    json_object_foreach (m->before, name, before) {
         if (json_integer_value(json_object_get(generations, name)) <= json_integer_value(before))
             return err_set(err, -ENOTSUP,
                            "unit %s was not restarted: the fleetd that leads is too old for that, upgrade it",
@@ -212,8 +211,7 @@ static void say_paused(const struct restart *m)
     const char *name;
     json_t *revision;
 
-    json_object_foreach(m->paused, name, revision)
-    {
+    json_object_foreach (m->paused, name, revision) {
         print_error("The rollout of unit %s stays paused, at revision %" JSON_INTEGER_FORMAT
                     " (then: fleetctl resume %s)",
                     name, json_integer_value(revision), name);

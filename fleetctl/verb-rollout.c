@@ -36,8 +36,7 @@ static void add_choice(struct ctl *ctl, char *arg, enum step step, const json_t 
     bool found = false;
     size_t i;
 
-    json_array_foreach(rollouts, i, rollout)
-    {
+    json_array_foreach (rollouts, i, rollout) {
         const char *name = ctl_api_text(rollout, "name");
 
         if (!cluster_units_matches(&args, name) || !cluster_units_has_labels(ctl, rollout) ||

@@ -32,8 +32,7 @@ static char *awaited(struct ctl *ctl, const json_t *authority)
     const json_t *machine;
     size_t i;
 
-    json_array_foreach(json_object_get(authority, "waiting"), i, machine)
-    {
+    json_array_foreach (json_object_get(authority, "waiting"), i, machine) {
         _cleanup_(freep) char *legend = listing_legend(ctl, ctl_api_text(machine, "machineID"));
 
         strbuf_addf(&text, "%s%s (%s, %s)", i > 0 ? ", " : "", legend, ctl_api_text(machine, "hostname"),

@@ -164,8 +164,7 @@ static const char *stored_option(const json_t *unit, const char *name)
     const json_t *option;
     size_t i;
 
-    json_array_foreach(json_object_get(unit, "options"), i, option)
-    {
+    json_array_foreach (json_object_get(unit, "options"), i, option) {
         if (streq(ctl_api_text(option, "name"), name))
             value = ctl_api_text(option, "value");
     }

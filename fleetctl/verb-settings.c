@@ -83,8 +83,7 @@ static void say_each(const json_t *values, const json_t *reply)
     const json_t *setting;
     size_t i;
 
-    json_array_foreach(json_object_get(reply, "settings"), i, setting)
-    {
+    json_array_foreach (json_object_get(reply, "settings"), i, setting) {
         const char *name = ctl_api_text(setting, "name");
 
         if (json_object_get(values, name) != NULL)

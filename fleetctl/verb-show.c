@@ -57,7 +57,8 @@ static void print_machine(const struct ctl *ctl, const json_t *properties, const
     const char *name;
     json_t *value;
 
-    json_object_foreach((json_t *)properties, name, value) strlist_add(&all, name);
+    json_object_foreach ((json_t *)properties, name, value)
+        strlist_add(&all, name);
     strlist_sort(&all);
     for (size_t i = 0; i < names->count; i++)
         print_property(ctl, names->items[i], properties);
@@ -70,8 +71,7 @@ static int print_unit(struct ctl *ctl, const char *name, const json_t *answer, c
     int code = unit_questions_check_answer(name, answer);
     size_t i;
 
-    json_array_foreach(machines, i, machine)
-    {
+    json_array_foreach (machines, i, machine) {
         const char *hostname = ctl_api_text(machine, "hostname");
 
         if (ctl_api_text(machine, "error")[0] != '\0') {

@@ -120,8 +120,7 @@ static void print_list(const json_t *unit, const char *key, const char *label)
     const json_t *list = json_object_get(unit, key), *item;
     size_t i;
 
-    json_array_foreach(list, i, item)
-    {
+    json_array_foreach (list, i, item) {
         _cleanup_(freep) char *text =
             utf8_plain(json_is_string(item) ? json_string_value(item) : "", SIZE_MAX);
 
@@ -173,8 +172,7 @@ static void print_processes(const json_t *machine, const json_t *unit)
 
     if (group[0] != '\0' && count > 0)
         printf("     CGroup: %s\n", group);
-    json_array_foreach(list, i, process)
-    {
+    json_array_foreach (list, i, process) {
         _cleanup_(freep) char *command = plain(process, "command");
 
         printf("             %s%lld %s\n", i + 1 < count || has(machine, "processesLeftOut") ? "├─" : "└─",
@@ -231,7 +229,8 @@ static void print_journal(const json_t *machine)
 
     if (json_array_size(journal) > 0)
         putchar('\n');
-    json_array_foreach(journal, i, entry) journal_line_print(entry, OUTPUT_SHORT);
+    json_array_foreach (journal, i, entry)
+        journal_line_print(entry, OUTPUT_SHORT);
     if (error[0] != '\0')
         print_error("Warning: %s", error);
 }
@@ -280,11 +279,12 @@ static void print_run_journal(struct ctl *ctl, const char *name, json_int_t numb
     }
     if (json_array_size(json_object_get(reply, "entries")) > 0)
         putchar('\n');
-    json_array_foreach(json_object_get(reply, "entries"), i, entry) journal_line_print(entry, OUTPUT_SHORT);
-    json_array_foreach(json_object_get(reply, "machines"), i,
-                       machine) if (ctl_api_text(machine, "error")[0] != '\0')
-        print_error("Warning: the run's journal is on %s: %s", ctl_api_text(machine, "hostname"),
-                    ctl_api_text(machine, "error"));
+    json_array_foreach (json_object_get(reply, "entries"), i, entry)
+        journal_line_print(entry, OUTPUT_SHORT);
+    json_array_foreach (json_object_get(reply, "machines"), i, machine)
+        if (ctl_api_text(machine, "error")[0] != '\0')
+            print_error("Warning: the run's journal is on %s: %s", ctl_api_text(machine, "hostname"),
+                        ctl_api_text(machine, "error"));
 }
 
 static void print_moment(const char *label, const json_t *run, const char *key)
@@ -338,8 +338,7 @@ static int code_of(const json_t *answer)
     int code = json_array_size(machines) > 0 ? CTL_EXIT_DONE : CTL_EXIT_NOT_ACTIVE;
     size_t i;
 
-    json_array_foreach(machines, i, machine)
-    {
+    json_array_foreach (machines, i, machine) {
         const char *active = ctl_api_text(json_object_get(machine, "unit"), "activeState");
         const bool failed = ctl_api_text(machine, "error")[0] != '\0';
 
@@ -362,8 +361,7 @@ static void print_unit(struct ctl *ctl, const json_t *answer)
         print_last_run(ctl, answer, last_run);
     else if (json_array_size(machines) == 0)
         print_error("Unit %s does not appear to be loaded%s%s", name, reason[0] != '\0' ? ": " : ".", reason);
-    json_array_foreach(machines, i, machine)
-    {
+    json_array_foreach (machines, i, machine) {
         if (i > 0)
             putchar('\n');
         print_machine(ctl, answer, machine);
@@ -378,9 +376,9 @@ static bool is_complete(const json_t *answer)
     const json_t *machine;
     size_t i;
 
-    json_array_foreach(
-        json_object_get(answer, "machines"), i,
-        machine) if (streq(ctl_api_text(machine, "error"), UNIT_QUESTIONS_TOO_OLD)) return false;
+    json_array_foreach (json_object_get(answer, "machines"), i, machine)
+        if (streq(ctl_api_text(machine, "error"), UNIT_QUESTIONS_TOO_OLD))
+            return false;
     return json_is_object(answer);
 }
 

@@ -216,8 +216,7 @@ static void forget_ignored(const struct removal *m, json_t *generations)
     const char *name;
     json_t *before;
 
-    json_object_foreach(m->before, name, before)
-    {
+    json_object_foreach (m->before, name, before) {
         if (json_equal(json_object_get(generations, name), before))
             json_object_del(generations, name);
     }

@@ -85,8 +85,7 @@ static void say_waiting(struct waiter *w, json_t *reasons)
     const char *name;
     json_t *reason;
 
-    json_object_foreach(reasons, name, reason)
-    {
+    json_object_foreach (reasons, name, reason) {
         const json_t *old = json_object_get(w->reasons, name);
 
         if (old != NULL && json_equal(old, reason))
@@ -129,7 +128,7 @@ static size_t take_answer(struct waiter *w, const json_t *reply)
     size_t i, settled = 0;
     json_t *unit;
 
-    json_array_foreach(json_object_get(reply, "units"), i, unit)
+    json_array_foreach (json_object_get(reply, "units"), i, unit)
         json_object_set(by_name, ctl_api_text(unit, "name"), unit);
     for (i = 0; i < w->left.count; i++) {
         const char *name = w->left.items[i];

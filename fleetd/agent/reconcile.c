@@ -338,8 +338,7 @@ static bool step_once(struct agent *agent)
     size_t count = 0, capacity = 0;
     struct local_unit *unit;
 
-    DL_FOREACH2(agent->dirty, unit, dirty_next)
-    {
+    DL_FOREACH2 (agent->dirty, unit, dirty_next) {
         GROW(items, capacity, count + 1);
         agent_runs_update_unit(agent, unit);
         agent_lease_update_unit(agent, unit);
@@ -348,9 +347,9 @@ static bool step_once(struct agent *agent)
             .name = unit->name, .data = unit, .batch = unit->batch, .content = unit->file_hash};
         agent_facts(unit, &items[count++].facts);
     }
-    DL_FOREACH2(agent->preparing, unit, preparing_next)
-    if (unit->batch < preparing)
-        preparing = unit->batch;
+    DL_FOREACH2 (agent->preparing, unit, preparing_next)
+        if (unit->batch < preparing)
+            preparing = unit->batch;
     if (count == 0)
         return false;
     agent_plan(items, count, preparing);

@@ -139,8 +139,7 @@ static int change_read(const Fleet__ApiRequest *message, struct change *change, 
         return err_set(err, -EINVAL, "unable to decode body: \"settings\" must be an object");
     if (json_object_size(settings) == 0)
         return err_set(err, -EINVAL, "no settings are given");
-    json_object_foreach(settings, name, value)
-    {
+    json_object_foreach (settings, name, value) {
         if (!settings_find(name, &id))
             return refuse_unknown(name, err);
         r = read_value(id, value, change, err);

@@ -149,8 +149,7 @@ static json_t *merge_entries(const struct api_hosts *hosts)
     json_t *merged = json_array(), *entry;
 
     for (size_t h = 0; h < hosts->count; h++)
-        json_array_foreach(json_object_get(hosts->asked[h].answer, "entries"), i, entry)
-        {
+        json_array_foreach (json_object_get(hosts->asked[h].answer, "entries"), i, entry) {
             const char *usec = json_string_value(json_object_get(entry, "__REALTIME_TIMESTAMP"));
 
             if (!json_is_object(entry))

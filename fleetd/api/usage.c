@@ -152,7 +152,7 @@ static void add_leaving(struct asked *asked)
     const char *name;
     json_t *measured;
 
-    json_object_foreach(json_object_get(asked->answer, "units"), name, measured)
+    json_object_foreach (json_object_get(asked->answer, "units"), name, measured)
         add_unit(asked, name, NULL, measured);
 }
 

@@ -83,8 +83,7 @@ json_t *http_json_get(const json_t *object, const char *key)
     const char *name;
 
     /* The iteration has the order of the document. */
-    json_object_foreach((json_t *)object, name, value)
-    {
+    json_object_foreach ((json_t *)object, name, value) {
         if (strcasecmp(name, key) == 0 && !json_is_null(value))
             found = value;
     }

@@ -45,8 +45,7 @@ void scheduler_note_services(struct scheduler *scheduler)
     scheduler_note_withdrawals(scheduler);
     scheduler_note_needs(scheduler);
     mark_services(scheduler);
-    DL_FOREACH2(scheduler->services->listed, service, listed_next)
-    {
+    DL_FOREACH2 (scheduler->services->listed, service, listed_next) {
         const bool was_active = service->active;
 
         if (service->needers == NULL)
@@ -251,8 +250,7 @@ void scheduler_send_services(struct scheduler *scheduler, struct effects *out)
 
     mark_services(scheduler);
     services->due_ms = UINT64_MAX;
-    DL_FOREACH_SAFE2(services->listed, service, next, listed_next)
-    {
+    DL_FOREACH_SAFE2 (services->listed, service, next, listed_next) {
         const uint64_t held_ms = service->watches != NULL ? send_service(scheduler, service, out) : 0;
 
         if (held_ms != 0) {

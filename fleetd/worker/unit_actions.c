@@ -101,7 +101,7 @@ static void wait_for_jobs(struct running *running, sd_bus *bus)
             break;
     }
     if (order->until_ms > 0)
-        json_object_foreach(running->jobs, job, unit)
+        json_object_foreach (running->jobs, job, unit)
             refuse_unit(running, json_string_value(unit), "it was begun there, and is not done yet");
 }
 

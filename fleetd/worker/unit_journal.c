@@ -181,8 +181,7 @@ static void add_fields(struct reading *reading, struct journal_entry *entry)
             journal_entry_add(entry, data, size);
     if (!reading->query->all_fields)
         return;
-    SD_JOURNAL_FOREACH_DATA(reading->journal, data, size)
-    {
+    SD_JOURNAL_FOREACH_DATA (reading->journal, data, size) {
         bool shown = false;
 
         for (size_t i = 0; i < ARRAY_SIZE(shown_fields) && !shown; i++) {

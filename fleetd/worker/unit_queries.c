@@ -145,8 +145,8 @@ static void on_async(uv_async_t *async)
     pthread_mutex_lock(&queries->lock);
     done = TAKE_PTR(queries->done);
     pthread_mutex_unlock(&queries->lock);
-    LL_FOREACH_SAFE2(done, query, next, done_next)
-    finish(query);
+    LL_FOREACH_SAFE2 (done, query, next, done_next)
+        finish(query);
     close_if_idle(queries);
 }
 

@@ -45,8 +45,7 @@ void sim_runs_free(struct sim_host *host)
 {
     struct sim_run *run, *next;
 
-    LL_FOREACH_SAFE(host->runs, run, next)
-    {
+    LL_FOREACH_SAFE (host->runs, run, next) {
         free(run);
     }
     host->runs = NULL;

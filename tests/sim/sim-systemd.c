@@ -58,8 +58,7 @@ void sim_systemd_off(struct sim_host *host)
     struct systemd *systemd = TAKE_PTR(host->systemd);
     struct sim_unit *unit, *next;
 
-    LL_FOREACH_SAFE(systemd->units, unit, next)
-    {
+    LL_FOREACH_SAFE (systemd->units, unit, next) {
         free(unit->name);
         free(unit->text);
         free(unit);

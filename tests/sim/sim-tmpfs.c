@@ -56,8 +56,7 @@ static void free_records(struct record **list)
 {
     struct record *record, *next;
 
-    LL_FOREACH_SAFE(*list, record, next)
-    {
+    LL_FOREACH_SAFE (*list, record, next) {
         free_record(record);
     }
     *list = NULL;
@@ -347,8 +346,7 @@ void agent_records_flush(struct agent_records *records)
         free_records(&tmpfs->pending);
         return;
     }
-    LL_FOREACH_SAFE(tmpfs->pending, record, next)
-    {
+    LL_FOREACH_SAFE (tmpfs->pending, record, next) {
         LL_DELETE(tmpfs->pending, record);
         put_record(tmpfs, record);
     }

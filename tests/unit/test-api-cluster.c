@@ -143,8 +143,7 @@ static char *take_page(struct world *world, json_int_t index, json_t *seen)
     assert_int_equal(world->status, 200);
     assert_true(strlen(world->body) <= API_PAGE_SIZE_MAX + 1024);
     assert_int_equal(json_integer_value(json_object_get(json, "index")), index);
-    json_array_foreach(json_object_get(json, "units"), i, unit)
-    {
+    json_array_foreach (json_object_get(json, "units"), i, unit) {
         assert_null(json_object_get(seen, json_string_value(json_object_get(unit, "name"))));
         json_object_set(seen, json_string_value(json_object_get(unit, "name")), unit);
     }

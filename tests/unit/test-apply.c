@@ -288,8 +288,7 @@ static size_t check_members(const struct world *world)
     const json_t *list = json_object_get(answer, "rollouts"), *item;
     size_t i;
 
-    json_array_foreach(list, i, item)
-    {
+    json_array_foreach (list, i, item) {
         assert_int_equal(json_object_size(item), ARRAY_SIZE(names));
         for (size_t n = 0; n < ARRAY_SIZE(names); n++)
             assert_non_null(json_object_get(item, names[n]));

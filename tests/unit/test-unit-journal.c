@@ -262,8 +262,9 @@ static size_t read_on(struct sd_journal *journal, char **cursor, size_t lines, u
     size_t i;
 
     assert_int_equal(unit_journal_read(journal, &query, &answer, &err), 0);
-    json_array_foreach(json_object_get(answer, "entries"), i, entry) json_array_append_new(
-        numbers, json_integer(atoi(json_string_value(json_object_get(entry, "MESSAGE")))));
+    json_array_foreach (json_object_get(answer, "entries"), i, entry)
+        json_array_append_new(numbers,
+                              json_integer(atoi(json_string_value(json_object_get(entry, "MESSAGE")))));
     free(*cursor);
     *cursor = xstrdup(json_string_value(json_object_get(answer, "cursor")));
     return i;
