@@ -191,3 +191,12 @@ void strlist_add_split(struct strlist *l, const char *s, char separator)
         s = next;
     }
 }
+
+char *strlist_join(const struct strlist *l, const char *separator)
+{
+    struct strbuf text = {0};
+
+    for (size_t i = 0; i < l->count; i++)
+        strbuf_addf(&text, "%s%s", i > 0 ? separator : "", l->items[i]);
+    return strbuf_take(&text);
+}

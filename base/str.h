@@ -56,3 +56,5 @@ void strlist_sort(struct strlist *l);                  /* By bytes. */
 void strlist_done(struct strlist *l);
 /* Splits at every 'separator'. Removes surrounding blanks, and skips empty parts. */
 void strlist_add_split(struct strlist *l, const char *s, char separator);
+/* The items with 'separator' between them. The caller owns the text. */
+char *strlist_join(const struct strlist *l, const char *separator);

@@ -156,14 +156,11 @@ char *listing_labels(struct ctl *ctl, const json_t *entity)
 {
     _cleanup_(json_decrefp) json_t *labels = cluster_units_labels(entity);
     _cleanup_(strlist_done) struct strlist words = {0};
-    struct strbuf text = {0};
     const char *key;
     json_t *value;
 
     json_object_foreach (labels, key, value)
         strlist_take(&words, xasprintf("%s=%s", key, ctl_api_text(labels, key)));
     strlist_sort(&words);
-    for (size_t i = 0; i < words.count; i++)
-        strbuf_addf(&text, "%s%s", i > 0 ? "," : "", words.items[i]);
-    return strbuf_take(&text);
+    return strlist_join(&words, ",");
 }

@@ -39,7 +39,6 @@ static char *cell_active(struct ctl *ctl, const json_t *entity)
 static char *cell_addresses(struct ctl *ctl, const json_t *entity)
 {
     _cleanup_(strlist_done) struct strlist seen = {0};
-    struct strbuf text = {0};
     json_t *instance, *address;
     size_t i, j;
 
@@ -47,9 +46,7 @@ static char *cell_addresses(struct ctl *ctl, const json_t *entity)
         json_array_foreach (json_object_get(instance, "addresses"), j, address)
             if (!strlist_has(&seen, json_string_value(address)))
                 strlist_add(&seen, json_string_value(address));
-    for (i = 0; i < seen.count; i++)
-        strbuf_addf(&text, "%s%s", i > 0 ? " " : "", seen.items[i]);
-    return strbuf_take(&text);
+    return strlist_join(&seen, " ");
 }
 
 /* All that announce the service. */

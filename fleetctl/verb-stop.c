@@ -224,14 +224,12 @@ static void forget_ignored(const struct removal *m, json_t *generations)
 
 static void say_summary(const struct removal *m, const struct strlist *done)
 {
-    _cleanup_(strbuf_done) struct strbuf names = {0};
+    _cleanup_(freep) char *names = NULL;
 
     if (actions[m->what].past == NULL || done->count == 0 || output_is_seen_together())
         return;
-    strbuf_add(&names, "");
-    for (size_t i = 0; i < done->count; i++)
-        strbuf_addf(&names, "%s%s", i > 0 ? " " : "", done->items[i]);
-    print_error("Successfully %s units [%s].", actions[m->what].past, names.text);
+    names = strlist_join(done, " ");
+    print_error("Successfully %s units [%s].", actions[m->what].past, names);
 }
 
 static int follow(struct removal *m, const json_t *generations)

@@ -126,17 +126,14 @@ static void apply_listeners(const struct parts *parts, const struct config *befo
 
 static void report(const struct strlist *changed)
 {
-    struct strbuf names = {0};
+    _cleanup_(freep) char *names = strlist_join(changed, ", ");
 
-    for (size_t i = 0; i < changed->count; i++)
-        strbuf_addf(&names, "%s%s", i > 0 ? ", " : "", changed->items[i]);
     if (changed->count > 0)
         log_message(LOG_NOTICE, log_fields(MESSAGE_RELOADED), "The configuration was read again; changed: %s",
-                    names.text);
+                    names);
     else
         log_message(LOG_NOTICE, log_fields(MESSAGE_RELOADED),
                     "The configuration was read again; nothing to change");
-    strbuf_done(&names);
 }
 
 static void apply(const struct parts *parts, struct reading *reading)

@@ -232,12 +232,9 @@ static char *write_lines(const char *option, const struct strlist *values)
 /* Unlike the other options, Conflicts= and Labels= accept several words on a line. */
 static char *write_words(const char *option, const struct strlist *values)
 {
-    struct strbuf b = {0};
+    _cleanup_(freep) char *words = strlist_join(values, " ");
 
-    strbuf_addf(&b, "write %s=", option);
-    for (size_t i = 0; i < values->count; i++)
-        strbuf_addf(&b, "%s%s", i > 0 ? " " : "", values->items[i]);
-    return strbuf_take(&b);
+    return xasprintf("write %s=%s", option, words);
 }
 
 /* Describes the values of the option, for a value that cannot be corrected. */

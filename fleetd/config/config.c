@@ -574,11 +574,7 @@ static char *get_others(const struct config *config, const void *slot)
 
 static char *get_join(const struct config *config, const void *slot)
 {
-    struct strbuf text = {0};
-
-    for (size_t i = 0; i < config->join.count; i++)
-        strbuf_addf(&text, "%s%s", i > 0 ? "," : "", config->join.items[i]);
-    return strbuf_take(&text);
+    return strlist_join(&config->join, ",");
 }
 
 static char *get_moved(const struct config *config, const void *slot)
