@@ -175,7 +175,7 @@ def test_a_rollout_to_300_replicas(cluster: Cluster) -> None:
     path = write_service(one, "web@.service", options)
     cluster.ctl(one, "apply", path, timeout=120)
     ratios = []
-    for number in range(3):
+    for number in range(5):
         shares = {host: sorted(lives([host], "web@*")) for host in cluster.hosts}
         begin = time.monotonic()
         for process in [restart_by_systemd(host, units, ROLLED_AT_A_TIME // 3) for host, units in shares.items()]:
@@ -187,5 +187,5 @@ def test_a_rollout_to_300_replicas(cluster: Cluster) -> None:
         fleet_s = time.monotonic() - begin
         print(f"       {ROLLED} replicas: systemd alone {floor_s:.1f} s, a rollout {fleet_s:.1f} s, {fleet_s / floor_s:.1f} times")
         ratios.append(fleet_s / floor_s)
-    assert min(ratios) < ROLLOUT_RATIO, ratios
+    assert statistics.median(ratios) < ROLLOUT_RATIO, ratios
     cluster.ctl(one, "destroy", "web@", timeout=120)
