@@ -26,6 +26,9 @@ bool network_has(const struct network *network, const char *address);
  * caller owns the text. */
 char *network_find(const struct network *network, const char *address, const char *host_port);
 
+/* Whether the network is within a range that the Internet does not route. */
+bool network_is_private(const struct network *network);
+
 /* How many addresses it has; UINT32_MAX: that many or more. */
 uint32_t network_size(const struct network *network);
 

@@ -78,12 +78,20 @@ static const struct listing services = {fields, ARRAY_SIZE(fields), "service,por
 static const struct listing addressed = {fields, ARRAY_SIZE(fields),
                                          "service,address,ports,active,addresses,units", to_json};
 
+static size_t count_addresses(const json_t *list)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < json_array_size(list); i++)
+        count += *ctl_api_text(json_array_get(list, i), "address") != '\0';
+    return count;
+}
+
 int verb_list_services(struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(json_decrefp) json_t *list = NULL, *wanted = json_array();
     _cleanup_(freep) char *path = labels_path(ctl, "services");
     struct err err = {0};
-    const struct listing *shown = &services;
     json_t *service;
     size_t i;
     int r = listing_check(ctl, &services);
@@ -96,8 +104,12 @@ int verb_list_services(struct ctl *ctl, const struct strlist *args)
     json_array_foreach (list, i, service)
         if (args->count == 0 || requirements_glob_any(args, ctl_api_text(service, "name")))
             json_array_append(wanted, service);
-    json_array_foreach (wanted, i, service)
-        if (*ctl_api_text(service, "address") != '\0')
-            shown = &addressed;
-    return listing_print(ctl, shown, wanted);
+    if (count_addresses(list) == 0)
+        return listing_print(ctl, &services, wanted);
+    r = listing_print(ctl, &addressed, wanted);
+    if (count_addresses(wanted) < json_array_size(wanted))
+        print_error(
+            "WARNING: a service has no address if it is very new, or if service_network is used up; "
+            "then its name leads to an instance. For a larger network: fleetctl set service_network=...");
+    return r;
 }

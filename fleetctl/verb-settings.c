@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* list-settings and set: the settings of the whole cluster. Only the cluster knows which ones there are,
- * and their values. */
+/* list-settings and set: the settings of the whole cluster. The cluster checks names and values. */
 #include <config.h>
 
 #include <errno.h>
@@ -8,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/network.h"
 #include "fleetctl/listing.h"
 #include "fleetctl/output.h"
 #include "fleetctl/verbs.h"
@@ -92,6 +92,17 @@ static void say_each(const json_t *values, const json_t *reply)
     fflush(stdout);
 }
 
+/* A public network is allowed, because the user may own it. */
+static void warn_of_public_network(const char *text)
+{
+    struct network network;
+
+    if (network_parse(text, &network, NULL) == 0 && !network_is_private(&network))
+        print_error("WARNING: %s is not a private network, and the hosts no longer reach others who use it; "
+                    "unless it is yours, choose one such as 10.96.0.0/16 or fd00:96::/112",
+                    text);
+}
+
 int verb_set(struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(json_decrefp) json_t *values = json_object(), *body = NULL, *reply = NULL;
@@ -108,5 +119,6 @@ int verb_set(struct ctl *ctl, const struct strlist *args)
     if (r < 0)
         return fail(&err, r, "Error changing the cluster's settings");
     say_each(values, reply);
+    warn_of_public_network(ctl_api_text(values, "service_network"));
     return CTL_EXIT_DONE;
 }

@@ -1074,8 +1074,10 @@ def test_list_services(b: Bench) -> None:
     b.expect(["list-services"], 0, "SERVICE\tPORTS\tACTIVE\tADDRESSES\t\tUNITS\ndns\t53/udp\t0\t-\t\t\tdns.service\n"
              "web\thttp:80\t3\t10.0.0.1 10.0.0.2\tweb.service\n", "")
     b.expect(["list-services", "--no-legend", "--fields=dns,units", "w*"], 0, "web.fleet.internal\tweb.service\n", "")
-    b.fake.on("GET", "/services", json={"services": [service("web", [http], "10.0.0.1") | {"address": "10.96.0.7"}]})
-    b.expect(["list-services"], 0, "SERVICE\tADDRESS\t\tPORTS\tACTIVE\tADDRESSES\tUNITS\n"
+    b.fake.on("GET", "/services", json={"services": [service("web", [http], "10.0.0.1") | {"address": "10.96.0.7"},
+                                                     service("late", [http])]})
+    b.expect(["list-services", "late", "--no-legend"], 0, "late\t-\thttp:80\t0\t-\tlate.service\n", ["service_network is used up"])
+    b.expect(["list-services", "web"], 0, "SERVICE\tADDRESS\t\tPORTS\tACTIVE\tADDRESSES\tUNITS\n"
              "web\t10.96.0.7\thttp:80\t1\t10.0.0.1\tweb.service\n", "")
 
 
@@ -1242,6 +1244,14 @@ def test_set(b: Bench) -> None:
     assert bodies == [{"settings": {"voters": "3", "failure_limit_burst": "2"}}, {"settings": {"voters": None}}], bodies
     # A value may have a "=" of its own.
     b.expect(["set", "voters=a=b"], 0, "voters=a=b\n", "")
+
+
+def test_a_public_service_network_gets_a_warning(b: Bench) -> None:
+    b.fake.settings.append({"name": "service_network", "value": "", "default": "", "limits": "", "meaning": ""})
+    for network in ("10.96.0.0/16", "172.31.0.0/16", "100.64.0.0/10", "fd00:96::/112", ""):
+        b.expect(["set", f"service_network={network}"], 0, f"service_network={network}\n", "")
+    for network in ("172.32.0.0/16", "10.0.0.0/7", "2001:db8::/112"):
+        b.expect(["set", f"service_network={network}"], 0, f"service_network={network}\n", [f"{network} is not a private network"])
 
 
 def test_set_that_is_refused(b: Bench) -> None:
