@@ -41,6 +41,8 @@ size_t store_servers(const struct store *store, struct store_server *servers, si
             .address = server->address,
             .role = (enum server_role)server->role,
             .caught_up = self || (leads && has_caught_up(store, server->id)),
+            .promoting =
+                store->change.active && store->change.id == server->id && store->change.role == SERVER_VOTER,
             .silent_ms = self           ? 0
                          : heard_ms > 0 ? uv_now(store->loop) - heard_ms
                                         : UINT64_MAX,

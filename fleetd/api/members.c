@@ -134,6 +134,15 @@ static void add_progress(const struct members *members, json_t *json)
         http_json_set_text(json, "doing", text.text);
 }
 
+/* A promotion may be in the leader's log only. A user who saw three voters then, and switched the leader off,
+ * would have no majority. */
+static void hide_uncommitted_votes(struct members *members)
+{
+    for (size_t i = 0; i < members->server_count; i++)
+        if (members->servers[i].promoting && members->servers[i].role == SERVER_VOTER)
+            members->servers[i].role = SERVER_STANDBY;
+}
+
 /* Lists the machines by id, then servers without a registered machine, which are joining or leaving. */
 void api_members_get(struct api_request *request)
 {
@@ -145,6 +154,8 @@ void api_members_get(struct api_request *request)
     json_t *json = json_object(), *list = json_array();
 
     members.server_count = api->backend.servers(members.servers, RAFT_SERVERS_MAX, api->data);
+    if (!request->stale)
+        hide_uncommitted_votes(&members);
     members.spread_by = registry_setting_text(registry, SETTING_VOTERS_SPREAD_BY);
     for (size_t i = 0; i < machine_count; i++)
         json_array_append_new(list, machine_json(&members, machines[i]));

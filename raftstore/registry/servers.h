@@ -25,5 +25,6 @@ struct store_server {
     enum server_role role;
     /* The leader knows the following fields of every server. Any other host knows them only of itself. */
     bool caught_up;     /* It has the whole log, except for the latest entries. */
+    bool promoting;     /* The leader is giving it a vote, and that change is not committed yet. */
     uint64_t silent_ms; /* Time since its latest message; UINT64_MAX: there was none. */
 };

@@ -117,6 +117,19 @@ def start_growing(cluster: Cluster, slow: str) -> tuple[Host, Host, Host, dict[s
     return one, second, third, running
 
 
+@lab_test(conf=CONF | {"voters": "1"}, deadline_s=90)
+def test_three_listed_voters_survive_the_leader(cluster: Cluster) -> None:
+    """The leader sends a promotion only when it is on its own disk, which is slow."""
+    one, two, _ = cluster.hosts
+    load_faults(cluster, [one])
+    cluster.wait_ready()
+    faults.set_faults(one, log_ms=400)
+    cluster.ctl(one, "set", "voters=3")
+    cluster.wait_voters(3, 40)
+    one.power_cut()
+    wait_done(cluster, two, "after.service", "the power cut")
+
+
 def grow_and_kill(cluster: Cluster, killed: Sequence[str]) -> None:
     """The leader has written the promotion, the second has not."""
     one, second, third, running = start_growing(cluster, slow="second")
