@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the lab's tests: every function test_* of every tests/lab/test_*.py, on hosts of its own (see testing.py).
 
-    run.py [--build DIR] [--release NAME] [--jobs N] [--keep-going] [--long] [--list] [PATTERN...]
+    run.py [--build DIR] [--release NAME] [--jobs N] [--keep-going] [--long] [--only KIND] [--list] [PATTERN...]
 
 A pattern is a part of "file:function". One line per test; at the end exactly one line "N passed, N failed".
 With --long also those that are marked so (testing.py): they take minutes each. With --jobs N so many files at a time;
@@ -91,6 +91,10 @@ def is_wanted(name: str, patterns: list[str]) -> bool:
 
 def needs_of(module: ModuleType, function: Callable[..., None]) -> Needs:
     return getattr(function, "needs", getattr(module, "NEEDS", Needs()))
+
+
+def is_alone(module: ModuleType) -> bool:
+    return getattr(module, "ALONE", False)
 
 
 def is_due(function: Callable[..., None], long: bool) -> bool:
@@ -280,13 +284,14 @@ def options_of(arguments: argparse.Namespace) -> list[str]:
     """What every run.py is told that does a part of this one's work."""
     options = ["--build", str(arguments.build)]
     options += ["--long"] if arguments.long else []
+    options += ["--only", arguments.only] if arguments.only else []
     options += ["--keep-going"] if arguments.keep_going else []
     return options
 
 
 def file_of(module: ModuleType, tests: list[tuple[str, Callable[..., None]]]) -> File:
     return File(module.__name__, [f"{module.__name__}:{name}" for name, _ in tests],
-                sum(needs_of(module, function).deadline_s for _, function in tests), getattr(module, "ALONE", False))
+                sum(needs_of(module, function).deadline_s for _, function in tests), is_alone(module))
 
 
 def run_jobs(arguments: argparse.Namespace, files: list[File]) -> tuple[int, int]:
@@ -330,6 +335,8 @@ def main() -> int:
     parser.add_argument("--jobs", type=int, default=1, metavar="N", help="so many files at a time (1)")
     parser.add_argument("--keep-going", action="store_true", help="do not stop at the first failure")
     parser.add_argument("--long", action="store_true", help="also the tests that take minutes")
+    parser.add_argument("--only", choices=("alone", "together"), help="only the files that need the machine for "
+                        "themselves, or only the others")
     parser.add_argument("--list", action="store_true", help="only list the tests")
     parser.add_argument("patterns", nargs="*", metavar="PATTERN", help='part of "file:function"')
     arguments = parser.parse_args()
@@ -343,7 +350,7 @@ def main() -> int:
         module = load(path)
         tests = [(name, function) for name, function in tests_of(module)
                  if is_wanted(f"{path.stem}:{name}", arguments.patterns) and is_due(function, arguments.long)]
-        if tests:
+        if tests and arguments.only in (None, "alone" if is_alone(module) else "together"):
             plan.append((module, tests))
     if arguments.list:
         print("".join(f"{module.__name__}:{name}\n" for module, tests in plan for name, _ in tests), end="")
