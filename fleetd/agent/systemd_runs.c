@@ -268,7 +268,8 @@ void systemd_runs_note_states(struct agent *agent, struct local_unit *unit, cons
             if (watch->has_begun && !watch->has_ended && !watch->is_retried && !add_noted(agent, unit) &&
                 watch->was_up)
                 add_interrupted(agent, unit, "it was restarted");
-            *watch = (struct run_watch){.is_asked = watch->is_asked, .begin_ms = watch->begin_ms};
+            *watch = (struct run_watch){
+                .is_asked = watch->is_asked, .is_followed = watch->is_followed, .begin_ms = watch->begin_ms};
         }
         snprintf(watch->invocation, sizeof watch->invocation, "%s", invocation);
     }
@@ -280,6 +281,7 @@ void systemd_runs_note_states(struct agent *agent, struct local_unit *unit, cons
     if (watch->generation == 0 && watch->has_begun && !watch->has_ended)
         watch->generation = generation_of(unit);
     watch->was_up = watch->was_up || !is_down(unit);
+    watch->is_followed = watch->is_followed || !is_down(unit) || is_waiting_for_retry(unit);
     watch->has_started = watch->has_started || streq(unit->sub_state, "start");
     watch->begin_ms = begin_ms != 0 ? begin_ms : watch->begin_ms;
     if (is_waiting_for_retry(unit))
@@ -288,8 +290,10 @@ void systemd_runs_note_states(struct agent *agent, struct local_unit *unit, cons
 
 void systemd_runs_doubt(struct local_unit *unit)
 {
-    if (unit->watch != NULL)
-        unit->watch->is_doubtful = unit->watch->has_begun && !unit->watch->has_ended;
+    if (unit->watch == NULL)
+        return;
+    unit->watch->is_doubtful = unit->watch->has_begun && !unit->watch->has_ended;
+    unit->watch->is_followed = false;
 }
 
 /* Whether a run goes on that nobody has identified. */
@@ -338,12 +342,14 @@ void systemd_runs_job_removed(struct agent *agent, struct local_unit *unit, cons
 {
     struct run_watch *watch = unit->watch;
 
-    if (watch != NULL && !watch->has_begun && streq(result, "failed") &&
-        streq(unit->active_state, "failed")) {
+    if (watch == NULL)
+        return;
+    watch->is_followed = watch->is_followed || unit->job == AGENT_JOB_START;
+    if (!watch->has_begun && streq(result, "failed") && streq(unit->active_state, "failed")) {
         watch->has_begun = true; /* systemd could not make a process for it. */
         watch->generation = generation_of(unit);
     }
-    if (watch == NULL || !watch->has_begun || watch->has_ended)
+    if (!watch->has_begun || watch->has_ended)
         return;
     if ((is_down(unit) && !is_waiting_for_retry(unit)) || streq(unit->active_state, "active"))
         end_run(agent, unit, result);
@@ -398,7 +404,7 @@ bool systemd_runs_is_missed(const struct local_unit *unit)
 {
     /* The end of a job of systemd tells the end of the run. */
     return unit->watch != NULL && is_down(unit) && unit->job == AGENT_JOB_NONE && unit->is_job &&
-           !unit->has_succeeded && !unit->watch->has_ended;
+           !unit->has_succeeded && !unit->watch->has_ended && !unit->watch->is_followed;
 }
 
 void systemd_runs_settle(struct agent *agent, struct local_unit *unit)

@@ -26,6 +26,7 @@ struct run_watch {
     bool is_stopped;
     bool is_retried;  /* systemd itself starts the next run. */
     bool is_asked;    /* See systemd_runs_is_asked(). */
+    bool is_followed; /* Signals have told of a run or a start, so they tell of its end, too. */
     bool is_doubtful; /* The connection to systemd was lost since: it may be another run by now. */
 };
 
@@ -43,8 +44,8 @@ void systemd_runs_job_removed(struct agent *agent, struct local_unit *unit, cons
 /* The present run is not restarted, and stands for this generation from now on. */
 void systemd_runs_continue(struct local_unit *unit, uint64_t generation);
 
-/* Whether a job is down and this fleetd has not told how its run has ended. An earlier fleetd may have been
- * killed before it could. */
+/* Whether a job went down unseen, and this fleetd has not told how its run has ended. An earlier fleetd may
+ * have been killed before it could. */
 bool systemd_runs_is_missed(const struct local_unit *unit);
 
 /* The unit was started for its present generation, and nothing more is to be done. Finds out what it can
