@@ -145,15 +145,37 @@ static int resolve(struct restart *m, const struct strlist *args, struct err *er
     return r;
 }
 
+/* Finds the replicas that are restarted with their template. A restart of their own would take all of them
+ * down at once. */
+static int find_replicas(const struct restart *m, struct cluster_units *stored, struct strlist *ret,
+                         struct err *err)
+{
+    int r = 0;
+
+    for (size_t i = 0; i < m->named.count && r >= 0; i++) {
+        const json_t *unit = NULL;
+
+        if (unit_name_is_template(m->named.items[i]))
+            r = cluster_units_get(stored, m->named.items[i], &unit, err);
+        if (r >= 0 && unit != NULL)
+            cluster_units_add_replicas(unit, ret);
+    }
+    return r;
+}
+
 static int plan(struct restart *m, const json_t *generations, struct err *err)
 {
     _cleanup_(cluster_units_done) struct cluster_units stored = {0};
+    _cleanup_(strlist_done) struct strlist replicas = {0};
     int r = cluster_units_init(&stored, m->ctl, m->named.count, err);
 
     plan_reset(m);
+    if (r == 0)
+        r = find_replicas(m, &stored, &replicas, err);
     for (size_t i = 0; i < m->named.count && r == 0; i++)
-        r = plan_unit(m, &stored, m->named.items[i], m->paths.items[i],
-                      json_object_get(generations, m->named.items[i]) != NULL, err);
+        if (!strlist_has(&replicas, m->named.items[i]))
+            r = plan_unit(m, &stored, m->named.items[i], m->paths.items[i],
+                          json_object_get(generations, m->named.items[i]) != NULL, err);
     return r;
 }
 
