@@ -250,6 +250,20 @@ static void plan_same(struct unit_plan *c, struct unit_plan_item *item, const js
         json_object_set_new(change, "again", json_true());
 }
 
+/* A template has the content of a paused rollout, although some of its replicas do not. */
+static void note_paused_rollout(struct unit_plan *c, const char *name, const json_t *unit)
+{
+    _cleanup_(json_decrefp) json_t *rollout = NULL;
+
+    if (json_object_get(unit, "replicas") != NULL &&
+        ctl_api_get(c->ctl->api, "rollouts", name, &rollout, NULL) >= 0 &&
+        streq(ctl_api_text(rollout, "state"), "paused"))
+        say(&c->notes,
+            "WARNING: the rollout of unit %s is paused, so its replicas keep the content that they have "
+            "(to go on: fleetctl resume %s)",
+            name, name);
+}
+
 /* Plans --replace: the unit gets the content of its own file, the local template, or the stored template. */
 static int plan_replace(struct unit_plan *c, struct unit_plan_item *item, const json_t *unit,
                         const char *old_hash, struct err *err)
@@ -274,6 +288,7 @@ static int plan_replace(struct unit_plan *c, struct unit_plan_item *item, const 
         cluster_units_hash(template, hash);
     if (streq(hash, old_hash)) {
         say(&c->news, "Found same Unit(%s) in Registry, nothing to do", item->name);
+        note_paused_rollout(c, item->name, unit);
         plan_same(c, item, unit);
         return 0;
     }
