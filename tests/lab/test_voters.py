@@ -289,6 +289,7 @@ def test_hosts_that_only_run_units_cost_the_consensus_nothing(cluster: Cluster) 
     gone = named(cluster, next(v for v in voters(cluster, one) if v not in (leader.name, one.name)))
     gone.cut()
     wait_voters(cluster, one, lambda now: len(now) == 3 and gone.name not in now, "three voters again", 60)
+    wait_until(lambda: members(cluster, one)[gone.name]["role"], 30, "another standby", accept=lambda role: role == "host")
     gone.mend()
     cluster.wait_ready(6)
     wait_until(roles, 20, "three voters and a standby again",
