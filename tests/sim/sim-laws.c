@@ -41,7 +41,9 @@
  * 11. A host considers itself removed only if the history has removed it, with its server id; or a copy
  *     that had joined in its place.
  * 12. A rollout updates no more instances at a time than UpdateParallel= says: each must have run for
- *     UpdateWatchSec= before another one follows. When the faults are over, every rollout ends.
+ *     UpdateWatchSec= before another one follows. It takes no running instance down while that many are
+ *     unavailable, as far as the leader was told; not checked for global units. When the faults are over,
+ * every rollout ends.
  *
  * 13. The success of a job is final: the host that has noted it does not start this launch of the job again,
  * nor does a host that is told so by a leader whose registry has the success.

@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/scheduler.h"
 #include "tests/sim/sim-laws.h"
 #include "tests/sim/sim-menu.h"
 
@@ -187,6 +188,69 @@ void sim_check_rollout(const Fleet__RolloutChange *change)
         sim_history_of(unit->name)->rolled = rollout->since;
     for (size_t i = 0; i < change->n_instances && !unit->requirements->global; i++)
         sim_history_of(change->instances[i])->rolled = registry_version(laws.truth) + 1;
+}
+
+static bool has_process(const char *unit)
+{
+    for (unsigned i = 0; i < sim.host_count; i++) {
+        const struct sim_unit *there = sim_systemd_unit(&sim.hosts[i], unit);
+
+        if (there != NULL && there->running)
+            return true;
+    }
+    return false;
+}
+
+/* What the instance's machine has told the leader of its present generation; "": nothing that still counts.
+ */
+static const char *told_state(const struct sim_host *leader, const struct registry_unit *instance)
+{
+    const struct scheduler_report *report =
+        scheduler_report(leader->scheduler, instance->target, instance->name);
+
+    return report != NULL && report->generation >= instance->generation && report->error[0] == '\0' &&
+                   scheduler_machine_state(leader->scheduler, instance->target) == MACHINE_READY
+               ? report->active_state
+               : "";
+}
+
+/* Whether the instance runs nowhere, and the leader has no reason to believe that it does. */
+static bool is_unavailable(const struct sim_host *leader, const struct registry_unit *instance)
+{
+    return instance->desired == UNIT_STATE_LAUNCHED && instance->target[0] != '\0' && !instance->handover &&
+           !has_process(instance->name) && !streq(told_state(leader, instance), "active") &&
+           scheduler_machine_state(leader->scheduler, instance->target) != MACHINE_HUNG;
+}
+
+static void check_budget(const struct sim_host *leader, const struct registry *registry,
+                         const Fleet__RolloutChange *change)
+{
+    const struct registry_unit *unit = registry_unit(registry, change->unit), *instance;
+    const struct registry_revision *rollout = unit != NULL ? registry_rollout(unit) : NULL;
+    size_t taken = 0, unavailable = 0;
+
+    if (change->step != FLEET__ROLLOUT_STEP__ROLLOUT_STEP_UPDATE || rollout == NULL ||
+        rollout->state != ROLLOUT_RUNNING || unit->requirements->global ||
+        unit->requirements->update.on_failure == UPDATE_ON_FAILURE_CONTINUE)
+        return;
+    for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++) {
+        taken += is_named(change, instance->name) && instance->desired == UNIT_STATE_LAUNCHED &&
+                 streq(told_state(leader, instance), "active");
+        unavailable += is_unavailable(leader, instance);
+    }
+    if (taken > 0 && taken + unavailable > unit->requirements->update.parallel)
+        sim_fail(
+            "law 12: %zu instances of %s are taken down while %zu are unavailable, with UpdateParallel=%u",
+            taken, unit->name, unavailable, unit->requirements->update.parallel);
+}
+
+void sim_law_proposed(const struct sim_host *leader, const struct registry *registry,
+                      const Fleet__Command *command)
+{
+    for (size_t i = 0; command->body_case == FLEET__COMMAND__BODY_CHANGE_ROLLOUTS &&
+                       i < command->change_rollouts->n_changes;
+         i++)
+        check_budget(leader, registry, command->change_rollouts->changes[i]);
 }
 
 const char *sim_running_rollout(void)

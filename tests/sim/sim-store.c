@@ -82,6 +82,7 @@ void store_propose(struct store *store, const Fleet__Command *command, store_don
         return;
     }
     sim.actions += sim.calm;
+    sim_law_proposed(store->host, store_registry(store), command);
     sim_propose(store, entry, done, data);
 }
 

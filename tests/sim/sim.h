@@ -344,6 +344,8 @@ const struct registry *sim_truth(void); /* All committed commands. */
 uint64_t sim_truth_version(void);
 
 /* Each of these reports an event, and checks the laws about it. */
+void sim_law_proposed(const struct sim_host *leader, const struct registry *registry,
+                      const Fleet__Command *command);
 void sim_law_committed(const uint8_t *bytes, size_t size, uint64_t term);
 void sim_law_applied(const struct sim_host *host, struct registry *registry); /* 'host' NULL: to the truth. */
 /* fleetd asks systemd to start the unit. */
