@@ -13,6 +13,7 @@ constraints_libconstraints_a_SOURCES = \
 	constraints/queue.c constraints/queue.h \
 	constraints/reasons.c constraints/reasons.h \
 	constraints/rebalance.c constraints/rebalance.h \
+	constraints/recheck.c constraints/recheck.h \
 	constraints/room.c constraints/room.h \
 	constraints/spread.c constraints/spread.h \
 	constraints/together.c constraints/together.h

@@ -98,6 +98,7 @@ static struct domain *domain_new(const struct cluster *c, const char *key)
     }
     domain->value_count = HASH_COUNT(values) + 1;
     domain->instances = xcalloc(domain->value_count, sizeof *domain->instances);
+    domain->outdated = xcalloc(domain->value_count, sizeof *domain->outdated);
     domain->texts = xcalloc(domain->value_count, sizeof *domain->texts);
     HASH_ITER (hh, values, value, next) {
         domain->texts[value->number] = value->text;
@@ -107,12 +108,21 @@ static struct domain *domain_new(const struct cluster *c, const char *key)
     return domain;
 }
 
+static void count_instance(const struct planner *p, struct domain *domain, uint32_t unit, uint32_t machine,
+                           int by)
+{
+    domain->instances[domain->value_of[machine]] += (uint32_t)by;
+    if (p->cluster.units[unit].facts->outdated)
+        domain->outdated[domain->value_of[machine]] += (uint32_t)by;
+}
+
 static void count_instances(const struct planner *p, struct domain *domain)
 {
     memset(domain->instances, 0, domain->value_count * sizeof *domain->instances);
+    memset(domain->outdated, 0, domain->value_count * sizeof *domain->outdated);
     for (uint32_t i = p->domains.first; i < p->domains.end; i++)
         if (p->places[i].machine != NONE && is_in_view(p, i))
-            domain->instances[domain->value_of[p->places[i].machine]]++;
+            count_instance(p, domain, i, p->places[i].machine, 1);
     domain->view = p->domains.view;
 }
 
@@ -146,7 +156,7 @@ void domains_count(struct planner *p, uint32_t unit, uint32_t machine, int by)
         return;
     HASH_ITER (hh, p->domains.table, domain, next)
         if (domain->view == p->domains.view)
-            domain->instances[domain->value_of[machine]] += (uint32_t)by;
+            count_instance(p, domain, unit, machine, by);
 }
 
 void domains_done(struct domains *d)
@@ -157,6 +167,7 @@ void domains_done(struct domains *d)
         HASH_DEL(d->table, domain);
         free(domain->value_of);
         free(domain->instances);
+        free(domain->outdated);
         free(domain->texts);
         free(domain);
     }

@@ -18,6 +18,7 @@ struct domain {
     uint32_t value_count;
     const char **texts;  /* By value. */
     uint32_t *instances; /* By value: of the template in view, if 'view' is the present one. */
+    uint32_t *outdated;  /* By value: those of them that a rollout is yet to update. */
     uint64_t view;
     UT_hash_handle hh;
 };

@@ -67,6 +67,14 @@ const struct plan_pending *plan_find_pending(const struct plan *plan, const char
                : NULL;
 }
 
+const struct plan_change *plan_find_change(const struct plan *plan, const char *unit)
+{
+    for (size_t i = 0; i < plan->change_count; i++)
+        if (streq(plan->changes[i].unit, unit))
+            return &plan->changes[i];
+    return NULL;
+}
+
 /* Numbers the jobs that wait. */
 static void add_queue(struct plan *plan)
 {

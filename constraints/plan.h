@@ -31,11 +31,12 @@
  * after all other units, in the order of their launches (queue.h).
  *
  * A unit that still fits stays where it is, whatever the load. The rules of MaxPer, GatherBy and the
- * reservations are only for placing: they drive no unit away. Of two placed units that conflict, the first by
- * name stays. The order of placing: units that must leave a living machine, units whose machine is lost or
- * unknown, new units; each group by name, but after the units that they need (MachineOf) or that replace
- * them. If that leaves out a new unit because of other new ones, another order is tried (together.h). Units
- * with a Scheduler are not placed here, but they count where they are. Inactive units have no influence.
+ * reservations are only for placing: they drive no unit away, except one with 'recheck', which also leaves if
+ * it has a conflict. Otherwise, of two placed units that conflict, the first by name stays. The order of
+ * placing: units that must leave a living machine, units whose machine is lost or unknown, new units; each
+ * group by name, but after the units that they need (MachineOf) or that replace them. If that leaves out a
+ * new unit because of other new ones, another order is tried (together.h). Units with a Scheduler are not
+ * placed here, but they count where they are. Inactive units have no influence.
  *
  * Global units are not placed. Each applies to every machine that is not lost, whose metadata fits, and that
  * has no unit that conflicts with it. Placed units take precedence over global ones, and global ones over
@@ -47,6 +48,7 @@
 #include <stdint.h>
 
 #include "base/cleanup.h"
+#include "constraints/recheck.h"
 #include "units/requirements.h"
 #include "units/state.h"
 
@@ -91,6 +93,9 @@ struct plan_unit {
     const char *target; /* The id of its machine, which need not be in the facts; NULL: not placed. */
     bool pinned;        /* It stays on its machine even if that is lost. */
     uint64_t launch;    /* Of a job: jobs wait in this order, and then by name. */
+    const char *awaits; /* Of a job: why it cannot start yet, and so takes no machine; NULL: it can. */
+    struct plan_recheck recheck; /* It has new content, which its machine must fit. */
+    bool outdated;               /* A rollout is yet to update it. */
 };
 
 /* Names and ids are unique. */
@@ -128,6 +133,9 @@ struct plan {
 struct plan *plan_new(const struct plan_facts *facts);
 void plan_free(struct plan *plan);
 DEFINE_FREEP(struct plan, plan)
+
+/* NULL: the unit stays where it is. */
+const struct plan_change *plan_find_change(const struct plan *plan, const char *unit);
 
 /* NULL: the unit is not pending. */
 const struct plan_pending *plan_find_pending(const struct plan *plan, const char *unit);

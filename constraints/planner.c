@@ -11,6 +11,7 @@
 #include "constraints/choice.h"
 #include "constraints/queue.h"
 #include "constraints/room.h"
+#include "constraints/spread.h"
 
 /* Limits that end every plan, whatever the units require. Mostly a plan takes one round, and a unit one try;
  * chains of Replaces and MachineOf across machines take more. */
@@ -264,6 +265,32 @@ static void settle(struct planner *p, uint32_t machine)
     } while (evict_conflicting(p, machine) || evict_replaced(p, machine));
 }
 
+/* Evicts a unit whose new content does not fit on its machine. */
+static void recheck(struct planner *p, uint32_t id)
+{
+    const struct cluster_unit *unit = &p->cluster.units[id];
+    const struct plan_recheck wanted = unit->facts->recheck;
+    const uint32_t machine = p->places[id].machine;
+    const struct mark *mark = &p->marks[machine];
+    _cleanup_(strbuf_done) struct strbuf why = {0};
+    enum fit fit;
+
+    apply_globals(p, machine);
+    planner_mark(p, id);
+    if (wanted.rules && mark->tick == p->tick && mark->fit == FIT_CONFLICTS)
+        strbuf_addf(&why, "it conflicts with %s", unit_name(p, mark->culprit));
+    else if (wanted.rules && unit->weighs && (fit = spread_fit(p, machine)) != FIT_YES)
+        spread_explain(p, machine, fit, &why);
+    else if (wanted.room && (fit = room_fit(p, id, machine)) != FIT_YES)
+        room_explain(p, id, machine, fit, &why);
+    else
+        return;
+    evict(p, id,
+          xasprintf("its new content does not fit on %s: %s", cluster_machine_name(&p->cluster, machine),
+                    why.text));
+    sweep(p, machine);
+}
+
 /* --- Placing a unit --- */
 
 /* The unit has come to a machine: the units there that it replaces must leave, and their followers with them.
@@ -410,7 +437,7 @@ static void place_jobs(struct planner *p)
     for (size_t i = 0; i < p->queue.count; i++) {
         const uint32_t id = p->queue.jobs[i];
 
-        if (queue_is_hopeless(p, id))
+        if (queue_is_held(p, id) || queue_is_hopeless(p, id))
             continue;
         place_unit(p, id);
         if (p->places[id].machine == NONE)
@@ -555,6 +582,9 @@ void planner_free(struct planner *p)
  * displaced by units that come before it in the order of find_circles(). */
 void planner_run(struct planner *p)
 {
+    for (uint32_t i = 0; i < p->cluster.unit_count; i++)
+        if (p->places[i].machine != NONE && plan_rechecks(p->cluster.units[i].facts->recheck))
+            recheck(p, i);
     for (uint32_t m = 0; m < p->cluster.machine_count; m++)
         settle(p, m);
     for (int round = 0; round < ROUNDS_MAX; round++) {

@@ -47,11 +47,13 @@ struct need {               /* What the unit that is being placed reserves. */
 
 struct spread_key {
     struct domain *domain;
-    uint32_t number; /* MaxPer=: its limit. Prefer=: the value. GatherBy=: the value; 0: any. */
+    uint32_t number; /* MaxPer=: its limit. Prefer=: the value. GatherBy=: the value; 0: any. SpreadBy=: the
+                        value that a unit with 'starts_first' should keep; 0: none. */
 };
 
 struct spread { /* See spread.h. */
     uint32_t unit;
+    bool starts_first; /* It needs another machine than the one that still runs it. */
     struct domain *machines;
     struct spread_key limits[SPREAD_KEYS_MAX], spread[SPREAD_KEYS_MAX], gather[SPREAD_KEYS_MAX],
         preferred[SPREAD_KEYS_MAX];

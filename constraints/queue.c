@@ -158,6 +158,12 @@ static uint32_t add_need(struct queue *queue, uint32_t id)
     return (uint32_t)queue->need_count++;
 }
 
+bool queue_is_held(const struct planner *p, uint32_t id)
+{
+    /* A follower may be the service that the job waits for. */
+    return p->cluster.units[id].facts->awaits != NULL && p->cluster.units[id].followers.count == 0;
+}
+
 bool queue_is_hopeless(struct planner *p, uint32_t id)
 {
     _cleanup_(strbuf_done) struct strbuf bytes = {0};
@@ -257,8 +263,13 @@ static bool room_comes(struct planner *p, uint32_t id)
 
 const char *queue_reason(struct planner *p, uint32_t id, bool *ret_comes)
 {
-    struct queue_need *need = &p->queue.needs[p->places[id].need];
+    struct queue_need *need;
 
+    if (queue_is_held(p, id)) {
+        *ret_comes = true;
+        return p->cluster.units[id].facts->awaits;
+    }
+    need = &p->queue.needs[p->places[id].need];
     if (need->reason == NULL) {
         need->reason = reasons_pending(p, need->job);
         need->comes = room_comes(p, need->job);

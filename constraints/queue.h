@@ -45,3 +45,6 @@ static inline bool queue_keeps_out(const struct planner *p, uint32_t id, uint32_
 /* After planner_run(): why the job waits, and whether it has room as soon as other jobs have ended. Borrowed.
  */
 const char *queue_reason(struct planner *p, uint32_t id, bool *ret_comes);
+
+/* Whether the job cannot start yet, wherever it is. It keeps its place in the queue, and takes no machine. */
+bool queue_is_held(const struct planner *p, uint32_t id);

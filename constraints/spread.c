@@ -18,6 +18,29 @@ static uint32_t gathered_value(const struct planner *p, const struct domain *dom
     return best;
 }
 
+/* The value of the machine that still runs the unit, if no other value has fewer instances; or 0. */
+static uint32_t kept_value(const struct planner *p, const struct domain *domain)
+{
+    const uint32_t machine =
+                       cluster_find_machine(&p->cluster, p->cluster.units[p->spread.unit].facts->holders[0]),
+                   own = machine != NONE ? domain->value_of[machine] : 0;
+
+    for (uint32_t value = 1; value < domain->value_count; value++)
+        if (domain->instances[value] < domain->instances[own])
+            return 0;
+    return own;
+}
+
+uint32_t spread_rank_in_rollout(const struct spread_key *key, uint32_t value)
+{
+    const uint32_t outdated = key->domain->outdated[value],
+                   staying = key->domain->instances[value] - outdated;
+
+    return value == key->number
+               ? 0
+               : (staying + 1) * (REPLICAS_MAX + 1) - (outdated < REPLICAS_MAX ? outdated : REPLICAS_MAX);
+}
+
 void spread_begin(struct planner *p, uint32_t unit)
 {
     const struct placement_rules *rules = &p->cluster.units[unit].facts->requirements->placement;
@@ -25,6 +48,8 @@ void spread_begin(struct planner *p, uint32_t unit)
 
     domains_look_at(p, unit);
     *s = (struct spread){.unit = unit,
+                         .starts_first = p->cluster.units[unit].facts->holder_count > 0 &&
+                                         p->places[unit].machine == NONE,
                          .machines = domains_get(p, DOMAIN_MACHINE),
                          .limit_count = rules->limit_count,
                          .spread_count = rules->spread_by.count,
@@ -34,8 +59,11 @@ void spread_begin(struct planner *p, uint32_t unit)
         s->limits[i] = (struct spread_key){
             domains_get(p, rules->limits[i].in_all ? DOMAIN_CLUSTER : rules->limits[i].key),
             rules->limits[i].count};
-    for (size_t i = 0; i < s->spread_count; i++)
-        s->spread[i] = (struct spread_key){.domain = domains_get(p, rules->spread_by.items[i])};
+    for (size_t i = 0; i < s->spread_count; i++) {
+        struct domain *domain = domains_get(p, rules->spread_by.items[i]);
+
+        s->spread[i] = (struct spread_key){domain, s->starts_first ? kept_value(p, domain) : 0};
+    }
     for (size_t i = 0; i < s->gather_count; i++) {
         struct domain *domain = domains_get(p, rules->gather_by.items[i]);
 

@@ -30,6 +30,11 @@ static inline uint32_t spread_others(const struct planner *p, const struct domai
     return domain->instances[value] - (own != NONE && domain->value_of[own] == value);
 }
 
+/* With UpdateOrder=start-first every instance leaves its machine, and its value if that has no other machine.
+ * So only updated instances count. Among equal values, the one that most instances are yet to leave comes
+ * first: the last of those could not take it. Lower is better. */
+uint32_t spread_rank_in_rollout(const struct spread_key *key, uint32_t value);
+
 /* How many other instances have the machine's value of a key of SpreadBy=. A machine without the key comes
  * after all others. */
 static inline uint32_t spread_instances(const struct planner *p, size_t index, uint32_t machine)
@@ -37,7 +42,10 @@ static inline uint32_t spread_instances(const struct planner *p, size_t index, u
     const struct domain *domain = p->spread.spread[index].domain;
     const uint32_t value = domain->value_of[machine];
 
-    return value != 0 ? spread_others(p, domain, value) : UINT32_MAX;
+    if (value == 0)
+        return UINT32_MAX;
+    return p->spread.starts_first ? spread_rank_in_rollout(&p->spread.spread[index], value)
+                                  : spread_others(p, domain, value);
 }
 
 /* How many other instances are on the machine. */

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Which of the rules for placing a unit apply again when it gets new content. */
+#pragma once
+
+#include "units/requirements.h"
+
+struct plan_recheck {
+    bool room;  /* It reserves more. */
+    bool rules; /* It has a Conflicts=, MaxPer= or GatherBy= that is new or stricter. */
+};
+
+struct plan_recheck plan_recheck_for(const struct requirements *before, const struct requirements *after);
+
+static inline bool plan_rechecks(struct plan_recheck recheck)
+{
+    return recheck.room || recheck.rules;
+}
