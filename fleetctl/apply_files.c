@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/utsname.h>
+#include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
@@ -67,14 +69,33 @@ static bool is_unit_file(const char *name)
     return name[0] != '.' && strrchr(name, '.') != NULL && unit_name_may_end_in(name);
 }
 
-/* Adds the last component of the folder's real path. */
+/* The path within a git checkout, as "./prod/units", which is the same in every clone. The top of a checkout
+ * has its own name. Any other folder has its whole path. */
+static char *folder_name(const char *real)
+{
+    for (size_t size = strlen(real); size > 0; size--) {
+        _cleanup_(freep) char *git = NULL;
+
+        if (real[size] != '/' && real[size] != '\0')
+            continue;
+        git = xasprintf("%.*s/.git", (int)size, real);
+        if (access(git, F_OK) == 0)
+            return xasprintf(".%s", real[size] != '\0' ? real + size : strrchr(real, '/'));
+    }
+    return xstrdup(real);
+}
+
 static int add_folder_name(struct apply_files *files, const char *path, struct err *err)
 {
-    _cleanup_(freep) char *real = realpath(path, NULL);
+    _cleanup_(freep) char *real = realpath(path, NULL), *name = NULL, *origin = NULL;
+    struct utsname host;
 
-    if (real == NULL)
+    if (real == NULL || uname(&host) < 0)
         return err_set(err, -EIO, "%s: %s", path, strerror(errno));
-    strlist_take(&files->folders, utf8_plain(strrchr(real, '/') + 1, SIZE_MAX));
+    name = folder_name(real);
+    origin = xasprintf("%s:%s", host.nodename, real);
+    strlist_take(&files->folders, utf8_plain(name, SIZE_MAX));
+    strlist_take(&files->origins, utf8_plain(origin, SIZE_MAX));
     return 0;
 }
 
@@ -149,6 +170,7 @@ void apply_files_done(struct apply_files *files)
     }
     free(files->items);
     strlist_done(&files->folders);
+    strlist_done(&files->origins);
     *files = (struct apply_files){0};
 }
 

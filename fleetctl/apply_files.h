@@ -14,7 +14,8 @@ struct apply_file {
 struct apply_files {
     struct apply_file *items; /* By name. */
     size_t count, capacity;
-    struct strlist folders; /* The names of the folders among the arguments: no paths, and never ".". */
+    struct strlist folders; /* The names of the folders among the arguments. */
+    struct strlist origins; /* For each folder: "HOST:PATH". */
 };
 
 /* Reads and checks all files. Prints every error, and returns -EINVAL if there are any. In a folder, hidden

@@ -62,13 +62,13 @@ static json_t *make_changes(const struct apply_files *files)
     return changes;
 }
 
-static json_t *folder_names(const struct apply_files *files)
+static json_t *array_of(const struct strlist *texts)
 {
-    json_t *names = json_array();
+    json_t *array = json_array();
 
-    for (size_t i = 0; i < files->folders.count; i++)
-        json_array_append_new(names, json_string(files->folders.items[i]));
-    return names;
+    for (size_t i = 0; i < texts->count; i++)
+        json_array_append_new(array, json_string(texts->items[i]));
+    return array;
 }
 
 /* The members of the request besides the units. */
@@ -176,10 +176,25 @@ static void print_loaded(const struct apply_files *files, const char *name, bool
                              : "stored, and not started");
 }
 
-/* Prints what happens to each unit, and collects what to wait for. */
-static void sort_replies(const struct apply_files *files, const json_t *replies, json_t *revisions,
-                         struct strlist *started, struct strlist *destroyed)
+/* Returns false if the unit has failed: a repeated command must not succeed where the first one did not. */
+static bool print_unchanged(const json_t *unit)
 {
+    const char *name = ctl_api_text(unit, "name"), *failure = ctl_api_text(unit, "failure");
+
+    print_line("Unit %s is unchanged", name);
+    if (failure[0] == '\0')
+        return true;
+    fflush(stdout);
+    print_error("Unit %s (to try again: fleetctl start %s)", failure, name);
+    return false;
+}
+
+/* Prints what happens to each unit, and collects what to wait for. Returns the exit status for unchanged
+ * units. */
+static int sort_replies(const struct apply_files *files, const json_t *replies, json_t *revisions,
+                        struct strlist *started, struct strlist *destroyed)
+{
+    bool good = true;
     const json_t *unit;
     size_t i;
 
@@ -198,13 +213,14 @@ static void sort_replies(const struct apply_files *files, const json_t *replies,
         else if (streq(state, "loaded"))
             print_loaded(files, name, streq(action, "unchanged"));
         else if (streq(action, "unchanged"))
-            print_line("Unit %s is unchanged", name);
+            good = print_unchanged(unit) && good;
         else if (streq(state, "launched"))
             strlist_add(started, name);
         else
             print_line("Unit %s is stored", name);
     }
     fflush(stdout);
+    return good ? CTL_EXIT_DONE : CTL_EXIT_FAILED;
 }
 
 /* For a caller who does not wait. */
@@ -236,15 +252,16 @@ static int follow(struct ctl *ctl, const struct apply_files *files, const json_t
 {
     _cleanup_(json_decrefp) json_t *revisions = json_object();
     _cleanup_(strlist_done) struct strlist started = {0}, destroyed = {0};
-    int code = CTL_EXIT_DONE, later;
+    int code = sort_replies(files, replies, revisions, &started, &destroyed), later;
 
-    sort_replies(files, replies, revisions, &started, &destroyed);
     if (ctl->options.no_block) {
         print_revisions(revisions);
         return CTL_EXIT_DONE;
     }
-    if (destroyed.count > 0)
-        code = wait_for_units(ctl, WAIT_DESTROY, &destroyed, NULL, NULL);
+    if (destroyed.count > 0) {
+        later = wait_for_units(ctl, WAIT_DESTROY, &destroyed, NULL, NULL);
+        code = later > code ? later : code;
+    }
     if (started.count > 0 && code != CTL_EXIT_INTERRUPTED) {
         later = wait_for_started(ctl, &started);
         code = later > code ? later : code;
@@ -267,7 +284,8 @@ int verb_apply(struct ctl *ctl, const struct strlist *args)
         return CTL_EXIT_USAGE;
     if (apply_files_read(&files, args) < 0)
         return CTL_EXIT_FAILED;
-    json_object_set_new(more, "folders", folder_names(&files));
+    json_object_set_new(more, "folders", array_of(&files.folders));
+    json_object_set_new(more, "origins", array_of(&files.origins));
     c.units = changes = make_changes(&files);
     r = check_prune(ctl, changes, &err);
     if (r == 0)

@@ -117,6 +117,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/units_batch.c fleetd/api/units_batch.h \
 	fleetd/api/units_batch_check.c \
 	fleetd/api/units_batch_folders.c \
+	fleetd/api/units_batch_places.c \
 	fleetd/api/usage.c \
 	fleetd/api/wait.c fleetd/api/wait.h
 
@@ -241,6 +242,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/shutdown.c fleetd/scheduler/shutdown.h \
 	fleetd/scheduler/state.c fleetd/scheduler/state.h \
 	fleetd/scheduler/status.c fleetd/scheduler/status.h \
+	fleetd/scheduler/stricter_content.c fleetd/scheduler/stricter_content.h \
 	fleetd/scheduler/templates.c fleetd/scheduler/templates.h \
 	fleetd/scheduler/tied_updates.c fleetd/scheduler/tied_updates.h \
 	fleetd/scheduler/takeover.c fleetd/scheduler/takeover.h \

@@ -281,7 +281,7 @@ LAB_FILES = \
 	tests/lab/test_recovery.py \
 	tests/lab/test_releases.py \
 	tests/lab/test_remote.py \
-	tests/lab/test_replicas.py tests/lab/test_resources.py tests/lab/test_rollouts.py \
+	tests/lab/test_replicas.py tests/lab/test_resources.py tests/lab/test_rollout_places.py tests/lab/test_rollouts.py \
 	tests/lab/test_run.py tests/lab/test_runs.py tests/lab/test_schedulers.py \
 	tests/lab/test_scheduling.py \
 	tests/lab/test_services.py \

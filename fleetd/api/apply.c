@@ -67,6 +67,24 @@ bool apply_is_healthy(const struct registry *registry, const struct scheduler *s
     return registry_rollout_instance(registry, unit, 0) != NULL;
 }
 
+char *apply_failure(const struct registry *registry, const struct scheduler *scheduler,
+                    const struct registry_unit *unit)
+{
+    const struct registry_unit *instance;
+
+    for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++) {
+        _cleanup_(scheduler_status_freep) struct scheduler_status *status =
+            scheduler_status_new(scheduler, instance->name);
+
+        if (instance->desired != UNIT_STATE_LOADED &&
+            (status->outcome == OUTCOME_FAILED || status->outcome == OUTCOME_UNPLACED))
+            return xasprintf("%s %s: %s", instance->name,
+                             status->outcome == OUTCOME_FAILED ? "has failed" : "has no machine",
+                             status->reason);
+    }
+    return NULL;
+}
+
 unsigned apply_replicas(const struct registry_unit *unit, const struct requirements *requirements)
 {
     if (unit == NULL || (requirements->has_replicas && unit->replicas.file != requirements->replicas + 1))

@@ -57,6 +57,8 @@ static json_t *item_json(const struct batch *batch, const struct item *item, boo
         json_object_set_new(json, "created", json_boolean(item->created));
     if (item->apply && !repeated)
         http_json_set_text(json, "action", apply_action_word(item->action));
+    if (item->failure != NULL)
+        http_json_set_text(json, "failure", item->failure);
     set_replicas(json, item, unit);
     /* A restart at once has no part in the rollout that the unit may have. */
     if (rollout != NULL && (item->apply || (item->restart && rollout->restart > 0 && !batch->at_once)))
@@ -91,14 +93,13 @@ static void batch_applied(struct api_request *request, const struct registry_res
 /* ---- proposing ---- */
 
 /* A new text or a restart reaches the instances by a rollout. */
-static void fill_rollout(const struct batch *batch, const struct api_request *request,
-                         const struct item *item, Fleet__UnitChange *change)
+static void fill_rollout(const struct batch *batch, const struct item *item, Fleet__UnitChange *change)
 {
     change->roll = true;
     change->at_once = batch->at_once;
     change->canary = batch_requirements(item)->update.canary > 0;
     change->was_healthy =
-        item->before != NULL && apply_is_healthy(batch->registry, api_scheduler(request), item->before);
+        item->before != NULL && apply_is_healthy(batch->registry, batch->scheduler, item->before);
 }
 
 static void fill_change(const struct batch *batch, const struct item *item, Fleet__UnitChange *change)
@@ -175,7 +176,7 @@ static void batch_propose(struct batch *batch, struct api_request *request)
             fill_stop(item, &changes[count++]);
         fill_change(batch, item, &changes[count++]);
         if (batch_rolls(batch, item))
-            fill_rollout(batch, request, item, &changes[count - 1]);
+            fill_rollout(batch, item, &changes[count - 1]);
         item->before = NULL;
     }
     for (size_t i = 0; i < batch->pruned.count; i++) {
@@ -230,6 +231,7 @@ void api_units_post(struct api_request *request, const Fleet__ApiRequest *messag
     request->work = batch;
     request->work_free = batch_free;
     batch->registry = api_registry(request);
+    batch->scheduler = api_scheduler(request);
     r = batch_read(batch, message, &err);
     if (r >= 0 && earlier != NULL) {
         answer_repeated(batch, request, earlier);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The changes of one POST /units, from the body to the command. Internal to units_batch.c, which sends them,
- * units_batch_check.c, which reads and checks them, and units_batch_folders.c. */
+ * units_batch_check.c, which reads and checks them, units_batch_folders.c and units_batch_places.c. */
 #pragma once
 
 #include <jansson.h>
@@ -22,6 +22,7 @@ struct item {
     unsigned replicas_before;           /* With 'apply': how many it had; 0: none. */
     const struct registry_unit *before; /* Borrowed; valid until the change is proposed. */
     bool created;
+    char *failure; /* With 'apply': why an unchanged unit does not run; NULL: it has not failed. */
     Fleet__DesiredState desired;
     struct api_text text;              /* With a NULL text the content stays. */
     struct requirements *requirements; /* Of 'text'. */
@@ -30,11 +31,13 @@ struct item {
 
 struct batch {
     const struct registry *registry;
+    const struct scheduler *scheduler; /* Valid until the change is proposed. */
     json_t *body;
     struct item *items;
     size_t count;
     struct item *by_name;
     const json_t *folders; /* Their names. Borrowed from the body. */
+    const json_t *origins; /* Their computers and paths; may be NULL. Borrowed from the body. */
     bool dry_run, at_once, prune;
     struct strlist pruned; /* Units that are destroyed because their folder has them no more. */
     const char *message;   /* For the history. Borrowed from the body. */
@@ -50,6 +53,9 @@ int batch_check(struct batch *batch, struct err *err);
 
 /* Says which set the units of each folder belong to, and with 'prune' which units are destroyed. */
 int batch_assign_folders(struct batch *batch, struct err *err);
+
+/* Refuses new content with which a launched instance would fit on no machine. -EINVAL. */
+int batch_check_places(const struct batch *batch, struct err *err);
 
 /* The requirements that the unit will have after this request; NULL: it will not exist. */
 const struct requirements *batch_requirements(const struct item *item);

@@ -20,6 +20,7 @@ void batch_free(void *data)
 
     HASH_CLEAR(hh, batch->by_name);
     for (size_t i = 0; i < batch->count; i++) {
+        free(batch->items[i].failure);
         api_text_done(&batch->items[i].text);
         requirements_free(batch->items[i].requirements);
     }
@@ -104,6 +105,8 @@ int batch_read(struct batch *batch, const Fleet__ApiRequest *message, struct err
         r = http_json_get_count(batch->body, "ifVersion", UINT64_MAX, &batch->if_version, err);
     if (r >= 0)
         r = http_json_get_array(batch->body, "folders", &batch->folders, err);
+    if (r >= 0)
+        r = http_json_get_array(batch->body, "origins", &batch->origins, err);
     if (r >= 0)
         r = http_json_get_array(batch->body, "units", &units, err);
     return r < 0 ? err_prefix(err, r, "unable to decode body") : read_items(batch, units, err);
@@ -314,7 +317,11 @@ static int check_apply(const struct batch *batch, struct item *item, struct err 
     item->replicas_before = item->before != NULL ? registry_replicas_goal(item->before) : 0;
     item->action = apply_compare(item->before, item->text.text, item->text.size, item->text.hash,
                                  item->requirements->job.run_once, &item->desired);
-    r = item->action == APPLY_NOTHING ? 0 : apply_check_version(item->before, batch->if_version, err);
+    if (item->action == APPLY_NOTHING) {
+        item->failure = apply_failure(batch->registry, batch->scheduler, item->before);
+        return 0;
+    }
+    r = apply_check_version(item->before, batch->if_version, err);
     if (r >= 0 && item->action == APPLY_CHANGE)
         r = apply_check_machines(batch->registry, item->before, item->text.text, item->text.size, err);
     return r;
@@ -411,5 +418,7 @@ int batch_check(struct batch *batch, struct err *err)
     r = check_needs(batch, err);
     if (r >= 0)
         r = batch_assign_folders(batch, err);
+    if (r >= 0)
+        r = batch_check_places(batch, err);
     return r < 0 ? r : api_change_check_room(batch->registry, created, destroyed, err);
 }

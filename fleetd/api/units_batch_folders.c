@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The units that came from one folder are a set. The upper half of a set's number is a hash of the folder's
- * name, and the lower half is random. So a folder is recognised by its name together with a unit that was
- * last applied from a folder of that name, on whatever computer and path it is. */
+ * name, and the lower half a hash of its origin: the computer and path from which it was applied first. A
+ * copy of the folder elsewhere is recognised by its name together with a unit of the set. */
 #include <config.h>
 
 #include "fleetd/api/units_batch.h"
 
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/random.h>
 
 #include "base/alloc.h"
@@ -30,9 +31,10 @@ static int compare_sets(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-static uint64_t new_set(uint32_t hash)
+/* The set of a folder that has no unit of any set. Without an origin it is a new one. */
+static uint64_t own_set(uint32_t hash, const char *origin)
 {
-    uint32_t chance = 0;
+    uint32_t chance = origin != NULL ? hash_name(origin) : 0;
 
     while (chance == 0)
         if (getrandom(&chance, sizeof chance, 0) != sizeof chance)
@@ -40,17 +42,24 @@ static uint64_t new_set(uint32_t hash)
     return (uint64_t)hash << 32 | chance;
 }
 
-/* The set of this name that most units of the folder are in already, or a new one. */
+/* Older clients named a folder by the last part of its path. */
+static bool has_name(uint64_t set, const char *name)
+{
+    const char *slash = strrchr(name, '/');
+
+    return set != 0 && (set >> 32 == hash_name(name) || (slash != NULL && set >> 32 == hash_name(slash + 1)));
+}
+
+/* The set of this name that most units of the folder are in already; 0: there is none. */
 static uint64_t find_set(const struct batch *batch, uint64_t folder, const char *name)
 {
     _cleanup_(freep) uint64_t *sets = xcalloc(batch->count, sizeof *sets);
-    const uint32_t hash = hash_name(name);
     size_t count = 0, most = 0, same = 0;
     uint64_t found = 0;
 
     for (size_t i = 0; i < batch->count; i++)
         if (batch->items[i].folder == folder && batch->items[i].before != NULL &&
-            batch->items[i].before->set != 0 && batch->items[i].before->set >> 32 == hash)
+            has_name(batch->items[i].before->set, name))
             sets[count++] = batch->items[i].before->set;
     if (count > 1)
         qsort(sets, count, sizeof *sets, compare_sets);
@@ -61,7 +70,7 @@ static uint64_t find_set(const struct batch *batch, uint64_t folder, const char 
             found = sets[i];
         }
     }
-    return found != 0 ? found : new_set(hash);
+    return found;
 }
 
 /* Another folder of the same name may share a unit with this one. Then most of the set's units are missing
@@ -81,7 +90,7 @@ static int check_pruned(const struct batch *batch, const char *name, const struc
                    missing->count, name, left, names.text);
 }
 
-static int prune(struct batch *batch, const char *name, uint64_t set, struct err *err)
+static int prune(struct batch *batch, const char *name, uint64_t set, bool at_origin, struct err *err)
 {
     _cleanup_(strlist_done) struct strlist missing = {0};
     size_t count, left = 0;
@@ -103,6 +112,9 @@ static int prune(struct batch *batch, const char *name, uint64_t set, struct err
         if (r < 0)
             return err_prefix(err, r, "unit %s, which would be destroyed", units[i]->name);
     }
+    /* At the origin, a new file may be a renamed one. */
+    for (size_t i = 0; i < batch->count && at_origin; i++)
+        left += batch->items[i].set == set && batch->items[i].created;
     r = check_pruned(batch, name, &missing, left, err);
     for (size_t i = 0; i < missing.count && r == 0; i++)
         if (!strlist_has(&batch->pruned, missing.items[i]))
@@ -115,7 +127,7 @@ int batch_assign_folders(struct batch *batch, struct err *err)
     for (size_t i = 0; i < batch->count; i++) {
         const uint64_t folder = batch->items[i].folder;
         const char *name;
-        uint64_t set;
+        uint64_t set, own;
         int r;
 
         if (folder == UINT64_MAX || batch->items[i].set != 0)
@@ -124,11 +136,14 @@ int batch_assign_folders(struct batch *batch, struct err *err)
         if (name == NULL)
             return err_set(err, -EINVAL, "unit %s: \"folders\" has no name for its folder",
                            batch->items[i].name);
+        own = own_set(hash_name(name), json_string_value(json_array_get(batch->origins, folder)));
         set = find_set(batch, folder, name);
+        if (set == 0)
+            set = own;
         for (size_t j = i; j < batch->count; j++)
             if (batch->items[j].folder == folder)
                 batch->items[j].set = set;
-        r = batch->prune ? prune(batch, name, set, err) : 0;
+        r = batch->prune ? prune(batch, name, set, set == own, err) : 0;
         if (r < 0)
             return r;
     }

@@ -17,6 +17,7 @@
 #include "fleetd/scheduler/job_tries.h"
 #include "fleetd/scheduler/plan.h"
 #include "fleetd/scheduler/rebalance.h"
+#include "fleetd/scheduler/stricter_content.h"
 #include "fleetd/scheduler/timers.h"
 #include "protocol/limits.h"
 
@@ -194,6 +195,7 @@ void scheduler_decide(struct scheduler *scheduler, struct effects *out)
 {
     struct effect schedule = {.kind = EFFECT_SCHEDULE, .term = scheduler->term};
 
+    scheduler_mark_rechecked(scheduler);
     if (add_moves(scheduler, &schedule) && add_external(scheduler, &schedule)) {
         add_own_move(scheduler, &schedule);
         add_updates(scheduler, &schedule);

@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/handover.h"
 
 struct wanted {
     char *unit, *machine;     /* As the request names them. */
@@ -124,13 +125,35 @@ static char *foreign_text(const struct external_request *request, const struct r
 static char *stuck_text(const struct scheduler *scheduler, const struct plan *plan,
                         const struct registry_unit *unit)
 {
+    const struct plan_change *change;
+
     if (unit->target[0] == '\0')
         return NULL;
-    for (size_t i = 0; i < plan->change_count; i++)
-        if (streq(plan->changes[i].unit, unit->name))
-            return xasprintf("it has just lost its place: %s", plan->changes[i].reason);
+    change = plan_find_change(plan, unit->name);
+    if (change != NULL)
+        return xasprintf("it has just lost its place: %s", change->reason);
     if (scheduler_machine_state(scheduler, unit->target) != MACHINE_READY)
         return xasprintf("%s, where it is, does not answer", scheduler_hostname(scheduler, unit->target));
+    return NULL;
+}
+
+/* Why new content cannot go to the machine that runs the old one: it is to start first, and can do so
+ * elsewhere. */
+static char *replacing_text(const struct scheduler *scheduler, const struct plan *plan,
+                            const struct registry_unit *unit, const char *machine_id)
+{
+    const struct host *host = host_find(scheduler->hosts, machine_id);
+    _cleanup_(plan_explanation_freep) struct plan_explanation *others = NULL;
+
+    if (host == NULL || !scheduler_hands_over(scheduler, host, unit) ||
+        scheduler_home(scheduler, unit) == host)
+        return NULL;
+    others = plan_explain(plan, unit->name);
+    for (size_t i = 0; i < others->count; i++)
+        if (others->verdicts[i].text == NULL && !streq(others->verdicts[i].machine, machine_id))
+            return xstrdup(
+                "the old content runs there until the new one is healthy (UpdateOrder=start-first): "
+                "choose another machine");
     return NULL;
 }
 
@@ -157,6 +180,8 @@ static bool check(const struct scheduler *scheduler, struct plan *plan, struct e
         why = xasprintf("it has changed since index %" PRIu64, request->index);
     if (why == NULL)
         why = stuck_text(scheduler, plan, unit);
+    if (why == NULL)
+        why = replacing_text(scheduler, plan, unit, item->to);
     if (why == NULL)
         why = plan_place(plan, unit->name, machine != NULL ? machine->id : NULL);
     if (why != NULL)

@@ -88,18 +88,32 @@ static enum unit_outcome outcome_of(const struct instance *instance)
     return report_outcome(unit->desired, report);
 }
 
-/* Whether the instance's service has ended by itself, and is not available any more. */
-static bool has_ended(const struct instance *instance)
+/* Whether the instance has ended by itself or was skipped, and so is not available. A global unit may have a
+ * condition to choose its machines: that counts only where the unit was active before. */
+static bool has_ended(const struct instance *instance, const struct instance_watch *watch)
 {
     const struct scheduler_report *report =
         instance->host != NULL ? host_report(instance->host, instance->unit->name) : NULL;
 
-    return report != NULL && scheduler_has_ended(instance->unit, report);
+    return report != NULL && scheduler_has_ended(instance->unit, report) &&
+           (report->skipped[0] == '\0' || !instance->unit->requirements->global || watch->was_active);
 }
 
-static bool is_as_wanted(const struct instance *instance, enum unit_outcome outcome)
+static char *ended_text(const struct scheduler *scheduler, const struct instance *instance)
 {
-    return outcome == OUTCOME_ACTIVE || (outcome == OUTCOME_FINISHED && !has_ended(instance)) ||
+    const char *host = scheduler_hostname(scheduler, instance->host->id),
+               *condition = host_report(instance->host, instance->unit->name)->skipped;
+
+    if (condition[0] != '\0')
+        return xasprintf("systemd did not start it on %s: %s is not met", host, condition);
+    return xasprintf("it has ended by itself on %s; a service that is to end needs Type=oneshot", host);
+}
+
+static bool is_as_wanted(const struct instance *instance, const struct instance_watch *watch)
+{
+    const enum unit_outcome outcome = outcome_of(instance);
+
+    return outcome == OUTCOME_ACTIVE || (outcome == OUTCOME_FINISHED && !has_ended(instance, watch)) ||
            outcome == OUTCOME_LOADED || outcome == OUTCOME_INACTIVE;
 }
 
@@ -143,14 +157,13 @@ static void observe_trouble(const struct scheduler *scheduler, const struct inst
 {
     _cleanup_(freep) char *why = NULL;
     const enum unit_outcome outcome = find_trouble(scheduler, instance, &why);
-    const bool ended = outcome == OUTCOME_FINISHED && has_ended(instance),
+    const bool ended = outcome == OUTCOME_FINISHED && has_ended(instance, watch),
                failed = outcome == OUTCOME_FAILED || outcome == OUTCOME_UNPLACED || ended;
 
     watch->up_ms = 0;
     if (ended) {
         free(why);
-        why = xasprintf("it has ended by itself on %s; a service that is to end needs Type=oneshot",
-                        scheduler_hostname(scheduler, instance->host->id));
+        why = ended_text(scheduler, instance);
     }
     if (outcome != OUTCOME_UNPLACED && failed && !instance->outdated && instance->host != NULL &&
         scheduler_unit_fate(scheduler, instance->host, instance->unit, instance->generation,
@@ -230,7 +243,7 @@ static void observe_updated(const struct scheduler *scheduler, uint64_t watch_ms
     /* An instance without a machine is about to get another one, and a new generation. */
     if (unit->target[0] != '\0' || unit->requirements->global)
         count_attempts(instance, watch);
-    if (is_as_wanted(instance, outcome) && watch->attempts < INSTANCE_ATTEMPTS_MAX)
+    if (is_as_wanted(instance, watch) && watch->attempts < INSTANCE_ATTEMPTS_MAX)
         observe_up(scheduler, unit->desired == UNIT_STATE_LAUNCHED && !instance->had_it ? watch_ms : 0,
                    instance->host, watch);
     else
@@ -248,7 +261,8 @@ static void observe_outdated(const struct scheduler *scheduler, const struct ins
     watch->generation = watch->run = watch->up_ms = 0;
     watch->attempts = 0;
     watch->placed = false;
-    if (is_as_wanted(instance, outcome_of(instance)) || (moves && instance_runs(scheduler, unit)))
+    watch->was_active = outcome_of(instance) == OUTCOME_ACTIVE;
+    if (is_as_wanted(instance, watch) || (moves && instance_runs(scheduler, unit)))
         set_state(watch, INSTANCE_GOOD, xstrdup(""));
     else
         observe_trouble(scheduler, instance, watch);
@@ -259,8 +273,7 @@ static bool is_steady(const struct instance *instance, const struct instance_wat
 {
     if (!instance->outdated)
         return watch->state == INSTANCE_GOOD || watch->state == INSTANCE_UNHEARD;
-    return host_report(instance->host, instance->unit->name) == NULL ||
-           is_as_wanted(instance, outcome_of(instance));
+    return host_report(instance->host, instance->unit->name) == NULL || is_as_wanted(instance, watch);
 }
 
 void instance_watch_update(const struct scheduler *scheduler, const struct registry_revision *rollout,
@@ -272,6 +285,7 @@ void instance_watch_update(const struct scheduler *scheduler, const struct regis
     if (watch->since != rollout->since) {
         watch->since = rollout->since;
         watch->attempts = 0;
+        watch->was_active = false; /* A user who resumes the rollout accepts the condition. */
         /* What was healthy with the new content when the rollout was resumed need not show that again. */
         if (!rollout->resumed || watch->outdated || watch->state != INSTANCE_GOOD)
             watch->generation = watch->run = watch->up_ms = 0;

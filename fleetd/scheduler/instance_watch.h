@@ -16,10 +16,13 @@ struct instance_watch {
     bool stale;  /* The unit's state may have changed since it was observed. */
     bool wanted; /* Some rollout has the instance; for the removal of the others. */
     enum instance_state state;
-    char *why;       /* Of the state, for people; "": it is good. */
-    bool placed;     /* A machine has carried out the new content. */
-    bool outdated;   /* The rollout has not updated the instance. */
-    uint64_t due_ms; /* When the state changes if nothing happens; UINT64_MAX: never. */
+    char *why;                         /* Of the state, for people; "": it is good. */
+    bool placed;                       /* A machine has carried out the new content. */
+    bool outdated;                     /* The rollout has not updated the instance. */
+    bool was_active;                   /* It was active with the old content. */
+    struct plan_recheck recheck;       /* See stricter_content.h. */
+    char recheck_hash[UNIT_HASH_SIZE]; /* The content that 'recheck' is about. */
+    uint64_t due_ms;                   /* When the state changes if nothing happens; UINT64_MAX: never. */
     /* With the new content, since the rollout began or was resumed: */
     uint64_t since;      /* registry_revision.since. */
     uint64_t generation; /* The watched one; 0: none. */
@@ -51,3 +54,12 @@ bool instance_runs(const struct scheduler *scheduler, const struct registry_unit
 /* Brings the watch up to date. 'watch_ms': the new content's UpdateWatchSec=. */
 void instance_watch_update(const struct scheduler *scheduler, const struct registry_revision *rollout,
                            uint64_t watch_ms, const struct instance *instance, struct instance_watch *watch);
+
+/* The watch of a unit that is not global; NULL: no rollout has it. */
+static inline struct instance_watch *scheduler_watch_of(const struct scheduler *scheduler, const char *unit)
+{
+    struct instance_watch *watch;
+
+    HASH_FIND_STR(scheduler->watches, unit, watch);
+    return watch;
+}

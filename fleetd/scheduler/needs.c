@@ -18,6 +18,17 @@ static bool is_over(const struct scheduler *scheduler, const struct service_unit
     return unit->waits_since_ms != 0 && scheduler->now_ms >= unit->waits_since_ms + limit_ms;
 }
 
+const char *scheduler_missing_service(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct service_unit *known =
+        unit->requirements->service.needs.count > 0 ? service_unit_find(scheduler, unit->name) : NULL;
+
+    for (size_t i = 0; known != NULL && i < known->need_count; i++)
+        if (!known->needs[i].service->active)
+            return known->needs[i].service->name;
+    return NULL;
+}
+
 const char *scheduler_awaited_service(const struct scheduler *scheduler, const struct host *host,
                                       const struct registry_unit *unit)
 {
@@ -30,10 +41,7 @@ const char *scheduler_awaited_service(const struct scheduler *scheduler, const s
         (known->has_run && host_is_assigned(host, unit->name, 0)) ||
         (moves && is_over(scheduler, known, NEEDS_MOVE_MS)))
         return NULL;
-    for (size_t i = 0; i < known->need_count; i++)
-        if (!known->needs[i].service->active)
-            return known->needs[i].service->name;
-    return NULL;
+    return scheduler_missing_service(scheduler, unit);
 }
 
 char *scheduler_awaited_service_text(const struct scheduler *scheduler, const char *name)

@@ -6,6 +6,7 @@
  * - A unit that has run since a user has started it, and only changes its machine, waits for NEEDS_MOVE_MS at
  * most: otherwise the loss of one machine could stop units for as long as a service is away that they did
  * well without.
+ * - A job waits in the queue, so that it takes no room from other units meanwhile.
  * - If units are stopped together, a service is stopped after the units that need it. */
 #pragma once
 
@@ -15,6 +16,8 @@
 #define NEEDS_STOP_MS \
     90000u /* The longest time that a stop waits for others: systemd's default for a stop. */
 
+/* A service that the unit needs and that has no active instance; NULL: none. */
+const char *scheduler_missing_service(const struct scheduler *scheduler, const struct registry_unit *unit);
 /* The service that the unit waits for before the host may start it; NULL: none. */
 const char *scheduler_awaited_service(const struct scheduler *scheduler, const struct host *host,
                                       const struct registry_unit *unit);

@@ -3,6 +3,7 @@
 
 #include "fleetd/scheduler/plan.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,8 +15,11 @@
 #include "fleetd/scheduler/failure_limit.h"
 #include "fleetd/scheduler/handover.h"
 #include "fleetd/scheduler/holders.h"
+#include "fleetd/scheduler/instance_watch.h"
 #include "fleetd/scheduler/job_moves.h"
 #include "fleetd/scheduler/machine_facts.h"
+#include "fleetd/scheduler/needs.h"
+#include "fleetd/scheduler/stricter_content.h"
 
 static const char *unavailable_text(const struct scheduler *scheduler, const struct registry_machine *machine,
                                     enum machine_state state)
@@ -138,6 +142,21 @@ static const char *planned_target(const struct scheduler *scheduler, const struc
     return unit->target;
 }
 
+/* Why a job that has no machine needs none yet; NULL: it does. The decision owns the text. */
+static const char *awaited_text(const struct scheduler *scheduler, const struct registry_unit *unit,
+                                struct decision *decision)
+{
+    const char *service =
+        unit->requirements->job.run_once && unit->desired == UNIT_STATE_LAUNCHED && unit->target[0] == '\0'
+            ? scheduler_missing_service(scheduler, unit)
+            : NULL;
+
+    if (service == NULL)
+        return NULL;
+    strlist_take(&decision->awaits, scheduler_awaited_service_text(scheduler, service));
+    return decision->awaits.items[decision->awaits.count - 1];
+}
+
 static void add_units(const struct scheduler *scheduler, bool drained, const bool *stays,
                       struct decision *decision)
 {
@@ -148,6 +167,7 @@ static void add_units(const struct scheduler *scheduler, bool drained, const boo
     for (size_t i = 0; i < count; i++) {
         bool away = drained && !(stays != NULL && stays[i]) && leaves_its_machine(scheduler, units[i]);
         const struct host *home = scheduler_home(scheduler, units[i]);
+        const struct instance_watch *watch = scheduler_watch_of(scheduler, units[i]->name);
 
         decision->units[i] = (struct plan_unit){
             .name = units[i]->name,
@@ -160,6 +180,9 @@ static void add_units(const struct scheduler *scheduler, bool drained, const boo
             .home = home != NULL ? home->id : NULL,
             .target = away ? NULL : planned_target(scheduler, units[i]),
             .launch = units[i]->runs.launch,
+            .awaits = awaited_text(scheduler, units[i], decision),
+            .recheck = scheduler_recheck(scheduler, units[i]),
+            .outdated = watch != NULL && watch->outdated && units[i]->target[0] != '\0',
             .pinned = scheduler_stays_lost(scheduler, units[i]) || (!drained && stays != NULL && stays[i]) ||
                       (drained && scheduler_keeps_job(scheduler, units[i])),
         };
@@ -186,6 +209,78 @@ const struct plan *scheduler_plan(const struct scheduler *borrowed)
     if (scheduler->decision == NULL)
         scheduler->decision = scheduler_decision_new(scheduler, false, NULL);
     return scheduler->decision->plan;
+}
+
+/* ---- a plan with changes that are not stored ---- */
+
+static int compare_unit(const void *name, const void *unit)
+{
+    return strcmp(name, ((const struct plan_unit *)unit)->name);
+}
+
+/* Whether the plan can tell that the change would stop the unit. It cannot for another scheduler, or if a
+ * peer (MachineOf=) has no place yet. */
+static bool is_at_risk(const struct scheduler *scheduler, const struct scheduler_trial *change)
+{
+    const struct requirements *after = change->requirements;
+
+    if (after == NULL || after->placement.scheduler != NULL || change->unit->target[0] == '\0' ||
+        change->unit->desired != UNIT_STATE_LAUNCHED)
+        return false;
+    for (size_t i = 0; i < after->machine_of.count; i++) {
+        const struct registry_unit *peer = registry_unit(scheduler->registry, after->machine_of.items[i]);
+
+        if (peer == NULL || peer->desired == UNIT_STATE_INACTIVE)
+            return false;
+    }
+    return plan_rechecks(plan_recheck_for(change->unit->requirements, after));
+}
+
+static struct decision *decide_with(const struct scheduler *scheduler, const struct scheduler_trial *changes,
+                                    size_t count)
+{
+    struct decision *decision = NEW0(struct decision);
+
+    add_machines(scheduler, false, decision);
+    add_units(scheduler, false, NULL, decision);
+    for (size_t i = 0; i < count; i++) {
+        struct plan_unit *unit = bsearch(changes[i].unit->name, decision->units, decision->facts.unit_count,
+                                         sizeof *decision->units, compare_unit);
+
+        assert(unit != NULL);
+        unit->holder_count = 0;
+        if (changes[i].requirements == NULL) {
+            unit->desired = UNIT_STATE_INACTIVE;
+            continue;
+        }
+        unit->recheck = plan_recheck_for(unit->requirements, changes[i].requirements);
+        unit->requirements = changes[i].requirements;
+    }
+    decision->plan = plan_new(&decision->facts);
+    return decision;
+}
+
+char *scheduler_try_changes(const struct scheduler *scheduler, const struct scheduler_trial *changes,
+                            size_t count)
+{
+    struct decision *decision = NULL;
+    char *why = NULL;
+
+    for (size_t i = 0; i < count && why == NULL; i++) {
+        const char *name = changes[i].unit->name;
+        const struct plan_change *change;
+
+        if (!is_at_risk(scheduler, &changes[i]))
+            continue;
+        if (decision == NULL)
+            decision = decide_with(scheduler, changes, count);
+        change =
+            plan_find_pending(decision->plan, name) != NULL ? plan_find_change(decision->plan, name) : NULL;
+        if (change != NULL)
+            why = xasprintf("%s would be stopped, because %s", name, change->reason);
+    }
+    scheduler_free_decision(decision);
+    return why;
 }
 
 /* ---- questions ---- */

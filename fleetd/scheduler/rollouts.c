@@ -15,6 +15,7 @@
 #include "fleetd/scheduler/plan.h"
 #include "fleetd/scheduler/rollout_deadline.h"
 #include "fleetd/scheduler/rollout_instances.h"
+#include "fleetd/scheduler/stricter_content.h"
 #include "fleetd/scheduler/tied_updates.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/replicas.h"
@@ -198,6 +199,9 @@ static void add_updates(const struct review *r, const struct rollout_step *step,
                 change = add_step(r, effect, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_UPDATE, "");
             change->start_first = first == 1;
             add_instance(change, instance->target, effect);
+            if (!r->unit->requirements->global)
+                scheduler_note_update(r->scheduler, registry_unit(r->scheduler->registry, instance->target),
+                                      r->rollout->content);
         }
     }
 }
@@ -213,9 +217,11 @@ static void add_followers(const struct review *r, const struct rollout_step *ste
         const struct registry_revision *rollout;
         size_t next = 0;
 
-        while ((follower = scheduler_tied_follower(r->scheduler, unit, &next, &root, &rollout)) != NULL)
+        while ((follower = scheduler_tied_follower(r->scheduler, unit, &next, &root, &rollout)) != NULL) {
             add_instance(add_step_of(root, rollout, effect, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_UPDATE, ""),
                          follower->name, effect);
+            scheduler_note_update(r->scheduler, follower, rollout->content);
+        }
     }
 }
 
@@ -488,8 +494,7 @@ void scheduler_drive_rollouts(struct scheduler *scheduler, struct effects *out)
         scheduler->placing_off)
         return;
     for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next) {
-        struct instance_watch *watch =
-            (struct instance_watch *)instance_watch_find(scheduler, mark->unit, "");
+        struct instance_watch *watch = scheduler_watch_of(scheduler, mark->unit);
 
         if (watch != NULL)
             watch->stale = true;

@@ -38,6 +38,21 @@ static void mark_services(struct scheduler *scheduler)
     }
 }
 
+/* The service has got its first active instance, or has lost the last one. */
+static void note_needers(struct scheduler *scheduler, const struct service *service)
+{
+    for (const struct service_link *need = service->needers; need != NULL; need = need->next) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, need->unit->name);
+
+        if (service->active)
+            scheduler_mark(scheduler, need->unit->name);
+        if (unit != NULL && unit->requirements->job.run_once && unit->target[0] == '\0') {
+            scheduler_forget_plan(scheduler);
+            scheduler->plan_wanted = true;
+        }
+    }
+}
+
 void scheduler_note_services(struct scheduler *scheduler)
 {
     struct service *service;
@@ -51,9 +66,8 @@ void scheduler_note_services(struct scheduler *scheduler)
         if (service->needers == NULL)
             continue;
         service->active = service_is_active(scheduler, service);
-        for (const struct service_link *need = service->needers;
-             need != NULL && !was_active && service->active; need = need->next)
-            scheduler_mark(scheduler, need->unit->name);
+        if (service->active != was_active)
+            note_needers(scheduler, service);
     }
 }
 

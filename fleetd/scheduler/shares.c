@@ -12,6 +12,7 @@
 #include "fleetd/scheduler/needs.h"
 #include "fleetd/scheduler/plan.h"
 #include "fleetd/scheduler/runs.h"
+#include "fleetd/scheduler/stricter_content.h"
 #include "fleetd/scheduler/templates.h"
 #include "fleetd/scheduler/withdrawal.h"
 
@@ -173,6 +174,10 @@ static void add_to_share(struct scheduler *scheduler, struct host *host, const s
 
     if (generation == 0 || host_is_assigned(host, unit->name, generation))
         return;
+    /* The new content is not started on a machine that it is about to leave. */
+    if (host_is_assigned(host, unit->name, 0) && plan_rechecks(scheduler_recheck(scheduler, unit)) &&
+        plan_find_change(scheduler_plan(scheduler), unit->name) != NULL)
+        return;
     /* A unit that was assigned once is not held back any more. */
     if (!host_is_assigned(host, unit->name, 0) && !scheduler_hands_over(scheduler, host, unit) &&
         must_wait(scheduler, host, unit))
@@ -264,7 +269,7 @@ static void send_first_share(struct scheduler *scheduler, struct host *host, str
  * it again. */
 static bool regains_unit(const struct scheduler *scheduler, const struct host *host)
 {
-    const struct plan *plan;
+    const struct plan_change *change;
 
     for (const struct host_report *entry = host->reports; entry != NULL; entry = entry->hh.next) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, entry->unit);
@@ -272,11 +277,10 @@ static bool regains_unit(const struct scheduler *scheduler, const struct host *h
         if (unit == NULL || unit->target[0] != '\0' || unit->requirements->global ||
             unit->desired == UNIT_STATE_INACTIVE || !report_is_up(host_report(host, entry->unit)))
             continue;
-        plan = scheduler_plan(scheduler); /* Only made if there is such a unit, because it is costly. */
-        for (size_t i = 0; i < plan->change_count; i++)
-            if (streq(plan->changes[i].unit, entry->unit) && plan->changes[i].to != NULL &&
-                streq(plan->changes[i].to, host->id))
-                return true;
+        /* The plan is only made if there is such a unit, because it is costly. */
+        change = plan_find_change(scheduler_plan(scheduler), entry->unit);
+        if (change != NULL && change->to != NULL && streq(change->to, host->id))
+            return true;
     }
     return false;
 }

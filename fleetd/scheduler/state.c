@@ -108,6 +108,7 @@ void scheduler_free_decision(struct decision *decision)
     plan_free(decision->plan);
     free(decision->units);
     free(decision->avoided);
+    strlist_done(&decision->awaits);
     free(decision->labels);
     free(decision->machines);
     free(decision);

@@ -40,7 +40,8 @@ struct decision {
     struct plan_machine *machines;
     struct plan_label *labels;
     struct plan_unit *units;
-    const char **avoided; /* Machine ids that units avoid, unit by unit. */
+    const char **avoided;  /* Machine ids that units avoid, unit by unit. */
+    struct strlist awaits; /* The texts of plan_unit.awaits. */
     struct plan_facts facts;
     struct plan *plan;
 };

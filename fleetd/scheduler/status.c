@@ -13,6 +13,7 @@
 #include "fleetd/scheduler/drain.h"
 #include "fleetd/scheduler/failure_detector.h"
 #include "fleetd/scheduler/failure_limit.h"
+#include "fleetd/scheduler/handover.h"
 #include "fleetd/scheduler/held_back.h"
 #include "fleetd/scheduler/holders.h"
 #include "fleetd/scheduler/job_moves.h"
@@ -24,6 +25,7 @@
 #include "fleetd/scheduler/separated_units.h"
 #include "fleetd/scheduler/shares.h"
 #include "fleetd/scheduler/timers.h"
+#include "fleetd/scheduler/unit_fate.h"
 #include "fleetd/scheduler/unreachable.h"
 
 static void set_outcome(struct scheduler_status *status, enum unit_outcome outcome, char *reason)
@@ -155,6 +157,9 @@ char *scheduler_failure_text(const struct scheduler *scheduler, const char *mach
     _cleanup_(freep) char *apart = scheduler_separated_text(scheduler, unit, machine_id, report->error);
     const size_t size = strlen(report->error);
 
+    if (scheduler_has_ended(unit, report))
+        return report->skipped[0] != '\0' ? xasprintf("%s is not met", report->skipped)
+                                          : xstrdup("it ended at once");
     if (apart != NULL)
         return xasprintf("%.*s; %s", (int)(size - str_has_suffix(report->error, ".")), report->error, apart);
     if (size > 0)
@@ -372,6 +377,16 @@ static char *placed_failure_text(const struct scheduler *scheduler, const struct
     return TAKE_PTR(text);
 }
 
+/* Whether the unit has ended, or was skipped, on a machine that was to take it over. A unit that can go back
+ * has not failed before it avoids that machine: it may be tried on another one. */
+static bool has_not_taken_over(const struct scheduler *scheduler, const struct registry_unit *unit,
+                               const struct scheduler_report *report)
+{
+    return scheduler_has_ended(unit, report) && scheduler_is_handed_over(scheduler, unit) &&
+           (scheduler_home(scheduler, unit) == NULL ||
+            scheduler_avoids(scheduler, unit, unit->target) != NULL);
+}
+
 static void status_placed(struct scheduler_status *status, const struct scheduler *scheduler,
                           const struct registry_unit *unit)
 {
@@ -405,6 +420,8 @@ static void status_placed(struct scheduler_status *status, const struct schedule
         return;
     }
     outcome = report_outcome(unit->desired, report);
+    if (has_not_taken_over(scheduler, unit, report))
+        outcome = OUTCOME_FAILED;
     if (outcome == OUTCOME_FAILED && scheduler_may_restart(scheduler, unit))
         set_outcome(
             status, OUTCOME_WAITING,

@@ -3,20 +3,16 @@
 
 #include "fleetd/scheduler/takeover.h"
 
-#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/scheduler/failure_limit.h"
 #include "fleetd/scheduler/handover.h"
 #include "fleetd/scheduler/status.h"
-#include "fleetd/scheduler/unit_fate.h"
 
 static void avoid_new_machine(struct scheduler *scheduler, const struct registry_unit *unit,
                               struct effects *out)
 {
     const struct scheduler_report *report = scheduler_report(scheduler, unit->target, unit->name);
-    _cleanup_(freep) char *why = scheduler_has_ended(unit, report)
-                                     ? xstrdup("it ended at once")
-                                     : scheduler_failure_text(scheduler, unit->target, unit, report);
+    _cleanup_(freep) char *why = scheduler_failure_text(scheduler, unit->target, unit, report);
 
     scheduler_avoid_unable(scheduler, unit, "could not run", why, out);
 }

@@ -7,8 +7,8 @@
 
 bool scheduler_has_ended(const struct registry_unit *unit, const struct scheduler_report *report)
 {
-    return str_has_suffix(unit->name, ".service") && !unit->requirements->job.ends &&
-           report_outcome(unit->desired, report) == OUTCOME_FINISHED && report->skipped[0] == '\0';
+    return !unit->requirements->job.ends && report_outcome(unit->desired, report) == OUTCOME_FINISHED &&
+           (str_has_suffix(unit->name, ".service") || report->skipped[0] != '\0');
 }
 
 /* A state that began at 'since_ms' counts after 'ms'. */

@@ -20,6 +20,6 @@ enum unit_fate scheduler_unit_fate(const struct scheduler *scheduler, const stru
                                    const struct registry_unit *unit, uint64_t generation,
                                    uint64_t *ret_due_ms);
 
-/* Whether the service has ended without a failure, although its command was to run on (it has no
- * Type=oneshot). */
+/* Whether the unit is inactive without a failure, although it was to run on (it has no Type=oneshot): its
+ * command has ended, or systemd has skipped it. */
 bool scheduler_has_ended(const struct registry_unit *unit, const struct scheduler_report *report);

@@ -4,17 +4,19 @@
 from __future__ import annotations
 
 import json
+import re
 import subprocess
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from typing import Any
 
 from fleet import Cluster, write_service
-from lab import wait_until
-from testing import Needs
+from lab import Host, wait_until
+from testing import Needs, lab_test
 from witness import homes, lives
 
 SHARED = True
-NEEDS = Needs(hosts=3)
+NEEDS = Needs(hosts=3, conf={"agent_ttl": "15s"})  # No machine is lost while a new leader is elected.
 GOOD = "/bin/sleep infinity"
 NEWER = "/bin/sleep 100000"
 BAD = "/bin/false"
@@ -143,7 +145,37 @@ def test_failures_that_are_passed_over_are_told(cluster: Cluster) -> None:
     failed = cluster.ctl(one, "apply", path, check=False)
     assert failed.returncode == 1 and "rolled out (revision 2); failed: web@1.service" in failed.stdout, failed
     assert "The last journal entries of web@3.service" in failed.stdout, failed
+    again = cluster.ctl(one, "apply", path, check=False)
+    assert again.returncode == 1 and "web@1.service has failed" in again.stderr, again
     cluster.ctl(one, "destroy", "web@")
+
+
+def test_a_failed_job_fails_every_apply(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    path = write_service(one, "migrate.service", {"RunOnce": "yes"}, BAD, {"Type": "oneshot"})
+    for _ in range(2):
+        failed = cluster.ctl(one, "apply", path, check=False)
+        assert failed.returncode == 1 and "exit status 1" in failed.stderr, failed
+    cluster.ctl(one, "destroy", "migrate")
+
+
+def test_content_that_systemd_skips_is_not_healthy(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    for name, options, condition in (("skip@.service", {"Replicas": "3"}, "[Unit]\nConditionPathExists=/nowhere\n"),
+                                     ("skip@.service", {"Replicas": "3"}, "[Service]\nExecCondition=/bin/false\n"),
+                                     ("skip@.service", {"Replicas": "2", "UpdateOrder": "start-first"},
+                                      "[Unit]\nConditionPathExists=/nowhere\n"),
+                                     ("skip.service", {"Global": "yes"}, "[Unit]\nConditionPathExists=/nowhere\n")):
+        path = write(cluster, options | {"UpdateWatchSec": "0"}, name=name)
+        cluster.ctl(one, "apply", path)
+        one.write(path, one.read(path) + condition)
+        failed = cluster.ctl(one, "apply", path, check=False)
+        assert failed.returncode == 1 and "is not met" in failed.stderr, failed
+        assert programs(cluster, "skip*") == {GOOD: 2}
+        cluster.ctl(one, "destroy", name)
+    # A new global unit may choose its machines by a condition.
+    cluster.ctl(one, "apply", path)
+    cluster.ctl(one, "destroy", name)
 
 
 def test_a_replica_that_was_removed_is_no_error(cluster: Cluster) -> None:
@@ -190,6 +222,7 @@ def test_the_first_ones_are_seen_before_the_others(cluster: Cluster) -> None:
     halted = cluster.ctl(one, "apply", path, check=False)
     assert halted.returncode == 1 and "UpdateCanary=1" in halted.stderr, halted
     assert programs(cluster) == {GOOD: 3, NEWER: 1}
+    assert "is paused" in cluster.ctl(one, "start", "--replace", path).stderr
     cluster.ctl(two, "scale", "web@=5")
     assert programs(cluster) == {GOOD: 4, NEWER: 1}  # A new replica gets what was healthy before.
     assert "rolled out" in cluster.ctl(two, "resume", "web@").stdout
@@ -257,6 +290,18 @@ def test_a_restart_goes_step_by_step(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@")
 
 
+def test_a_restart_by_pattern_or_label_goes_step_by_step(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    for chosen in (["web@*"], ["--label=app=shop"], ["web@3", "web@"]):
+        cluster.ctl(one, "start", write(cluster, {"Replicas": "3", "Labels": "app=shop", "UpdateWatchSec": "1h"}))
+        before = lives(cluster.hosts, "web@*")
+        cluster.ctl(one, "restart", "--no-block", *chosen)
+        wait_until(lambda: cluster.ctl(one, "list-rollouts").stdout, 10, "a watched replica", accept=lambda text: "must run for" in text)
+        after = lives(cluster.hosts, "web@*")
+        assert sum(after.get(unit) != before[unit] for unit in before) == 1, (chosen, before, after)
+        cluster.ctl(one, "destroy", "web@")
+
+
 def test_a_folder_is_applied(cluster: Cluster) -> None:
     """What a timer starts is not started; unchanged units are left alone; and what is no unit file is left out."""
     one = cluster.hosts[0]
@@ -298,7 +343,7 @@ def test_somebody_else_was_faster(cluster: Cluster) -> None:
 
 
 def test_only_what_came_from_the_folder_is_pruned(cluster: Cluster) -> None:
-    """A folder is recognised by its name and its units, on whatever host it is."""
+    """A folder is recognised by its path and its units, on whatever host it is."""
     one, two, _ = cluster.hosts
     for host in (one, two):
         host.run(["rm", "-rf", "/root/units"])
@@ -335,6 +380,23 @@ def test_folders_with_a_common_unit_prune_nothing_of_each_other(cluster: Cluster
     one.run(["rm", "/root/first/a2.service"])
     assert "Destroyed a2.service" in cluster.ctl(one, "apply", "--prune", "/root/first").stdout
     cluster.ctl(one, "destroy", "common", "a1", "b1")
+
+
+def test_a_folder_is_told_from_its_namesakes(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+
+    def pruned(folder: str, *names: str) -> list[str]:
+        one.run(["rm", "-rf", folder])
+        for name in names:
+            one.write(f"{folder}/f-{name}.service", f"[Service]\nExecStart={GOOD}\n[X-Fleet]\nUpdateWatchSec=0\n")
+        return re.findall(r"Destroyed f-(\w+)", cluster.ctl(one, "apply", "--prune", folder).stdout)
+
+    assert pruned("/root/live/units", "common", "live") == pruned("/root/staging/units", "common", "staging") == []
+    assert pruned("/root/single", "old") == [] and pruned("/root/single", "renamed") == ["old"]
+    one.run(["mkdir", "-p", "/root/shop/.git", "/root/clone/.git", "/root/blog/.git"])
+    assert pruned("/root/shop/units", "a", "b") == pruned("/root/blog/units", "c", "d") == []
+    assert pruned("/root/clone/units", "a") == ["b"]
+    cluster.ctl(one, "destroy", "f-*")
 
 
 def test_history_says_who_did_what(cluster: Cluster) -> None:
@@ -504,23 +566,52 @@ def test_a_socket_unit_holds_the_visitors(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@.socket", "web@.service")
 
 
-def test_another_leader_goes_on(cluster: Cluster) -> None:
-    """Every second or so the leader loses its daemon, or is frozen."""
-    one = cluster.hosts[0]
-    path = write(cluster, {"Replicas": "4"})
-    cluster.ctl(one, "apply", path)
-    write(cluster, {"Replicas": "4"}, NEWER)
-    cluster.ctl(one, "apply", "--no-block", path)
-    fewest = 4
-    for _ in range(3):
-        leader = cluster.wait_leader(deadline_s=30)
+@contextmanager
+def without(leader: Host, fault: str) -> Iterator[None]:
+    if fault == "killed":
         leader.run(["systemctl", "kill", "-s", "KILL", "fleetd"])
-        fewest = min(fewest, count_running(cluster, "web@*"))
-        wait_until(lambda: leader.main_pid("fleetd.service"), 20, "fleetd to be back", accept=lambda pid: pid != 0)
-    cluster.wait_ready()
+        yield
+        return
+    begin, end = (leader.freeze, leader.thaw) if fault == "frozen" else (leader.cut, leader.mend)
+    begin()
+    try:
+        yield
+    finally:
+        end()
+
+
+def lose_leaders(cluster: Cluster, faults: Sequence[str]) -> None:
+    """One fault in each step of a rollout. An updated replica is not active before the test has opened its gate."""
+    one, options = cluster.hosts[0], {"Replicas": str(len(faults)), "UpdateWatchSec": "1s"}
+    cluster.wait_voters(3)
+    cluster.ctl(one, "apply", write(cluster, options))
+    untouched = lives(cluster.hosts, "web@*")
+    gate = {"ExecStartPre": "/bin/sh -c 'until rm /run/gate-%n 2>/dev/null; do sleep 0.1; done'"}
+    cluster.ctl(one, "apply", "--no-block", write_service(one, "web@.service", options, NEWER, gate))
+    for fault in faults:
+        [(home, unit)] = wait_until(lambda: [(host, unit) for host in cluster.hosts for unit in untouched
+                                             if host.show(unit, "SubState") == "start-pre"], 30, "the next step")
+        del untouched[unit]
+        leader = cluster.wait_leader(deadline_s=30)
+        with without(leader, fault):
+            asked = next(host for host in cluster.hosts if host is not leader)
+            wait_until(lambda: cluster.ctl(asked, "set", "failure_limit_burst="), 30, "another leader")
+        cluster.wait_ready()
+        assert untouched.items() <= lives(cluster.hosts, "web@*").items() and count_running(cluster, "web@*") >= len(faults) - 1
+        home.write(f"/run/gate-{unit}", "")
     wait_until(lambda: newest(cluster)["state"], 60, "the rollout to end", accept=lambda state: state == "done")
-    assert fewest >= 3 and programs(cluster) == {NEWER: 4}, fewest
+    assert programs(cluster) == {NEWER: len(faults)}
     cluster.ctl(one, "destroy", "web@")
+
+
+def test_another_leader_goes_on(cluster: Cluster) -> None:
+    lose_leaders(cluster, ("killed", "frozen", "cut off"))
+
+
+@lab_test(deadline_s=240, long=True)
+def test_each_fault_of_the_leader_in_each_step(cluster: Cluster) -> None:
+    lose_leaders(cluster, ("frozen", "cut off", "killed"))
+    lose_leaders(cluster, ("cut off", "killed", "frozen"))
 
 
 def test_a_global_unit_is_updated_host_by_host(cluster: Cluster) -> None:

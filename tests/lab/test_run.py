@@ -13,7 +13,7 @@ import subprocess
 import time
 
 import sanitizers
-from fleet import Cluster
+from fleet import Cluster, write_service
 from lab import Host, wait_until
 from testing import Needs, NotHere, lab_test
 
@@ -60,6 +60,32 @@ def nothing_is_left(cluster: Cluster) -> None:
     for host in cluster.hosts:
         wait_until(lambda: host.run(["ls", "/run/fleet/units"]).stdout, 10, f"no unit file on {host.name}",
                    accept=lambda files: "run-" not in files)
+
+
+def test_a_job_that_systemd_retries_succeeds_once(cluster: Cluster) -> None:
+    """Between two tries the unit is inactive for a moment."""
+    one = cluster.hosts[0]
+    for number in range(12):
+        done = cluster.ctl(one, "run", "--wait", f"--machine={one.name}", "-p", "Restart=on-failure", "sh", "-c",
+                           f"echo >>/root/tries{number}; test $(wc -l </root/tries{number}) -ge 3", input="")
+        assert "interrupted" not in done.stderr and one.read(f"/root/tries{number}") == "\n" * 3, done
+    failed = run(cluster, "-p", "Restart=on-failure", "sh", "-c", "exit 2")
+    assert failed.returncode == 2 and "interrupted" not in failed.stderr, failed
+
+
+def test_a_skipped_job_was_not_interrupted(cluster: Cluster) -> None:
+    skipped = cluster.ctl(cluster.hosts[0], "run", "--wait", "-p", "ConditionPathExists=/nowhere", "true", check=False, input="")
+    assert skipped.returncode == 1 and "is not met" in skipped.stderr and "interrupted" not in skipped.stderr, skipped
+
+
+def test_jobs_that_wait_for_a_service_take_no_room(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    waiting = begin(cluster, "--times=3", "-p", "Needs=db", "-p", "ReserveMemory=51%", "true")
+    wait_until(lambda: cluster.ctl(one, "list-runs").stdout, 10, "the jobs to wait", accept=lambda text: text.count("it needs db") == 3)
+    cluster.ctl(one, "start", write_service(one, "db.service", {"Announce": "5432", "ReserveMemory": "51%"}))
+    _, errors = rest(waiting)
+    assert waiting.returncode == 0, errors
+    cluster.ctl(one, "destroy", "db")
 
 
 def test_words_arrive_as_they_are(cluster: Cluster) -> None:

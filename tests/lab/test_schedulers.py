@@ -50,6 +50,16 @@ def hosts_of(cluster: Cluster, names: list[str]) -> set[str]:
     return {host for copies in homes(cluster.hosts, *names).values() for host in copies}
 
 
+def test_new_content_starts_first_on_another_machine(cluster: Cluster) -> None:
+    one, options = cluster.hosts[0], {"Scheduler": "packer", "UpdateOrder": "start-first", "UpdateWatchSec": "1s"}
+    with scheduler(one, "packer"):
+        cluster.ctl(one, "apply", write_service(one, "db.service", options))
+        before = lives(cluster.hosts, "db.service")
+        assert cluster.ctl(one, "apply", write_service(one, "db.service", options, "/bin/false"), check=False).returncode == 1
+        assert lives(cluster.hosts, "db.service") == before
+    cluster.ctl(one, "destroy", "db")
+
+
 def test_packing_beside_spreading(cluster: Cluster) -> None:
     packed, spread = ([f"{kind}{number}.service" for number in range(6)] for kind in ("packed", "spread"))
     with scheduler(cluster.hosts[0], "packer") as said:

@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* New content that asks more of a machine than the old one: a larger reservation, or other rules about its
+ * neighbours. When a rollout gives an instance such content, the planner checks the instance's machine again.
+ * If it does not fit, that instance leaves, and no other unit. */
+#pragma once
+
+#include "fleetd/scheduler/state.h"
+
+/* A step of a rollout is about to give the instance this content. */
+void scheduler_note_update(struct scheduler *scheduler, const struct registry_unit *instance,
+                           const struct registry_content *content);
+
+/* What the planner must check again: nothing once the instance's machine was sent the content. */
+struct plan_recheck scheduler_recheck(const struct scheduler *scheduler,
+                                      const struct registry_unit *instance);
+
+/* Marks the instances with such a check, because their shares depend on the plan. */
+void scheduler_mark_rechecked(struct scheduler *scheduler);
