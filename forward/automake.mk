@@ -6,6 +6,7 @@ forward_libforward_a_SOURCES = \
 	forward/kernel.c forward/kernel.h \
 	forward/nft.c forward/nft.h \
 	forward/packet.c forward/packet.h \
+	forward/pools.c forward/pools.h \
 	forward/rules.c forward/rules.h
 
 libexec_PROGRAMS += forward/fleet-forward

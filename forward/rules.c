@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/hex.h"
 #include "base/str.h"
+#include "forward/pools.h"
 
 #define REFUSED_FOR "5s"
 
@@ -105,64 +106,43 @@ static const char *address_in(const struct network *network, const Fleet__Servic
     return NULL;
 }
 
-static bool has_port(const Fleet__ServiceInstance *instance, const Fleet__ServicePort *port)
+/* Sends new connections to the pool's ports to one of its targets. */
+static void add_pool(struct strbuf *to, const struct network *network, const char *chain,
+                     const struct pool *pool)
 {
-    for (size_t i = 0; i < instance->n_ports; i++)
-        if (instance->ports[i]->port == port->port && instance->ports[i]->udp == port->udp)
-            return true;
-    return false;
-}
-
-/* Sends new connections to the port to the instances that have it. */
-static void add_port(struct strbuf *to, const struct network *network, const char *chain,
-                     const Fleet__ServiceRecord *record, const Fleet__ServicePort *port)
-{
-    struct strbuf targets = {0};
+    _cleanup_(freep) char *ports = strlist_join(&pool->ports, ", ");
+    _cleanup_(strbuf_done) struct strbuf targets = {0};
+    const bool several = pool->ports.count > 1;
     size_t count = 0;
 
-    for (size_t i = 0; i < record->n_instances; i++) {
-        const char *address = address_in(network, record->instances[i]);
+    for (size_t i = 0; i < pool->target_count; i++) {
+        const char *address = address_in(network, pool->targets[i].instance);
 
-        if (address != NULL && has_port(record->instances[i], port)) {
-            strbuf_addf(&targets, "%s%zu : %s . %" PRIu32, count > 0 ? ", " : "", count, address, port->port);
+        if (address != NULL) {
+            strbuf_addf(&targets, "%s%zu : %s . %" PRIu32, count > 0 ? ", " : "", count, address,
+                        pool->targets[i].port);
             count++;
         }
     }
     if (count > 0)
-        strbuf_addf(to,
-                    "add rule %s fleet %s %s dport %" PRIu32 " dnat to numgen random mod %zu map { %s }; ",
-                    family_of(network), chain, port->udp ? "udp" : "tcp", port->port, count, targets.text);
-    strbuf_done(&targets);
-}
-
-/* Whether an instance before this one, or a port before this one, has the same port. */
-static bool is_repeated(const Fleet__ServiceRecord *record, size_t instance, size_t port)
-{
-    const Fleet__ServicePort *wanted = record->instances[instance]->ports[port];
-
-    for (size_t i = 0; i < instance; i++)
-        if (has_port(record->instances[i], wanted))
-            return true;
-    for (size_t i = 0; i < port; i++)
-        if (record->instances[instance]->ports[i]->port == wanted->port &&
-            record->instances[instance]->ports[i]->udp == wanted->udp)
-            return true;
-    return false;
+        strbuf_addf(to, "add rule %s fleet %s %s dport %s%s%s dnat to numgen random mod %zu map { %s }; ",
+                    family_of(network), chain, pool->udp ? "udp" : "tcp", several ? "{ " : "", ports,
+                    several ? " }" : "", count, targets.text);
 }
 
 char *rules_serve(const struct network *network, const Fleet__ServiceRecord *record)
 {
     const char *family = family_of(network);
     _cleanup_(freep) char *chain = chain_of(network, record->address);
+    _cleanup_(pools_done) struct pools pools = {0};
     struct strbuf text = {0};
 
     if (chain == NULL)
         return NULL;
     add_chain(&text, family, chain, "");
-    for (size_t i = 0; i < record->n_instances; i++)
-        for (size_t j = 0; j < record->instances[i]->n_ports; j++)
-            if (!is_repeated(record, i, j))
-                add_port(&text, network, chain, record, record->instances[i]->ports[j]);
+    pools_init(&pools, record);
+    for (size_t i = 0; i < pools.count; i++)
+        add_pool(&text, network, chain, &pools.items[i]);
     add_refusal(&text, family, chain);
     strbuf_addf(&text, "add element %s fleet services { %s : goto %s }", family, record->address, chain);
     return strbuf_take(&text);

@@ -14,6 +14,9 @@
 /* So many bytes of instances are in a record at most: it must fit into a frame. */
 #define RECORD_BYTES_MAX (1024u * 1024)
 
+/* A record lists so many announced ports at most. Further ones are served only while their unit is active. */
+#define RECORD_PORTS_MAX 16384u
+
 /* ---- which instances there are ---- */
 
 enum presence {
@@ -158,6 +161,98 @@ bool service_is_unknown(const struct scheduler *scheduler, const struct service 
     return false;
 }
 
+/* ---- groups of ports ---- */
+
+/* Gives texts the numbers from 1 on, in the order in which they come. */
+struct numbered {
+    char *text;
+    uint32_t number;
+    UT_hash_handle hh;
+};
+
+static uint32_t number_of(struct numbered **all, const char *text)
+{
+    struct numbered *found;
+
+    HASH_FIND_STR(*all, text, found);
+    if (found == NULL) {
+        found = NEW0(struct numbered);
+        found->text = xstrdup(text);
+        found->number = HASH_COUNT(*all) + 1;
+        HASH_ADD_KEYPTR(hh, *all, found->text, strlen(found->text), found);
+    }
+    return found->number;
+}
+
+static void numbered_clear(struct numbered **all)
+{
+    struct numbered *one = *all, *next;
+
+    HASH_CLEAR(hh, *all);
+    for (; one != NULL; one = next) {
+        next = one->hh.next;
+        free(one->text);
+        free(one);
+    }
+}
+
+/* Ports of one protocol are in a group if they have the same name, or no name and the same template. A unit
+ * has at most one port in each group (units/service.c). */
+static uint32_t group_of(struct numbered **groups, const char *unit, const char *port_name, bool udp)
+{
+    _cleanup_(freep) char *template = port_name[0] == '\0' ? unit_name_template(unit) : NULL;
+    const char *owner = template != NULL ? template : unit;
+    _cleanup_(freep) char *key = xasprintf("%d %s", udp, port_name[0] != '\0' ? port_name : owner);
+
+    return number_of(groups, key);
+}
+
+static void set_groups(struct numbered **groups, Fleet__ServiceInstance *instance)
+{
+    for (size_t i = 0; i < instance->n_ports; i++)
+        instance->ports[i]->group =
+            group_of(groups, instance->unit, instance->ports[i]->name, instance->ports[i]->udp);
+}
+
+static Fleet__ServicePort *new_port(const struct announced_port *announced, uint32_t group)
+{
+    Fleet__ServicePort *port = NEW0(Fleet__ServicePort);
+
+    fleet__service_port__init(port);
+    port->port = announced->port;
+    port->udp = announced->udp;
+    port->group = group;
+    return port;
+}
+
+/* Lists the ports of all stored units of the service, each number of a group once. */
+static void fill_announced(const struct scheduler *scheduler, const struct service *service,
+                           struct numbered **groups, Fleet__ServiceRecord *record)
+{
+    _cleanup_(numbered_clear) struct numbered *listed = NULL;
+    size_t capacity = 0;
+
+    for (const struct service_link *link = service->announcers; link != NULL; link = link->next) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, link->unit->name);
+        const size_t count = unit != NULL ? unit->requirements->service.port_count : 0;
+
+        for (size_t i = 0; i < count && record->n_announced < RECORD_PORTS_MAX; i++) {
+            const struct announced_port *port = &unit->requirements->service.ports[i];
+            _cleanup_(freep) char *key = NULL;
+            unsigned group;
+
+            if (!service_has_port(service->name, unit->name, port))
+                continue;
+            group = group_of(groups, unit->name, port->name, port->udp);
+            key = xasprintf("%u %u", group, port->port);
+            if (number_of(&listed, key) <= record->n_announced)
+                continue;
+            GROW(record->announced, capacity, record->n_announced + 1);
+            record->announced[record->n_announced++] = new_port(port, group);
+        }
+    }
+}
+
 /* ---- the record ---- */
 
 static Fleet__ServiceInstance *new_instance(const struct registry_machine *machine)
@@ -183,11 +278,8 @@ static void add_ports(Fleet__ServiceInstance *instance, const char *service,
 
         if (!service_has_port(service, instance->unit, &rules->ports[i]))
             continue;
-        port = NEW0(Fleet__ServicePort);
-        fleet__service_port__init(port);
+        port = new_port(&rules->ports[i], 0);
         port->name = xstrdup(rules->ports[i].name);
-        port->port = rules->ports[i].port;
-        port->udp = rules->ports[i].udp;
         instance->ports[instance->n_ports++] = port;
     }
 }
@@ -210,6 +302,7 @@ static void fill_service(const struct scheduler *scheduler, const struct service
 {
     const char *address = registry_service_address(scheduler->registry, service->name);
     struct place_list list = {0};
+    _cleanup_(numbered_clear) struct numbered *groups = NULL;
     size_t bytes = 0;
 
     for (const struct service_link *link = service->announcers; link != NULL; link = link->next) {
@@ -220,13 +313,18 @@ static void fill_service(const struct scheduler *scheduler, const struct service
         record->exists = true;
         add_places(scheduler, known, &list);
     }
-    if (address != NULL)
+    if (address != NULL) {
         record->address = xstrdup(address);
+        fill_announced(scheduler, service, &groups, record);
+        bytes = fleet__service_record__get_packed_size(record);
+    }
     record->instances = xcalloc(list.count, sizeof *record->instances);
     record->leaving = xcalloc(list.count, sizeof *record->leaving);
     for (size_t i = 0; i < list.count && bytes < RECORD_BYTES_MAX; i++) {
         Fleet__ServiceInstance *instance = new_unit_instance(scheduler, service->name, &list.items[i]);
 
+        if (address != NULL)
+            set_groups(&groups, instance);
         bytes += fleet__service_instance__get_packed_size(instance);
         if (list.items[i].presence == PRESENT || list.present == 0)
             record->instances[record->n_instances++] = instance;

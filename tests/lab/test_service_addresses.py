@@ -24,7 +24,7 @@ class Handler(socketserver.StreamRequestHandler):
 class Server(socketserver.ThreadingTCPServer):
     allow_reuse_address = True
     request_queue_size = 64
-server = Server(("", 8080), Handler)
+server = Server(("", int(sys.argv[2]) if sys.argv[2:] else 8080), Handler)
 socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM).sendto(b"READY=1", os.environ["NOTIFY_SOCKET"])
 server.serve_forever()
 """
@@ -35,7 +35,7 @@ import collections, os, socket, sys
 seen = collections.Counter()
 while not os.path.exists("/run/enough"):
     try:
-        with socket.create_connection((sys.argv[1], 8080), timeout=10) as s:
+        with socket.create_connection((sys.argv[1], int(sys.argv[2]) if sys.argv[2:] else 8080), timeout=10) as s:
             seen[s.makefile().readline().strip() or "nothing"] += 1
     except OSError as error:
         seen[repr(error)] += 1
@@ -143,6 +143,53 @@ def test_no_connection_is_refused_during_a_rollout(cluster: Cluster) -> None:
         seen = seen_by(host)
         print(f"       {host.name}: {sum(seen.values())} connections during the rollout")
         assert all(answer.endswith(("first", "second")) for answer in seen), seen
+
+
+@lab_test(deadline_s=120)
+def test_instances_with_ports_of_their_own(cluster: Cluster) -> None:
+    """The client knows only the port of web@1. Nothing listens at the other announced ports, so a mix-up would be refused."""
+    one = cluster.hosts[0]
+
+    def write(version: str, port: str) -> str:
+        return write_service(one, "web@.service", {"Replicas": "3", "Announce": f"{port} admin:909%i 707%i/udp",
+                                                   "UpdateOrder": "start-first", "UpdateWatchSec": "200ms"},
+                             f"/usr/bin/python3 /root/server.py {version}-%i 808%i", {"Type": "notify"})
+
+    def wait_answers(*expected: str) -> None:
+        before = wait_until(lambda: seen_by(one), 15, "an answer")
+        wait_until(lambda: {answer.split()[-1] for answer, count in seen_by(one).items() if count > before.get(answer, 0)},
+                   15, f"new answers of {expected}", accept=lambda new: new >= set(expected))
+
+    for host in cluster.hosts:
+        host.write("/root/server.py", SERVER)
+    install_names(one, cluster.build)
+    cluster.ctl(one, "set", f"service_network={NETWORK}")
+    cluster.ctl(one, "start", write("first", "http:808%i"))
+    address = address_of(cluster, "web")
+    wait_until(lambda: one.run(["getent", "hosts", "web.fleet.internal"], check=False).stdout, 15, "the service address",
+               accept=lambda found: address in found)
+    wait_until(lambda: ask(one, address, 8081), 15, "an answer", accept=lambda answer: "first" in answer)
+    one.write("/root/client.py", CLIENT)
+    one.run(["systemd-run", "--quiet", "--unit=client", "/usr/bin/python3", "/root/client.py", address, "8081"])
+    wait_answers("first-1", "first-2", "first-3")
+    cluster.ctl(one, "apply", write("second", "http:808%i"))
+    wait_answers("second-1", "second-2", "second-3")
+    cluster.ctl(one, "drain", cluster.wait_active("web@1.service")[0].name)
+    wait_answers("second-1", "second-2", "second-3")
+    cluster.ctl(one, "stop", "web@1.service")
+    wait_answers("second-2", "second-3")
+    one.systemctl("stop", "client")
+    seen = seen_by(one)
+    print(f"       {sum(seen.values())} connections during a rollout, a drain and a stop")
+    assert all(answer.startswith("node") for answer in seen), seen
+
+    # Ports without a name belong together within a template, and not beyond it.
+    cluster.ctl(one, "apply", write("third", "808%i"))
+    cluster.ctl(one, "stop", "web@1.service")
+    cluster.ctl(one, "start", write_service(one, "web.service", {"Announce": "6000"}))
+    wait_until(lambda: {ask(one, address, 8081).split()[-1] for _ in range(8)}, 15, "both instances to answer",
+               accept=lambda answers: answers == {"third-2", "third-3"})
+    assert {ask(one, address, port) for port in (6000, 9091, 7071, 8084) * 2} == {"ConnectionRefusedError"}
 
 
 @lab_test(deadline_s=120)

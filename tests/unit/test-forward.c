@@ -74,6 +74,84 @@ static void test_a_service(void **state)
     assert_null(strange);
 }
 
+#define INSTANCES_MAX 200
+
+/* The rules for instances at 10.0.0.1. Each row has the numbers of an instance's ports in the groups 1 and 2;
+ * 0: it has no such port. An inactive unit announces port 79 in group 1. An older leader tells neither. */
+static char *rules_for(unsigned rows[][2], size_t count, bool older_leader)
+{
+    const struct network network = network_of("10.96.0.0/16");
+    Fleet__ServicePort ports[INSTANCES_MAX][2], *lists[INSTANCES_MAX][2];
+    Fleet__ServicePort inactive = port_of(79, false), *announced = &inactive;
+    Fleet__ServiceInstance instances[INSTANCES_MAX], *list[INSTANCES_MAX];
+    Fleet__ServiceRecord record = FLEET__SERVICE_RECORD__INIT;
+    char *address = "10.0.0.1";
+
+    for (size_t i = 0; i < count; i++) {
+        list[i] = &instances[i];
+        fleet__service_instance__init(list[i]);
+        list[i]->addresses = &address;
+        list[i]->n_addresses = 1;
+        list[i]->ports = lists[i];
+        for (unsigned j = 0; j < 2; j++) {
+            ports[i][j] = port_of(rows[i][j], false);
+            ports[i][j].group = older_leader ? 0 : j + 1;
+            if (rows[i][j] != 0)
+                lists[i][list[i]->n_ports++] = &ports[i][j];
+        }
+    }
+    inactive.group = 1;
+    record.announced = &announced;
+    record.n_announced = !older_leader;
+    record.address = "10.96.0.5";
+    record.instances = list;
+    record.n_instances = count;
+    return rules_serve(&network, &record);
+}
+
+#define TO_ONE(a)    " dnat to numgen random mod 1 map { 0 : 10.0.0.1 . " #a " }"
+#define TO_TWO(a, b) " dnat to numgen random mod 2 map { 0 : 10.0.0.1 . " #a ", 1 : 10.0.0.1 . " #b " }"
+
+static void test_a_port_for_each_instance(void **state)
+{
+    static struct {
+        unsigned rows[2][2];
+        bool older_leader;
+        const char *rule;
+    } table[] = {
+        {{{81, 91}, {82, 92}}, false, "dport { 79, 81, 82 }" TO_TWO(81, 82)},
+        {{{81, 91}, {82, 92}}, false, "dport { 91, 92 }" TO_TWO(91, 92)},
+        {{{81, 91}, {82, 92}}, true, "dport 81" TO_ONE(81)},
+        /* A unit of another group counts at its own number only. */
+        {{{81, 0}, {0, 79}}, false, "dport 79" TO_TWO(81, 79)},
+        {{{81, 0}, {0, 79}}, false, "dport 81" TO_ONE(81)},
+        /* One number serves two purposes. */
+        {{{81, 82}, {82, 83}}, false, "dport 82" TO_TWO(82, 82)},
+        {{{81, 82}, {82, 83}}, false, "dport 83" TO_TWO(82, 83)},
+    };
+
+    for (size_t i = 0; i < sizeof table / sizeof *table; i++) {
+        _cleanup_(freep) char *rules = rules_for(table[i].rows, 2, table[i].older_leader);
+
+        if (strstr(rules, table[i].rule) == NULL)
+            fail_msg("row %zu: %s", i, rules);
+    }
+}
+
+static void test_each_instance_is_listed_once(void **state)
+{
+    unsigned rows[INSTANCES_MAX][2] = {0}, targets = 0;
+    _cleanup_(freep) char *rules = NULL;
+
+    for (unsigned i = 0; i < INSTANCES_MAX; i++)
+        rows[i][0] = 8000 + i;
+    rules = rules_for(rows, INSTANCES_MAX, false);
+    for (const char *at = rules; (at = strstr(at, "10.0.0.1")) != NULL; at++)
+        targets++;
+    assert_int_equal(targets, INSTANCES_MAX);
+    assert_non_null(strstr(rules, "mod 200 "));
+}
+
 static void test_served_addresses_are_found_again(void **state)
 {
     const struct network network = network_of("10.96.0.0/16");
@@ -115,6 +193,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_service),
+        cmocka_unit_test(test_a_port_for_each_instance),
+        cmocka_unit_test(test_each_instance_is_listed_once),
         cmocka_unit_test(test_served_addresses_are_found_again),
         cmocka_unit_test(test_targets_of_packets),
     };
