@@ -40,13 +40,15 @@ static void read_run_once(struct job_rules *job, const char *value)
 
 bool job_read(struct job_rules *job, enum xfleet_option option, const char *value)
 {
+    _cleanup_(freep) char *joined = xfleet_join_lines(value);
+
     if (option == XFLEET_RUN_ONCE) {
-        read_run_once(job, value);
+        read_run_once(job, joined);
     } else if (option == XFLEET_EXPIRE) {
-        read_time(job, "ExpireSec", value, 1, &job->expire_ms);
+        read_time(job, "ExpireSec", joined, 1, &job->expire_ms);
     } else if (option == XFLEET_REMOVE_AFTER) {
         job->is_removed = true;
-        read_time(job, "RemoveAfterSec", value, 0, &job->remove_after_ms);
+        read_time(job, "RemoveAfterSec", joined, 0, &job->remove_after_ms);
     } else {
         return false;
     }

@@ -85,13 +85,14 @@ static void set_wrong(struct reservation *r, const char *option, const char *val
 
 bool reservation_read(struct reservation *r, enum xfleet_option option, const char *value)
 {
-    const char *end = value;
+    _cleanup_(freep) char *joined = xfleet_join_lines(value);
+    const char *end = joined;
     uint64_t n;
 
     if (option == XFLEET_RESERVE_MEMORY) {
         r->memory_option = "ReserveMemory";
-        if (!read_amount(value, &r->memory[0]))
-            set_wrong(r, r->memory_option, value,
+        if (!read_amount(joined, &r->memory[0]))
+            set_wrong(r, r->memory_option, joined,
                       "a size as 512M, or a share of the machine's memory as 10%");
         return true;
     }
@@ -100,7 +101,7 @@ bool reservation_read(struct reservation *r, enum xfleet_option option, const ch
     if (read_thousandths(&end, &n) && streq(end, "%") && n / 1000 <= RESERVE_CPU_MAX)
         r->cpu = (unsigned)((n + 999) / 1000);
     else
-        set_wrong(r, "ReserveCPU", value, "a share of one CPU: 50% is half of one, 200% are two");
+        set_wrong(r, "ReserveCPU", joined, "a share of one CPU: 50% is half of one, 200% are two");
     return true;
 }
 

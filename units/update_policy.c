@@ -80,6 +80,7 @@ static bool read_canary(struct update_policy *policy, const char *text)
 
 bool update_policy_read(struct update_policy *policy, enum xfleet_option option, const char *value)
 {
+    _cleanup_(freep) char *joined = xfleet_join_lines(value);
     static const struct {
         enum xfleet_option option;
         const char *name, *hint;
@@ -97,8 +98,8 @@ bool update_policy_read(struct update_policy *policy, enum xfleet_option option,
         if (rows[i].option != option)
             continue;
         policy->is_set = true;
-        if (!rows[i].read(policy, value) && policy->wrong == NULL) {
-            _cleanup_(freep) char *quoted = text_quote(value);
+        if (!rows[i].read(policy, joined) && policy->wrong == NULL) {
+            _cleanup_(freep) char *quoted = text_quote(joined);
 
             policy->wrong = xasprintf("%s=%s: it is %s", rows[i].name, quoted, rows[i].hint);
         }

@@ -110,10 +110,33 @@ void xfleet_split(const char *text, struct strlist *values)
     strlist_take(values, strbuf_take(&value));
 }
 
+char *xfleet_join_lines(const char *value)
+{
+    _cleanup_(strbuf_done) struct strbuf joined = {0};
+    const char *start, *end;
+
+    if (strstr(value, "\\\n") == NULL)
+        return xstrdup(value);
+    for (start = value; *start != '\0'; start = end + (*end == '\n')) {
+        const char first = start[strspn(start, " \t")];
+
+        end = start + strcspn(start, "\n");
+        if (start > value && (first == '#' || first == ';'))
+            continue;
+        strbuf_addf(&joined, "%.*s ", (int)(end - start) - (end > start && end[-1] == '\\'), start);
+    }
+    start = joined.text;
+    end = start + joined.size;
+    text_trim(&start, &end);
+    return xstrndup(start, (size_t)(end - start));
+}
+
 void xfleet_split_words(const char *text, struct strlist *words)
 {
-    const char *end = text + strlen(text);
+    _cleanup_(freep) char *joined = xfleet_join_lines(text);
+    const char *end = joined + strlen(joined);
 
+    text = joined;
     for (;;) {
         struct strbuf word = {0};
         bool quoted = false;

@@ -52,7 +52,13 @@ const char *xfleet_resembles(const char *name);
  * quoting and is dropped, and a space outside quotes ends a value. Any other text is one value. */
 void xfleet_split(const char *text, struct strlist *values);
 
-/* Appends the words of 'text', which are separated by white space. A word in double quotes may have some. */
+/* Returns a value as systemd reads continuation lines: each backslash at the end of a line becomes a blank,
+ * and comments between the lines are left out. Not for the options of the first fleet, whose values keep
+ * both. The caller owns it. */
+char *xfleet_join_lines(const char *value);
+
+/* Appends the words of 'text', which are separated by white space or continuation lines. A word in double
+ * quotes may have white space. */
 void xfleet_split_words(const char *text, struct strlist *words);
 
 /* A value of MachineMetadata=. */

@@ -47,6 +47,26 @@ static void test_options(void **state)
     assert_string_equal(r->service.needs.items[1], "db");
 }
 
+static void test_continuation_lines(void **state)
+{
+    _cleanup_(requirements_freep) struct requirements *r = read_requirements(
+        "[X-Fleet]\nNeeds=a \\\n# comment \\\n  b\\\nc\nAnnounce=\\\n  80 \\\n  admin:8%i \\\n\n"
+        "Labels=a=b\\\n  c=d\nSpreadBy=zone \\\n  rack\nMaxPer=zone=2 \\\n  machine=1\n"
+        "Prefer=a=b \\\n  c=d\nReserveCPU=\\\n  50%\nExpireSec=1min \\\n  1s\n"
+        "UpdateOrder=\\\n  start-first\nMachineOf=a \\\n  b\n",
+        "web@7.service");
+
+    assert_null(r->service.wrong);
+    assert_null(r->placement.wrong);
+    assert_null(r->update.wrong);
+    assert_int_equal(r->service.needs.count, 3);
+    assert_port(&r->service.ports[1], "admin", 87, false);
+    assert_string_equal(r->placement.labels.items[0].value, "b");
+    assert_int_equal(r->reservation.cpu, 50);
+    assert_int_equal(r->job.expire_ms, 61000);
+    assert_string_equal(r->machine_of.items[0], "a \\\n  b"); /* As in the first fleet. */
+}
+
 #define PORT "it is a port up to 65535, as in Announce=8080, Announce=http:8080 or Announce=dns:53/udp"
 #define NAME "the port's name has 1 to 15 letters, digits and \"-\", and a letter among them"
 #define NEED "it is the name of a service, as in Needs=redis for redis.service"
@@ -166,8 +186,11 @@ static void test_one_unit(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_options),  cmocka_unit_test(test_invalid_values),
-        cmocka_unit_test(test_names),    cmocka_unit_test(test_services_of_a_unit),
+        cmocka_unit_test(test_options),
+        cmocka_unit_test(test_continuation_lines),
+        cmocka_unit_test(test_invalid_values),
+        cmocka_unit_test(test_names),
+        cmocka_unit_test(test_services_of_a_unit),
         cmocka_unit_test(test_one_unit),
     };
 
