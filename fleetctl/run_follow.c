@@ -140,20 +140,32 @@ static const char *why_not_started(json_int_t status)
     return NULL;
 }
 
+/* Says why a job has ended without a result, and returns the exit status. Only the history knows who or what
+ * has destroyed a unit. */
+static int say_cut_short(const struct follow *f, const json_t *unit)
+{
+    const char *name = ctl_api_text(unit, "name");
+    _cleanup_(json_decrefp) json_t *history = NULL;
+    struct err err = {0};
+    const bool gone = ctl_api_get(f->run->ctl->api, "history", f->run->unit, &history, &err) == -ENOENT;
+    const char *why = gone ? strstr(err.text, "it was destroyed") : NULL;
+
+    if (why == NULL)
+        why = gone || streq(ctl_api_text(unit, "state"), "gone") ? "it was destroyed"
+                                                                 : "somebody has stopped it";
+    print_error("%s has not ended by itself: %s", name, why);
+    return strstr(why, "(ExpireSec=") != NULL ? RUN_EXIT_LATE : RUN_EXIT_FAILED;
+}
+
 /* Says how a single job has ended. */
 static void say_ended(const struct follow *f, const json_t *unit)
 {
-    const char *name = ctl_api_text(unit, "name"), *result = ctl_api_text(unit, "result");
+    const char *result = ctl_api_text(unit, "result");
     const json_t *run = last_run(unit);
     const char *reason = ctl_api_text(run, "reason"), *host = ctl_api_text(run, "hostname"),
                *not_started = why_not_started(json_integer_value(json_object_get(run, "exitStatus")));
     const bool quiet = f->run->ctl->options.quiet;
 
-    if (result[0] == '\0') {
-        print_error("%s has not ended by itself: somebody has %s it", name,
-                    streq(ctl_api_text(unit, "state"), "gone") ? "destroyed" : "stopped");
-        return;
-    }
     if (not_started != NULL && streq(result, "failed"))
         print_error("systemd could not start the command on %s: %s", host, not_started);
     if (!quiet || streq(result, "expired"))
@@ -174,7 +186,10 @@ static void take_ended(struct follow *f, const json_t *unit)
     if (!f->several) {
         f->code = code;
         fflush(stdout);
-        say_ended(f, unit);
+        if (ctl_api_text(unit, "result")[0] == '\0')
+            f->code = say_cut_short(f, unit);
+        else
+            say_ended(f, unit);
         return;
     }
     if (code == 0) {

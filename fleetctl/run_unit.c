@@ -74,6 +74,8 @@ static const struct {
     {"Type", "oneshot",
      "a command that ends is Type=oneshot. For a service write a unit file: fleetctl start"},
     {"RunOnce", "yes", "the command is a job. For a service write a unit file: fleetctl start"},
+    {"RuntimeMaxSec", "infinity",
+     "it has no effect on a command, which is Type=oneshot. TimeoutStartSec= limits its time"},
     {"Replicas", NULL, "--times says how often the command runs"},
 };
 

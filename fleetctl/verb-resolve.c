@@ -20,6 +20,7 @@
 #include "fleetctl/name_source.h"
 #include "fleetctl/output.h"
 #include "fleetctl/verbs.h"
+#include "units/name.h"
 
 #define SRV_FIXED_SIZE 6 /* Priority, weight and port, in front of the target. */
 #define HOST_WAIT_S    5 /* resolved asks a server that hangs for minutes. */
@@ -106,13 +107,38 @@ static int refuse_empty(const char *name, const struct names_conf *conf, struct 
     return err_set(err, -ENODATA, "%s exists, and has no active instance now", name);
 }
 
+/* "web" for "web.service", "1.web" for "web@1". NULL: the word does not look like a unit's name. */
+static char *dns_name_of(const char *word)
+{
+    _cleanup_(freep) char *unit = unit_name_mangle_path(word);
+    struct unit_name_parts parts;
+
+    if (unit_name_split(unit, &parts) < 0 || parts.prefix_size == 0 || (!parts.has_at && !streq(unit, word)))
+        return NULL;
+    if (parts.instance_size == 0)
+        return xstrndup(unit, parts.prefix_size);
+    return xasprintf("%.*s.%.*s", (int)parts.instance_size, parts.instance, (int)parts.prefix_size, unit);
+}
+
+static int refuse_unknown(const char *name, const struct names_conf *conf, struct err *err)
+{
+    const size_t size = strlen(name) - str_has_suffix(name, "."), tail = strlen(conf->domain) + 1;
+    _cleanup_(freep) char *word = xstrndup(name, size > tail ? size - tail : 0), *meant = dns_name_of(word);
+
+    if (str_has_suffix(word, ".machine"))
+        return err_set(err, -ENOENT, "%s does not exist: there is no such machine (fleetctl list-machines)",
+                       name);
+    if (meant != NULL)
+        return err_set(err, -ENOENT, "%s does not exist: %s is the name of a unit (did you mean %s?)", name,
+                       word, meant);
+    return err_set(err, -ENOENT,
+                   "%s does not exist: no unit with Announce= has this name, and no port there has it", name);
+}
+
 static int refuse(const char *name, const struct names_conf *conf, int r, struct err *err)
 {
     switch (r) {
-    case -ENOENT:
-        return err_set(err, r,
-                       "%s does not exist: no unit with Announce= has this name, and no port there has it",
-                       name);
+    case -ENOENT: return refuse_unknown(name, conf, err);
     case -ENODATA: return refuse_empty(name, conf, err);
     case -EAGAIN:
         return err_set(err, r, "fleet-dns does not know %s, because fleetd or the leader does not answer it",

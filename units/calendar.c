@@ -31,6 +31,7 @@ static const struct {
     {"bi-annually", 1},
     {"yearly", 1},
     {"annually", 1},
+    {"anually", 1}, /* systemd accepts this spelling, too. */
 };
 
 static bool read_number(const char **text, unsigned *ret)
@@ -123,6 +124,8 @@ bool calendar_read_hours(const char *text, struct calendar_hours *ret)
     if (!read_shorthand(words.items[0], &read.hours)) {
         const char *last = words.items[count - 1];
 
+        if (isalpha((unsigned char)words.items[0][0]) && !is_weekday(words.items[0]))
+            return false;
         if (strchr(last, ':') == NULL)
             read.hours = 1; /* A date without a time means midnight. */
         else if (!read_time(last, &read.hours))

@@ -4,6 +4,7 @@
 #include "units/job_warnings.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/alloc.h"
 #include "base/str.h"
@@ -46,8 +47,16 @@ static void check_calendar(const struct unit_option *option, const struct job_su
 {
     struct calendar_hours read;
 
-    if (option->value[0] == '\0' || !calendar_read_hours(option->value, &read))
+    if (option->value[0] == '\0')
         return;
+    if (!calendar_read_hours(option->value, &read)) {
+        /* With specifiers, continuation lines or tabs, systemd may read another text. */
+        if (strpbrk(option->value, "%\\\t") == NULL)
+            unit_warnings_add(ret, option->line,
+                              xasprintf("OnCalendar=%s is no calendar expression", option->value),
+                              xstrdup("write one as \"Mon 06:00\"; \"systemd-analyze calendar\" checks it"));
+        return;
+    }
     /* A timer that elapses every hour does so again soon. */
     if ((read.hours & CHANGE_HOURS) != 0 && read.hours != CALENDAR_ALL_HOURS &&
         (read.zone == NULL || around->has_summer_time(read.zone)))

@@ -104,6 +104,14 @@ def test_the_exit_status_is_the_commands(cluster: Cluster) -> None:
     nothing_is_left(cluster)
 
 
+def test_other_time_limits_are_explained(cluster: Cluster) -> None:
+    done = run(cluster, "-p", "RuntimeMaxSec=1", "true")
+    assert done.returncode == 125 and "TimeoutStartSec=" in done.stderr, done
+    done = run(cluster, "-p", "ExpireSec=1", "sleep", "100")
+    assert done.returncode == 124 and "ExpireSec=1s is over" in done.stderr and "somebody" not in done.stderr, done
+    nothing_is_left(cluster)
+
+
 def test_output_is_complete(cluster: Cluster) -> None:
     """Also that of a command that ends right after its last line, and a line without an end."""
     done = run(cluster, "seq", "10000")
