@@ -271,7 +271,7 @@ LAB_FILES = \
 	tests/lab/test_machines.py \
 	tests/lab/test_many_jobs.py \
 	tests/lab/test_moving.py \
-	tests/lab/test_names.py tests/lab/test_service_addresses.py \
+	tests/lab/test_names.py tests/lab/test_names_speed.py tests/lab/test_service_addresses.py \
 	tests/lab/test_packages.py \
 	tests/lab/test_packaging.py \
 	tests/lab/test_placement.py \
