@@ -43,7 +43,7 @@ static void add_item(struct trial *trial, const struct batch *batch, const struc
 
     if (item->destroy)
         add_instances(trial, batch->registry, item->before, NULL, 0);
-    else if (item->apply && item->action == APPLY_CHANGE && batch_rolls(batch, item) &&
+    else if (item->apply && item->action == APPLY_CHANGE && !item->requirements->job.run_once &&
              unit_file_parse(item->text.text, item->text.size, &file, NULL) >= 0)
         add_instances(trial, batch->registry, item->before, file,
                       unit_name_is_template(item->name) ? apply_replicas(item->before, item->requirements)

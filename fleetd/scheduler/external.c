@@ -144,17 +144,21 @@ static char *replacing_text(const struct scheduler *scheduler, const struct plan
 {
     const struct host *host = host_find(scheduler->hosts, machine_id);
     _cleanup_(plan_explanation_freep) struct plan_explanation *others = NULL;
+    size_t fitting = 0;
 
     if (host == NULL || !scheduler_hands_over(scheduler, host, unit) ||
         scheduler_home(scheduler, unit) == host)
         return NULL;
     others = plan_explain(plan, unit->name);
-    for (size_t i = 0; i < others->count; i++)
-        if (others->verdicts[i].text == NULL && !streq(others->verdicts[i].machine, machine_id))
-            return xstrdup(
-                "the old content runs there until the new one is healthy (UpdateOrder=start-first): "
-                "choose another machine");
-    return NULL;
+    for (size_t i = 0; i < others->count; i++) {
+        if (others->verdicts[i].text != NULL && streq(others->verdicts[i].machine, machine_id))
+            return NULL; /* plan_place() has a better reason. */
+        fitting += others->verdicts[i].text == NULL;
+    }
+    if (fitting < 2)
+        return NULL;
+    return xstrdup("the old content runs there until the new one is healthy (UpdateOrder=start-first): "
+                   "choose another machine");
 }
 
 /* Returns whether the unit must be placed anew. Otherwise the placement is decided. */

@@ -204,6 +204,21 @@ void scheduler_avoid_unable(struct scheduler *scheduler, const struct registry_u
                      xasprintf("%s on %s: %s", what, scheduler_hostname(scheduler, unit->target), why), out);
 }
 
+void scheduler_forget_unable(struct scheduler *scheduler, const char *name)
+{
+    struct failing_unit *known = find_unit(scheduler, name);
+    const struct registry_unit *unit = known != NULL ? registry_unit(scheduler->registry, name) : NULL;
+    struct failing *failing = unit != NULL ? find_record(known, unit->target) : NULL;
+    const struct scheduler_report *report =
+        failing != NULL ? scheduler_report(scheduler, unit->target, name) : NULL;
+
+    if (report == NULL || failing->other == NULL || scheduler_is_job(unit) ||
+        report_outcome(unit->desired, report) != OUTCOME_ACTIVE)
+        return;
+    forget_record(scheduler, known, failing);
+    scheduler_forget_plan(scheduler);
+}
+
 void scheduler_count_failure(struct scheduler *scheduler, const struct host *host,
                              const struct registry_unit *unit, struct effects *out)
 {

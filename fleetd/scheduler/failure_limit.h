@@ -68,6 +68,8 @@ void scheduler_avoid_after_run(struct scheduler *scheduler, const struct registr
  * interrupted"; 'why' is the reason. */
 void scheduler_avoid_unable(struct scheduler *scheduler, const struct registry_unit *unit, const char *what,
                             const char *why, struct effects *out);
+/* If a service is active on such a machine after all, it has no reason to leave it any more. */
+void scheduler_forget_unable(struct scheduler *scheduler, const char *name);
 /* Counts the units that lie failed on the host: they had failed before there was a limit, or before this
  * leader began, and are not reported again. */
 void scheduler_find_failures(struct scheduler *scheduler, const struct host *host, struct effects *out);

@@ -171,7 +171,7 @@ def test_content_that_systemd_skips_is_not_healthy(cluster: Cluster) -> None:
         one.write(path, one.read(path) + condition)
         failed = cluster.ctl(one, "apply", path, check=False)
         assert failed.returncode == 1 and "is not met" in failed.stderr, failed
-        assert programs(cluster, "skip*") == {GOOD: 2}
+        assert programs(cluster, "skip*") == {GOOD: 2}, (options, failed)
         cluster.ctl(one, "destroy", name)
     # A new global unit may choose its machines by a condition.
     cluster.ctl(one, "apply", path)

@@ -263,6 +263,7 @@ def test_addresses_work_from_everywhere(cluster: Cluster) -> None:
 @lab_test(deadline_s=120, conf={"agent_ttl": "3s"})
 def test_clients_of_a_lost_host_get_another_one(cluster: Cluster) -> None:
     """They connect before the cluster knows that it is lost."""
+    cluster.wait_voters(3)
     address = begin(cluster, 2)
     homes = {ask(cluster.hosts[0], address).split()[0] for _ in range(12)}
     lost = next(host for host in cluster.hosts if host.name in homes and host is not cluster.leader())

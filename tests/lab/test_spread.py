@@ -50,6 +50,7 @@ def test_a_zone_fails(cluster: Cluster) -> None:
         return dict(Counter(zones[host] for found in homes(hosts, "web@*").values() for host in found))
 
     assert by_zone(cluster.hosts) == {"a": 3, "b": 3, "c": 3}
+    cluster.wait_voters(3)
     cluster.hosts[3].power_cut()
     wait_until(lambda: by_zone(cluster.hosts[:3]), 30, "the other zones to take over",
                accept=lambda found: sorted(found.values()) == [4, 5])

@@ -216,6 +216,12 @@ struct machine_reason *scheduler_explain(const struct scheduler *scheduler, cons
     return list;
 }
 
+char *scheduler_try_changes(const struct scheduler *scheduler, const struct scheduler_trial *changes,
+                            size_t count)
+{
+    return NULL;
+}
+
 bool scheduler_room(const struct scheduler *scheduler, const char *machine_id, struct plan_room *ret)
 {
     *ret = (struct plan_room){.capacity = {.known = true, .installed = 4096, .memory = 2048, .cpu = 200},

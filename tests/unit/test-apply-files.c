@@ -51,6 +51,7 @@ static int read_folder(struct apply_files *files, const char *path)
 static void a_folder_has_its_real_name(void **state)
 {
     static const char *const paths[] = {".", "../site/", "./../site"};
+    _cleanup_(freep) char *real = realpath(".", NULL);
 
     write_unit("web.service");
     write_unit("README.md");
@@ -62,7 +63,7 @@ static void a_folder_has_its_real_name(void **state)
         assert_int_equal(read_folder(&files, paths[i]), 0);
         assert_int_equal(files.count, 1);
         assert_int_equal(files.items[0].folder, 0);
-        assert_string_equal(files.folders.items[0], "site");
+        assert_string_equal(files.folders.items[0], real);
     }
     unlink("README.md");
     unlink("web.service~");

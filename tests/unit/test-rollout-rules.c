@@ -363,6 +363,61 @@ static void a_silent_fleetd_is_skipped_and_named_and_updated_later(void **state)
     world_done(&w);
 }
 
+/* All replicas are on "a". The decision about web@1 is refused once. */
+static void stricter_content_moves_only_the_updated_instance(void **state)
+{
+    static const char *const texts[] = {SECOND "Conflicts=web@*\n", SECOND "MaxPer=machine=1\n"};
+
+    for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
+        struct world w;
+        uint64_t generation;
+
+        three_replicas(&w, FIRST "MachineMetadata=machine-id~=a*\n");
+        generation = item_of(machine_of(&w, "a"), "web@1.service")->wanted;
+        w.refuse = 1;
+        user_applies(&w, WEB, texts[i]);
+        assert_int_equal(item_of(machine_of(&w, "a"), "web@1.service")->wanted, generation);
+        advance(&w, 2000);
+        assert_string_equal(placed_on(&w, "web@1.service"), "b");
+        assert_string_equal(placed_on(&w, "web@2.service"), "a");
+        assert_string_equal(placed_on(&w, "web@3.service"), "a");
+        world_done(&w);
+    }
+}
+
+/* No machine has the key. The API refuses such content, but a machine may also get lost during the rollout.
+ */
+static void stricter_content_without_a_machine_has_failed(void **state)
+{
+    struct world w;
+
+    three_replicas(&w, FIRST);
+    user_applies(&w, WEB, SECOND "MaxPer=zone=1\n");
+    lets_go(&w, "a", "web@1.service");
+    advance(&w, 2000);
+    assert_int_equal(newest(&w)->state, ROLLOUT_PAUSED);
+    assert_int_equal(count_updated(&w), 1);
+    world_done(&w);
+}
+
+static void a_unit_that_takes_over_late_stays(void **state)
+{
+    struct world w;
+
+    running_on_a(&w);
+    becomes(&w, "c", CORDONED);
+    becomes(&w, "a", DRAINING);
+    fails(&w, "b", "x.service", "failed");
+    advance(&w, 3000);
+    is_repaired(&w, "b");
+    takes_over(&w, "b", "x.service");
+    lets_go(&w, "a", "x.service");
+    becomes(&w, "c", ACTIVE);
+    advance(&w, 3000);
+    assert_string_equal(placed_on(&w, "x.service"), "b");
+    world_done(&w);
+}
+
 /* web@1 has failed already, so no other replica may be away. */
 static void a_failed_replica_on_a_silent_machine_counts(void **state)
 {
@@ -534,6 +589,9 @@ int main(void)
         cmocka_unit_test(no_replicas_are_a_valid_goal),
         cmocka_unit_test(options_of_fleet_alone_move_nothing),
         cmocka_unit_test(a_silent_fleetd_is_skipped_and_named_and_updated_later),
+        cmocka_unit_test(stricter_content_moves_only_the_updated_instance),
+        cmocka_unit_test(stricter_content_without_a_machine_has_failed),
+        cmocka_unit_test(a_unit_that_takes_over_late_stays),
         cmocka_unit_test(a_failed_replica_on_a_silent_machine_counts),
         cmocka_unit_test(a_replica_without_a_machine_is_no_failure),
         cmocka_unit_test(a_power_cut_is_no_failure_of_the_content),
