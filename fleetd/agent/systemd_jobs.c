@@ -80,10 +80,14 @@ static void on_started(struct systemd_call *call, sd_bus_message *m, const sd_bu
 }
 
 /* Notes the first start of a unit before it is requested. If fleetd is stopped before it has the answer, the
- * next fleetd finds a unit that runs, and must know whether a restart was requested since. */
-static void note_first_start(struct agent *agent, struct local_unit *unit)
+ * next fleetd finds a unit that runs, and must know whether a restart was requested since, and for which
+ * generation a job runs. A start that systemd has refused was not the first one. */
+static void note_first_start(struct agent *agent, struct local_unit *unit, bool restart)
 {
-    if (unit->record.generation != 0 || unit->record.asked != 0)
+    const bool was_refused = !restart && !unit->record.launched &&
+                             (unit->record.generation == 0 || streq(unit->record.result, "error"));
+
+    if ((unit->record.generation != 0 || unit->record.asked != 0) && !was_refused)
         return;
     unit->record.asked = unit->job_generation;
     agent_unit_save_record(agent, unit);
@@ -101,7 +105,7 @@ static void send_start(struct agent *agent, struct local_unit *unit, bool restar
     /* Without a leader, the agent ends only what it had begun for this generation. */
     unit->job_generation =
         unit->desired == AGENT_DESIRED_UNKNOWN ? unit->record.restarting : unit->generation;
-    note_first_start(agent, unit);
+    note_first_start(agent, unit, restart);
     unit->signalled = false;
     unit->asked_us = uv_hrtime() / 1000;
     agent_unit_log(unit, LOG_INFO, "%s (generation %" PRIu64 ")", restart ? "restarting" : "starting",
