@@ -82,7 +82,7 @@ static enum unit_outcome outcome_of(const struct instance *instance)
 
     if (unit->desired == UNIT_STATE_INACTIVE)
         return OUTCOME_INACTIVE;
-    if (report == NULL || report->generation < instance->generation ||
+    if (report == NULL || report->generation < (held ? 1 : instance->generation) ||
         (!held && report->asked < unit->restart))
         return OUTCOME_WAITING;
     return report_outcome(unit->desired, report);

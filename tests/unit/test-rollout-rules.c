@@ -418,6 +418,25 @@ static void a_unit_that_takes_over_late_stays(void **state)
     world_done(&w);
 }
 
+static void a_global_unit_is_updated_first_where_it_has_failed(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    raise_level(&w);
+    user_applies(&w, "g.service", GLOBAL);
+    all_report(&w, "active");
+    advance(&w, 15000);
+    fails(&w, "c", "g.service", "failed");
+    user_applies(&w, "g.service", OTHER "[X-Fleet]\nGlobal=true\n");
+    advance(&w, 1000);
+    for (const char *name = "abc"; *name != '\0'; name++)
+        assert_int_equal(registry_is_held_back(registry_unit(w.registry, "g.service"),
+                                               machine_of(&w, (char[]){*name, '\0'})->id),
+                         *name != 'c');
+    world_done(&w);
+}
+
 /* web@1 has failed already, so no other replica may be away. */
 static void a_failed_replica_on_a_silent_machine_counts(void **state)
 {
@@ -592,6 +611,7 @@ int main(void)
         cmocka_unit_test(stricter_content_moves_only_the_updated_instance),
         cmocka_unit_test(stricter_content_without_a_machine_has_failed),
         cmocka_unit_test(a_unit_that_takes_over_late_stays),
+        cmocka_unit_test(a_global_unit_is_updated_first_where_it_has_failed),
         cmocka_unit_test(a_failed_replica_on_a_silent_machine_counts),
         cmocka_unit_test(a_replica_without_a_machine_is_no_failure),
         cmocka_unit_test(a_power_cut_is_no_failure_of_the_content),
