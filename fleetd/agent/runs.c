@@ -320,9 +320,8 @@ bool agent_runs_add_missed_success(struct agent *agent, const struct local_unit 
 {
     struct agent_run run;
 
-    /* Only an earlier fleetd can have started it. */
-    if (!unit->is_job || unit->job_generation != 0 || unit->record.asked == 0 ||
-        !agent_runs_find_success(agent, unit, &run))
+    /* An earlier fleetd may have started it, or this one just before it lost its connection to systemd. */
+    if (!unit->is_job || unit->record.asked == 0 || !agent_runs_find_success(agent, unit, &run))
         return false;
     agent_runs_add(agent, &run, true);
     return true;
