@@ -65,7 +65,7 @@ void agent_runs_add(struct agent *agent, const struct agent_run *run, bool is_on
 bool agent_runs_find_success(const struct agent *agent, const struct local_unit *unit, struct agent_run *ret);
 
 /* The job is about to be started. Whether it has succeeded already, after this fleetd had read the notes, and
- * before it was connected to systemd: then the run is added. */
+ * while it was not connected to systemd: then the run is added. */
 bool agent_runs_add_missed_success(struct agent *agent, const struct local_unit *unit);
 
 /* The share has changed: sets whether the unit is a job that has succeeded already, and removes notes that

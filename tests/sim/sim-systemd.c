@@ -232,7 +232,8 @@ static void begin_process(struct systemd *systemd, struct sim_unit *unit)
 
     unit->running = true;
     unit->meddled = false;
-    unit->leased = strstr(text, SIM_STOPS) != NULL && unit->loaded_stamp == unit->stamp;
+    unit->leased =
+        unit->starts_leased && strstr(text, SIM_STOPS) != NULL && unit->loaded_stamp == unit->stamp;
     memcpy(unit->running_hash, unit->starting_hash, sizeof unit->running_hash);
     sim_note(systemd->host, "    %s runs", unit->name);
     sim_law_started(systemd->host, unit);
@@ -267,6 +268,7 @@ static void activate(struct systemd *systemd, struct sim_unit *unit, uint64_t ms
     }
     unit->run = ++sim.last_run;
     unit->under_lease = sim_unit_is_bound(unit);
+    unit->starts_leased = unit->text != NULL && strstr(unit->text, SIM_STOPS) != NULL;
     memcpy(unit->starting_hash, unit->loaded_hash, sizeof unit->starting_hash);
     if (unit->state == SIM_ACTIVATING && sim_is_job(unit->name)) /* Only the InvocationID is new. */
         sim_systemd_signal(systemd, unit->name, unit->state, unit->run);

@@ -256,7 +256,8 @@ struct sim_unit {
     bool running;     /* It has a process. */
     bool under_lease; /* That process is bound to the keeper. */
     bool leased; /* That process must be the only one: all texts of the unit so far have OnDisconnect=stop. */
-    bool waits;  /* Its job waits for the keeper. */
+    bool starts_leased;        /* The text had OnDisconnect=stop when systemd began the last start. */
+    bool waits;                /* Its job waits for the keeper. */
     uint64_t kill_ms;          /* systemd kills the process then; 0: it does not. */
     uint64_t generation;       /* For which fleetd last asked systemd to start the unit. */
     uint64_t since_generation; /* For which the process was started. */
