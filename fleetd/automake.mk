@@ -228,6 +228,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/reports.c fleetd/scheduler/reports.h \
 	fleetd/scheduler/rollout_deadline.c fleetd/scheduler/rollout_deadline.h \
 	fleetd/scheduler/rollout_instances.c fleetd/scheduler/rollout_instances.h \
+	fleetd/scheduler/rollout_room.c fleetd/scheduler/rollout_room.h \
 	fleetd/scheduler/rollout_step.c fleetd/scheduler/rollout_step.h \
 	fleetd/scheduler/rollouts.c fleetd/scheduler/rollouts.h \
 	fleetd/scheduler/runs.c fleetd/scheduler/runs.h \

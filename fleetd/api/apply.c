@@ -77,7 +77,8 @@ char *apply_failure(const struct registry *registry, const struct scheduler *sch
             scheduler_status_new(scheduler, instance->name);
 
         if (instance->desired != UNIT_STATE_LOADED &&
-            (status->outcome == OUTCOME_FAILED || status->outcome == OUTCOME_UNPLACED))
+            (status->outcome == OUTCOME_FAILED ||
+             (status->outcome == OUTCOME_UNPLACED && !instance->requirements->global)))
             return xasprintf("%s %s: %s", instance->name,
                              status->outcome == OUTCOME_FAILED ? "has failed" : "has no machine",
                              status->reason);

@@ -218,22 +218,28 @@ static int compare_unit(const void *name, const void *unit)
     return strcmp(name, ((const struct plan_unit *)unit)->name);
 }
 
-/* Whether the plan can tell that the change would stop the unit. It cannot for another scheduler, or if a
- * peer (MachineOf=) has no place yet. */
-static bool is_at_risk(const struct scheduler *scheduler, const struct scheduler_trial *change)
+static struct plan_unit *find_unit(const struct decision *decision, const char *name)
 {
-    const struct requirements *after = change->requirements;
+    return bsearch(name, decision->units, decision->facts.unit_count, sizeof *decision->units, compare_unit);
+}
 
-    if (after == NULL || after->placement.scheduler != NULL || change->unit->target[0] == '\0' ||
-        change->unit->desired != UNIT_STATE_LAUNCHED)
+/* Whether the change stops a unit for lack of a machine. The plan cannot tell for another scheduler, or if a
+ * peer (MachineOf=) is yet to come. */
+static bool is_loss(const struct decision *decision, const struct plan_change *change)
+{
+    const struct plan_unit *unit = find_unit(decision, change->unit);
+    const struct requirements *r = unit->requirements;
+
+    if (change->to != NULL || unit->desired != UNIT_STATE_LAUNCHED || r->global ||
+        r->placement.scheduler != NULL)
         return false;
-    for (size_t i = 0; i < after->machine_of.count; i++) {
-        const struct registry_unit *peer = registry_unit(scheduler->registry, after->machine_of.items[i]);
+    for (size_t i = 0; i < r->machine_of.count; i++) {
+        const struct plan_unit *peer = find_unit(decision, r->machine_of.items[i]);
 
         if (peer == NULL || peer->desired == UNIT_STATE_INACTIVE)
             return false;
     }
-    return plan_rechecks(plan_recheck_for(change->unit->requirements, after));
+    return true;
 }
 
 static struct decision *decide_with(const struct scheduler *scheduler, const struct scheduler_trial *changes,
@@ -244,8 +250,7 @@ static struct decision *decide_with(const struct scheduler *scheduler, const str
     add_machines(scheduler, false, decision);
     add_units(scheduler, false, NULL, decision);
     for (size_t i = 0; i < count; i++) {
-        struct plan_unit *unit = bsearch(changes[i].unit->name, decision->units, decision->facts.unit_count,
-                                         sizeof *decision->units, compare_unit);
+        struct plan_unit *unit = find_unit(decision, changes[i].unit->name);
 
         assert(unit != NULL);
         unit->holder_count = 0;
@@ -263,21 +268,21 @@ static struct decision *decide_with(const struct scheduler *scheduler, const str
 char *scheduler_try_changes(const struct scheduler *scheduler, const struct scheduler_trial *changes,
                             size_t count)
 {
-    struct decision *decision = NULL;
+    struct decision *decision;
+    bool is_stricter = false;
     char *why = NULL;
 
-    for (size_t i = 0; i < count && why == NULL; i++) {
-        const char *name = changes[i].unit->name;
-        const struct plan_change *change;
+    for (size_t i = 0; i < count && !is_stricter; i++)
+        is_stricter = changes[i].requirements != NULL &&
+                      plan_rechecks(plan_recheck_for(changes[i].unit->requirements, changes[i].requirements));
+    if (!is_stricter)
+        return NULL;
+    decision = decide_with(scheduler, changes, count);
+    for (size_t i = 0; i < decision->plan->change_count && why == NULL; i++) {
+        const struct plan_change *change = &decision->plan->changes[i];
 
-        if (!is_at_risk(scheduler, &changes[i]))
-            continue;
-        if (decision == NULL)
-            decision = decide_with(scheduler, changes, count);
-        change =
-            plan_find_pending(decision->plan, name) != NULL ? plan_find_change(decision->plan, name) : NULL;
-        if (change != NULL)
-            why = xasprintf("%s would be stopped, because %s", name, change->reason);
+        if (is_loss(decision, change) && plan_find_pending(scheduler_plan(scheduler), change->unit) == NULL)
+            why = xasprintf("%s would be stopped, because %s", change->unit, change->reason);
     }
     scheduler_free_decision(decision);
     return why;

@@ -15,6 +15,7 @@
 #include "fleetd/scheduler/plan.h"
 #include "fleetd/scheduler/rollout_deadline.h"
 #include "fleetd/scheduler/rollout_instances.h"
+#include "fleetd/scheduler/rollout_room.h"
 #include "fleetd/scheduler/stricter_content.h"
 #include "fleetd/scheduler/tied_updates.h"
 #include "protocol/limits.h"
@@ -201,7 +202,7 @@ static void add_updates(const struct review *r, const struct rollout_step *step,
             add_instance(change, instance->target, effect);
             if (!r->unit->requirements->global)
                 scheduler_note_update(r->scheduler, registry_unit(r->scheduler->registry, instance->target),
-                                      r->rollout->content);
+                                      r->rollout);
         }
     }
 }
@@ -220,7 +221,7 @@ static void add_followers(const struct review *r, const struct rollout_step *ste
         while ((follower = scheduler_tied_follower(r->scheduler, unit, &next, &root, &rollout)) != NULL) {
             add_instance(add_step_of(root, rollout, effect, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_UPDATE, ""),
                          follower->name, effect);
-            scheduler_note_update(r->scheduler, follower, rollout->content);
+            scheduler_note_update(r->scheduler, follower, rollout);
         }
     }
 }
@@ -410,6 +411,7 @@ static void decide(const struct review *r, struct effect *effect)
                                 .resumed = r->rollout->resumed,
                                 .alone = r->view->policy.start_first && conflict_among_themselves(r)},
         &step);
+    rollout_check_room(r, effect->rollout_count == 0, &step);
     free(r->view->waits_for);
     r->view->waits_for = xstrdup(step.verdict == ROLLOUT_WAITS ? step.reason : "");
     if (step.verdict == ROLLOUT_WAITS)
@@ -431,6 +433,7 @@ static void finish_later(const struct review *r, struct effect *effect)
         &(struct rollout_facts){
             .instances = r->instances, .count = r->count, .policy = &policy, .resumed = true, .alone = true},
         &step);
+    rollout_check_room(r, effect->rollout_count == 0, &step);
     if (step.verdict == ROLLOUT_UPDATES)
         add_updates(r, &step, effect);
     else if (step.verdict == ROLLOUT_ENDS && !step.unfinished)

@@ -187,8 +187,8 @@ struct scheduler_trial {
     const struct registry_unit *unit;
     struct requirements *requirements; /* Of its new content; NULL: it is removed. */
 };
-/* Plans with these changes. Returns NULL, or which launched unit would lose its machine because its new
- * content asks more (constraints/recheck.h), and why. The caller owns the text. */
+/* Plans with these changes, if any of them asks more of its machine (constraints/recheck.h). Returns NULL, or
+ * which launched unit would lose its machine, and why. The caller owns the text. */
 char *scheduler_try_changes(const struct scheduler *scheduler, const struct scheduler_trial *changes,
                             size_t count);
 

@@ -9,8 +9,9 @@
 #include "fleetd/scheduler/instance_watch.h"
 
 void scheduler_note_update(struct scheduler *scheduler, const struct registry_unit *instance,
-                           const struct registry_content *content)
+                           const struct registry_revision *rollout)
 {
+    const struct registry_content *content = rollout->content;
     struct instance_watch *watch = scheduler_watch_of(scheduler, instance->name);
     _cleanup_(unit_file_freep) struct unit_file *file = NULL;
     _cleanup_(requirements_freep) struct requirements *after = NULL;
@@ -18,7 +19,8 @@ void scheduler_note_update(struct scheduler *scheduler, const struct registry_un
     if (watch == NULL || unit_file_parse(content->text, content->text_size, &file, NULL) < 0)
         return;
     after = requirements_new(file, instance->name);
-    watch->recheck = plan_recheck_for(instance->requirements, after);
+    watch->recheck =
+        rollout->back ? (struct plan_recheck){0} : plan_recheck_for(instance->requirements, after);
     memcpy(watch->recheck_hash, content->hash, sizeof watch->recheck_hash);
 }
 

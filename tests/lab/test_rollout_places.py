@@ -52,6 +52,40 @@ def test_only_the_updated_instance_moves(cluster: Cluster) -> None:
         cluster.ctl(one, "destroy", "web@")
 
 
+def test_nothing_is_stopped_for_lack_of_room(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    here = f"hostname={one.name}"
+    cluster.ctl(one, "apply", write(cluster, "web@.service", Replicas="2", ReserveMemory="200M", MachineMetadata=here))
+    before = lives(cluster.hosts, "web@*")
+    # The new replica takes the room.
+    paused = cluster.ctl(one, "apply", write(cluster, "web@.service", Replicas="3", ReserveMemory="500M", MachineMetadata=here),
+                         check=False)
+    assert paused.returncode == 1 and "web@1.service would be stopped" in paused.stderr, paused
+    assert before.items() <= lives(cluster.hosts, "web@*").items()
+    cluster.ctl(one, "destroy", "web@")
+
+    for size in ("800M", "200M"):
+        cluster.ctl(one, "apply", write(cluster, "n-main.service", ReserveMemory=size, Prefer=here))
+    cluster.ctl(one, "apply", write(cluster, "n-side.service", MachineOf="n-main.service", MachineMetadata=here),
+                write(cluster, "n-other.service", ReserveMemory="600M", MachineMetadata=here))
+    before = lives(cluster.hosts, "n-*")
+    refused = cluster.ctl(one, "apply", write(cluster, "n-main.service", ReserveMemory="600M"), check=False)
+    assert refused.returncode == 1 and "n-side.service would be stopped" in refused.stderr, refused
+    cluster.ctl(one, "rollback", "n-main")
+    assert lives(cluster.hosts, "n-*") == before
+    cluster.ctl(one, "destroy", "n-*")
+
+
+def test_a_rollout_waits_for_the_room_that_another_one_makes(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    for sizes in (("300M", "600M"), ("600M", "300M")):
+        before = lives(cluster.hosts, "swap-*")
+        cluster.ctl(one, "apply", *(write(cluster, name, Replicas="3", MaxPer="machine=1", ReserveMemory=size, UpdateWatchSec=watch)
+                                    for name, size, watch in zip(("swap-a@.service", "swap-b@.service"), sizes, ("0", "1s"))))
+    assert lives(cluster.hosts, "swap-*") == before
+    cluster.ctl(one, "destroy", "swap-*")
+
+
 def test_start_first_keeps_the_spread(cluster: Cluster) -> None:
     """Each value has one machine, so every instance must change its value."""
     for number in range(3):

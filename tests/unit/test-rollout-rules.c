@@ -393,10 +393,13 @@ static void stricter_content_without_a_machine_has_failed(void **state)
 
     three_replicas(&w, FIRST);
     user_applies(&w, WEB, SECOND "MaxPer=zone=1\n");
-    lets_go(&w, "a", "web@1.service");
     advance(&w, 2000);
     assert_int_equal(newest(&w)->state, ROLLOUT_PAUSED);
-    assert_int_equal(count_updated(&w), 1);
+    assert_int_equal(count_updated(&w), 0);
+    user_applies(&w, WEB, SECOND "MaxPer=zone=1\nUpdateOnFailure=rollback\n");
+    advance(&w, 2000);
+    assert_true(newest(&w)->back && is_assigned(&w, "a", "web@1.service"));
+    assert_text(&w, "web@1.service", FIRST);
     world_done(&w);
 }
 
