@@ -139,6 +139,8 @@ static void keep(struct agent *agent, const struct agent_run *run)
         runs->items[at] = runs->items[at - 1];
     runs->items[at] = *run;
     runs->items[at].planned_ms = agent_timer_planned_ms(agent, run->unit, run->begin_ms);
+    if (run->begin_ms < runs->items[at].planned_ms && runs->items[at].planned_ms <= run->end_ms)
+        runs->items[at].begin_ms = runs->items[at].planned_ms; /* The clock of files is a little behind. */
     runs->unreported = true;
     if (run->result != RUN_SUCCEEDED)
         return;
