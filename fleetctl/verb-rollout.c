@@ -17,7 +17,7 @@ static const char *const step_words[] = {[PAUSE] = "pause", [RESUME] = "resume",
 
 /* Whether the step makes sense for the unit. Only a pattern or label leaves out the others: for a unit that
  * is named, the cluster says what is wrong. */
-static bool is_meant(enum step step, const json_t *rollout)
+static bool is_meant(const struct ctl *ctl, enum step step, const json_t *rollout)
 {
     const char *state = ctl_api_text(rollout, "state");
 
@@ -25,7 +25,8 @@ static bool is_meant(enum step step, const json_t *rollout)
         return streq(state, "running");
     if (step == RESUME)
         return streq(state, "paused");
-    return json_integer_value(json_object_get(rollout, "revision")) > 1 && !streq(state, "failed");
+    return json_integer_value(json_object_get(rollout, "revision")) > 1 && !streq(state, "failed") &&
+           (ctl->options.to > 0 || !json_is_false(json_object_get(rollout, "canRollBack")));
 }
 
 static void add_choice(struct ctl *ctl, char *arg, enum step step, const json_t *rollouts,
@@ -40,7 +41,7 @@ static void add_choice(struct ctl *ctl, char *arg, enum step step, const json_t 
         const char *name = ctl_api_text(rollout, "name");
 
         if (!cluster_units_matches(&args, name) || !cluster_units_has_labels(ctl, rollout) ||
-            !is_meant(step, rollout))
+            !is_meant(ctl, step, rollout))
             continue;
         found = true;
         if (!strlist_has(names, name))

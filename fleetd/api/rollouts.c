@@ -82,6 +82,7 @@ static json_t *rollout_json(const struct api_request *request, const struct regi
     const bool known = scheduler_rollout_progress(api_scheduler(request), unit->name, &progress);
 
     set_text(json, "name", unit->name);
+    json_object_set_new(json, "canRollBack", json_boolean(registry_revision_before(unit) != NULL));
     set_count(json, "instances", known, progress.count);
     set_count(json, "updated", known, progress.updated);
     set_count(json, "healthyInstances", known, progress.healthy);

@@ -299,6 +299,7 @@ def test_a_restart_by_pattern_or_label_goes_step_by_step(cluster: Cluster) -> No
         wait_until(lambda: cluster.ctl(one, "list-rollouts").stdout, 10, "a watched replica", accept=lambda text: "must run for" in text)
         after = lives(cluster.hosts, "web@*")
         assert sum(after.get(unit) != before[unit] for unit in before) == 1, (chosen, before, after)
+        assert "has a rollout to take back" in cluster.ctl(one, "rollback", "--label=app=shop").stderr
         cluster.ctl(one, "destroy", "web@")
 
 

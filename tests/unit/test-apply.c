@@ -281,9 +281,10 @@ static void what_does_not_run_may_wait_for_a_machine(void **state)
  * are. */
 static size_t check_members(const struct world *world)
 {
-    static const char *const names[] = {"name",    "revision", "hash",     "state",     "reason",
-                                        "failed",  "healthy",  "user",     "message",   "created",
-                                        "changed", "updated",  "waitsFor", "instances", "healthyInstances"};
+    static const char *const names[] = {"name",       "revision", "hash",     "state",     "reason",
+                                        "failed",     "healthy",  "user",     "message",   "created",
+                                        "changed",    "updated",  "waitsFor", "instances", "healthyInstances",
+                                        "canRollBack"};
     _cleanup_(json_decrefp) json_t *answer = json_loads(world->body, 0, NULL);
     const json_t *list = json_object_get(answer, "rollouts"), *item;
     size_t i;
