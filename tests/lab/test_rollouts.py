@@ -672,7 +672,7 @@ def test_a_program_that_ends_again_and_again_fails(cluster: Cluster) -> None:
     path = write(cluster, {"Replicas": "3", "UpdateWatchSec": "3s"})
     cluster.ctl(one, "apply", path)
     write_service(one, "web@.service", {"Replicas": "3", "UpdateWatchSec": "3s"}, "/bin/sleep 0.3",
-                  {"Restart": "always", "RestartSec": "100ms", "StartLimitIntervalSec": "0"})
+                  {"Restart": "always", "RestartSec": "100ms", "StartLimitInterval": "0"})
     failed = cluster.ctl(one, "apply", path, check=False)
     assert failed.returncode == 1 and "it was started 4 times since its update" in failed.stderr, failed
     again = cluster.ctl(one, "resume", "web@", check=False)
