@@ -297,6 +297,13 @@ static void on_ended(bool works, const char *answer, void *data)
     exit(EXIT_SUCCESS);
 }
 
+static void on_first_table_removed(bool works, const char *answer, void *data)
+{
+    struct forwarder *self = data;
+
+    nft_send(self->nft, rules_end(&(struct network){.family = AF_INET6}), on_ended, NULL);
+}
+
 /* Ends the program when its network is gone. If there is another one, systemd starts it again. */
 static void set_network(struct forwarder *self, const char *text)
 {
@@ -309,8 +316,10 @@ static void set_network(struct forwarder *self, const char *text)
     }
     log_notice("The cluster has %s service addresses: those of this host are removed",
                *text != '\0' ? "other" : "no");
-    if (self->network.family == 0)
-        exit(EXIT_SUCCESS);
+    if (self->network.family == 0) { /* An earlier run may have left a table of either family. */
+        nft_send(self->nft, rules_end(&(struct network){.family = AF_INET}), on_first_table_removed, self);
+        return;
+    }
     kernel_remove_route(&self->network);
     nft_send(self->nft, rules_end(&self->network), on_ended, NULL);
     self->network = (struct network){0};

@@ -256,6 +256,11 @@ def test_addresses_work_from_everywhere(cluster: Cluster) -> None:
     assert refused.returncode != 0 and "is the address of node" in refused.stderr, refused.stderr
     cluster.ctl(one, "set", "service_network=")
     wait_until(lambda: three.run(["nft", "list", "tables"]).stdout, 15, "the rules to go", accept=lambda tables: "fleet" not in tables)
+    # Also if the network is gone before the program has started.
+    wait_until(lambda: three.show("fleet-forward.service", "ActiveState"), 15, "its end", accept=lambda state: state == "inactive")
+    three.run(["nft", "add", "table", "ip6", "fleet"])
+    three.systemctl("start", "fleet-forward.service")
+    wait_until(lambda: three.run(["nft", "list", "tables"]).stdout, 15, "old rules to go", accept=lambda tables: "fleet" not in tables)
     wait_until(lambda: ask(three, "web.fleet.internal"), 15, "the instance's own address", accept=lambda answer: answer.endswith("first"))
     assert three.run(["getent", "hosts", "web.fleet.internal"]).stdout.split()[0] in instance["addresses"]
 
