@@ -53,9 +53,9 @@ class Api:
         return answer
 
 
-def read_cluster(api: Api, name: str, after: int) -> Any:
-    """Waits until the cluster's index is greater than 'after', but at most WAIT_S. All pages are of the same moment."""
-    state = page = api.ask("GET", f"cluster?scheduler={name}&after={after}&waitMs={1000 * WAIT_S}")
+def read_cluster(api: Api, name: str, after: int, wait_s: int) -> Any:
+    """Waits until the cluster's index is greater than 'after', but at most 'wait_s'. All pages are of the same moment."""
+    state = page = api.ask("GET", f"cluster?scheduler={name}&after={after}&waitMs={1000 * wait_s}")
     while "nextPageToken" in page:
         page = api.ask("GET", f"cluster?nextPageToken={page['nextPageToken']}")
         state["machines"] += page["machines"]
@@ -100,10 +100,12 @@ def place(api: Api, name: str, state: Any, placements: list[dict[str, str]]) -> 
 
 
 def main(name: str, endpoint: str = "/run/fleet.sock", certificate: str = "") -> None:
-    api, index, refused = Api(endpoint, certificate), 0, set[tuple[str, str]]()
+    api, index, wait_s, refused = Api(endpoint, certificate), 0, WAIT_S, set[tuple[str, str]]()
     while True:
         try:
-            state = read_cluster(api, name, index)
+            state = read_cluster(api, name, index, wait_s)
+            # Memory becomes free without a new index, when a unit has stopped.
+            wait_s = 1 if any("waits" in unit for unit in state["units"]) else WAIT_S
             placements = pack(state, refused)[:2000]  # The limit for one request.
             if placements:
                 refused |= place(api, name, state, placements)
