@@ -176,7 +176,7 @@ static void observe_trouble(const struct scheduler *scheduler, const struct inst
         (instance->outdated || instance->had_it || watch->placed || watch->state == INSTANCE_UNPLACED ||
          has_lost_its_machine(scheduler, instance->unit)))
         set_state(watch, INSTANCE_UNPLACED, TAKE_PTR(why));
-    else if (!failed && watch->attempts >= INSTANCE_ATTEMPTS_MAX)
+    else if ((!failed || ended) && watch->attempts >= INSTANCE_ATTEMPTS_MAX)
         set_state(watch, INSTANCE_FAILED,
                   xasprintf("it was started %u times since its update; %s", watch->attempts + 1, why));
     else
@@ -240,6 +240,12 @@ static void observe_updated(const struct scheduler *scheduler, uint64_t watch_ms
     const enum unit_outcome outcome = outcome_of(instance);
 
     watch->placed = watch->placed || (instance->host != NULL && outcome != OUTCOME_WAITING);
+    /* A resumed rollout gives a failed instance another try, which has all its attempts. */
+    if (watch->state == INSTANCE_FAILED && watch->generation != 0 && watch->generation < watch->since &&
+        instance->generation >= watch->since) {
+        watch->generation = watch->run = 0;
+        watch->attempts = 0;
+    }
     /* An instance without a machine is about to get another one, and a new generation. */
     if (unit->target[0] != '\0' || unit->requirements->global)
         count_attempts(instance, watch);
