@@ -240,12 +240,6 @@ static void observe_updated(const struct scheduler *scheduler, uint64_t watch_ms
     const enum unit_outcome outcome = outcome_of(instance);
 
     watch->placed = watch->placed || (instance->host != NULL && outcome != OUTCOME_WAITING);
-    /* A resumed rollout gives a failed instance another try, which has all its attempts. */
-    if (watch->state == INSTANCE_FAILED && watch->generation != 0 && watch->generation < watch->since &&
-        instance->generation >= watch->since) {
-        watch->generation = watch->run = 0;
-        watch->attempts = 0;
-    }
     /* An instance without a machine is about to get another one, and a new generation. */
     if (unit->target[0] != '\0' || unit->requirements->global)
         count_attempts(instance, watch);

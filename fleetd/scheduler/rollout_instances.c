@@ -30,10 +30,12 @@ static struct rollout_instance *add_instance(struct review *r, const struct inst
     return &r->instances[r->count++];
 }
 
-/* A user who resumes a rollout wants the instances that had failed to be tried again. */
+/* A user who resumes a rollout wants the instances that had failed to be tried again. One that systemd has
+ * restarted too often since has had that try. */
 static bool wants_another_try(const struct review *r, const struct instance_watch *watch, uint64_t generation)
 {
-    return watch->state == INSTANCE_FAILED && generation < r->rollout->since;
+    return watch->state == INSTANCE_FAILED && generation < r->rollout->since &&
+           watch->attempts < INSTANCE_ATTEMPTS_MAX;
 }
 
 static void tie(struct review *r, struct rollout_instance *instance)
