@@ -9,11 +9,12 @@ import signal
 import subprocess
 import sys
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from kernel import (REMOVE_DEADLINE_S, LabError, ProcessRecord, cgroup_end, cgroup_event, is_running, process_record,
-                    run_ip, wait_until)
+from kernel import (REMOVE_DEADLINE_S, LabError, ProcessRecord, cgroup_end, cgroup_event, cgroup_processes, is_running,
+                    parent_of, process_record, run_ip, wait_until)
 
 if TYPE_CHECKING:
     from lab import Lab
@@ -220,8 +221,21 @@ class Host:
         # First the line: the kernel says goodbye to the peers of a killed process, a host without power does not.
         self._set_port("down")
         self.freeze()
+        self._spare_waiters()
         cgroup_end(self.cgroup, REMOVE_DEADLINE_S)
         self._gone()
+
+    def _spare_waiters(self) -> None:
+        """Moves each nsenter that waits for a program out of the frozen host, so that it lives to reap the program.
+
+        Otherwise the machine's init inherits the program, and the host's PID 1 cannot end before that init has reaped
+        it. Some take seconds, which every measurement of a fail-over would include.
+        """
+        entered = cgroup_processes(self.cgroup / "lab.enter")
+        for pid in entered & {parent_of(pid) for pid in entered}:
+            with suppress(FileNotFoundError, ProcessLookupError):  # Somebody has killed it meanwhile.
+                if not os.path.samefile(f"/proc/{pid}/ns/pid", f"/proc/{self.pid1}/ns/pid"):
+                    (self.lab.cgroup / "keeper" / "cgroup.procs").write_text(str(pid))
 
     def shut_down(self) -> None:
         """An orderly end: systemd stops everything, then the host is off. boot() brings it back."""

@@ -10,7 +10,8 @@ import ctypes
 import os
 import subprocess
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Protocol, TypedDict, TypeGuard, TypeVar
 
@@ -71,6 +72,7 @@ CLONE_NEWIPC, CLONE_NEWPID, CLONE_NEWNET = 0x08000000, 0x20000000, 0x40000000
 MS_RDONLY, MS_NOSUID, MS_NODEV, MS_NOEXEC, MS_REMOUNT = 1, 2, 4, 8, 32
 MS_BIND, MS_REC, MS_PRIVATE = 4096, 16384, 1 << 18
 MNT_DETACH = 2
+PR_SET_CHILD_SUBREAPER = 36
 
 
 def check(result: int, what: str) -> None:
@@ -144,14 +146,33 @@ def own_root(scratch: Path) -> None:
 # --- Processes and cgroups -------------------------------------------------------------------------------------------
 
 
-def start_time(pid: int) -> int | None:
-    """When a process was started, in clock ticks since boot; None if it is no more. A zombie is no more."""
+def _stat_field(pid: int, number: int) -> int | None:
+    """A field of /proc/PID/stat, numbered as in proc(5); None if the process has ended, also for a zombie."""
     try:
         stat = Path(f"/proc/{pid}/stat").read_text()
     except (FileNotFoundError, ProcessLookupError):
         return None
     fields = stat[stat.rindex(")") + 2:].split()
-    return None if fields[0] in "ZX" else int(fields[19])
+    return None if fields[0] in "ZX" else int(fields[number - 3])
+
+
+def start_time(pid: int) -> int | None:
+    """When a process was started, in clock ticks since boot; None if it has ended."""
+    return _stat_field(pid, 22)
+
+
+def parent_of(pid: int) -> int | None:
+    return _stat_field(pid, 4)
+
+
+@contextmanager
+def inheriting_orphans() -> Iterator[None]:
+    """Meanwhile this process takes the place of init for its descendants."""
+    check(libc.prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0), "prctl")
+    try:
+        yield
+    finally:
+        check(libc.prctl(PR_SET_CHILD_SUBREAPER, 0, 0, 0, 0), "prctl")
 
 
 class ProcessRecord(TypedDict):
@@ -182,6 +203,13 @@ def cgroup_event(group: Path, key: str) -> bool:
         return f"{key} 1" in (group / "cgroup.events").read_text().splitlines()
     except (FileNotFoundError, OSError):
         return False
+
+
+def cgroup_processes(group: Path) -> set[int]:
+    try:
+        return set(map(int, (group / "cgroup.procs").read_text().split()))
+    except FileNotFoundError:
+        return set()
 
 
 def cgroup_end(group: Path, deadline_s: float) -> None:

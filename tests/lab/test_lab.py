@@ -9,7 +9,7 @@ import sys
 from pathlib import Path
 
 import lab as lab_module
-import patience
+from kernel import inheriting_orphans, is_running
 from lab import Host, Lab, loop_devices_of, start_time, wait_until
 from testing import lab_test
 
@@ -106,12 +106,15 @@ def test_power_cut_keeps_the_disk_only(lab: Lab) -> None:
     one.write("/etc/systemd/system/last.service", "[Service]\nExecStart=/bin/sleep infinity\n"
               "ExecStopPost=/bin/touch /var/lib/fleet/farewell\n")
     one.systemctl("start", "last")
-    busy = one.popen(["sleep", "infinity"])
-    begin = patience.now()
+    busy = one.popen(["sh", "-c", "touch /run/busy; exec sleep infinity"])
+    wait_until((one.root / "run/busy").exists, 20, "the program to run")
+    pid1 = one.process
 
-    one.power_cut()
+    # Like an init that never reaps. A power cut that waits for init is of no use for measuring a fail-over.
+    with inheriting_orphans():
+        one.power_cut()
     assert not one.is_up and not (lab.cgroup / one.name).exists()
-    assert patience.now() - begin < 1  # Or it would be of little use for measuring how long a fail-over takes.
+    wait_until(lambda: not is_running(pid1), 10, "PID 1 to end")
     assert busy.wait(5) != 0
     assert not reaches(two, one.ip)
 
