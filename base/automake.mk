@@ -10,6 +10,7 @@ base_libbase_a_SOURCES = \
 	base/ini_limits.c base/ini_limits.h \
 	base/log.c base/log.h \
 	base/network.c base/network.h \
+	base/numbering.c base/numbering.h \
 	base/origin.c base/origin.h \
 	base/pattern.c base/pattern.h \
 	base/size.c base/size.h \

@@ -7,6 +7,8 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/numbering.h"
 #include "constraints/planner_state.h"
 
 /* The size of the name up to its '@', and with it; 0: the unit is no instance. */
@@ -62,49 +64,25 @@ void domains_look_at(struct planner *p, uint32_t unit)
 
 /* ---- domains ---- */
 
-struct value {
-    const char *text;
-    uint32_t number;
-    UT_hash_handle hh;
-};
-
-static uint32_t intern(struct value **values, const char *text)
-{
-    struct value *value;
-
-    HASH_FIND_STR(*values, text, value);
-    if (value == NULL) {
-        value = NEW0(struct value);
-        value->text = text;
-        value->number = HASH_COUNT(*values) + 1;
-        HASH_ADD_KEYPTR(hh, *values, text, strlen(text), value);
-    }
-    return value->number;
-}
-
 static struct domain *domain_new(const struct cluster *c, const char *key)
 {
     struct domain *domain = NEW0(struct domain);
-    struct value *values = NULL, *value, *next;
+    _cleanup_(numbering_done) struct numbering values = {0};
 
     domain->key = key;
     domain->value_of = xcalloc(c->machine_count, sizeof *domain->value_of);
+    domain->texts = xcalloc(c->machine_count + 1, sizeof *domain->texts);
     for (size_t m = 0; m < c->machine_count; m++) {
         const char *text = streq(key, DOMAIN_MACHINE)   ? c->machines[m]->id
                            : streq(key, DOMAIN_CLUSTER) ? ""
                                                         : fit_find_label(c->machines[m], key);
 
-        domain->value_of[m] = text != NULL ? intern(&values, text) : 0;
+        domain->value_of[m] = text != NULL ? numbering_intern(&values, text) : 0;
+        domain->texts[domain->value_of[m]] = text;
     }
-    domain->value_count = HASH_COUNT(values) + 1;
+    domain->value_count = values.count + 1;
     domain->instances = xcalloc(domain->value_count, sizeof *domain->instances);
     domain->outdated = xcalloc(domain->value_count, sizeof *domain->outdated);
-    domain->texts = xcalloc(domain->value_count, sizeof *domain->texts);
-    HASH_ITER (hh, values, value, next) {
-        domain->texts[value->number] = value->text;
-        HASH_DEL(values, value);
-        free(value);
-    }
     return domain;
 }
 

@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/numbering.h"
 #include "raftstore/registry/addresses.h"
 #include "units/name.h"
 
@@ -163,51 +164,18 @@ bool service_is_unknown(const struct scheduler *scheduler, const struct service 
 
 /* ---- groups of ports ---- */
 
-/* Gives texts the numbers from 1 on, in the order in which they come. */
-struct numbered {
-    char *text;
-    uint32_t number;
-    UT_hash_handle hh;
-};
-
-static uint32_t number_of(struct numbered **all, const char *text)
-{
-    struct numbered *found;
-
-    HASH_FIND_STR(*all, text, found);
-    if (found == NULL) {
-        found = NEW0(struct numbered);
-        found->text = xstrdup(text);
-        found->number = HASH_COUNT(*all) + 1;
-        HASH_ADD_KEYPTR(hh, *all, found->text, strlen(found->text), found);
-    }
-    return found->number;
-}
-
-static void numbered_clear(struct numbered **all)
-{
-    struct numbered *one = *all, *next;
-
-    HASH_CLEAR(hh, *all);
-    for (; one != NULL; one = next) {
-        next = one->hh.next;
-        free(one->text);
-        free(one);
-    }
-}
-
 /* Ports of one protocol are in a group if they have the same name, or no name and the same template. A unit
  * has at most one port in each group (units/service.c). */
-static uint32_t group_of(struct numbered **groups, const char *unit, const char *port_name, bool udp)
+static uint32_t group_of(struct numbering *groups, const char *unit, const char *port_name, bool udp)
 {
     _cleanup_(freep) char *template = port_name[0] == '\0' ? unit_name_template(unit) : NULL;
     const char *owner = template != NULL ? template : unit;
     _cleanup_(freep) char *key = xasprintf("%d %s", udp, port_name[0] != '\0' ? port_name : owner);
 
-    return number_of(groups, key);
+    return numbering_intern(groups, key);
 }
 
-static void set_groups(struct numbered **groups, Fleet__ServiceInstance *instance)
+static void set_groups(struct numbering *groups, Fleet__ServiceInstance *instance)
 {
     for (size_t i = 0; i < instance->n_ports; i++)
         instance->ports[i]->group =
@@ -227,9 +195,9 @@ static Fleet__ServicePort *new_port(const struct announced_port *announced, uint
 
 /* Lists the ports of all stored units of the service, each number of a group once. */
 static void fill_announced(const struct scheduler *scheduler, const struct service *service,
-                           struct numbered **groups, Fleet__ServiceRecord *record)
+                           struct numbering *groups, Fleet__ServiceRecord *record)
 {
-    _cleanup_(numbered_clear) struct numbered *listed = NULL;
+    _cleanup_(numbering_done) struct numbering listed = {0};
     size_t capacity = 0;
 
     for (const struct service_link *link = service->announcers; link != NULL; link = link->next) {
@@ -245,7 +213,7 @@ static void fill_announced(const struct scheduler *scheduler, const struct servi
                 continue;
             group = group_of(groups, unit->name, port->name, port->udp);
             key = xasprintf("%u %u", group, port->port);
-            if (number_of(&listed, key) <= record->n_announced)
+            if (numbering_intern(&listed, key) <= record->n_announced)
                 continue;
             GROW(record->announced, capacity, record->n_announced + 1);
             record->announced[record->n_announced++] = new_port(port, group);
@@ -302,7 +270,7 @@ static void fill_service(const struct scheduler *scheduler, const struct service
 {
     const char *address = registry_service_address(scheduler->registry, service->name);
     struct place_list list = {0};
-    _cleanup_(numbered_clear) struct numbered *groups = NULL;
+    _cleanup_(numbering_done) struct numbering groups = {0};
     size_t bytes = 0;
 
     for (const struct service_link *link = service->announcers; link != NULL; link = link->next) {

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Interns texts: each distinct text gets a number, from 1 on, in the order of their first use. */
+#pragma once
+
+#include <stdint.h>
+
+/* {0} is an empty one. */
+struct numbering {
+    struct numbered_text *table;
+    uint32_t count; /* Of distinct texts, and so the highest number. */
+};
+
+/* The text is copied. */
+uint32_t numbering_intern(struct numbering *numbering, const char *text);
+void numbering_done(struct numbering *numbering);
