@@ -250,6 +250,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/timer_jobs.c fleetd/scheduler/timer_jobs.h \
 	fleetd/scheduler/timers.c fleetd/scheduler/timers.h \
 	fleetd/scheduler/turn.c fleetd/scheduler/turn.h \
+	fleetd/scheduler/trial_plan.c \
 	fleetd/scheduler/unit_fate.c fleetd/scheduler/unit_fate.h \
 	fleetd/scheduler/unreachable.c fleetd/scheduler/unreachable.h \
 	fleetd/scheduler/withdrawal.c fleetd/scheduler/withdrawal.h

@@ -3,7 +3,6 @@
 
 #include "fleetd/scheduler/plan.h"
 
-#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -192,12 +191,19 @@ static void add_units(const struct scheduler *scheduler, bool drained, const boo
     add_avoided(scheduler, units, decision);
 }
 
-struct decision *scheduler_decision_new(const struct scheduler *scheduler, bool drained, const bool *stays)
+struct decision *scheduler_gather_facts(const struct scheduler *scheduler, bool drained, const bool *stays)
 {
     struct decision *decision = NEW0(struct decision);
 
     add_machines(scheduler, drained, decision);
     add_units(scheduler, drained, stays, decision);
+    return decision;
+}
+
+struct decision *scheduler_decision_new(const struct scheduler *scheduler, bool drained, const bool *stays)
+{
+    struct decision *decision = scheduler_gather_facts(scheduler, drained, stays);
+
     decision->plan = plan_new(&decision->facts);
     return decision;
 }
@@ -209,83 +215,6 @@ const struct plan *scheduler_plan(const struct scheduler *borrowed)
     if (scheduler->decision == NULL)
         scheduler->decision = scheduler_decision_new(scheduler, false, NULL);
     return scheduler->decision->plan;
-}
-
-/* ---- a plan with changes that are not stored ---- */
-
-static int compare_unit(const void *name, const void *unit)
-{
-    return strcmp(name, ((const struct plan_unit *)unit)->name);
-}
-
-static struct plan_unit *find_unit(const struct decision *decision, const char *name)
-{
-    return bsearch(name, decision->units, decision->facts.unit_count, sizeof *decision->units, compare_unit);
-}
-
-/* Whether the change stops a unit for lack of a machine. The plan cannot tell for another scheduler, or if a
- * peer (MachineOf=) is yet to come. */
-static bool is_loss(const struct decision *decision, const struct plan_change *change)
-{
-    const struct plan_unit *unit = find_unit(decision, change->unit);
-    const struct requirements *r = unit->requirements;
-
-    if (change->to != NULL || unit->desired != UNIT_STATE_LAUNCHED || r->global ||
-        r->placement.scheduler != NULL)
-        return false;
-    for (size_t i = 0; i < r->machine_of.count; i++) {
-        const struct plan_unit *peer = find_unit(decision, r->machine_of.items[i]);
-
-        if (peer == NULL || peer->desired == UNIT_STATE_INACTIVE)
-            return false;
-    }
-    return true;
-}
-
-static struct decision *decide_with(const struct scheduler *scheduler, const struct scheduler_trial *changes,
-                                    size_t count)
-{
-    struct decision *decision = NEW0(struct decision);
-
-    add_machines(scheduler, false, decision);
-    add_units(scheduler, false, NULL, decision);
-    for (size_t i = 0; i < count; i++) {
-        struct plan_unit *unit = find_unit(decision, changes[i].unit->name);
-
-        assert(unit != NULL);
-        unit->holder_count = 0;
-        if (changes[i].requirements == NULL) {
-            unit->desired = UNIT_STATE_INACTIVE;
-            continue;
-        }
-        unit->recheck = plan_recheck_for(unit->requirements, changes[i].requirements);
-        unit->requirements = changes[i].requirements;
-    }
-    decision->plan = plan_new(&decision->facts);
-    return decision;
-}
-
-char *scheduler_try_changes(const struct scheduler *scheduler, const struct scheduler_trial *changes,
-                            size_t count)
-{
-    struct decision *decision;
-    bool is_stricter = false;
-    char *why = NULL;
-
-    for (size_t i = 0; i < count && !is_stricter; i++)
-        is_stricter = changes[i].requirements != NULL &&
-                      plan_rechecks(plan_recheck_for(changes[i].unit->requirements, changes[i].requirements));
-    if (!is_stricter)
-        return NULL;
-    decision = decide_with(scheduler, changes, count);
-    for (size_t i = 0; i < decision->plan->change_count && why == NULL; i++) {
-        const struct plan_change *change = &decision->plan->changes[i];
-
-        if (is_loss(decision, change) && plan_find_pending(scheduler_plan(scheduler), change->unit) == NULL)
-            why = xasprintf("%s would be stopped, because %s", change->unit, change->reason);
-    }
-    scheduler_free_decision(decision);
-    return why;
 }
 
 /* ---- questions ---- */

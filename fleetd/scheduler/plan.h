@@ -11,6 +11,8 @@ const struct plan *scheduler_plan(const struct scheduler *scheduler);
  * failing where they are were not placed, except for those in 'stays' (one entry for each unit of the
  * registry, in its order; NULL: no exceptions). Not 'drained': plan_rebalance() moves no unit in 'stays'. */
 struct decision *scheduler_decision_new(const struct scheduler *scheduler, bool drained, const bool *stays);
+/* The same without the plan, for a caller that changes the facts first. */
+struct decision *scheduler_gather_facts(const struct scheduler *scheduler, bool drained, const bool *stays);
 
 /* Why the plan has no place for the unit; "" if it has. */
 const char *scheduler_pending_reason(const struct plan *plan, const char *unit);
