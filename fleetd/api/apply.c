@@ -52,6 +52,12 @@ enum apply_action apply_compare(const struct registry_unit *before, const char *
                                                                                              : APPLY_NOTHING;
 }
 
+/* Whether systemd has skipped an instance that is to run on. A global unit may choose its machines so. */
+static bool is_skipped(const struct registry_unit *instance, const struct scheduler_status *status)
+{
+    return status->skipped.count > 0 && !instance->requirements->global && !instance->requirements->job.ends;
+}
+
 bool apply_is_healthy(const struct registry *registry, const struct scheduler *scheduler,
                       const struct registry_unit *unit)
 {
@@ -61,7 +67,8 @@ bool apply_is_healthy(const struct registry *registry, const struct scheduler *s
         _cleanup_(scheduler_status_freep) struct scheduler_status *status =
             scheduler_status_new(scheduler, instance->name);
 
-        if (status->outcome != OUTCOME_ACTIVE && status->outcome != OUTCOME_FINISHED)
+        if ((status->outcome != OUTCOME_ACTIVE && status->outcome != OUTCOME_FINISHED) ||
+            is_skipped(instance, status))
             return false;
     }
     return registry_rollout_instance(registry, unit, 0) != NULL;
@@ -76,12 +83,14 @@ char *apply_failure(const struct registry *registry, const struct scheduler *sch
         _cleanup_(scheduler_status_freep) struct scheduler_status *status =
             scheduler_status_new(scheduler, instance->name);
 
-        if (instance->desired != UNIT_STATE_LOADED &&
-            (status->outcome == OUTCOME_FAILED ||
-             (status->outcome == OUTCOME_UNPLACED && !instance->requirements->global)))
-            return xasprintf("%s %s: %s", instance->name,
-                             status->outcome == OUTCOME_FAILED ? "has failed" : "has no machine",
-                             status->reason);
+        if (instance->desired == UNIT_STATE_LOADED)
+            continue;
+        if (status->outcome == OUTCOME_FAILED)
+            return xasprintf("%s has failed: %s", instance->name, status->reason);
+        if (status->outcome == OUTCOME_UNPLACED && !instance->requirements->global)
+            return xasprintf("%s has no machine: %s", instance->name, status->reason);
+        if (is_skipped(instance, status))
+            return xasprintf("%s does not run: %s", instance->name, status->reason);
     }
     return NULL;
 }

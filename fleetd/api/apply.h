@@ -45,7 +45,7 @@ int apply_check_machines(const struct registry *registry, const struct registry_
 bool apply_is_healthy(const struct registry *registry, const struct scheduler *scheduler,
                       const struct registry_unit *unit);
 
-/* Names the first instance that is to run and has failed or fits on no machine, and says why; NULL: there is
- * none. The caller owns the text. */
+/* Names the first instance that is to run and has failed, was skipped or fits on no machine, and says why;
+ * NULL: there is none. The caller owns the text. */
 char *apply_failure(const struct registry *registry, const struct scheduler *scheduler,
                     const struct registry_unit *unit);

@@ -178,6 +178,16 @@ def test_content_that_systemd_skips_is_not_healthy(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", name)
 
 
+def test_an_unchanged_unit_that_was_skipped_is_reported(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    for kind, status in (("simple", 1), ("oneshot", 0)):
+        one.write("/root/skip.service", f"[Unit]\nConditionPathExists=/nowhere\n[Service]\nType={kind}\nExecStart=/bin/true\n")
+        cluster.ctl(one, "start", "/root/skip.service", check=False)
+        again = cluster.ctl(one, "apply", "/root/skip.service", check=False)
+        assert again.returncode == status and ("/nowhere is not met" in again.stderr) == bool(status), again
+        cluster.ctl(one, "destroy", "skip")
+
+
 def test_a_replica_that_was_removed_is_no_error(cluster: Cluster) -> None:
     """The fourth replica fails, and then "scale" removes it."""
     one = cluster.hosts[0]
