@@ -28,6 +28,7 @@ void unit_plan_done(struct unit_plan *c)
     for (size_t i = 0; i < c->count; i++)
         item_done(&c->items[i]);
     free(c->items);
+    change_guard_done(&c->guard);
     cluster_units_done(&c->stored);
     json_decref(c->changes);
     strlist_done(&c->notes);
@@ -230,23 +231,25 @@ static bool may_replace(const struct unit_plan *c, const char *state_text)
     return unit_state_from_string(state_text, &state, NULL) < 0 || state <= c->desired;
 }
 
-static json_int_t generation_of(const json_t *unit)
+/* A job that has finished is inactive, but it was launched. */
+static bool has_wanted_state(const struct unit_plan *c, const json_t *unit)
 {
-    return json_integer_value(json_object_get(unit, "generation"));
+    return streq(ctl_api_text(unit, "desiredState"), unit_state_to_string(c->desired)) ||
+           (c->desired == UNIT_STATE_LAUNCHED && ctl_api_text(unit, "result")[0] != '\0');
 }
 
 static void plan_same(struct unit_plan *c, struct unit_plan_item *item, const json_t *unit)
 {
-    item->global = cluster_units_is_global(unit);
     json_t *change;
 
+    item->global = cluster_units_is_global(unit);
     if (c->desired == UNIT_STATE_INACTIVE)
         return; /* submit does not change a stored unit. */
+    if (item->changed && has_wanted_state(c, unit))
+        return; /* Most likely an earlier try has done it. A job must not run twice. */
     change = add_change(c, item, NULL);
-    /* As with systemctl, "start" starts the unit even if it has failed or was stopped. But if the unit has
-     * a new generation since the first plan, it is being started anyway, most likely by this command: a
-     * job that has finished already must not run twice. */
-    if (c->desired == UNIT_STATE_LAUNCHED && generation_of(unit) == item->generation)
+    /* As with systemctl, "start" starts the unit even if it has failed or was stopped. */
+    if (c->desired == UNIT_STATE_LAUNCHED)
         json_object_set_new(change, "again", json_true());
 }
 
@@ -322,8 +325,7 @@ static int plan_item(struct unit_plan *c, struct unit_plan_item *item, struct er
     r = cluster_units_get(&c->stored, item->name, &unit, err);
     if (r < 0)
         return err_prefix(err, r, "error retrieving Unit(%s) from Registry", item->name);
-    if (!c->looked)
-        item->generation = generation_of(unit);
+    item->changed = change_guard_has_changed(&c->guard, item->name, unit);
     if (unit == NULL && c->desired != UNIT_STATE_INACTIVE && unit_name_is_template(item->name) &&
         source != NULL && !file_has_replicas(source->file))
         return refuse_template(item->name, err);
@@ -354,8 +356,12 @@ int unit_plan_compute(struct unit_plan *c, struct err *err)
     json_decref(c->changes);
     c->changes = json_array();
     r = cluster_units_init(&c->stored, c->ctl, c->count, err);
-    for (size_t i = 0; i < c->count && r == 0; i++)
+    for (size_t i = 0; i < c->count && r == 0; i++) {
+        const size_t before = json_array_size(c->changes);
+
         r = plan_item(c, &c->items[i], err);
-    c->looked = true;
+        if (r == 0 && c->items[i].changed && json_array_size(c->changes) > before)
+            r = change_guard_check(&c->guard, c->items[i].name, err);
+    }
     return r;
 }

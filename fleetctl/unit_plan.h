@@ -7,6 +7,7 @@
 #include <jansson.h>
 #include <stdbool.h>
 
+#include "fleetctl/change.h"
 #include "fleetctl/cluster_units.h"
 #include "fleetctl/ctl.h"
 #include "fleetctl/local_files.h"
@@ -19,7 +20,7 @@ struct unit_plan_item {
     char *template_name, *template_path;       /* Of its template; NULL: it is no instance. */
     struct local_file *local, *local_template; /* NULL: there is no such file. */
     bool created, global;                      /* Set by unit_plan_compute(). */
-    json_int_t generation;                     /* At the first plan; 0: it was not stored. */
+    bool changed;                              /* The stored unit has changed since the first plan. */
 };
 
 struct unit_plan {
@@ -27,8 +28,7 @@ struct unit_plan {
     enum unit_state desired; /* For submit inactive, for load loaded, for start launched. */
     struct unit_plan_item *items;
     size_t count, capacity;
-    /* This is not the first plan, so an earlier request may have been applied. */
-    bool looked;
+    struct change_guard guard;
     struct cluster_units stored;
     json_t *changes; /* For change_post(). */
     /* Lines for stderr and stdout, to be printed with the outcome. */
@@ -39,7 +39,7 @@ struct unit_plan {
 int unit_plan_read(struct unit_plan *c, const struct strlist *args);
 
 /* Reads the stored units, and sets 'changes', 'notes' and 'news'. Fails with -ENXIO if a unit is neither
- * stored nor a local file, and like ctl_api_call(). */
+ * stored nor a local file, like change_guard_check(), and like ctl_api_call(). */
 int unit_plan_compute(struct unit_plan *c, struct err *err);
 
 void unit_plan_done(struct unit_plan *c);

@@ -260,18 +260,34 @@ def test_a_job_whose_start_was_done_is_not_run_again(b: Bench) -> None:
     b.fake.on("GET", "/units/new.service", status=404, message="unit does not exist", times=1)
     b.fake.on("POST", "/units", status=504, message="outcome unknown", times=1)
     b.fake.add("new.service", OTHER, "launched")
+    finished = {"desiredState": "inactive", "result": "succeeded"}
+    b.fake.on("GET", "/units/new.service", json=b.fake.units["new.service"] | finished, times=1)
     b.expect(["start", "new"], 0, f"Unit new.service launched on {LEGEND}\n", "")
-    assert [body["units"][0].get("again", False) for body in b.posted()] == [False, False], b.posted()
+    assert [body["units"][0].get("again", False) for body in b.posted()] == [False], b.posted()
     b.fake.log.clear()
     b.fake.on("GET", "/units/new.service", json=dict(b.fake.units["new.service"]), times=1)
     b.fake.on("POST", "/units", status=504, message="outcome unknown", times=1)
     b.fake.units["new.service"]["generation"] += 1
     b.expect(["start", "new"], 0, f"Unit new.service launched on {LEGEND}\n", "")
-    assert [body["units"][0].get("again", False) for body in b.posted()] == [True, False], b.posted()
+    assert [body["units"][0].get("again", False) for body in b.posted()] == [True], b.posted()
     b.fake.log.clear()
     b.fake.on("POST", "/units", status=504, message="outcome unknown", times=1)  # This one was lost.
     b.expect(["start", "new"], 0, f"Unit new.service launched on {LEGEND}\n", "")
     assert [body["units"][0].get("again", False) for body in b.posted()] == [True, True], b.posted()
+
+
+def test_a_further_try_does_not_undo_a_later_change(b: Bench) -> None:
+    """The first request has no answer, but was applied. Then somebody else has put the unit back as it was."""
+    b.file("a.service", OTHER)
+    for command, state in ((["stop"], "launched"), (["unload"], "launched"), (["destroy"], "launched"), (["load"], "inactive"),
+                           (["start"], "loaded"), (["start", "--replace"], "launched"), (["submit", "--replace"], "inactive")):
+        b.fake.reset()
+        b.fake.add("a.service", SERVICE, state)
+        b.fake.on("GET", "/units/a.service", json=dict(b.fake.units["a.service"]), times=1)
+        b.fake.on("POST", "/units", status=504, message="outcome unknown", times=1)
+        b.fake.units["a.service"]["generation"] += 2
+        b.expect([*command, "a"], 1, "", ["unit a.service has changed since; look before you repeat the command"])
+        assert len(b.posted()) == 1, (command, b.posted())
 
 
 def test_a_unit_that_others_took_away_meanwhile(b: Bench) -> None:
