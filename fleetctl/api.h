@@ -33,7 +33,7 @@ void ctl_api_set_interrupt(struct ctl_api *api, int fd);
  *   -ENOENT       404: it does not exist
  *   -EEXIST       409: the stored state differs from what the request assumes
  *   -EAGAIN       503: no leader, or the host belongs to no cluster
- *   -EINPROGRESS  504: the outcome is unknown; the request may be repeated
+ *   -EINPROGRESS  504: the outcome is unknown
  *   -EINVAL       400 and other refusals
  *   -EIO          500 and other failures of the server
  *   -ENOTCONN     no answer: nothing listens there, or the connection broke

@@ -219,9 +219,12 @@ static int create(const struct run *run, json_t *generations, struct err *err)
 
         if (r == -EEXIST && unknown && is_ours(run))
             return 0;
-        if (!ctl_api_is_unanswered(r) || !change_try_again(-EINPROGRESS, try))
-            return r;
-        unknown = true;
+        unknown |= ctl_api_is_unanswered(r);
+        if (ctl_api_is_unanswered(r) && change_try_again(-EINPROGRESS, try))
+            continue;
+        return r < 0 && unknown
+                   ? err_prefix(err, r, "if the request has arrived, it runs as unit %s", run->unit)
+                   : r;
     }
 }
 

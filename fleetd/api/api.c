@@ -164,7 +164,7 @@ static void give_up(struct api_request *request, const char *why)
         api_answer_error(request, 504, "outcome unknown of %s: %s before all hosts had answered",
                          request->outcome, why);
     else
-        api_answer_error(request, 504, "outcome unknown: %s; the request may be repeated safely", why);
+        api_answer_error(request, 504, "outcome unknown: %s; look before you repeat the request", why);
 }
 
 void api_yield(struct api *api)

@@ -345,7 +345,7 @@ static void on_proposed(enum store_outcome outcome, const struct registry_result
     if (outcome == STORE_REFUSED) {
         api_answer_error(request, 503, "nothing was changed: %s", reason);
     } else if (outcome == STORE_UNKNOWN) {
-        api_answer_error(request, 504, "outcome unknown: %s; the request may be repeated safely", reason);
+        api_answer_error(request, 504, "outcome unknown: %s; look before you repeat the request", reason);
     } else {
         bool was_held = request->held;
 

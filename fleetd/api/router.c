@@ -92,7 +92,7 @@ static void pending_free(struct router *router, struct pending *pending)
 static void pending_fail(struct router *router, struct pending *pending, const char *why)
 {
     struct http_request *request = pending->request;
-    const bool uncertain = pending->uncertain, once = pending->once;
+    const bool uncertain = pending->uncertain;
     _cleanup_(freep) char *text = NULL, *refusal = TAKE_PTR(pending->refusal);
 
     if (pending->message.request_id.len > 0) {
@@ -108,8 +108,9 @@ static void pending_fail(struct router *router, struct pending *pending, const c
         return;
     }
     if (uncertain)
-        text = xasprintf("outcome unknown: the leader was lost before it answered (%s)%s", why,
-                         once ? "" : "; the request may be repeated");
+        text = xasprintf("outcome unknown: the leader was lost before it answered (%s); look before you "
+                         "repeat the request",
+                         why);
     else
         text = xasprintf("no leader: %s", why);
     reply_error(request, uncertain ? 504 : 503, text);

@@ -407,6 +407,9 @@ def test_restart_that_was_cut_off_is_not_called_safe_to_repeat(b: Bench) -> None
     b.fake.on("POST", "/units", close=True)
     code, _, err = b.run("restart", "a")
     assert code == 1 and "the outcome is unknown" in err and "safe" not in err, err
+    b.fake.on("POST", "/rollouts", close=True)
+    code, _, err = b.run("rollback", "a")
+    assert code == 1 and "the outcome is unknown" in err and "safe" not in err, err
     code, _, err = b.run("stop", "a")
     assert code == 1 and "the outcome is unknown, and it is safe to repeat the command" in err, err
 

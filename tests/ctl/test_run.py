@@ -231,6 +231,12 @@ def test_run_after_an_unknown_outcome(b: Bench) -> None:
     b.expect(["run", "--wait", "-q", "x"], 0, "", None)
 
 
+def test_run_names_the_unit_that_may_run(b: Bench) -> None:
+    b.fake.on("POST", "/units", close=True)
+    code, _, err = b.run("run", "--unit=x", "true")
+    assert code == 1 and "if the request has arrived, it runs as unit x.service" in err and "safe" not in err, err
+
+
 def test_run_name_that_exists(b: Bench) -> None:
     b.fake.add("x.service", "[Service]\nExecStart=/bin/true\n")
     b.expect(["run", "--wait", "--unit=x", "true"], 125, "", ["unit x.service exists"])

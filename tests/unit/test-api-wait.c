@@ -30,7 +30,7 @@ static void test_store_outcomes(void **state)
     world->mood = MOOD_LOSE;
     ask_raw(world, &create);
     assert_error(world, 504, "outcome unknown: ");
-    assert_has(world, "may be repeated");
+    assert_has(world, "look before you repeat");
     world->mood = MOOD_APPLY;
     /* The repeated request was carried out already, so it does not fail with "exists already". */
     ask_raw(world, &create);
