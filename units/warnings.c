@@ -95,6 +95,16 @@ static const char *find_label_fault(const char *text)
                                        : "has a label that no --label=KEY=VALUE selects";
 }
 
+/* A word that is no KEY=VALUE is refused elsewhere. */
+static const char *find_preference_fault(const char *text)
+{
+    struct metadata_term term;
+
+    if (strchr(text, '=') == NULL || (xfleet_read_metadata(text, &term) && metadata_fits(text, &term)))
+        return NULL;
+    return "prefers no machine";
+}
+
 /* Why the value cannot have an effect, for a message; NULL: it can. */
 static const char *find_fault(const struct finder *f, enum xfleet_option kind, const char *value)
 {
@@ -115,6 +125,7 @@ static const char *find_fault(const struct finder *f, enum xfleet_option kind, c
     case XFLEET_CONFLICTS:
     case XFLEET_REPLACES: return is_pattern(text) ? NULL : "matches no unit";
     case XFLEET_LABELS: return find_label_fault(text);
+    case XFLEET_PREFER: return find_preference_fault(text);
     default: return NULL;
     }
 }
@@ -182,6 +193,7 @@ static char *correct_value(enum xfleet_option kind, const char *word, const char
 {
     switch (kind) {
     case XFLEET_METADATA: return correct_metadata(word, before);
+    case XFLEET_PREFER:
     case XFLEET_LABELS: return correct_metadata(word, NULL);
     case XFLEET_CONFLICTS:
     case XFLEET_REPLACES: return correct_pattern(word);
@@ -229,7 +241,7 @@ static char *write_lines(const char *option, const struct strlist *values)
     return strbuf_take(&b);
 }
 
-/* Unlike the other options, Conflicts= and Labels= accept several words on a line. */
+/* Unlike the other options, Conflicts=, Labels= and Prefer= accept several words on a line. */
 static char *write_words(const char *option, const struct strlist *values)
 {
     _cleanup_(freep) char *words = strlist_join(values, " ");
@@ -247,6 +259,7 @@ static const char *usage(enum xfleet_option kind)
                "others";
     case XFLEET_CONFLICTS:
     case XFLEET_REPLACES: return "it takes a unit's full name, in which *, ? and [a-z] stand for others";
+    case XFLEET_PREFER: return "it takes KEY=VALUE, with one value for each key and no pattern";
     case XFLEET_LABELS: return "it takes KEY=VALUE, several with blanks between them";
     default: return "it takes the id or the host name of one machine";
     }
@@ -261,7 +274,8 @@ static char *suggest(const struct finder *f, enum xfleet_option kind, const char
         return xstrdup("take the line out; it does not clear the values of other lines");
     if (!correct_all(f, kind, value, &corrected))
         text = xstrdup(usage(kind));
-    else if ((kind == XFLEET_CONFLICTS || kind == XFLEET_LABELS) && corrected.count > 1)
+    else if ((kind == XFLEET_CONFLICTS || kind == XFLEET_LABELS || kind == XFLEET_PREFER) &&
+             corrected.count > 1)
         text = write_words(option, &corrected);
     else if (corrected.count == 1 && kind != XFLEET_METADATA)
         text = xasprintf("did you mean %s?", corrected.items[0]);
@@ -292,9 +306,11 @@ static const char *unknown_specifier(const char *value)
 }
 
 /* Warns about a value that is wrong for every option. Returns whether there was a warning. */
-static bool check_notation(struct finder *f, const struct unit_option *option)
+static bool check_notation(struct finder *f, enum xfleet_option kind, const struct unit_option *option)
 {
-    const char *value = option->value, *comment = strstr(value, " #"), *specifier = unknown_specifier(value);
+    _cleanup_(freep) char *value =
+        kind >= XFLEET_LABELS ? xfleet_join_lines(option->value) : xstrdup(option->value);
+    const char *comment = strstr(value, " #"), *specifier = unknown_specifier(value);
     _cleanup_(freep) char *quoted = quote_option(option);
 
     if (comment == NULL)
@@ -353,7 +369,7 @@ static const char *find_first_fault(const struct finder *f, enum xfleet_option k
     const struct strlist *checked = kind == XFLEET_CONFLICTS ? &patterns : &values;
     const char *fault = NULL;
 
-    if (kind == XFLEET_LABELS)
+    if (kind == XFLEET_LABELS || kind == XFLEET_PREFER)
         xfleet_split_words(text, &values);
     else
         xfleet_split(text, &values);
@@ -383,6 +399,13 @@ static bool check_first(struct finder *f, enum xfleet_option kind, const struct 
     return true;
 }
 
+/* Whether requirements_check() refuses every value that cannot have an effect. */
+static bool is_checked_strictly(enum xfleet_option kind)
+{
+    return (kind >= XFLEET_UPDATE_PARALLEL && kind <= XFLEET_UPDATE_CANARY) ||
+           (kind >= XFLEET_SCHEDULER && kind <= XFLEET_NEEDS);
+}
+
 static void check_option(struct finder *f, enum xfleet_option kind, const struct unit_option *option)
 {
     _cleanup_(freep) char *quoted = NULL;
@@ -392,9 +415,7 @@ static void check_option(struct finder *f, enum xfleet_option kind, const struct
         !unit_name_is_instance(f->example))
         warn(f, option, xasprintf("%s= has no effect: it is about the instances of a template", option->name),
              xstrdup("write it in the file of a template, NAME@"));
-    if (kind >= XFLEET_UPDATE_PARALLEL && kind != XFLEET_LABELS) /* requirements_check() refuses others. */
-        return;
-    if (check_notation(f, option) || check_first(f, kind, option))
+    if (is_checked_strictly(kind) || check_notation(f, kind, option) || check_first(f, kind, option))
         return;
     if (kind == XFLEET_REPLICAS) {
         if (!unit_name_is_template(f->name))
@@ -429,10 +450,12 @@ static void check_unknown(struct finder *f, const struct unit_option *option)
          known != NULL ? xasprintf("did you mean %s=?", known) : NULL);
 }
 
-/* "[x-fleet]", "[Fleet]", "[ X-Fleet ]" */
-static bool is_misspelled(const char *section)
+/* "[x-fleet]", "[Fleet]", "[ X-Fleet ]"; and "[X-Feelt]", if the option is one of fleet. */
+static bool is_misspelled(const struct unit_option *option)
 {
-    return !streq(section, XFLEET_SECTION) && str_distance(section, XFLEET_SECTION) <= 1;
+    enum xfleet_option kind;
+
+    return str_distance(option->section, XFLEET_SECTION) <= (xfleet_find(option->name, &kind) ? 2u : 1u);
 }
 
 static bool is_first_of_section(const struct unit_file *file, size_t index)
@@ -448,7 +471,7 @@ static void check_elsewhere(struct finder *f, size_t index)
     const struct unit_option *option = &f->file->options[index];
     enum xfleet_option kind;
 
-    if (is_misspelled(option->section)) {
+    if (is_misspelled(option)) {
         if (is_first_of_section(f->file, index))
             warn(f, option, xasprintf("the section [%s] is ignored", option->section),
                  xstrdup("write [" XFLEET_SECTION "]"));

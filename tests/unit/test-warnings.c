@@ -48,6 +48,13 @@ static const struct {
     {"Labels='app=web'", "has a label that no --label=KEY=VALUE selects: did you mean app=web?"},
     {"Labels=app=web # the shop", "the comment is part of the value: put it on a line of its own"},
     {"Labels=host=%H", "%H is not replaced in [X-Fleet]"},
+    {"Prefer=disk=ssd zone=a", NULL},
+    {"Prefer=disk=ssd \\\n  # and then \\\n  zone=a", NULL},
+    {"Prefer=disk=ssd,zone=a", "prefers no machine: write Prefer=disk=ssd zone=a"},
+    {"Prefer=disk==ssd", "prefers no machine: did you mean disk=ssd?"},
+    {"Prefer=disk=ssd,nvme", "prefers no machine: it takes KEY=VALUE, with one value for each key"},
+    {"Prefer=disk=ssd*", "prefers no machine: it takes KEY=VALUE, with one value for each key"},
+    {"Prefer=host=%H", "%H is not replaced in [X-Fleet]"},
     /* MachineMetadata: as in fleet.conf(5), as lists in systemd, as in Nomad and Docker Swarm. */
     {"MachineMetadata=zone=z1,host=h2", "is no KEY=VALUE and is ignored: write MachineMetadata=zone=z1 "
                                         "and MachineMetadata=host=h2 on two lines"},
@@ -193,6 +200,10 @@ static void test_files(void **state)
         {"[Fleet]\nGlobal=yes\n[X-fleet]\n\nGlobal=yes\n", "a.service",
          "line 2: the section [Fleet] is ignored: write [X-Fleet]\n"
          "line 5: the section [X-fleet] is ignored: write [X-Fleet]\n"},
+        {"[X-Feelt]\nGlobal=yes\n[X-Sheet]\nRows=3\n", "a.service",
+         "line 2: the section [X-Feelt] is ignored: write [X-Fleet]\n"},
+        {"[X-Fleet]\nSpreadBy=zone # x\n", "t@.service",
+         "line 2: \"SpreadBy=zone # x\": the comment is part of the value: put it on a line of its own\n"},
         {"[ X-Fleet ]\nGlobal=yes\n", "a.service",
          "line 2: the section [ X-Fleet ] is ignored: write [X-Fleet]\n"},
         {"[Unit]\nConflicts=a.service\n[Service]\nMachineMetadata=a=b\n[X-Other]\nGlobal=yes\n", "a.service",
