@@ -20,8 +20,8 @@ struct scaling {
     struct ctl *ctl;
     struct strlist templates;
     json_t *changes;
-    struct strlist before, after; /* All replicas of these templates... */
-    struct strlist loaded;        /* ...and those of 'after' whose template is stopped. */
+    struct strlist before, after; /* All replicas of these templates, before and after the change. */
+    struct strlist loaded;        /* The replicas in 'after' whose template is stopped. */
     int code;                     /* The worst exit code so far. */
 };
 
@@ -34,28 +34,58 @@ static void scaling_done(struct scaling *s)
     json_decref(s->changes);
 }
 
-/* Reads "web@=7". The name may have its type: "web@.service=7". */
-static int read_goal(struct scaling *s, const char *arg, struct err *err)
+static int add_goal(struct scaling *s, const char *name, json_int_t count, struct err *err)
 {
-    const char *equals = strrchr(arg, '=');
-    _cleanup_(freep) char *word = equals != NULL ? xstrndup(arg, (size_t)(equals - arg)) : NULL;
-    _cleanup_(freep) char *name = word != NULL ? unit_name_mangle(word) : NULL;
-    unsigned long count;
-    char *end;
-
-    if (name == NULL || equals[1] < '0' || equals[1] > '9')
-        return err_set(err, -EINVAL, "\"%s\" is not NAME@=NUMBER, such as web@=5", arg);
     if (!unit_name_is_template(name))
         return err_set(err, -EINVAL, "%s is no template: only templates (NAME@) have replicas", name);
-    errno = 0;
-    count = strtoul(equals + 1, &end, 10);
-    if (*end != '\0' || errno != 0)
-        return err_set(err, -EINVAL, "\"%s\" is not NAME@=NUMBER, such as web@=5", arg);
     if (strlist_has(&s->templates, name))
         return err_set(err, -EINVAL, "%s is given twice", name);
     strlist_add(&s->templates, name);
-    json_array_append_new(s->changes, json_pack("{s:s, s:I}", "name", name, "replicas", (json_int_t)count));
+    json_array_append_new(s->changes, json_pack("{s:s, s:I}", "name", name, "replicas", count));
     return 0;
+}
+
+/* A pattern matches only templates that have a number of replicas. */
+static int add_matches(struct scaling *s, const char *pattern, json_int_t count, struct err *err)
+{
+    _cleanup_(cluster_units_done) struct cluster_units stored = {0};
+    _cleanup_(strlist_done) struct strlist names = {0};
+    _cleanup_(freep) char *whole = xasprintf("%s%s", pattern, str_has_suffix(pattern, "@") ? ".service" : "");
+    const size_t before = s->templates.count;
+    int r = cluster_units_init(&stored, s->ctl, 0, err);
+
+    if (r == 0)
+        r = cluster_units_resolve(&stored, whole, &names, err);
+    for (size_t i = 0; i < names.count && r == 0; i++) {
+        const json_t *unit;
+
+        r = cluster_units_get(&stored, names.items[i], &unit, err);
+        if (r == 0 && json_object_get(unit, "replicas") != NULL)
+            r = add_goal(s, names.items[i], count, err);
+    }
+    if (r == 0 && s->templates.count == before)
+        print_error("No template with replicas matches %s", pattern);
+    return r;
+}
+
+/* Reads "web@=7", "web@.service=7" or "shop-*=7". */
+static int read_goal(struct scaling *s, const char *arg, struct err *err)
+{
+    const char *equals = strrchr(arg, '=');
+    _cleanup_(freep) char *word = NULL, *name = NULL;
+    json_int_t count = 0;
+    char *end = NULL;
+
+    errno = 0;
+    if (equals != NULL && equals[1] >= '0' && equals[1] <= '9')
+        count = strtoll(equals + 1, &end, 10);
+    if (end == NULL || *end != '\0' || errno != 0)
+        return err_set(err, -EINVAL, "\"%s\" is not NAME@=NUMBER, such as web@=5", arg);
+    word = xstrndup(arg, (size_t)(equals - arg));
+    if (cluster_units_is_pattern(word))
+        return add_matches(s, word, count, err);
+    name = unit_name_mangle(word);
+    return add_goal(s, name, count, err);
 }
 
 /* Lists the replicas that the templates have now. 'say': names the templates that are not started. */
@@ -70,7 +100,7 @@ static int list_replicas(struct scaling *s, struct strlist *replicas, bool say, 
 
         r = cluster_units_get(&stored, name, &unit, err);
         if (r == 0 && unit == NULL)
-            return err_set(err, -ENXIO, "unit %s is not stored", name);
+            return err_set(err, -ENXIO, "unit %s is not stored (fleetctl apply FILE stores it)", name);
         if (r == 0)
             cluster_units_add_replicas(unit, replicas);
         if (r == 0 && streq(ctl_api_text(unit, "desiredState"), "loaded"))
@@ -83,9 +113,9 @@ static int list_replicas(struct scaling *s, struct strlist *replicas, bool say, 
 }
 
 /* Waits for replicas in 'names' that are not in 'others'; for WAIT_START and WAIT_LOAD only for those whose
- * template is started or stopped, respectively. */
-static void follow(struct scaling *s, enum wait_for what, const struct strlist *names,
-                   const struct strlist *others)
+ * template is started or stopped, respectively. Returns how many they are. */
+static size_t follow(struct scaling *s, enum wait_for what, const struct strlist *names,
+                     const struct strlist *others)
 {
     _cleanup_(strlist_done) struct strlist left = {0};
     int code;
@@ -97,6 +127,27 @@ static void follow(struct scaling *s, enum wait_for what, const struct strlist *
     code = left.count > 0 ? wait_for_units(s->ctl, what, &left, NULL, NULL) : CTL_EXIT_DONE;
     if (s->code < code)
         s->code = code;
+    return left.count;
+}
+
+/* Waits for all replicas that are to run: a repeated command must not succeed where the first one did not. */
+static int follow_unchanged(struct scaling *s)
+{
+    _cleanup_(cluster_units_done) struct cluster_units stored = {0};
+    _cleanup_(strlist_done) struct strlist launched = {0};
+    struct err err = {0};
+    int r = cluster_units_init(&stored, s->ctl, s->after.count, &err);
+
+    for (size_t i = 0; i < s->after.count && r == 0; i++) {
+        const json_t *unit;
+
+        r = cluster_units_get(&stored, s->after.items[i], &unit, &err);
+        if (r == 0 && streq(ctl_api_text(unit, "desiredState"), "launched"))
+            strlist_add(&launched, s->after.items[i]);
+    }
+    if (r < 0)
+        return ctl_fail(&err, r, "Error waiting for units");
+    return launched.count > 0 ? wait_for_units(s->ctl, WAIT_START, &launched, NULL, NULL) : CTL_EXIT_DONE;
 }
 
 int verb_scale(struct ctl *ctl, const struct strlist *args)
@@ -104,6 +155,7 @@ int verb_scale(struct ctl *ctl, const struct strlist *args)
     _cleanup_(scaling_done) struct scaling s = {.ctl = ctl, .changes = json_array()};
     _cleanup_(json_decrefp) json_t *generations = json_object();
     struct err err = {0};
+    size_t changed;
     int r = 0;
 
     for (size_t i = 0; i < args->count && r == 0; i++)
@@ -122,8 +174,8 @@ int verb_scale(struct ctl *ctl, const struct strlist *args)
     fflush(stdout);
     if (ctl->options.no_block)
         return CTL_EXIT_DONE;
-    follow(&s, WAIT_DESTROY, &s.before, &s.after);
-    follow(&s, WAIT_LOAD, &s.after, &s.before);
-    follow(&s, WAIT_START, &s.after, &s.before);
-    return s.code;
+    changed = follow(&s, WAIT_DESTROY, &s.before, &s.after);
+    changed += follow(&s, WAIT_LOAD, &s.after, &s.before);
+    changed += follow(&s, WAIT_START, &s.after, &s.before);
+    return changed > 0 ? s.code : follow_unchanged(&s);
 }

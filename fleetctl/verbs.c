@@ -226,7 +226,8 @@ const struct verb verbs[] = {
      false, verb_run_command},
     {"scale", VERBS_UNITS, "NAME@=NUMBER...", "Change how many replicas templates have",
      "The cluster keeps so many instances of the template, NAME@1 and so on. The number counts until the "
-     "Replicas= line of the unit file changes.",
+     "Replicas= line of the unit file changes. A pattern in the place of NAME@ matches templates with "
+     "replicas.",
      1, ANY, "No units given", WAIT, false, verb_scale},
     {"set", VERBS_CLUSTER, "NAME=VALUE...", "Set what holds for the whole cluster",
      "fleetctl list-settings shows what there is. NAME= sets back to the "

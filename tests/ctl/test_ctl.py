@@ -203,7 +203,7 @@ def test_scale_refuses(b: Bench) -> None:
         b.expect(["scale", word], 1, "", f"Error scaling units: {why}\n")
     b.expect(["scale", "web@=3", "web@.service=4"], 1, "", "Error scaling units: web@.service is given twice\n")
     assert b.fake.log == []
-    b.expect(["scale", "web@=3"], 4, "", "Error scaling units: unit web@.service is not stored\n")
+    b.expect(["scale", "web@=3"], 4, "", "Error scaling units: unit web@.service is not stored (fleetctl apply FILE stores it)\n")
 
 
 def test_differs(b: Bench) -> None:

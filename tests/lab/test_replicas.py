@@ -103,6 +103,20 @@ def test_the_template_remembers(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@")
 
 
+def test_scale_takes_patterns_and_repeats_its_result(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    cluster.ctl(one, "start", write_service(one, "web@.service", {"Replicas": "2", "Conflicts": "web@*"}))
+    cluster.ctl(one, "submit", write_service(one, "west@.service"))
+    for _ in range(2):
+        scaled = cluster.ctl(one, "scale", "we*=4", check=False)
+        assert scaled.returncode == 1 and "fits on no machine" in scaled.stderr and "west" not in scaled.stdout, scaled
+    cluster.ctl(one, "scale", "w?b@=2")
+    cluster.ctl(one, "stop", "web@2")
+    assert cluster.ctl(one, "scale", "web@=2").stdout.count("launched on") == 1
+    assert cluster.ctl(one, "scale", "x*=1").stderr == "No template with replicas matches x*\n"
+    cluster.ctl(one, "destroy", "web@", "west@")
+
+
 def test_replicas_of_a_lost_host_move(cluster: Cluster) -> None:
     one, _, three = cluster.hosts
     cluster.ctl(one, "start", write_service(one, "web@.service", {"Replicas": "6"}))
