@@ -178,6 +178,26 @@ static void end_paused(struct follower *f, const char *name, const json_t *rollo
                 may_go_back ? ", or rollback " : "", may_go_back ? name : "");
 }
 
+/* For a rollout that has ended and is not healthy: names the instances that keep their old content because
+ * their machines do not answer. Returns whether there are any. A global unit has no list of instances by
+ * then: the rollout's reason names its machines, and unless one has failed, they are such ones. */
+static bool say_unreachable(const json_t *rollout)
+{
+    const json_t *instance;
+    size_t i, count = 0;
+
+    json_array_foreach (json_object_get(rollout, "units"), i, instance) {
+        if (!streq(ctl_api_text(instance, "state"), "unheard") ||
+            json_is_true(json_object_get(instance, "updated")))
+            continue;
+        fflush(stdout);
+        print_error("Unit %s is not updated yet: %s", ctl_api_text(instance, "name"),
+                    ctl_api_text(instance, "reason"));
+        count++;
+    }
+    return count > 0 || json_array_size(json_object_get(rollout, "units")) == 0;
+}
+
 static void end_rollout(struct follower *f, const char *name, const json_t *rollout)
 {
     const char *reason = ctl_api_text(rollout, "reason"), *taken_back = ctl_api_text(f->taken_back, name);
@@ -196,7 +216,13 @@ static void end_rollout(struct follower *f, const char *name, const json_t *roll
     else
         print_line("Unit %s is rolled out (revision %" JSON_INTEGER_FORMAT ")%s%s", name, revision,
                    reason[0] != '\0' ? "; " : "", reason);
-    finish(f, name, healthy ? CTL_EXIT_DONE : CTL_EXIT_FAILED);
+    if (healthy)
+        finish(f, name, CTL_EXIT_DONE);
+    else if (say_unreachable(rollout) && taken_back[0] == '\0' &&
+             json_array_size(json_object_get(rollout, "failed")) == 0)
+        finish(f, name, CTL_EXIT_UNKNOWN);
+    else
+        finish(f, name, CTL_EXIT_FAILED);
 }
 
 /* An earlier content comes back. 'newest' brings it. */

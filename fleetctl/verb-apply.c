@@ -141,23 +141,27 @@ static int check_prune(const struct ctl *ctl, const json_t *changes, struct err 
 {
     if (!ctl->options.prune || change_fits(changes))
         return 0;
-    return err_set(err, -EINVAL, "--prune works with up to %d unit files of together %d KB", CHANGE_UNITS_MAX,
-                   CHANGE_BYTES_MAX / 1024);
+    return err_set(
+        err, -EINVAL,
+        "--prune works with up to %d unit files of together %d KB: split the folder, and apply each part",
+        CHANGE_UNITS_MAX, CHANGE_BYTES_MAX / 1024);
 }
 
-/* Lists the units that --prune is about to destroy. */
-static int announce_pruned(struct ctl *ctl, const struct change_request *c, struct err *err)
+/* Lists the units that --prune is about to destroy, and adds them to 'pruned'. */
+static int announce_pruned(struct ctl *ctl, const struct change_request *c, json_t *pruned, struct err *err)
 {
     _cleanup_(json_decrefp) json_t *replies = json_array();
     struct change_request dry = {.units = c->units, .more = c->more, .dry_run = true, .replies = replies};
-    const json_t *unit;
+    json_t *unit;
     size_t i;
     int r;
 
     r = change_send(ctl->api, &dry, err);
     json_array_foreach (replies, i, unit)
-        if (is_destroyed(unit))
+        if (is_destroyed(unit)) {
             print_line("Unit %s is destroyed: its folder has it no more", ctl_api_text(unit, "name"));
+            json_array_append(pruned, unit);
+        }
     fflush(stdout);
     return r;
 }
@@ -182,11 +186,12 @@ static bool print_unchanged(const json_t *unit)
     const char *name = ctl_api_text(unit, "name"), *failure = ctl_api_text(unit, "failure");
 
     print_line("Unit %s is unchanged", name);
-    if (failure[0] == '\0')
-        return true;
     fflush(stdout);
-    print_error("Unit %s (to try again: fleetctl start %s)", failure, name);
-    return false;
+    if (failure[0] != '\0')
+        print_error("Unit %s (to try again: fleetctl start %s)", failure, name);
+    else if (ctl_api_text(unit, "waiting")[0] != '\0')
+        print_error("Unit %s", ctl_api_text(unit, "waiting"));
+    return failure[0] == '\0';
 }
 
 /* Prints what happens to each unit, and collects what to wait for. Returns the exit status for unchanged
@@ -256,7 +261,7 @@ static int follow(struct ctl *ctl, const struct apply_files *files, const json_t
 
     if (ctl->options.no_block) {
         print_revisions(revisions);
-        return CTL_EXIT_DONE;
+        return code;
     }
     if (destroyed.count > 0) {
         later = wait_for_units(ctl, WAIT_DESTROY, &destroyed, NULL, NULL);
@@ -275,7 +280,8 @@ static int follow(struct ctl *ctl, const struct apply_files *files, const json_t
 int verb_apply(struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(apply_files_done) struct apply_files files = {0};
-    _cleanup_(json_decrefp) json_t *changes = NULL, *more = json_object(), *replies = json_array();
+    _cleanup_(json_decrefp) json_t *changes = NULL, *more = json_object(), *replies = json_array(),
+                                   *pruned = json_array();
     struct change_request c = {.more = more, .dry_run = ctl->options.dry_run, .replies = replies};
     struct err err = {0};
     int r;
@@ -291,11 +297,14 @@ int verb_apply(struct ctl *ctl, const struct strlist *args)
     if (r == 0)
         r = check_level(ctl, &err);
     if (r == 0 && ctl->options.prune && !c.dry_run)
-        r = announce_pruned(ctl, &c, &err);
+        r = announce_pruned(ctl, &c, pruned, &err);
     if (r == 0)
         r = change_send(ctl->api, &c, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error applying units");
+    /* A new leader that answers for the lost one does not know what the request has pruned. */
+    if (json_array_size(replies) == json_array_size(changes))
+        json_array_extend(replies, pruned);
     if (!c.dry_run)
         return follow(ctl, &files, replies);
     print_plan(&c);

@@ -122,7 +122,8 @@ int verb_list_rollouts(struct ctl *ctl, const struct strlist *args)
     if (r < 0)
         return ctl_fail(&err, r, "Error retrieving rollouts");
     json_array_foreach (list, i, rollout)
-        if (cluster_units_has_labels(ctl, rollout))
+        if (cluster_units_matches(args, ctl_api_text(rollout, "name")) &&
+            cluster_units_has_labels(ctl, rollout))
             json_array_append(wanted, rollout);
     return listing_print(ctl, &rollouts, wanted);
 }

@@ -119,7 +119,9 @@ static int plan_unit(struct restart *m, struct cluster_units *stored, const char
         strlist_take(&m->notes, xasprintf("Job %s has ended (%s): \"fleetctl start %s\" runs it again", name,
                                           ctl_api_text(unit, "result"), name));
     } else if (!strlist_has(&m->matched, name)) { /* A pattern matches only units that can be restarted. */
-        strlist_take(&m->notes, xasprintf("Unable to restart unit %s in state inactive", name));
+        strlist_take(
+            &m->notes,
+            xasprintf("Unable to restart unit %s in state inactive (fleetctl start starts it)", name));
     }
     return 0;
 }

@@ -78,6 +78,12 @@ static int find_units(struct ctl *ctl, const struct strlist *args, enum step ste
     return CTL_EXIT_DONE;
 }
 
+static const char *advice(enum step step)
+{
+    return step == ROLLBACK ? " (fleetctl history lists the revisions for --to)"
+                            : " (fleetctl list-rollouts shows the states)";
+}
+
 static int change(struct ctl *ctl, const struct strlist *names, enum step step)
 {
     _cleanup_(json_decrefp) json_t *body = json_pack("{s:[], s:s}", "units", "action", step_words[step]);
@@ -91,7 +97,10 @@ static int change(struct ctl *ctl, const struct strlist *names, enum step step)
     if (ctl->options.to > 0)
         json_object_set_new(body, "toRevision", json_integer(ctl->options.to));
     r = ctl_api_call(ctl->api, "POST", "rollouts", body, 0, NULL, &err);
-    return r < 0 ? ctl_fail(&err, r, "Error: %s", step_words[step]) : CTL_EXIT_DONE;
+    if (r == 0)
+        return CTL_EXIT_DONE;
+    print_error("Error: %s: %s%s", step_words[step], err_text(&err, r), r == -EINVAL ? advice(step) : "");
+    return r == -ENOENT ? CTL_EXIT_NO_UNIT : CTL_EXIT_FAILED;
 }
 
 /* The revisions that the units have now. */

@@ -250,13 +250,13 @@ static int wait_for_end(const struct run *run)
     return code;
 }
 
-/* Without --wait: says where the command runs, or why it does not run yet. */
+/* Without --wait: says where the command runs, or why it does not run yet. Of an array, its first job. */
 static int say_begun(const struct run *run, const json_t *generations)
 {
-    _cleanup_(json_decrefp) json_t *body =
-                                       json_pack("{s:[s], s:s, s:i, s:O}", "units", run->unit, "until",
-                                                 "placed", "timeoutMs", BEGIN_MS, "generations", generations),
-                                   *reply = NULL;
+    _cleanup_(json_decrefp)
+        json_t *body = json_pack("{s:[s], s:s, s:i, s:O}", "units", run->jobs.items[0], "until", "placed",
+                                 "timeoutMs", BEGIN_MS, "generations", generations),
+               *reply = NULL;
     struct err err = {0};
     const json_t *unit;
 
@@ -298,5 +298,5 @@ int verb_run_command(struct ctl *ctl, const struct strlist *args)
         print_error("Running as unit: %s", run.unit);
     if (o->run.wait)
         return wait_for_end(&run);
-    return o->no_block || run_unit_is_array(o) ? CTL_EXIT_DONE : say_begun(&run, generations);
+    return o->no_block ? CTL_EXIT_DONE : say_begun(&run, generations);
 }

@@ -130,8 +130,8 @@ const struct verb verbs[] = {
      "Fields: machine, hostname, role, leader, state, preference, spread (the "
      "default), address, server. What is under way, and why, is said on stderr.",
      0, 0, NULL, LIST, false, verb_list_members},
-    {"list-rollouts", VERBS_UNITS, "", "List how far new contents are",
-     "Fields: unit, revision, state, progress, changed, reason (the default), user, message, labels.", 0, 0,
+    {"list-rollouts", VERBS_UNITS, "[UNIT|PATTERN...]", "List how far new contents are",
+     "Fields: unit, revision, state, progress, changed, reason (the default), user, message, labels.", 0, ANY,
      NULL, LIST | OPTION_LABEL, false, verb_list_rollouts},
     {"list-runs", VERBS_UNITS, "[UNIT|PATTERN...]", "List the runs of jobs, and the jobs that wait",
      "Also those of services that timers start. Fields: unit, run, planned, begin, duration, machine, "

@@ -75,7 +75,7 @@ bool apply_is_healthy(const struct registry *registry, const struct scheduler *s
 }
 
 char *apply_failure(const struct registry *registry, const struct scheduler *scheduler,
-                    const struct registry_unit *unit)
+                    const struct registry_unit *unit, char **waiting)
 {
     const struct registry_unit *instance;
 
@@ -89,6 +89,8 @@ char *apply_failure(const struct registry *registry, const struct scheduler *sch
             return xasprintf("%s has failed: %s", instance->name, status->reason);
         if (status->outcome == OUTCOME_UNPLACED && !instance->requirements->global)
             return xasprintf("%s has no machine: %s", instance->name, status->reason);
+        if (status->outcome == OUTCOME_WAITING && *waiting == NULL)
+            *waiting = xasprintf("%s has not settled: %s", instance->name, status->reason);
         if (is_skipped(instance, status))
             return xasprintf("%s does not run: %s", instance->name, status->reason);
     }
@@ -116,7 +118,7 @@ int apply_check_order(const struct registry *registry, const char *name,
     return err_set(
         err, -EINVAL,
         "UpdateOrder=start-first needs a machine without a replica, but there are %u replicas, each on a "
-        "machine of its own, and %zu machines",
+        "machine of its own, and %zu machines; use UpdateOrder=stop-first, or fewer replicas",
         replicas, machines);
 }
 
@@ -126,8 +128,10 @@ int apply_check_version(const struct registry_unit *unit, uint64_t version, stru
 
     if (newest == NULL || newest->since <= version)
         return 0;
-    return err_set(err, -ESTALE, "%s%sit was changed since (revision %u)", newest->user,
-                   newest->user[0] != '\0' ? ": " : "", newest->number);
+    return err_set(
+        err, -ESTALE,
+        "%s%sit was changed since (revision %u); compare with \"fleetctl diff\", then repeat --dry-run",
+        newest->user, newest->user[0] != '\0' ? ": " : "", newest->number);
 }
 
 static int check_instance(const struct plan_facts *facts, const struct registry_unit *instance,

@@ -46,6 +46,7 @@ bool apply_is_healthy(const struct registry *registry, const struct scheduler *s
                       const struct registry_unit *unit);
 
 /* Names the first instance that is to run and has failed, was skipped or fits on no machine, and says why;
- * NULL: there is none. The caller owns the text. */
+ * NULL: there is none. Sets *waiting, which must be NULL, in the same way for an instance that has not
+ * settled. The caller owns both texts. */
 char *apply_failure(const struct registry *registry, const struct scheduler *scheduler,
-                    const struct registry_unit *unit);
+                    const struct registry_unit *unit, char **waiting);

@@ -59,6 +59,8 @@ static json_t *item_json(const struct batch *batch, const struct item *item, boo
         http_json_set_text(json, "action", apply_action_word(item->action));
     if (item->failure != NULL)
         http_json_set_text(json, "failure", item->failure);
+    if (item->waiting != NULL)
+        http_json_set_text(json, "waiting", item->waiting);
     set_replicas(json, item, unit);
     /* A restart at once has no part in the rollout that the unit may have. */
     if (rollout != NULL && (item->apply || (item->restart && rollout->restart > 0 && !batch->at_once)))

@@ -23,6 +23,7 @@ struct item {
     const struct registry_unit *before; /* Borrowed; valid until the change is proposed. */
     bool created;
     char *failure; /* With 'apply': why an unchanged unit does not run; NULL: it has not failed. */
+    char *waiting; /* With 'apply': what an unchanged unit waits for; NULL: nothing. */
     Fleet__DesiredState desired;
     struct api_text text;              /* With a NULL text the content stays. */
     struct requirements *requirements; /* Of 'text'. */

@@ -21,6 +21,7 @@ void batch_free(void *data)
     HASH_CLEAR(hh, batch->by_name);
     for (size_t i = 0; i < batch->count; i++) {
         free(batch->items[i].failure);
+        free(batch->items[i].waiting);
         api_text_done(&batch->items[i].text);
         requirements_free(batch->items[i].requirements);
     }
@@ -318,7 +319,7 @@ static int check_apply(const struct batch *batch, struct item *item, struct err 
     item->action = apply_compare(item->before, item->text.text, item->text.size, item->text.hash,
                                  item->requirements->job.run_once, &item->desired);
     if (item->action == APPLY_NOTHING) {
-        item->failure = apply_failure(batch->registry, batch->scheduler, item->before);
+        item->failure = apply_failure(batch->registry, batch->scheduler, item->before, &item->waiting);
         return 0;
     }
     r = apply_check_version(item->before, batch->if_version, err);

@@ -360,7 +360,7 @@ def test_restart(b: Bench) -> None:
              f"Unit a.service launched on {LEGEND}\nUnit b.service launched on {LEGEND}\n"
              "Unit g.service launched on 2/2 machines\n",
              "Unit(b.service) already loaded, starting.\nUnit nosuch.service not found\n"
-             "Unable to restart unit idle.service in state inactive\n"
+             "Unable to restart unit idle.service in state inactive (fleetctl start starts it)\n"
              "Unit(a.service) was restarted.\nUnit(g.service) was restarted.\n")
     assert b.posted() == [{"units": [{"name": f"{n}.service", "restart": True} for n in "abg"]}], b.posted()
     # It waits for this restart, not for what was before.
@@ -371,7 +371,7 @@ def test_restart(b: Bench) -> None:
 
 def test_restart_of_what_is_inactive_is_no_failure(b: Bench) -> None:
     b.fake.add("idle.service", SERVICE)
-    b.expect(["restart", "idle"], 0, "", "Unable to restart unit idle.service in state inactive\n")
+    b.expect(["restart", "idle"], 0, "", "Unable to restart unit idle.service in state inactive (fleetctl start starts it)\n")
     b.expect(["restart", "idl*", "x*"], 0, "", "No unit matches x*\n")
     assert b.posted() == [] and b.fake.requests("POST", "/wait") == []
 

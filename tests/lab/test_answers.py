@@ -5,6 +5,7 @@ brought into each situation. In all of them the unit is on a machine that was to
 from __future__ import annotations
 
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from typing import NamedTuple
 
@@ -15,7 +16,7 @@ from testing import Needs, lab_test
 SHARED = True
 NEEDS = Needs(hosts=5, conf={"agent_ttl": "4s"})
 
-WAITS = ("--block-attempts=1",)  # Two seconds: nobody else answers in time.
+WAITS = ("--deadline=2s",)  # Nobody else answers in time.
 MAY_RUN = "{unit} may run there until it is back\n"
 
 
@@ -36,6 +37,16 @@ STOPPED = Answer(5, "", "{host} is up, but fleetd was stopped there: " + MAY_RUN
 LATE = Answer(1, "", "timed out waiting for unit {unit} to report state launched: ", waits=True)
 LATE_LOAD = Answer(1, "", "timed out waiting for unit {unit} to report state loaded: ", waits=True)
 GONE = Answer(4, "", "Unit {unit} not found\n")
+LEFT_OUT = {"apply_global": Answer(5, None, "updated when fleetd answers on their machines again: {name}\n"),
+            "apply_replicas": Answer(5, None, ".service is not updated yet: fleetd does not answer on {name}\n")}
+# The commands that need no answer from the unit's machine.
+STORED = {
+    "diff": Answer(1, None, "\n+ExecStart=/bin/sleep 100000\n"),
+    "history": Answer(0, None, "{legend}"),
+    "list-rollouts": Answer(0, None, "REASON\n{unit}\t"),
+    "pause": Answer(1, "", "no rollout of unit {unit} is running (fleetctl list-rollouts"),
+    "resume": Answer(1, "", "no rollout of unit {unit} is paused (fleetctl list-rollouts"),
+}
 
 
 def unreachable(why: str) -> dict[str, Answer]:
@@ -44,10 +55,24 @@ def unreachable(why: str) -> dict[str, Answer]:
             for command in ("reload", "try-restart", "kill", "reset-failed")} | {
                 "status": Answer(1, None, f"it does not answer: {why}"),
                 "show": Answer(1, "", f"Unit {{unit}} on {{name}}: it does not answer: {why}"),
-                "journal": Answer(1, "", f"Machine {{host}}: it does not answer: {why}")}
+                "journal": Answer(1, "", f"Machine {{host}}: it does not answer: {why}"),
+                "top": Answer(0, None, f"it does not answer: {why}"),
+                "run": Answer(0, "", "It waits for a machine: "),
+                **STORED}
 
 
-# situation: {command: answer}
+def silent(state: str, why: str) -> dict[str, Answer]:
+    """Where the unit stays on a machine that does not answer."""
+    late = Answer(1, "", f"{why}\nTimed out waiting for rollouts.\n", waits=True)
+    return {"apply": late,
+            "rollback": late,
+            "apply_unchanged": Answer(0, "Unit {unit} is unchanged\n", "Unit {unit} has not settled: "),
+            "scale": Answer(5, "", "@1.service may run there until it is back\n", waits=True),
+            "list-units": Answer(0, None, f"WARNING: {{name}} is {state}: its units are listed as it said last\n"),
+            **unreachable(f"{state}, nothing heard of it for ")}
+
+
+# situation: {command: answer}. What follows a "_" in a command names a variant of it.
 ANSWERS: dict[str, dict[str, Answer]] = {
     "lost": {
         "stop": LOST,
@@ -59,6 +84,13 @@ ANSWERS: dict[str, dict[str, Answer]] = {
         "start": Answer(1, "", "Unit {unit} fits on no machine: "),
         "load": Answer(1, "", "Unit {unit} fits on no machine: "),
         "explain": Answer(0, None, "{unit} is on no machine: none of 5 machines will do (1 lost, 4 MachineID)\n"),
+        "apply": Answer(1, "", "none of 5 machines will do (1 lost, 4 MachineID)\nTimed out", waits=True),
+        "rollback": Answer(1, None, "without a machine: {unit}\n"),
+        "apply_unchanged": Answer(1, None, "Unit {unit} has no machine: none of 5 machines will do (1 lost, 4 MachineID)"),
+        "apply_global": Answer(0, None, "updated when they are back: {name}\n"),
+        "scale": Answer(5, "", "{host} is lost: scale-lost@1.service may run there until it is back\n"),
+        "list-units": Answer(0, "UNIT\tMACHINE\tACTIVE\tSUB\n"),
+        "rebalance": Answer(0, None, "No unit moved"),
         **unreachable("lost, nothing heard of it for "),
     },
     "missing": {
@@ -71,7 +103,7 @@ ANSWERS: dict[str, dict[str, Answer]] = {
         "start": LATE,
         "load": LATE_LOAD,
         "explain": Answer(0, None, "{unit} is on {legend}: {name} is missing, together with others: "),
-        **unreachable("missing, nothing heard of it for "),
+        **silent("missing", "{name} does not answer"),
     },
     # fleetd hangs, or was stopped on purpose; its units run on, and are as it said last. It is waited for.
     "hung": {
@@ -84,7 +116,8 @@ ANSWERS: dict[str, dict[str, Answer]] = {
         "start": LATE,
         "load": LATE_LOAD,
         "explain": Answer(0, None, "{unit} is on {legend}: fleetd does not answer on {name}, though the machine does: "),
-        **unreachable("hung, nothing heard of it for "),
+        **LEFT_OUT,
+        **silent("hung", "fleetd does not answer on {name}"),
     },
     "stopped": {
         "stop": STOPPED,
@@ -96,7 +129,8 @@ ANSWERS: dict[str, dict[str, Answer]] = {
         "start": LATE,
         "load": LATE_LOAD,
         "explain": Answer(0, None, "{unit} is on {legend}: fleetd was stopped on {name}: what runs there runs on, "),
-        **unreachable("stopped, nothing heard of it for "),
+        **LEFT_OUT,
+        **silent("stopped", "fleetd does not answer on {name}"),
     },
     # The leader was killed a moment ago, and the machines still have to call the new one.
     "leaderless": {
@@ -117,6 +151,13 @@ ANSWERS: dict[str, dict[str, Answer]] = {
         "journal": Answer(0, None, "Started {unit}"),
         "list-units": Answer(0, None, "\tactive\trunning\n"),
         "explain": Answer(0, None, "{unit} is on {legend}: MachineID={name}\n"),
+        "apply": Answer(0, "Unit {unit} is rolled out (revision 2)\n"),
+        "rollback": Answer(0, "Unit {unit} is rolled out (revision 3)\n"),
+        "apply_unchanged": Answer(0, "Unit {unit} is unchanged\n"),
+        "scale": Answer(0, "Destroyed scale-leaderless@1.service\n"),
+        "run": Answer(0, "", "Running as unit: "),
+        "top": Answer(0, None, "\n{unit} "),
+        **STORED,
     },
     # Somebody else has destroyed it.
     "destroyed": {
@@ -130,6 +171,10 @@ ANSWERS: dict[str, dict[str, Answer]] = {
         "status": Answer(4, "", "Unit {unit} does not exist: it was destroyed at "),
         "journal": Answer(4, "", "Unit {unit} does not exist: it was destroyed at "),
         **dict.fromkeys(("restart", "try-restart", "reload", "kill", "reset-failed", "show", "cat", "explain"), GONE),
+        "apply": Answer(0, "Unit {unit} is rolled out (revision 1)\n"),
+        "history": Answer(4, "", "Unit {unit} not found: it was destroyed at "),
+        "scale": Answer(4, "", "unit {unit} is not stored (fleetctl apply"),
+        **dict.fromkeys(("rollback", "pause", "resume"), Answer(4, "", "unit {unit} does not exist\n")),
     },
 }
 
@@ -140,28 +185,55 @@ def wait_state(cluster: Cluster, host: Host, asked: Host, state: str) -> None:
 
 
 def unit_of(situation: str, command: str) -> str:
-    return f"{command}-{situation}.service"
+    return f"{command}-{situation}{'@' if command in ('scale', 'apply_replicas') else ''}.service"
 
 
 def start_units(cluster: Cluster, situation: str, home: Host) -> None:
     """One unit for each command, on the machine that is going to be in trouble."""
     one = cluster.hosts[0]
-    cluster.ctl(one, "start", *(write_service(one, unit_of(situation, command), {"MachineID": home.name})
-                                for command in ANSWERS[situation]))
+    cluster.ctl(one, "start", *(write_unit(one, unit_of(situation, command), home) for command in ANSWERS[situation]))
+    cluster.ctl(one, "apply", *(write_unit(one, unit_of(situation, command), home, changed=True)
+                                for command in ("rollback", "list-rollouts")))
+
+
+def write_unit(host: Host, unit: str, home: Host, changed: bool = False) -> str:
+    options = {"apply_global": {"Global": "yes"},
+               "apply_replicas": {"Replicas": "5", "MaxPer": "machine=1"},
+               "scale": {"Replicas": "1", "MachineID": home.name}}.get(unit.split("-")[0], {"MachineID": home.name})
+    if unit.startswith(("apply", "rollback", "list-rollouts")):
+        options["UpdateWatchSec"] = "0"
+    return write_service(host, unit, options, "/bin/sleep 100000" if changed else "/bin/sleep infinity")
+
+
+def arguments(command: str, unit: str, home: Host, asked: Host) -> list[str]:
+    if command.startswith(("apply", "diff")):
+        return [write_unit(asked, unit, home, changed=command != "apply_unchanged")]
+    others: dict[str, list[str]] = {"scale": [f"{unit}=0"], "run": [f"--machine={home.name}", "true"], "rebalance": [],
+                                    "top": ["--once"]}
+    return others.get(command, [unit])
 
 
 def check(cluster: Cluster, situation: str, home: Host, asked: Host) -> None:
     """Asks every command of the situation, and says all that is wrong, not only the first."""
     wrong = []
-    for command, wanted in ANSWERS[situation].items():
-        unit = unit_of(situation, command)
+
+    def ask(command: str) -> None:
+        unit, wanted = unit_of(situation, command), ANSWERS[situation][command]
         words = {"unit": unit, "name": home.name, "host": f"{home.name} ({home.machine_id[:8]})",
                  "legend": f"{home.machine_id[:8]}.../{home.ip}"}
-        got = cluster.ctl(asked, command, *(WAITS if wanted.waits else ()), unit, check=False)
+        got = cluster.ctl(asked, command.split("_")[0], *(WAITS if wanted.waits else ()),
+                          *arguments(command, unit, home, asked), check=False)
         out = got.stdout if wanted.out is None else wanted.out.format(**words)
         if (got.returncode, got.stdout) != (wanted.code, out) or \
                 wanted.part.format(**words) not in got.stdout + got.stderr:
             wrong.append(f"{command}: exit {got.returncode}\n{got.stdout}{got.stderr}")
+
+    waiting = [command for command, wanted in ANSWERS[situation].items() if wanted.waits]
+    with ThreadPoolExecutor(4) as pool:  # All must have ended before systemd's watchdog restarts a fleetd that hangs.
+        list(pool.map(ask, waiting))
+    for command in ANSWERS[situation]:
+        if command not in waiting:
+            ask(command)
     assert not wrong, f"{situation}:\n" + "\n".join(wrong)
 
 
@@ -223,6 +295,8 @@ def test_a_fleetd_that_was_stopped(cluster: Cluster) -> None:
     with situation(cluster, "stopped") as (home, asked):
         home.systemctl("stop", "fleetd")
         wait_state(cluster, home, asked, "stopped")
+        wait_until(lambda: cluster.ctl(asked, "explain", unit_of("stopped", "explain")).stdout, 30,
+                   "the leader to know that the machine is still up", accept=lambda said: "fleetd was stopped on" in said)
         check(cluster, "stopped", home, asked)
 
 

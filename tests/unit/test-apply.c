@@ -119,7 +119,7 @@ static void what_needs_a_free_machine_is_refused_if_there_is_none(void **state)
     assert_error(
         world, 400,
         "unit web@.service: UpdateOrder=start-first needs a machine without a replica, but there are 2 "
-        "replicas, each on a machine of its own, and 2 machines\"");
+        "replicas, each on a machine of its own, and 2 machines; use UpdateOrder=stop-first");
     applies(world, APPLY("/bin/true", "1", APART));
     ask(world, "POST", V1 "/units", APPLY("/bin/true", "2", APART));
     assert_int_equal(world->status, 400);
