@@ -84,6 +84,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/discovery.c \
 	fleetd/api/feature_level.c \
 	fleetd/api/statuses_and_journals.c \
+	fleetd/api/orders.c \
 	fleetd/api/output.c fleetd/api/output.h \
 	fleetd/api/hosts.c fleetd/api/hosts.h \
 	fleetd/api/join_tokens.c \

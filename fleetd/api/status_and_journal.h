@@ -14,6 +14,9 @@ void api_hosts_begin(struct api_request *request, const Fleet__ApiRequest *messa
                      Fleet__HostQuestion question, json_t *(*answer_json)(const struct api_hosts *hosts),
                      int (*read_more)(struct api_hosts *hosts, struct err *err));
 
+/* What each host has answered about each unit. */
+json_t *api_hosts_units_json(const struct api_hosts *hosts);
+
 /* Reads the client's cursor into hosts->cursors. */
 int api_hosts_read_cursor(struct api_hosts *hosts, const char *cursor, struct err *err);
 
