@@ -38,11 +38,13 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/unit_plan.c fleetctl/unit_plan.h \
 	fleetctl/unit_questions.c fleetctl/unit_questions.h \
 	fleetctl/unit_report.c fleetctl/unit_report.h \
+	fleetctl/unit_sections.c fleetctl/unit_sections.h \
 	fleetctl/verb-apply.c \
 	fleetctl/verb-backup.c \
 	fleetctl/verb-cat.c \
 	fleetctl/verb-client-cert.c \
 	fleetctl/verb-diff.c \
+	fleetctl/verb-explain.c \
 	fleetctl/verb-fd-forward.c \
 	fleetctl/verb-help.c \
 	fleetctl/verb-is-active.c \
