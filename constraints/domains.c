@@ -41,7 +41,7 @@ static bool is_in_view(const struct planner *p, uint32_t unit)
     return d->end == d->first + 1 || has_template(name_of(p, unit), name, template_size(name));
 }
 
-void domains_look_at(struct planner *p, uint32_t unit)
+void domains_select_template(struct planner *p, uint32_t unit)
 {
     struct domains *d = &p->domains;
     const char *name = name_of(p, unit);

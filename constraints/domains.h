@@ -30,7 +30,7 @@ struct domains {
 };
 
 /* Looks at the unit's template from now on. A unit without a template has only itself. */
-void domains_look_at(struct planner *p, uint32_t unit);
+void domains_select_template(struct planner *p, uint32_t unit);
 
 /* Never NULL. Its 'instances' are those of the template in view, until that changes. */
 struct domain *domains_get(struct planner *p, const char *key);

@@ -46,7 +46,7 @@ void spread_begin(struct planner *p, uint32_t unit)
     const struct placement_rules *rules = &p->cluster.units[unit].facts->requirements->placement;
     struct spread *s = &p->spread;
 
-    domains_look_at(p, unit);
+    domains_select_template(p, unit);
     *s = (struct spread){.unit = unit,
                          .starts_first = p->cluster.units[unit].facts->holder_count > 0 &&
                                          p->places[unit].machine == NONE,

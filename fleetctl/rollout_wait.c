@@ -302,7 +302,7 @@ static int wait_a_while(struct follower *f, struct err *err)
     return ctl_api_call(f->ctl->api, "POST", "wait", body, ROUND_MS, NULL, err);
 }
 
-static int look(struct follower *f, struct err *err)
+static int check_units(struct follower *f, struct err *err)
 {
     const char *name;
     json_t *goal;
@@ -341,7 +341,7 @@ static int follow(struct follower *f, uint64_t deadline_ms)
 {
     while (json_object_size(f->goals) > 0) {
         struct err err = {0};
-        int r = look(f, &err);
+        int r = check_units(f, &err);
 
         if (r == 0)
             f->trouble_ms = 0;

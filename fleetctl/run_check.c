@@ -105,7 +105,7 @@ static bool is_refusal(const char *words)
     return false;
 }
 
-/* If systemd refuses the whole unit, its last words about the file are the reason. */
+/* If systemd refuses the whole unit, its last message about the file is the reason. */
 static int judge(char *messages, const char *path, const char *text, struct err *err)
 {
     _cleanup_(freep) char *line = NULL;

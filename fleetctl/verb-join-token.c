@@ -113,7 +113,7 @@ static int make_token(struct ctl *ctl)
         _cleanup_(freep) char *expires = listing_moment(reply, "expires");
 
         fflush(stdout);
-        print_error("Whoever has it can let hosts into the cluster until %s. On each: fleetctl join ADDRESS "
+        print_error("Anyone who has it can add hosts to the cluster until %s. On each: fleetctl join ADDRESS "
                     "--token-file FILE",
                     expires);
     }

@@ -69,7 +69,7 @@ static void print_status(struct ctl *ctl, const json_t *authority)
     print_line("Waits for: %s", machines[0] != '\0' ? machines : "the next step");
 }
 
-static int look(struct ctl *ctl, json_t **ret)
+static int read_authority(struct ctl *ctl, json_t **ret)
 {
     struct err err = {0};
     int r = ctl_read(ctl, "authority", ret, &err);
@@ -80,7 +80,7 @@ static int look(struct ctl *ctl, json_t **ret)
 static int show(struct ctl *ctl)
 {
     _cleanup_(json_decrefp) json_t *authority = NULL;
-    int code = look(ctl, &authority);
+    int code = read_authority(ctl, &authority);
 
     if (code != CTL_EXIT_DONE)
         return code;

@@ -208,8 +208,9 @@ const struct verb verbs[] = {
      verb_rollback},
     {"rotate-authority", VERBS_CLUSTER, "", "Replace the authority that signs certificates",
      "All machines first trust the new authority, then get certificates of it, then forget the old one. "
-     "Connections of members do not end by it; those of whoever has signed himself a certificate with the "
-     "old authority's key do. Machines that are away are waited for; with --force they are left behind, and "
+     "Members stay connected. Connections with a certificate that was forged with the "
+     "old authority's key are closed. Machines that are away are waited for; with --force they are left "
+     "behind, and "
      "need a new token to come back.",
      0, 0, NULL,
      OPTION_ROTATE | OPTION_FORCE | OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_FULL | OPTION_OUTPUT, false,
@@ -293,9 +294,9 @@ static bool was_in_first_fleet(const char *name)
 static bool came_later(const char *name)
 {
     static const char *const names[] = {
-        "apply",       "diff",  "history",   "kill",   "list-rollouts", "list-runs", "list-services",
-        "list-timers", "pause", "rebalance", "reload", "reset-failed",  "resume",    "rollback",
-        "run",         "scale", "show",      "top",    "try-restart"};
+        "apply",       "diff",  "history",   "kill",   "list-rollouts", "list-runs",  "list-services",
+        "list-timers", "pause", "rebalance", "reload", "reset-failed",  "resolve",    "resume",
+        "rollback",    "run",   "scale",     "show",   "top",           "try-restart"};
 
     return STR_INDEX(names, name) >= 0;
 }

@@ -3,7 +3,7 @@
  * line, and one transaction.
  *
  * The table "fleet" has a map from each address to a chain, and the chain sends a new connection to one of
- * the instances, by chance. A connection to an address of the network that is not in the map is reported and
+ * the instances, at random. A connection to an address of the network that is not in the map is reported and
  * dropped: the client tries again a second later, and by then the address is known (kernel.h). */
 #pragma once
 

@@ -106,7 +106,7 @@ static void drop_unidentified(struct port *port)
 
 static void on_connection(uv_stream_t *stream, int status)
 {
-    struct listener *listener = stream->data;
+    struct port_listener *listener = stream->data;
     struct port *port = listener->port;
 
     if (status < 0) {
@@ -122,7 +122,7 @@ static void on_connection(uv_stream_t *stream, int status)
 
 static void on_listener_closed(uv_handle_t *handle)
 {
-    struct listener *listener = handle->data;
+    struct port_listener *listener = handle->data;
     struct port *port = listener->port;
 
     LL_DELETE(port->listeners, listener);
@@ -130,7 +130,7 @@ static void on_listener_closed(uv_handle_t *handle)
     port_unref(port);
 }
 
-static int listener_open(struct listener *listener, const struct sockaddr *address)
+static int listener_open(struct port_listener *listener, const struct sockaddr *address)
 {
     int r = uv_tcp_bind(&listener->tcp, address, 0); /* Without flags, [::] also accepts IPv4. */
 
@@ -141,7 +141,7 @@ static int listener_open(struct listener *listener, const struct sockaddr *addre
 
 static int listen_on(struct port *port, const struct sockaddr *address)
 {
-    struct listener *listener = NEW0(struct listener);
+    struct port_listener *listener = NEW0(struct port_listener);
     struct sockaddr_storage bound;
     int r, size = sizeof(bound);
 
@@ -247,7 +247,7 @@ void port_end(struct port *port, const char *(*unwanted)(const struct conn *conn
 void port_close(struct port *port, void (*done)(void *data), void *data)
 {
     struct conn *conn;
-    struct listener *listener;
+    struct port_listener *listener;
 
     assert(!port->closing);
     port->closing = true;

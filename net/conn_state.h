@@ -96,8 +96,8 @@ struct conn {
     uv_write_t write;
 };
 
-struct listener {
-    struct listener *next;
+struct port_listener {
+    struct port_listener *next;
     struct port *port;
     uv_tcp_t tcp;
 };
@@ -111,7 +111,7 @@ struct port {
     struct tls_credentials *credentials; /* For new connections. NULL: plain text. */
     struct tls_handshaker *handshaker;   /* NULL: TLS was not needed so far. */
 
-    struct listener *listeners;
+    struct port_listener *listeners;
     char listening[PORT_PEER_MAX];
     struct conn *conns;
     unsigned handshakes; /* The number of accepted connections whose peer is unknown. */

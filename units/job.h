@@ -14,8 +14,8 @@ struct job_rules {
     bool run_once;            /* The unit is a job: once it has succeeded, it is not started again. */
     bool ends;                /* The unit is a service with Type=oneshot: its command ends by itself. */
     uint64_t expire_ms;       /* The unit is destroyed this long after its first start; 0: it is not. */
-    bool is_removed;          /* It is destroyed ... */
-    uint64_t remove_after_ms; /* ... this long after its run has ended for good. */
+    bool is_removed;          /* The unit has RemoveAfterSec=. */
+    uint64_t remove_after_ms; /* The unit is destroyed this long after its last run has ended. */
     const char *unfit;        /* Why the unit cannot be a job; NULL: it can. Static. */
     char *wrong;              /* The first invalid "Option=value", and what it should be; NULL: none. */
 };

@@ -14,7 +14,7 @@
 #include "fleetd/agent/systemd_call.h"
 
 /* The retry pause after the second failure. From then on a unit is removed without systemd's help. */
-#define DISABLE_PATIENCE_MS (2 * AGENT_RETRY_MIN_MS)
+#define DISABLE_RETRY_LIMIT_MS (2 * AGENT_RETRY_MIN_MS)
 
 static void unit_linked(struct agent *agent, struct local_unit *unit)
 {
@@ -342,7 +342,7 @@ static void on_disabled(struct systemd_call *call, sd_bus_message *m, const sd_b
 
     /* systemd 255 and later reads the file first, and fails if it cannot read it: it will never disable
      * this unit. agent_unit_removed() removes the links instead. */
-    if (error != NULL && call->count == 1 && !is_done && call->units[0]->retry_ms >= DISABLE_PATIENCE_MS) {
+    if (error != NULL && call->count == 1 && !is_done && call->units[0]->retry_ms >= DISABLE_RETRY_LIMIT_MS) {
         agent_unit_log(call->units[0], LOG_WARNING,
                        "systemd cannot disable it: %s; its links are removed without it",
                        systemd_error_text(error));

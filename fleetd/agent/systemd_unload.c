@@ -39,8 +39,9 @@ static const struct question running_questions[] = {
     {false, "PropagatesStopTo", "as", {0}},
     {false, "OnSuccess", "as", {0}},
     {false, "Before", "as", {"shutdown.target"}},
-    {false, "Wants", "as", {DEFAULTS}},    /* A unit with StopWhenUnneeded=yes ... */
-    {false, "Requires", "as", {DEFAULTS}}, /* ... would stop, too. */
+    /* A wanted or required unit with StopWhenUnneeded=yes would stop, too. */
+    {false, "Wants", "as", {DEFAULTS}},
+    {false, "Requires", "as", {DEFAULTS}},
     {true, "NFileDescriptorStore", "u", {0}},
     {true, "RuntimeDirectoryPreserve", "s", {"no", "yes"}},
 };
@@ -51,7 +52,7 @@ static const struct question content_questions[] = {
     {false, "BindsTo", "as", {0}},
     {false, "Requisite", "as", {0}},
     {false, "RefuseManualStart", "b", {0}},
-    /* A job that has ended looks like one that was not started: a new fleetd would run it again. */
+    /* A oneshot that has ended looks like one that was not started: a new fleetd would run it again. */
     {true, "Type", "s", {"simple", "exec", "forking", "notify*", "idle"}},
 };
 

@@ -164,7 +164,7 @@ static bool goes_on_elsewhere(const struct api_request *request, unsigned status
     return status == 503 && request->via != NULL;
 }
 
-static void write_down(struct api_request *request, unsigned status)
+static void audit_request(struct api_request *request, unsigned status)
 {
     struct api *api = request->api;
     _cleanup_(freep) char *left = NULL;
@@ -196,7 +196,7 @@ static void answer_now(struct api_request *request, const struct api_answer *ans
 {
     assert(!request->answered);
     request->answered = true;
-    write_down(request, answer->status);
+    audit_request(request, answer->status);
     request_unlink(request);
     request->done(answer, request->done_data);
     if (!request->held)
@@ -440,7 +440,7 @@ bool api_request_take_turn(struct api_request *request, const Fleet__ApiRequest 
 void api_request_cancel(struct api_request *request)
 {
     if (request->proposed)
-        write_down(request, 0);
+        audit_request(request, 0);
     request_unlink(request);
     request_free(request);
 }

@@ -202,7 +202,8 @@ static enum MHD_Result hand_over(struct exchange *p)
 }
 
 _Static_assert(sizeof(struct http_query) == sizeof(struct url_query), "one is shown as the other");
-_Static_assert(offsetof(struct http_query, value) == offsetof(struct url_query, value), "likewise");
+_Static_assert(offsetof(struct http_query, value) == offsetof(struct url_query, value),
+               "the value has the same offset in both");
 
 enum MHD_Result http_on_access(void *cls, struct MHD_Connection *connection, const char *url,
                                const char *method, const char *version, const char *data, size_t *size,

@@ -21,7 +21,7 @@
 
 /* Otherwise the handshaker itself would close the oldest of all handshakes, whatever its address. */
 _Static_assert(TLS_PROXY_HANDSHAKES_MAX <= TLS_HANDSHAKES_MAX,
-               "all handshakes of the front fit its handshaker");
+               "all handshakes of the TLS proxy fit its handshaker");
 
 static const struct tls_protocol protocols[] = {{"http/1.1", TLS_DEMAND_CERTIFICATE}};
 

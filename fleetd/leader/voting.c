@@ -113,7 +113,7 @@ static void describe(struct voting *voting, const struct registry_machine *machi
     const struct store_server *server = find_server(voting, machine->server_id);
     enum machine_state state = scheduler_machine_state(scheduler, machine->id);
     uint64_t silent_ms = store_silent_ms(voting, server, now);
-    uint64_t patience_ms = server != NULL && server->role == SERVER_VOTER ? IN_TOUCH_MS : BEGIN_MS;
+    uint64_t silence_limit_ms = server != NULL && server->role == SERVER_VOTER ? IN_TOUCH_MS : BEGIN_MS;
 
     *ret = (struct voters_machine){
         .server_id = machine->server_id,
@@ -124,7 +124,7 @@ static void describe(struct voting *voting, const struct registry_machine *machi
         .leaving = machine->leaving,
         .trusted = voting->all_trusted || machine->trusted,
         .no_leader = machine->disable_engine,
-        .alive = state == MACHINE_READY && silent_ms < patience_ms && !machine->no_store,
+        .alive = state == MACHINE_READY && silent_ms < silence_limit_ms && !machine->no_store,
         .present = state == MACHINE_READY,
         .lost = state == MACHINE_LOST || (machine->no_store && server == NULL),
         .away_ms =

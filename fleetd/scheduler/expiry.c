@@ -195,7 +195,7 @@ static void forget(struct expiry *expiry, struct entry *entry)
     free(entry);
 }
 
-static void look_at(struct expiry *expiry, const char *name)
+static void update_deadline(struct expiry *expiry, const char *name)
 {
     const struct registry_unit *unit = registry_unit(expiry->registry, name);
     const uint64_t due_ms =
@@ -248,7 +248,7 @@ void expiry_free(struct expiry *expiry)
     free(expiry);
 }
 
-static void look_at_all(struct expiry *expiry)
+static void update_all_deadlines(struct expiry *expiry)
 {
     size_t count;
     const struct registry_unit *const *units = registry_units(expiry->registry, &count);
@@ -256,7 +256,7 @@ static void look_at_all(struct expiry *expiry)
     clear(expiry);
     for (size_t i = 0; i < count; i++)
         if (may_go(units[i]))
-            look_at(expiry, units[i]->name);
+            update_deadline(expiry, units[i]->name);
 }
 
 void expiry_begin(struct expiry *expiry, uint64_t wall_ms, uint64_t now_ms)
@@ -265,13 +265,13 @@ void expiry_begin(struct expiry *expiry, uint64_t wall_ms, uint64_t now_ms)
 
     expiry->offset_ms = (int64_t)((known_ms != 0 ? known_ms : wall_ms) - now_ms);
     expiry->doubted_ms = 0;
-    look_at_all(expiry);
+    update_all_deadlines(expiry);
 }
 
 void expiry_changed(struct expiry *expiry, const struct registry_changes *changes)
 {
     if (changes->everything) {
-        look_at_all(expiry);
+        update_all_deadlines(expiry);
         return;
     }
     for (size_t i = 0; i < changes->units.count; i++) {
@@ -281,7 +281,7 @@ void expiry_changed(struct expiry *expiry, const struct registry_changes *change
         /* Many replicas may change together, and their template need be looked at only once. */
         if (template != NULL && may_go(template) && !strlist_has(&expiry->changed, template->name))
             strlist_add(&expiry->changed, template->name);
-        look_at(expiry, name);
+        update_deadline(expiry, name);
     }
 }
 
@@ -294,7 +294,7 @@ struct expired_unit *expiry_due(struct expiry *expiry, uint64_t wall_ms, uint64_
     size_t count = 0, capacity = 0, due_capacity = 0;
 
     for (size_t i = 0; i < expiry->changed.count; i++)
-        look_at(expiry, expiry->changed.items[i]);
+        update_deadline(expiry, expiry->changed.items[i]);
     strlist_done(&expiry->changed);
     /* The children of a unit that is not due are not due either. */
     if (expiry->count > 0 && expiry->heap[0]->due_wall_ms <= trusted_ms) {

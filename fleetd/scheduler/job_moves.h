@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* When jobs leave their machines. A running job is moved only if its machine is lost, or if it has not ended
- * when the time of a drain is over. So there are never two copies. Its run is then noted as interrupted. */
+ * when the time of a drain is over. Its run is then noted as interrupted. So only a lost machine can run a
+ * second copy. */
 #pragma once
 
 #include "fleetd/scheduler/state.h"

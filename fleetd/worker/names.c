@@ -55,7 +55,7 @@ struct names {
     char *domain, *network; /* NULL: unknown. */
     /* The client that brings connections to service addresses to the instances; NULL: there is none. */
     struct names_client *forwarder;
-    uv_timer_t patience; /* With the held names. */
+    uv_timer_t forwarder_timer; /* Limits how long held names wait for fleet-forward. */
     void (*done)(void *data);
     void *done_data;
 };
@@ -245,7 +245,7 @@ static void tell_clients(struct names *names, struct name *name)
         send_record(names, name, watch->client);
 }
 
-static void on_patience_ends(uv_timer_t *timer)
+static void on_forwarder_timeout(uv_timer_t *timer)
 {
     struct names *names = timer->data;
     struct name *name, *next;
@@ -259,8 +259,8 @@ static void on_patience_ends(uv_timer_t *timer)
 static void hold(struct names *names, struct name *name)
 {
     name->held = true;
-    if (!uv_is_active((uv_handle_t *)&names->patience))
-        uv_timer_start(&names->patience, on_patience_ends, FORWARDER_WAIT_MS, 0);
+    if (!uv_is_active((uv_handle_t *)&names->forwarder_timer))
+        uv_timer_start(&names->forwarder_timer, on_forwarder_timeout, FORWARDER_WAIT_MS, 0);
 }
 
 /* fleet-forward serves these addresses from now on. */
@@ -418,8 +418,8 @@ struct names *names_new(struct worker *worker)
     int r;
 
     names->worker = worker;
-    uv_timer_init(worker->loop, &names->patience);
-    names->patience.data = names;
+    uv_timer_init(worker->loop, &names->forwarder_timer);
+    names->forwarder_timer.data = names;
     r = names_socket_new(worker->loop, path, &callbacks, names, &names->socket, &err);
     if (r < 0)
         log_warn("The DNS server of this host cannot ask fleetd: %s", err_text(&err, r));
@@ -444,7 +444,7 @@ static void on_socket_closed(void *data)
 {
     struct names *names = data;
 
-    uv_close((uv_handle_t *)&names->patience, on_timer_closed);
+    uv_close((uv_handle_t *)&names->forwarder_timer, on_timer_closed);
 }
 
 void names_close(struct names *names, void (*done)(void *data), void *data)

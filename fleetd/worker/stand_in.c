@@ -97,7 +97,7 @@ static int read_identity(const char *data_dir, struct port_identity *ret, struct
 {
     struct member member;
     char boot_id[IDENTITY_ID_SIZE];
-    int r = identity_read_machine_id(STAND_IN_DOOR, boot_id, err);
+    int r = identity_read_machine_id(STAND_IN_BOOT_ID_FILE, boot_id, err);
 
     if (r >= 0)
         r = member_load(data_dir, &member, err);
@@ -133,10 +133,10 @@ static int read_credentials(const char *data_dir, struct tls_credentials **ret, 
 /* From now on a process that reads the boot id waits. -EAGAIN: a process reads it at this moment. */
 static int take_lease(struct stand_in *self, struct err *err)
 {
-    self->lease = open(STAND_IN_DOOR, O_RDONLY | O_CLOEXEC);
+    self->lease = open(STAND_IN_BOOT_ID_FILE, O_RDONLY | O_CLOEXEC);
     if (self->lease >= 0 && fcntl(self->lease, F_SETLEASE, F_WRLCK) >= 0)
         return 0;
-    return err_set(err, -errno, "cannot take a lease on " STAND_IN_DOOR ": %s", strerror(errno));
+    return err_set(err, -errno, "cannot take a lease on " STAND_IN_BOOT_ID_FILE ": %s", strerror(errno));
 }
 
 static void leave(struct stand_in *self)

@@ -6,15 +6,15 @@
  * grammar of fleet.conf. The configuration itself may be the reason why fleetd does not start. A reboot
  * removes the note, so a host that no leader has heard since then has no stand-in.
  *
- * The stand-in gives the port back to any process that reads the boot id (STAND_IN_DOOR). It holds a lease on
- * that file (F_SETLEASE in fcntl(2)), so the kernel lets the reader wait until the port is free. Every
- * version of fleetd reads the boot id before it opens the port. */
+ * The stand-in gives the port back to any process that reads the boot id (STAND_IN_BOOT_ID_FILE). It holds a
+ * lease on that file (F_SETLEASE in fcntl(2)), so the kernel lets the reader wait until the port is free.
+ * Every version of fleetd reads the boot id before it opens the port. */
 #pragma once
 
 #include "fleetd/config/config.h"
 
-#define STAND_IN_NOTE "/run/fleet/stand-in.conf"
-#define STAND_IN_DOOR "/run/fleet/boot-id"
+#define STAND_IN_NOTE         "/run/fleet/stand-in.conf"
+#define STAND_IN_BOOT_ID_FILE "/run/fleet/boot-id"
 
 void stand_in_note(const struct config *config);
 void stand_in_forget(void);

@@ -40,5 +40,5 @@ void stand_in_forget(void)
 
 void stand_in_dismiss(void)
 {
-    _cleanup_(closep) int fd __attribute__((unused)) = open(STAND_IN_DOOR, O_RDONLY | O_CLOEXEC);
+    _cleanup_(closep) int fd __attribute__((unused)) = open(STAND_IN_BOOT_ID_FILE, O_RDONLY | O_CLOEXEC);
 }

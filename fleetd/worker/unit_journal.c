@@ -248,7 +248,7 @@ static bool is_cancelled(const struct reading *reading)
 
 /* Whether to check for timeout and cancelling after 'count' entries. With a search, each entry is checked,
  * since a pattern can take long. */
-static bool is_time_to_look(const struct reading *reading, size_t count)
+static bool is_check_due(const struct reading *reading, size_t count)
 {
     return reading->query->pattern != NULL || count % ENTRIES_A_CHECK == 0;
 }
@@ -290,7 +290,7 @@ static int read_entries(struct reading *reading, bool there)
             r = 0;
             break;
         }
-        if (is_time_to_look(reading, i)) {
+        if (is_check_due(reading, i)) {
             if (is_cancelled(reading))
                 return -ECANCELED;
             if (now_ms() >= query->give_up_ms) {
@@ -355,7 +355,7 @@ static int search_back(struct reading *reading)
         found += is_wanted(reading);
         if (found >= query->lines)
             return 1;
-        if (is_time_to_look(reading, i)) {
+        if (is_check_due(reading, i)) {
             if (is_cancelled(reading))
                 return -ECANCELED;
             if (now_ms() >= half_ms) {

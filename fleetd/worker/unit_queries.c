@@ -44,7 +44,7 @@ struct unit_queries {
     uv_async_t async;
     struct unit_query *running;
     unsigned count;
-    pthread_mutex_t lock; /* Of... */
+    pthread_mutex_t lock; /* Protects 'done'. */
     struct unit_query *done;
     bool closing;
     void (*closed)(void *data);

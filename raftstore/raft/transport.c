@@ -52,7 +52,7 @@ static void net_close(struct raft_io *io, raft_io_close_cb cb)
     struct transport *net = transport_of(io);
     struct link *link;
     struct inquiry *inquiry;
-    struct peer *peer;
+    struct transport_peer *peer;
 
     assert(!net->closing);
     net->closing = true;
@@ -101,14 +101,14 @@ void transport_install(struct transport *net, struct raft_io *io)
 
 uint64_t transport_last_heard_ms(const struct transport *net, uint64_t server_id)
 {
-    const struct peer *peer = transport_peer_find(net, server_id);
+    const struct transport_peer *peer = transport_peer_find(net, server_id);
 
     return peer != NULL ? peer->last_heard_ms : 0;
 }
 
 void transport_hang_up(struct transport *net, bool (*keep)(uint64_t server_id, void *data), void *data)
 {
-    struct peer *peer;
+    struct transport_peer *peer;
 
     DL_FOREACH (net->peers, peer) {
         if (!net->closing && peer->out != NULL && peer->out->open && !keep(peer->server_id, data))
@@ -123,7 +123,7 @@ static void on_unused_closed(uv_handle_t *handle)
 
 void transport_free(struct transport *net)
 {
-    struct peer *peer, *next;
+    struct transport_peer *peer, *next;
 
     if (net == NULL)
         return;

@@ -17,7 +17,7 @@
 static void on_open(struct conn *conn, const Fleet__Welcome *welcome, void *data)
 {
     struct link *link = data;
-    struct peer *peer = transport_peer_find(link->net, link->server_id);
+    struct transport_peer *peer = transport_peer_find(link->net, link->server_id);
 
     if (peer == NULL || peer->out != link)
         return; /* The link was given up meanwhile, and is being closed. */
@@ -36,7 +36,7 @@ static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome
 {
     struct link *link = data;
     struct transport *net = link->net;
-    struct peer *peer = transport_peer_find(net, link->server_id);
+    struct transport_peer *peer = transport_peer_find(net, link->server_id);
 
     if (peer != NULL && peer->out == link)
         transport_peer_lost(net, peer, reason);
@@ -52,7 +52,7 @@ static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome
 static void on_drain(struct conn *conn, void *data)
 {
     struct link *link = data;
-    struct peer *peer = transport_peer_find(link->net, link->server_id);
+    struct transport_peer *peer = transport_peer_find(link->net, link->server_id);
 
     if (peer == NULL || peer->out != link || peer->transfer.req == NULL)
         return;
@@ -67,7 +67,7 @@ static void on_accepted(struct conn *conn, void *data)
 {
     struct link *link = data, *stale;
     struct transport *net = link->net;
-    struct peer *peer;
+    struct transport_peer *peer;
 
     link->conn = conn;
     snprintf(link->address, sizeof(link->address), "%s", conn_peer(conn));
@@ -124,7 +124,7 @@ const struct conn_callbacks *transport_accept(struct transport *net, uint64_t se
     return &link_callbacks;
 }
 
-void transport_peer_dial(struct transport *net, struct peer *peer, const char *address)
+void transport_peer_dial(struct transport *net, struct transport_peer *peer, const char *address)
 {
     struct link *link;
 

@@ -17,7 +17,7 @@
 #define BACKOFF_MAX_MS 1000u
 #define PEERS_MAX      (4 * RAFT_SERVERS_MAX)
 
-void transport_peer_free(struct transport *net, struct peer *peer)
+void transport_peer_free(struct transport *net, struct transport_peer *peer)
 {
     assert(peer->out == NULL && peer->inquiry == NULL && peer->transfer.req == NULL);
     DL_DELETE(net->peers, peer);
@@ -26,9 +26,9 @@ void transport_peer_free(struct transport *net, struct peer *peer)
     free(peer);
 }
 
-struct peer *transport_peer_find(const struct transport *net, uint64_t server_id)
+struct transport_peer *transport_peer_find(const struct transport *net, uint64_t server_id)
 {
-    struct peer *peer;
+    struct transport_peer *peer;
 
     DL_FOREACH (net->peers, peer) {
         if (peer->server_id == server_id)
@@ -40,7 +40,7 @@ struct peer *transport_peer_find(const struct transport *net, uint64_t server_id
 /* Forgets a peer without a connection, because server ids come and go. */
 static void peers_make_room(struct transport *net)
 {
-    struct peer *peer;
+    struct transport_peer *peer;
 
     DL_FOREACH (net->peers, peer) {
         if (peer->out == NULL && peer->inquiry == NULL) {
@@ -50,22 +50,22 @@ static void peers_make_room(struct transport *net)
     }
 }
 
-struct peer *transport_peer_get(struct transport *net, uint64_t server_id)
+struct transport_peer *transport_peer_get(struct transport *net, uint64_t server_id)
 {
-    struct peer *peer = transport_peer_find(net, server_id);
+    struct transport_peer *peer = transport_peer_find(net, server_id);
 
     if (peer != NULL)
         return peer;
     if (net->peer_count >= PEERS_MAX)
         peers_make_room(net);
-    peer = NEW0(struct peer);
+    peer = NEW0(struct transport_peer);
     peer->server_id = server_id;
     DL_APPEND(net->peers, peer);
     net->peer_count++;
     return peer;
 }
 
-void transport_peer_lost(struct transport *net, struct peer *peer, const char *reason)
+void transport_peer_lost(struct transport *net, struct transport_peer *peer, const char *reason)
 {
     struct link *link = TAKE_PTR(peer->out);
     uint64_t now = net_now(net);
@@ -86,7 +86,7 @@ void transport_peer_lost(struct transport *net, struct peer *peer, const char *r
     transport_transfer_end(net, &peer->transfer, net->closing ? RAFT_CANCELED : RAFT_NOCONNECTION);
 }
 
-void transport_peer_redial(struct transport *net, struct peer *peer, const char *reason)
+void transport_peer_redial(struct transport *net, struct transport_peer *peer, const char *reason)
 {
     struct link *link = peer->out;
 

@@ -32,7 +32,7 @@ static void refuse_message(struct link *link, const char *text)
     conn_close(link->conn, text);
 }
 
-static void note_message(struct peer *peer, uint64_t now_ms)
+static void note_message(struct transport_peer *peer, uint64_t now_ms)
 {
     peer->last_heard_ms = now_ms;
     peer->unanswered_since_ms = 0;
@@ -191,7 +191,7 @@ static void on_identified(enum identify_result result, const uint8_t *boot_id, v
 {
     struct inquiry *inquiry = data;
     struct transport *net = inquiry->net;
-    struct peer *peer = transport_peer_find(net, inquiry->server_id);
+    struct transport_peer *peer = transport_peer_find(net, inquiry->server_id);
     bool current = peer != NULL && peer->inquiry == inquiry;
 
     if (current)
@@ -205,7 +205,7 @@ static void on_identified(enum identify_result result, const uint8_t *boot_id, v
 
 void transport_cancel_stale_inquiry(struct transport *net, uint64_t server_id)
 {
-    struct peer *peer = transport_peer_find(net, server_id);
+    struct transport_peer *peer = transport_peer_find(net, server_id);
     struct inquiry *inquiry = peer != NULL ? peer->inquiry : NULL;
 
     if (inquiry == NULL || net_now(net) - inquiry->begun_ms < DIAL_STALE_MS)
@@ -217,7 +217,7 @@ void transport_cancel_stale_inquiry(struct transport *net, uint64_t server_id)
 static void inquire(struct link *link)
 {
     struct transport *net = link->net;
-    struct peer *peer = transport_peer_get(net, link->server_id);
+    struct transport_peer *peer = transport_peer_get(net, link->server_id);
     struct inquiry *inquiry;
 
     if (peer->inquiry != NULL)

@@ -19,14 +19,14 @@
 
 /* Whether the peer has left a request unanswered for too long. A peer that receives a snapshot answers only
  * at the end. */
-static bool peer_is_silent(const struct transport *net, const struct peer *peer)
+static bool peer_is_silent(const struct transport *net, const struct transport_peer *peer)
 {
     return peer->unanswered_since_ms != 0 && peer->transfer.req == NULL &&
            net_now(net) - peer->unanswered_since_ms >= SILENCE_MS;
 }
 
 /* Returns the open connection to the peer, or NULL. Dials if there is none and the pause is over. */
-static struct conn *connection_to(struct transport *net, struct peer *peer, const char *address)
+static struct conn *connection_to(struct transport *net, struct transport_peer *peer, const char *address)
 {
     if (peer->out != NULL && !streq(peer->out->address, address))
         transport_peer_redial(net, peer, "has moved to another address");
@@ -86,7 +86,7 @@ static int send_append_entries(struct conn *conn, const struct raft_message *mes
 }
 
 /* Keeps the latest message of an election until the connection is open. */
-static int hold(struct peer *peer, const struct raft_message *message)
+static int hold(struct transport_peer *peer, const struct raft_message *message)
 {
     if (peer->out == NULL || (message->type != RAFT_IO_REQUEST_VOTE && message->type != RAFT_IO_TIMEOUT_NOW))
         return RAFT_NOCONNECTION;
@@ -98,7 +98,7 @@ int transport_send_request(struct transport *net, struct raft_io_send *req,
                            const struct raft_message *message, raft_io_send_cb cb)
 {
     char address[ADDRESS_MAX + 1] = "";
-    struct peer *peer;
+    struct transport_peer *peer;
     struct conn *conn;
     int r;
 

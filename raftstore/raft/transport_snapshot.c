@@ -39,7 +39,7 @@ static int transfer_send_piece(struct transfer *transfer, struct conn *conn)
     return 0;
 }
 
-void transport_transfer_pump(struct transport *net, struct peer *peer)
+void transport_transfer_pump(struct transport *net, struct transport_peer *peer)
 {
     struct transfer *transfer = &peer->transfer;
     int r = 0;
@@ -53,7 +53,7 @@ void transport_transfer_pump(struct transport *net, struct peer *peer)
     }
 }
 
-void transport_transfer_start(struct transport *net, struct peer *peer, struct raft_io_send *req,
+void transport_transfer_start(struct transport *net, struct transport_peer *peer, struct raft_io_send *req,
                               const struct raft_install_snapshot *args, raft_io_send_cb cb)
 {
     struct transfer *transfer = &peer->transfer, old = *transfer;

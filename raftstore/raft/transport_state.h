@@ -70,8 +70,8 @@ struct transfer {
 };
 
 /* Another server. */
-struct peer {
-    struct peer *prev, *next;
+struct transport_peer {
+    struct transport_peer *prev, *next;
     uint64_t server_id;
     uint64_t last_heard_ms;
     struct link *out; /* The dialled connection, which may not be open yet. */
@@ -115,7 +115,7 @@ struct transport {
     void (*io_close)(struct raft_io *io, raft_io_close_cb cb);
     raft_io_recv_cb recv; /* NULL: Raft has not started, or is closing. */
 
-    struct peer *peers;
+    struct transport_peer *peers;
     unsigned peer_count;
     struct link *links;
     struct inquiry *inquiries;
@@ -155,26 +155,27 @@ void transport_maybe_closed(struct transport *net);
  * libraft repeats a snapshot if sending takes longer than its timeout. If it is the same snapshot, the
  * transfer continues with the new request's memory, and the old request succeeds. A failure would make
  * libraft abort the new one. */
-void transport_transfer_start(struct transport *net, struct peer *peer, struct raft_io_send *req,
+void transport_transfer_start(struct transport *net, struct transport_peer *peer, struct raft_io_send *req,
                               const struct raft_install_snapshot *args, raft_io_send_cb cb);
 /* Queues the next pieces, but few enough that heartbeats do not wait long behind them. peer->out must be
  * open. */
-void transport_transfer_pump(struct transport *net, struct peer *peer);
+void transport_transfer_pump(struct transport *net, struct transport_peer *peer);
 /* Calls back with 'status' if a snapshot is being sent. */
 void transport_transfer_end(struct transport *net, struct transfer *transfer, int status);
 
 /* ---- transport_peer.c ---- */
 
 /* NULL: the server is unknown. */
-struct peer *transport_peer_find(const struct transport *net, uint64_t server_id);
+struct transport_peer *transport_peer_find(const struct transport *net, uint64_t server_id);
 /* Finds the server, or adds it. The result is valid until the next call, which may forget a server without a
  * connection. */
-struct peer *transport_peer_get(struct transport *net, uint64_t server_id);
-void transport_peer_free(struct transport *net, struct peer *peer); /* Nothing may be running for it. */
+struct transport_peer *transport_peer_get(struct transport *net, uint64_t server_id);
+void transport_peer_free(struct transport *net,
+                         struct transport_peer *peer); /* Nothing may be running for it. */
 /* A dialled connection is closed: fails what waited for it, and starts the pause before the next one. */
-void transport_peer_lost(struct transport *net, struct peer *peer, const char *reason);
+void transport_peer_lost(struct transport *net, struct transport_peer *peer, const char *reason);
 /* Gives up a dialled connection. The next message dials again without a pause. */
-void transport_peer_redial(struct transport *net, struct peer *peer, const char *reason);
+void transport_peer_redial(struct transport *net, struct transport_peer *peer, const char *reason);
 
 /* ---- transport_receive.c ---- */
 
@@ -193,7 +194,7 @@ void transport_cancel_stale_inquiry(struct transport *net, uint64_t server_id);
 /* ---- transport_link.c ---- */
 
 /* Dials the peer, unless there is a connection already or the pause is not over. */
-void transport_peer_dial(struct transport *net, struct peer *peer, const char *address);
+void transport_peer_dial(struct transport *net, struct transport_peer *peer, const char *address);
 
 /* ---- transport_send.c ---- */
 

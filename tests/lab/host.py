@@ -311,7 +311,7 @@ class Host:
         self._apply_filter()
 
     def lose(self, percent: int) -> None:
-        """Drops this part of all packets to this host, by chance; 0 ends it."""
+        """Drops this part of all packets to this host, at random; 0 ends it."""
         self.loss_percent = percent
         self._apply_filter()
 

@@ -98,7 +98,7 @@ struct member {
     char machine_id[40], peer[64];
     /* What it answers. */
     int refusal;                   /* A negative errno: with the text "no". */
-    bool silent;                   /* Never, until admit_later(). */
+    bool silent;                   /* No answer until the test gives it. */
     bool drop;                     /* Ends the connection instead, once. */
     const struct cluster *cluster; /* Whose authority's key it has; NULL: none. */
     void (*admit_done)(bool admitted, bool again, const char *why, void *data);

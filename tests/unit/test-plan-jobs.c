@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Clusters by chance with jobs and timers. No machine runs more jobs than it may, a job that waits fits
+/* Random clusters with jobs and timers. No machine runs more jobs than it may, a job that waits fits
  * nowhere, a timer is with the unit that it starts wherever that is possible, and never without a place
  * because of it. And a large job has its turn, however many small ones come. */
 #include <config.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Clusters by chance, with all options about placement: no plan gives a machine more than it has, or breaks a
+/* Random clusters, with all options about placement: no plan gives a machine more than it has, or breaks a
  * rule of a unit; and a unit without a place fits on no machine. The rules are checked here anew, pair by
  * pair. */
 #include <config.h>

@@ -166,7 +166,7 @@ static void test_what_must_stay(void **state)
     check(&w, "");
 }
 
-/* Clusters by chance: the moves end, and afterwards the numbers of units differ by one at most. */
+/* Random clusters: the moves end, and afterwards the numbers of units differ by one at most. */
 static void test_by_chance(void **state)
 {
     for (unsigned seed = 1; seed <= 300; seed++) {
@@ -192,7 +192,7 @@ static void test_by_chance(void **state)
     }
 }
 
-/* A small cluster by chance: each template has its own options, as far as it has any. */
+/* A small random cluster: each template has its own options, as far as it has any. */
 static void by_chance(struct world *w, unsigned *random)
 {
     static const char *const templates[] = {"a@", "b@", "c@", "d@"};

@@ -279,7 +279,7 @@ static void test_a_large_plan_is_carried_out_in_pieces(void **state)
 {
     struct world w;
 
-    big_world(&w, 20, 10000); /* apply_command() asserts that each part fits into a command. */
+    big_world(&w, 20, 10000); /* applies() asserts that each part fits into a command. */
     assert_int_equal(w.placements, 10000);
     assert_true(w.schedules > 1);
     world_done(&w);
