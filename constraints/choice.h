@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Which of the machines where a unit fits it gets (plan.h has the rules). Internal to constraints/. */
+/* Chooses among the machines where a unit fits (docs/PLACEMENT.md). Internal to constraints/. */
 #pragma once
 
 #include "constraints/planner_state.h"

@@ -1,46 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Which unit goes on which machine, and why. Pure: facts in, a plan out. The same facts give the same plan in
  * whatever order they are given, and planning again after the plan was carried out gives an empty one.
- * Rows 3.4 and 3.7 of tests/COMPATIBILITY.md compare the rules with those of the first fleet.
- *
- * A unit is placed on a machine where it fits:
- *
- *   MachineID        is the machine's id, its host name, the first 8 characters of the id, or another prefix
- *                    that no other machine's id had when the unit was placed
- *   MachineMetadata  the machine has one of the values for each key; "hostname" and "machine-id" can be keys
- *   MachineOf        every unit named there is on the machine (a global one: applies to it)
- *   Conflicts        matches no unit on the machine, and no unit there has one that matches this unit
- *   Replaces         no unit on the machine replaces this one. Units there that this one replaces must leave,
- *                    and their followers (MachineOf) with them. In a circle of Replaces and MachineOf, these
- *                    Replaces do not count
- *   MaxPer           fewer instances of the template have the machine's value of the key
- *   GatherBy         the other instances have the same value. The first one picks the value with room for the
- *                    most instances
- *   ReserveMemory, MemoryMax and others, ReserveCPU
- *                    so much of the machine's capacity is not reserved
- *
- * Among these machines, one that the unit avoids is taken only if there is no other; then the one with the
- * fewest active units, global ones included; then the one with the smallest id. For a unit that reserves
- * something, or has rules about its instances, these come before the number of units: what it prefers, the
- * value of SpreadBy with the fewest instances, the lowest share that is reserved with the unit there, and the
- * fewest instances of its template.
- *
- * A job (RunOnce=yes, launched) that reserves something goes where the least is left after it, so that large
- * units find room. Any other job goes where the fewest jobs run. Of these a machine gets as many as it has
- * CPUs. A machine whose capacity is not known gets one job at a time, whatever that reserves. Jobs are placed
- * after all other units, in the order of their launches (queue.h).
- *
- * A unit that still fits stays where it is, whatever the load. The rules of MaxPer, GatherBy and the
- * reservations are only for placing: they drive no unit away, except one with 'recheck', which also leaves if
- * it has a conflict. Otherwise, of two placed units that conflict, the first by name stays. The order of
- * placing: units that must leave a living machine, units whose machine is lost or unknown, new units; each
- * group by name, but after the units that they need (MachineOf) or that replace them. If that leaves out a
- * new unit because of other new ones, another order is tried (together.h). Units with a Scheduler are not
- * placed here, but they count where they are. Inactive units have no influence.
- *
- * Global units are not placed. Each applies to every machine that is not lost, whose metadata fits, and that
- * has no unit that conflicts with it. Placed units take precedence over global ones, and global ones over
- * each other by name. */
+ * docs/PLACEMENT.md has the rules. */
 #pragma once
 
 #include <stdbool.h>
