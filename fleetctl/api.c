@@ -133,24 +133,15 @@ static bool is_write(const char *method, const char *path)
     return STR_INDEX(reads, path) < 0 && !streq(method, "GET");
 }
 
-static bool stores_a_job(const json_t *change)
-{
-    const json_t *option;
-    size_t i;
-
-    json_array_foreach (json_object_get(change, "options"), i, option)
-        if (streq(ctl_api_text(option, "name"), "RunOnce"))
-            return true;
-    return false;
-}
-
-/* Whether a repeated command would act on units again: an order, a restart, the start of a job, or a rollback
- * to the previous content, which would undo the first one. */
+/* Whether a repeated command may act on units again: an order, a restart, a start, which runs a finished job
+ * again, or a rollback to the previous content, which would undo the first one. */
 static bool does_it_twice(const char *path, const json_t *body)
 {
     const json_t *first = json_array_get(json_object_get(body, "units"), 0);
 
-    return streq(path, "orders") || json_is_true(json_object_get(first, "restart")) || stores_a_job(first) ||
+    return streq(path, "orders") || json_is_true(json_object_get(first, "restart")) ||
+           (streq(ctl_api_text(first, "desiredState"), "launched") &&
+            !json_is_true(json_object_get(first, "apply"))) ||
            (streq(ctl_api_text(body, "action"), "rollback") && json_object_get(body, "toRevision") == NULL);
 }
 

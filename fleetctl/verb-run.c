@@ -171,14 +171,14 @@ static const char *stored_option(const json_t *unit, const char *name)
     return value;
 }
 
-/* Whether the stored unit is this one: an earlier request was carried out, although there was no answer. */
-static bool is_ours(const struct run *run)
+/* Whether the stored unit is this one: an earlier request was carried out, although there was no answer.
+ * Returns 1 or 0, or fails like ctl_api_call(). */
+static int is_ours(const struct run *run)
 {
     _cleanup_(json_decrefp) json_t *unit = NULL;
-    struct err err = {0};
+    const int r = ctl_api_get(run->ctl->api, "units", run->unit, &unit, NULL);
 
-    return ctl_api_get(run->ctl->api, "units", run->unit, &unit, &err) == 0 &&
-           streq(stored_option(unit, "SyslogIdentifier"), run->label);
+    return r < 0 ? r : streq(stored_option(unit, "SyslogIdentifier"), run->label);
 }
 
 /* Reads what "run" has stored before. */
@@ -217,8 +217,12 @@ static int create(const struct run *run, json_t *generations, struct err *err)
     for (unsigned try = 1;; try++) {
         int r = change_post(run->ctl->api, changes, generations, err);
 
-        if (r == -EEXIST && unknown && is_ours(run))
-            return 0;
+        if (r == -EEXIST && unknown) {
+            const int ours = is_ours(run);
+
+            if (ours >= 0)
+                return ours ? 0 : r;
+        }
         unknown |= ctl_api_is_unanswered(r);
         if (ctl_api_is_unanswered(r) && change_try_again(-EINPROGRESS, try))
             continue;

@@ -408,8 +408,9 @@ def test_restart_that_was_cut_off_is_not_called_safe_to_repeat(b: Bench) -> None
     code, _, err = b.run("restart", "a")
     assert code == 1 and "the outcome is unknown" in err and "safe" not in err, err
     b.fake.on("POST", "/rollouts", close=True)
-    code, _, err = b.run("rollback", "a")
-    assert code == 1 and "the outcome is unknown" in err and "safe" not in err, err
+    for verb in ("rollback", "start"):
+        code, _, err = b.run(verb, "a")
+        assert code == 1 and "the outcome is unknown" in err and "safe" not in err, err
     code, _, err = b.run("stop", "a")
     assert code == 1 and "the outcome is unknown, and it is safe to repeat the command" in err, err
 
