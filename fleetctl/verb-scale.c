@@ -22,6 +22,7 @@ struct scaling {
     json_t *changes;
     struct strlist before, after; /* All replicas of these templates, before and after the change. */
     struct strlist loaded;        /* The replicas in 'after' whose template is stopped. */
+    struct strlist unchanged;     /* The replicas of templates that had their number already. */
     int code;                     /* The worst exit code so far. */
 };
 
@@ -31,6 +32,7 @@ static void scaling_done(struct scaling *s)
     strlist_done(&s->before);
     strlist_done(&s->after);
     strlist_done(&s->loaded);
+    strlist_done(&s->unchanged);
     json_decref(s->changes);
 }
 
@@ -88,8 +90,9 @@ static int read_goal(struct scaling *s, const char *arg, struct err *err)
     return add_goal(s, name, count, err);
 }
 
-/* Lists the replicas that the templates have now. 'say': names the templates that are not started. */
-static int list_replicas(struct scaling *s, struct strlist *replicas, bool say, struct err *err)
+/* Lists the replicas that the templates have now. 'is_done': the change was made; names the
+ * templates that are not started. */
+static int list_replicas(struct scaling *s, struct strlist *replicas, bool is_done, struct err *err)
 {
     _cleanup_(cluster_units_done) struct cluster_units stored = {0};
     int r = cluster_units_init(&stored, s->ctl, s->templates.count, err);
@@ -105,7 +108,11 @@ static int list_replicas(struct scaling *s, struct strlist *replicas, bool say, 
             cluster_units_add_replicas(unit, replicas);
         if (r == 0 && streq(ctl_api_text(unit, "desiredState"), "loaded"))
             cluster_units_add_replicas(unit, &s->loaded);
-        if (r == 0 && say && streq(ctl_api_text(unit, "desiredState"), "inactive"))
+        if (r == 0 && !is_done &&
+            json_equal(json_object_get(unit, "replicas"),
+                       json_object_get(json_array_get(s->changes, i), "replicas")))
+            cluster_units_add_replicas(unit, &s->unchanged);
+        if (r == 0 && is_done && streq(ctl_api_text(unit, "desiredState"), "inactive"))
             print_line("%s is not started: it will have %" JSON_INTEGER_FORMAT " replicas", name,
                        json_integer_value(json_object_get(unit, "replicas")));
     }
@@ -113,9 +120,9 @@ static int list_replicas(struct scaling *s, struct strlist *replicas, bool say, 
 }
 
 /* Waits for replicas in 'names' that are not in 'others'; for WAIT_START and WAIT_LOAD only for those whose
- * template is started or stopped, respectively. Returns how many they are. */
-static size_t follow(struct scaling *s, enum wait_for what, const struct strlist *names,
-                     const struct strlist *others)
+ * template is started or stopped, respectively. */
+static void follow(struct scaling *s, enum wait_for what, const struct strlist *names,
+                   const struct strlist *others)
 {
     _cleanup_(strlist_done) struct strlist left = {0};
     int code;
@@ -127,23 +134,22 @@ static size_t follow(struct scaling *s, enum wait_for what, const struct strlist
     code = left.count > 0 ? wait_for_units(s->ctl, what, &left, NULL, NULL) : CTL_EXIT_DONE;
     if (s->code < code)
         s->code = code;
-    return left.count;
 }
 
-/* Waits for all replicas that are to run: a repeated command must not succeed where the first one did not. */
+/* Waits for those that are to run: a repeated command must not succeed where the first one did not. */
 static int follow_unchanged(struct scaling *s)
 {
     _cleanup_(cluster_units_done) struct cluster_units stored = {0};
     _cleanup_(strlist_done) struct strlist launched = {0};
     struct err err = {0};
-    int r = cluster_units_init(&stored, s->ctl, s->after.count, &err);
+    int r = cluster_units_init(&stored, s->ctl, s->unchanged.count, &err);
 
-    for (size_t i = 0; i < s->after.count && r == 0; i++) {
+    for (size_t i = 0; i < s->unchanged.count && r == 0; i++) {
         const json_t *unit;
 
-        r = cluster_units_get(&stored, s->after.items[i], &unit, &err);
+        r = cluster_units_get(&stored, s->unchanged.items[i], &unit, &err);
         if (r == 0 && streq(ctl_api_text(unit, "desiredState"), "launched"))
-            strlist_add(&launched, s->after.items[i]);
+            strlist_add(&launched, s->unchanged.items[i]);
     }
     if (r < 0)
         return ctl_fail(&err, r, "Error waiting for units");
@@ -155,7 +161,6 @@ int verb_scale(struct ctl *ctl, const struct strlist *args)
     _cleanup_(scaling_done) struct scaling s = {.ctl = ctl, .changes = json_array()};
     _cleanup_(json_decrefp) json_t *generations = json_object();
     struct err err = {0};
-    size_t changed;
     int r = 0;
 
     for (size_t i = 0; i < args->count && r == 0; i++)
@@ -174,8 +179,9 @@ int verb_scale(struct ctl *ctl, const struct strlist *args)
     fflush(stdout);
     if (ctl->options.no_block)
         return CTL_EXIT_DONE;
-    changed = follow(&s, WAIT_DESTROY, &s.before, &s.after);
-    changed += follow(&s, WAIT_LOAD, &s.after, &s.before);
-    changed += follow(&s, WAIT_START, &s.after, &s.before);
-    return changed > 0 ? s.code : follow_unchanged(&s);
+    follow(&s, WAIT_DESTROY, &s.before, &s.after);
+    follow(&s, WAIT_LOAD, &s.after, &s.before);
+    follow(&s, WAIT_START, &s.after, &s.before);
+    r = s.code != CTL_EXIT_INTERRUPTED ? follow_unchanged(&s) : s.code;
+    return r > s.code ? r : s.code;
 }

@@ -110,11 +110,13 @@ def test_scale_takes_patterns_and_repeats_its_result(cluster: Cluster) -> None:
     for _ in range(2):
         scaled = cluster.ctl(one, "scale", "we*=4", check=False)
         assert scaled.returncode == 1 and "fits on no machine" in scaled.stderr and "west" not in scaled.stdout, scaled
+    cluster.ctl(one, "start", write_service(one, "db@.service", {"Replicas": "1"}))
+    assert cluster.ctl(one, "scale", "web@=4", "db@=2", check=False).returncode == 1
     cluster.ctl(one, "scale", "w?b@=2")
     cluster.ctl(one, "stop", "web@2")
     assert cluster.ctl(one, "scale", "web@=2").stdout.count("launched on") == 1
     assert cluster.ctl(one, "scale", "x*=1").stderr == "No template with replicas matches x*\n"
-    cluster.ctl(one, "destroy", "web@", "west@")
+    cluster.ctl(one, "destroy", "web@", "west@", "db@")
 
 
 def test_replicas_of_a_lost_host_move(cluster: Cluster) -> None:
