@@ -35,12 +35,19 @@ static json_int_t number(const json_t *object, const char *key)
     return json_integer_value(json_object_get(object, key));
 }
 
+int rollout_worse_status(int a, int b)
+{
+    const int highest = a > b ? a : b;
+
+    return highest == CTL_EXIT_UNKNOWN && (a == CTL_EXIT_FAILED || b == CTL_EXIT_FAILED) ? CTL_EXIT_FAILED
+                                                                                         : highest;
+}
+
 /* The unit's goal is reached, or will not be. Frees 'name', which is a key of 'goals'. */
 static void finish(struct follower *f, const char *name, int code)
 {
     json_object_del(f->goals, name);
-    if (f->code < code)
-        f->code = code;
+    f->code = rollout_worse_status(f->code, code);
 }
 
 static void say_progress(struct follower *f, const char *name, const json_t *rollout)
@@ -179,23 +186,27 @@ static void end_paused(struct follower *f, const char *name, const json_t *rollo
 }
 
 /* For a rollout that has ended and is not healthy: names the instances that keep their old content because
- * their machines do not answer. Returns whether there are any. A global unit has no list of instances by
- * then: the rollout's reason names its machines, and unless one has failed, they are such ones. */
+ * their machines do not answer. Returns whether nothing else is wrong. A global unit has no list of instances
+ * by then; the rollout's reason names its machines, the failed ones first. */
 static bool say_unreachable(const json_t *rollout)
 {
-    const json_t *instance;
-    size_t i, count = 0;
+    const json_t *instances = json_object_get(rollout, "units"), *instance;
+    bool found = json_array_size(instances) == 0,
+         failed = str_has_prefix(ctl_api_text(rollout, "reason"), "failed: ");
+    size_t i;
 
-    json_array_foreach (json_object_get(rollout, "units"), i, instance) {
-        if (!streq(ctl_api_text(instance, "state"), "unheard") ||
-            json_is_true(json_object_get(instance, "updated")))
+    fflush(stdout);
+    json_array_foreach (instances, i, instance) {
+        const char *state = ctl_api_text(instance, "state");
+
+        failed |= streq(state, "failed") || streq(state, "unplaced");
+        if (!streq(state, "unheard") || json_is_true(json_object_get(instance, "updated")))
             continue;
-        fflush(stdout);
         print_error("Unit %s is not updated yet: %s", ctl_api_text(instance, "name"),
                     ctl_api_text(instance, "reason"));
-        count++;
+        found = true;
     }
-    return count > 0 || json_array_size(json_object_get(rollout, "units")) == 0;
+    return found && !failed;
 }
 
 static void end_rollout(struct follower *f, const char *name, const json_t *rollout)
@@ -218,11 +229,8 @@ static void end_rollout(struct follower *f, const char *name, const json_t *roll
                    reason[0] != '\0' ? "; " : "", reason);
     if (healthy)
         finish(f, name, CTL_EXIT_DONE);
-    else if (say_unreachable(rollout) && taken_back[0] == '\0' &&
-             json_array_size(json_object_get(rollout, "failed")) == 0)
-        finish(f, name, CTL_EXIT_UNKNOWN);
     else
-        finish(f, name, CTL_EXIT_FAILED);
+        finish(f, name, say_unreachable(rollout) ? CTL_EXIT_UNKNOWN : CTL_EXIT_FAILED);
 }
 
 /* An earlier content comes back. 'newest' brings it. */

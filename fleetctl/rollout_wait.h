@@ -9,3 +9,6 @@
 /* 'revisions' is name -> the number of the revision to wait for. Returns an enum ctl_exit: CTL_EXIT_DONE if
  * all instances of all units are healthy with it. */
 int rollout_wait(struct ctl *ctl, const json_t *revisions);
+
+/* Combines two exit statuses. The higher one counts, but a silent machine does not hide a failure. */
+int rollout_worse_status(int a, int b);

@@ -265,16 +265,16 @@ static int follow(struct ctl *ctl, const struct apply_files *files, const json_t
     }
     if (destroyed.count > 0) {
         later = wait_for_units(ctl, WAIT_DESTROY, &destroyed, NULL, NULL);
-        code = later > code ? later : code;
+        code = rollout_worse_status(code, later);
     }
     if (started.count > 0 && code != CTL_EXIT_INTERRUPTED) {
         later = wait_for_started(ctl, &started);
-        code = later > code ? later : code;
+        code = rollout_worse_status(code, later);
     }
     if (code == CTL_EXIT_INTERRUPTED)
         return code;
     later = rollout_wait(ctl, revisions);
-    return later > code ? later : code;
+    return rollout_worse_status(code, later);
 }
 
 int verb_apply(struct ctl *ctl, const struct strlist *args)

@@ -55,6 +55,29 @@ def test_a_rollback_says_what_is_back(b: Bench) -> None:
     assert "rolled out" not in said[1], said
 
 
+def test_a_silent_machine_hides_no_failure(b: Bench) -> None:
+    silent = {"name": "web@1.service", "updated": False, "state": "unheard", "reason": "fleetd does not answer on node1"}
+    b.file("db.service", SERVICE)
+    for second, failure, code in (("healthy", "", 5), ("unplaced", "", 1), ("healthy", "db.service has failed", 1)):
+        b.fake.reset()
+        b.fake.on("POST", "/units", json={"version": 9, "units": [
+            {"name": "db.service", "action": "unchanged", "desiredState": "launched", "failure": failure},
+            {"name": WEB, "action": "changed", "desiredState": "launched", "revision": 2}]})
+        applies(b, WEB, 2)
+        b.fake.on("GET", f"/rollouts/{WEB}", json=rollout(WEB, 2, "done", healthy=False, reason="updated when ...", units=[
+            silent, {"name": "web@2.service", "updated": True, "state": second}]))
+        b.expect(["apply", "db.service", WEB], code, None,
+                 ["Unit web@1.service is not updated yet: fleetd does not answer on node1\n"])
+        b.expect(["apply", "--no-block", "db.service", WEB], 1 if failure else 0, None, None)
+
+
+def test_pruned_units_are_awaited_under_a_new_leader(b: Bench) -> None:
+    """Its answer to the repeated request does not name them."""
+    b.fake.on("POST", "/units", times=1, json={"version": 8, "units": [{"name": WEB}, {"name": "old.service", "destroyed": True}]})
+    applies(b, WEB, None, "unchanged")
+    b.expect(["apply", "--prune", "."], 0, ["Destroyed old.service\n"], None)
+
+
 def test_steps_for_patterns_and_labels(b: Bench) -> None:
     """They mean the units for which the step makes sense."""
     labels = {"app": "shop"}
