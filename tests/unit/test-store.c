@@ -184,10 +184,12 @@ static void let_another_lead(struct world *w, const struct node *node)
 
 /* Changes a server. On a busy machine leadership may be lost before the change is committed. Then the outcome
  * is unknown, and the next leader gets the same request. If that leader is the server itself, another one
- * must lead first, because no leader takes its own vote away. */
+ * must lead first, because no leader takes its own vote away. A server that is slow to catch up gets a few
+ * more tries, as from fleetd. */
 static void change(struct world *w, const struct node *node, enum server_role role)
 {
     struct answer answer;
+    unsigned slow = 0;
 
     do {
         answer = (struct answer){0};
@@ -197,7 +199,8 @@ static void change(struct world *w, const struct node *node, enum server_role ro
         store_change_server(leader(w)->store, node->id, node->address, role, on_answer, &answer);
         assert_false(answer.came);
         WAIT(w, answer.came);
-    } while (answer.outcome == STORE_UNKNOWN);
+    } while (answer.outcome == STORE_UNKNOWN ||
+             (strstr(answer.reason, "does not catch up") != NULL && ++slow < 5));
     if (answer.outcome != STORE_APPLIED)
         fail_msg("%s", answer.reason);
 }
