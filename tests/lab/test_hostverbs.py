@@ -75,10 +75,14 @@ def test_status_of_a_unit_elsewhere(cluster: Cluster) -> None:
 
 def test_journal_of_a_unit_elsewhere(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
-    one.write("/root/log.sh", "for i in $(seq 3000); do echo line $i; done\nprintf '\\033[31mred\\033[0m\\n'\n"
+    # It begins when systemd has logged the start, or that message would be among its lines.
+    one.write("/root/log.sh", "until [ -e /run/go ]; do sleep 0.05; done\n"
+              "for i in $(seq 3000); do echo line $i; done\nprintf '\\033[31mred\\033[0m\\n'\n"
               "printf 'odd \\001\\377\\n'\nexec sleep infinity\n")
     two.write("/root/log.sh", one.read("/root/log.sh"))
     cluster.ctl(one, "start", write_service(one, "log.service", on(two), execstart="/bin/sh /root/log.sh"))
+    wait_until(lambda: "Started" in two.journal("log.service", 5), 20, "the start to be in the journal")
+    two.write("/run/go", "")
     wait_until(lambda: two.journal("log.service", 5), 20, "the last line to be in the journal",
                accept=lambda text: "blob data" in text)
     text = cluster.ctl(three, "journal", "--lines=3", "-o", "cat", "log").stdout
