@@ -76,6 +76,8 @@ def test_a_short_run_has_its_output(cluster: Cluster) -> None:
             wait_results(cluster, one, "short", *["succeeded"] * run)
         finally:
             one.systemctl("kill", "--kill-whom=main", "--signal=CONT", "systemd-journald")
+        # A line gets its time when journald reads it. That must happen before the next run begins.
+        wait_until(lambda: one.journal().count(": said at "), 10, "journald to read the line", accept=lambda count: count == run)
     said = wait_until(lambda: [cluster.ctl(one, "journal", "short", f"--run={run}").stdout for run in (1, 2, 3)], 10,
                       "each run to have its line", accept=lambda texts: all(text.count("said at") == 1 for text in texts))
     lines = {line for text in said for line in text.splitlines() if "said at" in line}
