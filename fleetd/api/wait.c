@@ -4,6 +4,7 @@
 #include "fleetd/api/wait.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -164,6 +165,32 @@ static json_t *machines_json(const struct scheduler *scheduler, const struct mac
     return list;
 }
 
+/* The leader loads a timer's job again as soon as it has finished (scheduler/timer_jobs.h). A request that
+ * waits for that launch gets its result, even if it comes later. */
+static void show_ended_launch(const struct entry *entry, const struct registry_unit *unit,
+                              struct scheduler_status *status)
+{
+    if (unit == NULL || !unit->requirements->job.run_once || unit->requirements->global ||
+        unit->desired != UNIT_STATE_LOADED || entry->wait->until != UNTIL_SETTLED ||
+        status->outcome == OUTCOME_WAITING || entry->generation == 0 ||
+        entry->generation != unit->runs.launch)
+        return;
+    for (size_t i = unit->runs.count; i-- > 0;) {
+        const struct registry_run *run = &unit->runs.items[i];
+
+        if (run->generation < unit->runs.launch || run->generation >= unit->generation ||
+            (run->result != RUN_SUCCEEDED && run->result != RUN_FAILED))
+            continue;
+        status->outcome = run->result == RUN_SUCCEEDED ? OUTCOME_FINISHED : OUTCOME_FAILED;
+        status->result = run_result_to_string(run->result);
+        status->exit_status = run->exit_status;
+        snprintf(status->machine_id, sizeof status->machine_id, "%s", run->machine_id);
+        free(status->reason);
+        status->reason = xstrdup(run->reason);
+        return;
+    }
+}
+
 static json_t *entry_json(const struct entry *entry, size_t *room)
 {
     const struct api_request *request = entry->wait->request;
@@ -171,11 +198,13 @@ static json_t *entry_json(const struct entry *entry, size_t *room)
     const struct scheduler *scheduler = api_scheduler(request);
     _cleanup_(scheduler_status_freep) struct scheduler_status *status =
         scheduler_status_new(scheduler, entry->name->name);
-    const struct registry_machine *machine = registry_machine(registry, status->machine_id);
+    const struct registry_machine *machine;
     const struct registry_unit *unit = registry_unit(registry, entry->name->name);
     json_t *json = json_object();
     size_t left_out = 0;
 
+    show_ended_launch(entry, unit, status);
+    machine = registry_machine(registry, status->machine_id);
     http_json_set_text(json, "name", entry->name->name);
     json_object_set_new(json, "settled", json_boolean(entry_settles(entry, status)));
     http_json_set_text(json, "state", unit_outcome_to_string(status->outcome));

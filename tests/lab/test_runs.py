@@ -275,3 +275,22 @@ def test_a_timers_job_that_is_started_by_hand_stays_with_its_timer(cluster: Clus
     assert "".join(written) == "\n\n", written
     cluster.ctl(one, "undrain", home.name)
     cluster.ctl(one, "destroy", "hand.timer", "hand.service")
+
+
+def test_a_late_wait_gets_the_result_of_a_timers_job(cluster: Cluster) -> None:
+    """The job has finished, and is loaded again, before the request to wait arrives."""
+    one = cluster.hosts[0]
+
+    def post(path: str, body: object) -> dict[str, object]:
+        return json.loads(one.run(["curl", "-sf", "--unix-socket", "/run/fleet.sock", "-H", "Content-Type: application/json",
+                                   "-d", json.dumps(body), f"http://fleet/fleet/v1/{path}"]).stdout)["units"][0]
+
+    one.write("/root/jobs/quick.timer", "[Timer]\nOnActiveSec=1d\n")
+    cluster.ctl(one, "load", write_job(one, "quick.service", "true"))
+    cluster.ctl(one, "start", "/root/jobs/quick.timer")
+    generation = post("units", {"units": [{"name": "quick.service", "desiredState": "launched"}]})["generation"]
+    request: dict[str, object] = {"units": ["quick.service"], "until": "settled"}
+    wait_until(lambda: post("wait", request)["state"], 20, "the job to be loaded again", accept=lambda state: state == "loaded")
+    late = post("wait", request | {"generations": {"quick.service": generation}})
+    assert (late["state"], late.get("result")) == ("finished", "succeeded"), late
+    cluster.ctl(one, "destroy", "quick.timer", "quick.service")
