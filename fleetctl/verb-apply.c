@@ -141,10 +141,10 @@ static int check_prune(const struct ctl *ctl, const json_t *changes, struct err 
 {
     if (!ctl->options.prune || change_fits(changes))
         return 0;
-    return err_set(
-        err, -EINVAL,
-        "--prune works with up to %d unit files of together %d KB: split the folder, and apply each part",
-        CHANGE_UNITS_MAX, CHANGE_BYTES_MAX / 1024);
+    return err_set(err, -EINVAL,
+                   "--prune works with up to %d unit files of together %d KB: leave it out, and destroy old "
+                   "units by name",
+                   CHANGE_UNITS_MAX, CHANGE_BYTES_MAX / 1024);
 }
 
 /* Lists the units that --prune is about to destroy, and adds them to 'pruned'. */
