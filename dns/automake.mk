@@ -2,7 +2,6 @@
 noinst_LIBRARIES += dns/libdns.a dns/client/libdnsclient.a
 dns_libdns_a_SOURCES = \
 	dns/answer.c dns/answer.h \
-	dns/fleetd_link.c dns/fleetd_link.h \
 	dns/known_names.c dns/known_names.h \
 	dns/listeners.c dns/listeners.h \
 	dns/query.c dns/query.h \

@@ -13,9 +13,9 @@
 
 #include "base/log.h"
 #include "dns/client/names_conf.h"
-#include "dns/fleetd_link.h"
 #include "dns/listeners.h"
 #include "dns/resolver.h"
+#include "net/fleetd_link.h"
 
 struct server {
     uv_loop_t loop;

@@ -12,7 +12,7 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "base/utf8.h"
-#include "fleetctl/output.h"
+#include "fleetctl/output/output.h"
 
 /* For one collection: a server that sends more pages than that is broken. */
 #define LIST_ITEMS_MAX 10000000

@@ -6,7 +6,7 @@
 #include <stdbool.h>
 
 #include "base/err.h"
-#include "fleetctl/api.h"
+#include "fleetctl/client/api.h"
 #include "fleetctl/options.h"
 #include "units/selector.h"
 

@@ -7,7 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/str.h"
-#include "fleetctl/api.h"
+#include "fleetctl/client/api.h"
 
 int machine_find(const json_t *machines, const char *word, const json_t **ret, struct err *err)
 {

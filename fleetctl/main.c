@@ -7,7 +7,7 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "fleetctl/ctl.h"
-#include "fleetctl/output.h"
+#include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
 
 static void sink_stderr(int priority, const char *message, const char *const *fields)

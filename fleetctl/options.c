@@ -14,7 +14,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/times.h"
-#include "fleetctl/output.h"
+#include "fleetctl/output/output.h"
 
 /* getopt_long() returns ROW_BASE plus the row for an option. */
 #define ROW_BASE 1000

@@ -40,87 +40,87 @@ fleetd_membership_libmembership_a_SOURCES = \
 # What every host does: session, share, reports, questions, shutdown.
 noinst_LIBRARIES += fleetd/worker/libworker.a
 fleetd_worker_libworker_a_SOURCES = \
-	fleetd/worker/capacity.c fleetd/worker/capacity.h \
-	fleetd/worker/cpu_rate.c fleetd/worker/cpu_rate.h \
 	fleetd/worker/followed_leader.c fleetd/worker/followed_leader.h \
-	fleetd/worker/journal_entry.c fleetd/worker/journal_entry.h \
-	fleetd/worker/journal_streams.c fleetd/worker/journal_streams.h \
-	fleetd/worker/journal_sync.c fleetd/worker/journal_sync.h \
-	fleetd/worker/logind.c fleetd/worker/logind.h \
-	fleetd/worker/measure.c fleetd/worker/measure.h \
 	fleetd/worker/members.c fleetd/worker/members.h \
-	fleetd/worker/names.c fleetd/worker/names.h \
-	fleetd/worker/names_note.c fleetd/worker/names_note.h \
-	fleetd/worker/names_socket.c fleetd/worker/names_socket.h \
 	fleetd/worker/reports.c fleetd/worker/reports.h \
-	fleetd/worker/run_streams.c fleetd/worker/run_streams.h \
 	fleetd/worker/share.c fleetd/worker/share.h \
-	fleetd/worker/shutdown_delay.c fleetd/worker/shutdown_delay.h \
-	fleetd/worker/stand_in.h \
-	fleetd/worker/stand_in_note.c \
 	fleetd/worker/state.h \
-	fleetd/worker/stop_notice.c fleetd/worker/stop_notice.h \
-	fleetd/worker/unit_actions.c fleetd/worker/unit_actions.h \
-	fleetd/worker/unit_answers.c fleetd/worker/unit_answers.h \
-	fleetd/worker/unit_journal.c fleetd/worker/unit_journal.h \
-	fleetd/worker/unit_properties.c fleetd/worker/unit_properties.h \
-	fleetd/worker/unit_queries.c fleetd/worker/unit_queries.h \
-	fleetd/worker/unit_status.c fleetd/worker/unit_status.h \
 	fleetd/worker/uplink.c fleetd/worker/uplink.h \
-	fleetd/worker/usage.c fleetd/worker/usage.h \
-	fleetd/worker/worker.c fleetd/worker/worker.h
+	fleetd/worker/worker.c fleetd/worker/worker.h \
+	fleetd/worker/discovery/names.c fleetd/worker/discovery/names.h \
+	fleetd/worker/discovery/names_note.c fleetd/worker/discovery/names_note.h \
+	fleetd/worker/discovery/names_socket.c fleetd/worker/discovery/names_socket.h \
+	fleetd/worker/queries/journal_entry.c fleetd/worker/queries/journal_entry.h \
+	fleetd/worker/queries/journal_streams.c fleetd/worker/queries/journal_streams.h \
+	fleetd/worker/queries/journal_sync.c fleetd/worker/queries/journal_sync.h \
+	fleetd/worker/queries/run_streams.c fleetd/worker/queries/run_streams.h \
+	fleetd/worker/queries/unit_actions.c fleetd/worker/queries/unit_actions.h \
+	fleetd/worker/queries/unit_answers.c fleetd/worker/queries/unit_answers.h \
+	fleetd/worker/queries/unit_journal.c fleetd/worker/queries/unit_journal.h \
+	fleetd/worker/queries/unit_properties.c fleetd/worker/queries/unit_properties.h \
+	fleetd/worker/queries/unit_queries.c fleetd/worker/queries/unit_queries.h \
+	fleetd/worker/queries/unit_status.c fleetd/worker/queries/unit_status.h \
+	fleetd/worker/shutdown/delay.c fleetd/worker/shutdown/delay.h \
+	fleetd/worker/shutdown/logind.c fleetd/worker/shutdown/logind.h \
+	fleetd/worker/shutdown/stand_in.h \
+	fleetd/worker/shutdown/stand_in_note.c \
+	fleetd/worker/shutdown/stop_notice.c fleetd/worker/shutdown/stop_notice.h \
+	fleetd/worker/usage/capacity.c fleetd/worker/usage/capacity.h \
+	fleetd/worker/usage/cpu_rate.c fleetd/worker/usage/cpu_rate.h \
+	fleetd/worker/usage/measure.c fleetd/worker/usage/measure.h \
+	fleetd/worker/usage/usage.c fleetd/worker/usage/usage.h
 
 # The HTTP API: one file for each resource; routes.c is the index.
 noinst_LIBRARIES += fleetd/api/libapi.a
 fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/api.c fleetd/api/api.h \
-	fleetd/api/apply.c fleetd/api/apply.h \
-	fleetd/api/authority.c \
 	fleetd/api/authorize.c fleetd/api/authorize.h \
-	fleetd/api/backup.c fleetd/api/backup.h \
-	fleetd/api/client_certificates.c \
-	fleetd/api/cluster.c fleetd/api/cluster.h \
-	fleetd/api/cluster_view.c fleetd/api/cluster_view.h \
-	fleetd/api/discovery.c \
-	fleetd/api/feature_level.c \
-	fleetd/api/statuses_and_journals.c \
-	fleetd/api/orders.c \
-	fleetd/api/output.c fleetd/api/output.h \
-	fleetd/api/hosts.c fleetd/api/hosts.h \
-	fleetd/api/join_tokens.c \
+	fleetd/api/discovery_document.c \
 	fleetd/api/labels.c fleetd/api/labels.h \
-	fleetd/api/machine_changes.c \
-	fleetd/api/machine_metadata.c \
-	fleetd/api/machine_of_cycle.c \
-	fleetd/api/machine_removal.c \
-	fleetd/api/machines.c fleetd/api/machines.h \
-	fleetd/api/members.c fleetd/api/members.h \
 	fleetd/api/metrics.c fleetd/api/metrics.h \
-	fleetd/api/needs_cycle.c \
 	fleetd/api/pages.c fleetd/api/pages.h \
-	fleetd/api/placements.c \
-	fleetd/api/rebalance.c \
 	fleetd/api/request.c fleetd/api/request.h \
-	fleetd/api/restart_compat.c fleetd/api/restart_compat.h \
 	fleetd/api/router.c fleetd/api/router.h \
 	fleetd/api/routes.c fleetd/api/routes.h \
-	fleetd/api/rollouts.c \
-	fleetd/api/run_journals.c fleetd/api/run_journals.h \
-	fleetd/api/runs.c fleetd/api/runs.h \
-	fleetd/api/services.c \
-	fleetd/api/settings.c \
-	fleetd/api/status_and_journal.c fleetd/api/status_and_journal.h \
-	fleetd/api/timers.c \
-	fleetd/api/unit_rules.c fleetd/api/unit_rules.h \
-	fleetd/api/unit_states.c \
 	fleetd/api/unit_turns.c fleetd/api/unit_turns.h \
-	fleetd/api/units.c \
-	fleetd/api/units_batch.c fleetd/api/units_batch.h \
-	fleetd/api/units_batch_check.c \
-	fleetd/api/units_batch_folders.c \
-	fleetd/api/units_batch_places.c \
-	fleetd/api/usage.c \
-	fleetd/api/wait.c fleetd/api/wait.h
+	fleetd/api/admin/authority.c \
+	fleetd/api/admin/backup.c fleetd/api/admin/backup.h \
+	fleetd/api/admin/client_certificates.c \
+	fleetd/api/admin/feature_level.c \
+	fleetd/api/admin/join_tokens.c \
+	fleetd/api/admin/settings.c \
+	fleetd/api/machines/changes.c \
+	fleetd/api/machines/machines.c fleetd/api/machines/machines.h \
+	fleetd/api/machines/members.c fleetd/api/machines/members.h \
+	fleetd/api/machines/metadata.c \
+	fleetd/api/machines/removal.c \
+	fleetd/api/placement/cluster.c fleetd/api/placement/cluster.h \
+	fleetd/api/placement/cluster_view.c fleetd/api/placement/cluster_view.h \
+	fleetd/api/placement/placements.c \
+	fleetd/api/placement/rebalance.c \
+	fleetd/api/queries/fan_out.c fleetd/api/queries/fan_out.h \
+	fleetd/api/queries/many_units.c \
+	fleetd/api/queries/one_unit.c fleetd/api/queries/one_unit.h \
+	fleetd/api/queries/orders.c \
+	fleetd/api/queries/output.c fleetd/api/queries/output.h \
+	fleetd/api/queries/run_journals.c fleetd/api/queries/run_journals.h \
+	fleetd/api/queries/usage.c \
+	fleetd/api/units/apply.c fleetd/api/units/apply.h \
+	fleetd/api/units/batch.c fleetd/api/units/batch.h \
+	fleetd/api/units/batch_check.c \
+	fleetd/api/units/batch_folders.c \
+	fleetd/api/units/batch_places.c \
+	fleetd/api/units/machine_of_cycle.c \
+	fleetd/api/units/needs_cycle.c \
+	fleetd/api/units/restart_compat.c fleetd/api/units/restart_compat.h \
+	fleetd/api/units/rollouts.c \
+	fleetd/api/units/rules.c fleetd/api/units/rules.h \
+	fleetd/api/units/runs.c fleetd/api/units/runs.h \
+	fleetd/api/units/services.c \
+	fleetd/api/units/states.c \
+	fleetd/api/units/timers.c \
+	fleetd/api/units/units.c \
+	fleetd/api/units/wait.c fleetd/api/units/wait.h
 
 # The HTTP server and the TLS proxy. Knows no units.
 noinst_LIBRARIES += fleetd/http/libhttp.a
@@ -145,39 +145,39 @@ fleetd_http_libhttp_a_SOURCES = \
 noinst_LIBRARIES += fleetd/agent/libagent.a
 fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/agent.c fleetd/agent/agent.h \
-	fleetd/agent/bus.c fleetd/agent/bus.h \
-	fleetd/agent/claim.c fleetd/agent/claim.h \
-	fleetd/agent/clock_watch.c fleetd/agent/clock_watch.h \
-	fleetd/agent/dropin.c fleetd/agent/dropin.h \
-	fleetd/agent/edited_files.c fleetd/agent/edited_files.h \
-	fleetd/agent/environment.c fleetd/agent/environment.h \
-	fleetd/agent/failure_reason.c fleetd/agent/failure_reason.h \
-	fleetd/agent/host_unit.c fleetd/agent/host_unit.h \
-	fleetd/agent/lease.c fleetd/agent/lease.h \
-	fleetd/agent/lease_page.c fleetd/agent/lease_page.h \
 	fleetd/agent/local_unit.c fleetd/agent/local_unit.h \
 	fleetd/agent/plan.c fleetd/agent/plan.h \
-	fleetd/agent/planned_time.c fleetd/agent/planned_time.h \
 	fleetd/agent/reconcile.c fleetd/agent/reconcile.h \
-	fleetd/agent/run_disk.c fleetd/agent/run_disk.h \
-	fleetd/agent/run_end.c fleetd/agent/run_end.h \
-	fleetd/agent/run_files.c fleetd/agent/run_files.h \
-	fleetd/agent/run_note.c fleetd/agent/run_note.h \
-	fleetd/agent/runs.c fleetd/agent/runs.h \
 	fleetd/agent/state.c fleetd/agent/state.h \
 	fleetd/agent/state_file.c fleetd/agent/state_file.h \
-	fleetd/agent/systemd_call.c fleetd/agent/systemd_call.h \
-	fleetd/agent/systemd_connection.c fleetd/agent/systemd_connection.h \
-	fleetd/agent/systemd_jobs.c fleetd/agent/systemd_jobs.h \
-	fleetd/agent/systemd_link.c fleetd/agent/systemd_link.h \
-	fleetd/agent/systemd_runs.c fleetd/agent/systemd_runs.h \
-	fleetd/agent/systemd_signals.c fleetd/agent/systemd_signals.h \
-	fleetd/agent/systemd_states.c fleetd/agent/systemd_states.h \
-	fleetd/agent/systemd_unload.c fleetd/agent/systemd_unload.h \
-	fleetd/agent/templates.c fleetd/agent/templates.h \
-	fleetd/agent/timer_rules.c fleetd/agent/timer_rules.h \
-	fleetd/agent/timers.c fleetd/agent/timers.h \
-	fleetd/agent/unit_files.c fleetd/agent/unit_files.h
+	fleetd/agent/files/claim.c fleetd/agent/files/claim.h \
+	fleetd/agent/files/dropin.c fleetd/agent/files/dropin.h \
+	fleetd/agent/files/edited_files.c fleetd/agent/files/edited_files.h \
+	fleetd/agent/files/environment.c fleetd/agent/files/environment.h \
+	fleetd/agent/files/host_unit.c fleetd/agent/files/host_unit.h \
+	fleetd/agent/files/templates.c fleetd/agent/files/templates.h \
+	fleetd/agent/files/unit_files.c fleetd/agent/files/unit_files.h \
+	fleetd/agent/jobs/clock_watch.c fleetd/agent/jobs/clock_watch.h \
+	fleetd/agent/jobs/planned_time.c fleetd/agent/jobs/planned_time.h \
+	fleetd/agent/jobs/run_disk.c fleetd/agent/jobs/run_disk.h \
+	fleetd/agent/jobs/run_end.c fleetd/agent/jobs/run_end.h \
+	fleetd/agent/jobs/run_files.c fleetd/agent/jobs/run_files.h \
+	fleetd/agent/jobs/run_note.c fleetd/agent/jobs/run_note.h \
+	fleetd/agent/jobs/runs.c fleetd/agent/jobs/runs.h \
+	fleetd/agent/jobs/systemd_runs.c fleetd/agent/jobs/systemd_runs.h \
+	fleetd/agent/jobs/timer_rules.c fleetd/agent/jobs/timer_rules.h \
+	fleetd/agent/jobs/timers.c fleetd/agent/jobs/timers.h \
+	fleetd/agent/lease/lease.c fleetd/agent/lease/lease.h \
+	fleetd/agent/lease/page.c fleetd/agent/lease/page.h \
+	fleetd/agent/systemd/bus.c fleetd/agent/systemd/bus.h \
+	fleetd/agent/systemd/call.c fleetd/agent/systemd/call.h \
+	fleetd/agent/systemd/connection.c fleetd/agent/systemd/connection.h \
+	fleetd/agent/systemd/failure_reason.c fleetd/agent/systemd/failure_reason.h \
+	fleetd/agent/systemd/jobs.c fleetd/agent/systemd/jobs.h \
+	fleetd/agent/systemd/link.c fleetd/agent/systemd/link.h \
+	fleetd/agent/systemd/signals.c fleetd/agent/systemd/signals.h \
+	fleetd/agent/systemd/states.c fleetd/agent/systemd/states.h \
+	fleetd/agent/systemd/unload.c fleetd/agent/systemd/unload.h
 
 # Who this host is: ids, certificate, member file.
 noinst_LIBRARIES += fleetd/machine/libmachine.a
@@ -202,59 +202,59 @@ fleetd_security_libsecurity_a_SOURCES = \
 # Which machine lives, and which unit goes where. Pure.
 noinst_LIBRARIES += fleetd/scheduler/libscheduler.a
 fleetd_scheduler_libscheduler_a_SOURCES = \
-	fleetd/scheduler/capacity.c fleetd/scheduler/capacity.h \
-	fleetd/scheduler/decide.c fleetd/scheduler/decide.h \
-	fleetd/scheduler/drain.c fleetd/scheduler/drain.h \
+	fleetd/scheduler/assignments.c fleetd/scheduler/assignments.h \
 	fleetd/scheduler/effects.c fleetd/scheduler/effects.h \
-	fleetd/scheduler/external.c fleetd/scheduler/external.h \
-	fleetd/scheduler/failure_detector.c fleetd/scheduler/failure_detector.h \
-	fleetd/scheduler/failure_limit.c fleetd/scheduler/failure_limit.h \
-	fleetd/scheduler/handover.c fleetd/scheduler/handover.h \
-	fleetd/scheduler/holders.c fleetd/scheduler/holders.h \
-	fleetd/scheduler/held_back.c fleetd/scheduler/held_back.h \
-	fleetd/scheduler/instance_watch.c fleetd/scheduler/instance_watch.h \
-	fleetd/scheduler/job_moves.c fleetd/scheduler/job_moves.h \
-	fleetd/scheduler/job_text.c fleetd/scheduler/job_text.h \
-	fleetd/scheduler/job_tries.c fleetd/scheduler/job_tries.h \
-	fleetd/scheduler/jobs.c fleetd/scheduler/jobs.h \
-	fleetd/scheduler/leases.c fleetd/scheduler/leases.h \
-	fleetd/scheduler/machine_facts.c fleetd/scheduler/machine_facts.h \
 	fleetd/scheduler/machine_reasons.c fleetd/scheduler/machine_reasons.h \
 	fleetd/scheduler/machine_state.c fleetd/scheduler/machine_state.h \
 	fleetd/scheduler/machines.c fleetd/scheduler/machines.h \
-	fleetd/scheduler/needs.c fleetd/scheduler/needs.h \
-	fleetd/scheduler/plan.c fleetd/scheduler/plan.h \
-	fleetd/scheduler/rebalance.c fleetd/scheduler/rebalance.h \
-	fleetd/scheduler/expiry.c fleetd/scheduler/expiry.h \
 	fleetd/scheduler/reports.c fleetd/scheduler/reports.h \
-	fleetd/scheduler/rollout_deadline.c fleetd/scheduler/rollout_deadline.h \
-	fleetd/scheduler/rollout_instances.c fleetd/scheduler/rollout_instances.h \
-	fleetd/scheduler/rollout_room.c fleetd/scheduler/rollout_room.h \
-	fleetd/scheduler/rollout_step.c fleetd/scheduler/rollout_step.h \
-	fleetd/scheduler/rollouts.c fleetd/scheduler/rollouts.h \
-	fleetd/scheduler/runs.c fleetd/scheduler/runs.h \
 	fleetd/scheduler/scheduler.c fleetd/scheduler/scheduler.h \
-	fleetd/scheduler/service_addresses.c fleetd/scheduler/service_addresses.h \
-	fleetd/scheduler/service_index.c fleetd/scheduler/service_index.h \
-	fleetd/scheduler/service_records.c fleetd/scheduler/service_records.h \
-	fleetd/scheduler/services.c fleetd/scheduler/services.h \
 	fleetd/scheduler/separated_units.c fleetd/scheduler/separated_units.h \
-	fleetd/scheduler/sessions.c \
-	fleetd/scheduler/shares.c fleetd/scheduler/shares.h \
-	fleetd/scheduler/shutdown.c fleetd/scheduler/shutdown.h \
 	fleetd/scheduler/state.c fleetd/scheduler/state.h \
 	fleetd/scheduler/status.c fleetd/scheduler/status.h \
-	fleetd/scheduler/stricter_content.c fleetd/scheduler/stricter_content.h \
 	fleetd/scheduler/templates.c fleetd/scheduler/templates.h \
-	fleetd/scheduler/tied_updates.c fleetd/scheduler/tied_updates.h \
-	fleetd/scheduler/takeover.c fleetd/scheduler/takeover.h \
-	fleetd/scheduler/timer_jobs.c fleetd/scheduler/timer_jobs.h \
-	fleetd/scheduler/timers.c fleetd/scheduler/timers.h \
 	fleetd/scheduler/turn.c fleetd/scheduler/turn.h \
-	fleetd/scheduler/trial_plan.c \
-	fleetd/scheduler/unit_fate.c fleetd/scheduler/unit_fate.h \
-	fleetd/scheduler/unreachable.c fleetd/scheduler/unreachable.h \
-	fleetd/scheduler/withdrawal.c fleetd/scheduler/withdrawal.h
+	fleetd/scheduler/discovery/addresses.c fleetd/scheduler/discovery/addresses.h \
+	fleetd/scheduler/discovery/index.c fleetd/scheduler/discovery/index.h \
+	fleetd/scheduler/discovery/needs.c fleetd/scheduler/discovery/needs.h \
+	fleetd/scheduler/discovery/records.c fleetd/scheduler/discovery/records.h \
+	fleetd/scheduler/discovery/services.c fleetd/scheduler/discovery/services.h \
+	fleetd/scheduler/discovery/withdrawal.c fleetd/scheduler/discovery/withdrawal.h \
+	fleetd/scheduler/jobs/expiry.c fleetd/scheduler/jobs/expiry.h \
+	fleetd/scheduler/jobs/jobs.c fleetd/scheduler/jobs/jobs.h \
+	fleetd/scheduler/jobs/moves.c fleetd/scheduler/jobs/moves.h \
+	fleetd/scheduler/jobs/runs.c fleetd/scheduler/jobs/runs.h \
+	fleetd/scheduler/jobs/text.c fleetd/scheduler/jobs/text.h \
+	fleetd/scheduler/jobs/timer_jobs.c fleetd/scheduler/jobs/timer_jobs.h \
+	fleetd/scheduler/jobs/timers.c fleetd/scheduler/jobs/timers.h \
+	fleetd/scheduler/jobs/tries.c fleetd/scheduler/jobs/tries.h \
+	fleetd/scheduler/liveness/failure_detector.c fleetd/scheduler/liveness/failure_detector.h \
+	fleetd/scheduler/liveness/holders.c fleetd/scheduler/liveness/holders.h \
+	fleetd/scheduler/liveness/leases.c fleetd/scheduler/liveness/leases.h \
+	fleetd/scheduler/liveness/sessions.c \
+	fleetd/scheduler/liveness/unreachable.c fleetd/scheduler/liveness/unreachable.h \
+	fleetd/scheduler/moves/drain.c fleetd/scheduler/moves/drain.h \
+	fleetd/scheduler/moves/failure_limit.c fleetd/scheduler/moves/failure_limit.h \
+	fleetd/scheduler/moves/handover.c fleetd/scheduler/moves/handover.h \
+	fleetd/scheduler/moves/handover_failure.c fleetd/scheduler/moves/handover_failure.h \
+	fleetd/scheduler/moves/rebalance.c fleetd/scheduler/moves/rebalance.h \
+	fleetd/scheduler/moves/shutdown.c fleetd/scheduler/moves/shutdown.h \
+	fleetd/scheduler/moves/start_result.c fleetd/scheduler/moves/start_result.h \
+	fleetd/scheduler/placement/capacity.c fleetd/scheduler/placement/capacity.h \
+	fleetd/scheduler/placement/decide.c fleetd/scheduler/placement/decide.h \
+	fleetd/scheduler/placement/external.c fleetd/scheduler/placement/external.h \
+	fleetd/scheduler/placement/machine_facts.c fleetd/scheduler/placement/machine_facts.h \
+	fleetd/scheduler/placement/plan.c fleetd/scheduler/placement/plan.h \
+	fleetd/scheduler/placement/recheck.c fleetd/scheduler/placement/recheck.h \
+	fleetd/scheduler/placement/trial_plan.c \
+	fleetd/scheduler/rollouts/deadline.c fleetd/scheduler/rollouts/deadline.h \
+	fleetd/scheduler/rollouts/global_units.c fleetd/scheduler/rollouts/global_units.h \
+	fleetd/scheduler/rollouts/instance_watch.c fleetd/scheduler/rollouts/instance_watch.h \
+	fleetd/scheduler/rollouts/instances.c fleetd/scheduler/rollouts/instances.h \
+	fleetd/scheduler/rollouts/rollouts.c fleetd/scheduler/rollouts/rollouts.h \
+	fleetd/scheduler/rollouts/room.c fleetd/scheduler/rollouts/room.h \
+	fleetd/scheduler/rollouts/step.c fleetd/scheduler/rollouts/step.h \
+	fleetd/scheduler/rollouts/tied_updates.c fleetd/scheduler/rollouts/tied_updates.h
 
 # fleet.conf and the command line.
 noinst_LIBRARIES += fleetd/config/libconfig.a
@@ -287,17 +287,17 @@ fleetd_fleetd_LDADD = $(FLEET_LIBS) $(SYSTEM_LIBS)
 
 # Keeps the lease that units with OnDisconnect=stop are bound to, without fleetd.
 libexec_PROGRAMS += fleetd/fleet-lease
-fleetd_fleet_lease_SOURCES = fleetd/agent/lease_keeper.c
+fleetd_fleet_lease_SOURCES = fleetd/agent/lease/keeper.c
 fleetd_fleet_lease_LDADD = fleetd/agent/libagent.a base/libbase.a $(SYSTEMD_LIBS)
 
 # Notes that a job has succeeded, without fleetd. It runs once for each job: it needs libc alone.
 libexec_PROGRAMS += fleetd/fleet-job-done
-fleetd_fleet_job_done_SOURCES = fleetd/agent/job_done.c
+fleetd_fleet_job_done_SOURCES = fleetd/agent/jobs/job_done.c
 fleetd_fleet_job_done_LDADD = fleetd/agent/libagent.a
 
 # Says that this host is there while fleetd does not run. Without libraft: the less it needs, the more can be broken.
 libexec_PROGRAMS += fleetd/fleet-stand-in
-fleetd_fleet_stand_in_SOURCES = fleetd/worker/stand_in.c
+fleetd_fleet_stand_in_SOURCES = fleetd/worker/shutdown/stand_in.c
 fleetd_fleet_stand_in_LDADD = fleetd/agent/libagent.a fleetd/machine/libmachine.a fleetd/config/libconfig.a \
 	raftstore/libraftstore.a raftstore/registry/libregistry.a net/libnet.a protocol/libprotocol.a units/libunits.a \
 	pki/libpki.a base/libbase.a \

@@ -20,7 +20,7 @@
 #include "fleetd/membership/renewal.h"
 #include "fleetd/parts.h"
 #include "fleetd/startup_timeout.h"
-#include "fleetd/worker/stand_in.h"
+#include "fleetd/worker/shutdown/stand_in.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/security.h"
 

@@ -18,7 +18,7 @@
 #include "fleetd/parts.h"
 #include "fleetd/reload.h"
 #include "fleetd/worker/members.h"
-#include "fleetd/worker/stop_notice.h"
+#include "fleetd/worker/shutdown/stop_notice.h"
 
 #define CHORES_MS      1000u
 #define IDENTITY_TURNS 60u  /* In seconds. */

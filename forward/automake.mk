@@ -11,5 +11,5 @@ forward_libforward_a_SOURCES = \
 
 libexec_PROGRAMS += forward/fleet-forward
 forward_fleet_forward_SOURCES = forward/main.c
-forward_fleet_forward_LDADD = forward/libforward.a dns/libdns.a net/libnet.a protocol/libprotocol.a base/libbase.a \
+forward_fleet_forward_LDADD = forward/libforward.a net/libnet.a protocol/libprotocol.a base/libbase.a \
 	$(PROTOBUF_C_LIBS) $(UV_LIBS) $(SYSTEMD_LIBS) $(MNL_LIBS)

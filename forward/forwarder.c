@@ -14,18 +14,18 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/str.h"
-#include "dns/fleetd_link.h"
 #include "forward/flows.h"
 #include "forward/kernel.h"
 #include "forward/nft.h"
 #include "forward/rules.h"
+#include "net/fleetd_link.h"
 #include "protocol/decode.h"
 
 /* So many addresses that nobody may have are looked up at once. A scan of the whole network is not to burden
  * the leader. */
 #define ASKED_MAX 64u
 
-#define NETWORK_FILE     "/run/fleet/service-network" /* Of fleetd/worker/names_note.c. */
+#define NETWORK_FILE     "/run/fleet/service-network" /* Of fleetd/worker/discovery/names_note.c. */
 #define NETWORK_TEXT_MAX 64u
 
 /* A change of many services costs one look at all connections. */

@@ -12,8 +12,8 @@
 #include <uv.h>
 
 #include "base/log.h"
-#include "dns/fleetd_link.h"
 #include "forward/forwarder.h"
+#include "net/fleetd_link.h"
 
 /* What the host lacks does not come within a second, and systemd would try again each second. */
 #define RETRY_S 60u

@@ -10,6 +10,7 @@ net_libnet_a_SOURCES = \
 	net/conn_state.c net/conn_state.h \
 	net/conn_write.c \
 	net/defer.c net/defer.h \
+	net/fleetd_link.c net/fleetd_link.h \
 	net/frame.c net/frame.h \
 	net/greeting.c net/greeting.h \
 	net/identify.c net/identify.h \

@@ -11,7 +11,7 @@
 #include "base/cleanup.h"
 #include "protocol/fleet.pb-c.h"
 
-/* These limits were measured with tests/unit/test-decode.c. */
+/* These limits were measured with tests/unit/protocol/test-decode.c. */
 #define BUDGET_LEAST (64u * 1024) /* A short message has many small parts for its size. */
 /* Short reports of units need 10, more than any other correct message. */
 #define PER_BYTE 16u

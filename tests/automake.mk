@@ -4,42 +4,42 @@ check_PROGRAMS += $(UNIT_TESTS)
 TESTS += $(UNIT_TESTS)
 endif
 UNIT_TESTS = \
-	tests/unit/test-access tests/unit/test-admission tests/unit/test-agent-files tests/unit/test-agent-lease \
-	tests/unit/test-agent-plan tests/unit/test-agent-runs tests/unit/test-agent-state-file tests/unit/test-agent-unit tests/unit/test-api \
-	tests/unit/test-api-cluster tests/unit/test-api-hosts tests/unit/test-api-labels tests/unit/test-api-membership \
-	tests/unit/test-api-rebalance tests/unit/test-api-runs tests/unit/test-api-services tests/unit/test-api-truth tests/unit/test-api-usage tests/unit/test-api-wait \
-	tests/unit/test-apply tests/unit/test-apply-files \
-	tests/unit/test-api-wire tests/unit/test-backup-file tests/unit/test-base tests/unit/test-certificates \
-	tests/unit/test-config tests/unit/test-credentials tests/unit/test-ctl-args tests/unit/test-ctl-output \
-	tests/unit/test-ctl-ssh tests/unit/test-damage tests/unit/test-decode tests/unit/test-disk-watch tests/unit/test-dns tests/unit/test-dns-cost \
-	tests/unit/test-downlink tests/unit/test-edited-files tests/unit/test-exec-line tests/unit/test-forward tests/unit/test-feature-level tests/unit/test-golden \
-	tests/unit/test-guard tests/unit/test-guard-chaos tests/unit/test-guard-disk tests/unit/test-guard-members \
-	tests/unit/test-guard-messages tests/unit/test-host-queries tests/unit/test-http tests/unit/test-instances \
-	tests/unit/test-job-warnings tests/unit/test-join-server tests/unit/test-joining tests/unit/test-journal-entry tests/unit/test-journal-streams \
-	tests/unit/test-leader-proof \
-	tests/unit/test-listeners tests/unit/test-log-view tests/unit/test-measure tests/unit/test-member-file tests/unit/test-message-ids \
-	tests/unit/test-metrics tests/unit/test-moved-address tests/unit/test-offline tests/unit/test-pattern \
-	tests/unit/test-peer tests/unit/test-peers tests/unit/test-pki tests/unit/test-pki-verify \
-	tests/unit/test-placement tests/unit/test-plan tests/unit/test-plan-jobs tests/unit/test-plan-place tests/unit/test-plan-rules \
-	tests/unit/test-port tests/unit/test-port-flood tests/unit/test-port-tls tests/unit/test-prober \
-	tests/unit/test-progress-file tests/unit/test-reading tests/unit/test-rebalance tests/unit/test-recovery tests/unit/test-registrations \
-	tests/unit/test-registry tests/unit/test-registry-security tests/unit/test-relocation tests/unit/test-expiry tests/unit/test-renewal \
-	tests/unit/test-replicas tests/unit/test-requirements tests/unit/test-revisions tests/unit/test-rollout-step \
-	tests/unit/test-rollout-rules \
-	tests/unit/test-rollouts tests/unit/test-rotation tests/unit/test-runs tests/unit/test-scheduler-capacity tests/unit/test-scheduler-chance \
-	tests/unit/test-scheduler-change tests/unit/test-scheduler-costs tests/unit/test-scheduler-decisions \
-	tests/unit/test-scheduler-drain tests/unit/test-scheduler-external tests/unit/test-scheduler-failing \
-	tests/unit/test-scheduler-jobs \
-	tests/unit/test-scheduler-hung tests/unit/test-scheduler-leases tests/unit/test-scheduler-moving \
-	tests/unit/test-scheduler-queue \
-	tests/unit/test-scheduler-rebalance tests/unit/test-scheduler-services tests/unit/test-scheduler-sessions \
-	tests/unit/test-scheduler-shutdown tests/unit/test-scheduler-silence tests/unit/test-scheduler-status \
-	tests/unit/test-scheduler-templates tests/unit/test-scheduler-timers tests/unit/test-scheduler-unheard \
-	tests/unit/test-selector tests/unit/test-service tests/unit/test-settings \
-	tests/unit/test-shutdown-delay tests/unit/test-store tests/unit/test-store-kill tests/unit/test-tls \
-	tests/unit/test-timer-rules tests/unit/test-tls-proxy tests/unit/test-transport tests/unit/test-unit-file tests/unit/test-unit-journal \
-	tests/unit/test-unit-name tests/unit/test-uplink tests/unit/test-url tests/unit/test-voters \
-	tests/unit/test-warnings
+	tests/unit/api/test-access tests/unit/leader/test-admission tests/unit/agent/test-files tests/unit/agent/test-lease \
+	tests/unit/agent/test-plan tests/unit/agent/test-runs tests/unit/agent/test-state-file tests/unit/agent/test-unit tests/unit/api/test-api \
+	tests/unit/api/test-cluster tests/unit/api/test-hosts tests/unit/api/test-labels tests/unit/api/test-membership \
+	tests/unit/api/test-rebalance tests/unit/api/test-runs tests/unit/api/test-services tests/unit/api/test-truth tests/unit/api/test-usage tests/unit/api/test-wait \
+	tests/unit/api/test-apply tests/unit/fleetctl/test-apply-files \
+	tests/unit/api/test-wire tests/unit/protocol/test-backup-file tests/unit/base/test-base tests/unit/leader/test-certificates \
+	tests/unit/fleetd/test-config tests/unit/fleetd/test-credentials tests/unit/fleetctl/test-args tests/unit/fleetctl/test-output \
+	tests/unit/fleetctl/test-ssh tests/unit/raftstore/test-damage tests/unit/protocol/test-decode tests/unit/raftstore/test-disk-watch tests/unit/dns/test-dns tests/unit/dns/test-dns-cost \
+	tests/unit/leader/test-downlink tests/unit/agent/test-edited-files tests/unit/units/test-exec-line tests/unit/forward/test-forward tests/unit/registry/test-feature-level tests/unit/constraints/test-golden \
+	tests/unit/raftstore/test-guard tests/unit/raftstore/test-guard-chaos tests/unit/raftstore/test-guard-disk tests/unit/raftstore/test-guard-members \
+	tests/unit/raftstore/test-guard-messages tests/unit/leader/test-host-queries tests/unit/http/test-http tests/unit/units/test-instances \
+	tests/unit/units/test-job-warnings tests/unit/leader/test-join-server tests/unit/membership/test-joining tests/unit/worker/test-journal-entry tests/unit/worker/test-journal-streams \
+	tests/unit/leader/test-leader-proof \
+	tests/unit/http/test-listeners tests/unit/raftstore/test-log-view tests/unit/worker/test-measure tests/unit/fleetd/test-member-file tests/unit/fleetd/test-message-ids \
+	tests/unit/api/test-metrics tests/unit/membership/test-moved-address tests/unit/raftstore/test-offline tests/unit/base/test-pattern \
+	tests/unit/http/test-peer tests/unit/registry/test-peers tests/unit/pki/test-pki tests/unit/pki/test-pki-verify \
+	tests/unit/units/test-placement tests/unit/constraints/test-plan tests/unit/constraints/test-plan-jobs tests/unit/constraints/test-plan-place tests/unit/constraints/test-plan-rules \
+	tests/unit/net/test-port tests/unit/net/test-port-flood tests/unit/net/test-port-tls tests/unit/leader/test-prober \
+	tests/unit/raftstore/test-progress-file tests/unit/units/test-reading tests/unit/constraints/test-rebalance tests/unit/membership/test-recovery tests/unit/leader/test-registrations \
+	tests/unit/registry/test-registry tests/unit/registry/test-security tests/unit/leader/test-relocation tests/unit/scheduler/test-expiry tests/unit/membership/test-renewal \
+	tests/unit/registry/test-replicas tests/unit/units/test-requirements tests/unit/registry/test-revisions tests/unit/scheduler/test-rollout-step \
+	tests/unit/scheduler/test-rollout-rules \
+	tests/unit/scheduler/test-rollouts tests/unit/registry/test-rotation tests/unit/registry/test-runs tests/unit/scheduler/test-capacity tests/unit/scheduler/test-chance \
+	tests/unit/scheduler/test-change tests/unit/scheduler/test-costs tests/unit/scheduler/test-decisions \
+	tests/unit/scheduler/test-drain tests/unit/scheduler/test-external tests/unit/scheduler/test-failing \
+	tests/unit/scheduler/test-jobs \
+	tests/unit/scheduler/test-hung tests/unit/scheduler/test-leases tests/unit/scheduler/test-moving \
+	tests/unit/scheduler/test-queue \
+	tests/unit/scheduler/test-rebalance tests/unit/scheduler/test-services tests/unit/scheduler/test-sessions \
+	tests/unit/scheduler/test-shutdown tests/unit/scheduler/test-silence tests/unit/scheduler/test-status \
+	tests/unit/scheduler/test-templates tests/unit/scheduler/test-timers tests/unit/scheduler/test-unheard \
+	tests/unit/units/test-selector tests/unit/units/test-service tests/unit/registry/test-settings \
+	tests/unit/worker/test-shutdown-delay tests/unit/raftstore/test-store tests/unit/raftstore/test-store-kill tests/unit/net/test-tls \
+	tests/unit/agent/test-timer-rules tests/unit/http/test-tls-proxy tests/unit/raftstore/test-transport tests/unit/units/test-unit-file tests/unit/worker/test-unit-journal \
+	tests/unit/units/test-unit-name tests/unit/worker/test-uplink tests/unit/http/test-url tests/unit/raftstore/test-voters \
+	tests/unit/units/test-warnings
 
 # Worlds and helpers that several of them share. The linker takes what a test uses.
 if HAVE_CMOCKA
@@ -47,68 +47,68 @@ WORLDS = tests/unit/libworlds.a
 check_LIBRARIES += $(WORLDS)
 endif
 tests_unit_libworlds_a_SOURCES = \
-	tests/unit/cluster-world.c tests/unit/cluster-world.h \
-	tests/unit/scheduler-world.c tests/unit/scheduler-world.h \
-	tests/unit/scheduler-world-effects.c \
-	tests/unit/scheduler-world-events.c \
-	tests/unit/scheduler-world-machines.c tests/unit/scheduler-world-parts.h \
-	tests/unit/odd-client.c tests/unit/odd-client.h \
-	tests/unit/pki-forge.c tests/unit/pki-forge.h \
-	tests/unit/port-world.c tests/unit/port-world.h \
-	tests/unit/raft-cluster.c tests/unit/raft-cluster.h \
-	tests/unit/rollout-world.c tests/unit/rollout-world.h \
-	tests/unit/store-node.c tests/unit/store-node.h
+	tests/unit/support/cluster-world.c tests/unit/support/cluster-world.h \
+	tests/unit/support/scheduler-world.c tests/unit/support/scheduler-world.h \
+	tests/unit/support/scheduler-world-effects.c \
+	tests/unit/support/scheduler-world-events.c \
+	tests/unit/support/scheduler-world-machines.c tests/unit/support/scheduler-world-parts.h \
+	tests/unit/support/odd-client.c tests/unit/support/odd-client.h \
+	tests/unit/support/pki-forge.c tests/unit/support/pki-forge.h \
+	tests/unit/support/port-world.c tests/unit/support/port-world.h \
+	tests/unit/support/raft-cluster.c tests/unit/support/raft-cluster.h \
+	tests/unit/support/rollout-world.c tests/unit/support/rollout-world.h \
+	tests/unit/support/store-node.c tests/unit/support/store-node.h
 LDADD = $(WORLDS) tests/fuzz/libfuzz.a forward/libforward.a dns/libdns.a $(FLEET_LIBS) $(SYSTEM_LIBS) $(MNL_LIBS) -lresolv $(CMOCKA_LIBS)
 
 # With pretended functions of fleet.
-API_WORLD = tests/unit/api-world.c tests/unit/api-world.h tests/unit/fake-scheduler.c tests/unit/fake-scheduler.h
-tests_unit_test_access_SOURCES = tests/unit/test-access.c $(API_WORLD)
-tests_unit_test_admission_SOURCES = tests/unit/test-admission.c tests/unit/fake-scheduler.c
-tests_unit_test_api_SOURCES = tests/unit/test-api.c $(API_WORLD)
-tests_unit_test_api_cluster_SOURCES = tests/unit/test-api-cluster.c $(API_WORLD)
-tests_unit_test_api_hosts_SOURCES = tests/unit/test-api-hosts.c $(API_WORLD)
-tests_unit_test_api_labels_SOURCES = tests/unit/test-api-labels.c $(API_WORLD)
-tests_unit_test_api_membership_SOURCES = tests/unit/test-api-membership.c $(API_WORLD)
-tests_unit_test_api_rebalance_SOURCES = tests/unit/test-api-rebalance.c $(API_WORLD)
-tests_unit_test_api_runs_SOURCES = tests/unit/test-api-runs.c $(API_WORLD)
-tests_unit_test_api_services_SOURCES = tests/unit/test-api-services.c $(API_WORLD)
-tests_unit_test_api_truth_SOURCES = tests/unit/test-api-truth.c $(API_WORLD)
-tests_unit_test_api_usage_SOURCES = tests/unit/test-api-usage.c $(API_WORLD)
-tests_unit_test_api_wait_SOURCES = tests/unit/test-api-wait.c $(API_WORLD)
-tests_unit_test_api_wire_SOURCES = tests/unit/test-api-wire.c tests/unit/wire-world.c tests/unit/wire-world.h $(API_WORLD)
-tests_unit_test_apply_SOURCES = tests/unit/test-apply.c $(API_WORLD)
-tests_unit_test_certificates_LDFLAGS = -Wl,--wrap=now_ms,--wrap=wall_ms
-tests_unit_test_relocation_LDFLAGS = -Wl,--wrap=now_ms
-tests_unit_test_message_ids_LDFLAGS = -Wl,--wrap=now_ms
-tests_unit_test_moved_address_LDFLAGS = -Wl,--wrap=now_ms
-tests_unit_test_message_ids_SOURCES = tests/unit/test-message-ids.c fleetd/startup_timeout.c
+API_WORLD = tests/unit/support/api-world.c tests/unit/support/api-world.h tests/unit/support/fake-scheduler.c tests/unit/support/fake-scheduler.h
+tests_unit_api_test_access_SOURCES = tests/unit/api/test-access.c $(API_WORLD)
+tests_unit_leader_test_admission_SOURCES = tests/unit/leader/test-admission.c tests/unit/support/fake-scheduler.c
+tests_unit_api_test_api_SOURCES = tests/unit/api/test-api.c $(API_WORLD)
+tests_unit_api_test_cluster_SOURCES = tests/unit/api/test-cluster.c $(API_WORLD)
+tests_unit_api_test_hosts_SOURCES = tests/unit/api/test-hosts.c $(API_WORLD)
+tests_unit_api_test_labels_SOURCES = tests/unit/api/test-labels.c $(API_WORLD)
+tests_unit_api_test_membership_SOURCES = tests/unit/api/test-membership.c $(API_WORLD)
+tests_unit_api_test_rebalance_SOURCES = tests/unit/api/test-rebalance.c $(API_WORLD)
+tests_unit_api_test_runs_SOURCES = tests/unit/api/test-runs.c $(API_WORLD)
+tests_unit_api_test_services_SOURCES = tests/unit/api/test-services.c $(API_WORLD)
+tests_unit_api_test_truth_SOURCES = tests/unit/api/test-truth.c $(API_WORLD)
+tests_unit_api_test_usage_SOURCES = tests/unit/api/test-usage.c $(API_WORLD)
+tests_unit_api_test_wait_SOURCES = tests/unit/api/test-wait.c $(API_WORLD)
+tests_unit_api_test_wire_SOURCES = tests/unit/api/test-wire.c tests/unit/support/wire-world.c tests/unit/support/wire-world.h $(API_WORLD)
+tests_unit_api_test_apply_SOURCES = tests/unit/api/test-apply.c $(API_WORLD)
+tests_unit_leader_test_certificates_LDFLAGS = -Wl,--wrap=now_ms,--wrap=wall_ms
+tests_unit_leader_test_relocation_LDFLAGS = -Wl,--wrap=now_ms
+tests_unit_fleetd_test_message_ids_LDFLAGS = -Wl,--wrap=now_ms
+tests_unit_membership_test_moved_address_LDFLAGS = -Wl,--wrap=now_ms
+tests_unit_fleetd_test_message_ids_SOURCES = tests/unit/fleetd/test-message-ids.c fleetd/startup_timeout.c
 
 # These test the client: they link its library, and nothing of fleetd.
-tests_unit_test_apply_files_LDADD = $(FLEETCTL_LIBS) $(CMOCKA_LIBS)
-tests_unit_test_ctl_args_LDADD = $(FLEETCTL_LIBS) $(CMOCKA_LIBS)
-tests_unit_test_ctl_output_LDADD = $(FLEETCTL_LIBS) $(CMOCKA_LIBS)
-tests_unit_test_ctl_ssh_LDADD = $(FLEETCTL_LIBS) $(CMOCKA_LIBS)
+tests_unit_fleetctl_test_apply_files_LDADD = $(FLEETCTL_LIBS) $(CMOCKA_LIBS)
+tests_unit_fleetctl_test_args_LDADD = $(FLEETCTL_LIBS) $(CMOCKA_LIBS)
+tests_unit_fleetctl_test_output_LDADD = $(FLEETCTL_LIBS) $(CMOCKA_LIBS)
+tests_unit_fleetctl_test_ssh_LDADD = $(FLEETCTL_LIBS) $(CMOCKA_LIBS)
 
 # These count steps of the pure code instead of time (steps.h): libsteps.a has it with the compiler's calls for that.
 if HAVE_CMOCKA
 check_LIBRARIES += tests/unit/libsteps.a
 endif
 tests_unit_libsteps_a_SOURCES = $(constraints_libconstraints_a_SOURCES) $(fleetd_scheduler_libscheduler_a_SOURCES) \
-	$(raftstore_registry_libregistry_a_SOURCES) fleetd/agent/runs.c
+	$(raftstore_registry_libregistry_a_SOURCES) fleetd/agent/jobs/runs.c
 tests_unit_libsteps_a_CFLAGS = $(AM_CFLAGS) -fsanitize-coverage=trace-pc
-tests_unit_test_agent_runs_SOURCES = tests/unit/test-agent-runs.c tests/unit/steps.c tests/unit/steps.h
-tests_unit_test_agent_runs_LDADD = tests/unit/libsteps.a $(LDADD)
-tests_unit_test_scheduler_costs_SOURCES = tests/unit/test-scheduler-costs.c tests/unit/steps.c tests/unit/steps.h
-tests_unit_test_scheduler_costs_LDADD = $(WORLDS) tests/unit/libsteps.a $(LDADD)
-tests_unit_test_scheduler_queue_SOURCES = tests/unit/test-scheduler-queue.c tests/unit/steps.c tests/unit/steps.h
-tests_unit_test_scheduler_queue_LDADD = $(WORLDS) tests/unit/libsteps.a $(LDADD)
-tests_unit_test_plan_SOURCES = tests/unit/test-plan.c tests/unit/steps.c tests/unit/steps.h
-tests_unit_test_plan_LDADD = tests/unit/libsteps.a $(LDADD)
+tests_unit_agent_test_runs_SOURCES = tests/unit/agent/test-runs.c tests/unit/support/steps.c tests/unit/support/steps.h
+tests_unit_agent_test_runs_LDADD = tests/unit/libsteps.a $(LDADD)
+tests_unit_scheduler_test_costs_SOURCES = tests/unit/scheduler/test-costs.c tests/unit/support/steps.c tests/unit/support/steps.h
+tests_unit_scheduler_test_costs_LDADD = $(WORLDS) tests/unit/libsteps.a $(LDADD)
+tests_unit_scheduler_test_queue_SOURCES = tests/unit/scheduler/test-queue.c tests/unit/support/steps.c tests/unit/support/steps.h
+tests_unit_scheduler_test_queue_LDADD = $(WORLDS) tests/unit/libsteps.a $(LDADD)
+tests_unit_constraints_test_plan_SOURCES = tests/unit/constraints/test-plan.c tests/unit/support/steps.c tests/unit/support/steps.h
+tests_unit_constraints_test_plan_LDADD = tests/unit/libsteps.a $(LDADD)
 
 # These count what decoding allocates.
-COUNT_DECODING = tests/unit/decode-cost.c tests/unit/decode-cost.h
-tests_unit_test_decode_SOURCES = tests/unit/test-decode.c $(COUNT_DECODING)
-tests_unit_test_decode_LDFLAGS = -Wl,--wrap=xmalloc
+COUNT_DECODING = tests/unit/support/decode-cost.c tests/unit/support/decode-cost.h
+tests_unit_protocol_test_decode_SOURCES = tests/unit/protocol/test-decode.c $(COUNT_DECODING)
+tests_unit_protocol_test_decode_LDFLAGS = -Wl,--wrap=xmalloc
 
 # Fuzz targets (tests/fuzz/README.md). With --enable-fuzz their main() is libFuzzer's. Otherwise it is replay.c's, which
 # feeds them the files of their corpus: so they are ordinary tests.
@@ -143,7 +143,7 @@ tests_fuzz_libfuzz_a_SOURCES = \
 	tests/fuzz/file.c tests/fuzz/file.h \
 	tests/fuzz/replay.c tests/fuzz/fuzz.h \
 	tests/fuzz/snapshot.c tests/fuzz/snapshot.h
-tests_fuzz_fuzz_api_SOURCES = tests/fuzz/fuzz-api.c tests/unit/fake-scheduler.c tests/unit/fake-scheduler.h
+tests_fuzz_fuzz_api_SOURCES = tests/fuzz/fuzz-api.c tests/unit/support/fake-scheduler.c tests/unit/support/fake-scheduler.h
 tests_fuzz_fuzz_decode_SOURCES = tests/fuzz/fuzz-decode.c $(COUNT_DECODING)
 tests_fuzz_fuzz_decode_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=xmalloc
 # A leader without Raft or a network; and a host without either.
@@ -201,9 +201,9 @@ tests_sim_test_sim_LDADD = $(FLEET_LIBS) $(GNUTLS_LIBS) $(NETTLE_LIBS) $(JANSSON
 if HAVE_CMOCKA
 check_PROGRAMS += tests/bench/bench-planner tests/bench/bench-port
 endif
-check_PROGRAMS += tests/lab/agent-probe tests/lab/forger
+check_PROGRAMS += tests/lab/harness/agent-probe tests/lab/harness/forger
 
-EXTRA_DIST += tests/valgrind.supp tests/valgrind-store.supp tests/unit/deadline.h tests/unit/effort.h tests/unit/under-valgrind.h
+EXTRA_DIST += tests/valgrind.supp tests/valgrind-store.supp tests/unit/support/deadline.h tests/unit/support/effort.h tests/unit/support/under-valgrind.h
 EXTRA_DIST += tests/sim/README.md tests/data
 
 # fleetctl itself, against a pretended fleetd.
@@ -214,31 +214,31 @@ EXTRA_DIST += tests/ctl/test-ctl.sh tests/ctl/bench.py tests/ctl/fake_fleetd.py 
 	tests/ctl/test_rules.py tests/ctl/test_run.py tests/ctl/test_runs.py tests/ctl/test_top.py
 
 # The lab: hosts with real systemd on one machine, and the scenarios that run there (tests/lab/README.md).
-EXTRA_DIST += tests/lab/README.md tests/lab/clock.c tests/lab/faults.c $(LAB_FILES) tools/bench tools/check tools/demo tools/fuzz tools/lab-host tools/lint tools/package tools/setup tools/sources
+EXTRA_DIST += tests/lab/README.md tests/lab/harness/clock.c tests/lab/harness/faults.c $(LAB_FILES) tools/bench tools/check tools/demo tools/fuzz tools/lab-host tools/lint tools/package tools/setup tools/sources
 LAB_FILES = \
-	tests/lab/demo.py \
-	tests/lab/copies.py \
-	tests/lab/caller.py \
-	tests/lab/clock.py \
-	tests/lab/disks.py \
-	tests/lab/fake_names.py \
-	tests/lab/faults.py \
-	tests/lab/fleet.py \
-	tests/lab/flood.py \
-	tests/lab/host.py \
-	tests/lab/impostor.py \
-	tests/lab/janitor.py \
-	tests/lab/jobs.py \
-	tests/lab/kernel.py \
-	tests/lab/names_client.py \
+	tests/lab/harness/demo.py \
+	tests/lab/harness/copies.py \
+	tests/lab/harness/caller.py \
+	tests/lab/harness/clock.py \
+	tests/lab/harness/disks.py \
+	tests/lab/harness/fake_names.py \
+	tests/lab/harness/faults.py \
+	tests/lab/harness/fleet.py \
+	tests/lab/harness/flood.py \
+	tests/lab/harness/host.py \
+	tests/lab/harness/impostor.py \
+	tests/lab/harness/janitor.py \
+	tests/lab/harness/jobs.py \
+	tests/lab/harness/kernel.py \
+	tests/lab/harness/names_client.py \
 	tests/lab/lab.py \
-	tests/lab/linear.py \
-	tests/lab/patience.py \
+	tests/lab/harness/linear.py \
+	tests/lab/harness/patience.py \
 	tests/lab/release.py \
 	tests/lab/run.py \
-	tests/lab/sanitizers.py \
-	tests/lab/supervisor.py \
-	tests/lab/fleet_peer.py \
+	tests/lab/harness/sanitizers.py \
+	tests/lab/harness/supervisor.py \
+	tests/lab/harness/fleet_peer.py \
 	tests/lab/test_access.py \
 	tests/lab/test_addresses.py \
 	tests/lab/test_adoption.py \
@@ -296,8 +296,8 @@ LAB_FILES = \
 	tests/lab/test_units.py \
 	tests/lab/test_versions.py \
 	tests/lab/test_voters.py \
-	tests/lab/testing.py \
-	tests/lab/witness.py
+	tests/lab/harness/testing.py \
+	tests/lab/harness/witness.py
 
 # Loaded into fleetd by LD_PRELOAD. Without the sanitizers: they want to be loaded first. Python would take a faults.so for
 # the module faults, where the sources are built in their own folder.
@@ -305,10 +305,10 @@ check_DATA = tests/lab/lab-faults.so tests/lab/lab-clock.so
 # Everything that tests/lab/run.py needs, without the unit tests.
 .PHONY: lab
 lab: all
-	$(MAKE) $(AM_MAKEFLAGS) tests/lab/agent-probe tests/lab/lab-faults.so tests/lab/lab-clock.so tests/lab/forger
+	$(MAKE) $(AM_MAKEFLAGS) tests/lab/harness/agent-probe tests/lab/lab-faults.so tests/lab/lab-clock.so tests/lab/harness/forger
 CLEANFILES += tests/lab/lab-faults.so tests/lab/lab-clock.so
 LAB_LIBRARY = $(AM_V_CC)$(MKDIR_P) $(@D) && $(CC) -std=gnu11 -O1 $(WARN_CFLAGS) -D_GNU_SOURCE -shared -fPIC -o $@
-tests/lab/lab-clock.so: tests/lab/clock.c
-	$(LAB_LIBRARY) $(top_srcdir)/tests/lab/clock.c -ldl
-tests/lab/lab-faults.so: tests/lab/faults.c
-	$(LAB_LIBRARY) $(top_srcdir)/tests/lab/faults.c -ldl
+tests/lab/lab-clock.so: tests/lab/harness/clock.c
+	$(LAB_LIBRARY) $(top_srcdir)/tests/lab/harness/clock.c -ldl
+tests/lab/lab-faults.so: tests/lab/harness/faults.c
+	$(LAB_LIBRARY) $(top_srcdir)/tests/lab/harness/faults.c -ldl

@@ -35,7 +35,7 @@ int unit_name_check(const char *name, struct err *err);
  * fleet-lease.service. */
 int unit_name_check_stored(const char *name, struct err *err);
 
-/* The agent has systemd load new content under this name (fleetd/agent/systemd_unload.h). */
+/* The agent has systemd load new content under this name (fleetd/agent/systemd/unload.h). */
 #define UNIT_NAME_TRIAL "fleetd-trial@"
 
 /* Whether the name is one of fleet's own units. */

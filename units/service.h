@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The names under which units are found, and the names that they need: the options Announce= and Needs= of
- * [X-Fleet] (fleet.unit(5)). Plain data: fleetd/scheduler/services.h decides.
+ * [X-Fleet] (fleet.unit(5)). Plain data: fleetd/scheduler/discovery/services.h decides.
  *
  * A unit with Announce= announces several services. One has the name of the unit without instance and type,
  * and all ports: web.service, web.socket and web@1.service are all found as "web". Each name of a port is a

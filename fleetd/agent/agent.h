@@ -12,7 +12,7 @@
 #include <uv.h>
 
 #include "base/err.h"
-#include "fleetd/agent/run_note.h"
+#include "fleetd/agent/jobs/run_note.h"
 #include "units/file.h"
 #include "units/state.h"
 

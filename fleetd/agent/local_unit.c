@@ -11,8 +11,8 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/str.h"
-#include "fleetd/agent/failure_reason.h"
-#include "fleetd/agent/systemd_runs.h"
+#include "fleetd/agent/jobs/systemd_runs.h"
+#include "fleetd/agent/systemd/failure_reason.h"
 #include "units/name.h"
 
 #define JUST_LINKED_US UINT64_C(1000000)

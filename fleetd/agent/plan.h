@@ -53,12 +53,12 @@ enum agent_stale {
     AGENT_STALE_COUNT,
 };
 
-/* systemd tries new contents one after the other (systemd_unload.h). For more of them at once, a reload is
+/* systemd tries new contents one after the other (systemd/unload.h). For more of them at once, a reload is
  * faster. */
 #define AGENT_TRIALS_MAX 8
 
 /* Whether a stop would make systemd unload the unit. Then the next start loads the new content, and no reload
- * is needed (systemd_unload.h). */
+ * is needed (systemd/unload.h). */
 enum agent_unload {
     AGENT_UNLOAD_UNKNOWN,
     AGENT_UNLOAD_NO,

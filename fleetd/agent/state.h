@@ -18,16 +18,16 @@
 #include <uv.h>
 
 #include "fleetd/agent/agent.h"
-#include "fleetd/agent/bus.h"
-#include "fleetd/agent/dropin.h"
-#include "fleetd/agent/environment.h"
-#include "fleetd/agent/lease.h"
+#include "fleetd/agent/files/dropin.h"
+#include "fleetd/agent/files/environment.h"
+#include "fleetd/agent/files/templates.h"
+#include "fleetd/agent/files/unit_files.h"
+#include "fleetd/agent/jobs/runs.h"
+#include "fleetd/agent/jobs/timer_rules.h"
+#include "fleetd/agent/lease/lease.h"
 #include "fleetd/agent/plan.h"
-#include "fleetd/agent/runs.h"
 #include "fleetd/agent/state_file.h"
-#include "fleetd/agent/templates.h"
-#include "fleetd/agent/timer_rules.h"
-#include "fleetd/agent/unit_files.h"
+#include "fleetd/agent/systemd/bus.h"
 
 #define AGENT_RETRY_MIN_MS 1000
 #define AGENT_RETRY_MAX_MS 60000
@@ -124,7 +124,7 @@ struct local_unit {
     uint64_t ending_generation;                    /* The generation for which a stop of a loaded unit was. */
     char ending_invocation[AGENT_INVOCATION_SIZE]; /* The run that this stop ends; "": none. */
     enum agent_unload unload;
-    bool is_alone;  /* While the unit is examined (systemd_unload.c): all answers so far are good. */
+    bool is_alone;  /* While the unit is examined (systemd/unload.c): all answers so far are good. */
     size_t answers; /* Their number. */
     bool signalled; /* systemd has signalled a state since the last start. */
 
@@ -139,7 +139,7 @@ struct local_unit {
     struct local_unit *preparing_prev, *preparing_next;
 };
 
-/* The content that systemd has loaded under another name (systemd_unload.h). */
+/* The content that systemd has loaded under another name (systemd/unload.h). */
 struct agent_trial {
     char hash[UNIT_HASH_SIZE]; /* "": none. */
     bool good;                 /* All answers so far are good. */

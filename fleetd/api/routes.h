@@ -42,7 +42,7 @@ void api_client_delete(struct api_request *request, const Fleet__ApiRequest *mes
 void api_cluster_begin(struct api_request *request, const Fleet__ApiRequest *message);
 void api_cluster_get(struct api_request *request);
 
-/* discovery.c */
+/* discovery_document.c */
 void api_discovery_get(struct api_request *request, const Fleet__ApiRequest *message);
 
 /* feature_level.c */
@@ -52,7 +52,7 @@ void api_level_get(struct api_request *request);
 void api_output_begin(struct api_request *request, const Fleet__ApiRequest *message);
 void api_output_ask(struct api_request *request);
 
-/* statuses_and_journals.c */
+/* queries/many_units.c */
 void api_journals_begin(struct api_request *request, const Fleet__ApiRequest *message);
 void api_statuses_begin(struct api_request *request, const Fleet__ApiRequest *message);
 void api_properties_begin(struct api_request *request, const Fleet__ApiRequest *message);
@@ -64,15 +64,15 @@ void api_join_tokens_get(struct api_request *request);
 void api_join_tokens_post(struct api_request *request, const Fleet__ApiRequest *message);
 void api_join_token_delete(struct api_request *request, const Fleet__ApiRequest *message);
 
-/* machine_changes.c */
+/* machines/changes.c */
 void api_members_post(struct api_request *request, const Fleet__ApiRequest *message);
 void api_machines_availability(struct api_request *request, const Fleet__ApiRequest *message);
 void api_machines_confirm_lost(struct api_request *request, const Fleet__ApiRequest *message);
 
-/* machine_metadata.c */
+/* machines/metadata.c */
 void api_machines_patch(struct api_request *request, const Fleet__ApiRequest *message);
 
-/* machine_removal.c */
+/* machines/removal.c */
 void api_machine_delete(struct api_request *request, const Fleet__ApiRequest *message);
 
 /* machines.c */
@@ -114,11 +114,11 @@ void api_services_get(struct api_request *request);
 void api_settings_get(struct api_request *request);
 void api_settings_patch(struct api_request *request, const Fleet__ApiRequest *message);
 
-/* status_and_journal.c */
+/* queries/one_unit.c */
 void api_status_get(struct api_request *request);
 void api_journal_get(struct api_request *request);
 
-/* unit_states.c */
+/* units/states.c */
 void api_state_list(struct api_request *request);
 void api_state_get(struct api_request *request);
 
@@ -128,7 +128,7 @@ void api_unit_get(struct api_request *request);
 void api_unit_put(struct api_request *request, const Fleet__ApiRequest *message);
 void api_unit_delete(struct api_request *request, const Fleet__ApiRequest *message);
 
-/* units_batch.c */
+/* units/batch.c */
 void api_units_post(struct api_request *request, const Fleet__ApiRequest *message);
 
 /* usage.c */

@@ -30,7 +30,7 @@
 
 /* For this many ticks after a machine has named itself, a new connection counts as a sign of life. A fleetd
  * that starts reads its log first, after it has taken the port over from the stand-in
- * (fleetd/worker/stand_in.h), which ends connections every PORT_GREETING_MS. */
+ * (fleetd/worker/shutdown/stand_in.h), which ends connections every PORT_GREETING_MS. */
 #define NAMED_TICKS 8u
 /* At the same time. Handshakes take CPU time that hosts that connect need, too. */
 #define INQUIRIES_MAX 64u

@@ -10,9 +10,9 @@
  * A connection alone proves only that the address is in use: the machine may be dead, and another one may
  * have its address. For a fleetd that hangs, the proof is that the same connection lasts, since another
  * machine would reset it. Once it has ended, an accepted connection does not count any more. The peer must
- * tell its name, which fleetd does if it lives, and its stand-in (fleetd/worker/stand_in.h) if fleetd does
- * not run. For some seconds after that a new connection counts, too, because one may follow the other. A peer
- * with another name, another key or another boot id does not count.
+ * tell its name, which fleetd does if it lives, and its stand-in (fleetd/worker/shutdown/stand_in.h) if
+ * fleetd does not run. For some seconds after that a new connection counts, too, because one may follow the
+ * other. A peer with another name, another key or another boot id does not count.
  *
  * What remains undetected: another machine takes over the address within the ttl after a machine has died
  * while its fleetd hung, or within seconds after its stand-in has answered; it listens on fleetd's port, and

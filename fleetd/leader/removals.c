@@ -12,7 +12,7 @@
 #include "fleetd/journal/message_ids.h"
 #include "fleetd/leader/commands.h"
 #include "fleetd/leader/state.h"
-#include "fleetd/scheduler/expiry.h"
+#include "fleetd/scheduler/jobs/expiry.h"
 
 #define TOGETHER_MAX 200u /* In one command: a single unit that has changed meanwhile refuses all of it. */
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Destroys the units whose time is over (fleetd/scheduler/expiry.h). */
+/* Destroys the units whose time is over (fleetd/scheduler/jobs/expiry.h). */
 #pragma once
 
 #include "fleetd/leader/leader.h"

@@ -12,7 +12,7 @@
 #include "fleetd/journal/fatal.h"
 #include "fleetd/journal/message_ids.h"
 #include "fleetd/membership/state.h"
-#include "fleetd/worker/stand_in.h"
+#include "fleetd/worker/shutdown/stand_in.h"
 
 static void on_uplink_closed(void *data)
 {

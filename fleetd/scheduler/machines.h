@@ -6,9 +6,9 @@
 #include <uthash.h>
 
 #include "base/str.h"
-#include "fleetd/scheduler/capacity.h"
 #include "fleetd/scheduler/effects.h"
 #include "fleetd/scheduler/machine_state.h"
+#include "fleetd/scheduler/placement/capacity.h"
 #include "fleetd/scheduler/reports.h"
 #include "raftstore/registry/registry.h"
 
@@ -112,7 +112,7 @@ struct host {
     struct assignment *assignments;
     size_t leaving_count; /* Assignments that leave. */
     uint64_t share_count; /* Shares that were sent in this session. */
-    bool share_held;      /* The first share of the session waits for a decision (shares.c). */
+    bool share_held;      /* The first share of the session waits for a decision (assignments.c). */
     bool conflict_waits;  /* Some unit waits until a unit that it conflicts with is stopped here. */
     uint64_t awaited_ms;  /* The earliest end of a lease that a unit of this machine waits for; 0: none. */
 

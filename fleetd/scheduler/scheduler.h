@@ -15,10 +15,10 @@
 
 #include "base/cleanup.h"
 #include "constraints/plan.h"
-#include "fleetd/scheduler/capacity.h"
 #include "fleetd/scheduler/effects.h"
 #include "fleetd/scheduler/machine_reasons.h"
 #include "fleetd/scheduler/machine_state.h"
+#include "fleetd/scheduler/placement/capacity.h"
 #include "fleetd/scheduler/reports.h"
 #include "fleetd/scheduler/status.h"
 #include "protocol/fleet.pb-c.h"
@@ -204,7 +204,7 @@ const struct scheduler_report *scheduler_report(const struct scheduler *schedule
 struct registry_timer scheduler_timer_run(const struct scheduler *scheduler,
                                           const struct registry_unit *unit);
 
-/* What a machine is told of a global unit during its rollout (held_back.h). */
+/* What a machine is told of a global unit during its rollout (rollouts/global_units.h). */
 struct scheduler_part {
     const char *hash;                       /* NULL: it gets the newest content. */
     const struct registry_content *content; /* That with the hash; NULL: the machine has it. */

@@ -96,7 +96,7 @@ struct scheduler {
     size_t avoided_count;         /* All pairs of a unit and a machine that the unit avoids. */
     uint64_t failures_due_ms;     /* When the failures must be reviewed. */
 
-    struct services *services;  /* Who announces, needs and watches which name (service_index.h). */
+    struct services *services;  /* Who announces, needs and watches which name (discovery/index.h). */
     struct open_run *open_runs; /* The ended runs that the registry does not have yet (runs.h). */
     struct open_unit *open_units;
     bool timer_jobs_in_flight; /* A command of timer_jobs.h was proposed, and its outcome is not known yet. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The templates that a machine gets with its units, so that its systemd can make the instances that the units
  * name (OnFailure=alert@%n.service). A share contains them for each unit that it assigns, and again when they
- * change. The machine itself finds out when it needs a template no more (fleetd/agent/templates.h).
+ * change. The machine itself finds out when it needs a template no more (fleetd/agent/files/templates.h).
  *
  * An instance that is a unit of the cluster needs no template: the leader decides where that unit runs, and
  * systemd must not start a second one. */

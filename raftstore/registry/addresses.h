@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The addresses of services, in the network that the setting service_network names. A part of the registry.
- * The leader chooses them (fleetd/scheduler/service_addresses.h), and a service keeps its address until no
+ * The leader chooses them (fleetd/scheduler/discovery/addresses.h), and a service keeps its address until no
  * unit announces it any more. */
 #pragma once
 

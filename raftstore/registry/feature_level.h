@@ -19,9 +19,10 @@
  *   version computes the snapshot's checksum with unknown fields last. */
 #define FEATURE_LEVEL 6u /* Of this version. */
 /* A secure cluster begins with this level, because older hosts cannot be in one. */
-#define FEATURE_LEVEL_SECURE   1u
-#define FEATURE_LEVEL_TRUST    2u /* Each machine is trusted with the data separately. */
-#define FEATURE_LEVEL_STAND_IN 2u /* Hosts answer while fleetd does not run (fleetd/worker/stand_in.h). */
+#define FEATURE_LEVEL_SECURE 1u
+#define FEATURE_LEVEL_TRUST  2u /* Each machine is trusted with the data separately. */
+#define FEATURE_LEVEL_STAND_IN \
+    2u /* Hosts answer while fleetd does not run (fleetd/worker/shutdown/stand_in.h). */
 #define FEATURE_LEVEL_LINES    2u /* Unit files may have lines longer than UNIT_FILE_OLD_LINE_MAX. */
 #define FEATURE_LEVEL_REPLICAS 3u /* Templates may have replicas (replicas.h). */
 #define FEATURE_LEVEL_ROLLOUTS 4u /* Units have a history, and new content is rolled out (revisions.h). */

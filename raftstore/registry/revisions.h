@@ -3,7 +3,7 @@
  *
  * A rollout brings a new content (or a restart) to the unit's instances step by step. These are the replicas
  * of a template, or the unit itself. Each instance keeps its content until a step of the rollout gives it the
- * new one. The leader's scheduler decides on the steps (fleetd/scheduler/rollouts.h).
+ * new one. The leader's scheduler decides on the steps (fleetd/scheduler/rollouts/rollouts.h).
  *
  *      new content --> RUNNING --all instances have it--> DONE
  *                       |  ^ |
@@ -62,7 +62,7 @@ struct registry_revision {
     char *user, *message;              /* Who stored it, and why; "": unknown. */
     char *reason;                      /* Of its state, for people. */
     struct strlist failed;             /* The instances behind the reason; of a global unit: the machines. */
-    /* What the leader has noted last, for the next one (fleetd/scheduler/rollout_deadline.h): how long the
+    /* What the leader has noted last, for the next one (fleetd/scheduler/rollouts/deadline.h): how long the
      * rollout had got no further, and how many updated instances had been healthy together. */
     uint64_t stalled_ms;
     unsigned good;

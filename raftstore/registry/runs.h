@@ -8,7 +8,7 @@
  *                     '----------'  failed, or interrupted: tried again
  *
  * A finished unit is inactive, and keeps its result until somebody starts it anew or it gets new content. The
- * leader decides which run is the last one (fleetd/scheduler/runs.h). */
+ * leader decides which run is the last one (fleetd/scheduler/jobs/runs.h). */
 #pragma once
 
 #include <stdbool.h>

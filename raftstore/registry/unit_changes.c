@@ -312,7 +312,7 @@ int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUn
             registry_change_content(registry, change, &about, wall_ms);
         else
             change_any(registry, &now);
-        /* A request that stops a unit is two changes (fleetd/api/units_batch.c), but one event. */
+        /* A request that stops a unit is two changes (fleetd/api/units/batch.c), but one event. */
         if (i + 1 == command->n_changes || !streq(command->changes[i + 1]->name, change->name))
             note_event(registry, change, before, &about, wall_ms);
     }

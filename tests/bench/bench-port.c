@@ -20,7 +20,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "protocol/limits.h"
-#include "tests/unit/port-world.h"
+#include "tests/unit/support/port-world.h"
 
 #define BYTES_PER_RUN ((size_t)1024 * 1024 * 1024)
 #define IN_FLIGHT     ((size_t)8 * 1024 * 1024)

@@ -69,7 +69,7 @@ RULES: list[tuple[str, list[str], int, Wanted, Wanted]] = [
      'Error: unknown command "list-u" for "fleetctl" (did you mean one of list-unit-files, list-units?)\n'),
     ("1.1 verify, ours: checks files", ["verify", "new"], 0, "", ""),
 
-    # §1.2: flags, environment (more in test-ctl-args), exit statuses.
+    # §1.2: flags, environment (more in tests/unit/fleetctl/test-args), exit statuses.
     ("1.2 global flags before the command", ["--request-timeout", "5", "cat", "launched"], 0, SERVICE, ""),
     ("1.2 global flags behind the command", ["cat", "launched", "--request-timeout=5"], 0, SERVICE, ""),
     ("1.2 command flags before it, mended", ["--no-block", "start", "new"], 0, "Triggered unit new.service start\n", ""),
@@ -103,7 +103,7 @@ RULES: list[tuple[str, list[str], int, Wanted, Wanted]] = [
     ("1.2 bad value; likewise", ["start", "--block-attempts=x", "new"], 2, "",
      'Error: --block-attempts: "x" is not a number\n'),
 
-    # §1.3: endpoints (more in test-ctl-args and test_remote.py).
+    # §1.3: endpoints (more in tests/unit/fleetctl/test-args and test_remote.py).
     ("1.3 no scheme", ["--endpoint=/run/x", "list-units"], 1, "",
      ["Unable to initialize client: URL scheme undefined"]),
     ("1.3 host:port", ["--endpoint=127.0.0.1:49153", "list-units"], 1, "",

@@ -16,7 +16,7 @@
 #include "base/log.h"
 #include "fleetd/api/api.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/unit/fake-scheduler.h"
+#include "tests/unit/support/fake-scheduler.h"
 
 #define QUERY_MAX 8
 

@@ -9,7 +9,7 @@
 #include "protocol/decode.h"
 #include "protocol/fleet.pb-c.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/unit/decode-cost.h"
+#include "tests/unit/support/decode-cost.h"
 
 #define SLACK 10 /* The allocator of a sanitizer sometimes pauses, and inputs are short. */
 

@@ -7,7 +7,7 @@
 #include <assert.h>
 
 #include "base/cleanup.h"
-#include "fleetd/worker/names_socket.h"
+#include "fleetd/worker/discovery/names_socket.h"
 #include "fleetd/worker/state.h"
 #include "protocol/decode.h"
 #include "tests/fuzz/fuzz.h"

@@ -16,9 +16,9 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "fleetd/worker/discovery/names_note.h"
 #include "fleetd/worker/followed_leader.h"
-#include "fleetd/worker/names_note.h"
-#include "fleetd/worker/stand_in.h"
+#include "fleetd/worker/shutdown/stand_in.h"
 #include "tests/fuzz/authority.h"
 #include "tests/fuzz/conn.h"
 

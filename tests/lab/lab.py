@@ -44,15 +44,17 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, NoReturn
 
-from disks import make_disks
-from host import HOST_ENVIRONMENT, CommandFailed, Host
-from kernel import (REMOVE_DEADLINE_S, LabError, ProcessRecord, cgroup_name, is_running, loop_devices_of,
+sys.path.insert(0, str(Path(__file__).resolve().parent / "harness"))
+
+from disks import make_disks  # noqa: E402
+from host import HOST_ENVIRONMENT, CommandFailed, Host  # noqa: E402
+from kernel import (REMOVE_DEADLINE_S, LabError, ProcessRecord, cgroup_name, is_running, loop_devices_of,  # noqa: E402
                     process_record, start_time, wait_until)
 
 # All that a test needs comes from here.
 __all__ = ["CommandFailed", "Host", "Lab", "LabError", "loop_devices_of", "start_time", "wait_until"]
 
-JANITOR = Path(__file__).resolve().with_name("janitor.py")
+JANITOR = Path(__file__).resolve().parent / "harness/janitor.py"
 # Not /tmp: that is often a tmpfs, and the hosts' disks should be disks.
 BASE_DIR = Path(os.environ.get("FLEET_LAB_BASE", "/var/tmp"))
 PREFIX = "fleet-lab."

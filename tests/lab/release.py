@@ -20,8 +20,10 @@ import tempfile
 import uuid
 from pathlib import Path
 
-from kernel import MS_BIND, MS_NODEV, MS_NOSUID, MS_RDONLY, MS_REC, MS_REMOUNT, LabError, mount, own_mounts, pivot_to
-from lab import BASE_DIR
+sys.path.insert(0, str(Path(__file__).resolve().parent / "harness"))
+
+from kernel import MS_BIND, MS_NODEV, MS_NOSUID, MS_RDONLY, MS_REC, MS_REMOUNT, LabError, mount, own_mounts, pivot_to  # noqa: E402
+from lab import BASE_DIR  # noqa: E402
 
 TOP = Path(__file__).resolve().parents[2]
 CACHE = Path("/var/cache/fleet-lab")

@@ -34,7 +34,7 @@ from types import ModuleType
 from typing import NoReturn
 
 HERE = Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE))
+sys.path[:0] = [str(HERE), str(HERE / "harness")]
 sys.dont_write_bytecode = True  # The checkout may belong to somebody else than root.
 
 import patience  # noqa: E402  (the path comes first)

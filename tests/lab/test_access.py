@@ -351,7 +351,7 @@ def test_a_twin_of_a_clients_certificate(cluster: Cluster) -> None:
     """Somebody has the authority's key, and signs a certificate with the name, the role and the serial number of a client."""
     one, two = cluster.hosts
     admin = issue(cluster, one, "admin", "admin")
-    one.install(cluster.build / "tests/lab/forger", "/root/forger")
+    one.install(cluster.build / "tests/lab/harness/forger", "/root/forger")
     one.write("/root/stolen.key", one.run(["/root/forger", "steal", "/var/lib/fleet"]).stdout, 0o600)
     cluster_id = json.loads(one.run(["curl", "-s", "--unix-socket", "/run/fleet.sock", "http://fleet/fleet/v1/status"]).stdout)["cluster"]
     serial = cluster.ctl(one, "list-client-certs", "--no-legend", "--fields=serial").stdout.strip()

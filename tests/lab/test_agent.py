@@ -36,7 +36,7 @@ class Probe:
     def __init__(self, lab: Lab) -> None:
         self.host: Host = lab.hosts[0]
         assert lab.build is not None
-        self.host.install(lab.build / "tests/lab/agent-probe", "/tmp/agent-probe")
+        self.host.install(lab.build / "tests/lab/harness/agent-probe", "/tmp/agent-probe")
         self.start()
 
     def start(self) -> None:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The HTTP API on real hosts, as bytes on their sockets: the same from every host, without a leader, without a cluster.
 
-What each rule of the API answers is in tests/unit/test-api-wire.c; here is what only a cluster can show.
+What each rule of the API answers is in tests/unit/api/test-wire.c; here is what only a cluster can show.
 """
 
 from __future__ import annotations

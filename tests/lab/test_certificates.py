@@ -153,7 +153,7 @@ def test_a_stolen_authority_is_rotated_away(cluster: Cluster) -> None:
     for name in NAMES:
         cluster.ctl(one, "start", write_service(one, name))
     for host in (one, thief):
-        host.install(cluster.build / "tests/lab/forger", "/root/forger")
+        host.install(cluster.build / "tests/lab/harness/forger", "/root/forger")
     thief.write("/root/stolen.key", one.run(["/root/forger", "steal", "/var/lib/fleet"]).stdout)
     thief.write("/root/authority.crt", one.read("/var/lib/fleet/tls/authority.crt"))
     everybody = [f"{host.ip}:{PORT}" for host in cluster.hosts]

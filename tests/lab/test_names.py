@@ -49,7 +49,7 @@ def tell(host: Host, records: dict[str, list[dict[str, Any]]]) -> None:
 
 def start_stand_in(host: Host) -> None:
     """A stand-in for fleetd, which knows services of more hosts than a lab has."""
-    host.install(TOP / "tests/lab/fake_names.py", "/root/fake_names.py")
+    host.install(TOP / "tests/lab/harness/fake_names.py", "/root/fake_names.py")
     host.run(["mkdir", "-p", "/run/fleet"])
     host.run(["systemd-run", "--quiet", "--unit=stand-in", "/usr/bin/python3", "/root/fake_names.py", SOCKET, RECORDS])
 

@@ -124,7 +124,7 @@ def test_no_key_in_core_files(cluster: Cluster) -> None:
     if sanitizers.is_sanitized(cluster.build):
         raise NotHere("the sanitizers forbid core files by themselves")
     one = cluster.hosts[0]
-    one.install(cluster.build / "tests/lab/forger", "/root/forger")
+    one.install(cluster.build / "tests/lab/harness/forger", "/root/forger")
     drop_in = "/etc/systemd/system/fleetd.service.d/cores.conf"
     assert one.show("fleetd", "LimitCORE") == "0"
     one.write(drop_in, "[Service]\nWorkingDirectory=/run/cores\nLimitCORE=infinity\n")

@@ -28,7 +28,7 @@ NAMES = [f"job@{number}.service" for number in range(6)]
 def on_other(*command: str | Path) -> str:
     """What a command says that runs on the other release's files."""
     return subprocess.run([sys.executable, "-B", TOP / "tests/lab/release.py", OTHER, *command], check=True, text=True,
-                          stdout=subprocess.PIPE, env=os.environ | {"PYTHONPATH": str(TOP / "tests/lab")}, cwd=TOP).stdout
+                          stdout=subprocess.PIPE, env=os.environ | {"PYTHONPATH": f"{TOP}/tests/lab:{TOP}/tests/lab/harness"}, cwd=TOP).stdout
 
 
 def build_other() -> list[Path]:

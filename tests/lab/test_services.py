@@ -12,7 +12,7 @@ from testing import Needs
 
 SHARED = True
 NEEDS = Needs(hosts=3, conf={"agent_ttl": "4s"})
-CLIENT = (TOP / "tests/lab/names_client.py").read_text()  # Hosts of another release do not see the source tree.
+CLIENT = (TOP / "tests/lab/harness/names_client.py").read_text()  # Hosts of another release do not see the source tree.
 
 # Notes in its host's disk when it was up, and when it began to stop.
 NOTES = {"ExecStartPost": "/bin/sh -c 'echo up $(date +%%s%%N) >>/var/log/order-%n'",

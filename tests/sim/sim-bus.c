@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The connection between fleetd and the simulated systemd: fleetd/agent/bus.h, and the messages that systemd
- * sends. */
+/* The connection between fleetd and the simulated systemd: fleetd/agent/systemd/bus.h, and the messages that
+ * systemd sends. */
 #include <config.h>
 
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 #include <utlist.h>
 
 #include "base/alloc.h"
-#include "fleetd/agent/bus.h"
+#include "fleetd/agent/systemd/bus.h"
 #include "tests/sim/sim-systemd.h"
 
 struct bus {
@@ -126,7 +126,7 @@ int sd_bus_add_match_async(sd_bus *bus, sd_bus_slot **slot, const char *match,
     return 0;
 }
 
-/* ---- fleetd/agent/bus.h ---- */
+/* ---- fleetd/agent/systemd/bus.h ---- */
 
 static void disconnect(struct bus *bus)
 {

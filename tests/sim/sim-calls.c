@@ -9,8 +9,8 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "fleetd/agent/failure_reason.h"
 #include "fleetd/agent/state.h"
+#include "fleetd/agent/systemd/failure_reason.h"
 #include "tests/sim/sim-systemd.h"
 
 /* ---- units and jobs ---- */
@@ -320,7 +320,7 @@ int sd_bus_call_async(sd_bus *bus, sd_bus_slot **slot, sd_bus_message *m, sd_bus
     return 0;
 }
 
-/* ---- fleetd/agent/failure_reason.c: the journal has nothing to add ---- */
+/* ---- fleetd/agent/systemd/failure_reason.c: the journal has nothing to add ---- */
 
 void failure_reason_ask(struct agent *agent, struct local_unit *unit, uint64_t since_us)
 {

@@ -18,17 +18,17 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "fleetd/agent/agent.h"
-#include "fleetd/agent/clock_watch.h"
+#include "fleetd/agent/jobs/clock_watch.h"
 #include "fleetd/debug_dump.h"
 #include "fleetd/http/listeners.h"
 #include "fleetd/http/sockets.h"
 #include "fleetd/machine/credentials.h"
 #include "fleetd/machine/identity.h"
 #include "fleetd/startup_timeout.h"
-#include "fleetd/worker/logind.h"
+#include "fleetd/worker/shutdown/logind.h"
 #include "tests/sim/sim.h"
 
-#include "fleetd/worker/unit_queries.h"
+#include "fleetd/worker/queries/unit_queries.h"
 
 /* ---- clients ---- */
 
@@ -315,7 +315,7 @@ void http_server_close(struct http_server *server, void (*done)(void *data), voi
     sim_defer(server->host, on_http_closed, server);
 }
 
-/* ---- fleetd/worker/unit_queries.h: answers take their time, and some never come ---- */
+/* ---- fleetd/worker/queries/unit_queries.h: answers take their time, and some never come ---- */
 
 struct unit_queries {
     struct sim_host *host;

@@ -171,7 +171,8 @@ static bool had_content(const struct history *history, ssize_t i, const char *ha
     return i >= first;
 }
 
-/* What the rollout of a global unit holds back has the generation before the unit's (held_back.h). */
+/* What the rollout of a global unit holds back has the generation before the unit's
+ * (rollouts/global_units.h). */
 static bool is_to_run(const struct history *history, ssize_t i, const struct sim_host *host)
 {
     const struct version *version = &history->versions[i];

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Simulates fleetd/worker/names_socket.h and fleetd/agent/environment.h: no host has a DNS server, and no
- * unit has Needs=. */
+/* Simulates fleetd/worker/discovery/names_socket.h and fleetd/agent/files/environment.h: no host has a DNS
+ * server, and no unit has Needs=. */
 #include <config.h>
 
-#include "fleetd/agent/environment.h"
-#include "fleetd/worker/names_socket.h"
+#include "fleetd/agent/files/environment.h"
+#include "fleetd/worker/discovery/names_socket.h"
 
 int names_socket_new(uv_loop_t *loop, const char *path, const struct names_socket_callbacks *callbacks,
                      void *data, struct names_socket **ret, struct err *err)
@@ -36,7 +36,7 @@ void **names_client_data(struct names_client *client)
     return NULL;
 }
 
-/* ---- fleetd/agent/environment.h ---- */
+/* ---- fleetd/agent/files/environment.h ---- */
 
 bool agent_environment_exists(const char *directory, const char *unit)
 {

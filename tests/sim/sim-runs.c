@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Simulates the notes of ended runs on each host's disk, which survive a power cut (fleetd/agent/run_disk.h),
- * and fleet-job-done, which notes the success of a job (fleetd/agent/job_done.c). */
+/* Simulates the notes of ended runs on each host's disk, which survive a power cut
+ * (fleetd/agent/jobs/run_disk.h), and fleet-job-done, which notes the success of a job
+ * (fleetd/agent/jobs/job_done.c). */
 #include <config.h>
 
 #include <stdlib.h>
@@ -11,8 +12,8 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/hex.h"
-#include "fleetd/agent/run_disk.h"
-#include "fleetd/agent/run_files.h"
+#include "fleetd/agent/jobs/run_disk.h"
+#include "fleetd/agent/jobs/run_files.h"
 #include "tests/sim/sim-systemd.h"
 
 struct sim_run {

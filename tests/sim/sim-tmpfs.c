@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Simulates a host's /run, which survives fleetd and is cleared by a reboot: unit files and drop-ins
- * (fleetd/agent/unit_files.h, fleetd/agent/dropin.h), the agent's records (fleetd/agent/state_file.h), the
- * lease (fleetd/agent/lease_page.h), and the notes of the worker (fleetd/worker/followed_leader.h and
- * stand_in.h). */
+ * (fleetd/agent/files/unit_files.h, fleetd/agent/files/dropin.h), the agent's records
+ * (fleetd/agent/state_file.h), the lease (fleetd/agent/lease/page.h), and the notes of the worker
+ * (fleetd/worker/followed_leader.h and stand_in.h). */
 #include <config.h>
 
 #include <errno.h>
@@ -13,13 +13,13 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "fleetd/agent/host_unit.h"
-#include "fleetd/agent/lease_page.h"
+#include "fleetd/agent/files/host_unit.h"
+#include "fleetd/agent/files/unit_files.h"
+#include "fleetd/agent/lease/page.h"
 #include "fleetd/agent/state_file.h"
-#include "fleetd/agent/unit_files.h"
+#include "fleetd/worker/discovery/names_note.h"
 #include "fleetd/worker/followed_leader.h"
-#include "fleetd/worker/names_note.h"
-#include "fleetd/worker/stand_in.h"
+#include "fleetd/worker/shutdown/stand_in.h"
 #include "tests/sim/sim-systemd.h"
 #include "units/requirements.h"
 

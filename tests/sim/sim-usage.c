@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Simulates fleetd/worker/usage.h: every host has the same room all the time, and nobody asks. */
+/* Simulates fleetd/worker/usage/usage.h: every host has the same room all the time, and nobody asks. */
 #include <config.h>
 
 #include <stdlib.h>
 
 #include "base/alloc.h"
-#include "fleetd/worker/usage.h"
+#include "fleetd/worker/usage/usage.h"
 #include "protocol/decode.h"
 #include "tests/sim/sim.h"
 

@@ -27,7 +27,7 @@
 #include <uv.h>
 
 #include "base/str.h"
-#include "fleetd/agent/dropin.h"
+#include "fleetd/agent/files/dropin.h"
 #include "fleetd/config/config.h"
 #include "fleetd/daemon.h"
 #include "fleetd/http/server.h"

@@ -32,7 +32,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "tests/sim/sim.h"
-#include "tests/unit/effort.h"
+#include "tests/unit/support/effort.h"
 
 #define SEEDS_IN_CHECK 200u
 #define HUNDRED_HOSTS  875u /* A seed with a hundred hosts. */

@@ -1,0 +1,137 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/changes/change.h"
+
+#include <errno.h>
+#include <time.h>
+
+#define RETRY_PAUSE_MS 100
+
+/* Returns how many units from 'start' on fit into one request. */
+static size_t chunk_size(const json_t *units, size_t start)
+{
+    size_t bytes = 0, i;
+
+    for (i = start; i < json_array_size(units) && i - start < CHANGE_UNITS_MAX; i++) {
+        bytes += json_dumpb(json_array_get(units, i), NULL, 0, JSON_COMPACT) + 1;
+        if (bytes > CHANGE_BYTES_MAX && i > start)
+            break;
+    }
+    return i - start;
+}
+
+static int post_chunk(struct ctl_api *api, struct change_request *c, size_t start, size_t count, bool dry,
+                      struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *chunk = json_array(), *body = json_object(), *reply = NULL;
+    int r;
+
+    for (size_t i = start; i < start + count; i++)
+        json_array_append(chunk, json_array_get(c->units, i));
+    json_object_set(body, "units", chunk);
+    if (c->more != NULL)
+        json_object_update(body, c->more);
+    if (dry)
+        json_object_set_new(body, "dryRun", json_true());
+    r = ctl_api_call(api, "POST", "units", body, 0, &reply, err);
+    if (r < 0 || dry != c->dry_run)
+        return r;
+    json_array_extend(c->replies, json_object_get(reply, "units"));
+    c->version = json_integer_value(json_object_get(reply, "version"));
+    return 0;
+}
+
+static int post_all(struct ctl_api *api, struct change_request *c, bool dry, struct err *err)
+{
+    const size_t total = json_array_size(c->units);
+
+    for (size_t start = 0, count; start < total; start += count) {
+        int r;
+
+        count = chunk_size(c->units, start);
+        r = post_chunk(api, c, start, count, dry, err);
+        if (r < 0 && start > 0 && !dry)
+            return err_prefix(err, r, "the first %zu of %zu units are done, the others %s", start, total,
+                              ctl_api_is_unanswered(r) ? "perhaps" : "are not");
+        if (r < 0)
+            return r;
+    }
+    return 0;
+}
+
+bool change_fits(const json_t *units)
+{
+    return chunk_size(units, 0) == json_array_size(units);
+}
+
+int change_send(struct ctl_api *api, struct change_request *c, struct err *err)
+{
+    if (!c->dry_run && !change_fits(c->units)) {
+        int r = post_all(api, c, true, err);
+
+        if (r < 0)
+            return r;
+    }
+    return post_all(api, c, c->dry_run, err);
+}
+
+void change_collect(const json_t *replies, const char *key, json_t *ret)
+{
+    const json_t *unit;
+    size_t i;
+
+    json_array_foreach (replies, i, unit)
+        if (json_is_integer(json_object_get(unit, key)))
+            json_object_set(ret, ctl_api_text(unit, "name"), json_object_get(unit, key));
+}
+
+int change_post(struct ctl_api *api, const json_t *units, json_t *generations, struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *replies = json_array();
+    struct change_request c = {.units = units, .replies = replies};
+    const int r = change_send(api, &c, err);
+
+    change_collect(replies, "generation", generations);
+    return r;
+}
+
+bool change_try_again(int r, unsigned try)
+{
+    const struct timespec pause = {.tv_nsec = RETRY_PAUSE_MS * 1000000L * try};
+
+    if ((r != -ENOENT && r != -EEXIST && r != -EINPROGRESS) || try >= CHANGE_TRIES_MAX)
+        return false;
+    nanosleep(&pause, NULL);
+    return true;
+}
+
+bool change_guard_has_changed(struct change_guard *guard, const char *name, const json_t *unit)
+{
+    _cleanup_(json_decrefp) json_t *now =
+        json_pack("[I, s, s]", json_integer_value(json_object_get(unit, "generation")),
+                  ctl_api_text(unit, "desiredState"), ctl_api_text(unit, "hash"));
+    const json_t *first = json_object_get(guard->first, name);
+
+    if (first != NULL)
+        return !json_equal(first, now);
+    if (guard->first == NULL)
+        guard->first = json_object();
+    json_object_set(guard->first, name, now);
+    return false;
+}
+
+int change_guard_check(const struct change_guard *guard, const char *name, struct err *err)
+{
+    if (!guard->uncertain)
+        return 0;
+    return err_set(err, -ESTALE,
+                   "outcome unknown: the leader did not answer, and unit %s has changed since; look before "
+                   "you repeat the command (fleetctl history %s)",
+                   name, name);
+}
+
+void change_guard_done(struct change_guard *guard)
+{
+    json_decref(TAKE_PTR(guard->first));
+}

@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Sends the changes of a command: POST /units, which applies all of them or none. If they exceed one
+ * request, all parts are first tried with dryRun, so that the server refuses a wrong change before
+ * anything is changed. */
+#pragma once
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#include "base/err.h"
+#include "fleetctl/client/api.h"
+
+#define CHANGE_UNITS_MAX 1000         /* For one request. */
+#define CHANGE_BYTES_MAX (900 * 1024) /* For the text of one request. */
+#define CHANGE_TRIES_MAX 4
+
+struct change_request {
+    const json_t *units; /* The array of changes for the API; it may be empty. */
+    json_t *more;        /* More members for the body; NULL: none. */
+    bool dry_run;
+    json_t *replies;    /* An array that gets the answer's items. */
+    json_int_t version; /* Of the registry, after the change. */
+};
+
+/* Whether one request has room for these units. */
+bool change_fits(const json_t *units);
+
+/* Fails like ctl_api_call(). */
+int change_send(struct ctl_api *api, struct change_request *c, struct err *err);
+
+/* Adds name -> the number at 'key' to 'ret', for the answer's items that have one. */
+void change_collect(const json_t *replies, const char *key, json_t *ret);
+
+/* 'units' is the array of changes for the API; it may be empty. Adds name -> generation to the object
+ * 'generations'. Fails like ctl_api_call(). */
+int change_post(struct ctl_api *api, const json_t *units, json_t *generations, struct err *err);
+
+/* After try number 'try' (from 1) has failed with 'r': whether the command should read the stored units
+ * and plan again. It should if somebody else has changed them meanwhile, or if the outcome is unknown.
+ * Then waits a moment. */
+bool change_try_again(int r, unsigned try);
+
+/* Keeps a command's further tries from undoing what happened after its first one. {0} is a new one. */
+struct change_guard {
+    json_t *first;  /* Name -> the unit's generation, state and hash when it was first read. */
+    bool uncertain; /* Set by the caller: a request of the command had an unknown outcome. */
+};
+
+/* Whether 'unit' (NULL: it is not stored) differs from the first call with this name. */
+bool change_guard_has_changed(struct change_guard *guard, const char *name, const json_t *unit);
+
+/* For a changed unit that the command is about to change. If an earlier request may have been applied, the
+ * unit's state may be a later change by somebody else, which must stand: fails with -ESTALE. */
+int change_guard_check(const struct change_guard *guard, const char *name, struct err *err);
+
+void change_guard_done(struct change_guard *guard);

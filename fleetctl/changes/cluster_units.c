@@ -1,0 +1,310 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/changes/cluster_units.h"
+
+#include <errno.h>
+#include <fnmatch.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetctl/labels.h"
+#include "fleetctl/output/output.h"
+#include "units/name.h"
+#include "units/requirements.h"
+
+static int read_list(struct cluster_units *s, struct err *err)
+{
+    _cleanup_(freep) char *path = labels_path(s->ctl, "units");
+    _cleanup_(json_decrefp) json_t *list = NULL;
+    json_t *unit;
+    size_t i;
+    int r;
+
+    r = ctl_read_all(s->ctl, path, "units", false, &list, err);
+    if (r < 0)
+        return r;
+    json_object_clear(s->units);
+    json_array_foreach (list, i, unit)
+        json_object_set(s->units, ctl_api_text(unit, "name"), unit);
+    s->listed = true;
+    return 0;
+}
+
+int cluster_units_init(struct cluster_units *s, struct ctl *ctl, size_t expected, struct err *err)
+{
+    *s = (struct cluster_units){.ctl = ctl, .units = json_object()};
+    return expected > STORED_SINGLE_MAX ? read_list(s, err) : 0;
+}
+
+void cluster_units_done(struct cluster_units *s)
+{
+    json_decref(s->units);
+    *s = (struct cluster_units){0};
+}
+
+int cluster_units_get(struct cluster_units *s, const char *name, const json_t **ret, struct err *err)
+{
+    json_t *unit = json_object_get(s->units, name);
+    int r;
+
+    if (unit == NULL && (!s->listed || s->ctl->selector.count > 0)) {
+        r = ctl_api_get(s->ctl->api, "units", name, &unit, err);
+        if (r < 0 && r != -ENOENT)
+            return r;
+        if (unit == NULL)
+            unit = json_null();
+        json_object_set_new_nocheck(s->units, name, unit);
+    }
+    *ret = json_is_object(unit) ? unit : NULL;
+    return 0;
+}
+
+bool cluster_units_is_pattern(const char *arg)
+{
+    return strpbrk(arg, "*?[") != NULL;
+}
+
+bool cluster_units_is_choice(const struct ctl *ctl, const char *arg)
+{
+    return cluster_units_is_pattern(arg) || ctl->selector.count > 0;
+}
+
+char *cluster_units_choice_text(const struct ctl *ctl, const char *arg)
+{
+    _cleanup_(freep) char *labels = labels_text(ctl);
+
+    if (labels[0] == '\0')
+        return xstrdup(arg);
+    return streq(arg, "*") ? TAKE_PTR(labels) : xasprintf("%s with %s", arg, labels);
+}
+
+void cluster_units_say_none(const struct ctl *ctl, const char *arg)
+{
+    _cleanup_(freep) char *text = cluster_units_choice_text(ctl, arg);
+
+    print_error("No unit matches %s", text);
+}
+
+/* Matches like fnmatch(3), but a backslash is an ordinary character, as in systemctl: unit names may have
+ * it ("a\\x2db.service"). */
+static bool matches(const char *pattern, const char *name)
+{
+    return fnmatch(pattern, name, FNM_NOESCAPE) == 0;
+}
+
+/* "web@" for web.service, if the cluster has web@.service. The caller owns it. NULL: it has not. */
+static char *find_template(struct ctl *ctl, const char *name)
+{
+    const char *suffix = strrchr(name, '.');
+    _cleanup_(freep) char *template = xasprintf("%.*s@%s", (int)(suffix - name), name, suffix);
+    _cleanup_(json_decrefp) json_t *unit = NULL;
+
+    if (strchr(name, '@') != NULL || ctl_api_get(ctl->api, "units", template, &unit, NULL) < 0)
+        return NULL;
+    return xstrndup(template, (size_t)(suffix - name) + 1);
+}
+
+void cluster_units_say_missing(struct ctl *ctl, const char *name)
+{
+    static const char known[] = "unit does not exist: ";
+    _cleanup_(json_decrefp) json_t *history = NULL;
+    _cleanup_(freep) char *template = find_template(ctl, name);
+    struct err err = {0};
+
+    if (template != NULL)
+        print_error("Unit %s does not exist (did you mean %s?)", name, template);
+    else if (ctl_api_get(ctl->api, "history", name, &history, &err) == -ENOENT &&
+             str_has_prefix(err.text, known))
+        print_error("Unit %s does not exist: %s", name, err.text + strlen(known));
+    else
+        print_error("Unit %s does not exist.", name);
+}
+
+int cluster_units_resolve(struct cluster_units *s, const char *arg, struct strlist *names, struct err *err)
+{
+    _cleanup_(freep) char *wanted = cluster_units_is_pattern(arg) ? xstrdup(arg) : unit_name_mangle(arg);
+    struct strlist found = {0};
+    const char *name;
+    json_t *unit;
+    int r;
+
+    if (!cluster_units_is_choice(s->ctl, arg)) {
+        strlist_add(&found, wanted);
+    } else {
+        r = s->listed ? 0 : read_list(s, err);
+        if (r < 0)
+            return r;
+        json_object_foreach (s->units, name, unit)
+            if (json_is_object(unit) && matches(wanted, name) && cluster_units_has_labels(s->ctl, unit))
+                strlist_add(&found, name);
+        strlist_sort(&found);
+    }
+    for (size_t i = 0; i < found.count; i++)
+        if (!strlist_has(names, found.items[i]))
+            strlist_add(names, found.items[i]);
+    strlist_done(&found);
+    return 0;
+}
+
+/* Whether patterns may match the unit. */
+static bool is_meant(const struct cluster_units *s, const char *name, enum cluster_units_meant meant)
+{
+    const json_t *unit = json_object_get(s->units, name);
+
+    if (meant == CLUSTER_UNITS_ALL)
+        return true;
+    if (meant == CLUSTER_UNITS_RUN && ctl_api_text(unit, "result")[0] != '\0')
+        return true;
+    return !unit_name_is_template(name) && !streq(ctl_api_text(unit, "desiredState"), "inactive") &&
+           (ctl_api_text(unit, "machineID")[0] != '\0' || cluster_units_is_global(unit));
+}
+
+int cluster_units_resolve_all(struct cluster_units *s, const struct strlist *args,
+                              enum cluster_units_meant meant, struct strlist *names, struct err *err)
+{
+    for (size_t i = 0; i < args->count; i++) {
+        const bool pattern = cluster_units_is_pattern(args->items[i]);
+        _cleanup_(strlist_done) struct strlist found = {0};
+        size_t count = 0;
+        int r = cluster_units_resolve(s, args->items[i], &found, err);
+
+        if (r == 0 && meant != CLUSTER_UNITS_ALL && !pattern)
+            r = cluster_units_expand_templates(s, &found, err);
+        if (r < 0)
+            return r;
+        for (size_t j = 0; j < found.count; j++) {
+            if (pattern && !is_meant(s, found.items[j], meant))
+                continue;
+            count++;
+            if (!strlist_has(names, found.items[j]))
+                strlist_add(names, found.items[j]);
+        }
+        if (count == 0)
+            cluster_units_say_none(s->ctl, args->items[i]);
+    }
+    return 0;
+}
+
+bool cluster_units_matches(const struct strlist *args, const char *name)
+{
+    _cleanup_(freep) char *template = unit_name_template(name);
+
+    for (size_t i = 0; i < args->count; i++) {
+        _cleanup_(freep) char *mangled = unit_name_mangle(args->items[i]);
+
+        if (template != NULL && streq(mangled, template))
+            return true;
+        if (cluster_units_is_pattern(args->items[i]) ? matches(args->items[i], name) : streq(mangled, name))
+            return true;
+    }
+    return args->count == 0;
+}
+
+bool cluster_units_add_replicas(const json_t *template, struct strlist *names)
+{
+    const json_t *name;
+    size_t i;
+
+    json_array_foreach (json_object_get(template, "replicaUnits"), i, name)
+        if (json_is_string(name) && !strlist_has(names, json_string_value(name)))
+            strlist_add(names, json_string_value(name));
+    return json_object_get(template, "replicas") != NULL;
+}
+
+int cluster_units_expand_templates(struct cluster_units *s, struct strlist *names, struct err *err)
+{
+    struct strlist expanded = {0};
+    int r = 0;
+
+    for (size_t i = 0; i < names->count && r == 0; i++) {
+        const json_t *unit = NULL;
+
+        if (unit_name_is_template(names->items[i]))
+            r = cluster_units_get(s, names->items[i], &unit, err);
+        if (r == 0 && json_object_get(unit, "replicas") != NULL) {
+            cluster_units_add_replicas(unit, &expanded);
+            if (json_array_size(json_object_get(unit, "replicaUnits")) == 0)
+                print_error("%s has no replicas now", names->items[i]);
+        } else if (!strlist_has(&expanded, names->items[i]))
+            strlist_add(&expanded, names->items[i]);
+    }
+    strlist_done(names);
+    *names = expanded;
+    return r;
+}
+
+struct unit_file *cluster_units_options(const json_t *unit)
+{
+    struct unit_file *file = unit_file_new();
+    const json_t *option;
+    size_t i;
+
+    json_array_foreach (json_object_get(unit, "options"), i, option)
+        unit_file_add(file, ctl_api_text(option, "section"), ctl_api_text(option, "name"),
+                      ctl_api_text(option, "value"));
+    return file;
+}
+
+json_t *cluster_units_write_options(const struct unit_file *file)
+{
+    json_t *options = json_array();
+
+    for (size_t i = 0; i < file->count; i++)
+        json_array_append_new(options,
+                              json_pack("{s:s, s:s, s:s}", "section", file->options[i].section, "name",
+                                        file->options[i].name, "value", file->options[i].value));
+    return options;
+}
+
+void cluster_units_hash(const json_t *unit, char ret[static UNIT_HASH_SIZE])
+{
+    const char *hash = ctl_api_text(unit, "hash");
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    _cleanup_(freep) char *text = NULL;
+    size_t size;
+
+    if (strlen(hash) == UNIT_HASH_SIZE - 1) {
+        memcpy(ret, hash, UNIT_HASH_SIZE);
+        return;
+    }
+    file = cluster_units_options(unit);
+    text = unit_file_serialize(file, &size);
+    unit_hash(text, size, ret);
+}
+
+bool cluster_units_is_global(const json_t *unit)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = cluster_units_options(unit);
+    _cleanup_(requirements_freep) struct requirements *r = requirements_new(file, NULL);
+
+    return r->global;
+}
+
+json_t *cluster_units_labels(const json_t *entity)
+{
+    const json_t *sent = json_object_get(entity, "labels");
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    _cleanup_(requirements_freep) struct requirements *r = NULL;
+    const struct label_list *labels;
+    json_t *object;
+
+    if (json_object_get(entity, "options") == NULL)
+        return json_is_object(sent) ? json_deep_copy(sent) : json_object();
+    /* An older server sends a unit's labels only as an option. */
+    file = cluster_units_options(entity);
+    r = requirements_new(file, ctl_api_text(entity, "name"));
+    labels = &r->placement.labels;
+    object = json_object();
+    for (size_t i = 0; i < labels->count; i++)
+        json_object_set_new(object, labels->items[i].key, json_string(labels->items[i].value));
+    return object;
+}
+
+bool cluster_units_has_labels(const struct ctl *ctl, const json_t *entity)
+{
+    _cleanup_(json_decrefp) json_t *labels = ctl->selector.count > 0 ? cluster_units_labels(entity) : NULL;
+
+    return labels_fit(ctl, labels);
+}

@@ -1,0 +1,153 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/changes/local_files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <jansson.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/alloc.h"
+#include "base/str.h"
+#include "fleetctl/output/output.h"
+#include "units/reading.h"
+#include "units/requirements.h"
+
+void local_file_free(struct local_file *s)
+{
+    if (s == NULL)
+        return;
+    unit_file_free(s->file);
+    unit_warnings_done(&s->notes);
+    free(s->path);
+    free(s);
+}
+
+/* Reads at most one byte more than the limit, which shows that a file is too large. */
+static int read_text(const char *path, char **ret, size_t *ret_size, struct err *err)
+{
+    _cleanup_(closep) int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC); /* A FIFO would block. */
+    _cleanup_(fclosep) FILE *f = NULL;
+    _cleanup_(freep) char *text = NULL;
+    size_t size;
+
+    if (fd < 0 && (errno == ENOENT || errno == ENOTDIR))
+        return -ENOENT;
+    if (fd < 0 || (f = fdopen(fd, "r")) == NULL)
+        return err_set(err, -EIO, "%s", strerror(errno));
+    (void)TAKE_FD(fd); /* 'f' owns it now. */
+    text = xmalloc(UNIT_FILE_SIZE_MAX + 1);
+    size = fread(text, 1, UNIT_FILE_SIZE_MAX + 1, f);
+    if (ferror(f))
+        return err_set(err, -EIO, "%s", strerror(errno));
+    *ret = TAKE_PTR(text);
+    *ret_size = size;
+    return 0;
+}
+
+/* JSON, which the API uses, can carry nothing else. */
+static int check_utf8(const struct unit_file *file, struct err *err)
+{
+    for (size_t i = 0; i < file->count; i++) {
+        const struct unit_option *option = &file->options[i];
+        _cleanup_(json_decrefp) json_t *packed =
+            json_pack("[sss]", option->section, option->name, option->value);
+
+        if (packed == NULL)
+            return err_set(err, -EINVAL,
+                           "the option \"%s\" of section \"%s\" is not valid UTF-8: save the file as UTF-8",
+                           option->name, option->section);
+    }
+    return 0;
+}
+
+int local_file_check(const struct local_file *s, const char *name, struct err *err)
+{
+    const struct unit_file *file = s->file;
+    _cleanup_(requirements_freep) struct requirements *requirements = NULL, *own = NULL;
+    int r;
+
+    if (file->count == 0 && s->notes.count > 0) {
+        _cleanup_(freep) char *note = unit_warning_text(&s->notes.items[0]);
+
+        return err_set(err, -EINVAL, "%s", note);
+    }
+    if (file->count == 0)
+        return err_set(err, -EINVAL, "there is no option in it: this is no unit file");
+    r = unit_file_check(file, err);
+    if (r == 0)
+        r = check_utf8(file, err);
+    if (r < 0)
+        return r;
+    requirements = requirements_new(file, NULL);
+    r = requirements_check(requirements, err);
+    if (r == 0 && requirements->stop_ms > 0)
+        r = requirements_check_leased_name(name, err);
+    if (r < 0 || !requirements->service.announces)
+        return r;
+    own = requirements_new(file, name);
+    return service_check_unit(&own->service, name, err);
+}
+
+int local_file_read(const char *path, struct local_file **ret, struct err *err)
+{
+    _cleanup_(local_file_freep) struct local_file *s = NULL;
+    _cleanup_(freep) char *text = NULL, *stored = NULL;
+    size_t size;
+    int r;
+
+    r = read_text(path, &text, &size, err);
+    if (r < 0)
+        return r;
+    s = NEW0(struct local_file);
+    s->path = xstrdup(path);
+    r = unit_file_read(text, size, &s->file, &s->notes, err);
+    if (r < 0)
+        return r;
+    stored = unit_file_serialize(s->file, &size);
+    unit_hash(stored, size, s->hash);
+    *ret = TAKE_PTR(s);
+    return 0;
+}
+
+void local_file_print_warnings(const struct unit_warnings *warnings, const char *subject)
+{
+    for (size_t i = 0; i < warnings->count; i++) {
+        _cleanup_(freep) char *text = unit_warning_text(&warnings->items[i]);
+
+        print_error("WARNING: %s: %s", subject, text);
+    }
+}
+
+void local_file_warn(const struct local_file *s, const char *subject, const char *name)
+{
+    struct unit_warnings warnings = {0};
+
+    local_file_print_warnings(&s->notes, subject);
+    unit_warnings_find(s->file, name, &warnings);
+    local_file_print_warnings(&warnings, subject);
+    unit_warnings_done(&warnings);
+}
+
+char *local_file_template_path(const char *path, const char *template_name)
+{
+    const char *slash = strrchr(path, '/');
+
+    return xasprintf("%.*s%s", slash != NULL ? (int)(slash + 1 - path) : 0, path, template_name);
+}
+
+char *local_file_misnamed(const char *path)
+{
+    const size_t size = strlen(path) - (str_has_suffix(path, ".service") ? strlen(".service") : 0);
+    _cleanup_(freep) char *file = xstrndup(path, size);
+    struct stat st;
+
+    if (size == strlen(path) || stat(file, &st) < 0 || !S_ISREG(st.st_mode))
+        return xstrdup("");
+    return xasprintf(": %s is there, but the name of a unit's file ends in .service, .timer or another type",
+                     file);
+}

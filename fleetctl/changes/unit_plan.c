@@ -1,0 +1,367 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/changes/unit_plan.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetctl/output/output.h"
+#include "units/name.h"
+#include "units/requirements.h"
+
+static void item_done(struct unit_plan_item *item)
+{
+    free(item->name);
+    free(item->path);
+    free(item->template_name);
+    free(item->template_path);
+    local_file_free(item->local);
+    local_file_free(item->local_template);
+}
+
+void unit_plan_done(struct unit_plan *c)
+{
+    for (size_t i = 0; i < c->count; i++)
+        item_done(&c->items[i]);
+    free(c->items);
+    change_guard_done(&c->guard);
+    cluster_units_done(&c->stored);
+    json_decref(c->changes);
+    strlist_done(&c->notes);
+    strlist_done(&c->news);
+}
+
+static void __attribute__((format(printf, 2, 3))) say(struct strlist *lines, const char *format, ...)
+{
+    va_list ap;
+
+    va_start(ap, format);
+    strlist_take(lines, xvasprintf(format, ap));
+    va_end(ap);
+}
+
+/* ---- local files ---- */
+
+static int read_source(const char *path, const char *name, struct local_file **ret, struct err *err)
+{
+    _cleanup_(local_file_freep) struct local_file *source = NULL;
+    int r = local_file_read(path, &source, err);
+
+    if (r < 0)
+        return r == -ENOENT ? 0 : err_prefix(err, r, "failed getting Unit(%s) from file", path);
+    r = local_file_check(source, name, err);
+    if (r < 0)
+        return err_prefix(err, r, "%s", path);
+    *ret = TAKE_PTR(source);
+    return 0;
+}
+
+static bool file_has_replicas(const struct unit_file *file)
+{
+    _cleanup_(requirements_freep) struct requirements *r = requirements_new(file, NULL);
+
+    return r->has_replicas;
+}
+
+static int refuse_template(const char *name, struct err *err)
+{
+    return err_set(
+        err, -EINVAL,
+        "cannot activate template \"%s\": name an instance, such as %.*s1%s, or set Replicas= in its "
+        "[X-Fleet] section",
+        name, (int)(strchr(name, '@') + 1 - name), name, strrchr(name, '.'));
+}
+
+static int read_item(const struct unit_plan *c, struct unit_plan_item *item, struct err *err)
+{
+    int r = unit_name_check(item->name, err);
+
+    if (r < 0)
+        return err_prefix(err, r, "unit \"%s\"", item->name);
+    r = read_source(item->path, item->name, &item->local, err);
+    if (r < 0)
+        return r;
+    item->template_name = unit_name_template(item->name);
+    if (item->template_name == NULL)
+        return 0;
+    item->template_path = local_file_template_path(item->path, item->template_name);
+    /* The template is not used if the instance has its own file, so errors in it do not matter. */
+    return item->local != NULL
+               ? 0
+               : read_source(item->template_path, item->template_name, &item->local_template, err);
+}
+
+/* Warns once for each file, even if several instances share a template. */
+static void warn_of_item(const struct unit_plan *c, size_t index)
+{
+    const struct unit_plan_item *item = &c->items[index];
+    const struct local_file *source = item->local != NULL ? item->local : item->local_template;
+    const char *name = item->local != NULL ? item->name : item->template_name;
+    _cleanup_(freep) char *subject = xasprintf("Unit %s", name);
+
+    if (source == NULL)
+        return;
+    for (size_t i = 0; item->local == NULL && i < index; i++)
+        if (c->items[i].local == NULL && c->items[i].local_template != NULL &&
+            streq(c->items[i].template_path, item->template_path))
+            return;
+    local_file_warn(source, subject, name);
+}
+
+static const struct unit_plan_item *find_item(const struct unit_plan *c, const char *name)
+{
+    for (size_t i = 0; i < c->count; i++)
+        if (streq(c->items[i].name, name))
+            return &c->items[i];
+    return NULL;
+}
+
+/* Adds the unit that 'arg' names, unless it is there already. */
+static int add_item(struct unit_plan *c, const char *arg, struct err *err)
+{
+    struct unit_plan_item item = {.path = unit_name_mangle_path(arg), .name = unit_name_mangle(arg)};
+    const struct unit_plan_item *same = find_item(c, item.name);
+    int r = 0;
+
+    if (same != NULL) {
+        if (!streq(same->path, item.path))
+            r = err_set(err, -EINVAL, "%s and %s are both unit %s", same->path, item.path, item.name);
+        item_done(&item);
+        return r;
+    }
+    GROW(c->items, c->capacity, c->count + 1);
+    c->items[c->count++] = item;
+    return read_item(c, &c->items[c->count - 1], err);
+}
+
+int unit_plan_read(struct unit_plan *c, const struct strlist *args)
+{
+    int result = 0;
+
+    for (size_t i = 0; i < args->count; i++) {
+        struct err err = {0};
+        int r = add_item(c, args->items[i], &err);
+
+        if (r < 0) {
+            ctl_fail(&err, r, "Error creating units");
+            result = -EINVAL;
+        }
+    }
+    for (size_t i = 0; i < c->count && result == 0; i++)
+        warn_of_item(c, i);
+    return result;
+}
+
+/* ---- changes ---- */
+
+/* Adds a change for 'item'. Without a 'file' the stored content stays; a new instance uses the stored
+ * template. */
+static json_t *add_change(struct unit_plan *c, const struct unit_plan_item *item,
+                          const struct unit_file *file)
+{
+    json_t *change = json_object();
+
+    json_object_set_new(change, "name", json_string(item->name));
+    json_object_set_new(change, "desiredState", json_string(unit_state_to_string(c->desired)));
+    if (file != NULL)
+        json_object_set_new(change, "options", cluster_units_write_options(file));
+    json_array_append_new(c->changes, change);
+    return change;
+}
+
+static bool file_is_global(const struct unit_file *file)
+{
+    _cleanup_(requirements_freep) struct requirements *r = requirements_new(file, NULL);
+
+    return r->global;
+}
+
+/* Plans a unit that is not stored: from its own file, the stored template, or the local template, in this
+ * order. */
+static int plan_new(struct unit_plan *c, struct unit_plan_item *item, struct err *err)
+{
+    const struct local_file *source = item->local;
+    const json_t *template = NULL;
+    char hash[UNIT_HASH_SIZE];
+    int r;
+
+    if (source == NULL && item->template_name != NULL) {
+        r = cluster_units_get(&c->stored, item->template_name, &template, err);
+        if (r < 0)
+            return err_prefix(err, r, "error retrieving Unit(%s) from Registry", item->template_name);
+        if (template == NULL)
+            source = item->local_template;
+    }
+    if (source == NULL && template == NULL && item->template_name != NULL)
+        return err_set(
+            err, -ENXIO,
+            "failed getting Unit(%s) from template: unable to find template Unit(%s) in Registry or "
+            "on filesystem",
+            item->path, item->template_name);
+    if (source == NULL && template == NULL) {
+        _cleanup_(freep) char *misnamed = local_file_misnamed(item->path);
+
+        return err_set(err, -ENXIO, "unable to find Unit(%s) in Registry or on filesystem%s", item->name,
+                       misnamed);
+    }
+
+    item->created = true;
+    item->global = source != NULL ? file_is_global(source->file) : cluster_units_is_global(template);
+    json_object_set_new(add_change(c, item, source != NULL ? source->file : NULL), "ifAbsent", json_true());
+    if (template == NULL || item->local_template == NULL)
+        return 0;
+    cluster_units_hash(template, hash);
+    if (!streq(hash, item->local_template->hash))
+        say(&c->notes,
+            "WARNING: Unit %s in registry differs from local template unit file %s. Add --replace to "
+            "override.",
+            item->template_name, item->local_template->path);
+    return 0;
+}
+
+/* Whether this verb may replace a unit in that state. */
+static bool may_replace(const struct unit_plan *c, const char *state_text)
+{
+    enum unit_state state;
+
+    return unit_state_from_string(state_text, &state, NULL) < 0 || state <= c->desired;
+}
+
+/* A job that has finished is inactive, but it was launched. */
+static bool has_wanted_state(const struct unit_plan *c, const json_t *unit)
+{
+    return streq(ctl_api_text(unit, "desiredState"), unit_state_to_string(c->desired)) ||
+           (c->desired == UNIT_STATE_LAUNCHED && ctl_api_text(unit, "result")[0] != '\0');
+}
+
+static void plan_same(struct unit_plan *c, struct unit_plan_item *item, const json_t *unit)
+{
+    json_t *change;
+
+    item->global = cluster_units_is_global(unit);
+    if (c->desired == UNIT_STATE_INACTIVE)
+        return; /* submit does not change a stored unit. */
+    if (item->changed && has_wanted_state(c, unit))
+        return; /* Most likely an earlier try has done it. A job must not run twice. */
+    change = add_change(c, item, NULL);
+    /* As with systemctl, "start" starts the unit even if it has failed or was stopped. */
+    if (c->desired == UNIT_STATE_LAUNCHED)
+        json_object_set_new(change, "again", json_true());
+}
+
+/* A template has the content of a paused rollout, although some of its replicas do not. */
+static void note_paused_rollout(struct unit_plan *c, const char *name, const json_t *unit)
+{
+    _cleanup_(json_decrefp) json_t *rollout = NULL;
+
+    if (json_object_get(unit, "replicas") != NULL &&
+        ctl_api_get(c->ctl->api, "rollouts", name, &rollout, NULL) >= 0 &&
+        streq(ctl_api_text(rollout, "state"), "paused"))
+        say(&c->notes,
+            "WARNING: the rollout of unit %s is paused, so its replicas keep the content that they have "
+            "(to go on: fleetctl resume %s)",
+            name, name);
+}
+
+/* Plans --replace: the unit gets the content of its own file, the local template, or the stored template. */
+static int plan_replace(struct unit_plan *c, struct unit_plan_item *item, const json_t *unit,
+                        const char *old_hash, struct err *err)
+{
+    const struct local_file *source = item->local != NULL ? item->local : item->local_template;
+    _cleanup_(unit_file_freep) struct unit_file *template_file = NULL;
+    const json_t *template = NULL;
+    char hash[UNIT_HASH_SIZE];
+    int r;
+
+    if (source == NULL && item->template_name != NULL) {
+        r = cluster_units_get(&c->stored, item->template_name, &template, err);
+        if (r < 0)
+            return err_prefix(err, r, "error retrieving Unit(%s) from Registry", item->template_name);
+    }
+    if (source == NULL && template == NULL)
+        return err_set(err, -EINVAL, "there is nothing to replace Unit(%s) with: no local file %s",
+                       item->name, item->path);
+    if (source != NULL)
+        memcpy(hash, source->hash, sizeof hash);
+    else
+        cluster_units_hash(template, hash);
+    if (streq(hash, old_hash)) {
+        say(&c->news, "Found same Unit(%s) in Registry, nothing to do", item->name);
+        note_paused_rollout(c, item->name, unit);
+        plan_same(c, item, unit);
+        return 0;
+    }
+    if (!may_replace(c, ctl_api_text(unit, "desiredState"))) {
+        const char *state = ctl_api_text(unit, "desiredState");
+
+        say(&c->notes,
+            "Warning: can not replace Unit(%s) in state '%s', use the appropriate command (fleetctl %s "
+            "--replace %s)",
+            item->name, state, streq(state, "launched") ? "start" : "load", item->name);
+        plan_same(c, item, unit);
+        return 0;
+    }
+    if (source == NULL)
+        template_file = cluster_units_options(template);
+    item->created = true;
+    item->global = file_is_global(source != NULL ? source->file : template_file);
+    json_object_set_new(add_change(c, item, source != NULL ? source->file : template_file), "ifHash",
+                        json_string(old_hash));
+    return 0;
+}
+
+static int plan_item(struct unit_plan *c, struct unit_plan_item *item, struct err *err)
+{
+    const struct local_file *source = item->local != NULL ? item->local : item->local_template;
+    const json_t *unit;
+    char hash[UNIT_HASH_SIZE];
+    int r;
+
+    item->created = false;
+    r = cluster_units_get(&c->stored, item->name, &unit, err);
+    if (r < 0)
+        return err_prefix(err, r, "error retrieving Unit(%s) from Registry", item->name);
+    item->changed = change_guard_has_changed(&c->guard, item->name, unit);
+    if (unit == NULL && c->desired != UNIT_STATE_INACTIVE && unit_name_is_template(item->name) &&
+        source != NULL && !file_has_replicas(source->file))
+        return refuse_template(item->name, err);
+    if (unit == NULL)
+        return plan_new(c, item, err);
+    if (c->desired != UNIT_STATE_INACTIVE && unit_name_is_template(item->name) &&
+        json_object_get(unit, "replicas") == NULL &&
+        !(c->ctl->options.replace && source != NULL && file_has_replicas(source->file)))
+        return refuse_template(item->name, err);
+    cluster_units_hash(unit, hash);
+    if (c->ctl->options.replace)
+        return plan_replace(c, item, unit, hash, err);
+    if (source != NULL && !streq(source->hash, hash))
+        say(&c->notes,
+            "WARNING: Unit %s in registry differs from local %sunit file %s. Add --replace to override.",
+            item->name, source == item->local ? "" : "template ", source->path);
+    plan_same(c, item, unit);
+    return 0;
+}
+
+int unit_plan_compute(struct unit_plan *c, struct err *err)
+{
+    int r;
+
+    cluster_units_done(&c->stored);
+    strlist_done(&c->notes);
+    strlist_done(&c->news);
+    json_decref(c->changes);
+    c->changes = json_array();
+    r = cluster_units_init(&c->stored, c->ctl, c->count, err);
+    for (size_t i = 0; i < c->count && r == 0; i++) {
+        const size_t before = json_array_size(c->changes);
+
+        r = plan_item(c, &c->items[i], err);
+        if (r == 0 && c->items[i].changed && json_array_size(c->changes) > before)
+            r = change_guard_check(&c->guard, c->items[i].name, err);
+    }
+    return r;
+}

@@ -1,0 +1,482 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/client/api.h"
+
+#include <assert.h>
+#include <curl/curl.h>
+#include <errno.h>
+#include <grp.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/log.h"
+#include "base/str.h"
+#include "fleetctl/client/certificates.h"
+#include "fleetctl/client/endpoint.h"
+#include "fleetctl/client/tunnel.h"
+
+#define API_PREFIX "fleet/v1/"
+#define LOGIN_MS   60000 /* Added for the first request through a tunnel: for a password. */
+
+struct ctl_api {
+    CURL *easy;
+    CURLM *multi; /* Makes a wait interruptible. */
+    struct curl_slist *headers;
+    const char *unsent; /* The rest of the body; borrowed until the call ends. */
+    struct endpoint endpoint;
+    struct certificates certificates; /* For https. */
+    struct tunnel *tunnel;            /* NULL: none. */
+    bool logged_in;                   /* The tunnel has worked. */
+    bool answered;                    /* An earlier request has got an answer. */
+    const struct ctl_options *options;
+    int interrupt_fd;
+    struct strbuf reply; /* For the present call. */
+    bool reply_too_large;
+    char error[CURL_ERROR_SIZE];
+};
+
+/* ---- set-up ---- */
+
+static bool given(const char *text)
+{
+    return text != NULL && text[0] != '\0';
+}
+
+static size_t on_reply(char *bytes, size_t size, size_t count, void *data)
+{
+    struct ctl_api *api = data;
+
+    size *= count;
+    if (size > API_REPLY_MAX - api->reply.size) {
+        api->reply_too_large = true;
+        return CURL_WRITEFUNC_ERROR;
+    }
+    strbuf_add_bytes(&api->reply, bytes, size);
+    return size;
+}
+
+static void prepare_handles(struct ctl_api *api)
+{
+    static const char *const headers[] = {"Content-Type: application/json", "Accept: application/json",
+                                          "Expect:"};
+
+    curl_global_init(CURL_GLOBAL_DEFAULT);
+    api->easy = curl_easy_init();
+    api->multi = curl_multi_init();
+    assert(api->easy != NULL && api->multi != NULL);
+    for (size_t i = 0; i < ARRAY_SIZE(headers); i++)
+        api->headers = curl_slist_append(api->headers, headers[i]);
+}
+
+int ctl_api_new(const struct ctl_options *o, struct ctl_api **ret, struct err *err)
+{
+    _cleanup_(ctl_api_freep) struct ctl_api *api = NEW0(struct ctl_api);
+    int r;
+
+    api->options = o;
+    api->interrupt_fd = -1;
+    api->certificates = (struct certificates){.fds = {-1, -1, -1}};
+    if (!streq(o->driver, OPTIONS_DRIVER))
+        return err_set(err, -EINVAL, "unrecognized driver \"%s\" (there is API only, the default)",
+                       o->driver);
+    r = endpoint_parse(o->endpoint, &api->endpoint, err);
+    if (r == 0 && api->endpoint.tls)
+        r = certificates_load(o, &api->certificates, err);
+    if (r == 0 && given(o->tunnel))
+        r = tunnel_new(o, &api->endpoint, &api->tunnel, err);
+    if (r < 0)
+        return r;
+    if (api->tunnel != NULL) {
+        char *where = xasprintf("%s through %s", api->endpoint.where, o->tunnel);
+
+        free(api->endpoint.where);
+        api->endpoint.where = where;
+    }
+    prepare_handles(api);
+    *ret = TAKE_PTR(api);
+    return 0;
+}
+
+void ctl_api_free(struct ctl_api *api)
+{
+    if (api == NULL)
+        return;
+    if (api->easy != NULL) {
+        curl_easy_cleanup(api->easy);
+        curl_multi_cleanup(api->multi); /* Closes the connection. */
+        curl_slist_free_all(api->headers);
+        curl_global_cleanup();
+    }
+    tunnel_free(api->tunnel);
+    certificates_done(&api->certificates);
+    strbuf_done(&api->reply);
+    endpoint_done(&api->endpoint);
+    free(api);
+}
+
+void ctl_api_set_interrupt(struct ctl_api *api, int fd)
+{
+    api->interrupt_fd = fd;
+}
+
+/* ---- errors ---- */
+
+static bool is_write(const char *method, const char *path)
+{
+    static const char *const reads[] = {"wait", "statuses", "journals",
+                                        "properties"}; /* They read, although they have a body. */
+
+    return STR_INDEX(reads, path) < 0 && !streq(method, "GET");
+}
+
+/* Whether a repeated command may act on units again: an order, a restart, a start, which runs a finished job
+ * again, or a rollback to the previous content, which would undo the first one. */
+static bool does_it_twice(const char *path, const json_t *body)
+{
+    const json_t *first = json_array_get(json_object_get(body, "units"), 0);
+
+    return streq(path, "orders") || json_is_true(json_object_get(first, "restart")) ||
+           (streq(ctl_api_text(first, "desiredState"), "launched") &&
+            !json_is_true(json_object_get(first, "apply"))) ||
+           (streq(ctl_api_text(body, "action"), "rollback") && json_object_get(body, "toRevision") == NULL);
+}
+
+/* Explains which group may use the socket. systemd-sysusers creates it, but may not have run since fleet
+ * was installed. */
+static char *who_may(const char *socket)
+{
+    struct stat st;
+    const struct group *group = stat(socket, &st) == 0 && st.st_gid != 0 ? getgrgid(st.st_gid) : NULL;
+
+    if (group == NULL)
+        return xstrdup(
+            "Only root and the group of the socket may use it. It has none yet: run systemd-sysusers, "
+            "and then systemctl reload fleetd");
+    return xasprintf("Only root and the group of the socket may use it: usermod -aG %s USER", group->gr_name);
+}
+
+static int no_connection(struct ctl_api *api, struct err *err)
+{
+    _cleanup_(freep) char *who = NULL;
+    const char *advice = api->endpoint.socket != NULL ? "Is fleetd running? (systemctl status fleetd)"
+                                                      : "Is fleetd running there, and its api_listen set?";
+    const char *why = api->error[0] != '\0' ? api->error : "no connection";
+    long code = 0;
+
+    curl_easy_getinfo(api->easy, CURLINFO_OS_ERRNO, &code);
+    if (code != 0)
+        why = strerror((int)code);
+    if ((code == EACCES || code == EPERM) && api->endpoint.socket != NULL)
+        advice = who = who_may(api->endpoint.socket);
+    return err_set(err, -ENOTCONN, "cannot reach fleetd at %s: %s. %s", api->endpoint.where, why, advice);
+}
+
+/* The text for a broken connection. If ssh was the cause, it has written the reason to stderr. */
+static int broken_connection(struct ctl_api *api, CURLcode code, const char *unknown, struct err *err)
+{
+    const char *why = api->tunnel != NULL ? tunnel_trouble(api->tunnel) : NULL;
+
+    if (why != NULL && !api->logged_in)
+        return err_set(err, -ENOTCONN, "cannot reach fleetd at %s: %s%s", api->endpoint.where, why, unknown);
+    if (why == NULL)
+        why = api->error[0] != '\0' ? api->error : curl_easy_strerror(code);
+    return err_set(err, -ENOTCONN, "the connection to fleetd at %s broke before there was an answer (%s)%s",
+                   api->endpoint.where, why, unknown);
+}
+
+/* The server's certificate is another cluster's or has another name, or somebody intercepts the
+ * connection. */
+static int not_trusted(struct ctl_api *api, struct err *err)
+{
+    const struct certificates *certificates = &api->certificates;
+
+    if (certificates->authorities != NULL && !given(api->options->ca_file))
+        return err_set(
+            err, -ENOTCONN,
+            "the certificate of %s is not to be trusted by the authorities in %s: %s. Is it a host "
+            "of another cluster, or known to its cluster by another name?",
+            api->endpoint.where, certificates->file, api->error);
+    return err_set(err, -ENOTCONN,
+                   "the certificate of %s is not to be trusted: %s (--ca-file says who signs it)",
+                   api->endpoint.where, api->error);
+}
+
+/* The server has refused the client's certificate. In TLS 1.3 it checks the certificate after the client's
+ * part of the handshake, so its alert arrives instead of an answer. */
+static int turned_away(struct ctl_api *api, struct err *err)
+{
+    const struct certificates *certificates = &api->certificates;
+
+    if (certificates->file == NULL)
+        return err_set(err, -ENOTCONN,
+                       "fleetd at %s has ended the connection (%s): it wants to see a client's certificate. "
+                       "--cert-file names one; an administrator makes one by \"fleetctl client-cert\"",
+                       api->endpoint.where, api->error);
+    return err_set(
+        err, -ENOTCONN,
+        "fleetd at %s has ended the connection (%s): it does not take the certificate in %s. Is it of "
+        "another cluster? Its journal says why",
+        api->endpoint.where, api->error, certificates->file);
+}
+
+/* Whether the server has closed the connection during the handshake, because of the client's certificate. */
+static bool was_closed(struct ctl_api *api)
+{
+    long code = 0;
+
+    curl_easy_getinfo(api->easy, CURLINFO_OS_ERRNO, &code);
+    return code == EPIPE || code == ECONNRESET;
+}
+
+/* Translates curl's errors. */
+static int transport_error(struct ctl_api *api, CURLcode code, const char *method, const char *path,
+                           const json_t *body, uint64_t timeout_ms, struct err *err)
+{
+    const char *where = api->endpoint.where;
+    const char *unknown = !is_write(method, path) ? ""
+                          : does_it_twice(path, body)
+                              ? "; the outcome is unknown"
+                              : "; the outcome is unknown, and it is safe to repeat the command";
+
+    if (api->reply_too_large)
+        return err_set(err, -EBADMSG, "the answer of fleetd at %s is larger than %d MiB", where,
+                       API_REPLY_MAX / 1024 / 1024);
+    switch (code) {
+    case CURLE_COULDNT_CONNECT:
+    case CURLE_COULDNT_RESOLVE_HOST: return no_connection(api, err);
+    case CURLE_URL_MALFORMAT: return err_set(err, -EINVAL, "\"%s\" is not a URL: %s", where, api->error);
+    case CURLE_PEER_FAILED_VERIFICATION: return not_trusted(api, err);
+    case CURLE_SSL_CACERT_BADFILE:
+    case CURLE_SSL_CERTPROBLEM:
+    case CURLE_SSL_CONNECT_ERROR:
+        if (code == CURLE_SSL_CONNECT_ERROR && was_closed(api) && api->tunnel == NULL)
+            return turned_away(api, err);
+        return err_set(err, -ENOTCONN, "no TLS with %s: %s", where, api->error);
+    case CURLE_RECV_ERROR:
+    case CURLE_SEND_ERROR:
+        if (api->endpoint.tls && !api->answered && api->tunnel == NULL)
+            return turned_away(api, err);
+        return broken_connection(api, code, unknown, err);
+    case CURLE_OPERATION_TIMEDOUT:
+        return err_set(err, -ETIMEDOUT, "no answer from fleetd at %s within %.1f s%s", where,
+                       (double)timeout_ms / 1000, unknown);
+    case CURLE_WEIRD_SERVER_REPLY:
+    case CURLE_UNSUPPORTED_PROTOCOL:
+    case CURLE_HTTP2:
+        return err_set(err, -EBADMSG, "what answers at %s does not speak HTTP: %s", where, api->error);
+    default: return broken_connection(api, code, unknown, err);
+    }
+}
+
+bool ctl_api_is_unanswered(int r)
+{
+    return r == -EINPROGRESS || r == -ENOTCONN || r == -ETIMEDOUT;
+}
+
+static int status_errno(long status)
+{
+    switch (status) {
+    case 404: return -ENOENT;
+    case 409: return -EEXIST;
+    case 503: return -EAGAIN;
+    case 504: return -EINPROGRESS;
+    default: return status >= 400 && status < 500 ? -EINVAL : -EIO;
+    }
+}
+
+static int status_error(struct ctl_api *api, long status, const json_t *reply, const char *method,
+                        const char *path, struct err *err)
+{
+    const char *message = ctl_api_text(json_object_get(reply, "error"), "message");
+
+    if (status == 405 && streq(method, "POST") && streq(path, "units"))
+        return err_set(
+            err, status_errno(status),
+            "the server at %s is that of the first fleet, where this fleetctl can only read: change"
+            " units there with the fleetctl of that version",
+            api->endpoint.where);
+    if (message[0] != '\0')
+        return err_set(err, status_errno(status), "%s", message);
+    return err_set(err, status_errno(status), "fleetd at %s answered %s /" API_PREFIX "%s with status %ld",
+                   api->endpoint.where, method, path, status);
+}
+
+/* ---- calls ---- */
+
+static void set_way(struct ctl_api *api)
+{
+    const struct certificates *certificates = &api->certificates;
+    CURL *easy = api->easy;
+
+    if (api->tunnel != NULL)
+        curl_easy_setopt(easy, CURLOPT_UNIX_SOCKET_PATH, tunnel_path(api->tunnel));
+    else if (api->endpoint.socket != NULL)
+        curl_easy_setopt(easy, CURLOPT_UNIX_SOCKET_PATH, api->endpoint.socket);
+    if (certificates->authorities != NULL) { /* Only these, not the system's. */
+        curl_easy_setopt(easy, CURLOPT_CAINFO, certificates->authorities);
+        curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
+    }
+    if (certificates->certificate != NULL) {
+        curl_easy_setopt(easy, CURLOPT_SSLCERT, certificates->certificate);
+        curl_easy_setopt(easy, CURLOPT_SSLKEY, certificates->key);
+    }
+}
+
+/* Gives the body to libcurl once. libcurl repeats a request itself if a kept connection ends without an
+ * answer, but not if it cannot read the body again. This is right, because the request may have changed
+ * something. */
+static size_t on_body(char *buffer, size_t size, size_t count, void *data)
+{
+    struct ctl_api *api = data;
+    const size_t part = strnlen(api->unsent, size * count);
+
+    memcpy(buffer, api->unsent, part);
+    api->unsent += part;
+    return part;
+}
+
+static void set_request(struct ctl_api *api, const char *method, const char *url, const char *body,
+                        uint64_t timeout_ms)
+{
+    CURL *easy = api->easy;
+
+    curl_easy_reset(easy); /* This keeps the connection. */
+    curl_easy_setopt(easy, CURLOPT_URL, url);
+    curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http,https");
+    curl_easy_setopt(easy, CURLOPT_PROXY, "");
+    curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
+    curl_easy_setopt(easy, CURLOPT_USERAGENT, "fleetctl/" PACKAGE_VERSION);
+    curl_easy_setopt(easy, CURLOPT_HTTPHEADER, api->headers);
+    curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, (long)timeout_ms);
+    curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, api->error);
+    curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_reply);
+    curl_easy_setopt(easy, CURLOPT_WRITEDATA, api);
+    curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, method);
+    set_way(api);
+    if (body != NULL) {
+        api->unsent = body;
+        curl_easy_setopt(easy, CURLOPT_POST, 1L);
+        curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)strlen(body));
+        curl_easy_setopt(easy, CURLOPT_READFUNCTION, on_body);
+        curl_easy_setopt(easy, CURLOPT_READDATA, api);
+    }
+    api->error[0] = '\0';
+    api->reply_too_large = false;
+    strbuf_done(&api->reply);
+}
+
+/* Like curl_easy_perform(), but also ends with -EINTR for an interrupt, or with the tunnel's error. */
+static int perform(struct ctl_api *api, CURLcode *ret, struct err *err)
+{
+    struct curl_waitfd interrupt = {.fd = api->interrupt_fd, .events = CURL_WAIT_POLLIN};
+    CURLMsg *message;
+    int running = 1, left, r = 0;
+
+    *ret = CURLE_OK;
+    curl_multi_add_handle(api->multi, api->easy);
+    while (r == 0) {
+        interrupt.revents = 0;
+        if (curl_multi_perform(api->multi, &running) != CURLM_OK || running == 0)
+            break;
+        if (api->tunnel != NULL)
+            r = tunnel_serve(api->tunnel, err);
+        if (r < 0)
+            break;
+        curl_multi_poll(api->multi, &interrupt, api->interrupt_fd >= 0, 1000, NULL);
+        if (interrupt.revents != 0)
+            r = -EINTR;
+    }
+    while ((message = curl_multi_info_read(api->multi, &left)) != NULL)
+        if (message->msg == CURLMSG_DONE)
+            *ret = message->data.result;
+    curl_multi_remove_handle(api->multi, api->easy);
+    return r;
+}
+
+static int take_reply(struct ctl_api *api, const char *method, const char *path, json_t **ret,
+                      struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *reply = NULL;
+    long status = 0;
+    curl_off_t took_us = 0;
+
+    curl_easy_getinfo(api->easy, CURLINFO_RESPONSE_CODE, &status);
+    curl_easy_getinfo(api->easy, CURLINFO_TOTAL_TIME_T, &took_us);
+    log_debug("%s /" API_PREFIX "%s: %ld, %zu bytes, %lld ms", method, path, status, api->reply.size,
+              (long long)took_us / 1000);
+    if (api->reply.size > 0)
+        reply = json_loadb(api->reply.text, api->reply.size, 0, NULL);
+    if (status < 200 || status > 299)
+        return status_error(api, status, reply, method, path, err);
+    if (api->reply.size > 0 && !json_is_object(reply))
+        return err_set(err, -EBADMSG,
+                       "the answer of fleetd at %s to %s /" API_PREFIX "%s is not a JSON object",
+                       api->endpoint.where, method, path);
+    if (ret != NULL)
+        *ret = TAKE_PTR(reply);
+    return 0;
+}
+
+/* Replaces the handle after a request whose body libcurl 8 could not send again: it remembers that, even
+ * after curl_easy_reset(), and every further request would fail. The multi handle keeps the connections. */
+static void renew_handle(struct ctl_api *api)
+{
+    curl_easy_cleanup(api->easy);
+    api->easy = curl_easy_init();
+    assert(api->easy != NULL);
+}
+
+int ctl_api_call(struct ctl_api *api, const char *method, const char *path, const json_t *body,
+                 uint64_t extra_ms, json_t **ret, struct err *err)
+{
+    _cleanup_(freep) char *url = xasprintf("%s" API_PREFIX "%s", api->endpoint.base, path);
+    _cleanup_(freep) char *text = body != NULL ? json_dumps(body, JSON_COMPACT) : NULL;
+    const uint64_t login_ms = api->tunnel != NULL && !api->logged_in ? LOGIN_MS : 0;
+    const uint64_t timeout_ms = api->options->request_timeout_ms + extra_ms + login_ms;
+    CURLcode code;
+    int r;
+
+    set_request(api, method, url, text, timeout_ms);
+    r = perform(api, &code, err);
+    if (r == 0 && code != CURLE_OK) {
+        r = transport_error(api, code, method, path, body, timeout_ms, err);
+        renew_handle(api);
+    }
+    if (r == 0) {
+        api->logged_in = api->answered = true;
+        r = take_reply(api, method, path, ret, err);
+    }
+    strbuf_done(&api->reply);
+    return r;
+}
+
+char *ctl_api_escape(const char *s)
+{
+    static const char plain[] = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ-._~";
+    struct strbuf b = {0};
+
+    for (; *s != '\0'; s++)
+        if (strchr(plain, *s) != NULL)
+            strbuf_add_bytes(&b, s, 1);
+        else
+            strbuf_addf(&b, "%%%02X", (unsigned char)*s);
+    return strbuf_take(&b);
+}
+
+int ctl_api_get(struct ctl_api *api, const char *resource, const char *name, json_t **ret, struct err *err)
+{
+    _cleanup_(freep) char *escaped = ctl_api_escape(name), *path = xasprintf("%s/%s", resource, escaped);
+
+    return ctl_api_call(api, "GET", path, NULL, 0, ret, err);
+}
+
+const char *ctl_api_text(const json_t *object, const char *key)
+{
+    const char *text = json_string_value(json_object_get(object, key));
+
+    return text != NULL ? text : "";
+}

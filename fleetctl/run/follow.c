@@ -1,0 +1,404 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/run/follow.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdio_ext.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/times.h"
+#include "fleetctl/output/output.h"
+#include "fleetctl/run/output.h"
+#include "fleetctl/wait/interrupt.h"
+#include "fleetctl/wait/wait.h"
+
+#define FIRST_NOTE_MS 3000 /* Then it says what a job waits for. */
+#define NOTE_MS       15000
+#define ROUND_MS      25000
+#define ANSWER_MS     15000 /* For the hosts' answers, besides that. */
+#define TROUBLE_MS    60000 /* Without an answer: for a new leader, or an upgrade of fleetd. */
+#define PAUSE_MS      300
+#define QUICK_MAX     5  /* Answers without news, one after the other, before it pauses. */
+#define GATHER_MS     20 /* With several jobs: lets more of them end for one answer. */
+#define NAMES_MAX     10 /* Of failed jobs. */
+
+struct follow {
+    const struct run_follow *run;
+    bool several;
+    struct strlist left; /* The jobs that have not ended. */
+    char *cursor;
+    json_t *told;   /* Job -> how many of its interrupted runs were told. */
+    char *reason;   /* Why a job waits, as it was told last; NULL: it was not. */
+    json_t *silent; /* Machine -> why it does not answer, as it was told. */
+    struct strlist failed;
+    size_t succeeded, failed_count;
+    uint64_t deadline_ms, note_ms;
+    uint64_t trouble_ms; /* Since when there is no answer; 0: there is one. */
+    int code;            /* Of a single job. */
+    bool is_storing;     /* say_storing() was called. */
+    unsigned quick;      /* Answers without news since the last one that had some. */
+};
+
+/* ---- what becomes of the jobs ---- */
+
+static const json_t *last_run(const json_t *unit)
+{
+    const json_t *runs = json_object_get(unit, "runs");
+
+    return json_array_get(runs, json_array_size(runs) - 1);
+}
+
+/* Says that a run was interrupted, and the command runs again. */
+static void say_interrupted(struct follow *f, const json_t *unit)
+{
+    const json_t *runs = json_object_get(unit, "runs"), *run;
+    const char *name = ctl_api_text(unit, "name");
+    const json_int_t told = json_integer_value(json_object_get(f->told, name));
+    size_t i;
+
+    json_array_foreach (runs, i, run) {
+        const json_int_t number = json_integer_value(json_object_get(run, "run"));
+        const bool last = i + 1 == json_array_size(runs) && ctl_api_text(unit, "result")[0] != '\0';
+
+        if (number <= told || last)
+            continue;
+        json_object_set_new(f->told, name, json_integer(number));
+        print_error("%s: %s on %s%s%s. It runs again", name, ctl_api_text(run, "result"),
+                    ctl_api_text(run, "hostname"), ctl_api_text(run, "reason")[0] != '\0' ? ": " : "",
+                    ctl_api_text(run, "reason"));
+    }
+}
+
+/* Says why a job does not run, but neither again and again nor for each job of many. */
+static void say_waiting(struct follow *f, const json_t *unit)
+{
+    const char *name = ctl_api_text(unit, "name"), *reason = ctl_api_text(unit, "reason");
+    const bool has_machine = ctl_api_text(unit, "machineID")[0] != '\0';
+
+    if ((has_machine && !json_is_true(json_object_get(unit, "waiting"))) || reason[0] == '\0' ||
+        now_ms() < f->note_ms)
+        return;
+    f->note_ms = now_ms() + NOTE_MS;
+    if (f->reason != NULL && streq(f->reason, reason))
+        return;
+    free(f->reason);
+    f->reason = xstrdup(reason);
+    print_error("%s waits%s: %s", name, has_machine ? "" : " for a machine", reason);
+}
+
+static int exit_of(const json_t *unit)
+{
+    const char *result = ctl_api_text(unit, "result");
+    const json_int_t status = json_integer_value(json_object_get(last_run(unit), "exitStatus"));
+
+    if (streq(result, "succeeded"))
+        return 0;
+    if (streq(result, "expired"))
+        return RUN_EXIT_LATE;
+    if (streq(result, "failed"))
+        return status > 0 && status < 256 ? (int)status : CTL_EXIT_FAILED;
+    return RUN_EXIT_FAILED;
+}
+
+static void say_time(const json_t *run)
+{
+    const json_int_t begin = json_integer_value(json_object_get(run, "begin")),
+                     end = json_integer_value(json_object_get(run, "end")),
+                     cpu = json_integer_value(json_object_get(run, "cpuUsec"));
+    _cleanup_(freep) char *runtime = duration_format(end > begin ? (uint64_t)(end - begin) : 0),
+                          *used = duration_format((uint64_t)cpu / 1000);
+
+    print_error("Service runtime: %s", runtime);
+    if (cpu > 0)
+        print_error("CPU time consumed: %s", used);
+}
+
+/* The exit statuses by which systemd says that it could not even start the command (systemd.exec(5)). */
+static const char *why_not_started(json_int_t status)
+{
+    static const struct {
+        json_int_t status;
+        const char *why;
+    } map[] = {
+        {200, "200/CHDIR: its working directory is missing there"},
+        {203, "203/EXEC: the program is missing there, or cannot be executed"},
+        {208, "208/STDIN: its standard input cannot be opened there"},
+        {216, "216/GROUP: the group is missing there"},
+        {217, "217/USER: the user is missing there"},
+        {226, "226/NAMESPACE: its sandbox cannot be made there"},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(map); i++)
+        if (map[i].status == status)
+            return map[i].why;
+    return NULL;
+}
+
+/* Says why a job has ended without a result, and returns the exit status. Only the history knows who or what
+ * has destroyed a unit. */
+static int say_cut_short(const struct follow *f, const json_t *unit)
+{
+    const char *name = ctl_api_text(unit, "name");
+    _cleanup_(json_decrefp) json_t *history = NULL;
+    struct err err = {0};
+    const bool gone = ctl_api_get(f->run->ctl->api, "history", f->run->unit, &history, &err) == -ENOENT;
+    const char *why = gone ? strstr(err.text, "it was destroyed") : NULL;
+
+    if (why == NULL)
+        why = gone || streq(ctl_api_text(unit, "state"), "gone") ? "it was destroyed"
+                                                                 : "somebody has stopped it";
+    print_error("%s has not ended by itself: %s", name, why);
+    return strstr(why, "(ExpireSec=") != NULL ? RUN_EXIT_LATE : RUN_EXIT_FAILED;
+}
+
+/* Says how a single job has ended. */
+static void say_ended(const struct follow *f, const json_t *unit)
+{
+    const char *result = ctl_api_text(unit, "result");
+    const json_t *run = last_run(unit);
+    const char *reason = ctl_api_text(run, "reason"), *host = ctl_api_text(run, "hostname"),
+               *not_started = why_not_started(json_integer_value(json_object_get(run, "exitStatus")));
+    const bool quiet = f->run->ctl->options.quiet;
+
+    if (not_started != NULL && streq(result, "failed"))
+        print_error("systemd could not start the command on %s: %s", host, not_started);
+    if (!quiet || streq(result, "expired"))
+        print_error("Finished with result: %s on %s%s%s", result, host, reason[0] != '\0' ? ": " : "",
+                    reason);
+    if (!quiet && run != NULL)
+        say_time(run);
+}
+
+static void take_ended(struct follow *f, const json_t *unit)
+{
+    const char *name = ctl_api_text(unit, "name");
+    _cleanup_(freep) char *instance = run_output_instance(name);
+    const int code = exit_of(unit);
+
+    strlist_remove(&f->left, name);
+    f->note_ms = now_ms() + NOTE_MS; /* It is going on. */
+    if (!f->several) {
+        f->code = code;
+        fflush(stdout);
+        if (ctl_api_text(unit, "result")[0] == '\0')
+            f->code = say_cut_short(f, unit);
+        else
+            say_ended(f, unit);
+        return;
+    }
+    if (code == 0) {
+        f->succeeded++;
+        return;
+    }
+    f->failed_count++;
+    if (f->failed.count < NAMES_MAX)
+        strlist_take(&f->failed, xasprintf("%s (%s)", instance, ctl_api_text(last_run(unit), "reason")));
+}
+
+/* Says once which machine does not answer: its output may be missing. */
+static void say_silent(struct follow *f, const json_t *machine)
+{
+    const char *id = ctl_api_text(machine, "machineID"), *error = ctl_api_text(machine, "error");
+
+    if (error[0] != '\0' && json_object_get(f->silent, id) == NULL)
+        print_error("Machine %s (%.8s): %s", ctl_api_text(machine, "hostname"), id, error);
+    if (error[0] != '\0')
+        json_object_set_new(f->silent, id, json_true());
+    else
+        json_object_del(f->silent, id);
+}
+
+/* A command that prints very much can keep journald busy long after its end. */
+static void say_storing(struct follow *f, const json_t *unit)
+{
+    if (now_ms() < f->note_ms || f->is_storing)
+        return;
+    f->is_storing = true;
+    print_error("%s has ended: waiting until journald has stored the rest of its output",
+                ctl_api_text(unit, "name"));
+}
+
+static void take_answer(struct follow *f, const json_t *reply)
+{
+    const bool more = json_is_true(json_object_get(reply, "more"));
+    const json_t *item;
+    size_t i;
+
+    json_array_foreach (json_object_get(reply, "entries"), i, item)
+        run_output_print(item, f->several);
+    fflush(stdout);
+    json_array_foreach (json_object_get(reply, "machines"), i, item)
+        say_silent(f, item);
+    json_array_foreach (json_object_get(reply, "units"), i, item) {
+        say_interrupted(f, item);
+        if (!json_is_true(json_object_get(item, "ended")))
+            say_waiting(f, item);
+        else if (more)
+            say_storing(f, item);
+        else
+            take_ended(f, item);
+    }
+    if (ctl_api_text(reply, "cursor")[0] != '\0') {
+        free(f->cursor);
+        f->cursor = xstrdup(ctl_api_text(reply, "cursor"));
+    }
+}
+
+/* ---- requests ---- */
+
+static uint64_t round_ms(const struct follow *f)
+{
+    const uint64_t now = now_ms();
+    uint64_t end = now + ROUND_MS;
+
+    if (f->note_ms > now && f->note_ms < end)
+        end = f->note_ms;
+    if (f->deadline_ms < end)
+        end = f->deadline_ms;
+    return end > now ? end - now : 0;
+}
+
+/* Handles a missing answer. The jobs run on in the meantime. */
+static int bear_trouble(struct follow *f, int r, const struct err *why, struct err *err)
+{
+    const uint64_t now = now_ms();
+
+    if (r != -EAGAIN && !ctl_api_is_unanswered(r))
+        return err_set(err, r, "%s", err_text(why, r));
+    if (f->trouble_ms == 0)
+        f->trouble_ms = now;
+    if (now - f->trouble_ms >= TROUBLE_MS)
+        return err_set(err, r, "%s", err_text(why, r));
+    return interrupt_pause(PAUSE_MS);
+}
+
+static int follow_round(struct follow *f, struct err *err)
+{
+    const uint64_t start = now_ms(), wait_ms = round_ms(f);
+    _cleanup_(json_decrefp) json_t *body =
+                                       json_pack("{s:s, s:s, s:I, s:[]}", "identifier", f->run->label,
+                                                 "cursor", f->cursor, "waitMs", (json_int_t)wait_ms, "units"),
+                                   *reply = NULL;
+    struct err why = {0};
+    int r;
+
+    for (size_t i = 0; i < f->left.count; i++)
+        json_array_append_new(json_object_get(body, "units"), json_string(f->left.items[i]));
+    r = ctl_api_call(f->run->ctl->api, "POST", "output", body, wait_ms + ANSWER_MS, &reply, &why);
+    if (r == -EINTR)
+        return r;
+    if (r < 0)
+        return bear_trouble(f, r, &why, err);
+    f->trouble_ms = 0;
+    f->quick = json_array_size(json_object_get(reply, "entries")) > 0 ? 0 : f->quick + 1;
+    take_answer(f, reply);
+    if (f->quick > QUICK_MAX && now_ms() - start < PAUSE_MS)
+        return interrupt_pause(PAUSE_MS); /* A machine does not answer, for example. */
+    return f->several && f->left.count > 0 ? interrupt_pause(GATHER_MS) : 0;
+}
+
+/* ---- the end ---- */
+
+static void say_rest(const struct follow *f)
+{
+    const char *unit = f->run->unit;
+    const size_t size = strlen(unit) - strlen(".service");
+
+    print_error("%s goes on:", unit);
+    if (f->several)
+        print_error("  to see its output       fleetctl journal -f '%.*s*'", (int)size, unit);
+    else
+        print_error("  to see its output       fleetctl journal -f %s", unit);
+    print_error("  to wait for it          fleetctl run --wait --unit=%.*s", (int)size, unit);
+    print_error("  to stop and remove it   fleetctl destroy %s", unit);
+}
+
+static int sum_up(const struct follow *f)
+{
+    _cleanup_(strbuf_done) struct strbuf names = {0};
+
+    for (size_t i = 0; i < f->failed.count; i++)
+        strbuf_addf(&names, "%s%s", i > 0 ? ", " : "", f->failed.items[i]);
+    if (f->failed_count > f->failed.count)
+        strbuf_addf(&names, " and %zu more", f->failed_count - f->failed.count);
+    if (f->failed_count > 0)
+        print_error("%zu of %zu have failed: %s", f->failed_count, f->run->jobs->count, names.text);
+    else if (!f->run->ctl->options.quiet)
+        print_error("All %zu have succeeded", f->succeeded);
+    return f->failed_count > 0 ? CTL_EXIT_FAILED : CTL_EXIT_DONE;
+}
+
+/* The jobs have not ended. '*ret_ended': they are not wanted any more. */
+static int stop_waiting(const struct follow *f, int why, const struct err *err, bool *ret_ended)
+{
+    switch (why) {
+    case -ETIME: print_error("No longer waiting: the time of --deadline is over."); break;
+    case -EINTR: print_error("Interrupted: no longer waiting."); break;
+    case -EPIPE:
+        /* In a pipeline the signal would end the command, too. */
+        *ret_ended = f->run->ctl->options.run.pipe;
+        __fpurge(stdout); /* The rest cannot be written, which is no further error. */
+        clearerr(stdout);
+        print_error("Nobody reads the output any more%s.", *ret_ended ? ": the command is stopped" : "");
+        break;
+    default: ctl_fail(err, why, "Error waiting for %s", f->run->unit);
+    }
+    if (!*ret_ended)
+        say_rest(f);
+    return why == -ETIME   ? RUN_EXIT_LATE
+           : why == -EINTR ? CTL_EXIT_INTERRUPTED
+           : why == -EPIPE ? RUN_EXIT_UNREAD
+                           : RUN_EXIT_FAILED;
+}
+
+static int follow_all(struct follow *f, bool *ret_ended)
+{
+    struct err err = {0};
+
+    while (f->left.count > 0) {
+        int r = now_ms() >= f->deadline_ms ? -ETIME : follow_round(f, &err);
+
+        if (r == 0 && ferror(stdout) != 0 && f->left.count > 0)
+            r = -EPIPE;
+        if (r < 0)
+            return stop_waiting(f, r, &err, ret_ended);
+    }
+    *ret_ended = true;
+    return f->several ? sum_up(f) : f->code;
+}
+
+int run_follow(const struct run_follow *run, bool *ret_ended)
+{
+    const uint64_t now = now_ms(), deadline_ms = run->ctl->options.deadline_ms;
+    struct follow f = {
+        .run = run,
+        .several = !streq(run->jobs->items[0], run->unit),
+        .cursor = xstrdup(""),
+        .told = json_object(),
+        .silent = json_object(),
+        .deadline_ms = deadline_ms > 0 ? now + deadline_ms : UINT64_MAX,
+        .note_ms = now + FIRST_NOTE_MS,
+    };
+    struct interrupt interrupt;
+    int code;
+
+    *ret_ended = false;
+    signal(SIGPIPE, SIG_IGN); /* stop_waiting() says what becomes of the jobs. */
+    strlist_copy(&f.left, run->jobs);
+    interrupt_begin(&interrupt, run->ctl->api);
+    code = follow_all(&f, ret_ended);
+    interrupt_end(&interrupt, run->ctl->api);
+    strlist_done(&f.left);
+    strlist_done(&f.failed);
+    free(f.cursor);
+    json_decref(f.told);
+    free(f.reason);
+    json_decref(f.silent);
+    return code;
+}

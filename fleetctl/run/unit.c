@@ -1,0 +1,296 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/run/unit.h"
+
+#include <errno.h>
+#include <nettle/base64.h>
+#include <poll.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/utf8.h"
+#include "fleetctl/changes/local_files.h"
+#include "fleetctl/client/ssh.h"
+#include "fleetctl/output/output.h"
+#include "units/exec_line.h"
+#include "units/systemd_option.h"
+#include "units/warnings.h"
+#include "units/xfleet.h"
+
+/* A unit file has room for it as base64, and for 16 KiB of everything else. */
+#define INPUT_MAX       ((UNIT_FILE_SIZE_MAX - 16 * 1024) / 4 * 3)
+#define INPUT_NOTE_MS   2000 /* Then it says what it waits for. */
+#define DESCRIPTION_MAX 200
+#define KEPT            "1h" /* For the result, if nobody waits for it. */
+
+/* ---- standard input ---- */
+
+static void note_waiting(int fd)
+{
+    struct pollfd input = {.fd = fd, .events = POLLIN};
+
+    if (poll(&input, 1, INPUT_NOTE_MS) == 0)
+        print_error("Reading the command's standard input to its end (</dev/null if there is none)...");
+}
+
+int run_unit_read_input(int fd, char **ret, struct err *err)
+{
+    _cleanup_(freep) char *bytes = xmalloc(INPUT_MAX + 1);
+    size_t size = 0;
+    ssize_t r = 1;
+
+    while (r != 0 && size <= INPUT_MAX) {
+        note_waiting(fd);
+        r = read(fd, bytes + size, INPUT_MAX + 1 - size);
+        if (r < 0 && errno != EINTR)
+            return err_set(err, -errno, "cannot read the standard input: %s", strerror(errno));
+        size += r > 0 ? (size_t)r : 0;
+    }
+    if (size > INPUT_MAX)
+        return err_set(
+            err, -E2BIG,
+            "the standard input has more than %d KiB, which is all that a job's unit file has room for. "
+            "Put it where the machines can read it, and add -p StandardInput=file:/PATH",
+            INPUT_MAX / 1024);
+    *ret = NULL;
+    if (size > 0) {
+        *ret = xmalloc(BASE64_ENCODE_RAW_LENGTH(size) + 1);
+        base64_encode_raw(*ret, size, (const uint8_t *)bytes);
+        (*ret)[BASE64_ENCODE_RAW_LENGTH(size)] = '\0';
+    }
+    return 0;
+}
+
+/* ---- properties ---- */
+
+/* What "run" decides itself, and how to say it otherwise. */
+static const struct {
+    const char *name, *value, *why; /* 'value' is allowed all the same. */
+} own[] = {
+    {"ExecStart", NULL, "the command is what stands behind the options"},
+    {"Type", "oneshot",
+     "a command that ends is Type=oneshot. For a service write a unit file: fleetctl start"},
+    {"RunOnce", "yes", "the command is a job. For a service write a unit file: fleetctl start"},
+    {"RuntimeMaxSec", "infinity",
+     "it has no effect on a command, which is Type=oneshot. TimeoutStartSec= limits its time"},
+    {"Replicas", NULL, "--times says how often the command runs"},
+};
+
+/* Whether somebody else has set the option already. */
+static bool has_option(const struct unit_file *file, const char *name)
+{
+    for (size_t i = 0; i < file->count; i++)
+        if (streq(file->options[i].name, name))
+            return true;
+    return false;
+}
+
+static int refuse_unknown(const char *name, struct err *err)
+{
+    const char *ours = xfleet_resembles(name);
+    _cleanup_(freep) char *theirs = ours == NULL ? systemd_option_resembles(name) : NULL;
+
+    if (ours == NULL && theirs == NULL)
+        return err_set(err, -EINVAL, "there is no property \"%s\" of services", name);
+    return err_set(err, -EINVAL, "there is no property \"%s\" (did you mean %s?)", name,
+                   ours != NULL ? ours : theirs);
+}
+
+static int add_property(struct unit_file *file, const char *property, struct err *err)
+{
+    const size_t size = strcspn(property, "=");
+    _cleanup_(freep) char *name = xstrndup(property, size);
+    const char *value = property + size + 1, *section;
+    enum xfleet_option ours;
+
+    if (size == 0 || property[size] == '\0')
+        return err_set(err, -EINVAL, "\"%s\" is not NAME=VALUE", property);
+    if (strpbrk(property, "\r\n") != NULL)
+        return err_set(err, -EINVAL, "%s has more than one line", name);
+    for (size_t i = 0; i < ARRAY_SIZE(own); i++)
+        if (streq(own[i].name, name) && (own[i].value == NULL || !streq(own[i].value, value)))
+            return err_set(err, -EINVAL, "%s: %s", property, own[i].why);
+    section = xfleet_find(name, &ours) ? "X-Fleet" : systemd_option_section(name);
+    if (section == NULL)
+        return refuse_unknown(name, err);
+    unit_file_add(file, section, name, value);
+    return 0;
+}
+
+/* ---- the unit ---- */
+
+static void add_text(struct unit_file *file, const char *name, const char *value)
+{
+    _cleanup_(freep) char *escaped = value != NULL ? exec_line_escape(value, false) : NULL;
+
+    if (value != NULL)
+        unit_file_add(file, "Service", name, escaped);
+}
+
+static int add_environment(struct unit_file *file, const struct strlist *variables, struct err *err)
+{
+    for (size_t i = 0; i < variables->count; i++) {
+        const char *text = variables->items[i];
+        const char *value = strchr(text, '=') == NULL ? getenv(text) : NULL;
+        _cleanup_(freep) char *pair = value != NULL ? xasprintf("%s=%s", text, value) : xstrdup(text),
+                              *quoted = NULL;
+
+        if (strchr(pair, '=') == NULL)
+            return err_set(err, -EINVAL, "--setenv=%s: there is no such variable here, and no =VALUE", text);
+        quoted = exec_line_quote(pair, false);
+        unit_file_add(file, "Service", "Environment", quoted);
+    }
+    return 0;
+}
+
+static int add_directory(struct unit_file *file, const struct run_options *o, struct err *err)
+{
+    _cleanup_(freep) char *here = o->same_dir ? getcwd(NULL, 0) : NULL;
+
+    if (o->same_dir && here == NULL)
+        return err_set(err, -errno, "--same-dir: %s", strerror(errno));
+    add_text(file, "WorkingDirectory", o->working_directory != NULL ? o->working_directory : here);
+    return 0;
+}
+
+/* The command as for a shell, unless --description is given. */
+static void add_description(struct unit_file *file, const struct run_unit *run)
+{
+    const struct run_options *o = &run->options->run;
+    _cleanup_(strbuf_done) struct strbuf text = {0};
+    _cleanup_(freep) char *plain = NULL, *escaped = NULL;
+
+    for (size_t i = 0; i < run->command->count && o->description == NULL; i++) {
+        _cleanup_(freep) char *word = ssh_quote(run->command->items[i]);
+
+        strbuf_addf(&text, "%s%s", i > 0 ? " " : "", word);
+    }
+    plain = utf8_plain(o->description != NULL ? o->description : text.text, DESCRIPTION_MAX);
+    escaped = exec_line_escape(plain, run_unit_is_array(run->options));
+    /* A backslash at the end would join the next line. */
+    while (str_has_suffix(escaped, "\\"))
+        escaped[strlen(escaped) - 1] = '\0';
+    unit_file_add(file, "Unit", "Description", escaped);
+}
+
+/* systemd looks up a name without a slash on the machine. A path is meant from here. */
+static int add_command(struct unit_file *file, const struct run_unit *run, struct err *err)
+{
+    struct strlist command = *run->command;
+    _cleanup_(freep) char **words = xmemdup(command.items, command.count * sizeof *words), *here = NULL,
+                          *path = NULL, *line = NULL;
+    int r;
+
+    command.items = words;
+    if (words[0][0] != '/' && strchr(words[0], '/') != NULL) {
+        here = getcwd(NULL, 0);
+        if (here == NULL)
+            return err_set(err, -errno, "%s: there is no current directory: %s", words[0], strerror(errno));
+        words[0] = path = xasprintf("%s/%s", here, words[0]);
+    }
+    r = exec_line_new(&command, run_unit_is_array(run->options), &line, err);
+    if (r == 0)
+        unit_file_add(file, "Service", "ExecStart", line);
+    return r;
+}
+
+static int add_service(struct unit_file *file, const struct run_unit *run, struct err *err)
+{
+    const struct run_options *o = &run->options->run;
+    int r;
+
+    unit_file_add(file, "Service", "Type", "oneshot");
+    r = add_command(file, run, err);
+    if (r < 0)
+        return r;
+    /* The output is to arrive as it was written, and all of it. */
+    unit_file_add(file, "Service", "SyslogIdentifier", run->label);
+    unit_file_add(file, "Service", "SyslogLevelPrefix", "no");
+    unit_file_add(file, "Service", "LogRateLimitIntervalSec", "0");
+    if (run->input != NULL) {
+        unit_file_add(file, "Service", "StandardInput", "data");
+        unit_file_add(file, "Service", "StandardInputData", run->input);
+    }
+    add_text(file, "User", o->uid);
+    add_text(file, "Group", o->gid);
+    add_text(file, "Nice", o->nice);
+    if (o->slice != NULL) {
+        _cleanup_(freep) char *slice =
+            xasprintf("%s%s", o->slice, str_has_suffix(o->slice, ".slice") ? "" : ".slice");
+
+        add_text(file, "Slice", slice);
+    }
+    r = add_directory(file, o, err);
+    return r < 0 ? r : add_environment(file, &o->environment, err);
+}
+
+static void add_fleet(struct unit_file *file, const struct run_unit *run)
+{
+    const struct run_options *o = &run->options->run;
+    char text[24];
+
+    if (!has_option(file, "RunOnce"))
+        unit_file_add(file, "X-Fleet", "RunOnce", "yes");
+    if (!has_option(file, "FailureLimitBurst")) /* A command that fails is not tried again. */
+        unit_file_add(file, "X-Fleet", "FailureLimitBurst", "1");
+    if (!has_option(file, "RemoveAfterSec") && !o->keep)
+        unit_file_add(file, "X-Fleet", "RemoveAfterSec", KEPT);
+    if (run->machine_id != NULL)
+        unit_file_add(file, "X-Fleet", "MachineID", run->machine_id);
+    if (run_unit_is_array(run->options)) {
+        snprintf(text, sizeof text, "%d", o->times);
+        unit_file_add(file, "X-Fleet", "Replicas", text);
+    }
+    if (o->parallel > 0) {
+        snprintf(text, sizeof text, "cluster=%d", o->parallel);
+        unit_file_add(file, "X-Fleet", "MaxPer", text);
+    }
+}
+
+bool run_unit_is_array(const struct ctl_options *options)
+{
+    return options->run.times > 0;
+}
+
+/* Refuses values without an effect, which are only a warning in a unit file. */
+static int check_values(const struct unit_file *file, const char *unit, struct err *err)
+{
+    struct unit_warnings warnings = {0};
+    int r = 0;
+
+    unit_warnings_find(file, unit, &warnings);
+    if (warnings.count > 0)
+        r = err_set(err, -EINVAL, "%s%s%s", warnings.items[0].what,
+                    warnings.items[0].suggestion != NULL ? ": " : "",
+                    warnings.items[0].suggestion != NULL ? warnings.items[0].suggestion : "");
+    unit_warnings_done(&warnings);
+    return r;
+}
+
+int run_unit_new(const struct run_unit *run, struct unit_file **ret, struct err *err)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = unit_file_new();
+    const struct strlist *properties = &run->options->properties;
+    struct local_file local = {.file = file};
+    int r;
+
+    add_description(file, run);
+    r = add_service(file, run, err);
+    for (size_t i = 0; i < properties->count && r == 0; i++) {
+        r = add_property(file, properties->items[i], err);
+        if (r < 0)
+            r = err_prefix(err, r, "--property");
+    }
+    if (r < 0)
+        return r;
+    add_fleet(file, run);
+    r = local_file_check(&local, run->unit, err);
+    if (r == 0)
+        r = check_values(file, run->unit, err);
+    if (r == 0)
+        *ret = TAKE_PTR(file);
+    return r;
+}

@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* cat: prints stored unit files. */
+#include <config.h>
+
+#include "base/cleanup.h"
+#include "fleetctl/changes/cluster_units.h"
+#include "fleetctl/output/output.h"
+#include "fleetctl/output/unit_sections.h"
+#include "fleetctl/verbs.h"
+
+static int print_file(struct ctl *ctl, const char *name, struct unit_sections *printed)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    _cleanup_(json_decrefp) json_t *unit = NULL;
+    _cleanup_(freep) char *text = NULL;
+    int code = unit_sections_read(ctl, "units", name, &unit);
+
+    if (code != CTL_EXIT_DONE)
+        return code;
+    file = cluster_units_options(unit);
+    text = unit_file_serialize(file, NULL);
+    unit_sections_separate(printed);
+    if (printed->several)
+        print_line("# %s", name);
+    print_content(text);
+    return CTL_EXIT_DONE;
+}
+
+int verb_cat(struct ctl *ctl, const struct strlist *args)
+{
+    return unit_sections_print(ctl, args, false, print_file);
+}

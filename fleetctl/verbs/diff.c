@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* diff: compares unit files with the stored units, by diff(1). */
+#include <config.h>
+
+#include <errno.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetctl/changes/apply_files.h"
+#include "fleetctl/changes/cluster_units.h"
+#include "fleetctl/output/output.h"
+#include "fleetctl/verbs.h"
+
+#define DIFF_SAME   0 /* The exit codes of diff(1). */
+#define DIFF_OTHER  1
+#define DIFF_FAILED 2
+
+extern char **environ;
+
+/* A file in memory that diff(1) can read by its path. */
+static int memory_file(const char *text)
+{
+    _cleanup_(closep) int fd = memfd_create("unit", 0);
+    const size_t size = strlen(text);
+
+    if (fd < 0 || write(fd, text, size) != (ssize_t)size || lseek(fd, 0, SEEK_SET) < 0)
+        return -errno;
+    return TAKE_FD(fd);
+}
+
+static int print_output(int fd)
+{
+    const off_t size = lseek(fd, 0, SEEK_END);
+    _cleanup_(freep) char *text = xcalloc(1, (size_t)size + 1);
+
+    if (pread(fd, text, (size_t)size, 0) != size)
+        return -EIO;
+    print_content(text);
+    return 0;
+}
+
+/* Returns diff's exit code. */
+static int run_diff(const char *old_label, const char *old_text, const char *new_label, const char *new_text)
+{
+    _cleanup_(closep) int old_fd = memory_file(old_text), new_fd = memory_file(new_text),
+                          out = memory_file("");
+    _cleanup_(freep) char *old_path = xasprintf("/dev/fd/%d", old_fd),
+                          *new_path = xasprintf("/dev/fd/%d", new_fd);
+    char *argv[] = {"diff",   "-u",     "--label", (char *)old_label, "--label", (char *)new_label,
+                    old_path, new_path, NULL};
+    posix_spawn_file_actions_t actions;
+    int status, r;
+    pid_t pid;
+
+    if (old_fd < 0 || new_fd < 0 || out < 0)
+        return DIFF_FAILED;
+    posix_spawn_file_actions_init(&actions);
+    posix_spawn_file_actions_adddup2(&actions, out, STDOUT_FILENO);
+    r = posix_spawnp(&pid, argv[0], &actions, NULL, argv, environ);
+    posix_spawn_file_actions_destroy(&actions);
+    if (r != 0) {
+        print_error("fleetctl diff needs the program diff: %s", strerror(r));
+        return DIFF_FAILED;
+    }
+    if (waitpid(pid, &status, 0) != pid || !WIFEXITED(status) || print_output(out) < 0)
+        return DIFF_FAILED;
+    return WEXITSTATUS(status);
+}
+
+static int compare(struct cluster_units *stored, const struct apply_file *file)
+{
+    _cleanup_(freep) char *text = unit_file_serialize(file->local->file, NULL), *old_text = NULL,
+                          *label = NULL;
+    _cleanup_(unit_file_freep) struct unit_file *options = NULL;
+    struct err err = {0};
+    const json_t *unit;
+    int r = cluster_units_get(stored, file->name, &unit, &err);
+
+    if (r < 0) {
+        ctl_fail(&err, r, "Error retrieving Unit %s", file->name);
+        return DIFF_FAILED;
+    }
+    if (unit != NULL) {
+        options = cluster_units_options(unit);
+        old_text = unit_file_serialize(options, NULL);
+        if (streq(old_text, text))
+            return DIFF_SAME;
+    }
+    label = xasprintf("%s (%s)", file->name, unit != NULL ? "stored" : "not stored");
+    return run_diff(label, unit != NULL ? old_text : "", file->local->path, text);
+}
+
+int verb_diff(struct ctl *ctl, const struct strlist *args)
+{
+    _cleanup_(apply_files_done) struct apply_files files = {0};
+    _cleanup_(cluster_units_done) struct cluster_units stored = {0};
+    struct err err = {0};
+    int code = DIFF_SAME, r;
+
+    if (apply_files_read(&files, args) < 0)
+        return DIFF_FAILED;
+    r = cluster_units_init(&stored, ctl, files.count, &err);
+    if (r < 0) {
+        ctl_fail(&err, r, "Error retrieving units");
+        return DIFF_FAILED;
+    }
+    for (size_t i = 0; i < files.count; i++) {
+        const int one = compare(&stored, &files.items[i]);
+
+        code = one > code ? one : code;
+    }
+    return code;
+}

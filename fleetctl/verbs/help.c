@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "fleetctl/output/output.h"
+#include "fleetctl/verbs.h"
+
+#define TAB_COLUMN     8
+#define SUMMARY_COLUMN 28 /* A tab, 19 characters for the command, a space. */
+
+/* The verbs that most users need, most important first. */
+static const char *const everyday[] = {"start",   "status", "journal", "list-units",
+                                       "restart", "stop",   "destroy", "list-machines"};
+
+static const char *const group_titles[] = {
+    [VERBS_UNITS] = "More for units",
+    [VERBS_MACHINES] = "Machines",
+    [VERBS_CLUSTER] = "The cluster",
+    [VERBS_OWN] = "fleetctl itself",
+};
+
+static bool is_everyday(const char *name)
+{
+    return STR_INDEX(everyday, name) >= 0;
+}
+
+static void print_summary(const struct verb *verb)
+{
+    printf("\t%-19s ", verb->name);
+    print_wrapped(verb->summary, SUMMARY_COLUMN, SUMMARY_COLUMN);
+}
+
+/* Prints each verb once, without empty lines: scripts read the list from "COMMANDS:" to the next empty
+ * line. */
+static void print_verbs(void)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(everyday); i++)
+        print_summary(verb_find(everyday[i], NULL));
+    for (size_t group = 0; group < VERB_GROUP_COUNT; group++) {
+        printf("    %s:\n", group_titles[group]);
+        for (size_t i = 0; i < verb_count; i++)
+            if (verbs[i].group == group && !is_everyday(verbs[i].name))
+                print_summary(&verbs[i]);
+    }
+}
+
+static void print_root(void)
+{
+    printf("NAME:\n\tfleetctl - control the units of a fleet cluster\n\n"
+           "USAGE:\n\tfleetctl [OPTION...] COMMAND [ARGUMENT...]\n\n"
+           "VERSION:\n\t%s\n\nCOMMANDS:\n",
+           PACKAGE_VERSION);
+    print_verbs();
+    printf("\nOPTIONS:\n");
+    ctl_options_print_help(OPTION_GLOBAL);
+    printf("\n\tfleetctl help COMMAND says more about a command, and has all options.\n"
+           "\tEach of these has its environment variable: FLEETCTL_ENDPOINT, ...\n");
+}
+
+static void print_verb(const struct verb *verb)
+{
+    const size_t title_size = (size_t)printf("NAME:\n\tfleetctl %s - ", verb->name) - strlen("NAME:\n\t");
+
+    print_wrapped(verb->summary, TAB_COLUMN + title_size, TAB_COLUMN);
+    printf("\nUSAGE:\n\tfleetctl %s [OPTION...] %s\n\nDESCRIPTION:\n\t", verb->name, verb->args);
+    print_wrapped(verb->detail != NULL ? verb->detail : verb->summary, TAB_COLUMN, TAB_COLUMN);
+    printf("\n");
+    if (verb->options != 0) {
+        printf("OPTIONS:\n");
+        ctl_options_print_help(verb->options);
+        printf("\n");
+    }
+    printf("GLOBAL OPTIONS:\n");
+    ctl_options_print_help(OPTION_EVERYWHERE);
+}
+
+int verb_help(struct ctl *ctl, const struct strlist *args)
+{
+    const struct verb *verb;
+    struct err err = {0};
+
+    if (args->count == 0) {
+        print_root();
+        return CTL_EXIT_DONE;
+    }
+    verb = verb_find(args->items[0], &err);
+    if (verb == NULL) {
+        print_error("Unknown help topic [`%s`]. (fleetctl help lists the commands)", args->items[0]);
+        return CTL_EXIT_USAGE;
+    }
+    print_verb(verb);
+    return CTL_EXIT_DONE;
+}

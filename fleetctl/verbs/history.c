@@ -1,0 +1,225 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* list-rollouts and history. */
+#include <config.h>
+
+#include <errno.h>
+#include <stdio.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetctl/changes/cluster_units.h"
+#include "fleetctl/labels.h"
+#include "fleetctl/output/listing.h"
+#include "fleetctl/output/output.h"
+#include "fleetctl/verbs.h"
+#include "units/name.h"
+
+LISTING_TEXT_CELL(cell_unit, "name")
+LISTING_TEXT_CELL(cell_state, "state")
+LISTING_TEXT_CELL(cell_user, "user")
+LISTING_TEXT_CELL(cell_message, "message")
+
+static char *cell_revision(struct ctl *ctl, const json_t *entity)
+{
+    return listing_number(entity, "revision");
+}
+
+static char *cell_created(struct ctl *ctl, const json_t *entity)
+{
+    return listing_moment(entity, "created");
+}
+
+static char *cell_changed(struct ctl *ctl, const json_t *entity)
+{
+    return listing_moment(entity, "changed");
+}
+
+static char *cell_hash(struct ctl *ctl, const json_t *entity)
+{
+    return xasprintf("%.*s", ctl->options.full ? 40 : 7, ctl_api_text(entity, "hash"));
+}
+
+/* Why a rollout has ended, or what it waits for. */
+static char *cell_reason(struct ctl *ctl, const json_t *entity)
+{
+    const char *waits = ctl_api_text(entity, "waitsFor");
+
+    return xstrdup(waits[0] != '\0' ? waits : ctl_api_text(entity, "reason"));
+}
+
+static char *cell_progress(struct ctl *ctl, const json_t *entity)
+{
+    _cleanup_(freep) char *healthy = listing_number(entity, "healthyInstances"),
+                          *all = listing_number(entity, "instances");
+
+    return all[0] != '\0' ? xasprintf("%s/%s", healthy, all) : xstrdup("");
+}
+
+/* The API's object has the keys of this list already. */
+static json_t *to_json(struct ctl *ctl, const json_t *entity)
+{
+    return json_deep_copy(entity);
+}
+
+static json_t *rollout_to_json(struct ctl *ctl, const json_t *entity)
+{
+    json_t *json = json_deep_copy(entity);
+
+    /* The API leaves out an empty object. */
+    json_object_set_new(json, "labels", cluster_units_labels(entity));
+    return json;
+}
+
+static const struct listing_field rollout_fields[] = {
+    {"unit", cell_unit},         {"revision", cell_revision}, {"state", cell_state},
+    {"progress", cell_progress}, {"changed", cell_changed},   {"reason", cell_reason},
+    {"user", cell_user},         {"message", cell_message},   {"labels", listing_labels},
+};
+
+static const struct listing rollouts = {rollout_fields, ARRAY_SIZE(rollout_fields),
+                                        "unit,revision,state,progress,changed,reason", rollout_to_json};
+
+static const struct listing_field history_fields[] = {
+    {"revision", cell_revision}, {"state", cell_state},   {"created", cell_created}, {"user", cell_user},
+    {"message", cell_message},   {"reason", cell_reason}, {"hash", cell_hash},
+};
+
+static const struct listing revisions = {history_fields, ARRAY_SIZE(history_fields),
+                                         "revision,state,created,user,message,reason", to_json};
+
+static char *cell_at(struct ctl *ctl, const json_t *entity)
+{
+    return listing_moment(entity, "at");
+}
+
+LISTING_TEXT_CELL(cell_event, "event")
+
+static char *cell_machine(struct ctl *ctl, const json_t *entity)
+{
+    return listing_legend(ctl, ctl_api_text(entity, "machineID"));
+}
+
+static const struct listing_field event_fields[] = {
+    {"at", cell_at},           {"unit", cell_unit}, {"event", cell_event},
+    {"machine", cell_machine}, {"user", cell_user}, {"reason", cell_reason},
+};
+
+static const struct listing events = {event_fields, ARRAY_SIZE(event_fields),
+                                      "at,unit,event,machine,user,reason", to_json};
+
+int verb_list_rollouts(struct ctl *ctl, const struct strlist *args)
+{
+    _cleanup_(json_decrefp) json_t *list = NULL, *wanted = json_array();
+    _cleanup_(freep) char *path = labels_path(ctl, "rollouts");
+    struct err err = {0};
+    json_t *rollout;
+    size_t i;
+    int r = listing_check(ctl, &rollouts);
+
+    if (r != CTL_EXIT_DONE)
+        return r;
+    r = ctl_read_all(ctl, path, "rollouts", true, &list, &err);
+    if (r < 0)
+        return ctl_fail(&err, r, "Error retrieving rollouts");
+    json_array_foreach (list, i, rollout)
+        if (cluster_units_matches(args, ctl_api_text(rollout, "name")) &&
+            cluster_units_has_labels(ctl, rollout))
+            json_array_append(wanted, rollout);
+    return listing_print(ctl, &rollouts, wanted);
+}
+
+/* A replica has events, but its contents are those of its template. */
+static void note_template(struct ctl *ctl, const char *name)
+{
+    _cleanup_(freep) char *template = unit_name_template(name);
+    _cleanup_(cluster_units_done) struct cluster_units stored = {0};
+    _cleanup_(strlist_done) struct strlist replicas = {0};
+    const json_t *unit = NULL;
+
+    if (template == NULL || cluster_units_init(&stored, ctl, 1, NULL) < 0 ||
+        cluster_units_get(&stored, template, &unit, NULL) < 0)
+        return;
+    cluster_units_add_replicas(unit, &replicas);
+    if (strlist_has(&replicas, name))
+        print_error("%s is a replica, and gets its content from %s: fleetctl history %s", name, template,
+                    template);
+}
+
+static int print_history(struct ctl *ctl, const char *name, const json_t *history)
+{
+    _cleanup_(json_decrefp) json_t *none = json_array();
+    const json_t *list = json_object_get(history, "revisions"),
+                 *happened = json_object_get(history, "events");
+    int code;
+
+    if (list == NULL)
+        note_template(ctl, name);
+    code = listing_print(ctl, &revisions, list != NULL ? list : none);
+    if (code != CTL_EXIT_DONE || ctl->options.fields != NULL || happened == NULL)
+        return code;
+    putchar('\n');
+    return listing_print(ctl, &events, happened);
+}
+
+static int show_history(struct ctl *ctl, const char *name, bool several, bool first)
+{
+    _cleanup_(freep) char *escaped = ctl_api_escape(name), *path = xasprintf("history/%s", escaped);
+    _cleanup_(json_decrefp) json_t *history = NULL;
+    struct err err = {0};
+    const int r = ctl_read(ctl, path, &history, &err);
+
+    if (r == -ENOENT) {
+        print_error("Unit %s not found%s", name,
+                    str_has_prefix(err.text, "unit does not exist: ") ? strchr(err.text, ':') : "");
+        return CTL_EXIT_NO_UNIT;
+    }
+    if (r < 0)
+        return ctl_fail(&err, r, "Error retrieving the history of %s", name);
+    if (ctl->options.output != OUTPUT_TEXT) {
+        listing_print_json(ctl, history);
+        return CTL_EXIT_DONE;
+    }
+    if (several && !first)
+        putchar('\n');
+    if (several)
+        print_line("%s:", name);
+    return print_history(ctl, name, history);
+}
+
+/* A template's history has what happened to its replicas. So a pattern or label that matches both means the
+ * template. */
+static void leave_out_replicas(const struct cluster_units *stored, struct strlist *names)
+{
+    _cleanup_(strlist_done) struct strlist matched = {0};
+
+    strlist_copy(&matched, names);
+    for (size_t i = 0; i < matched.count; i++) {
+        const json_t *unit = json_object_get(stored->units, matched.items[i]);
+
+        if (strlist_has(&matched, ctl_api_text(unit, "replicaOf")))
+            strlist_remove(names, matched.items[i]);
+    }
+}
+
+int verb_history(struct ctl *ctl, const struct strlist *args)
+{
+    _cleanup_(cluster_units_done) struct cluster_units stored = {0};
+    _cleanup_(strlist_done) struct strlist names = {0};
+    struct err err = {0};
+    int r, worst = listing_check(ctl, &revisions);
+
+    if (worst != CTL_EXIT_DONE)
+        return worst;
+    r = cluster_units_init(&stored, ctl, 0, &err);
+    if (r == 0)
+        r = cluster_units_resolve_all(&stored, args, CLUSTER_UNITS_ALL, &names, &err);
+    if (r < 0)
+        return ctl_fail(&err, r, "Error retrieving units");
+    leave_out_replicas(&stored, &names);
+    for (size_t i = 0; i < names.count; i++) {
+        const int code = show_history(ctl, names.items[i], names.count > 1, i == 0);
+
+        worst = code > worst ? code : worst;
+    }
+    return worst;
+}

@@ -1,0 +1,139 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* join-token: creates, lists and revokes join tokens. */
+#include <config.h>
+
+#include <stdio.h>
+#include <unistd.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/str.h"
+#include "fleetctl/output/listing.h"
+#include "fleetctl/output/output.h"
+#include "fleetctl/verbs.h"
+#include "pki/pki.h"
+
+/* ---- list ---- */
+
+LISTING_TEXT_CELL(cell_id, "id")
+LISTING_TEXT_CELL(cell_state, "state")
+
+static char *cell_created(struct ctl *ctl, const json_t *entity)
+{
+    return listing_moment(entity, "created");
+}
+
+static char *cell_expires(struct ctl *ctl, const json_t *entity)
+{
+    return listing_moment(entity, "expires");
+}
+
+static char *cell_used(struct ctl *ctl, const json_t *entity)
+{
+    json_int_t used = json_integer_value(json_object_get(entity, "used")),
+               uses = json_integer_value(json_object_get(entity, "uses"));
+
+    return uses > 0 ? xasprintf("%d of %d", (int)used, (int)uses) : xasprintf("%d", (int)used);
+}
+
+static json_t *token_to_json(struct ctl *ctl, const json_t *entity)
+{
+    return json_pack("{s:s, s:s, s:I, s:I, s:I, s:I}", "id", ctl_api_text(entity, "id"), "state",
+                     ctl_api_text(entity, "state"), "created",
+                     json_integer_value(json_object_get(entity, "created")), "expires",
+                     json_integer_value(json_object_get(entity, "expires")), "uses",
+                     json_integer_value(json_object_get(entity, "uses")), "used",
+                     json_integer_value(json_object_get(entity, "used")));
+}
+
+static const struct listing_field fields[] = {
+    {"id", cell_id},           {"state", cell_state}, {"expires", cell_expires},
+    {"created", cell_created}, {"used", cell_used},
+};
+
+static const struct listing tokens = {fields, ARRAY_SIZE(fields), "id,state,expires,used", token_to_json};
+
+static int list_tokens(struct ctl *ctl)
+{
+    _cleanup_(json_decrefp) json_t *all = NULL;
+    struct err err = {0};
+    int r = listing_check(ctl, &tokens);
+
+    if (r != CTL_EXIT_DONE)
+        return r;
+    r = ctl_read_all(ctl, "join-tokens", "tokens", false, &all, &err);
+    if (r < 0)
+        return ctl_fail(&err, r, "Error retrieving the join tokens");
+    return listing_print(ctl, &tokens, all);
+}
+
+/* ---- revoke ---- */
+
+static int revoke_token(struct ctl *ctl, const char *id)
+{
+    _cleanup_(freep) char *escaped = ctl_api_escape(id), *path = xasprintf("join-tokens/%s", escaped);
+    struct err err = {0};
+    int r;
+
+    /* The argument is a whole token. It would appear in the hosts' journals, and might still let hosts
+     * join. */
+    if (str_has_prefix(id, JOIN_TOKEN_PREFIX)) {
+        print_error("fleetctl join-token: --revoke takes a token's id, not the token, which is a secret: "
+                    "\"fleetctl join-token --list\" has the ids");
+        return CTL_EXIT_USAGE;
+    }
+    r = ctl_api_call(ctl->api, "DELETE", path, NULL, 0, NULL, &err);
+    if (r < 0)
+        return ctl_fail(&err, r, "Error revoking the join token");
+    print_line("Join token %s revoked", id);
+    return CTL_EXIT_DONE;
+}
+
+/* ---- create ---- */
+
+static int make_token(struct ctl *ctl)
+{
+    _cleanup_(json_decrefp) json_t *body = json_object(), *reply = NULL;
+    struct err err = {0};
+    int r;
+
+    if (ctl->options.ttl != NULL)
+        json_object_set_new(body, "ttl", json_string(ctl->options.ttl));
+    if (ctl->options.uses != 0)
+        json_object_set_new(body, "uses", json_integer(ctl->options.uses));
+    r = ctl_api_call(ctl->api, "POST", "join-tokens", body, 0, &reply, &err);
+    if (r < 0)
+        return ctl_fail(&err, r, "Error making a join token");
+    if (ctl_api_text(reply, "token")[0] == '\0') {
+        print_error("Error making a join token: fleetd's answer holds none");
+        return CTL_EXIT_FAILED;
+    }
+    print_line("%s", ctl_api_text(reply, "token")); /* Only the token, for a file or a pipe. */
+    if (isatty(STDOUT_FILENO)) {
+        _cleanup_(freep) char *expires = listing_moment(reply, "expires");
+
+        fflush(stdout);
+        print_error("Anyone who has it can add hosts to the cluster until %s. On each: fleetctl join ADDRESS "
+                    "--token-file FILE",
+                    expires);
+    }
+    return CTL_EXIT_DONE;
+}
+
+int verb_join_token(struct ctl *ctl, const struct strlist *args)
+{
+    const struct ctl_options *o = &ctl->options;
+    bool makes = o->ttl != NULL || o->uses != 0;
+
+    if ((o->list && o->revoke != NULL) || (makes && (o->list || o->revoke != NULL))) {
+        print_error("fleetctl join-token: --list and --revoke stand alone");
+        return CTL_EXIT_USAGE;
+    }
+    if (o->uses < 0) {
+        print_error("fleetctl join-token: --uses: 1 or more");
+        return CTL_EXIT_USAGE;
+    }
+    if (o->list)
+        return list_tokens(ctl);
+    return o->revoke != NULL ? revoke_token(ctl, o->revoke) : make_token(ctl);
+}

@@ -1,0 +1,220 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* list-machines. */
+#include <config.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetctl/output/amount.h"
+#include "fleetctl/output/listing.h"
+#include "fleetctl/output/output.h"
+#include "fleetctl/verbs.h"
+
+/* ---- cells ---- */
+
+static char *cell_machine(struct ctl *ctl, const json_t *entity)
+{
+    return ctl_legend(ctl, ctl_api_text(entity, "id"), "");
+}
+
+LISTING_TEXT_CELL(cell_ip, "primaryIP")
+LISTING_TEXT_CELL(cell_hostname, "hostname")
+LISTING_TEXT_CELL(cell_state, "state")
+LISTING_TEXT_CELL(cell_address, "address")
+LISTING_TEXT_CELL(cell_version, "version")
+
+static char *cell_level(struct ctl *ctl, const json_t *entity)
+{
+    return listing_number(entity, "featureLevel");
+}
+
+static const char *availability_of(const json_t *entity)
+{
+    const char *word = ctl_api_text(entity, "availability");
+
+    return word[0] != '\0' ? word : "active"; /* The API leaves out the usual value. */
+}
+
+static char *cell_availability(struct ctl *ctl, const json_t *entity)
+{
+    return xstrdup(availability_of(entity));
+}
+
+static char *cell_units(struct ctl *ctl, const json_t *entity)
+{
+    return listing_number(entity, "units");
+}
+
+static char *cell_memory(struct ctl *ctl, const json_t *entity)
+{
+    return amount_bytes_cell(entity, "memory");
+}
+
+static char *cell_other_memory(struct ctl *ctl, const json_t *entity)
+{
+    return amount_bytes_cell(entity, "otherMemory");
+}
+
+static char *cell_cpus(struct ctl *ctl, const json_t *entity)
+{
+    return amount_cpus_cell(entity, "cpuPercent");
+}
+
+static char *cell_other_cpus(struct ctl *ctl, const json_t *entity)
+{
+    return amount_cpus_cell(entity, "otherCpuPercent");
+}
+
+static char *cell_metadata(struct ctl *ctl, const json_t *entity)
+{
+    json_t *metadata = json_object_get(entity, "metadata"), *value;
+    struct strlist keys = {0};
+    struct strbuf b = {0};
+    const char *key;
+
+    json_object_foreach (metadata, key, value)
+        strlist_add(&keys, key);
+    strlist_sort(&keys);
+    for (size_t i = 0; i < keys.count; i++)
+        strbuf_addf(&b, "%s%s=%s", i > 0 ? "," : "", keys.items[i], ctl_api_text(metadata, keys.items[i]));
+    strlist_done(&keys);
+    return strbuf_take(&b);
+}
+
+static json_t *machine_to_json(struct ctl *ctl, const json_t *entity)
+{
+    static const char *const amounts[] = {"memory", "otherMemory", "cpuPercent", "otherCpuPercent"};
+    const json_t *metadata = json_object_get(entity, "metadata");
+    json_t *json;
+
+    json = json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:I, s:I, s:o}", "availability",
+                     availability_of(entity), "machine", ctl_api_text(entity, "id"), "ip",
+                     ctl_api_text(entity, "primaryIP"), "hostname", ctl_api_text(entity, "hostname"), "state",
+                     ctl_api_text(entity, "state"), "address", ctl_api_text(entity, "address"), "version",
+                     ctl_api_text(entity, "version"), "level",
+                     json_integer_value(json_object_get(entity, "featureLevel")), "units",
+                     json_integer_value(json_object_get(entity, "units")), "metadata",
+                     json_is_object(metadata) ? json_deep_copy(metadata) : json_object());
+    for (size_t i = 0; i < ARRAY_SIZE(amounts); i++)
+        amount_copy(entity, json, amounts[i]);
+    return json;
+}
+
+static const struct listing_field machine_fields[] = {
+    {"machine", cell_machine},
+    {"ip", cell_ip},
+    {"metadata", cell_metadata},
+    {"hostname", cell_hostname},
+    {"state", cell_state},
+    {"address", cell_address},
+    {"units", cell_units},
+    {"version", cell_version},
+    {"availability", cell_availability},
+    {"level", cell_level},
+    {"memory", cell_memory},
+    {"othermemory", cell_other_memory},
+    {"cpus", cell_cpus},
+    {"othercpus", cell_other_cpus},
+};
+
+static const struct listing machines = {machine_fields, ARRAY_SIZE(machine_fields), "machine,ip,metadata",
+                                        machine_to_json};
+
+/* Prints the machines that only the mass-failure brake keeps from being lost. Every reader of the list
+ * should know. */
+static void say_missing(const json_t *list)
+{
+    const json_t *machine;
+    size_t missing = 0, i;
+
+    json_array_foreach (list, i, machine)
+        missing += streq(ctl_api_text(machine, "state"), "missing");
+    if (missing > 0)
+        print_error(
+            "WARNING: %zu of %zu machines are missing, all at once: their units are not started elsewhere "
+            "until enough of them are back, or you say that they will not be (fleetctl confirm-lost "
+            "MACHINE...)",
+            missing, json_array_size(list));
+}
+
+/* Prints the hung machines. They are in the list, but their units are not supervised. */
+static void say_hung(const json_t *list)
+{
+    const json_t *machine;
+    size_t i;
+
+    json_array_foreach (list, i, machine)
+        if (streq(ctl_api_text(machine, "state"), "hung"))
+            print_error("fleetd does not answer on %s, though the machine does: its units run on, and are "
+                        "not started "
+                        "elsewhere until the machine goes down (see there: systemctl status fleetd)",
+                        ctl_api_text(machine, "hostname"));
+}
+
+static json_int_t level_of(const json_t *machine)
+{
+    return json_integer_value(json_object_get(machine, "featureLevel"));
+}
+
+/* During an upgrade: prints which hosts the new features wait for. */
+static void say_waiting(struct ctl *ctl, const json_t *list)
+{
+    _cleanup_(json_decrefp) json_t *level = NULL;
+    _cleanup_(strbuf_done) struct strbuf behind = {0};
+    const json_t *machine, *row;
+    json_int_t newest = 0;
+    struct err err = {0};
+    size_t i, count = 0;
+
+    json_array_foreach (list, i, machine)
+        newest = level_of(machine) > newest ? level_of(machine) : newest;
+    json_array_foreach (list, i, machine)
+        if (level_of(machine) < newest)
+            strbuf_addf(&behind, "%s%s (%s)", count++ > 0 ? ", " : "", ctl_api_text(machine, "hostname"),
+                        ctl_api_text(machine, "version"));
+    if (count == 0 || ctl_read(ctl, "level", &level, &err) < 0) /* The leader may have the old version. */
+        return;
+    json_array_foreach (json_object_get(level, "waits"), i, row)
+        print_error("What came with fleet %s waits until %s %s upgraded: %s", ctl_api_text(row, "version"),
+                    behind.text, count == 1 ? "is" : "are", ctl_api_text(row, "features"));
+}
+
+/* Removes lost machines from the list, and prints a message about them instead. Scripts take every line
+ * for a live machine, as in the first fleet (§1.8). With the field "state", or as JSON, the list has all
+ * machines. */
+static void take_out_lost(struct ctl *ctl, json_t *list)
+{
+    if (ctl->options.output != OUTPUT_TEXT ||
+        (ctl->options.fields != NULL && strstr(ctl->options.fields, "state") != NULL))
+        return;
+    for (size_t i = json_array_size(list); i-- > 0;) {
+        const json_t *machine = json_array_get(list, i);
+        _cleanup_(freep) char *legend = ctl_legend(ctl, ctl_api_text(machine, "id"), "");
+
+        if (!streq(ctl_api_text(machine, "state"), "lost") &&
+            !streq(ctl_api_text(machine, "state"), "missing"))
+            continue;
+        print_error("Machine %s (%s) is %s and not listed; --fields=machine,hostname,state shows all", legend,
+                    ctl_api_text(machine, "hostname"), ctl_api_text(machine, "state"));
+        json_array_remove(list, i);
+    }
+}
+
+int verb_list_machines(struct ctl *ctl, const struct strlist *args)
+{
+    _cleanup_(json_decrefp) json_t *list = NULL;
+    struct err err = {0};
+    int r = listing_check(ctl, &machines);
+
+    if (r != CTL_EXIT_DONE)
+        return r;
+    r = ctl_read_all(ctl, "machines?lost=yes", "machines", true, &list, &err);
+    if (r < 0) {
+        print_error("Error retrieving list of active machines from fleet API (%s)", err_text(&err, r));
+        return CTL_EXIT_FAILED;
+    }
+    say_missing(list);
+    say_hung(list);
+    say_waiting(ctl, list);
+    take_out_lost(ctl, list);
+    return listing_print(ctl, &machines, list);
+}

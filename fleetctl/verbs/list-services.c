@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetctl/labels.h"
+#include "fleetctl/output/listing.h"
+#include "fleetctl/output/output.h"
+#include "fleetctl/verbs.h"
+#include "units/requirements.h"
+
+LISTING_TEXT_CELL(cell_service, "name")
+LISTING_TEXT_CELL(cell_dns, "dnsName")
+LISTING_TEXT_CELL(cell_address, "address")
+
+/* "http:80 dns:53/udp" */
+static char *cell_ports(struct ctl *ctl, const json_t *entity)
+{
+    struct strbuf text = {0};
+    json_t *port;
+    size_t i;
+
+    json_array_foreach (json_object_get(entity, "ports"), i, port) {
+        const char *name = ctl_api_text(port, "name");
+        _cleanup_(freep) char *number = listing_number(port, "port");
+
+        strbuf_addf(&text, "%s%s%s%s%s", i > 0 ? " " : "", name, name[0] != '\0' ? ":" : "", number,
+                    streq(ctl_api_text(port, "protocol"), "udp") ? "/udp" : "");
+    }
+    return strbuf_take(&text);
+}
+
+static char *cell_active(struct ctl *ctl, const json_t *entity)
+{
+    return xasprintf("%zu", json_array_size(json_object_get(entity, "instances")));
+}
+
+/* Each address once. */
+static char *cell_addresses(struct ctl *ctl, const json_t *entity)
+{
+    _cleanup_(strlist_done) struct strlist seen = {0};
+    json_t *instance, *address;
+    size_t i, j;
+
+    json_array_foreach (json_object_get(entity, "instances"), i, instance)
+        json_array_foreach (json_object_get(instance, "addresses"), j, address)
+            if (!strlist_has(&seen, json_string_value(address)))
+                strlist_add(&seen, json_string_value(address));
+    return strlist_join(&seen, " ");
+}
+
+/* All that announce the service. */
+static char *cell_units(struct ctl *ctl, const json_t *entity)
+{
+    struct strbuf text = {0};
+    json_t *unit;
+    size_t i;
+
+    json_array_foreach (json_object_get(entity, "units"), i, unit)
+        strbuf_addf(&text, "%s%s", i > 0 ? " " : "", json_string_value(unit));
+    return strbuf_take(&text);
+}
+
+static json_t *to_json(struct ctl *ctl, const json_t *entity)
+{
+    return json_deep_copy(entity);
+}
+
+static const struct listing_field fields[] = {
+    {"service", cell_service},     {"ports", cell_ports}, {"active", cell_active},
+    {"addresses", cell_addresses}, {"dns", cell_dns},     {"units", cell_units},
+    {"address", cell_address},
+};
+
+static const struct listing services = {fields, ARRAY_SIZE(fields), "service,ports,active,addresses,units",
+                                        to_json};
+/* For clusters with service addresses. */
+static const struct listing addressed = {fields, ARRAY_SIZE(fields),
+                                         "service,address,ports,active,addresses,units", to_json};
+
+static size_t count_addresses(const json_t *list)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < json_array_size(list); i++)
+        count += *ctl_api_text(json_array_get(list, i), "address") != '\0';
+    return count;
+}
+
+int verb_list_services(struct ctl *ctl, const struct strlist *args)
+{
+    _cleanup_(json_decrefp) json_t *list = NULL, *wanted = json_array();
+    _cleanup_(freep) char *path = labels_path(ctl, "services");
+    struct err err = {0};
+    json_t *service;
+    size_t i;
+    int r = listing_check(ctl, &services);
+
+    if (r != CTL_EXIT_DONE)
+        return r;
+    r = ctl_read_all(ctl, path, "services", false, &list, &err);
+    if (r < 0)
+        return ctl_fail(&err, r, "Error retrieving services");
+    json_array_foreach (list, i, service)
+        if (args->count == 0 || requirements_glob_any(args, ctl_api_text(service, "name")))
+            json_array_append(wanted, service);
+    if (count_addresses(list) == 0)
+        return listing_print(ctl, &services, wanted);
+    r = listing_print(ctl, &addressed, wanted);
+    if (count_addresses(wanted) < json_array_size(wanted))
+        print_error(
+            "WARNING: a service has no address if it is very new, or if service_network is used up; "
+            "then its name leads to an instance. For a larger network: fleetctl set service_network=...");
+    return r;
+}

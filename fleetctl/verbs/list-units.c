@@ -1,0 +1,220 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* list-units, from the machines' reports, and list-unit-files, from the stored units. */
+#include <config.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetctl/changes/cluster_units.h"
+#include "fleetctl/labels.h"
+#include "fleetctl/output/listing.h"
+#include "fleetctl/output/output.h"
+#include "fleetctl/verbs.h"
+#include "fleetctl/wait/unit_report.h"
+
+#define HASH_SHORT 7
+
+LISTING_TEXT_CELL(cell_name, "name")
+
+static char *shorten_hash(const struct ctl *ctl, const char *hash)
+{
+    return xstrndup(hash, ctl->options.full ? strlen(hash) : strnlen(hash, HASH_SHORT));
+}
+
+/* Whether --state, --failed and --all select an item by one of its states. */
+static bool has_state(const struct ctl *ctl, const json_t *entity)
+{
+    static const char *const keys[] = {"systemdLoadState", "systemdActiveState", "systemdSubState",
+                                       "desiredState"};
+    _cleanup_(strlist_done) struct strlist wanted = {0};
+
+    if (ctl->options.state != NULL)
+        strlist_add_split(&wanted, ctl->options.state, ',');
+    if (ctl->options.failed) {
+        if (unit_report_has_failed(entity) || unit_report_is_failed_job(entity))
+            return true;
+        strlist_add(&wanted, "failed");
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
+        if (strlist_has(&wanted, ctl_api_text(entity, keys[i])))
+            return true;
+    /* A global unit has no such state. */
+    return wanted.count == 0 ||
+           (strlist_has(&wanted, ctl_api_text(entity, "currentState")) && !cluster_units_is_global(entity));
+}
+
+/* Prints the silent machines, whose reports in the list are outdated. */
+static void say_silent(struct ctl *ctl, const json_t *states)
+{
+    _cleanup_(strlist_done) struct strlist said = {0};
+    const json_t *entity;
+    size_t i;
+
+    json_array_foreach (states, i, entity) {
+        const char *id = ctl_api_text(entity, "machineID");
+        const json_t *machine = id[0] != '\0' ? ctl_machine(ctl, id) : NULL;
+        const char *state = ctl_api_text(machine, "state");
+
+        if ((!streq(state, "missing") && !streq(state, "hung") && !streq(state, "stopped")) ||
+            strlist_has(&said, id))
+            continue;
+        strlist_add(&said, id);
+        print_error("WARNING: %s is %s: its units are listed as it said last",
+                    ctl_api_text(machine, "hostname"), state);
+    }
+}
+
+static bool is_wanted(const struct ctl *ctl, const struct strlist *args, const json_t *entity)
+{
+    return cluster_units_matches(args, ctl_api_text(entity, "name")) && has_state(ctl, entity) &&
+           cluster_units_has_labels(ctl, entity);
+}
+
+/* Prints the items of 'resource' that the arguments and options choose. */
+static int list(struct ctl *ctl, const struct listing *l, const struct strlist *args, const char *resource,
+                const char *key)
+{
+    _cleanup_(json_decrefp) json_t *all = NULL, *wanted = json_array();
+    _cleanup_(freep) char *path = labels_path(ctl, resource);
+    struct err err = {0};
+    json_t *entity;
+    size_t i;
+    int r = listing_check(ctl, l), code;
+
+    if (r != CTL_EXIT_DONE)
+        return r;
+    r = ctl_read_all(ctl, path, key, true, &all, &err);
+    if (r < 0)
+        return ctl_fail(&err, r, "Error retrieving list of units from repository");
+    json_array_foreach (all, i, entity)
+        if (is_wanted(ctl, args, entity))
+            json_array_append(wanted, entity);
+    code = listing_print(ctl, l, wanted);
+    if (streq(key, "states") && ctl->machines != NULL) /* The list has read the machines already. */
+        say_silent(ctl, wanted);
+    return code;
+}
+
+/* ---- list-units ---- */
+
+LISTING_TEXT_CELL(cell_load, "systemdLoadState")
+LISTING_TEXT_CELL(cell_active, "systemdActiveState")
+LISTING_TEXT_CELL(cell_sub, "systemdSubState")
+LISTING_TEXT_CELL(cell_result, "result")
+LISTING_TEXT_CELL(cell_error, "error")
+
+static char *cell_machine(struct ctl *ctl, const json_t *entity)
+{
+    return listing_legend(ctl, ctl_api_text(entity, "machineID"));
+}
+
+static char *cell_state_hash(struct ctl *ctl, const json_t *entity)
+{
+    return shorten_hash(ctl, ctl_api_text(entity, "hash"));
+}
+
+static json_t *state_to_json(struct ctl *ctl, const json_t *entity)
+{
+    const json_t *machine = ctl_machine(ctl, ctl_api_text(entity, "machineID"));
+
+    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:o}", "unit",
+                     ctl_api_text(entity, "name"), "load", ctl_api_text(entity, "systemdLoadState"), "active",
+                     ctl_api_text(entity, "systemdActiveState"), "sub",
+                     ctl_api_text(entity, "systemdSubState"), "machine", ctl_api_text(entity, "machineID"),
+                     "ip", ctl_api_text(machine, "primaryIP"), "hostname", ctl_api_text(machine, "hostname"),
+                     "hash", ctl_api_text(entity, "hash"), "result", ctl_api_text(entity, "result"), "error",
+                     ctl_api_text(entity, "error"), "labels", cluster_units_labels(entity));
+}
+
+static const struct listing_field state_fields[] = {
+    {"unit", cell_name},     {"load", cell_load},       {"active", cell_active},
+    {"sub", cell_sub},       {"machine", cell_machine}, {"hash", cell_state_hash},
+    {"result", cell_result}, {"error", cell_error},     {"labels", listing_labels},
+};
+
+static const struct listing states = {state_fields, ARRAY_SIZE(state_fields), "unit,machine,active,sub",
+                                      state_to_json};
+
+int verb_list_units(struct ctl *ctl, const struct strlist *args)
+{
+    return list(ctl, &states, args, "state", "states");
+}
+
+/* ---- list-unit-files ---- */
+
+LISTING_TEXT_CELL(cell_desired, "desiredState")
+LISTING_TEXT_CELL(cell_reason, "reason")
+
+/* How a job has ended. */
+LISTING_TEXT_CELL(cell_job_result, "result")
+
+static char *cell_file_hash(struct ctl *ctl, const json_t *entity)
+{
+    char hash[UNIT_HASH_SIZE];
+
+    cluster_units_hash(entity, hash);
+    return shorten_hash(ctl, hash);
+}
+
+static char *cell_state(struct ctl *ctl, const json_t *entity)
+{
+    return xstrdup(cluster_units_is_global(entity) ? "" : ctl_api_text(entity, "currentState"));
+}
+
+static char *cell_target(struct ctl *ctl, const json_t *entity)
+{
+    if (json_object_get(entity, "replicas") != NULL)
+        return xasprintf("%" JSON_INTEGER_FORMAT " replicas",
+                         json_integer_value(json_object_get(entity, "replicas")));
+    return cluster_units_is_global(entity) ? xstrdup("global") : cell_machine(ctl, entity);
+}
+
+static char *cell_global(struct ctl *ctl, const json_t *entity)
+{
+    return xstrdup(cluster_units_is_global(entity) ? "true" : "false");
+}
+
+static char *description(const json_t *entity)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = cluster_units_options(entity);
+    const char *text = unit_file_get(file, "Unit", "Description");
+
+    return xstrdup(text != NULL ? text : "");
+}
+
+static char *cell_desc(struct ctl *ctl, const json_t *entity)
+{
+    return description(entity);
+}
+
+static json_t *file_to_json(struct ctl *ctl, const json_t *entity)
+{
+    const json_t *machine = ctl_machine(ctl, ctl_api_text(entity, "machineID"));
+    _cleanup_(freep) char *desc = description(entity);
+    char hash[UNIT_HASH_SIZE];
+
+    cluster_units_hash(entity, hash);
+    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:s, s:I, s:s, s:s, s:o}", "unit",
+                     ctl_api_text(entity, "name"), "hash", hash, "dstate",
+                     ctl_api_text(entity, "desiredState"), "state", ctl_api_text(entity, "currentState"),
+                     "target", ctl_api_text(entity, "machineID"), "ip", ctl_api_text(machine, "primaryIP"),
+                     "hostname", ctl_api_text(machine, "hostname"), "global", cluster_units_is_global(entity),
+                     "desc", desc, "generation", json_integer_value(json_object_get(entity, "generation")),
+                     "result", ctl_api_text(entity, "result"), "reason", ctl_api_text(entity, "reason"),
+                     "labels", cluster_units_labels(entity));
+}
+
+static const struct listing_field file_fields[] = {
+    {"unit", cell_name},         {"hash", cell_file_hash},  {"dstate", cell_desired},   {"state", cell_state},
+    {"target", cell_target},     {"tmachine", cell_target}, {"global", cell_global},    {"desc", cell_desc},
+    {"result", cell_job_result}, {"reason", cell_reason},   {"labels", listing_labels},
+};
+
+static const struct listing files = {file_fields, ARRAY_SIZE(file_fields), "unit,hash,dstate,state,target",
+                                     file_to_json};
+
+int verb_list_unit_files(struct ctl *ctl, const struct strlist *args)
+{
+    if (ctl->options.fields != NULL && strstr(ctl->options.fields, "tmachine") != NULL)
+        print_error("WARNING: The \"tmachine\" field is deprecated. Use \"target\" instead");
+    return list(ctl, &files, args, "units", "units");
+}

@@ -1,0 +1,350 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* list-members, promote, demote and transfer-leadership: which machines vote, and which one leads. */
+#include <config.h>
+
+#include <errno.h>
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/times.h"
+#include "fleetctl/machine.h"
+#include "fleetctl/output/listing.h"
+#include "fleetctl/output/output.h"
+#include "fleetctl/verbs.h"
+#include "fleetctl/verbs/members.h"
+#include "fleetctl/wait/wait.h"
+
+#define PAUSE_MS         200u /* Between two requests; these verbs are rare. */
+#define NOTE_MS          3000u
+#define TRANSFER_WAIT_MS 10000u
+
+/* ---- list-members ---- */
+
+static char *cell_machine(struct ctl *ctl, const json_t *entity)
+{
+    const char *id = ctl_api_text(entity, "machineID");
+
+    return id[0] != '\0' ? ctl_legend(ctl, id, "")
+                         : xstrdup(""); /* A removed machine may vote a little longer. */
+}
+
+static const char *role_of(const json_t *entity)
+{
+    const char *role = ctl_api_text(entity, "role");
+
+    return streq(role, "host") ? "" : role;
+}
+
+static char *cell_role(struct ctl *ctl, const json_t *entity)
+{
+    return xstrdup(role_of(entity));
+}
+
+static char *cell_leader(struct ctl *ctl, const json_t *entity)
+{
+    return xstrdup(json_is_true(json_object_get(entity, "leader")) ? "yes" : "no");
+}
+
+/* A leaving machine will have no preference. */
+static const char *preference_of(const json_t *entity)
+{
+    return json_is_true(json_object_get(entity, "leaving")) ? "leaves" : ctl_api_text(entity, "preference");
+}
+
+static char *cell_preference(struct ctl *ctl, const json_t *entity)
+{
+    return xstrdup(preference_of(entity));
+}
+
+/* Returns whether the machine keeps the cluster's data, or may be chosen for that. */
+static const char *data_of(const json_t *entity)
+{
+    const char *role = ctl_api_text(entity, "role"), *preference = preference_of(entity);
+
+    if (streq(role, "voter") || streq(role, "standby"))
+        return "kept";
+    if (streq(preference, "never") || streq(preference, "leaves"))
+        return "never";
+    return json_is_true(json_object_get(entity, "untrusted")) ? "unpromoted" : "allowed";
+}
+
+static char *cell_data(struct ctl *ctl, const json_t *entity)
+{
+    return xstrdup(data_of(entity));
+}
+
+LISTING_TEXT_CELL(cell_hostname, "hostname")
+LISTING_TEXT_CELL(cell_state, "state")
+LISTING_TEXT_CELL(cell_spread, "value")
+LISTING_TEXT_CELL(cell_address, "address")
+LISTING_TEXT_CELL(cell_server, "serverID")
+
+static json_t *member_to_json(struct ctl *ctl, const json_t *entity)
+{
+    return json_pack(
+        "{s:s, s:s, s:s, s:s, s:s, s:b, s:s, s:s, s:s, s:s}", "machine", ctl_api_text(entity, "machineID"),
+        "hostname", ctl_api_text(entity, "hostname"), "server", ctl_api_text(entity, "serverID"), "address",
+        ctl_api_text(entity, "address"), "role", ctl_api_text(entity, "role"), "leader",
+        json_is_true(json_object_get(entity, "leader")), "state", ctl_api_text(entity, "state"), "preference",
+        preference_of(entity), "spread", ctl_api_text(entity, "value"), "data", data_of(entity));
+}
+
+static const struct listing_field fields[] = {
+    {"machine", cell_machine}, {"hostname", cell_hostname}, {"role", cell_role},
+    {"leader", cell_leader},   {"state", cell_state},       {"preference", cell_preference},
+    {"spread", cell_spread},   {"address", cell_address},   {"server", cell_server},
+    {"data", cell_data},
+};
+
+static const struct listing members = {
+    fields, ARRAY_SIZE(fields), "machine,hostname,role,leader,state,preference,spread", member_to_json};
+
+/* Explains which hosts may get a copy of the data. */
+static void explain_data(bool promoted_only)
+{
+    if (!isatty(STDOUT_FILENO))
+        return;
+    print_error(
+        "Voters and standbys keep the cluster's data, and with it the private key of its authority: root "
+        "there can do everything in the cluster.");
+    if (!promoted_only)
+        print_error(
+            "Any other host may be chosen to replace one, until the setting host_role is less than admin "
+            "and all hosts have fleet 2.2.0 or newer.");
+    else
+        print_error(
+            "Another host may only be chosen after \"fleetctl promote\" has trusted it, since root of an "
+            "ordinary host does not administer the cluster (the setting host_role).");
+}
+
+int verb_list_members(struct ctl *ctl, const struct strlist *args)
+{
+    _cleanup_(json_decrefp) json_t *reply = NULL;
+    struct err err = {0};
+    int r = listing_check(ctl, &members);
+
+    if (r != CTL_EXIT_DONE)
+        return r;
+    r = ctl_read(ctl, "members", &reply, &err);
+    if (r < 0)
+        return ctl_fail(&err, r, "Error retrieving list of members");
+    r = listing_print(ctl, &members, json_object_get(reply, "members"));
+    fflush(stdout);
+    if (ctl_api_text(reply, "doing")[0] != '\0')
+        print_error("Voters: %s", ctl_api_text(reply, "doing"));
+    explain_data(streq(ctl_api_text(reply, "trusted"), "promoted"));
+    return r;
+}
+
+/* ---- waiting ---- */
+
+/* The goal of a wait. */
+struct goal {
+    const json_t *ids; /* The machines' ids. */
+    const char *role; /* The role that all of them should have; NULL: the leader should change from 'from'. */
+    const char *from;
+};
+
+static bool has_role(const json_t *list, const char *id, const char *role)
+{
+    const json_t *member;
+    size_t i;
+
+    json_array_foreach (list, i, member)
+        if (streq(ctl_api_text(member, "machineID"), id))
+            return streq(ctl_api_text(member, "role"), role);
+    return false;
+}
+
+/* Returns the leader's machine id; "": unknown. Borrowed. */
+static const char *leader_of(const json_t *list)
+{
+    const json_t *member;
+    size_t i;
+
+    json_array_foreach (list, i, member)
+        if (json_is_true(json_object_get(member, "leader")))
+            return ctl_api_text(member, "machineID");
+    return "";
+}
+
+static bool is_reached(const struct goal *goal, const json_t *list)
+{
+    const char *leader = leader_of(list);
+    const json_t *id;
+    size_t i;
+
+    if (goal->role == NULL)
+        return leader[0] != '\0' && !streq(leader, goal->from);
+    json_array_foreach (goal->ids, i, id)
+        if (!has_role(list, json_string_value(id), goal->role))
+            return false;
+    return true;
+}
+
+/* Whether the error may pass: the leader may change during a request. */
+static bool may_pass(int r)
+{
+    return r == -EAGAIN || r == -EINPROGRESS || r == -ETIMEDOUT;
+}
+
+/* Reads the members until the goal is reached, and prints what it waits for. *ret is the last answer.
+ * Returns an enum ctl_exit. */
+static int wait_until(struct ctl *ctl, const struct goal *goal, uint64_t wait_ms, json_t **ret)
+{
+    const struct timespec pause = {.tv_nsec = PAUSE_MS * 1000000L};
+    uint64_t begin_ms = now_ms(), note_ms = begin_ms + NOTE_MS;
+    _cleanup_(freep) char *said = xstrdup("");
+
+    for (;; nanosleep(&pause, NULL)) {
+        struct err err = {0};
+        const char *doing;
+        json_t *reply = NULL;
+        int r = ctl_api_call(ctl->api, "GET", "members", NULL, 0, &reply, &err);
+
+        if (r < 0 && (!may_pass(r) || now_ms() - begin_ms >= wait_ms))
+            return ctl_fail(&err, r, "Error looking at the members");
+        if (r < 0)
+            continue;
+        json_decref(*ret);
+        *ret = reply;
+        if (is_reached(goal, json_object_get(reply, "members")))
+            return CTL_EXIT_DONE;
+        doing = ctl_api_text(reply, "doing");
+        if (now_ms() - begin_ms >= wait_ms) {
+            print_error("timed out waiting for it%s%s (it goes on: fleetctl list-members)",
+                        doing[0] != '\0' ? ": " : "", doing);
+            return CTL_EXIT_FAILED;
+        }
+        if (now_ms() >= note_ms && doing[0] != '\0' && !streq(said, doing)) {
+            print_error("Waiting: %s", doing);
+            free(said);
+            said = xstrdup(doing);
+        }
+    }
+}
+
+/* ---- leaving ---- */
+
+int members_retire(struct ctl *ctl, const char *machine_id, bool leaves, uint64_t wait_ms)
+{
+    _cleanup_(json_decrefp) json_t *ids = json_pack("[s]", machine_id),
+                                   *body = json_pack("{s:O, s:b}", "machines", ids, "leaving", leaves),
+                                   *reply = NULL;
+    const struct goal goal = {.ids = ids, .role = "host"};
+    struct err err = {0};
+    int r = ctl_api_call(ctl->api, "POST", "members", body, 0, NULL, &err);
+
+    if (r < 0)
+        return ctl_fail(&err, r, "Error taking the machine out of the consensus");
+    return leaves ? wait_until(ctl, &goal, wait_ms, &reply) : CTL_EXIT_DONE;
+}
+
+/* ---- promote, demote ---- */
+
+static void say_each(struct ctl *ctl, const json_t *ids, const char *what)
+{
+    const json_t *id;
+    size_t i;
+
+    json_array_foreach (ids, i, id) {
+        const json_t *machine = ctl_machine(ctl, json_string_value(id));
+        _cleanup_(freep) char *legend =
+            ctl_legend(ctl, json_string_value(id), machine != NULL ? ctl_api_text(machine, "primaryIP") : "");
+
+        print_line("Machine %s %s", legend, what);
+    }
+    fflush(stdout);
+}
+
+static int set_preference(struct ctl *ctl, const struct strlist *args, const char *preference,
+                          const char *role, const char *what)
+{
+    _cleanup_(json_decrefp) json_t *ids = json_array(), *body = NULL, *reply = NULL;
+    const struct goal goal = {.ids = ids, .role = role};
+    struct err err = {0};
+    int code = machine_read_ids(ctl, args, ids), r;
+
+    if (code != CTL_EXIT_DONE)
+        return code;
+    if (ctl->options.automatic)
+        preference = "automatic";
+    body = json_pack("{s:O, s:s}", "machines", ids, "preference", preference);
+    r = ctl_api_call(ctl->api, "POST", "members", body, 0, NULL, &err);
+    if (r < 0)
+        return ctl_fail(&err, r, "Error changing who votes");
+    if (ctl->options.automatic)
+        what = "votes or does not vote as the cluster needs it";
+    else if (!ctl->options.no_block)
+        code = wait_until(ctl, &goal,
+                          ctl->options.deadline_ms > 0 ? ctl->options.deadline_ms : WAIT_DEFAULT_MS, &reply);
+    if (code == CTL_EXIT_DONE)
+        say_each(ctl, ids, what);
+    return code;
+}
+
+int verb_promote(struct ctl *ctl, const struct strlist *args)
+{
+    return set_preference(ctl, args, "voter", "voter", ctl->options.no_block ? "is to vote" : "votes");
+}
+
+int verb_demote(struct ctl *ctl, const struct strlist *args)
+{
+    return set_preference(ctl, args, "never", "host",
+                          ctl->options.no_block ? "is not to vote" : "does not vote");
+}
+
+/* ---- transfer-leadership ---- */
+
+static int say_leader(struct ctl *ctl, const char *id, const char *how)
+{
+    _cleanup_(json_decrefp) json_t *ids = json_pack("[s]", id);
+
+    say_each(ctl, ids, how);
+    return CTL_EXIT_DONE;
+}
+
+/* Waits for the end of the transfer, if one is necessary. 'to' NULL: to any machine. */
+static int finish_transfer(struct ctl *ctl, const char *from, const char *to)
+{
+    _cleanup_(json_decrefp) json_t *reply = NULL;
+    const struct goal goal = {.from = from};
+    uint64_t wait_ms = ctl->options.deadline_ms > 0 ? ctl->options.deadline_ms : TRANSFER_WAIT_MS;
+    const char *leader;
+    int code;
+
+    if (ctl->options.no_block)
+        return say_leader(ctl, from, "hands leadership over");
+    code = wait_until(ctl, &goal, wait_ms, &reply);
+    leader = leader_of(json_object_get(reply, "members"));
+    if (code != CTL_EXIT_DONE)
+        return code;
+    say_leader(ctl, leader, "leads now");
+    return to == NULL || streq(to, leader) ? CTL_EXIT_DONE : CTL_EXIT_FAILED;
+}
+
+int verb_transfer_leadership(struct ctl *ctl, const struct strlist *args)
+{
+    _cleanup_(json_decrefp) json_t *ids = json_array(), *reply = NULL, *body = NULL;
+    const char *from, *to;
+    struct err err = {0};
+    int code = machine_read_ids(ctl, args, ids), r;
+
+    if (code != CTL_EXIT_DONE)
+        return code;
+    to = json_string_value(json_array_get(ids, 0));
+    r = ctl_api_call(ctl->api, "GET", "members", NULL, 0, &reply, &err);
+    if (r < 0)
+        return ctl_fail(&err, r, "Error retrieving list of members");
+    from = leader_of(json_object_get(reply, "members"));
+    if (to != NULL && streq(from, to))
+        return say_leader(ctl, to, "leads already");
+    body = json_pack("{s:s, s:s*}", "from", from, "to", to);
+    r = ctl_api_call(ctl->api, "POST", "leadership", body, 0, NULL, &err);
+    if (r < 0)
+        return ctl_fail(&err, r, "Error transferring leadership");
+    return finish_transfer(ctl, from, to);
+}

@@ -1,0 +1,148 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* reload, try-restart, kill and reset-failed: systemd acts on the units at once, on every machine that has
+ * them. Their desired state does not change. Like systemctl, these verbs print nothing on success. */
+#include <config.h>
+
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "fleetctl/changes/cluster_units.h"
+#include "fleetctl/changes/unit_questions.h"
+#include "fleetctl/output/output.h"
+#include "fleetctl/verbs.h"
+#include "protocol/limits.h"
+
+#define ANSWER_MS 10000u /* For the hosts' answers, besides the wait. */
+
+/* Prints what has failed, and on which machine. */
+static int check_answer(struct ctl *ctl, const char *name, const json_t *answer, const char *order)
+{
+    const json_t *machines = json_object_get(answer, "machines"), *machine;
+    int code = unit_questions_check_answer(name, answer);
+    size_t i;
+
+    json_array_foreach (machines, i, machine) {
+        const char *error = ctl_api_text(machine, "error");
+        _cleanup_(freep) char *legend =
+            ctl_legend(ctl, ctl_api_text(machine, "machineID"), ctl_api_text(machine, "machineIP"));
+
+        if (error[0] == '\0')
+            continue;
+        print_error("Unit %s: no %s on %s (%s): %s", name, order, ctl_api_text(machine, "hostname"), legend,
+                    streq(error, UNIT_QUESTIONS_TOO_OLD) ? "its fleetd is too old for that, upgrade it"
+                                                         : error);
+        code = CTL_EXIT_FAILED;
+    }
+    return code;
+}
+
+/* Resolves names and patterns to existing units. */
+static int resolve(struct ctl *ctl, const struct strlist *args, struct strlist *names, int *code)
+{
+    _cleanup_(cluster_units_done) struct cluster_units stored = {0};
+    _cleanup_(strlist_done) struct strlist found = {0};
+    struct err err = {0};
+    int r = cluster_units_init(&stored, ctl, args->count, &err);
+
+    if (r == 0)
+        r = cluster_units_resolve_all(&stored, args, CLUSTER_UNITS_PLACED, &found, &err);
+    for (size_t i = 0; i < found.count && r == 0; i++) {
+        const json_t *unit;
+
+        r = cluster_units_get(&stored, found.items[i], &unit, &err);
+        if (r == 0 && unit != NULL) {
+            strlist_add(names, found.items[i]);
+        } else if (r == 0) {
+            print_error("Unit %s not found", found.items[i]);
+            *code = CTL_EXIT_NO_UNIT;
+        }
+    }
+    return r < 0 ? ctl_fail(&err, r, "Error retrieving unit") : CTL_EXIT_DONE;
+}
+
+/* Sends the order. 'body' is the order without its units. Nothing is sent twice: without an answer the
+ * outcome is unknown. */
+static int give_order(struct ctl *ctl, const struct strlist *args, json_t *body)
+{
+    const char *order = ctl_api_text(body, "order");
+    _cleanup_(json_decrefp) json_t *answers = json_object();
+    _cleanup_(strlist_done) struct strlist names = {0};
+    int worst = CTL_EXIT_DONE, code = resolve(ctl, args, &names, &worst);
+
+    if (code != CTL_EXIT_DONE)
+        return code;
+    json_object_set_new(body, "waitMs", json_integer(ctl->options.no_block ? 0 : API_ORDER_WAIT_MS_MAX));
+    for (size_t i = 0; i < names.count; i++) {
+        struct err err = {0};
+        int r = unit_questions_send(ctl, "orders", body, &names, i, API_ORDER_WAIT_MS_MAX + ANSWER_MS,
+                                    answers, &err);
+
+        if (r < 0)
+            return ctl_fail(&err, r, "Error with the %s of units", order);
+        code = check_answer(ctl, names.items[i], json_object_get(answers, names.items[i]), order);
+        worst = code > worst ? code : worst;
+    }
+    return worst;
+}
+
+int verb_reload(struct ctl *ctl, const struct strlist *args)
+{
+    _cleanup_(json_decrefp) json_t *body = json_pack("{s:s}", "order", "reload");
+
+    return give_order(ctl, args, body);
+}
+
+int verb_try_restart(struct ctl *ctl, const struct strlist *args)
+{
+    _cleanup_(json_decrefp) json_t *body = json_pack("{s:s}", "order", "try-restart");
+
+    return give_order(ctl, args, body);
+}
+
+int verb_reset_failed(struct ctl *ctl, const struct strlist *args)
+{
+    _cleanup_(json_decrefp) json_t *body = json_pack("{s:s}", "order", "reset-failed");
+    const struct strlist all = {.items = (char *[]){(char *)"*"}, .count = 1};
+
+    return give_order(ctl, args->count > 0 ? args : &all, body);
+}
+
+/* Parses "HUP", "SIGHUP", "1" or "RTMIN+3". Returns 0 for other texts. */
+static int signal_number(const char *text)
+{
+    char *end;
+    long number;
+
+    if (str_has_prefix(text, "SIG"))
+        text += strlen("SIG");
+    for (int i = 1; i < NSIG; i++)
+        if (sigabbrev_np(i) != NULL && streq(sigabbrev_np(i), text))
+            return i;
+    number = strtol(str_has_prefix(text, "RTMIN+") ? text + strlen("RTMIN+") : text, &end, 10);
+    if (end == text || *end != '\0' || number < 0 || number >= NSIG)
+        return 0;
+    if (text[0] == 'R')
+        number += SIGRTMIN;
+    return number < NSIG ? (int)number : 0;
+}
+
+int verb_kill(struct ctl *ctl, const struct strlist *args)
+{
+    const char *text = ctl->options.signal != NULL ? ctl->options.signal : "TERM",
+               *whom = ctl->options.whom != NULL ? ctl->options.whom : "all";
+    const int number = signal_number(text);
+    _cleanup_(json_decrefp) json_t *body =
+        json_pack("{s:s, s:i, s:s}", "order", "kill", "signal", number, "whom", whom);
+
+    if (number == 0) {
+        print_error("--signal: \"%s\" is no signal (write for example HUP, SIGUSR1 or 9)", text);
+        return CTL_EXIT_USAGE;
+    }
+    if (!streq(whom, "main") && !streq(whom, "control") && !streq(whom, "all")) {
+        print_error("--kill-whom: \"%s\" is none of main, control, all", whom);
+        return CTL_EXIT_USAGE;
+    }
+    return give_order(ctl, args, body);
+}

@@ -1,0 +1,237 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* "fleetctl resolve": looks a name up twice, once as every program of this host does, and once at fleet-dns.
+ * Where only the second way works, it says what the host lacks. */
+#include <config.h>
+
+#include <arpa/inet.h>
+#include <arpa/nameser.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <netdb.h>
+#include <resolv.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "dns/client/lookup.h"
+#include "fleetctl/output/listing.h"
+#include "fleetctl/output/output.h"
+#include "fleetctl/verbs.h"
+#include "fleetctl/verbs/name_source.h"
+#include "units/name.h"
+
+#define SRV_FIXED_SIZE 6 /* Priority, weight and port, in front of the target. */
+#define HOST_WAIT_S    5 /* resolved asks a server that hangs for minutes. */
+#define NSSWITCH       "/etc/nsswitch.conf"
+#define NSSWITCH_MAX   16384u
+#define INTERFACE      "/sys/class/net/fleet0" /* Of data/fleet-resolver. */
+#define RESOLVED       "/run/systemd/resolve/io.systemd.Resolve"
+#define MODULE_NEEDED  "\"fleet [!UNAVAIL=return]\" in front of \"dns\" in the line \"hosts:\" of " NSSWITCH
+
+/* ---- as programs do ---- */
+
+/* Returns an error of getaddrinfo(3); EAI_INPROGRESS: there was no answer in time. */
+static int ask_host(const char *name)
+{
+    /* Both live on if the time is over, because the thread that asks still uses them. */
+    struct addrinfo *hints = NEW0(struct addrinfo);
+    struct gaicb *request = NEW0(struct gaicb);
+    const struct timespec wait = {.tv_sec = HOST_WAIT_S};
+    int r;
+
+    hints->ai_socktype = SOCK_STREAM;
+    request->ar_name = xstrdup(name);
+    request->ar_request = hints;
+    r = getaddrinfo_a(GAI_NOWAIT, &request, 1, NULL);
+    if (r != 0)
+        return r;
+    while ((r = gai_error(request)) == EAI_INPROGRESS &&
+           gai_suspend((const struct gaicb *const *)&request, 1, &wait) != EAI_AGAIN)
+        ;
+    if (r == EAI_INPROGRESS)
+        return r;
+    if (r == 0)
+        freeaddrinfo(request->ar_result);
+    free((char *)request->ar_name);
+    free(request);
+    free(hints);
+    return r;
+}
+
+static enum name_source find_source(void)
+{
+    _cleanup_(closep) int fd = open(NSSWITCH, O_RDONLY | O_CLOEXEC);
+    char text[NSSWITCH_MAX];
+    ssize_t size = fd >= 0 ? read(fd, text, sizeof text - 1) : 0;
+
+    text[size > 0 ? size : 0] = '\0';
+    return name_source_of(text, access(INTERFACE, F_OK) == 0);
+}
+
+/* For people, and for the key "source" in JSON. */
+static const struct {
+    const char *text, *key;
+} source_texts[] = {
+    [NAME_SOURCE_MODULE] = {"the NSS module libnss_fleet (" NSSWITCH ")", "nss"},
+    [NAME_SOURCE_RESOLVED] = {"systemd-resolved, which asks fleet-dns (interface fleet0)", "resolved"},
+    [NAME_SOURCE_OTHER] = {"a DNS server that was set up for it", "dns"},
+};
+
+/* Why programs do not find a name that fleet-dns knows. */
+static const char *what_is_missing(enum name_source source)
+{
+    if (source == NAME_SOURCE_MODULE)
+        return "libnss_fleet.so.2 is not installed where the C library looks for it (ldconfig -p)";
+    if (source == NAME_SOURCE_RESOLVED)
+        return "they do not ask systemd-resolved: /etc/resolv.conf must be a link to "
+               "/run/systemd/resolve/stub-resolv.conf";
+    return access(RESOLVED, F_OK) == 0 ? "systemd-resolved runs, and was not told of fleet-dns: systemctl "
+                                         "start fleet-resolver.service"
+                                       : "this host needs " MODULE_NEEDED;
+}
+
+/* ---- at fleet-dns ---- */
+
+/* The name exists, and has no answer. It may ask for one port, or for one instance. */
+static int refuse_empty(const char *name, const struct names_conf *conf, struct err *err)
+{
+    const size_t size = strlen(name) - strlen(conf->domain), first = strcspn(name, ".");
+
+    if (*name == '_')
+        return err_set(err, -ENODATA, "%s: no active instance of this service has such a port", name);
+    if (first + 1 < size && !str_has_prefix(name, "all.") && !str_has_prefix(name, "nearest."))
+        return err_set(err, -ENODATA, "%s: this service has no active instance %.*s now", name, (int)first,
+                       name);
+    return err_set(err, -ENODATA, "%s exists, and has no active instance now", name);
+}
+
+/* "web" for "web.service", "1.web" for "web@1". NULL: the word does not look like a unit's name. */
+static char *dns_name_of(const char *word)
+{
+    _cleanup_(freep) char *unit = unit_name_mangle_path(word);
+    struct unit_name_parts parts;
+
+    if (unit_name_split(unit, &parts) < 0 || parts.prefix_size == 0 || (!parts.has_at && !streq(unit, word)))
+        return NULL;
+    if (parts.instance_size == 0)
+        return xstrndup(unit, parts.prefix_size);
+    return xasprintf("%.*s.%.*s", (int)parts.instance_size, parts.instance, (int)parts.prefix_size, unit);
+}
+
+static int refuse_unknown(const char *name, const struct names_conf *conf, struct err *err)
+{
+    const size_t size = strlen(name) - str_has_suffix(name, "."), tail = strlen(conf->domain) + 1;
+    _cleanup_(freep) char *word = xstrndup(name, size > tail ? size - tail : 0), *meant = dns_name_of(word);
+
+    if (str_has_suffix(word, ".machine"))
+        return err_set(err, -ENOENT, "%s does not exist: there is no such machine (fleetctl list-machines)",
+                       name);
+    if (meant != NULL)
+        return err_set(err, -ENOENT, "%s does not exist: %s is the name of a unit (did you mean %s?)", name,
+                       word, meant);
+    return err_set(err, -ENOENT,
+                   "%s does not exist: no unit with Announce= has this name, and no port there has it", name);
+}
+
+static int refuse(const char *name, const struct names_conf *conf, int r, struct err *err)
+{
+    switch (r) {
+    case -ENOENT: return refuse_unknown(name, conf, err);
+    case -ENODATA: return refuse_empty(name, conf, err);
+    case -EAGAIN:
+        return err_set(err, r, "fleet-dns does not know %s, because fleetd or the leader does not answer it",
+                       name);
+    case -ECONNREFUSED:
+        if (*conf->listen == '\0')
+            return err_set(err, r,
+                           "fleet-dns is switched off on this host: dns_listen in fleet.conf is empty");
+        return err_set(err, r, "fleet-dns does not run on this host: systemctl start fleet-dns.service");
+    default: return err_set(err, r, "fleet-dns does not answer at %s: %s", conf->listen, strerror(-r));
+    }
+}
+
+static int add_address(const ns_msg *message, const ns_rr *rr, void *data)
+{
+    const int family = ns_rr_type(*rr) == ns_t_a ? AF_INET : AF_INET6;
+    char text[INET6_ADDRSTRLEN];
+
+    if (ns_rr_rdlen(*rr) == (family == AF_INET ? NS_INADDRSZ : NS_IN6ADDRSZ))
+        json_array_append_new(data, json_string(inet_ntop(family, ns_rr_rdata(*rr), text, sizeof text)));
+    return 0;
+}
+
+/* "1.web.fleet.internal:8080" */
+static int add_port(const ns_msg *message, const ns_rr *rr, void *data)
+{
+    char target[NS_MAXDNAME];
+
+    if (ns_rr_rdlen(*rr) > SRV_FIXED_SIZE &&
+        dn_expand(ns_msg_base(*message), ns_msg_end(*message), ns_rr_rdata(*rr) + SRV_FIXED_SIZE, target,
+                  sizeof target) > 0)
+        json_array_append_new(data,
+                              json_sprintf("%s:%u", target, ns_get16(ns_rr_rdata(*rr) + SRV_FIXED_SIZE - 2)));
+    return 0;
+}
+
+/* Asks fleet-dns. '*ret' gets texts. */
+static int ask_server(const struct names_conf *conf, const char *name, json_t **ret, struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *found = json_array();
+    int r = *name == '_' ? lookup_records(conf, name, ns_t_srv, 0, add_port, found)
+                         : lookup_records(conf, name, ns_t_a, ns_t_aaaa, add_address, found);
+
+    if (r >= 0 && json_array_size(found) == 0)
+        r = -ENODATA;
+    if (r < 0)
+        return refuse(name, conf, r, err);
+    *ret = TAKE_PTR(found);
+    return 0;
+}
+
+/* ---- both ---- */
+
+static void print_answer(struct ctl *ctl, const char *name, json_t *addresses, enum name_source source,
+                         bool works)
+{
+    _cleanup_(json_decrefp) json_t *answer = NULL;
+
+    if (ctl->options.output != OUTPUT_TEXT) {
+        answer = json_pack("{s:s, s:O, s:s?}", "name", name, "addresses", addresses, "source",
+                           works ? source_texts[source].key : NULL);
+        listing_print_json(ctl, answer);
+        return;
+    }
+    for (size_t i = 0; i < json_array_size(addresses); i++)
+        print_line("%s %s", name, json_string_value(json_array_get(addresses, i)));
+    if (works)
+        print_line("Programs of this host find it by %s.", source_texts[source].text);
+}
+
+int verb_resolve(struct ctl *ctl, const struct strlist *args)
+{
+    struct names_conf conf;
+    _cleanup_(freep) char *name = NULL;
+    _cleanup_(json_decrefp) json_t *found = NULL;
+    enum name_source source = find_source();
+    struct err err = {0};
+    int r;
+
+    names_conf_read(NAMES_CONF, &conf);
+    name = lookup_is_ours(&conf, args->items[0]) ? xstrdup(args->items[0])
+                                                 : xasprintf("%s.%s", args->items[0], conf.domain);
+    r = ask_server(&conf, name, &found, &err);
+    if (r < 0)
+        return ctl_fail(&err, r, NULL);
+    if (*name == '_') { /* Ports are looked up by DNS itself, and not by the C library. */
+        print_answer(ctl, name, found, source, false);
+        return CTL_EXIT_DONE;
+    }
+    r = ask_host(name);
+    print_answer(ctl, name, found, source, r == 0);
+    if (r != 0)
+        print_error("Programs of this host do not find %s (%s): %s", name,
+                    r == EAI_INPROGRESS ? "no answer in time" : gai_strerror(r), what_is_missing(source));
+    return r == 0 ? CTL_EXIT_DONE : CTL_EXIT_FAILED;
+}

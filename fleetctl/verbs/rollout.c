@@ -1,0 +1,160 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* pause, resume and rollback. */
+#include <config.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetctl/changes/cluster_units.h"
+#include "fleetctl/labels.h"
+#include "fleetctl/output/output.h"
+#include "fleetctl/verbs.h"
+#include "fleetctl/wait/rollout.h"
+#include "units/name.h"
+
+enum step { PAUSE, RESUME, ROLLBACK };
+
+static const char *const step_words[] = {[PAUSE] = "pause", [RESUME] = "resume", [ROLLBACK] = "rollback"};
+
+/* Whether the step makes sense for the unit. Only a pattern or label leaves out the others: for a unit that
+ * is named, the cluster says what is wrong. */
+static bool is_meant(const struct ctl *ctl, enum step step, const json_t *rollout)
+{
+    const char *state = ctl_api_text(rollout, "state");
+
+    if (step == PAUSE)
+        return streq(state, "running");
+    if (step == RESUME)
+        return streq(state, "paused");
+    return json_integer_value(json_object_get(rollout, "revision")) > 1 && !streq(state, "failed") &&
+           (ctl->options.to > 0 || !json_is_false(json_object_get(rollout, "canRollBack")));
+}
+
+static void add_choice(struct ctl *ctl, char *arg, enum step step, const json_t *rollouts,
+                       struct strlist *names)
+{
+    const struct strlist args = {.items = &arg, .count = 1};
+    const json_t *rollout;
+    bool found = false;
+    size_t i;
+
+    json_array_foreach (rollouts, i, rollout) {
+        const char *name = ctl_api_text(rollout, "name");
+
+        if (!cluster_units_matches(&args, name) || !cluster_units_has_labels(ctl, rollout) ||
+            !is_meant(ctl, step, rollout))
+            continue;
+        found = true;
+        if (!strlist_has(names, name))
+            strlist_add(names, name);
+    }
+    if (!found) {
+        _cleanup_(freep) char *text = cluster_units_choice_text(ctl, arg);
+
+        print_error("No unit that matches %s has a rollout to %s", text,
+                    step == ROLLBACK ? "take back" : step_words[step]);
+    }
+}
+
+/* Finds the units that are named, and those with rollouts that patterns and labels mean. */
+static int find_units(struct ctl *ctl, const struct strlist *args, enum step step, struct strlist *names)
+{
+    _cleanup_(json_decrefp) json_t *rollouts = NULL;
+    _cleanup_(freep) char *path = labels_path(ctl, "rollouts");
+    struct err err = {0};
+
+    for (size_t i = 0; i < args->count; i++) {
+        if (!cluster_units_is_choice(ctl, args->items[i])) {
+            strlist_take(names, unit_name_mangle(args->items[i]));
+            continue;
+        }
+        if (rollouts == NULL) {
+            const int r = ctl_read_all(ctl, path, "rollouts", true, &rollouts, &err);
+
+            if (r < 0)
+                return ctl_fail(&err, r, "Error retrieving rollouts");
+        }
+        add_choice(ctl, args->items[i], step, rollouts, names);
+    }
+    return CTL_EXIT_DONE;
+}
+
+static const char *advice(enum step step)
+{
+    return step == ROLLBACK ? " (fleetctl history lists the revisions for --to)"
+                            : " (fleetctl list-rollouts shows the states)";
+}
+
+static int change(struct ctl *ctl, const struct strlist *names, enum step step)
+{
+    _cleanup_(json_decrefp) json_t *body = json_pack("{s:[], s:s}", "units", "action", step_words[step]);
+    struct err err = {0};
+    int r;
+
+    for (size_t i = 0; i < names->count; i++)
+        json_array_append_new(json_object_get(body, "units"), json_string(names->items[i]));
+    if (ctl->options.message != NULL)
+        json_object_set_new(body, "message", json_string(ctl->options.message));
+    if (ctl->options.to > 0)
+        json_object_set_new(body, "toRevision", json_integer(ctl->options.to));
+    r = ctl_api_call(ctl->api, "POST", "rollouts", body, 0, NULL, &err);
+    if (r == 0)
+        return CTL_EXIT_DONE;
+    print_error("Error: %s: %s%s", step_words[step], err_text(&err, r), r == -EINVAL ? advice(step) : "");
+    return r == -ENOENT ? CTL_EXIT_NO_UNIT : CTL_EXIT_FAILED;
+}
+
+/* The revisions that the units have now. */
+static int read_revisions(struct ctl *ctl, const struct strlist *names, json_t *ret)
+{
+    for (size_t i = 0; i < names->count; i++) {
+        _cleanup_(json_decrefp) json_t *rollout = NULL;
+        struct err err = {0};
+        const int r = ctl_api_get(ctl->api, "rollouts", names->items[i], &rollout, &err);
+
+        if (r < 0)
+            return ctl_fail(&err, r, "Error reading how far the rollout of %s is", names->items[i]);
+        json_object_set(ret, names->items[i], json_object_get(rollout, "revision"));
+    }
+    return CTL_EXIT_DONE;
+}
+
+static int change_and_follow(struct ctl *ctl, const struct strlist *args, enum step step)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+    _cleanup_(json_decrefp) json_t *goals = json_object();
+    int code = find_units(ctl, args, step, &names);
+
+    if (code != CTL_EXIT_DONE || names.count == 0)
+        return code;
+    code = change(ctl, &names, step);
+    if (code != CTL_EXIT_DONE || ctl->options.no_block)
+        return code;
+    code = read_revisions(ctl, &names, goals);
+    return code == CTL_EXIT_DONE ? rollout_wait(ctl, goals) : code;
+}
+
+int verb_pause(struct ctl *ctl, const struct strlist *args)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+    int code = find_units(ctl, args, PAUSE, &names);
+
+    if (code == CTL_EXIT_DONE && names.count > 0)
+        code = change(ctl, &names, PAUSE);
+    for (size_t i = 0; i < names.count && code == CTL_EXIT_DONE; i++)
+        print_line("The rollout of %s is paused", names.items[i]);
+    return code;
+}
+
+int verb_resume(struct ctl *ctl, const struct strlist *args)
+{
+    return change_and_follow(ctl, args, RESUME);
+}
+
+int verb_rollback(struct ctl *ctl, const struct strlist *args)
+{
+    if (ctl->options.to < 0) {
+        print_error("fleetctl rollback: --to: a revision, as \"fleetctl history\" lists them");
+        return CTL_EXIT_USAGE;
+    }
+    return change_and_follow(ctl, args, ROLLBACK);
+}

@@ -1,0 +1,187 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* scale: how many replicas templates have from now on. */
+#include <config.h>
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetctl/changes/change.h"
+#include "fleetctl/changes/cluster_units.h"
+#include "fleetctl/output/output.h"
+#include "fleetctl/verbs.h"
+#include "fleetctl/wait/wait.h"
+#include "units/name.h"
+
+struct scaling {
+    struct ctl *ctl;
+    struct strlist templates;
+    json_t *changes;
+    struct strlist before, after; /* All replicas of these templates, before and after the change. */
+    struct strlist loaded;        /* The replicas in 'after' whose template is stopped. */
+    struct strlist unchanged;     /* The replicas of templates that had their number already. */
+    int code;                     /* The worst exit code so far. */
+};
+
+static void scaling_done(struct scaling *s)
+{
+    strlist_done(&s->templates);
+    strlist_done(&s->before);
+    strlist_done(&s->after);
+    strlist_done(&s->loaded);
+    strlist_done(&s->unchanged);
+    json_decref(s->changes);
+}
+
+static int add_goal(struct scaling *s, const char *name, json_int_t count, struct err *err)
+{
+    if (!unit_name_is_template(name))
+        return err_set(err, -EINVAL, "%s is no template: only templates (NAME@) have replicas", name);
+    if (strlist_has(&s->templates, name))
+        return err_set(err, -EINVAL, "%s is given twice", name);
+    strlist_add(&s->templates, name);
+    json_array_append_new(s->changes, json_pack("{s:s, s:I}", "name", name, "replicas", count));
+    return 0;
+}
+
+/* A pattern matches only templates that have a number of replicas. */
+static int add_matches(struct scaling *s, const char *pattern, json_int_t count, struct err *err)
+{
+    _cleanup_(cluster_units_done) struct cluster_units stored = {0};
+    _cleanup_(strlist_done) struct strlist names = {0};
+    _cleanup_(freep) char *whole = xasprintf("%s%s", pattern, str_has_suffix(pattern, "@") ? ".service" : "");
+    const size_t before = s->templates.count;
+    int r = cluster_units_init(&stored, s->ctl, 0, err);
+
+    if (r == 0)
+        r = cluster_units_resolve(&stored, whole, &names, err);
+    for (size_t i = 0; i < names.count && r == 0; i++) {
+        const json_t *unit;
+
+        r = cluster_units_get(&stored, names.items[i], &unit, err);
+        if (r == 0 && json_object_get(unit, "replicas") != NULL)
+            r = add_goal(s, names.items[i], count, err);
+    }
+    if (r == 0 && s->templates.count == before)
+        print_error("No template with replicas matches %s", pattern);
+    return r;
+}
+
+/* Reads "web@=7", "web@.service=7" or "shop-*=7". */
+static int read_goal(struct scaling *s, const char *arg, struct err *err)
+{
+    const char *equals = strrchr(arg, '=');
+    _cleanup_(freep) char *word = NULL, *name = NULL;
+    json_int_t count = 0;
+    char *end = NULL;
+
+    errno = 0;
+    if (equals != NULL && equals[1] >= '0' && equals[1] <= '9')
+        count = strtoll(equals + 1, &end, 10);
+    if (end == NULL || *end != '\0' || errno != 0)
+        return err_set(err, -EINVAL, "\"%s\" is not NAME@=NUMBER, such as web@=5", arg);
+    word = xstrndup(arg, (size_t)(equals - arg));
+    if (cluster_units_is_pattern(word))
+        return add_matches(s, word, count, err);
+    name = unit_name_mangle(word);
+    return add_goal(s, name, count, err);
+}
+
+/* Lists the replicas that the templates have now. 'is_done': the change was made; names the
+ * templates that are not started. */
+static int list_replicas(struct scaling *s, struct strlist *replicas, bool is_done, struct err *err)
+{
+    _cleanup_(cluster_units_done) struct cluster_units stored = {0};
+    int r = cluster_units_init(&stored, s->ctl, s->templates.count, err);
+
+    for (size_t i = 0; i < s->templates.count && r == 0; i++) {
+        const char *name = s->templates.items[i];
+        const json_t *unit;
+
+        r = cluster_units_get(&stored, name, &unit, err);
+        if (r == 0 && unit == NULL)
+            return err_set(err, -ENXIO, "unit %s is not stored (fleetctl apply FILE stores it)", name);
+        if (r == 0)
+            cluster_units_add_replicas(unit, replicas);
+        if (r == 0 && streq(ctl_api_text(unit, "desiredState"), "loaded"))
+            cluster_units_add_replicas(unit, &s->loaded);
+        if (r == 0 && !is_done &&
+            json_equal(json_object_get(unit, "replicas"),
+                       json_object_get(json_array_get(s->changes, i), "replicas")))
+            cluster_units_add_replicas(unit, &s->unchanged);
+        if (r == 0 && is_done && streq(ctl_api_text(unit, "desiredState"), "inactive"))
+            print_line("%s is not started: it will have %" JSON_INTEGER_FORMAT " replicas", name,
+                       json_integer_value(json_object_get(unit, "replicas")));
+    }
+    return r;
+}
+
+/* Waits for replicas in 'names' that are not in 'others'; for WAIT_START and WAIT_LOAD only for those whose
+ * template is started or stopped, respectively. */
+static void follow(struct scaling *s, enum wait_for what, const struct strlist *names,
+                   const struct strlist *others)
+{
+    _cleanup_(strlist_done) struct strlist left = {0};
+    int code;
+
+    for (size_t i = 0; i < names->count; i++)
+        if (!strlist_has(others, names->items[i]) &&
+            (what == WAIT_DESTROY || strlist_has(&s->loaded, names->items[i]) == (what == WAIT_LOAD)))
+            strlist_add(&left, names->items[i]);
+    code = left.count > 0 ? wait_for_units(s->ctl, what, &left, NULL, NULL) : CTL_EXIT_DONE;
+    if (s->code < code)
+        s->code = code;
+}
+
+/* Waits for those that are to run: a repeated command must not succeed where the first one did not. */
+static int follow_unchanged(struct scaling *s)
+{
+    _cleanup_(cluster_units_done) struct cluster_units stored = {0};
+    _cleanup_(strlist_done) struct strlist launched = {0};
+    struct err err = {0};
+    int r = cluster_units_init(&stored, s->ctl, s->unchanged.count, &err);
+
+    for (size_t i = 0; i < s->unchanged.count && r == 0; i++) {
+        const json_t *unit;
+
+        r = cluster_units_get(&stored, s->unchanged.items[i], &unit, &err);
+        if (r == 0 && streq(ctl_api_text(unit, "desiredState"), "launched"))
+            strlist_add(&launched, s->unchanged.items[i]);
+    }
+    if (r < 0)
+        return ctl_fail(&err, r, "Error waiting for units");
+    return launched.count > 0 ? wait_for_units(s->ctl, WAIT_START, &launched, NULL, NULL) : CTL_EXIT_DONE;
+}
+
+int verb_scale(struct ctl *ctl, const struct strlist *args)
+{
+    _cleanup_(scaling_done) struct scaling s = {.ctl = ctl, .changes = json_array()};
+    _cleanup_(json_decrefp) json_t *generations = json_object();
+    struct err err = {0};
+    int r = 0;
+
+    for (size_t i = 0; i < args->count && r == 0; i++)
+        r = read_goal(&s, args->items[i], &err);
+    if (r < 0)
+        return ctl_fail(&err, r, "Error scaling units");
+    r = list_replicas(&s, &s.before, false, &err);
+    if (r == 0)
+        r = change_post(ctl->api, s.changes, generations, &err);
+    if (r == 0)
+        r = list_replicas(&s, &s.after, true, &err);
+    if (r < 0) {
+        ctl_fail(&err, r, "Error scaling units");
+        return r == -ENXIO ? CTL_EXIT_NO_UNIT : CTL_EXIT_FAILED;
+    }
+    fflush(stdout);
+    if (ctl->options.no_block)
+        return CTL_EXIT_DONE;
+    follow(&s, WAIT_DESTROY, &s.before, &s.after);
+    follow(&s, WAIT_LOAD, &s.after, &s.before);
+    follow(&s, WAIT_START, &s.after, &s.before);
+    r = s.code != CTL_EXIT_INTERRUPTED ? follow_unchanged(&s) : s.code;
+    return r > s.code ? r : s.code;
+}

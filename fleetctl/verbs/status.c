@@ -1,0 +1,463 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* status: prints the units' state from systemd on each of their machines, in the layout of "systemctl
+ * status -l". Uses the API, not SSH. */
+#include <config.h>
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/times.h"
+#include "base/utf8.h"
+#include "fleetctl/changes/cluster_units.h"
+#include "fleetctl/changes/unit_questions.h"
+#include "fleetctl/output/amount.h"
+#include "fleetctl/output/job_run.h"
+#include "fleetctl/output/journal_line.h"
+#include "fleetctl/output/listing.h"
+#include "fleetctl/output/output.h"
+#include "fleetctl/output/timestamp.h"
+#include "fleetctl/verbs.h"
+#include "fleetctl/verbs/overview.h"
+
+#define ANSWER_MS 10000 /* For the hosts' answers, besides the request timeout. */
+
+/* ---- helpers ---- */
+
+static json_int_t number_of(const json_t *object, const char *key)
+{
+    return json_integer_value(json_object_get(object, key));
+}
+
+static bool has(const json_t *object, const char *key)
+{
+    return json_object_get(object, key) != NULL;
+}
+
+/* Returns the text at 'key' as plain text. The caller owns it. */
+static char *plain(const json_t *object, const char *key)
+{
+    return utf8_plain(ctl_api_text(object, key), SIZE_MAX);
+}
+
+/* Returns " since Thu 2026-11-26 14:10:41 UTC; 5s ago", or "" if the time is unknown. */
+static char *since_text(json_int_t usec)
+{
+    const json_int_t seconds = usec / 1000000, now = (json_int_t)(wall_ms() / 1000);
+    _cleanup_(freep) char *text = moment_text(usec), *age = NULL;
+
+    if (text[0] == '\0')
+        return xstrdup("");
+    if (now < seconds) /* The machine's clock is ahead of this one. */
+        return xasprintf(" since %s", text);
+    age = moment_span((uint64_t)(now - seconds));
+    return xasprintf(" since %s; %s ago", text, age);
+}
+
+static char *cpu_text(json_int_t nsec)
+{
+    if (nsec < 1000000000)
+        return xasprintf("%lldms", (long long)(nsec / 1000000));
+    return xasprintf("%.3fs", (double)nsec / 1e9);
+}
+
+/* ---- one machine ---- */
+
+static void print_loaded(const json_t *unit)
+{
+    _cleanup_(freep) char *load = plain(unit, "loadState"), *path = plain(unit, "fragmentPath"),
+                          *file = plain(unit, "unitFileState"), *error = plain(unit, "loadError");
+
+    printf("     Loaded: %s", load[0] != '\0' ? load : "unknown");
+    if (error[0] != '\0')
+        printf(" (Reason: %s)", error);
+    else if (path[0] != '\0')
+        printf(" (%s%s%s)", path, file[0] != '\0' ? "; " : "", file);
+    putchar('\n');
+}
+
+static void print_active(const json_t *unit)
+{
+    _cleanup_(freep) char *active = plain(unit, "activeState"), *sub = plain(unit, "subState"),
+                          *result = plain(unit, "result");
+    const bool up = streq(active, "active") || streq(active, "reloading");
+    const char *stamp = up                            ? "activeEnterTimestamp"
+                        : streq(active, "activating") ? "inactiveExitTimestamp"
+                                                      : "inactiveEnterTimestamp";
+    _cleanup_(freep) char *since =
+        since_text(number_of(unit, streq(active, "deactivating") ? "activeExitTimestamp" : stamp));
+
+    printf("     Active: %s", active[0] != '\0' ? active : "unknown");
+    if (sub[0] != '\0' && !streq(sub, active))
+        printf(" (%s)", sub);
+    if (result[0] != '\0' && !streq(result, "success"))
+        printf(" (Result: %s)", result);
+    printf("%s\n", since);
+}
+
+/* Prints when a timer elapses next. */
+static void print_trigger(const json_t *unit)
+{
+    const json_int_t usec = number_of(unit, "nextElapse"), seconds = usec / 1000000,
+                     now = (json_int_t)(wall_ms() / 1000);
+    _cleanup_(freep) char *text = moment_text(usec);
+
+    if (text[0] == '\0')
+        return;
+    printf("    Trigger: %s", text);
+    if (seconds > now) {
+        _cleanup_(freep) char *left = moment_span((uint64_t)(seconds - now));
+
+        printf("; %s left", left);
+    }
+    putchar('\n');
+}
+
+static void print_list(const json_t *unit, const char *key, const char *label)
+{
+    const json_t *list = json_object_get(unit, key), *item;
+    size_t i;
+
+    json_array_foreach (list, i, item) {
+        _cleanup_(freep) char *text =
+            utf8_plain(json_is_string(item) ? json_string_value(item) : "", SIZE_MAX);
+
+        printf("%11s%c %s\n", i == 0 ? label : "", i == 0 ? ':' : ' ', text);
+    }
+}
+
+/* Prints how the main process has ended, in the terms of wait(2). */
+static void print_end(const json_t *unit)
+{
+    const json_int_t code = number_of(unit, "execMainCode"), status = number_of(unit, "execMainStatus");
+
+    if (number_of(unit, "execMainPID") <= 0 || code == 0)
+        return;
+    printf("    Process: %lld (code=%s, %s=%lld)\n", (long long)number_of(unit, "execMainPID"),
+           code == 1   ? "exited"
+           : code == 2 ? "killed"
+           : code == 3 ? "dumped"
+                       : "ended",
+           code == 1 ? "status" : "signal", (long long)status);
+}
+
+static void print_use(const json_t *unit)
+{
+    if (has(unit, "tasks")) {
+        printf("      Tasks: %lld", (long long)number_of(unit, "tasks"));
+        if (has(unit, "tasksMax"))
+            printf(" (limit: %lld)", (long long)number_of(unit, "tasksMax"));
+        putchar('\n');
+    }
+    if (has(unit, "memory")) {
+        _cleanup_(freep) char *text = amount_bytes(number_of(unit, "memory"));
+
+        printf("     Memory: %s\n", text);
+    }
+    if (has(unit, "cpuNSec")) {
+        _cleanup_(freep) char *text = cpu_text(number_of(unit, "cpuNSec"));
+
+        printf("        CPU: %s\n", text);
+    }
+}
+
+static void print_processes(const json_t *machine, const json_t *unit)
+{
+    const json_t *list = json_object_get(machine, "processes"), *process;
+    _cleanup_(freep) char *group = plain(unit, "controlGroup");
+    const size_t count = json_array_size(list);
+    size_t i;
+
+    if (group[0] != '\0' && count > 0)
+        printf("     CGroup: %s\n", group);
+    json_array_foreach (list, i, process) {
+        _cleanup_(freep) char *command = plain(process, "command");
+
+        printf("             %s%lld %s\n", i + 1 < count || has(machine, "processesLeftOut") ? "├─" : "└─",
+               (long long)number_of(process, "pid"), command);
+    }
+    if (has(machine, "processesLeftOut"))
+        printf("             └─and %lld more\n", (long long)number_of(machine, "processesLeftOut"));
+}
+
+/* Returns the dot that systemctl shows. */
+static const char *dot_of(const char *active)
+{
+    static const struct {
+        const char *active, *dot;
+    } dots[] = {
+        {"active", "●"}, {"activating", "●"}, {"deactivating", "●"}, {"reloading", "↻"}, {"failed", "×"},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(dots); i++)
+        if (streq(active, dots[i].active))
+            return dots[i].dot;
+    return "○";
+}
+
+static void print_head(struct ctl *ctl, const json_t *answer, const json_t *machine, const json_t *unit)
+{
+    _cleanup_(freep) char *name = plain(answer, "name"), *description = plain(unit, "description"),
+                          *host = plain(machine, "hostname"), *error = plain(machine, "error");
+    _cleanup_(freep) char *legend =
+        ctl_legend(ctl, ctl_api_text(machine, "machineID"), ctl_api_text(machine, "machineIP"));
+
+    printf("%s %s", dot_of(ctl_api_text(unit, "activeState")), name);
+    if (description[0] != '\0')
+        printf(" - %s", description);
+    printf("\n    Machine: %s (%s)%s%s\n", legend, host, error[0] != '\0' ? ": " : "", error);
+}
+
+static void print_fleet(const json_t *answer, const json_t *machine)
+{
+    _cleanup_(freep) char *desired = plain(answer, "desiredState"), *reason = plain(answer, "reason"),
+                          *error = plain(json_object_get(machine, "fleet"), "error");
+
+    printf("      Fleet: %s%s%s%s\n", desired, reason[0] != '\0' ? " (" : "", reason,
+           reason[0] != '\0' ? ")" : "");
+    if (error[0] != '\0' && strstr(reason, error) == NULL)
+        printf("             %s\n", error);
+}
+
+static void print_journal(const json_t *machine)
+{
+    const json_t *journal = json_object_get(machine, "journal"), *entry;
+    _cleanup_(freep) char *error = plain(machine, "journalError");
+    size_t i;
+
+    if (json_array_size(journal) > 0)
+        putchar('\n');
+    json_array_foreach (journal, i, entry)
+        journal_line_print(entry, OUTPUT_SHORT);
+    if (error[0] != '\0')
+        print_error("Warning: %s", error);
+}
+
+static void print_machine(struct ctl *ctl, const json_t *answer, const json_t *machine)
+{
+    const json_t *unit = json_object_get(machine, "unit");
+    _cleanup_(freep) char *status = plain(unit, "statusText");
+
+    print_head(ctl, answer, machine, unit);
+    print_loaded(unit);
+    print_list(unit, "dropInPaths", "Drop-In");
+    print_active(unit);
+    print_trigger(unit);
+    print_list(unit, "triggeredBy", "TriggeredBy");
+    print_list(unit, "triggers", "Triggers");
+    print_list(unit, "documentation", "Docs");
+    print_fleet(answer, machine);
+    print_end(unit);
+    if (number_of(unit, "mainPID") > 0)
+        printf("   Main PID: %lld\n", (long long)number_of(unit, "mainPID"));
+    if (status[0] != '\0')
+        printf("     Status: \"%s\"\n", status);
+    print_use(unit);
+    print_processes(machine, unit);
+    print_journal(machine);
+}
+
+/* ---- a finished job ---- */
+
+/* Prints what the run has logged. */
+static void print_run_journal(struct ctl *ctl, const char *name, json_int_t number)
+{
+    _cleanup_(json_decrefp) json_t *body =
+        json_pack("{s:[s], s:I, s:i}", "units", name, "run", number, "lines", ctl->options.lines);
+    _cleanup_(json_decrefp) json_t *reply = NULL;
+    struct err err = {0};
+    const json_t *entry, *machine;
+    size_t i;
+
+    if (ctl->options.lines == 0 || ctl->stale)
+        return;
+    if (ctl_api_call(ctl->api, "POST", "journals", body, ANSWER_MS, &reply, &err) < 0) {
+        print_error("Warning: %s", err.text);
+        return;
+    }
+    if (json_array_size(json_object_get(reply, "entries")) > 0)
+        putchar('\n');
+    json_array_foreach (json_object_get(reply, "entries"), i, entry)
+        journal_line_print(entry, OUTPUT_SHORT);
+    json_array_foreach (json_object_get(reply, "machines"), i, machine)
+        if (ctl_api_text(machine, "error")[0] != '\0')
+            print_error("Warning: the run's journal is on %s: %s", ctl_api_text(machine, "hostname"),
+                        ctl_api_text(machine, "error"));
+}
+
+static void print_moment(const char *label, const json_t *run, const char *key)
+{
+    _cleanup_(freep) char *text = moment_text(number_of(run, key) * 1000);
+
+    if (text[0] != '\0')
+        printf("%11s: %s\n", label, text);
+}
+
+/* Prints the last run of a unit that is on no machine. */
+static void print_last_run(struct ctl *ctl, const json_t *answer, const json_t *run)
+{
+    _cleanup_(freep) char *name = plain(answer, "name"), *result = plain(run, "result"),
+                          *why = job_run_reason(run), *duration = job_run_duration(run),
+                          *machine = listing_legend(ctl, ctl_api_text(run, "machineID"));
+
+    utf8_make_plain(why);
+    printf("%s %s\n", streq(result, "succeeded") ? "○" : "×", name);
+    print_fleet(answer, NULL);
+    printf("   Last run: %lld, %s%s%s%s\n", (long long)number_of(run, "run"), result,
+           why[0] != '\0' ? " (" : "", why, why[0] != '\0' ? ")" : "");
+    printf("    Machine: %s\n", machine);
+    print_moment("Planned", run, "planned");
+    print_moment("Begin", run, "begin");
+    if (duration[0] != '\0')
+        printf("   Duration: %s\n", duration);
+    if (json_is_integer(json_object_get(run, "exitStatus")))
+        printf("Exit status: %lld\n", (long long)number_of(run, "exitStatus"));
+    if (number_of(run, "peakMemory") > 0) {
+        _cleanup_(freep) char *memory = amount_bytes(number_of(run, "peakMemory"));
+
+        printf("     Memory: %s (peak)\n", memory);
+    }
+    if (json_is_integer(json_object_get(run, "cpuUsec"))) {
+        _cleanup_(freep) char *cpu = cpu_text(number_of(run, "cpuUsec") * 1000);
+
+        printf("        CPU: %s\n", cpu);
+    }
+    print_run_journal(ctl, name, number_of(run, "run"));
+}
+
+/* ---- one unit ---- */
+
+/* Returns the exit code, like systemctl(1): 3 if the unit is not active. A machine that does not answer is
+ * a failure, unless there is a worse one. If it has never reported the unit, it is unknown whether the
+ * unit is active. */
+static int code_of(const json_t *answer)
+{
+    const json_t *machines = json_object_get(answer, "machines"), *machine;
+    int code = json_array_size(machines) > 0 ? CTL_EXIT_DONE : CTL_EXIT_NOT_ACTIVE;
+    size_t i;
+
+    json_array_foreach (machines, i, machine) {
+        const char *active = ctl_api_text(json_object_get(machine, "unit"), "activeState");
+        const bool failed = ctl_api_text(machine, "error")[0] != '\0';
+
+        if (!streq(active, "active") && !streq(active, "reloading") && !(failed && active[0] == '\0'))
+            code = CTL_EXIT_NOT_ACTIVE;
+        else if (failed && code == CTL_EXIT_DONE)
+            code = CTL_EXIT_FAILED;
+    }
+    return code;
+}
+
+static void print_unit(struct ctl *ctl, const json_t *answer)
+{
+    const json_t *machines = json_object_get(answer, "machines"), *machine;
+    const char *name = ctl_api_text(answer, "name"), *reason = ctl_api_text(answer, "reason");
+    const json_t *last_run = json_object_get(answer, "lastRun");
+    size_t i;
+
+    if (json_array_size(machines) == 0 && last_run != NULL)
+        print_last_run(ctl, answer, last_run);
+    else if (json_array_size(machines) == 0)
+        print_error("Unit %s does not appear to be loaded%s%s", name, reason[0] != '\0' ? ": " : ".", reason);
+    json_array_foreach (machines, i, machine) {
+        if (i > 0)
+            putchar('\n');
+        print_machine(ctl, answer, machine);
+    }
+    if (has(answer, "machinesLeftOut"))
+        printf("\nand %lld more machines\n", (long long)number_of(answer, "machinesLeftOut"));
+}
+
+/* Whether all machines have answered the question about several units, which older ones do not know. */
+static bool is_complete(const json_t *answer)
+{
+    const json_t *machine;
+    size_t i;
+
+    json_array_foreach (json_object_get(answer, "machines"), i, machine)
+        if (streq(ctl_api_text(machine, "error"), UNIT_QUESTIONS_TOO_OLD))
+            return false;
+    return json_is_object(answer);
+}
+
+/* Reads the state of many units with one request, from 'start' on. If that fails, each unit is read alone
+ * later. */
+static void read_ahead(struct ctl *ctl, const struct strlist *names, size_t start, json_t *known)
+{
+    _cleanup_(json_decrefp) json_t *body = json_pack("{s:i}", "lines", ctl->options.lines);
+
+    if (names->count - start > 1)
+        unit_questions_send(ctl, "statuses", body, names, start, ANSWER_MS, known, NULL);
+}
+
+/* Adds the unit's state to 'answers', or prints it. */
+static int show_unit(struct ctl *ctl, const char *name, bool first, const json_t *known, json_t *answers)
+{
+    _cleanup_(freep) char *escaped = ctl_api_escape(name),
+                          *path = xasprintf("status/%s?lines=%d", escaped, ctl->options.lines);
+    _cleanup_(json_decrefp) json_t *answer = NULL;
+    struct err err = {0};
+    int r = 0;
+
+    if (is_complete(known))
+        answer = json_incref((json_t *)known);
+    else
+        r = ctl_read(ctl, path, &answer, &err);
+    if (!first && ctl->options.output == OUTPUT_TEXT)
+        putchar('\n');
+    if (r == -ENOENT && unit_questions_has_path(r, &err)) {
+        cluster_units_say_missing(ctl, name);
+        return CTL_EXIT_NO_UNIT;
+    }
+    if (r < 0)
+        return ctl_fail(&err, r, "Error retrieving unit");
+    if (ctl->options.output == OUTPUT_TEXT)
+        print_unit(ctl, answer);
+    else
+        json_array_append(answers, answer);
+    return code_of(answer);
+}
+
+static int resolve(struct ctl *ctl, const struct strlist *args, struct strlist *names)
+{
+    _cleanup_(cluster_units_done) struct cluster_units stored = {0};
+    struct err err = {0};
+    int r = cluster_units_init(&stored, ctl, 0, &err);
+
+    if (r == 0)
+        r = cluster_units_resolve_all(&stored, args, CLUSTER_UNITS_ALL, names, &err);
+    if (r == 0)
+        r = cluster_units_expand_templates(&stored, names, &err);
+    return r < 0 ? ctl_fail(&err, r, "Error retrieving unit") : CTL_EXIT_DONE;
+}
+
+int verb_status(struct ctl *ctl, const struct strlist *args)
+{
+    _cleanup_(json_decrefp) json_t *answers = json_array(), *known = json_object();
+    struct strlist names = {0};
+    int code;
+
+    if (ctl->options.lines < 0) {
+        print_error("--lines must not be negative");
+        return CTL_EXIT_USAGE;
+    }
+    if (args->count == 0 && ctl->options.output == OUTPUT_TEXT)
+        return overview_print(ctl);
+    if (args->count == 0)
+        print_error("No units given: how the cluster is, is told as text only");
+    code = resolve(ctl, args, &names);
+    for (size_t i = 0; i < names.count; i++) {
+        int r;
+
+        read_ahead(ctl, &names, i, known);
+        r = show_unit(ctl, names.items[i], i == 0, json_object_get(known, names.items[i]), answers);
+        json_object_set_new(known, names.items[i], json_null()); /* The answer is not needed any more. */
+        code = r > code ? r : code;
+    }
+    if (ctl->options.output != OUTPUT_TEXT)
+        listing_print_json(ctl, answers);
+    strlist_done(&names);
+    return code;
+}

@@ -1,0 +1,192 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* submit, load and start. All units of a command are changed together; then the command waits for them. */
+#include <config.h>
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "fleetctl/changes/change.h"
+#include "fleetctl/changes/cluster_units.h"
+#include "fleetctl/changes/unit_plan.h"
+#include "fleetctl/output/output.h"
+#include "fleetctl/verbs.h"
+#include "fleetctl/wait/wait.h"
+#include "units/name.h"
+
+static const struct action {
+    const char *verb, *failure;
+    enum wait_for wait;
+} actions[] = {
+    [UNIT_STATE_INACTIVE] = {"submit", "Error creating units", WAIT_START /* There is no wait. */},
+    [UNIT_STATE_LOADED] = {"load", "Error loading units", WAIT_LOAD},
+    [UNIT_STATE_LAUNCHED] = {"start", "Error starting units", WAIT_START},
+};
+
+/* Plans the changes and sends them, again if somebody else has changed the units meanwhile. */
+static int commit(struct unit_plan *c, json_t *generations)
+{
+    struct err err = {0};
+    int r;
+
+    for (unsigned try = 1;; try++) {
+        err = (struct err){0};
+        r = unit_plan_compute(c, &err);
+        if (r < 0) {
+            ctl_fail(&err, r, "%s", actions[r == -ESTALE ? c->desired : UNIT_STATE_INACTIVE].failure);
+            return r == -ENXIO ? CTL_EXIT_NO_UNIT : CTL_EXIT_FAILED;
+        }
+        r = change_post(c->ctl->api, c->changes, generations, &err);
+        c->guard.uncertain |= ctl_api_is_unanswered(r);
+        if (!change_try_again(r, try))
+            break;
+    }
+    for (size_t i = 0; i < c->notes.count; i++)
+        print_error("%s", c->notes.items[i]);
+    if (r < 0)
+        return ctl_fail(&err, r, "%s", actions[c->desired].failure);
+    for (size_t i = 0; i < c->news.count; i++)
+        print_line("%s", c->news.items[i]);
+    return CTL_EXIT_DONE;
+}
+
+static void say_submitted(const struct unit_plan *c)
+{
+    for (size_t i = 0; i < c->count; i++)
+        if (c->items[i].created)
+            print_line("Unit %s inactive", c->items[i].name);
+}
+
+/* What to wait for: of a template its replicas. */
+static int add_targets(struct unit_plan *c, struct strlist *names, struct err *err)
+{
+    _cleanup_(cluster_units_done) struct cluster_units stored = {0};
+
+    for (size_t i = 0; i < c->count; i++)
+        strlist_add(names, c->items[i].name);
+    for (size_t i = 0; i < c->count; i++)
+        if (unit_name_is_template(c->items[i].name)) {
+            int r = cluster_units_init(&stored, c->ctl, 0, err);
+
+            return r < 0 ? r : cluster_units_expand_templates(&stored, names, err);
+        }
+    return 0;
+}
+
+static int follow(struct unit_plan *c, const json_t *generations)
+{
+    struct err err = {0};
+    const struct action *action = &actions[c->desired];
+    struct strlist names = {0};
+    int code, r;
+
+    for (size_t i = 0; i < c->count; i++) {
+        const struct unit_plan_item *item = &c->items[i];
+
+        if (c->ctl->options.no_block || item->global)
+            print_line("Triggered %sunit %s %s", item->global ? "global " : "", item->name, action->verb);
+    }
+    fflush(stdout);
+    if (c->ctl->options.no_block)
+        return CTL_EXIT_DONE;
+    r = add_targets(c, &names, &err);
+    code = r < 0 ? ctl_fail(&err, r, "Error waiting for units")
+                 : wait_for_units(c->ctl, action->wait, &names, generations, NULL);
+    strlist_done(&names);
+    return code;
+}
+
+/* Whether 'arg' does not mean the unit, although it matches: a pattern or label starts no template. One that
+ * could be started is named. */
+static bool is_left_out(const char *arg, const json_t *unit)
+{
+    const char *name = ctl_api_text(unit, "name");
+    const bool has_replicas = json_object_get(unit, "replicas") != NULL;
+
+    if (!cluster_units_is_pattern(arg) || !unit_name_is_template(name) ||
+        (has_replicas && !streq(ctl_api_text(unit, "desiredState"), "inactive")))
+        return false;
+    if (has_replicas)
+        print_error("Template %s is left out, because it is not started: only its name starts it", name);
+    return true;
+}
+
+/* Adds the stored units that 'arg' chooses, but no units that "load" would stop. */
+static int add_matches(struct cluster_units *stored, const char *arg, enum unit_state desired,
+                       struct strlist *names, struct err *err)
+{
+    _cleanup_(strlist_done) struct strlist found = {0};
+    _cleanup_(freep) char *text = cluster_units_choice_text(stored->ctl, arg);
+    size_t count = 0;
+    int r = cluster_units_resolve(stored, arg, &found, err);
+
+    for (size_t i = 0; i < found.count && r == 0; i++) {
+        const json_t *unit;
+
+        r = cluster_units_get(stored, found.items[i], &unit, err);
+        if (r < 0 || is_left_out(arg, unit))
+            continue;
+        count++;
+        if (desired == UNIT_STATE_LAUNCHED || !streq(ctl_api_text(unit, "desiredState"), "launched"))
+            strlist_add(names, found.items[i]);
+    }
+    return r == 0 && count == 0 ? err_set(err, -ENXIO, "no stored unit matches %s", text) : r;
+}
+
+/* Replaces the arguments that choose by the stored units that match. A pattern with a directory is a shell's
+ * that has matched no file; it is no unit name either. */
+static int expand(struct ctl *ctl, const struct strlist *args, enum unit_state desired, struct strlist *names)
+{
+    _cleanup_(cluster_units_done) struct cluster_units stored = {0};
+    struct err err = {0};
+    int r = cluster_units_init(&stored, ctl, 0, &err);
+
+    for (size_t i = 0; i < args->count && r == 0; i++) {
+        const char *arg = args->items[i];
+
+        if (desired != UNIT_STATE_INACTIVE && cluster_units_is_choice(ctl, arg) &&
+            (ctl->selector.count > 0 || strchr(arg, '/') == NULL))
+            r = add_matches(&stored, arg, desired, names, &err);
+        else
+            strlist_add(names, arg);
+    }
+    if (r < 0)
+        ctl_fail(&err, r, "%s", actions[desired].failure);
+    return r == -ENXIO ? CTL_EXIT_NO_UNIT : r < 0 ? CTL_EXIT_FAILED : CTL_EXIT_DONE;
+}
+
+static int create(struct ctl *ctl, const struct strlist *args, enum unit_state desired)
+{
+    _cleanup_(unit_plan_done) struct unit_plan c = {.ctl = ctl, .desired = desired};
+    _cleanup_(json_decrefp) json_t *generations = json_object();
+    _cleanup_(strlist_done) struct strlist names = {0};
+    int code = expand(ctl, args, desired, &names);
+
+    if (code != CTL_EXIT_DONE || names.count == 0)
+        return code;
+    if (unit_plan_read(&c, &names) < 0)
+        return CTL_EXIT_FAILED;
+    code = commit(&c, generations);
+    if (code != CTL_EXIT_DONE)
+        return code;
+    if (desired != UNIT_STATE_INACTIVE)
+        return follow(&c, generations);
+    say_submitted(&c);
+    return CTL_EXIT_DONE;
+}
+
+int verb_submit(struct ctl *ctl, const struct strlist *args)
+{
+    return create(ctl, args, UNIT_STATE_INACTIVE);
+}
+
+int verb_load(struct ctl *ctl, const struct strlist *args)
+{
+    return create(ctl, args, UNIT_STATE_LOADED);
+}
+
+int verb_start(struct ctl *ctl, const struct strlist *args)
+{
+    return create(ctl, args, UNIT_STATE_LAUNCHED);
+}

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/wait/interrupt.h"
+
+#include <errno.h>
+#include <sys/signalfd.h>
+#include <time.h>
+
+#include "base/cleanup.h"
+
+static sigset_t only_interrupt(void)
+{
+    sigset_t set;
+
+    sigemptyset(&set);
+    sigaddset(&set, SIGINT);
+    return set;
+}
+
+int interrupt_pause(uint64_t ms)
+{
+    const struct timespec ts = {.tv_sec = (time_t)(ms / 1000), .tv_nsec = (long)(ms % 1000) * 1000000};
+    const sigset_t set = only_interrupt();
+
+    return sigtimedwait(&set, NULL, &ts) == SIGINT ? -EINTR : 0;
+}
+
+void interrupt_begin(struct interrupt *interrupt, struct ctl_api *api)
+{
+    const sigset_t set = only_interrupt();
+
+    sigprocmask(SIG_BLOCK, &set, &interrupt->old);
+    interrupt->fd = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+    ctl_api_set_interrupt(api, interrupt->fd);
+}
+
+void interrupt_end(struct interrupt *interrupt, struct ctl_api *api)
+{
+    ctl_api_set_interrupt(api, -1);
+    closep(&interrupt->fd);
+    interrupt_pause(0); /* Receives a signal that has come, which would end the process below. */
+    sigprocmask(SIG_SETMASK, &interrupt->old, NULL);
+}

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Ctrl-C ends a wait, and the command says what becomes of the change. */
+#pragma once
+
+#include <signal.h>
+#include <stdint.h>
+
+#include "fleetctl/client/api.h"
+
+struct interrupt {
+    int fd;
+    sigset_t old;
+};
+
+/* Between these two, Ctrl-C ends no process: ctl_api_call() and interrupt_pause() return -EINTR. */
+void interrupt_begin(struct interrupt *interrupt, struct ctl_api *api);
+void interrupt_end(struct interrupt *interrupt, struct ctl_api *api);
+
+/* Sleeps, unless interrupted. */
+int interrupt_pause(uint64_t ms);

@@ -1,0 +1,394 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/wait/rollout.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/times.h"
+#include "fleetctl/output/output.h"
+#include "fleetctl/verbs.h"
+#include "fleetctl/wait/interrupt.h"
+#include "fleetctl/wait/unit_outcome.h"
+#include "units/name.h"
+
+#define ROUND_MS   1000  /* How often progress is read. */
+#define TROUBLE_MS 30000 /* Without an answer: for a new leader, or an upgrade of fleetd. */
+#define LINES      10    /* Of the journal, for an instance that has failed. */
+
+struct follower {
+    struct ctl *ctl;
+    json_t *goals;       /* Name -> the revision to wait for. */
+    json_t *said;        /* Name -> the last line about its progress. */
+    json_t *taken_back;  /* Name -> what became of the revision that was waited for at first. */
+    struct strlist told; /* "INSTANCE MACHINE" of each failure about which more was said. */
+    uint64_t trouble_ms; /* There is no answer since then; 0: there is one. */
+    int code;
+};
+
+static json_int_t number(const json_t *object, const char *key)
+{
+    return json_integer_value(json_object_get(object, key));
+}
+
+int rollout_worse_status(int a, int b)
+{
+    const int highest = a > b ? a : b;
+
+    return highest == CTL_EXIT_UNKNOWN && (a == CTL_EXIT_FAILED || b == CTL_EXIT_FAILED) ? CTL_EXIT_FAILED
+                                                                                         : highest;
+}
+
+/* The unit's goal is reached, or will not be. Frees 'name', which is a key of 'goals'. */
+static void finish(struct follower *f, const char *name, int code)
+{
+    json_object_del(f->goals, name);
+    f->code = rollout_worse_status(f->code, code);
+}
+
+static void say_progress(struct follower *f, const char *name, const json_t *rollout)
+{
+    const char *waits = ctl_api_text(rollout, "waitsFor");
+    _cleanup_(freep) char *line =
+        xasprintf("%s: %" JSON_INTEGER_FORMAT " of %" JSON_INTEGER_FORMAT " healthy with the new content%s%s",
+                  name, number(rollout, "healthyInstances"), number(rollout, "instances"),
+                  waits[0] != '\0' ? "; " : "", waits);
+
+    if (!json_is_integer(json_object_get(rollout, "instances")) ||
+        streq(line, ctl_api_text(f->said, name))) /* A new leader does not know yet. */
+        return;
+    print_error("%s", line);
+    json_object_set_new(f->said, name, json_string(line));
+}
+
+/* ---- what has failed ---- */
+
+/* Prints why the units fit on no machine, for each machine, as "start" does. Returns how many do not fit. */
+static size_t say_unplaced(struct ctl *ctl, json_t *names)
+{
+    const struct outcome_goal aim = {.ctl = ctl, .what = WAIT_START};
+    _cleanup_(json_decrefp) json_t *body =
+        json_pack("{s:O, s:s, s:i}", "units", names, "until", "settled", "timeoutMs", 0);
+    _cleanup_(json_decrefp) json_t *reply = NULL;
+    const json_t *unit;
+    size_t i, count = 0;
+    bool arrived;
+
+    if (json_array_size(names) > 0)
+        ctl_api_call(ctl->api, "POST", "wait", body, 0, &reply, NULL);
+    json_array_foreach (json_object_get(reply, "units"), i, unit) {
+        if (!streq(ctl_api_text(unit, "state"), "unplaced"))
+            continue;
+        outcome_report(&aim, unit, &arrived);
+        count++;
+    }
+    return count;
+}
+
+/* 'machine_id': of a global unit; otherwise "". */
+static void print_journal(struct ctl *ctl, const char *unit, const char *machine_id)
+{
+    char *name = (char *)unit;
+    const struct strlist list = {.items = &name, .count = 1};
+    const bool global = machine_id[0] != '\0';
+
+    print_line("The last journal entries of %s%s%s:", unit, global ? " on " : "",
+               global ? ctl_api_text(ctl_machine(ctl, machine_id), "hostname") : "");
+    ctl->options.lines = LINES;
+    ctl->options.machine = global ? (char *)machine_id : NULL;
+    verb_journal(ctl, &list);
+    ctl->options.machine = NULL;
+    fflush(stdout);
+}
+
+/* Says more about an instance that has failed. Nothing about a replica that "scale" has removed since. */
+static void tell_more(struct follower *f, const json_t *instance)
+{
+    const char *name = ctl_api_text(instance, "name"), *machine_id = ctl_api_text(instance, "machineID");
+    _cleanup_(json_decrefp) json_t *stored = NULL, *names = json_pack("[s]", name);
+    _cleanup_(freep) char *key = xasprintf("%s %s", name, machine_id);
+
+    if (strlist_has(&f->told, key))
+        return;
+    strlist_add(&f->told, key);
+    if (machine_id[0] != '\0' ||
+        (ctl_api_get(f->ctl->api, "units", name, &stored, NULL) == 0 && say_unplaced(f->ctl, names) == 0))
+        print_journal(f->ctl, name, machine_id);
+}
+
+/* An older fleetd names no failed instances, except in the reason. */
+static void tell_failed(struct follower *f, const json_t *rollout)
+{
+    const json_t *instance;
+    size_t i;
+
+    json_array_foreach (json_object_get(rollout, "failed"), i, instance)
+        tell_more(f, instance);
+}
+
+/* ---- how a rollout ends ---- */
+
+/* The latest revision before number 'before' that was healthy with this content, or with another one; 0:
+ * there is none. */
+static json_int_t find_healthy(const json_t *history, json_int_t before, const char *hash, bool same)
+{
+    const json_t *revision;
+    json_int_t found = 0;
+    size_t i;
+
+    json_array_foreach (json_object_get(history, "revisions"), i, revision) {
+        if (number(revision, "revision") < before && json_is_true(json_object_get(revision, "healthy")) &&
+            streq(ctl_api_text(revision, "hash"), hash) == same)
+            found = number(revision, "revision");
+    }
+    return found;
+}
+
+/* Whether "rollback" has a content to go back to. */
+static bool has_earlier(struct follower *f, const char *name, const json_t *rollout)
+{
+    _cleanup_(json_decrefp) json_t *history = NULL;
+
+    return ctl_api_get(f->ctl->api, "history", name, &history, NULL) == 0 &&
+           find_healthy(history, number(rollout, "revision"), ctl_api_text(rollout, "hash"), false) > 0;
+}
+
+/* The instances that were on no machine when they failed. The caller owns the list. */
+static json_t *find_homeless(const json_t *rollout)
+{
+    json_t *names = json_array();
+    const json_t *instance;
+    size_t i;
+
+    json_array_foreach (json_object_get(rollout, "units"), i, instance) {
+        if (streq(ctl_api_text(instance, "state"), "failed") &&
+            ctl_api_text(instance, "machineID")[0] == '\0' && json_array_size(names) < WAIT_UNITS_MAX)
+            json_array_append(names, json_object_get(instance, "name"));
+    }
+    return names;
+}
+
+static void end_paused(struct follower *f, const char *name, const json_t *rollout)
+{
+    const char *reason = ctl_api_text(rollout, "reason");
+    const bool may_go_back = has_earlier(f, name, rollout);
+    _cleanup_(json_decrefp) json_t *homeless = find_homeless(rollout);
+
+    if (!may_go_back && say_unplaced(f->ctl, homeless) > 0)
+        return; /* A new unit starts as soon as it fits. */
+    tell_failed(f, rollout);
+    print_error("Unit %s is not updated further: %s (then: fleetctl resume %s%s%s)", name, reason, name,
+                may_go_back ? ", or rollback " : "", may_go_back ? name : "");
+}
+
+/* For a rollout that has ended and is not healthy: names the instances that keep their old content because
+ * their machines do not answer. Returns whether nothing else is wrong. A global unit has no list of instances
+ * by then; the rollout's reason names its machines, the failed ones first. */
+static bool say_unreachable(const json_t *rollout)
+{
+    const json_t *instances = json_object_get(rollout, "units"), *instance;
+    bool found = json_array_size(instances) == 0,
+         failed = str_has_prefix(ctl_api_text(rollout, "reason"), "failed: ");
+    size_t i;
+
+    fflush(stdout);
+    json_array_foreach (instances, i, instance) {
+        const char *state = ctl_api_text(instance, "state");
+
+        failed |= streq(state, "failed") || streq(state, "unplaced");
+        if (!streq(state, "unheard") || json_is_true(json_object_get(instance, "updated")))
+            continue;
+        print_error("Unit %s is not updated yet: %s", ctl_api_text(instance, "name"),
+                    ctl_api_text(instance, "reason"));
+        found = true;
+    }
+    return found && !failed;
+}
+
+static void end_rollout(struct follower *f, const char *name, const json_t *rollout)
+{
+    const char *reason = ctl_api_text(rollout, "reason"), *taken_back = ctl_api_text(f->taken_back, name);
+    const json_int_t revision = number(rollout, "revision");
+    const bool healthy = reason[0] == '\0' || json_is_true(json_object_get(rollout, "healthy"));
+
+    if (streq(ctl_api_text(rollout, "state"), "paused")) {
+        end_paused(f, name, rollout);
+        finish(f, name, CTL_EXIT_FAILED);
+        return;
+    }
+    tell_failed(f, rollout);
+    if (taken_back[0] != '\0')
+        print_error("Unit %s: %s is back (revision %" JSON_INTEGER_FORMAT ")%s%s", name, taken_back, revision,
+                    reason[0] != '\0' ? "; " : "", reason);
+    else
+        print_line("Unit %s is rolled out (revision %" JSON_INTEGER_FORMAT ")%s%s", name, revision,
+                   reason[0] != '\0' ? "; " : "", reason);
+    if (healthy)
+        finish(f, name, CTL_EXIT_DONE);
+    else
+        finish(f, name, say_unreachable(rollout) ? CTL_EXIT_UNKNOWN : CTL_EXIT_FAILED);
+}
+
+/* An earlier content comes back. 'newest' brings it. */
+static void follow_back(struct follower *f, const char *name, const json_t *history, const json_t *failed,
+                        const json_t *newest)
+{
+    const json_int_t goal = number(failed, "revision"),
+                     to = find_healthy(history, goal, ctl_api_text(newest, "hash"), true);
+    const char *reason = ctl_api_text(failed, "reason");
+    _cleanup_(freep) char *content = to > 0 ? xasprintf("the content of revision %" JSON_INTEGER_FORMAT, to)
+                                            : xstrdup("an earlier content");
+
+    print_error("Unit %s: revision %" JSON_INTEGER_FORMAT " failed, %s comes back: %s", name, goal, content,
+                reason);
+    tell_failed(f, failed);
+    json_object_set_new(f->taken_back, name,
+                        json_sprintf("revision %" JSON_INTEGER_FORMAT " failed, and %s", goal, content));
+    json_object_set(f->goals, name, json_object_get(newest, "revision"));
+    f->code = CTL_EXIT_FAILED;
+}
+
+/* The unit has a newer revision than the one that was waited for. */
+static int explain_newer(struct follower *f, const char *name, const json_t *newest, struct err *err)
+{
+    const json_int_t goal = number(f->goals, name);
+    _cleanup_(json_decrefp) json_t *history = NULL;
+    const json_t *revision;
+    size_t i;
+    int r = ctl_api_get(f->ctl->api, "history", name, &history, err);
+
+    if (r < 0)
+        return r;
+    json_array_foreach (json_object_get(history, "revisions"), i, revision) {
+        if (number(revision, "revision") != goal || !streq(ctl_api_text(revision, "state"), "failed"))
+            continue;
+        follow_back(f, name, history, revision, newest);
+        return 0;
+    }
+    print_error("Unit %s got other content meanwhile (revision %" JSON_INTEGER_FORMAT "%s%s)", name,
+                number(newest, "revision"), ctl_api_text(newest, "user")[0] != '\0' ? ", by " : "",
+                ctl_api_text(newest, "user"));
+    finish(f, name, CTL_EXIT_FAILED);
+    return 0;
+}
+
+static int check_unit(struct follower *f, const char *name, struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *rollout = NULL;
+    int r = ctl_api_get(f->ctl->api, "rollouts", name, &rollout, err);
+
+    if (r == -ENOENT) {
+        print_error("Unit %s was destroyed meanwhile", name);
+        finish(f, name, CTL_EXIT_FAILED);
+        return 0;
+    }
+    if (r < 0)
+        return r;
+    if (number(rollout, "revision") != number(f->goals, name))
+        return explain_newer(f, name, rollout, err);
+    if (streq(ctl_api_text(rollout, "state"), "running"))
+        say_progress(f, name, rollout);
+    else
+        end_rollout(f, name, rollout);
+    return 0;
+}
+
+/* Waits until one of the rollouts ends, or for the next look at their progress. */
+static int wait_a_while(struct follower *f, struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *body =
+        json_pack("{s:[], s:s, s:i}", "units", "until", "rolled-out", "timeoutMs", ROUND_MS);
+    const char *name;
+    json_t *goal;
+
+    json_object_foreach (f->goals, name, goal)
+        json_array_append_new(json_object_get(body, "units"), json_string(name));
+    return ctl_api_call(f->ctl->api, "POST", "wait", body, ROUND_MS, NULL, err);
+}
+
+static int check_units(struct follower *f, struct err *err)
+{
+    const char *name;
+    json_t *goal;
+    void *next;
+    int r = 0;
+
+    json_object_foreach_safe (f->goals, next, name, goal) {
+        r = check_unit(f, name, err);
+        if (r < 0)
+            return r;
+    }
+    fflush(stdout);
+    return json_object_size(f->goals) > 0 ? wait_a_while(f, err) : 0;
+}
+
+/* A change of leader, or a restart of fleetd, is no reason to give up at once. */
+static int bear_trouble(struct follower *f, int r)
+{
+    const uint64_t now = now_ms();
+
+    if (r != -EAGAIN && !ctl_api_is_unanswered(r))
+        return r;
+    if (f->trouble_ms == 0)
+        f->trouble_ms = now;
+    return now - f->trouble_ms < TROUBLE_MS ? interrupt_pause(ROUND_MS / 2) : r;
+}
+
+static void say_rest(void)
+{
+    print_error(
+        "The rollout itself goes on: \"fleetctl list-rollouts\" shows how far it is, \"fleetctl pause\" "
+        "halts it.");
+}
+
+static int follow(struct follower *f, uint64_t deadline_ms)
+{
+    while (json_object_size(f->goals) > 0) {
+        struct err err = {0};
+        int r = check_units(f, &err);
+
+        if (r == 0)
+            f->trouble_ms = 0;
+        else if (r != -EINTR)
+            r = bear_trouble(f, r);
+        if (r == -EINTR) {
+            print_error("Interrupted: no longer waiting.");
+            say_rest();
+            return CTL_EXIT_INTERRUPTED;
+        }
+        if (r < 0) {
+            ctl_fail(&err, r, "Error waiting for rollouts");
+            say_rest();
+            return CTL_EXIT_FAILED;
+        }
+        if (json_object_size(f->goals) > 0 && now_ms() >= deadline_ms) {
+            print_error("Timed out waiting for rollouts.");
+            say_rest();
+            return CTL_EXIT_FAILED;
+        }
+    }
+    return f->code;
+}
+
+int rollout_wait(struct ctl *ctl, const json_t *revisions)
+{
+    struct follower f = {.ctl = ctl,
+                         .goals = json_copy((json_t *)revisions),
+                         .said = json_object(),
+                         .taken_back = json_object()};
+    struct interrupt interrupt;
+    int code;
+
+    interrupt_begin(&interrupt, ctl->api);
+    code = follow(&f, ctl->options.deadline_ms > 0 ? now_ms() + ctl->options.deadline_ms : UINT64_MAX);
+    interrupt_end(&interrupt, ctl->api);
+    json_decref(f.goals);
+    json_decref(f.said);
+    json_decref(f.taken_back);
+    strlist_done(&f.told);
+    return code;
+}

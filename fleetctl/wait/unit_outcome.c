@@ -1,0 +1,265 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/wait/unit_outcome.h"
+
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetctl/output/output.h"
+#include "fleetctl/wait/fits_on_no_machine.h"
+
+const char *outcome_wanted(enum wait_for what)
+{
+    static const char *const words[] = {
+        [WAIT_START] = "launched",      [WAIT_LOAD] = "loaded",  [WAIT_STOP] = "loaded",
+        [WAIT_UNLOAD] = "inactive",     [WAIT_DESTROY] = "gone", [WAIT_RESTART] = "launched",
+        [WAIT_ELSEWHERE] = "elsewhere",
+    };
+
+    return words[what];
+}
+
+/* ---- judging ---- */
+
+static bool starts(const struct outcome_goal *aim)
+{
+    return aim->what == WAIT_START || aim->what == WAIT_RESTART;
+}
+
+/* Whether the command ends running processes, and so cannot be complete on a silent machine. */
+static bool ends_what_runs(const struct outcome_goal *aim)
+{
+    return aim->what == WAIT_STOP || aim->what == WAIT_UNLOAD || aim->what == WAIT_DESTROY ||
+           aim->what == WAIT_RESTART;
+}
+
+static bool is_away(const json_t *away, const char *machine_id)
+{
+    const json_t *id;
+    size_t i;
+
+    json_array_foreach (away, i, id)
+        if (streq(json_string_value(id), machine_id))
+            return false;
+    return true;
+}
+
+static bool is_up(const json_t *unit)
+{
+    const char *active = ctl_api_text(unit, "activeState");
+
+    return streq(active, "active") || streq(active, "activating");
+}
+
+/* Whether an older leader has ignored the stop: it gives a unit that is loaded already no new generation,
+ * even if systemd has started the unit. */
+static bool is_ignored(const struct outcome_goal *aim, const json_t *unit)
+{
+    return aim->what == WAIT_STOP && is_up(unit) &&
+           json_object_get(aim->generations, ctl_api_text(unit, "name")) == NULL;
+}
+
+/* Whether the unit is a replica that was restarted with its template, and that "scale" has removed since. */
+static bool is_removed_replica(const struct outcome_goal *aim, const json_t *unit)
+{
+    return aim->what == WAIT_RESTART && streq(ctl_api_text(unit, "state"), "gone") &&
+           json_object_get(aim->generations, ctl_api_text(unit, "name")) == NULL;
+}
+
+/* Whether the unit is a job that has ended for good, and so is inactive. */
+static bool is_over(const json_t *unit)
+{
+    return ctl_api_text(unit, "result")[0] != '\0';
+}
+
+/* Whether a settled unit is as the command wants it. */
+static bool is_good(const struct outcome_goal *aim, const json_t *unit)
+{
+    const char *state = ctl_api_text(unit, "state"), *active = ctl_api_text(unit, "activeState");
+
+    switch (aim->what) {
+    case WAIT_START:
+    case WAIT_RESTART: return streq(state, "active") || streq(state, "finished");
+    case WAIT_LOAD: return streq(state, "loaded");
+    case WAIT_STOP: /* A unit that has failed, or has no machine, counts as stopped. */
+        if (is_over(unit))
+            return true;
+        if (streq(state, "failed"))
+            return streq(active, "failed") || streq(active, "inactive");
+        return streq(state, "loaded") || streq(state, "inactive") || streq(state, "unplaced");
+    case WAIT_UNLOAD: return streq(state, "inactive") || streq(state, "gone") || is_over(unit);
+    case WAIT_DESTROY: return streq(state, "gone");
+    case WAIT_ELSEWHERE:
+        return is_over(unit) ||
+               (is_away(aim->away, ctl_api_text(unit, "machineID")) && !streq(state, "failed"));
+    }
+    return false;
+}
+
+bool outcome_is_early(const struct outcome_goal *aim, const json_t *unit)
+{
+    const json_t *machine;
+    size_t i;
+
+    json_array_foreach (json_object_get(unit, "unheard"), i, machine) {
+        const char *state = ctl_api_text(machine, "machineState");
+
+        if (streq(state, "suspected") || streq(state, "expected"))
+            return ends_what_runs(aim);
+    }
+    return false;
+}
+
+/* ---- reporting ---- */
+
+static json_int_t count_of(const json_t *unit, const char *key)
+{
+    return json_integer_value(json_object_get(unit, key));
+}
+
+/* Returns where the unit is: its machine; for a global unit "3/3 machines"; or "". */
+static char *unit_legend(const struct outcome_goal *aim, const json_t *unit)
+{
+    const char *machine_id = ctl_api_text(unit, "machineID");
+
+    if (machine_id[0] != '\0')
+        return ctl_legend(aim->ctl, machine_id, ctl_api_text(unit, "machineIP"));
+    if (count_of(unit, "wanted") > 0)
+        return xasprintf("%" JSON_INTEGER_FORMAT "/%" JSON_INTEGER_FORMAT " machines", count_of(unit, "done"),
+                         count_of(unit, "wanted"));
+    return xstrdup("");
+}
+
+/* Prints the silent machines that may still run the unit. Returns whether there are any. */
+static bool say_unheard(const struct outcome_goal *aim, const json_t *unit)
+{
+    const json_t *list = ends_what_runs(aim) ? json_object_get(unit, "unheard") : NULL, *machine;
+    size_t i;
+
+    json_array_foreach (list, i, machine) {
+        if (!streq(ctl_api_text(machine, "reason"),
+                   ctl_api_text(unit, "reason"))) /* The unit's reason is printed, too. */
+            print_error("%s", ctl_api_text(machine, "reason"));
+    }
+    return json_array_size(list) > 0;
+}
+
+/* Prints the first machines at 'key': "Unit web.service BEFORE node1 (1234abcd): whyBEHIND". */
+static void say_each(const json_t *unit, const char *key, const char *before, const char *behind)
+{
+    const json_t *list = json_object_get(unit, key), *machine;
+    const char *name = ctl_api_text(unit, "name");
+    size_t i;
+
+    json_array_foreach (list, i, machine) {
+        if (i == OUTCOME_NOTES_MAX) {
+            print_error("... and %zu more machines (fleetctl explain %s, fleetctl status %s)",
+                        json_array_size(list) - i, name, name);
+            return;
+        }
+        print_error("Unit %s %s %s (%.8s): %s%s", name, before, ctl_api_text(machine, "hostname"),
+                    ctl_api_text(machine, "machineID"), ctl_api_text(machine, "reason"), behind);
+    }
+}
+
+static void say_good(const struct outcome_goal *aim, const json_t *unit)
+{
+    const char *name = ctl_api_text(unit, "name"), *word = outcome_wanted(aim->what);
+    _cleanup_(freep) char *legend = unit_legend(aim, unit);
+
+    if (aim->what == WAIT_DESTROY) {
+        print_line("Destroyed %s", name);
+        return;
+    }
+    if (starts(aim) && streq(ctl_api_text(unit, "state"), "finished"))
+        word = "finished";
+    if (aim->what == WAIT_ELSEWHERE)
+        word = ctl_api_text(unit, "state");
+    print_line("Unit %s %s%s%s", name, word, legend[0] != '\0' ? " on " : "", legend);
+    if (aim->what == WAIT_STOP && is_up(unit))
+        print_error(
+            "Unit %s was stopped, and is %s again: a timer, a socket or another unit there has started "
+            "it anew",
+            name, ctl_api_text(unit, "activeState"));
+}
+
+static void say_bad(const struct outcome_goal *aim, const json_t *unit)
+{
+    const char *name = ctl_api_text(unit, "name"), *state = ctl_api_text(unit, "state"),
+               *reason = ctl_api_text(unit, "reason"), *colon = reason[0] != '\0' ? ": " : "";
+    _cleanup_(freep) char *legend =
+        ctl_api_text(unit, "machineID")[0] != '\0' ? unit_legend(aim, unit) : xstrdup("");
+
+    if (streq(state, "unplaced")) {
+        say_fits_on_no_machine(unit);
+        return;
+    }
+    if (aim->what == WAIT_ELSEWHERE && streq(state, "failed") &&
+        !is_away(aim->away, ctl_api_text(unit, "machineID")))
+        print_error("Unit %s stays on %s: it fits on no other machine (fleetctl explain %s)%s%s", name,
+                    legend, name, reason[0] != '\0' ? "; " : "", reason);
+    else if (streq(state, "failed") && strstr(reason, "(see: ") != NULL)
+        print_error("Unit %s failed%s%s: %s", name, legend[0] != '\0' ? " on " : "", legend, reason);
+    else if (streq(state, "failed"))
+        print_error("Unit %s failed%s%s%s%s (see: fleetctl journal %s)", name,
+                    legend[0] != '\0' ? " on " : "", legend, colon, reason, name);
+    else if (aim->what == WAIT_ELSEWHERE)
+        print_error("Unit %s stays on %s: %s", name, legend, reason);
+    else
+        print_error("Unit %s is %s, not %s: somebody changed it meanwhile%s%s", name, state,
+                    outcome_wanted(aim->what), colon, reason);
+    say_machines(unit);
+}
+
+/* Reports the unit's state where it is known. */
+static int say_known(const struct outcome_goal *aim, const json_t *unit, bool *ret_arrived)
+{
+    if (is_ignored(aim, unit)) {
+        print_error(
+            "Unit %s runs on: systemd has started it for another unit, and the fleetd that leads is too "
+            "old to stop it",
+            ctl_api_text(unit, "name"));
+        return CTL_EXIT_FAILED;
+    }
+    if (is_removed_replica(aim, unit)) {
+        print_error("Unit %s was removed meanwhile", ctl_api_text(unit, "name"));
+        return CTL_EXIT_DONE;
+    }
+    if (!is_good(aim, unit)) {
+        say_bad(aim, unit);
+        return CTL_EXIT_FAILED;
+    }
+    /* A start that systemd has skipped on all machines does not count. */
+    *ret_arrived = !starts(aim) || json_object_get(unit, "skipped") == NULL || count_of(unit, "done") > 0;
+    if (*ret_arrived && !aim->quiet)
+        say_good(aim, unit);
+    if (starts(aim))
+        say_each(unit, "skipped", "was skipped on", " is not met");
+    if (aim->what == WAIT_START || aim->what == WAIT_LOAD)
+        say_each(unit, "unfit", "does not apply to", "");
+    return CTL_EXIT_DONE;
+}
+
+int outcome_report(const struct outcome_goal *aim, const json_t *unit, bool *ret_arrived)
+{
+    const bool unheard = say_unheard(aim, unit);
+    /* After a move the unit has restarted on its new machine, whatever is left of it elsewhere. */
+    const bool moved = aim->what == WAIT_RESTART && ctl_api_text(unit, "machineID")[0] != '\0';
+    int code = CTL_EXIT_DONE;
+
+    *ret_arrived = false;
+    if (!unheard || aim->what == WAIT_RESTART)
+        code = say_known(aim, unit, ret_arrived);
+    return unheard && !moved ? CTL_EXIT_UNKNOWN : code;
+}
+
+int outcome_report_late(const struct outcome_goal *aim, const char *name, const json_t *unit)
+{
+    const char *reason = ctl_api_text(unit, "reason");
+
+    print_error("timed out waiting for unit %s to report state %s%s%s", name, outcome_wanted(aim->what),
+                reason[0] != '\0' ? ": " : "", reason);
+    return say_unheard(aim, unit) ? CTL_EXIT_UNKNOWN : CTL_EXIT_FAILED;
+}

@@ -1,0 +1,328 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/wait/wait.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/cleanup.h"
+#include "base/times.h"
+#include "fleetctl/output/output.h"
+#include "fleetctl/wait/interrupt.h"
+#include "fleetctl/wait/unit_outcome.h"
+
+#define FIRST_NOTE_MS 3000
+#define ROUND_MS      15000 /* For one request; then changed reasons are printed. The API allows 60000. */
+#define TROUBLE_MS    30000 /* Without an answer: for a new leader, or an upgrade of fleetd. */
+#define PAUSE_MS      500   /* Between tries without an answer. */
+#define GATHER_MS     20    /* With many units: lets several settle for one answer. */
+#define GATHER_UNITS  32
+
+/* How long another scheduler (Scheduler=) may take to place or move a unit; for a stop, where that hardly
+ * matters, a moment. */
+#define SCHEDULER_MS      10000
+#define SCHEDULER_STOP_MS 1000
+
+static const char *const until[] = {
+    [WAIT_START] = "settled",     [WAIT_LOAD] = "settled", [WAIT_STOP] = "settled",
+    [WAIT_UNLOAD] = "inactive",   [WAIT_DESTROY] = "gone", [WAIT_RESTART] = "settled",
+    [WAIT_ELSEWHERE] = "settled",
+};
+
+struct waiter {
+    struct outcome_goal aim;
+    struct strlist *done;
+    struct strlist left; /* In the order of the command line. */
+    /* The index in 'left' at which the next request begins, if one request cannot have all. */
+    size_t turn;
+    json_t *reasons; /* Name -> the reason that was printed last. */
+    json_t *last;    /* Name -> the last answer about the unit. */
+    /* trouble_ms is the time since which there is no answer; 0: there is one. */
+    uint64_t deadline_ms, trouble_ms;
+    uint64_t next_note_ms;
+    uint64_t scheduler_ms; /* Other schedulers have time until then. */
+    /* The server counts a unit as settled that is not, and so answers at once. */
+    bool is_early;
+    struct interrupt interrupt;
+    int exit_code;
+};
+
+static void worsen(struct waiter *w, int code)
+{
+    if (w->exit_code < code)
+        w->exit_code = code;
+}
+
+static void take_settled(struct waiter *w, size_t i, const json_t *unit)
+{
+    bool arrived;
+
+    worsen(w, outcome_report(&w->aim, unit, &arrived));
+    if (arrived && w->done != NULL)
+        strlist_add(w->done, w->left.items[i]);
+    free(w->left.items[i]);
+    w->left.items[i] = NULL; /* compact() removes the gap. */
+}
+
+static void compact(struct strlist *l)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < l->count; i++)
+        if (l->items[i] != NULL)
+            l->items[kept++] = l->items[i];
+    l->count = kept;
+}
+
+/* ---- what is still missing ---- */
+
+/* Prints the units that it waits for and whose reason is new, up to a few. */
+static void say_waiting(struct waiter *w, json_t *reasons)
+{
+    size_t told = 0, more = 0;
+    const char *name;
+    json_t *reason;
+
+    json_object_foreach (reasons, name, reason) {
+        const json_t *old = json_object_get(w->reasons, name);
+
+        if (old != NULL && json_equal(old, reason))
+            continue;
+        json_object_set(w->reasons, name, reason);
+        if (told == OUTCOME_NOTES_MAX) {
+            more++;
+            continue;
+        }
+        told++;
+        print_error("Waiting for %s to be %s%s%s", name, outcome_wanted(w->aim.what),
+                    json_string_length(reason) > 0 ? ": " : "", json_string_value(reason));
+    }
+    if (more > 0)
+        print_error("... and for %zu more units", more);
+}
+
+/* Whether the unit has settled. If another scheduler had its time to place the unit, it counts as unplaced.
+ */
+static bool has_settled(struct waiter *w, json_t *unit)
+{
+    const bool is_settled = json_is_true(json_object_get(unit, "settled"));
+
+    if (ctl_api_text(unit, "scheduler")[0] == '\0' || (is_settled && w->aim.what != WAIT_ELSEWHERE))
+        return is_settled;
+    if (now_ms() < w->scheduler_ms) {
+        w->is_early = w->is_early || is_settled;
+        return false;
+    }
+    if (!is_settled)
+        json_object_set_new(unit, "state", json_string("unplaced"));
+    return true;
+}
+
+/* Reads the units of an answer: reports the settled ones, and stores the reasons of the others. Returns
+ * the number of settled ones. */
+static size_t take_answer(struct waiter *w, const json_t *reply)
+{
+    _cleanup_(json_decrefp) json_t *by_name = json_object(), *reasons = json_object();
+    size_t i, settled = 0;
+    json_t *unit;
+
+    json_array_foreach (json_object_get(reply, "units"), i, unit)
+        json_object_set(by_name, ctl_api_text(unit, "name"), unit);
+    for (i = 0; i < w->left.count; i++) {
+        const char *name = w->left.items[i];
+        bool is_settled;
+
+        unit = json_object_get(by_name, name);
+        if (unit == NULL)
+            continue;
+        is_settled = has_settled(w, unit);
+        if (is_settled && !outcome_is_early(&w->aim, unit)) {
+            json_object_del(w->reasons, name);
+            take_settled(w, i, unit);
+            settled++;
+            continue;
+        }
+        w->is_early = w->is_early || is_settled;
+        json_object_set(w->last, name, unit);
+        json_object_set_new(reasons, name, json_string(ctl_api_text(unit, "reason")));
+    }
+    compact(&w->left);
+    fflush(stdout);
+    if (now_ms() >= w->next_note_ms)
+        say_waiting(w, reasons);
+    return settled;
+}
+
+/* ---- requests ---- */
+
+static uint64_t until_ms(uint64_t when_ms, uint64_t at_most_ms)
+{
+    const uint64_t now = now_ms();
+
+    if (when_ms <= now)
+        return 0;
+    return when_ms - now < at_most_ms ? when_ms - now : at_most_ms;
+}
+
+static json_t *make_body(struct waiter *w, uint64_t timeout_ms)
+{
+    json_t *units = json_array(), *generations = json_object(), *body = json_object();
+    const size_t count = w->left.count < WAIT_UNITS_MAX ? w->left.count : WAIT_UNITS_MAX;
+
+    for (size_t i = 0; i < count; i++) {
+        const char *name = w->left.items[(w->turn + i) % w->left.count];
+
+        json_array_append_new(units, json_string(name));
+        if (json_object_get(w->aim.generations, name) != NULL)
+            json_object_set(generations, name, json_object_get(w->aim.generations, name));
+    }
+    json_object_set_new(body, "units", units);
+    json_object_set_new(body, "until", json_string(until[w->aim.what]));
+    json_object_set_new(body, "timeoutMs", json_integer((json_int_t)timeout_ms));
+    json_object_set_new(body, "generations", generations);
+    return body;
+}
+
+/* Handles a missing answer. A change of leader, or a restart of fleetd, is no reason to give up at once. */
+static int bear_trouble(struct waiter *w, int r, const struct err *err)
+{
+    const uint64_t now = now_ms();
+
+    if (r != -EAGAIN && !ctl_api_is_unanswered(r))
+        return r;
+    if (w->trouble_ms == 0) {
+        w->trouble_ms = now;
+        print_error("%s (the change itself is made; trying again for %d s to see what becomes of it)",
+                    err_text(err, r), TROUBLE_MS / 1000);
+    }
+    if (now - w->trouble_ms >= TROUBLE_MS)
+        return r;
+    return interrupt_pause(PAUSE_MS);
+}
+
+static int wait_round(struct waiter *w, struct err *err)
+{
+    const uint64_t note_ms = until_ms(w->next_note_ms, ROUND_MS), round_ms = note_ms > 0 ? note_ms : ROUND_MS;
+    const uint64_t scheduler_ms = until_ms(w->scheduler_ms, round_ms);
+    const uint64_t timeout_ms = until_ms(w->deadline_ms, scheduler_ms > 0 ? scheduler_ms : round_ms);
+    _cleanup_(json_decrefp) json_t *body = make_body(w, timeout_ms), *reply = NULL;
+    struct err why = {0};
+    size_t settled;
+    int r;
+
+    r = ctl_api_call(w->aim.ctl->api, "POST", "wait", body, timeout_ms, &reply, &why);
+    if (r == -EINTR)
+        return r;
+    if (r < 0) {
+        r = bear_trouble(w, r, &why);
+        return r < 0 ? err_set(err, r, "%s", err_text(&why, r)) : 0;
+    }
+    w->trouble_ms = 0;
+    w->is_early = false;
+    settled = take_answer(w, reply);
+    w->turn = w->left.count > 0 ? (w->turn + WAIT_UNITS_MAX) % w->left.count : 0;
+    if (settled == 0 && until_ms(w->deadline_ms, 1) > 0)
+        /* Early answers must not cause a busy loop. */
+        return interrupt_pause(w->is_early ? PAUSE_MS : GATHER_MS);
+    return settled > 0 && w->left.count > GATHER_UNITS ? interrupt_pause(GATHER_MS) : 0;
+}
+
+/* ---- the wait ---- */
+
+static void say_rest(const struct waiter *w)
+{
+    print_error("The change itself goes on: fleetctl list-units and list-unit-files show how far it is.");
+}
+
+static void say_timed_out(struct waiter *w)
+{
+    for (size_t i = 0; i < w->left.count; i++)
+        worsen(w, outcome_report_late(&w->aim, w->left.items[i], json_object_get(w->last, w->left.items[i])));
+    say_rest(w);
+}
+
+static int wait_all(struct waiter *w)
+{
+    struct err err = {0};
+
+    while (w->left.count > 0) {
+        const bool last = until_ms(w->deadline_ms, 1) == 0;
+        int r = wait_round(w, &err);
+
+        if (r == -EINTR) {
+            print_error("Interrupted: no longer waiting for %zu unit%s (%s%s).", w->left.count,
+                        w->left.count > 1 ? "s" : "", w->left.items[0], w->left.count > 1 ? ", ..." : "");
+            say_rest(w);
+            return CTL_EXIT_INTERRUPTED;
+        }
+        if (r < 0) {
+            ctl_fail(&err, r, "Error waiting for units");
+            say_rest(w);
+            return CTL_EXIT_FAILED;
+        }
+        if (now_ms() >= w->next_note_ms)
+            w->next_note_ms = now_ms() + ROUND_MS;
+        if (last && w->left.count > 0) {
+            say_timed_out(w);
+            return w->exit_code;
+        }
+    }
+    if (w->exit_code == CTL_EXIT_UNKNOWN)
+        print_error("The change is stored: a machine carries it out as soon as it is back.");
+    return w->exit_code;
+}
+
+static uint64_t deadline_of(const struct ctl_options *o, uint64_t start_ms)
+{
+    if (o->deadline_ms > 0)
+        return start_ms + o->deadline_ms;
+    if (o->block_attempts < 0)
+        return UINT64_MAX;
+    return start_ms + (o->block_attempts > 0 ? (uint64_t)o->block_attempts * 2000 : WAIT_DEFAULT_MS);
+}
+
+/* Waits for the goal in 'w'. */
+static int wait_for(struct waiter w, const struct strlist *names)
+{
+    struct ctl *ctl = w.aim.ctl;
+    const uint64_t now = now_ms();
+    int code;
+
+    w.reasons = json_object();
+    w.last = json_object();
+    w.deadline_ms = deadline_of(&ctl->options, now);
+    w.next_note_ms = now + FIRST_NOTE_MS;
+    w.scheduler_ms = now + (w.aim.what == WAIT_STOP ? SCHEDULER_STOP_MS : SCHEDULER_MS);
+    for (size_t i = 0; i < names->count; i++)
+        strlist_add(&w.left, names->items[i]);
+    interrupt_begin(&w.interrupt, ctl->api);
+    code = wait_all(&w);
+    interrupt_end(&w.interrupt, ctl->api);
+    strlist_done(&w.left);
+    json_decref(w.reasons);
+    json_decref(w.last);
+    return code;
+}
+
+int wait_for_units(struct ctl *ctl, enum wait_for what, const struct strlist *names,
+                   const json_t *generations, struct strlist *done)
+{
+    return wait_for(
+        (struct waiter){.aim = {.ctl = ctl, .what = what, .generations = generations}, .done = done}, names);
+}
+
+int wait_until_elsewhere(struct ctl *ctl, const struct strlist *names, const json_t *away)
+{
+    return wait_for((struct waiter){.aim = {.ctl = ctl, .what = WAIT_ELSEWHERE, .away = away}}, names);
+}
+
+int wait_until_moved(struct ctl *ctl, const char *unit, const char *from)
+{
+    _cleanup_(json_decrefp) json_t *away = json_pack("[s]", from);
+    char *names[] = {(char *)unit};
+
+    return wait_for((struct waiter){.aim = {.ctl = ctl, .what = WAIT_ELSEWHERE, .away = away, .quiet = true}},
+                    &(struct strlist){.items = names, .count = 1});
+}

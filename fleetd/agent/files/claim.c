@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/files/claim.h"
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/str.h"
+#include "fleetd/agent/files/host_unit.h"
+#include "fleetd/agent/local_unit.h"
+#include "units/name.h"
+#include "units/requirements.h"
+
+static bool overrides(const struct local_unit *unit)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    _cleanup_(requirements_freep) struct requirements *requirements = NULL;
+
+    if (unit_file_parse(unit->text, unit->text_size, &file, NULL) < 0)
+        return false;
+    requirements = requirements_new(file, unit->name);
+    return requirements->override_host_unit;
+}
+
+static void refuse(struct agent *agent, struct local_unit *unit, const char *why)
+{
+    agent_unit_set_result(agent, unit, unit->generation, "error");
+    agent_unit_fail(agent, unit, "load", why);
+}
+
+static void refuse_beside(struct agent *agent, struct local_unit *unit, const struct host_unit *host_unit)
+{
+    _cleanup_(freep) char *why = NULL;
+
+    if (host_unit->masked)
+        why = xasprintf("it is masked on this host until the next boot (systemctl unmask --runtime %s)",
+                        unit->name);
+    else if (host_unit->wins)
+        why = xasprintf("this host has a unit of this name already, %s, which systemd prefers: remove that "
+                        "file, or give yours another name",
+                        host_unit->path);
+    else
+        why = xasprintf("this host has a unit of this name already, %s: give yours another name, or replace "
+                        "the host's while yours is here by OverrideHostUnit=yes in [X-Fleet]",
+                        host_unit->path);
+    /* The states so far are those of the host's unit. */
+    agent_unit_set_inactive(agent, unit);
+    unit->load_state[0] = '\0';
+    unit->job = AGENT_JOB_NONE;
+    unit->host_unit_checked = false; /* Check the host's unit again next time. */
+    unit->record = (struct agent_record){0};
+    refuse(agent, unit, why);
+}
+
+/* Whether the cluster's unit may replace the host's unit, whose state is known. */
+static bool gives_way(struct agent *agent, struct local_unit *unit, const struct host_unit *host_unit)
+{
+    struct agent_facts facts;
+    bool up;
+
+    agent_facts(unit, &facts);
+    up = agent_facts_up(&facts);
+    unit->same_as_host_unit = host_unit_is_same(host_unit->path, unit->text, unit->text_size);
+    if (!unit->same_as_host_unit && (host_unit->wins || !overrides(unit)) &&
+        (host_unit->used || host_unit->masked || up))
+        return false;
+    if (up) {
+        unit->record.displaced = true;
+        agent_unit_save_record(agent, unit);
+    }
+    return true;
+}
+
+bool agent_claim(struct agent *agent, struct local_unit *unit)
+{
+    struct host_unit host_unit;
+    bool is_ours = false;
+
+    if (agent->own_unit != NULL && streq(unit->name, agent->own_unit)) {
+        refuse(agent, unit, "fleetd itself runs in the unit of this name");
+        return false;
+    }
+    if (unit->file_hash[0] != '\0' || (unit->file_missing && !unit->record.displaced) || unit->text == NULL ||
+        agent->links == NULL)
+        return true;
+    if (unit_name_is_own(
+            unit->name)) { /* An older fleet has stored it: that fleet had no unit of this name. */
+        refuse(agent, unit, "the unit of this name is fleet's own on this host: give yours another name");
+        return false;
+    }
+    host_unit = host_unit_find(agent->links, agent->directory, unit->name, agent->user);
+    if (host_unit.path != NULL &&
+        !unit->host_unit_checked) { /* First ask systemd whether the host's unit runs. */
+        unit->host_unit_checked = unit->is_host_unit = true;
+        unit->known = false;
+        agent_unit_mark_dirty(agent, unit);
+    } else if (host_unit.path != NULL && !gives_way(agent, unit, &host_unit)) {
+        refuse_beside(agent, unit, &host_unit);
+    } else {
+        if (agent_templates_has_for(agent, unit->name)) /* A running instance may have another content. */
+            unit->stale = AGENT_STALE_UNKNOWN;
+        unit->host_unit_checked = unit->is_host_unit = false;
+        is_ours = true;
+    }
+    host_unit_done(&host_unit);
+    return is_ours;
+}

@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/files/edited_files.h"
+
+#include <errno.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/log.h"
+#include "base/str.h"
+
+/* Whether the file's content is the one that the cluster stores. Before the leader has sent a desired
+ * state, that is the content that systemd has loaded. */
+static bool is_known_content(const struct local_unit *unit)
+{
+    return unit->file_hash[0] != '\0' && !unit->is_host_unit && unit->desired != AGENT_DESIRED_ABSENT &&
+           (unit->desired != AGENT_DESIRED_UNKNOWN || streq(unit->record.hash, unit->file_hash));
+}
+
+void agent_edit_log(const struct agent *agent, const char *name, const char *verb, const char *more)
+{
+    _cleanup_(freep) char *field = xasprintf("UNIT=%s", name);
+
+    log_message(
+        LOG_WARNING, log_fields(field),
+        "%s: %s/%s was changed on this host, and the cluster's content is written again%s. Change the "
+        "unit with 'fleetctl %s --replace %s', or for this host alone with 'systemctl edit %s'",
+        name, agent->directory, name, more, verb, name, name);
+}
+
+void agent_edit_log_unit(const struct agent *agent, const struct local_unit *unit, const char *more)
+{
+    agent_edit_log(agent, unit->name, unit->desired == AGENT_DESIRED_LOADED ? "load" : "start", more);
+}
+
+/* Returns 1 if the file was changed and is written again, 0 if it was intact, or a negative errno. A
+ * missing file is written again by agent_unit_repair(), when systemd does not find it. 'ret_matters': the
+ * change was not only in [X-Fleet]. */
+static int undo_file(struct agent *agent, struct local_unit *unit, bool *ret_matters, struct err *err)
+{
+    const int fd = agent->directory_fd;
+    int r;
+
+    if (agent_files_compare(fd, unit->name, unit->file_text, unit->file_text_size, &unit->file_id) !=
+        AGENT_CONTENT_OTHER)
+        return 0;
+    *ret_matters = !agent_files_mean_the_same(fd, unit->name, unit->file_text, unit->file_text_size);
+    r = agent_files_write(fd, unit->name, unit->file_text, unit->file_text_size, false, err);
+    if (r < 0)
+        return r;
+    agent_edit_log_unit(agent, unit, "");
+    return 1;
+}
+
+/* Writes the unit's drop-in again if it was changed or removed. Without the drop-in systemd would not stop
+ * the unit when its lease ends, or not note that a job has succeeded. */
+static int undo_dropin(struct agent *agent, struct local_unit *unit, bool *ret_matters, struct err *err)
+{
+    int r;
+
+    if (!agent_dropin_exists(&unit->dropin) ||
+        agent_dropin_is_intact(agent->dropin_directory, unit->name, &unit->dropin, &unit->dropin_id))
+        return 0;
+    r = agent_dropin_write(agent->dropin_directory, unit->name, &unit->dropin, err);
+    if (r < 0)
+        return r;
+    *ret_matters = true;
+    agent_unit_log(unit, LOG_WARNING,
+                   "its drop-in in %s was changed or removed on this host, and is written again, because "
+                   "%s needs it. 'systemctl edit %s' makes one of your own",
+                   agent->dropin_directory, unit->dropin.stop_ms > 0 ? "OnDisconnect=stop" : "RunOnce=yes",
+                   unit->name);
+    return 1;
+}
+
+int agent_edit_undo(struct agent *agent, struct local_unit *unit, struct err *err)
+{
+    bool matters = false;
+    int file, dropin;
+
+    if (!is_known_content(unit))
+        return 0;
+    file = undo_file(agent, unit, &matters, err);
+    dropin = file < 0 ? 0 : undo_dropin(agent, unit, &matters, err);
+    if (file > 0 || dropin > 0) {
+        unit->edit_loaded = unit->edit_loaded || (unit->check_edits && matters);
+        unit->stale = AGENT_STALE_YES;
+    }
+    if (file < 0 || dropin < 0)
+        return err_prefix(err, file < 0 ? file : dropin, "its file was changed on this host");
+    unit->check_edits = unit->edit_reported = false;
+    return file > 0 || dropin > 0;
+}
+
+void agent_edit_check(struct agent *agent, struct local_unit *unit)
+{
+    struct err err = {0};
+
+    if (!unit->check_edits || unit->busy || agent_edit_undo(agent, unit, &err) >= 0)
+        return;
+    if (!unit->edit_reported)
+        agent_unit_log(unit, LOG_WARNING, "%s", err_text(&err, -EIO));
+    unit->edit_reported = true; /* Logged once; tried again after the next reload and before a start. */
+    unit->check_edits = false;
+}
+
+void agent_edit_note_start(struct agent *agent, struct local_unit *unit, const char *active)
+{
+    const bool was_up = !streq(unit->active_state, "inactive") && !streq(unit->active_state, "failed") &&
+                        !streq(unit->active_state, "deactivating");
+
+    if (!unit->edit_loaded || was_up || (!streq(active, "activating") && !streq(active, "active")))
+        return;
+    unit->record.restart = true;
+    unit->record.restarting = 0; /* This run is not the one that an earlier restart was to end. */
+    agent_unit_save_record(agent, unit);
+}

@@ -1,0 +1,183 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/files/host_unit.h"
+
+#include <fcntl.h>
+#include <glob.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <systemd/sd-path.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/str.h"
+#include "fleetd/agent/files/unit_files.h"
+#include "units/file.h"
+#include "units/name.h"
+#include "units/requirements.h"
+
+/* An empty file, or a link to /dev/null (systemd.unit(5)). */
+static bool is_mask(const char *path)
+{
+    struct stat st;
+
+    return stat(path, &st) == 0 && (S_ISCHR(st.st_mode) || (S_ISREG(st.st_mode) && st.st_size == 0));
+}
+
+/* Finds the first file in the search path: the one that systemd uses. */
+static struct host_unit find(char *const *search, const char *links, const char *own, const char *name)
+{
+    struct host_unit host_unit = {.wins = true};
+
+    for (; *search != NULL; search++) {
+        _cleanup_(freep) char *path = xasprintf("%s/%s", *search, name);
+        bool is_ours = streq(*search, links);
+        struct stat st;
+
+        if (lstat(path, &st) < 0 || agent_files_leads_to(AT_FDCWD, path, own)) {
+            host_unit.wins = host_unit.wins && !is_ours;
+            continue;
+        }
+        host_unit.masked = is_mask(path);
+        if (host_unit.masked && !is_ours)
+            return (struct host_unit){0};
+        host_unit.path = TAKE_PTR(path);
+        return host_unit;
+    }
+    return (struct host_unit){0};
+}
+
+/* Returns NULL if the file cannot be read. */
+static char *read_file(const char *path, size_t *ret_size)
+{
+    _cleanup_(fclosep) FILE *f = fopen(path, "re");
+    char *text;
+
+    if (f == NULL)
+        return NULL;
+    text = xmalloc(UNIT_FILE_SIZE_MAX);
+    *ret_size = fread(text, 1, UNIT_FILE_SIZE_MAX, f);
+    return text;
+}
+
+/* Whether the host enables the unit. Links in 'links' do not count: the directory is empty after a reboot. */
+static bool is_enabled(char *const *search, const char *links, const char *name)
+{
+    bool found = false;
+
+    for (; *search != NULL && !found; search++) {
+        _cleanup_(freep) char *pattern = xasprintf("%s/*.{wants,requires,upholds}/%s", *search, name);
+        glob_t paths = {0};
+
+        found = !streq(*search, links) && glob(pattern, GLOB_BRACE | GLOB_NOESCAPE, NULL, &paths) == 0;
+        globfree(&paths);
+    }
+    return found;
+}
+
+/* Whether the unit cannot be enabled. Then it is there for other units, or D-Bus, to start. */
+static bool is_static(const char *path)
+{
+    size_t size;
+    _cleanup_(freep) char *text = read_file(path, &size);
+
+    return text != NULL && agent_files_install(text, size) == AGENT_INSTALL_NONE;
+}
+
+/* Returns systemd's search path for unit files, or NULL. */
+static char **search_path(bool user)
+{
+    char **search = NULL;
+
+    return sd_path_lookup_strv(user ? SD_PATH_SYSTEMD_SEARCH_USER_UNIT : SD_PATH_SYSTEMD_SEARCH_SYSTEM_UNIT,
+                               NULL, &search) < 0
+               ? NULL
+               : search;
+}
+
+static void free_search(char **search)
+{
+    for (char **item = search; search != NULL && *item != NULL; item++)
+        free(*item);
+    free(search);
+}
+
+struct host_unit host_unit_find(const char *links, const char *directory, const char *name, bool user)
+{
+    _cleanup_(freep) char *own = xasprintf("%s/%s", directory, name), *template = unit_name_template(name);
+    _cleanup_(freep) char *own_template = xasprintf("%s/%s", directory, template != NULL ? template : "");
+    struct host_unit host_unit = {0};
+    char **search = search_path(user);
+
+    if (search == NULL)
+        return host_unit;
+    host_unit = find(search, links, own, name);
+    if (host_unit.path == NULL && template != NULL) {
+        host_unit = find(search, links, own_template, template);
+        host_unit.template = true;
+        host_unit.wins = false; /* systemd prefers an instance's own file to any template. */
+    }
+    host_unit.used =
+        host_unit.path != NULL && (is_enabled(search, links, name) ||
+                                   (!host_unit.wins && !host_unit.template && is_static(host_unit.path)));
+    free_search(search);
+    return host_unit;
+}
+
+static bool has_folder(const char *directory, const char *name, size_t size, const char *at, const char *rest)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/%.*s%s%s.d", directory, (int)size, name, at, rest);
+
+    return access(path, F_OK) == 0;
+}
+
+/* Whether the directory has drop-ins for the unit or its template, or for all units whose names begin like
+ * this one up to a "-" (systemd.unit(5)). */
+static bool has_dropins(const char *directory, const char *name, const struct unit_name_parts *parts)
+{
+    const size_t size = parts->prefix_size;
+
+    for (size_t i = 1; i <= size; i++)
+        if ((i == size || name[i - 1] == '-') &&
+            (has_folder(directory, name, i, "", name + size) ||
+             (parts->has_at && has_folder(directory, name, i, "@", parts->suffix))))
+            return true;
+    return false;
+}
+
+bool host_unit_is_alone(const char *links, const char *directory, const char *name, bool user)
+{
+    _cleanup_(freep) char *own = xasprintf("%s/%s", directory, name);
+    char **search = search_path(user);
+    struct unit_name_parts parts;
+    bool alone = search != NULL && unit_name_split(name, &parts) >= 0;
+
+    for (char **item = search; alone && *item != NULL; item++) {
+        _cleanup_(freep) char *path = xasprintf("%s/%s", *item, name);
+        struct stat st;
+
+        alone = !has_dropins(*item, name, &parts) &&
+                (agent_files_leads_to(AT_FDCWD, path, own) || lstat(path, &st) < 0);
+    }
+    free_search(search);
+    return alone;
+}
+
+void host_unit_done(struct host_unit *host_unit)
+{
+    free(TAKE_PTR(host_unit->path));
+}
+
+bool host_unit_is_same(const char *path, const char *text, size_t size)
+{
+    _cleanup_(unit_file_freep) struct unit_file *theirs = NULL, *ours = NULL;
+    size_t their_size;
+    _cleanup_(freep) char *their_text = read_file(path, &their_size);
+
+    return their_text != NULL && unit_file_parse(their_text, their_size, &theirs, NULL) >= 0 &&
+           unit_file_parse(text, size, &ours, NULL) >= 0 && requirements_only_differ(theirs, ours);
+}

@@ -1,0 +1,399 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/files/templates.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/file.h"
+#include "base/log.h"
+#include "fleetd/agent/files/edited_files.h"
+#include "fleetd/agent/files/host_unit.h"
+#include "fleetd/agent/systemd/call.h"
+#include "units/instances.h"
+#include "units/name.h"
+
+static struct agent_template *find(const struct agent *agent, const char *name)
+{
+    struct agent_template *template;
+
+    HASH_FIND_STR(agent->templates.items, name, template);
+    return template;
+}
+
+static struct agent_template *get(struct agent *agent, const char *name)
+{
+    struct agent_template *template = find(agent, name);
+
+    if (template != NULL)
+        return template;
+    template = NEW0(struct agent_template);
+    template->name = xstrdup(name);
+    HASH_ADD_KEYPTR(hh, agent->templates.items, template->name, strlen(template->name), template);
+    return template;
+}
+
+static void forget(struct agent *agent, struct agent_template *template)
+{
+    HASH_DEL(agent->templates.items, template);
+    strlist_done(&template->needs);
+    free(template->name);
+    free(template->text);
+    free(template->file_text);
+    free(template);
+}
+
+/* Adds to 'ret' the templates that the unit 'name' with this file needs, each once. */
+static void add_needs(const char *name, const char *text, size_t size, struct strlist *ret)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    struct strlist instances = {0};
+
+    if (text == NULL || unit_file_parse(text, size, &file, NULL) < 0)
+        return;
+    instances_find(file, name, &instances);
+    for (size_t i = 0; i < instances.count; i++) {
+        _cleanup_(freep) char *template = instances_template(instances.items[i]);
+
+        if (!strlist_has(ret, template))
+            strlist_add(ret, template);
+    }
+    strlist_done(&instances);
+}
+
+/* ---- needs ---- */
+
+void agent_templates_add_installed(struct agent *agent, const char *name, const char *text, size_t size)
+{
+    struct agent_template *template = get(agent, name);
+
+    template->installed = true;
+    template->file_text = xmemdup(text, size);
+    template->file_text_size = size;
+    agent->templates.changed = true;
+    add_needs(name, text, size, &template->needs);
+}
+
+int agent_want_template(struct agent *agent, const char *name, const char *text, size_t size, struct err *err)
+{
+    struct agent_template *template;
+    int r = unit_name_check_stored(name, err);
+
+    if (r >= 0 && !unit_name_is_template(name))
+        r = err_set(err, -EINVAL, "it is no template");
+    if (r >= 0 && size > UNIT_FILE_SIZE_MAX)
+        r = err_set(err, -E2BIG, "it is %zu bytes, the limit is %d", size, UNIT_FILE_SIZE_MAX);
+    if (r < 0)
+        return err_prefix(err, r, "template %s", name);
+    template = get(agent, name);
+    free(template->text);
+    template->text = xmemdup(text, size);
+    template->text_size = size;
+    strlist_done(&template->needs);
+    add_needs(name, text, size, &template->needs);
+    agent->templates.changed = true;
+    agent_wake(agent);
+    return 0;
+}
+
+void agent_templates_update_needs(struct agent *agent, struct local_unit *unit, bool settled)
+{
+    const bool had = unit->templates.count > 0;
+
+    if (settled) {
+        strlist_done(&unit->templates);
+        add_needs(unit->name, unit->file_text, unit->file_text_size, &unit->templates);
+    }
+    add_needs(unit->name, unit->text, unit->text_size, &unit->templates);
+    agent->templates.changed = agent->templates.changed || had || unit->templates.count > 0;
+}
+
+bool agent_templates_has_for(const struct agent *agent, const char *unit)
+{
+    _cleanup_(freep) char *name = unit_name_template(unit);
+
+    return name != NULL && find(agent, name) != NULL;
+}
+
+void agent_templates_job_removed(struct agent *agent, const char *unit)
+{
+    _cleanup_(freep) char *name = unit_name_template(unit);
+    const struct agent_template *template = name != NULL ? find(agent, name) : NULL;
+
+    if (template == NULL || !template->runs)
+        return;
+    agent->templates.changed = true;
+    agent_wake(agent);
+}
+
+/* ---- installing ---- */
+
+/* Whether the template's name is free. If the host has its own template of this name, that one is used. */
+static bool is_free(struct agent *agent, struct agent_template *template)
+{
+    struct host_unit host_unit = host_unit_find(agent->links, agent->directory, template->name, agent->user);
+
+    if (host_unit.path != NULL && !template->refused)
+        log_notice("%s: this host has a template of this name itself, %s: its units use that one%s",
+                   template->name, host_unit.path,
+                   host_unit_is_same(host_unit.path, template->text, template->text_size)
+                       ? ""
+                       : ", which differs from the cluster's");
+    template->refused = host_unit.path != NULL;
+    host_unit_done(&host_unit);
+    return !template->refused;
+}
+
+static int write_and_link(struct agent *agent, const struct agent_template *template, const char *link,
+                          struct err *err)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/%s", agent->directory, template->name);
+    int r;
+
+    agent_renew_directory(agent);
+    r = agent_files_write(agent->directory_fd, template->name, template->text, template->text_size, false,
+                          err);
+    if (r < 0)
+        return r;
+    if (agent_files_is(agent->directory_fd, template->name, link))
+        return 0;
+    r = file_make_directory(agent->links);
+    if (r >= 0 && symlink(path, link) < 0)
+        r = -errno;
+    return r < 0 ? err_set(err, r, "cannot make the link %s: %s", link, strerror(-r)) : 0;
+}
+
+static void install(struct agent *agent, struct agent_template *template)
+{
+    _cleanup_(freep) char *link = xasprintf("%s/%s", agent->links, template->name);
+    struct err err = {0};
+
+    if (agent_files_is(agent->directory_fd, template->name, link) &&
+        agent_files_mean_the_same(agent->directory_fd, template->name, template->text, template->text_size))
+        return;
+    if (write_and_link(agent, template, link, &err) < 0) {
+        log_warn("%s: cannot install this template: %s", template->name, err.text);
+        return;
+    }
+    log_info("%s: template %s", template->name, template->installed ? "updated" : "installed");
+    agent->templates.stale = agent->templates.stale || template->installed;
+    template->installed = true;
+    free(template->file_text);
+    template->file_text = TAKE_PTR(template->text);
+    template->file_text_size = template->text_size;
+}
+
+/* Writes a template's file again that somebody has changed or removed (compare edited_files.h). */
+static void undo_edit(struct agent *agent, struct agent_template *template)
+{
+    struct err err = {0};
+    int r;
+
+    agent_renew_directory(agent);
+    r = agent_files_write(agent->directory_fd, template->name, template->file_text, template->file_text_size,
+                          false, &err);
+    if (r >= 0)
+        agent_edit_log(agent, template->name, "submit", "");
+    else if (!template->edit_reported)
+        log_warn("%s: this template was changed on this host: %s", template->name, err_text(&err, r));
+    template->edit_reported = r < 0;
+    agent->templates.stale = agent->templates.stale || r >= 0;
+}
+
+static void check_edited_files(struct agent *agent)
+{
+    for (struct agent_template *t = agent->templates.items; t != NULL; t = t->hh.next)
+        if (t->installed && agent_files_compare(agent->directory_fd, t->name, t->file_text, t->file_text_size,
+                                                &t->file_id) != AGENT_CONTENT_SAME)
+            undo_edit(agent, t);
+    agent->templates.check_edits = false;
+}
+
+/* Reloads systemd by marking a unit that needs templates as outdated, so that one reload serves all. If
+ * all such units are busy, the end of a call leads here again. */
+static void reload(struct agent *agent)
+{
+    for (struct local_unit *unit = agent->units; unit != NULL && agent->templates.stale;
+         unit = unit->hh.next) {
+        if (unit->busy || !unit->linked || unit->desired <= AGENT_DESIRED_ABSENT ||
+            unit->templates.count == 0)
+            continue;
+        unit->stale = AGENT_STALE_YES;
+        agent->templates.stale = false;
+        agent_unit_mark_dirty(agent, unit);
+    }
+}
+
+/* ---- removing ---- */
+
+static void remove_files(struct agent *agent, struct agent_template *template)
+{
+    struct err err = {0};
+
+    agent_files_unlink(agent->links, agent->directory, template->name);
+    if (agent_files_remove(agent->directory_fd, template->name, &err) < 0)
+        log_warn("%s: %s", template->name, err.text);
+    else
+        log_info("%s: template removed", template->name);
+    forget(agent, template);
+}
+
+/* Whether systemd has made the unit of the unneeded template. An instance with a file of its own is not. */
+static bool is_unneeded_instance(const struct agent *agent, const struct agent_template *template,
+                                 const char *unit)
+{
+    return template != NULL && !template->needed && agent_find(agent, unit) == NULL &&
+           !host_unit_exists(agent->links, agent->directory, unit, agent->user);
+}
+
+static void end_instance(struct agent *agent, const char *instance, bool runs)
+{
+    if (runs)
+        systemd_send(agent, systemd_new_job(agent, "StopUnit", instance), systemd_ignore_reply, NULL, 0);
+    else
+        systemd_reset_failed(agent, instance);
+}
+
+static void check_instance(struct agent *agent, const char *unit, const char *active, bool has_job)
+{
+    _cleanup_(freep) char *name = unit_name_template(unit);
+    struct agent_template *template = name != NULL ? find(agent, name) : NULL;
+    const bool up = !streq(active, "inactive") && !streq(active, "failed");
+
+    if (!is_unneeded_instance(agent, template, unit))
+        return;
+    template->runs = template->runs || up || has_job;
+    if (has_job) /* The signal of the job's end leads here again. */
+        return;
+    if (up)
+        log_info("%s: stopping, for no unit here needs its template any more", unit);
+    if (!streq(active, "inactive"))
+        end_instance(agent, unit, up);
+}
+
+static void remove_unused(struct agent *agent)
+{
+    struct agent_template *template, *next;
+
+    HASH_ITER (hh, agent->templates.items, template, next)
+        if (template->installed && !template->needed && !template->runs)
+            remove_files(agent, template);
+}
+
+static void on_instances(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
+{
+    struct systemd_row row;
+
+    call->agent->templates.asking = false;
+    if (call->agent->templates.changed) /* The list is outdated. */
+        return;
+    if (error != NULL || sd_bus_message_enter_container(m, 'a', SYSTEMD_ROW) < 0)
+        return;
+    while (systemd_read_row(m, &row) > 0)
+        check_instance(call->agent, row.id, row.active_state, row.job_id != 0);
+    remove_unused(call->agent);
+}
+
+static void list_instances(struct agent *agent, const struct strlist *patterns)
+{
+    sd_bus_message *m = systemd_new_call(agent, "ListUnitsByPatterns");
+
+    if (m != NULL) {
+        sd_bus_message_open_container(m, 'a', "s"); /* States: any. */
+        sd_bus_message_close_container(m);
+        sd_bus_message_open_container(m, 'a', "s");
+        for (size_t i = 0; i < patterns->count; i++)
+            sd_bus_message_append(m, "s", patterns->items[i]);
+        sd_bus_message_close_container(m);
+    }
+    systemd_send(agent, m, on_instances, NULL, 0);
+}
+
+/* Asks systemd for the instances of all templates. */
+static void ask_instances(struct agent *agent)
+{
+    struct strlist patterns = {0};
+
+    if (agent->templates.asking)
+        return;
+    for (struct agent_template *t = agent->templates.items; t != NULL; t = t->hh.next) {
+        const char *behind = strchr(t->name, '@') + 1;
+        char *pattern = xasprintf("%.*s*%s", (int)(behind - t->name), t->name, behind);
+
+        for (char *p = pattern; (p = strchr(p, '\\')) != NULL;)
+            *p = '?'; /* A backslash would escape the next character. */
+        strlist_take(&patterns, pattern);
+        t->runs = false;
+    }
+    agent->templates.asking = true;
+    list_instances(agent, &patterns);
+    strlist_done(&patterns);
+}
+
+/* ---- the step ---- */
+
+/* Marks these templates, and those that their instances need. */
+static void mark_needed(struct agent *agent, const struct strlist *names)
+{
+    for (size_t i = 0; i < names->count; i++) {
+        struct agent_template *template = find(agent, names->items[i]);
+
+        if (template == NULL || template->needed)
+            continue;
+        template->needed = true;
+        mark_needed(agent, &template->needs);
+    }
+}
+
+static void find_needed(struct agent *agent)
+{
+    bool is_unknown = false; /* A unit's desired state is unknown: keep all templates. */
+
+    for (const struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next)
+        is_unknown = is_unknown || unit->desired == AGENT_DESIRED_UNKNOWN;
+    for (struct agent_template *t = agent->templates.items; t != NULL; t = t->hh.next)
+        t->needed = is_unknown;
+    for (const struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next)
+        mark_needed(agent, &unit->templates);
+    agent->templates.changed = is_unknown;
+}
+
+static void install_and_remove(struct agent *agent)
+{
+    struct agent_template *template, *next;
+    bool leaving = false;
+
+    find_needed(agent);
+    HASH_ITER (hh, agent->templates.items, template, next) {
+        if (template->needed && template->text != NULL && (template->installed || is_free(agent, template)))
+            install(agent, template);
+        free(TAKE_PTR(template->text));
+        if (!template->needed && template->installed)
+            leaving = true;
+        else if (!template->needed)
+            forget(agent, template);
+    }
+    if (leaving)
+        ask_instances(agent);
+}
+
+void agent_templates_step(struct agent *agent)
+{
+    if (agent->templates.changed && agent->links != NULL)
+        install_and_remove(agent);
+    if (agent->templates.check_edits)
+        check_edited_files(agent);
+    if (agent->templates.stale)
+        reload(agent);
+}
+
+void agent_templates_done(struct agent *agent)
+{
+    while (agent->templates.items != NULL)
+        forget(agent, agent->templates.items);
+}

@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/jobs/run_end.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/str.h"
+
+#define FAILED_BESIDE                                                                    \
+    1 /* The exit status if not ExecStart= has failed, but a command before or after it. \
+       */
+
+static void say(struct agent_run *run, const char *reason)
+{
+    snprintf(run->reason, sizeof run->reason, "%s", reason);
+}
+
+static void say_signal(struct agent_run *run, const char *verb, int number)
+{
+    const char *name = sigabbrev_np(number);
+
+    if (name != NULL)
+        snprintf(run->reason, sizeof run->reason, "%s by SIG%s", verb, name);
+    else
+        snprintf(run->reason, sizeof run->reason, "%s by signal %d", verb, number);
+}
+
+static void explain_process(const struct run_end *end, struct agent_run *run)
+{
+    if (end->code == CLD_KILLED)
+        say_signal(run, "killed", end->status);
+    else if (end->code == CLD_DUMPED)
+        say_signal(run, "crashed", end->status);
+    else if (end->code == CLD_EXITED && end->status != 0)
+        snprintf(run->reason, sizeof run->reason, "exit status %d", end->status);
+    else
+        say(run, "a command before or after ExecStart= has failed");
+}
+
+void run_end_explain(const struct run_end *end, struct agent_run *run)
+{
+    static const struct {
+        const char *result, *reason;
+    } map[] = {
+        {"", "systemd has not said why"},
+        {"oom-kill", "killed, because there was no memory left for it"},
+        {"watchdog", "it did not answer its watchdog in time"},
+        {"start-limit-hit", "it was started too often (StartLimitBurst=)"},
+        {"resources", "this machine had no resources to start it, or lacks its EnvironmentFile="},
+        {"exec-condition", "its ExecCondition= was not met"},
+        {"timeout", "the time limit was reached (TimeoutStartSec=)"},
+    };
+    const bool killed = end->code == CLD_KILLED || end->code == CLD_DUMPED;
+
+    if (streq(end->result, "resources") && end->code == 0 && !end->reads_environment) {
+        run->result = RUN_INTERRUPTED; /* The command has not run, and that is no fault of the unit. */
+        say(run, "this machine had no resources to start it");
+        return;
+    }
+    run->result = streq(end->result, "timeout") ? RUN_EXPIRED : RUN_FAILED;
+    run->exit_status = killed                                        ? 128 + (unsigned)end->status
+                       : end->code == CLD_EXITED && end->status != 0 ? (unsigned)end->status
+                                                                     : FAILED_BESIDE;
+    for (size_t i = 0; i < sizeof map / sizeof map[0]; i++)
+        if (streq(end->result, map[i].result)) {
+            say(run, map[i].reason);
+            return;
+        }
+    explain_process(end, run);
+}

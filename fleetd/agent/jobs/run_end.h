@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* How a run has ended, from what systemd says of it. Pure. */
+#pragma once
+
+#include "fleetd/agent/jobs/run_note.h"
+
+/* Properties of org.freedesktop.systemd1(5). */
+struct run_end {
+    char result[32]; /* Result: "exit-code", "timeout", ... */
+    int32_t code;    /* ExecMainCode: one of CLD_*; 0: no process of ExecStart= has ended. */
+    int32_t status;  /* ExecMainStatus: the exit status or the signal. */
+    /* The unit has EnvironmentFile=. For systemd, a missing one is a lack of resources. */
+    bool reads_environment;
+};
+
+/* Sets the result, the exit status and the reason of a run whose unit is "failed". */
+void run_end_explain(const struct run_end *end, struct agent_run *run);

@@ -1,0 +1,359 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/jobs/runs.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/log.h"
+#include "fleetd/agent/jobs/planned_time.h"
+#include "fleetd/agent/jobs/run_disk.h"
+#include "fleetd/agent/jobs/run_files.h"
+#include "fleetd/agent/state.h"
+
+#define SYNC_MS  2000u /* A leader that can be reached has noted a success by then. */
+#define LEFT_MAX 1000u /* Units that have left the host, and whose runs an older leader never notes. */
+
+/* ---- the runs ---- */
+
+/* NULL: there is no such run, or not any more. */
+static struct agent_run *find_run(const struct agent *agent, const char *invocation,
+                                  struct unit_runs **ret_runs)
+{
+    struct run_place *place;
+
+    HASH_FIND_STR(agent->runs.places, invocation, place);
+    *ret_runs = place != NULL ? place->runs : NULL;
+    for (size_t i = 0; place != NULL && i < place->runs->count; i++)
+        if (streq(place->runs->items[i].invocation, invocation))
+            return &place->runs->items[i];
+    return NULL;
+}
+
+static void on_sync(uv_timer_t *timer)
+{
+    struct agent *agent = timer->data;
+    struct strlist *unsynced = &agent->runs.unsynced;
+
+    for (size_t i = 0; i < unsynced->count; i++) {
+        struct unit_runs *runs;
+        const struct agent_run *run = find_run(agent, unsynced->items[i], &runs);
+
+        if (run != NULL && !run->is_noted)
+            run_disk_sync(agent, run->invocation);
+    }
+    strlist_done(unsynced);
+}
+
+static struct unit_runs *runs_find(const struct agent *agent, const char *unit)
+{
+    struct unit_runs *runs;
+
+    HASH_FIND_STR(agent->runs.units, unit, runs);
+    return runs;
+}
+
+static void remove_run(struct agent *agent, struct unit_runs *runs, size_t index)
+{
+    struct run_place *place;
+
+    HASH_FIND_STR(agent->runs.places, runs->items[index].invocation, place);
+    HASH_DEL(agent->runs.places, place);
+    free(place);
+    runs->count--;
+    memmove(&runs->items[index], &runs->items[index + 1], (runs->count - index) * sizeof *runs->items);
+}
+
+static void runs_free(struct agent *agent, struct unit_runs *runs)
+{
+    while (runs->count > 0)
+        remove_run(agent, runs, runs->count - 1);
+    HASH_DEL(agent->runs.units, runs);
+    free(runs->unit);
+    free(runs->items);
+    free(runs);
+}
+
+/* Forgets the oldest run, but a success only if there is nothing else. */
+static void drop_oldest(struct agent *agent, struct unit_runs *runs)
+{
+    size_t i = 0;
+
+    while (i < runs->count && runs->items[i].result == RUN_SUCCEEDED)
+        i++;
+    i = i < runs->count ? i : 0;
+    run_disk_remove(agent, runs->items[i].invocation);
+    remove_run(agent, runs, i);
+}
+
+/* Forgets the runs of the unit that has left this host first, if there are too many such units. */
+static void limit_left(struct agent *agent)
+{
+    struct unit_runs *runs, *tmp;
+
+    if (HASH_COUNT(agent->runs.units) <= HASH_COUNT(agent->units) + LEFT_MAX)
+        return;
+    HASH_ITER (hh, agent->runs.units, runs, tmp) {
+        if (agent_find(agent, runs->unit) != NULL)
+            continue;
+        while (runs->count > 0)
+            drop_oldest(agent, runs);
+        runs_free(agent, runs);
+        return;
+    }
+}
+
+static struct unit_runs *runs_get(struct agent *agent, const char *unit)
+{
+    struct unit_runs *runs = runs_find(agent, unit);
+
+    if (runs != NULL)
+        return runs;
+    runs = NEW0(struct unit_runs);
+    runs->unit = xstrdup(unit);
+    HASH_ADD_KEYPTR(hh, agent->runs.units, runs->unit, strlen(runs->unit), runs);
+    return runs;
+}
+
+/* Adds the run in the order of the ends. */
+static void keep(struct agent *agent, const struct agent_run *run)
+{
+    struct unit_runs *runs;
+    struct run_place *place;
+    size_t at;
+
+    if (find_run(agent, run->invocation, &runs) != NULL)
+        return;
+    runs = runs_get(agent, run->unit);
+    place = NEW0(struct run_place);
+    place->runs = runs;
+    memcpy(place->invocation, run->invocation, sizeof place->invocation);
+    HASH_ADD_STR(agent->runs.places, invocation, place);
+    if (runs->count == RUNS_MAX)
+        drop_oldest(agent, runs);
+    GROW(runs->items, runs->capacity, runs->count + 1);
+    for (at = runs->count++; at > 0 && runs->items[at - 1].end_ms > run->end_ms; at--)
+        runs->items[at] = runs->items[at - 1];
+    runs->items[at] = *run;
+    runs->items[at].planned_ms = agent_timer_planned_ms(agent, run->unit, run->begin_ms);
+    if (run->begin_ms < runs->items[at].planned_ms && runs->items[at].planned_ms <= run->end_ms)
+        runs->items[at].begin_ms = runs->items[at].planned_ms; /* The clock of files is a little behind. */
+    runs->unreported = true;
+    if (run->result != RUN_SUCCEEDED)
+        return;
+    strlist_add(&agent->runs.unsynced, run->invocation);
+    if (!agent->closing && !uv_is_active((uv_handle_t *)&agent->runs.sync))
+        uv_timer_start(&agent->runs.sync, on_sync, SYNC_MS, 0);
+}
+
+void agent_runs_add(struct agent *agent, const struct agent_run *run, bool is_on_disk)
+{
+    struct local_unit *unit = agent_find(agent, run->unit);
+    struct unit_runs *runs;
+
+    _cleanup_(freep) char *field = xasprintf("UNIT=%s", run->unit);
+
+    /* An earlier fleetd may have told it. */
+    if (run->result != RUN_SUCCEEDED && find_run(agent, run->invocation, &runs) == NULL)
+        log_message(LOG_INFO, log_fields(field), "%s: its run %s: %s", run->unit,
+                    run->result == RUN_INTERRUPTED ? "was interrupted"
+                    : run->result == RUN_EXPIRED   ? "has expired"
+                                                   : "has failed",
+                    run->reason);
+    keep(agent, run);
+    limit_left(agent);
+    if (!is_on_disk)
+        run_disk_write(agent, run);
+    if (unit != NULL) {
+        agent_unit_mark_dirty(agent, unit);
+        agent_unit_mark_unreported(agent, unit);
+    }
+    agent_wake(agent);
+}
+
+/* ---- what the leader has noted ---- */
+
+/* Whether the job has succeeded with the content that it has now, since it was launched. */
+static bool is_success_of(const struct agent_run *run, const struct local_unit *unit)
+{
+    return run->result == RUN_SUCCEEDED && run->generation >= unit->launch && streq(run->hash, unit->hash);
+}
+
+/* Removes the notes of noted successes, unless the share still has this launch of the job. */
+static void tidy(struct agent *agent, struct unit_runs *runs)
+{
+    const struct local_unit *unit = agent_find(agent, runs->unit);
+
+    for (size_t i = runs->count; i-- > 0;) {
+        const bool is_needed = unit != NULL && (unit->desired == AGENT_DESIRED_UNKNOWN ||
+                                                (unit->desired == AGENT_DESIRED_LAUNCHED && unit->is_job &&
+                                                 is_success_of(&runs->items[i], unit)));
+
+        if (!runs->items[i].is_noted || is_needed)
+            continue;
+        run_disk_remove(agent, runs->items[i].invocation);
+        remove_run(agent, runs, i);
+    }
+    if (runs->count == 0)
+        runs_free(agent, runs);
+}
+
+void agent_run_noted(struct agent *agent, const char *invocation)
+{
+    struct unit_runs *runs;
+    struct agent_run *run = find_run(agent, invocation, &runs);
+
+    if (run == NULL)
+        return;
+    if (run->result == RUN_SUCCEEDED) {
+        run->is_noted = true;
+    } else {
+        run_disk_remove(agent, run->invocation);
+        remove_run(agent, runs, (size_t)(run - runs->items));
+    }
+    tidy(agent, runs);
+}
+
+static bool has_succeeded(const struct unit_runs *runs, const struct local_unit *unit)
+{
+    for (size_t i = 0; i < runs->count; i++)
+        if (is_success_of(&runs->items[i], unit))
+            return true;
+    return false;
+}
+
+void agent_runs_update_unit(struct agent *agent, struct local_unit *unit)
+{
+    struct unit_runs *runs = agent->runs.units == NULL ? NULL : runs_find(agent, unit->name);
+
+    unit->has_succeeded = unit->is_job && runs != NULL && has_succeeded(runs, unit);
+    if (runs != NULL)
+        tidy(agent, runs);
+}
+
+/* ---- reports ---- */
+
+void agent_runs_fill_report(const struct agent *agent, struct agent_report *report)
+{
+    struct unit_runs *runs = agent->runs.units == NULL ? NULL : runs_find(agent, report->name);
+
+    if (runs == NULL)
+        return;
+    runs->unreported = false;
+    report->runs = runs->items;
+    report->run_count = runs->count;
+}
+
+void agent_runs_report_left(const struct agent *agent, bool all,
+                            void (*each)(const struct agent_report *report, void *data), void *data)
+{
+    struct unit_runs *runs, *tmp;
+
+    HASH_ITER (hh, agent->runs.units, runs, tmp) {
+        struct agent_report report = {.name = runs->unit,
+                                      .load_state = "",
+                                      .active_state = "",
+                                      .sub_state = "",
+                                      .hash = "",
+                                      .result = "",
+                                      .error = "",
+                                      .skipped = "",
+                                      .present_run = "",
+                                      .gone = true};
+
+        if (runs->count == 0 || (!all && !runs->unreported) || agent_find(agent, runs->unit) != NULL)
+            continue;
+        agent_runs_fill_report(agent, &report);
+        each(&report, data);
+    }
+}
+
+/* ---- life ---- */
+
+static void on_note(const struct agent_run *run, void *data)
+{
+    keep(data, run);
+}
+
+void agent_runs_init(struct agent *agent, const char *directory)
+{
+    struct err err = {0};
+    int r;
+
+    if (directory == NULL)
+        return;
+    agent->runs.directory = xstrdup(directory);
+    r = run_files_open(directory, on_note, agent, &err);
+    if (r < 0)
+        log_error("%s: after a restart of fleetd, a job that has succeeded may run once more",
+                  err_text(&err, r));
+}
+
+/* The newest success of a job that some note tells. */
+struct success {
+    const struct local_unit *unit;
+    struct agent_run *run;
+    bool is_found;
+};
+
+static void on_success(const struct agent_run *run, void *data)
+{
+    struct success *success = data;
+
+    if (!streq(run->unit, success->unit->name) || !is_success_of(run, success->unit) ||
+        (success->is_found && run->generation < success->run->generation))
+        return;
+    *success->run = *run;
+    success->is_found = true;
+}
+
+bool agent_runs_find_success(const struct agent *agent, const struct local_unit *unit, struct agent_run *ret)
+{
+    struct success success = {.unit = unit, .run = ret};
+
+    return agent->runs.directory != NULL &&
+           run_files_open(agent->runs.directory, on_success, &success, NULL) >= 0 && success.is_found;
+}
+
+bool agent_runs_add_missed_success(struct agent *agent, const struct local_unit *unit)
+{
+    struct agent_run run;
+
+    /* An earlier fleetd may have started it, or this one just before it lost its connection to systemd. */
+    if (!unit->is_job || unit->record.asked == 0 || !agent_runs_find_success(agent, unit, &run))
+        return false;
+    agent_runs_add(agent, &run, true);
+    return true;
+}
+
+static void on_timer_closed(uv_handle_t *handle)
+{
+    agent_part_closed(handle->data);
+}
+
+void agent_runs_start(struct agent *agent)
+{
+    uv_timer_init(agent->loop, &agent->runs.sync);
+    agent->runs.sync.data = agent;
+    if (agent->runs.unsynced.count > 0)
+        uv_timer_start(&agent->runs.sync, on_sync, SYNC_MS, 0);
+}
+
+int agent_runs_close(struct agent *agent)
+{
+    uv_close((uv_handle_t *)&agent->runs.sync, on_timer_closed);
+    return 1 + run_disk_is_busy(agent);
+}
+
+void agent_runs_done(struct agent *agent)
+{
+    struct unit_runs *runs, *tmp;
+
+    HASH_ITER (hh, agent->runs.units, runs, tmp)
+        runs_free(agent, runs);
+    strlist_done(&agent->runs.unsynced);
+    free(agent->runs.directory);
+}

@@ -1,0 +1,431 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/jobs/systemd_runs.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/hex.h"
+#include "base/str.h"
+#include "base/times.h"
+#include "fleetd/agent/jobs/planned_time.h"
+#include "fleetd/agent/jobs/run_end.h"
+#include "fleetd/agent/jobs/run_files.h"
+#include "fleetd/agent/systemd/call.h"
+
+/* ---- the unit's file ---- */
+
+static bool has_option(const struct local_unit *unit, const char *name, const char *value)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    bool has = false;
+
+    if (unit->file_text == NULL ||
+        memmem(unit->file_text, unit->file_text_size, name, strlen(name)) == NULL ||
+        unit_file_parse(unit->file_text, unit->file_text_size, &file, NULL) < 0)
+        return false;
+    for (size_t i = 0; i < file->count; i++)
+        if (streq(file->options[i].section, "Service") && streq(file->options[i].name, name))
+            has = value == NULL || streq(file->options[i].value, value);
+    return has;
+}
+
+void systemd_runs_new_content(struct local_unit *unit)
+{
+    const bool is_oneshot = str_has_suffix(unit->name, ".service") && has_option(unit, "Type", "oneshot");
+
+    if (is_oneshot && unit->watch == NULL)
+        unit->watch = NEW0(struct run_watch);
+    else if (!is_oneshot)
+        free(TAKE_PTR(unit->watch));
+}
+
+/* ---- the end of a run ---- */
+
+/* An id for a run whose own is not known any more; the same one again after another restart of fleetd. */
+static void make_invocation(const struct agent *agent, const struct local_unit *unit, char *ret)
+{
+    _cleanup_(freep) char *text =
+        xasprintf("%s %s %" PRIu64, agent->records.boot_id != NULL ? agent->records.boot_id : "", unit->name,
+                  unit->generation);
+    char hash[UNIT_HASH_SIZE];
+
+    unit_hash(text, strlen(text), hash);
+    snprintf(ret, RUN_INVOCATION_SIZE, "%.*s", RUN_INVOCATION_SIZE - 1, hash);
+}
+
+static struct agent_run new_run(const struct agent *agent, struct local_unit *unit)
+{
+    struct agent_run run = {.begin_ms = unit->watch->begin_ms, .end_ms = wall_ms()};
+
+    if (unit->watch->invocation[0] == '\0')
+        make_invocation(agent, unit, unit->watch->invocation);
+    snprintf(run.unit, sizeof run.unit, "%s", unit->name);
+    memcpy(run.invocation, unit->watch->invocation, sizeof run.invocation);
+    memcpy(run.hash, unit->record.hash[0] != '\0' ? unit->record.hash : unit->file_hash, sizeof run.hash);
+    run.generation = unit->watch->generation;
+    return run;
+}
+
+static void add_interrupted(struct agent *agent, struct local_unit *unit, const char *reason)
+{
+    struct agent_run run = new_run(agent, unit);
+
+    run.result = RUN_INTERRUPTED;
+    snprintf(run.reason, sizeof run.reason, "%s", reason);
+    agent_runs_add(agent, &run, false);
+}
+
+/* ---- the reason of a failure ---- */
+
+/* Runs whose units are "failed". systemd answers the questions in their order. */
+struct run_question {
+    struct agent_run run;
+    struct run_end end;
+    size_t answers;
+    bool is_retried; /* systemd starts the unit again: it has not given up. */
+    struct run_question *next;
+};
+
+static void answer(struct agent *agent, struct run_question *question)
+{
+    struct local_unit *unit = agent_find(agent, question->run.unit);
+
+    if (unit != NULL && unit->watch != NULL) {
+        unit->watch->is_asked = false;
+        agent_unit_mark_unreported(agent, unit);
+    }
+    run_end_explain(&question->end, &question->run);
+    if (!question->is_retried)
+        agent_runs_add(agent, &question->run, false);
+    free(question);
+}
+
+static void read_invocation(sd_bus_message *m, char ret[static RUN_INVOCATION_SIZE])
+{
+    const void *id;
+    size_t size;
+
+    if (sd_bus_message_enter_container(m, 'v', "ay") > 0 &&
+        sd_bus_message_read_array(m, 'y', &id, &size) >= 0 && size == RUN_INVOCATION_SIZE / 2)
+        id_to_hex(id, size, ret);
+}
+
+static void on_answer(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
+{
+    struct run_question *question = call->agent->run_questions;
+    struct agent_run *run = &question->run;
+    struct run_end *end = &question->end;
+    const char *text;
+    uint64_t number = 0;
+    const size_t index = question->answers++;
+
+    if (error != NULL) /* An older systemd does not have MemoryPeak. */
+        ;
+    else if (index == 0)
+        read_invocation(m, run->invocation);
+    else if (index == 1 && sd_bus_message_read(m, "v", "s", &text) >= 0)
+        snprintf(end->result, sizeof end->result, "%s", text);
+    else if (index == 2)
+        sd_bus_message_read(m, "v", "i", &end->code);
+    else if (index == 3)
+        sd_bus_message_read(m, "v", "i", &end->status);
+    else if (index == 4 && sd_bus_message_read(m, "v", "t", &number) >= 0 && number != UINT64_MAX)
+        run->cpu_usec = number / 1000;
+    else if (index == 5 && sd_bus_message_read(m, "v", "t", &number) >= 0 && number != UINT64_MAX)
+        run->memory_peak = number;
+    if (question->answers < 6)
+        return;
+    LL_DELETE(call->agent->run_questions, question);
+    answer(call->agent, question);
+}
+
+static void ask(struct agent *agent, struct local_unit *unit)
+{
+    static const char *const properties[] = {"Result", "ExecMainCode", "ExecMainStatus", "CPUUsageNSec",
+                                             "MemoryPeak"};
+    struct run_question *question = NEW0(struct run_question);
+
+    question->run = new_run(agent, unit);
+    question->end.reads_environment = has_option(unit, "EnvironmentFile", NULL);
+    unit->watch->is_asked = true;
+    LL_APPEND(agent->run_questions, question);
+    systemd_send(agent, systemd_new_get(agent, unit->name, "InvocationID"), on_answer, NULL, 0);
+    for (size_t i = 0; i < ARRAY_SIZE(properties); i++)
+        systemd_send(agent, systemd_new_get_service(agent, unit->name, properties[i]), on_answer, NULL, 0);
+}
+
+void systemd_runs_drop(struct agent *agent)
+{
+    struct run_question *question;
+
+    while ((question = agent->run_questions) != NULL) {
+        LL_DELETE(agent->run_questions, question);
+        if (agent->closing)
+            free(question); /* The unit stays failed: the next fleetd asks again. */
+        else
+            answer(agent, question);
+    }
+}
+
+/* systemd 252 signals that the unit has failed, and only then that it waits to start it again. */
+static void note_retry(struct agent *agent, struct local_unit *unit)
+{
+    struct run_question *question;
+
+    unit->watch->is_retried = true;
+    unit->watch->has_ended = false;
+    LL_FOREACH (agent->run_questions, question)
+        if (streq(question->run.unit, unit->name))
+            question->is_retried = true;
+}
+
+/* ---- signals ---- */
+
+static bool is_down(const struct local_unit *unit)
+{
+    return streq(unit->active_state, "inactive") || streq(unit->active_state, "failed");
+}
+
+/* With "auto-restart-queued", systemd 257 may tell the id of the next run already. */
+static bool is_waiting_for_retry(const struct local_unit *unit)
+{
+    return str_has_suffix(unit->sub_state, "auto-restart");
+}
+
+/* Adds the success that fleet-job-done has noted. */
+static bool add_noted(struct agent *agent, const struct local_unit *unit)
+{
+    struct agent_run run;
+    bool is_right = true;
+
+    if (!agent_dropin_notes(&unit->dropin) || agent->runs.directory == NULL ||
+        !run_files_read(agent->runs.directory, unit->watch->invocation, &run))
+        return false;
+    /* The note names the generation of the drop-in, which may be newer than the run. Then it is corrected:
+     * the next fleetd would take the newer one for done. */
+    if (unit->watch->generation != 0) {
+        is_right = run.generation == unit->watch->generation;
+        run.generation = unit->watch->generation;
+    }
+    if (run.begin_ms == 0)
+        run.begin_ms = unit->watch->begin_ms;
+    agent_runs_add(agent, &run, is_right);
+    return true;
+}
+
+static void add_success(struct agent *agent, struct local_unit *unit)
+{
+    struct agent_run run = new_run(agent, unit);
+
+    run.result = RUN_SUCCEEDED;
+    /* fleet-job-done has not noted it, for example because the disk is full; or there was nothing to do. */
+    if (agent_dropin_notes(&unit->dropin) && !unit->watch->has_started &&
+        has_option(unit, "ExecCondition", NULL)) {
+        run.result = RUN_FAILED;
+        snprintf(run.reason, sizeof run.reason, "its ExecCondition= was not met");
+    }
+    agent_runs_add(agent, &run, false);
+}
+
+static void end_run(struct agent *agent, struct local_unit *unit, const char *job_result)
+{
+    const struct run_watch *watch = unit->watch;
+
+    unit->watch->has_ended = true;
+    if (add_noted(agent, unit))
+        return;
+    if (watch->is_stopped || (watch->is_retried && streq(job_result, "done")))
+        add_interrupted(agent, unit,
+                        unit->job == AGENT_JOB_STOP ? "fleet has stopped it"
+                                                    : "it was stopped on its machine");
+    else if (streq(unit->active_state, "failed"))
+        ask(agent, unit);
+    else
+        add_success(agent, unit);
+}
+
+/* The generation for which the unit was started last, by the agent or by a timer. */
+static uint64_t generation_of(const struct local_unit *unit)
+{
+    return unit->job_generation != 0 ? unit->job_generation
+           : unit->record.asked != 0 ? unit->record.asked
+                                     : unit->record.generation;
+}
+
+void systemd_runs_note_states(struct agent *agent, struct local_unit *unit, const char *invocation,
+                              uint64_t begin_ms)
+{
+    struct run_watch *watch = unit->watch;
+
+    if (watch == NULL)
+        return;
+    if (invocation[0] != '\0' && !streq(invocation, watch->invocation)) {
+        if (watch->invocation[0] != '\0') {
+            if (watch->has_begun && !watch->has_ended && !watch->is_retried && !add_noted(agent, unit) &&
+                watch->was_up)
+                add_interrupted(agent, unit, "it was restarted");
+            *watch = (struct run_watch){
+                .is_asked = watch->is_asked, .is_followed = watch->is_followed, .begin_ms = watch->begin_ms};
+        }
+        snprintf(watch->invocation, sizeof watch->invocation, "%s", invocation);
+    }
+    if (begin_ms == 0 && !watch->has_begun && streq(unit->sub_state, "exited"))
+        watch->has_ended = true; /* Before fleetd was started. */
+    /* A busy systemd tells only the last of several changes: a short run may never be seen as "activating".
+     */
+    watch->has_begun = watch->has_begun || !is_down(unit) || (begin_ms != 0 && begin_ms != watch->begin_ms);
+    if (watch->generation == 0 && watch->has_begun && !watch->has_ended)
+        watch->generation = generation_of(unit);
+    watch->was_up = watch->was_up || !is_down(unit);
+    watch->is_followed = watch->is_followed || !is_down(unit) || is_waiting_for_retry(unit);
+    watch->has_started = watch->has_started || streq(unit->sub_state, "start");
+    watch->begin_ms = begin_ms != 0 ? begin_ms : watch->begin_ms;
+    if (is_waiting_for_retry(unit))
+        note_retry(agent, unit);
+}
+
+void systemd_runs_doubt(struct local_unit *unit)
+{
+    if (unit->watch == NULL)
+        return;
+    unit->watch->is_doubtful = unit->watch->has_begun && !unit->watch->has_ended;
+    unit->watch->is_followed = false;
+}
+
+/* Whether a run goes on that nobody has identified. */
+static bool is_unidentified(const struct local_unit *unit)
+{
+    const struct run_watch *watch = unit->watch;
+
+    return watch != NULL && watch->has_begun && !watch->has_ended &&
+           (watch->invocation[0] == '\0' || watch->is_doubtful) && !is_down(unit);
+}
+
+static void on_identified(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
+{
+    struct local_unit *unit = call->units[0];
+    char invocation[RUN_INVOCATION_SIZE] = "";
+
+    if (error != NULL || !is_unidentified(unit))
+        return; /* A signal has told it meanwhile. */
+    read_invocation(m, invocation);
+    unit->watch->is_doubtful = false;
+    systemd_runs_note_states(call->agent, unit, invocation, 0);
+}
+
+static void on_begin(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
+{
+    struct local_unit *unit = call->units[0];
+    uint64_t begin_us = 0;
+
+    agent_unit_set_idle(call->agent, unit);
+    if (error == NULL && unit->watch != NULL && !unit->watch->has_ended && !is_down(unit) &&
+        sd_bus_message_read(m, "v", "t", &begin_us) >= 0)
+        unit->watch->begin_ms = begin_us / 1000;
+    agent_unit_mark_unreported(call->agent, unit);
+}
+
+void systemd_runs_identify(struct agent *agent, struct local_unit *unit)
+{
+    if (!is_unidentified(unit))
+        return;
+    agent_unit_set_busy(agent, unit, false);
+    systemd_send(agent, systemd_new_get(agent, unit->name, "InvocationID"), on_identified, &unit, 1);
+    systemd_send(agent, systemd_new_get(agent, unit->name, "InactiveExitTimestamp"), on_begin, &unit, 1);
+}
+
+void systemd_runs_job_removed(struct agent *agent, struct local_unit *unit, const char *result)
+{
+    struct run_watch *watch = unit->watch;
+
+    if (watch == NULL)
+        return;
+    watch->is_followed = watch->is_followed || unit->job == AGENT_JOB_START;
+    if (!watch->has_begun && streq(result, "failed") && streq(unit->active_state, "failed")) {
+        watch->has_begun = true; /* systemd could not make a process for it. */
+        watch->generation = generation_of(unit);
+    }
+    if (!watch->has_begun || watch->has_ended)
+        return;
+    if ((is_down(unit) && !is_waiting_for_retry(unit)) || streq(unit->active_state, "active"))
+        end_run(agent, unit, result);
+    else if (streq(result, "canceled"))
+        watch->is_stopped = true;
+    else if (!streq(result, "done"))
+        watch->is_retried = true;
+}
+
+static void add_missed(struct agent *agent, struct local_unit *unit)
+{
+    struct run_watch *watch = unit->watch;
+    struct agent_run run;
+
+    watch->has_ended = true;
+    watch->generation = unit->generation;
+    if (agent_runs_find_success(agent, unit, &run))
+        agent_runs_add(agent, &run, true);
+    else if (streq(unit->active_state, "failed"))
+        ask(agent, unit);
+    else
+        add_interrupted(agent, unit, "it was stopped while fleetd was not running");
+}
+
+void systemd_runs_continue(struct local_unit *unit, uint64_t generation)
+{
+    struct run_watch *watch = unit->watch;
+
+    if (watch != NULL && watch->has_begun && !watch->has_ended && !watch->is_stopped)
+        watch->generation = generation;
+}
+
+struct earlier_run systemd_runs_earlier(const struct local_unit *unit)
+{
+    const struct run_watch *watch = unit->watch;
+    struct earlier_run run = {0};
+
+    if (watch == NULL || !watch->has_begun || watch->has_ended || watch->invocation[0] == '\0' ||
+        watch->generation == unit->generation)
+        return run;
+    if (streq(unit->dropin.earlier.invocation, watch->invocation))
+        return unit->dropin.earlier; /* The content has changed more than once since. */
+    if (unit->only_fleet_changed || unit->record.hash[0] == '\0')
+        return run; /* It goes on, and stands for the new content. */
+    memcpy(run.invocation, watch->invocation, sizeof run.invocation);
+    memcpy(run.hash, unit->record.hash, sizeof run.hash);
+    run.generation = watch->generation;
+    return run;
+}
+
+bool systemd_runs_is_missed(const struct local_unit *unit)
+{
+    /* The end of a job of systemd tells the end of the run. */
+    return unit->watch != NULL && is_down(unit) && unit->job == AGENT_JOB_NONE && unit->is_job &&
+           !unit->has_succeeded && !unit->watch->has_ended && !unit->watch->is_followed;
+}
+
+void systemd_runs_settle(struct agent *agent, struct local_unit *unit)
+{
+    if (systemd_runs_is_missed(unit))
+        add_missed(agent, unit);
+    else if (unit->watch != NULL && !is_down(unit))
+        systemd_runs_continue(unit, unit->generation);
+}
+
+bool systemd_runs_is_asked(const struct local_unit *unit)
+{
+    return unit->watch != NULL && unit->watch->is_asked;
+}
+
+void systemd_runs_fill_report(const struct agent *agent, const struct local_unit *unit,
+                              struct agent_report *report)
+{
+    if (unit->watch == NULL || !unit->watch->has_begun || unit->watch->has_ended)
+        return;
+    report->present_run = unit->watch->invocation;
+    report->present_run_begin_ms = unit->watch->begin_ms;
+    report->present_run_planned_ms = agent_timer_planned_ms(agent, unit->name, unit->watch->begin_ms);
+}

@@ -1,0 +1,372 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/jobs/timers.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/file.h"
+#include "base/log.h"
+#include "base/str.h"
+#include "base/times.h"
+#include "fleetd/agent/local_unit.h"
+#include "fleetd/agent/systemd/call.h"
+#include "fleetd/agent/systemd/jobs.h"
+#include "units/timer.h"
+
+#define STAMPS "/var/lib/systemd/timers"
+
+static bool is_timer(const struct local_unit *unit)
+{
+    return str_has_suffix(unit->name, ".timer");
+}
+
+/* 'ret_starts', if not NULL, gets the unit that the timer starts; the caller owns it. */
+static struct timer_options options_of(const struct local_unit *unit, char **ret_starts)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+
+    if (!is_timer(unit) || unit->file_text == NULL ||
+        unit_file_parse(unit->file_text, unit->file_text_size, &file, NULL) < 0)
+        return (struct timer_options){0};
+    if (ret_starts != NULL)
+        *ret_starts = timer_starts(file, unit->name);
+    return timer_options_read(file);
+}
+
+/* ---- the last run ---- */
+
+/* What is known of the timer's last run: by the cluster, or here since then. */
+static const struct agent_timer *last_run(const struct unit_timer *timer)
+{
+    return timer->seen.planned_ms > timer->cluster.planned_ms ? &timer->seen : &timer->cluster;
+}
+
+static void set_seen(struct agent *agent, struct local_unit *unit, const struct agent_timer *run)
+{
+    unit->timer.seen = *run;
+    agent_unit_mark_unreported(agent, unit);
+}
+
+void agent_timer_want(struct agent *agent, struct local_unit *unit, const struct agent_unit *wanted)
+{
+    struct unit_timer *timer = &unit->timer;
+
+    if (!is_timer(unit))
+        return;
+    timer->cluster = wanted->timer;
+    if (unit->generation != wanted->generation) /* The start is tried at once, if one is wanted. */
+        timer->held_ms = 0;
+    /* The cluster may have forgotten a run, so that it is repeated, or one by a wrong clock. */
+    if (unit->token != wanted->token || timer->seen.planned_ms > wall_ms()) {
+        timer->seen = (struct agent_timer){0};
+        timer->last_trigger_ms = 0;
+        agent_timer_outdated(agent, unit);
+    }
+}
+
+/* ---- systemd's stamp files (systemd.timer(5), Persistent=) ---- */
+
+/* The caller owns the path; NULL: there is none. */
+static char *stamps_directory(const struct agent *agent)
+{
+    const char *data = getenv("XDG_DATA_HOME"), *home = getenv("HOME");
+
+    if (!agent->user)
+        return xstrdup(STAMPS);
+    if (data != NULL && data[0] != '\0')
+        return xasprintf("%s/systemd/timers", data);
+    return home != NULL ? xasprintf("%s/.local/share/systemd/timers", home) : NULL;
+}
+
+static char *stamp_path(const struct agent *agent, const struct local_unit *unit)
+{
+    _cleanup_(freep) char *directory = stamps_directory(agent);
+
+    return directory != NULL ? xasprintf("%s/stamp-%s", directory, unit->name) : NULL;
+}
+
+/* The time of the stamp file; 0: it is of an earlier placement of the unit. A file without a token is
+ * systemd's alone, and counts. */
+static uint64_t read_stamp(const char *path, uint64_t token)
+{
+    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+    char text[32] = "";
+    struct stat st;
+
+    if (fd < 0 || fstat(fd, &st) < 0 || !S_ISREG(st.st_mode) || read(fd, text, sizeof text - 1) < 0 ||
+        (text[0] != '\0' && strtoull(text, NULL, 10) != token) || st.st_mtim.tv_sec < 0)
+        return 0;
+    return (uint64_t)st.st_mtim.tv_sec * 1000 + (uint64_t)st.st_mtim.tv_nsec / 1000000;
+}
+
+static int make_directories(const char *path)
+{
+    _cleanup_(freep) char *parent = xstrdup(path);
+    char *slash = strrchr(parent, '/');
+    int r = file_make_directory(path);
+
+    if (r != -ENOENT || slash == NULL || slash == parent)
+        return r;
+    *slash = '\0';
+    r = make_directories(parent);
+    return r < 0 ? r : file_make_directory(path);
+}
+
+static int write_stamp(const struct agent *agent, const char *path, uint64_t token, uint64_t ms)
+{
+    _cleanup_(freep) char *directory = stamps_directory(agent);
+    const struct timespec time = {.tv_sec = (time_t)(ms / 1000), .tv_nsec = (long)(ms % 1000 * 1000000)};
+    const struct timespec times[2] = {time, time};
+    _cleanup_(closep) int fd = -1;
+    char text[32];
+    int r = make_directories(directory);
+
+    if (r < 0)
+        return r;
+    fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0644);
+    if (fd < 0)
+        return -errno;
+    snprintf(text, sizeof text, "%" PRIu64 "\n", token);
+    r = file_write_all(fd, text, strlen(text));
+    if (r >= 0 && futimens(fd, times) < 0)
+        r = -errno;
+    return r;
+}
+
+/* ---- the start ---- */
+
+static void hold(struct agent *agent, struct local_unit *unit, uint64_t until_ms, uint64_t now)
+{
+    if (unit->timer.held_ms != until_ms) {
+        agent_unit_log(unit, LOG_NOTICE,
+                       "this host's clock is before the timer's last run: it starts in %" PRIu64 " s",
+                       (until_ms - now + 999) / 1000);
+        unit->timer.held_ms = until_ms;
+        agent_unit_mark_unreported(agent, unit);
+    }
+    agent_unit_pause(agent, unit, until_ms - now + 1);
+}
+
+static void set_stamp(struct agent *agent, struct local_unit *unit, const char *path, uint64_t ms)
+{
+    int r = write_stamp(agent, path, unit->token, ms);
+
+    if (r < 0)
+        agent_unit_log(unit, LOG_WARNING, "cannot write %s, so a run may be missed or repeated: %s%s", path,
+                       strerror(-r),
+                       r == -EROFS ? " (fleetd can write there after 'systemctl restart fleetd')" : "");
+}
+
+/* Whether the unit that the timer starts is about to be loaded for a new generation. The agent stops it then,
+ * and would end a run that the timer begins at once. */
+static bool is_being_loaded(const struct agent *agent, const char *name)
+{
+    const struct local_unit *unit = name != NULL ? agent_find(agent, name) : NULL;
+    struct agent_facts facts;
+
+    if (unit == NULL || unit->error != NULL)
+        return false;
+    agent_facts(unit, &facts);
+    return facts.desired == AGENT_DESIRED_LOADED && !facts.done;
+}
+
+bool agent_timer_prepare(struct agent *agent, struct local_unit *unit)
+{
+    _cleanup_(freep) char *starts = NULL, *path = NULL;
+    const struct timer_options options = options_of(unit, &starts);
+    const uint64_t now = wall_ms();
+    struct agent_timer last;
+    struct timer_start start;
+
+    if (is_being_loaded(agent, starts))
+        return false; /* The timer stays dirty until then. */
+    if (!options.has_calendar)
+        return true;
+    path = options.persistent ? stamp_path(agent, unit) : NULL;
+    last = timer_last_run(last_run(&unit->timer), path != NULL ? read_stamp(path, unit->token) : 0, now);
+    start = timer_start_from(&last, now);
+    if (streq(unit->active_state, "active") && (start.hold_ms != 0 || unit->timer.ahead)) {
+        /* systemd forgets the timer before the next start. After a restart it would go on from the last one.
+         */
+        systemd_stop_unit(agent, unit);
+        return false;
+    }
+    if (start.hold_ms != 0) {
+        hold(agent, unit, start.hold_ms, now);
+        return false;
+    }
+    unit->timer.ahead = false;
+    unit->timer.held_ms = 0;
+    unit->timer.due_ms = unit->timer.next_ms = 0;
+    unit->timer.stamp_ms = start.stamp_ms;
+    if (last.planned_ms > last_run(&unit->timer)->planned_ms)
+        set_seen(agent, unit, &last); /* It could not be reported before. */
+    if (start.stamp_ms != 0 && path != NULL)
+        set_stamp(agent, unit, path, start.stamp_ms);
+    return true;
+}
+
+/* ---- the clock ---- */
+
+/* If the last run is in the future, the clock was set back. systemd would repeat the runs since then. So the
+ * timer is started again by the rules for a host whose clock is behind. */
+static void restart_if_ahead(struct agent *agent, struct local_unit *unit)
+{
+    const struct unit_timer *timer = &unit->timer;
+    const uint64_t now = wall_ms();
+
+    if (unit->desired != AGENT_DESIRED_LAUNCHED || !streq(unit->active_state, "active") || timer->ahead ||
+        (timer->stamp_ms <= now && timer->last_trigger_ms <= now && timer->seen.triggered_ms <= now &&
+         timer->cluster.planned_ms <= now) ||
+        !options_of(unit, NULL).has_calendar)
+        return;
+    agent_unit_log(unit, LOG_NOTICE, "this host's clock was set back to a time before the timer's last run");
+    unit->timer.ahead = true;
+    unit->record.restart = true;
+    unit->record.restarting = 0; /* It is another restart than the one before. */
+    agent_unit_save_record(agent, unit);
+    agent_unit_mark_dirty(agent, unit);
+}
+
+void agent_timers_clock_set(void *data)
+{
+    struct agent *agent = data;
+    struct local_unit *unit, *tmp;
+
+    HASH_ITER (hh, agent->units, unit, tmp) {
+        if (!is_timer(unit))
+            continue;
+        restart_if_ahead(agent, unit);
+        if (unit->timer.held_ms != 0) { /* The rules may start it now. */
+            agent_unit_reset_retry(unit);
+            agent_unit_mark_dirty(agent, unit);
+        }
+    }
+}
+
+/* ---- runs ---- */
+
+static void note_trigger(struct agent *agent, struct local_unit *unit, uint64_t last_trigger_ms)
+{
+    struct unit_timer *timer = &unit->timer;
+    struct agent_timer run;
+
+    if (last_trigger_ms == timer->last_trigger_ms || unit->desired == AGENT_DESIRED_UNKNOWN)
+        return;
+    timer->last_trigger_ms = last_trigger_ms;
+    if (last_trigger_ms != timer->stamp_ms &&
+        timer_has_run(last_run(timer), last_trigger_ms, timer->due_ms, wall_ms(), &run))
+        set_seen(agent, unit, &run);
+}
+
+void agent_timer_triggered(struct agent *agent, struct local_unit *unit, uint64_t last_trigger_us)
+{
+    /* Until systemd has said which time comes next, on_timer() notes the run. */
+    if (unit->timer.due_ms != 0)
+        note_trigger(agent, unit, last_trigger_us / 1000);
+    agent_timer_outdated(agent, unit);
+}
+
+void agent_timer_outdated(struct agent *agent, struct local_unit *unit)
+{
+    if (!is_timer(unit) || unit->is_host_unit)
+        return;
+    unit->timer.outdated = true;
+    agent_unit_mark_dirty(agent, unit);
+}
+
+/* Returns the earliest of the timer's OnCalendar= times, without a random delay; 0: there is none. */
+static int read_calendar(sd_bus_message *m, uint64_t *ret_ms)
+{
+    const char *base, *spec;
+    uint64_t next_us;
+    int r = sd_bus_message_enter_container(m, 'v', "a(sst)");
+
+    if (r >= 0)
+        r = sd_bus_message_enter_container(m, 'a', "(sst)");
+    if (r < 0)
+        return r;
+    *ret_ms = 0;
+    while ((r = sd_bus_message_read(m, "(sst)", &base, &spec, &next_us)) > 0)
+        if (next_us != 0 && next_us != UINT64_MAX && (*ret_ms == 0 || next_us / 1000 < *ret_ms))
+            *ret_ms = next_us / 1000;
+    if (r >= 0)
+        r = sd_bus_message_exit_container(m);
+    return r >= 0 ? sd_bus_message_exit_container(m) : r;
+}
+
+struct timer_properties {
+    uint64_t due_ms, last_trigger_us, next_us;
+    const char *starts;
+};
+
+static int read_timer(sd_bus_message *m, struct timer_properties *ret)
+{
+    const char *name;
+    int r = sd_bus_message_enter_container(m, 'a', "{sv}");
+
+    while (r >= 0 && (r = sd_bus_message_enter_container(m, 'e', "sv")) > 0) {
+        r = sd_bus_message_read(m, "s", &name);
+        if (r < 0)
+            return r;
+        if (streq(name, "TimersCalendar"))
+            r = read_calendar(m, &ret->due_ms);
+        else if (streq(name, "LastTriggerUSec"))
+            r = sd_bus_message_read(m, "v", "t", &ret->last_trigger_us);
+        else if (streq(name, "NextElapseUSecRealtime"))
+            r = sd_bus_message_read(m, "v", "t", &ret->next_us);
+        else if (streq(name, "Unit"))
+            r = sd_bus_message_read(m, "v", "s", &ret->starts);
+        else
+            r = sd_bus_message_skip(m, "v");
+        if (r >= 0)
+            r = sd_bus_message_exit_container(m);
+    }
+    return r;
+}
+
+static void on_timer(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
+{
+    struct agent *agent = call->agent;
+    struct local_unit *unit = call->units[0];
+    struct timer_properties p = {.starts = ""};
+    uint64_t next_ms;
+
+    agent_unit_set_idle(agent, unit);
+    if (error != NULL || read_timer(m, &p) < 0)
+        return;
+    next_ms = p.next_us == UINT64_MAX || !streq(unit->active_state, "active") ? 0 : p.next_us / 1000;
+    if (unit->timer.due_ms == 0)
+        unit->timer.due_ms = p.due_ms; /* The timer may have run before this answer. */
+    note_trigger(agent, unit, p.last_trigger_us / 1000);
+    unit->timer.due_ms = p.due_ms;
+    if (next_ms != unit->timer.next_ms)
+        agent_unit_mark_unreported(agent, unit);
+    unit->timer.next_ms = next_ms;
+    free(unit->timer.starts);
+    unit->timer.starts = xstrdup(p.starts);
+    restart_if_ahead(agent, unit); /* systemd reports its timers when the clock was set. */
+}
+
+void agent_timers_read(struct agent *agent)
+{
+    struct local_unit *unit, *next;
+
+    for (unit = agent->dirty; unit != NULL; unit = next) {
+        next = unit->dirty_next;
+        if (!unit->timer.outdated || unit->busy)
+            continue;
+        unit->timer.outdated = false;
+        agent_unit_set_busy(agent, unit, false);
+        systemd_send(agent, systemd_new_get_all(agent, unit->name, SYSTEMD ".Timer"), on_timer, &unit, 1);
+    }
+}

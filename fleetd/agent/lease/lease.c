@@ -1,0 +1,237 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/lease/lease.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/log.h"
+#include "base/str.h"
+#include "base/times.h"
+#include "fleetd/agent/local_unit.h"
+#include "fleetd/agent/systemd/call.h"
+
+void agent_lease_init(struct agent *agent, const char *file)
+{
+    struct agent_lease *lease = &agent->lease;
+    struct err err = {0};
+    int r;
+
+    if (file == NULL) {
+        lease->why = xstrdup("units with OnDisconnect=stop need the system's systemd");
+        return;
+    }
+    r = lease_page_open(file, true, &lease->page, &err);
+    if (r < 0) {
+        log_error("%s: units with OnDisconnect=stop cannot run here", err_text(&err, r));
+        lease->why = xstrdup(err_text(&err, r));
+    } else if (now_ms() >= lease_page_until_ms(lease->page)) {
+        lease->keeper = AGENT_KEEPER_ENDED;
+    }
+}
+
+void agent_lease_done(struct agent *agent)
+{
+    lease_page_close(agent->lease.page);
+    free(agent->lease.why);
+}
+
+bool agent_lease_applies(const struct local_unit *unit)
+{
+    return unit->desired == AGENT_DESIRED_UNKNOWN ? unit->dropin.stop_ms > 0 : unit->stop_ms > 0;
+}
+
+static bool holds(const struct agent_lease *lease)
+{
+    return lease->page != NULL && now_ms() < lease_page_until_ms(lease->page);
+}
+
+/* Whether the unit may be started. The leader must have named the unit in this session, and must have
+ * granted a lease after that. If another leader had decided otherwise meanwhile, this lease would have
+ * ended first. */
+static bool may_start(const struct agent_lease *lease, const struct local_unit *unit)
+{
+    return holds(lease) && unit->named_batch > lease->session_batch &&
+           unit->named_batch <= lease->granted_batch;
+}
+
+/* ---- units under the lease ---- */
+
+static void set_kept(struct agent *agent, struct local_unit *unit, bool kept)
+{
+    if (unit->record.kept == kept)
+        return;
+    unit->record.kept = kept;
+    agent_unit_save_record(agent, unit);
+}
+
+static void set_lapsed(struct agent *agent, struct local_unit *unit, bool lapsed)
+{
+    const struct agent_lease *lease = &agent->lease;
+    _cleanup_(freep) char *error = NULL;
+
+    if (unit->lease_ended == lapsed)
+        return;
+    unit->lease_ended = lapsed;
+    agent_unit_mark_unreported(agent, unit);
+    if (!lapsed)
+        return;
+    if (lease->keeper == AGENT_KEEPER_FAILED && holds(lease)) {
+        agent_unit_fail(agent, unit, "keep", "fleet-lease.service has failed");
+        return;
+    }
+    error = lease->granted_sent_ms == 0
+                ? xstrdup("stopped: there was no contact to the leader, and the lease has ended")
+                : xasprintf("stopped: no contact to the leader for %" PRIu64 " s, and the lease has ended",
+                            (now_ms() - lease->granted_sent_ms) / 1000);
+    agent_unit_log(unit, LOG_WARNING, "%s", error);
+    agent_unit_set_error(agent, unit, error);
+}
+
+static bool has_ended(const struct agent_lease *lease)
+{
+    return lease->keeper != AGENT_KEEPER_WELL || !holds(lease);
+}
+
+/* Decides why a started unit is down: it ended by itself, an operator has stopped it, or the lease has
+ * ended. */
+static void update_down_unit(struct agent *agent, struct local_unit *unit)
+{
+    if (unit->record.kept && !unit->lease_ended && !unit->stops_with_lease && !has_ended(&agent->lease))
+        set_kept(agent, unit, false);
+    set_lapsed(agent, unit, unit->record.kept);
+}
+
+void agent_lease_update_unit(struct agent *agent, struct local_unit *unit)
+{
+    struct agent_facts facts;
+
+    unit->no_lease = agent_lease_applies(unit) && !may_start(&agent->lease, unit);
+    if (unit->is_host_unit)
+        return; /* The host's own unit needs no lease. */
+    if (!agent_lease_applies(unit) || unit->has_succeeded ||
+        (unit->desired != AGENT_DESIRED_LAUNCHED && unit->desired != AGENT_DESIRED_UNKNOWN)) {
+        /* The unit needs no lease any more. If the end of the lease has stopped it, nobody else asked for
+         * that: start it again. */
+        if (unit->record.kept && !streq(unit->active_state, "active"))
+            unit->record.launched = false;
+        set_kept(agent, unit, false);
+        set_lapsed(agent, unit, false);
+        return;
+    }
+    agent_facts(unit, &facts);
+    /* Remember this: when the unit is down, the keeper may be running again for a unit that stopped
+     * sooner. */
+    if (facts.known && facts.active == AGENT_ACTIVE_DEACTIVATING && has_ended(&agent->lease))
+        unit->stops_with_lease = true;
+    if (!facts.known || facts.job == AGENT_JOB_STOP || facts.active == AGENT_ACTIVE_DEACTIVATING)
+        return;
+    if (agent_facts_up(&facts)) {
+        unit->stops_with_lease = false;
+        set_kept(agent, unit, true);
+        set_lapsed(agent, unit, false);
+    } else {
+        update_down_unit(agent, unit);
+    }
+}
+
+static void touch_all(struct agent *agent)
+{
+    struct local_unit *unit, *tmp;
+
+    HASH_ITER (hh, agent->units, unit, tmp)
+        if (agent_lease_applies(unit) && (unit->no_lease || unit->lease_ended))
+            agent_unit_mark_dirty(agent, unit);
+}
+
+/* ---- the lease ---- */
+
+void agent_lease_set_keeper_state(struct agent *agent, const char *active_state)
+{
+    if (streq(active_state, "active"))
+        agent->lease.keeper = AGENT_KEEPER_WELL;
+    else if (streq(active_state, "failed") && agent->lease.keeper == AGENT_KEEPER_WELL)
+        agent->lease.keeper = holds(&agent->lease) ? AGENT_KEEPER_FAILED : AGENT_KEEPER_ENDED;
+}
+
+/* The keeper is "deactivating" until all units that are bound to it are down. */
+void agent_lease_init_keeper_state(struct agent *agent, const char *active_state)
+{
+    if (streq(active_state, "deactivating") && agent->lease.keeper == AGENT_KEEPER_WELL)
+        agent->lease.keeper = AGENT_KEEPER_ENDED;
+    else
+        agent_lease_set_keeper_state(agent, active_state);
+}
+
+static void on_keeper(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
+{
+    const char *state;
+
+    if (error == NULL && sd_bus_message_read(m, "v", "s", &state) >= 0)
+        agent_lease_init_keeper_state(call->agent, state);
+}
+
+void agent_lease_check_keeper(struct agent *agent)
+{
+    systemd_send(agent, systemd_new_get(agent, AGENT_KEEPER_UNIT, "ActiveState"), on_keeper, NULL, 0);
+}
+
+bool agent_lease_has_bound(const struct agent *agent)
+{
+    struct local_unit *unit, *tmp;
+
+    HASH_ITER (hh, agent->units, unit, tmp)
+        if (unit->dropin.stop_ms > 0)
+            return true;
+    return false;
+}
+
+bool agent_wants_lease(const struct agent *agent)
+{
+    struct local_unit *unit, *tmp;
+
+    HASH_ITER (hh, agent->units, unit, tmp)
+        if (agent_lease_applies(unit) && unit->desired != AGENT_DESIRED_ABSENT)
+            return true;
+    return false;
+}
+
+void agent_lease_sent(struct agent *agent, uint64_t sequence)
+{
+    size_t i = sequence % AGENT_HEARTBEATS;
+
+    agent->lease.sent[i].sequence = sequence;
+    agent->lease.sent[i].sent_ms = now_ms();
+    agent->lease.sent[i].batch = agent->batch;
+}
+
+void agent_lease_granted(struct agent *agent, uint64_t sequence, uint64_t lease_ms)
+{
+    struct agent_lease *lease = &agent->lease;
+    size_t i = sequence % AGENT_HEARTBEATS;
+
+    if (lease->page == NULL || lease->sent[i].sequence != sequence ||
+        lease->sent[i].sent_ms + lease_ms <= now_ms())
+        return;
+    /* The lease had ended. Start the units that the keeper has stopped, even if it has not noticed the end
+     * yet. */
+    if (!holds(lease))
+        lease->keeper = AGENT_KEEPER_ENDED;
+    lease_page_prolong(lease->page, lease->sent[i].sent_ms + lease_ms);
+    if (lease->sent[i].sent_ms > lease->granted_sent_ms)
+        lease->granted_sent_ms = lease->sent[i].sent_ms;
+    if (lease->sent[i].batch > lease->granted_batch)
+        lease->granted_batch = lease->sent[i].batch;
+    touch_all(agent);
+}
+
+void agent_lease_session_lost(struct agent *agent)
+{
+    agent->lease.granted_batch = 0;
+    agent->lease.session_batch = agent->batch;
+    for (size_t i = 0; i < AGENT_HEARTBEATS; i++)
+        agent->lease.sent[i].sequence = 0;
+}

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* This host's side of leases (docs/LEASES.md). It records when each heartbeat was sent, extends the lease
+ * when the leader grants one for a heartbeat, and decides which units with OnDisconnect=stop may be
+ * started. Units that the end of a lease has stopped are started again under the next one. Stopping them
+ * is not done here, but by the keeper (keeper.c) and systemd. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "fleetd/agent/lease/page.h"
+
+#define AGENT_HEARTBEATS 64u /* The latest ones are recorded; so many may be unanswered. */
+
+#define AGENT_KEEPER_UNIT "fleet-lease.service"
+
+struct agent;
+struct local_unit;
+
+enum agent_keeper {
+    AGENT_KEEPER_WELL,
+    AGENT_KEEPER_ENDED,  /* The lease has ended, and has stopped its units. */
+    AGENT_KEEPER_FAILED, /* The keeper has failed during a lease. */
+};
+
+struct agent_lease {
+    /* NULL: this host cannot run units that need a lease; 'why' is the reason. */
+    struct lease_page *page;
+    char *why;
+    struct {
+        uint64_t sequence, sent_ms;
+        uint64_t batch; /* The latest batch when it was sent. */
+    } sent[AGENT_HEARTBEATS];
+    /* When the latest heartbeat for which a lease was granted was sent; 0: there was none. */
+    uint64_t granted_sent_ms;
+    /* The latest batch when that heartbeat was sent. Its leader was still leading after it; 0: none in this
+     * session. */
+    uint64_t granted_batch;
+    /* The latest batch when the last session ended. Only later batches count for a new lease. */
+    uint64_t session_batch;
+    enum agent_keeper keeper;
+};
+
+void agent_lease_init(struct agent *agent, const char *file);
+void agent_lease_done(struct agent *agent);
+
+/* Whether the unit needs a lease: by its desired state or, before that is known, by its drop-in on this
+ * host. */
+bool agent_lease_applies(const struct local_unit *unit);
+
+/* Updates the unit's lease facts (struct local_unit). Called before each plan. */
+void agent_lease_update_unit(struct agent *agent, struct local_unit *unit);
+
+/* systemd has signalled this state of AGENT_KEEPER_UNIT. */
+void agent_lease_set_keeper_state(struct agent *agent, const char *active_state);
+
+/* On a new connection systemd reports this state of AGENT_KEEPER_UNIT. The changes before it were missed. */
+void agent_lease_init_keeper_state(struct agent *agent, const char *active_state);
+
+/* Asks systemd for that state. */
+void agent_lease_check_keeper(struct agent *agent);
+
+/* Whether a unit on this host has the drop-in that binds it to the keeper. */
+bool agent_lease_has_bound(const struct agent *agent);

@@ -1,0 +1,233 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/systemd/failure_reason.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <systemd/sd-id128.h>
+#include <systemd/sd-journal.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/str.h"
+#include "base/utf8.h"
+
+/* journald has read systemd's messages after this time at the latest. */
+#define WAIT_US UINT64_C(300000)
+
+#define REASON_MAX 512 /* In bytes. */
+
+struct question {
+    char *unit, *error; /* The error whose reason is searched. */
+    uint64_t since_us;  /* CLOCK_MONOTONIC: older messages have other causes. */
+    char *reason;       /* The answer; NULL: none was found. */
+};
+
+struct failure_reason {
+    uv_work_t work;
+    struct agent *agent;
+    struct question *questions;
+    size_t count, capacity;
+};
+
+static void why_free(struct failure_reason *why)
+{
+    if (why == NULL)
+        return;
+    for (size_t i = 0; i < why->count; i++) {
+        free(why->questions[i].unit);
+        free(why->questions[i].error);
+        free(why->questions[i].reason);
+    }
+    free(why->questions);
+    free(why);
+}
+
+/* ---- in the thread ---- */
+
+static char *read_field(sd_journal *journal, const char *field)
+{
+    const size_t name_size = strlen(field) + 1; /* With the '='. */
+    const void *data;
+    size_t size;
+
+    if (sd_journal_get_data(journal, field, &data, &size) < 0 || size < name_size)
+        return NULL;
+    size -= name_size;
+    return xstrndup((const char *)data + name_size, size < REASON_MAX ? size : REASON_MAX);
+}
+
+static bool has_field(sd_journal *journal, const char *field)
+{
+    const void *data;
+    size_t size;
+
+    return sd_journal_get_data(journal, field, &data, &size) >= 0;
+}
+
+enum rank { /* How well a message explains a failure, best first. */
+            RANK_ERROR,
+            RANK_EXIT, /* The exit status of the unit's process. */
+            RANK_WARNING,
+            RANK_IGNORED, /* A harmless problem in the unit's file. */
+            RANK_NONE,
+};
+
+static enum rank rank_entry(sd_journal *journal)
+{
+    _cleanup_(freep) char *priority = read_field(journal, "PRIORITY"),
+                          *message = read_field(journal, "MESSAGE"), *pid = read_field(journal, "_PID");
+
+    if (priority == NULL || has_field(journal, "JOB_RESULT")) /* "Failed to start ..." says nothing new. */
+        return RANK_NONE;
+    if (message == NULL || (pid != NULL && atoi(pid) == getpid())) /* fleetd's own message. */
+        return RANK_NONE;
+    if (strstr(message, "ignoring") != NULL && priority[0] <= '4')
+        return RANK_IGNORED;
+    if (priority[0] <= '3')
+        return RANK_ERROR;
+    if (has_field(journal, "EXIT_STATUS"))
+        return RANK_EXIT;
+    return priority[0] == '4' ? RANK_WARNING : RANK_NONE;
+}
+
+/* The message as plain text, because it may quote any part of the unit's file. */
+static char *read_message(sd_journal *journal)
+{
+    char *text = read_field(journal, "MESSAGE");
+
+    if (text != NULL)
+        utf8_make_plain(text);
+    return text;
+}
+
+/* Reads the new entries up to the end or an error, and keeps the first message of the best rank. */
+static void read_entries(sd_journal *journal, struct question *q, enum rank *best)
+{
+    while (*best > RANK_ERROR && sd_journal_next(journal) > 0) {
+        enum rank rank = rank_entry(journal);
+
+        if (rank >= *best)
+            continue;
+        free(q->reason);
+        q->reason = read_message(journal);
+        *best = rank;
+    }
+}
+
+static void answer(sd_journal *journal, struct question *q, uint64_t deadline_us)
+{
+    _cleanup_(freep) char *match = xasprintf("UNIT=%s", q->unit);
+    enum rank best = RANK_NONE;
+    sd_id128_t boot;
+    uint64_t now_us;
+
+    sd_journal_flush_matches(journal);
+    if (sd_journal_add_match(journal, match, 0) < 0 || sd_journal_add_match(journal, "_UID=0", 0) < 0 ||
+        sd_id128_get_boot(&boot) < 0 || sd_journal_seek_monotonic_usec(journal, boot, q->since_us) < 0)
+        return;
+    for (;;) {
+        read_entries(journal, q, &best);
+        now_us = uv_hrtime() / 1000;
+        if (best < RANK_IGNORED || now_us >= deadline_us ||
+            sd_journal_wait(journal, deadline_us - now_us) < 0)
+            return;
+    }
+}
+
+static void on_work(uv_work_t *work)
+{
+    struct failure_reason *why = work->data;
+    uint64_t deadline_us = uv_hrtime() / 1000 + WAIT_US;
+    sd_journal *journal;
+
+    if (sd_journal_open(&journal, SD_JOURNAL_LOCAL_ONLY | SD_JOURNAL_SYSTEM) < 0)
+        return; /* The errors stay without a reason. */
+    for (size_t i = 0; i < why->count; i++)
+        answer(journal, &why->questions[i], deadline_us);
+    sd_journal_close(journal);
+}
+
+/* ---- on the loop ---- */
+
+/* Skips the unit's name in "a.mount: Where= ...": the report has it already. */
+static const char *without_name(const char *reason, const char *unit)
+{
+    size_t size = strlen(unit);
+
+    return strncmp(reason, unit, size) == 0 && str_has_prefix(reason + size, ": ") ? reason + size + 2
+                                                                                   : reason;
+}
+
+static void explain(struct agent *agent, const struct question *q)
+{
+    struct local_unit *unit = agent_find(agent, q->unit);
+    _cleanup_(freep) char *error = NULL;
+
+    if (unit == NULL || !unit->reason_pending)
+        return;
+    unit->reason_pending = false;
+    agent_unit_mark_unreported(agent, unit);
+    if (q->reason == NULL || unit->error == NULL || strstr(unit->error, q->error) == NULL)
+        return; /* The unit has another error now. */
+    if (strstr(unit->error, without_name(q->reason, q->unit)) != NULL)
+        return; /* The error has the reason already. */
+    /* The reason continues the error's sentence. */
+    error = xasprintf("%.*s: %s", (int)(strlen(unit->error) - str_has_suffix(unit->error, ".")), unit->error,
+                      without_name(q->reason, q->unit));
+    agent_unit_set_error(agent, unit, error);
+    unit->reason_known = true;
+}
+
+static void start(struct agent *agent);
+
+static void on_done(uv_work_t *work, int status)
+{
+    struct failure_reason *why = work->data;
+    struct agent *agent = why->agent;
+
+    agent->why_works = false;
+    for (size_t i = 0; i < why->count && !agent->closing; i++)
+        explain(agent, &why->questions[i]);
+    why_free(why);
+    if (agent->closing)
+        agent_part_closed(agent);
+    else if (agent->why != NULL)
+        start(agent);
+}
+
+static void start(struct agent *agent)
+{
+    struct failure_reason *why = TAKE_PTR(agent->why);
+
+    why->work.data = why;
+    agent->why_works = true;
+    if (uv_queue_work(agent->loop, &why->work, on_work, on_done) < 0)
+        abort(); /* Fails only without a callback. */
+}
+
+void failure_reason_ask(struct agent *agent, struct local_unit *unit, uint64_t since_us)
+{
+    struct failure_reason *why = agent->why;
+
+    if (unit->reason_pending || unit->reason_known || unit->error == NULL)
+        return;
+    if (why == NULL) {
+        why = agent->why = NEW0(struct failure_reason);
+        why->agent = agent;
+    }
+    GROW(why->questions, why->capacity, why->count + 1);
+    why->questions[why->count++] =
+        (struct question){.unit = xstrdup(unit->name), .error = xstrdup(unit->error), .since_us = since_us};
+    unit->reason_pending = true;
+    if (!agent->why_works)
+        start(agent);
+}
+
+void failure_reason_drop(struct agent *agent)
+{
+    why_free(TAKE_PTR(agent->why));
+}

@@ -1,0 +1,253 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/systemd/jobs.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/hex.h"
+#include "base/log.h"
+#include "base/str.h"
+#include "fleetd/agent/jobs/systemd_runs.h"
+#include "fleetd/agent/local_unit.h"
+#include "fleetd/agent/systemd/call.h"
+#include "units/name.h"
+
+/* Sets the load state that follows from a refused start. */
+static void note_refusal(struct agent *agent, struct local_unit *unit, const sd_bus_error *error)
+{
+    static const struct {
+        const char *error, *load_state;
+    } map[] = {
+        {SYSTEMD ".NoSuchUnit", "not-found"},
+        {SYSTEMD ".BadUnitSetting", "bad-setting"},
+        {SYSTEMD ".LoadFailed", "error"},
+        {SYSTEMD ".UnitMasked", "masked"},
+    };
+    /* systemd reports the same errors for a unit that this one requires. */
+    bool own = strstr(systemd_error_text(error), unit->name) != NULL;
+    const char *load_state = own && systemd_failed_to_load(error) ? "error" : "loaded";
+
+    for (size_t i = 0; own && i < ARRAY_SIZE(map); i++)
+        if (streq(error->name, map[i].error))
+            load_state = map[i].load_state;
+    agent_unit_set_state(agent, unit, unit->load_state, load_state);
+    if (streq(load_state, "not-found"))
+        unit->linked = false;
+}
+
+static void note_asked(struct agent *agent, struct local_unit *unit)
+{
+    unit->untried = unit->untried && unit->job_generation != unit->generation;
+    unit->record.asked = unit->job_generation;
+    unit->record.launched = true;
+    unit->record.restart = unit->record.halfway = false;
+    agent_unit_set_skipped(agent, unit, false);
+    agent_unit_save_record(agent, unit);
+    agent_unit_mark_unreported(agent, unit);
+}
+
+static void on_started(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
+{
+    struct agent *agent = call->agent;
+    struct local_unit *unit = call->units[0];
+    const char *path;
+
+    agent_unit_set_idle(agent, unit);
+    if (error != NULL && streq(error->name, SYSTEMD ".NoSuchUnit") && agent_unit_just_linked(agent, unit))
+        return;
+    if (error != NULL) {
+        if (!systemd_is_transient(error)) {
+            note_refusal(agent, unit, error);
+            agent_unit_set_result(agent, unit, unit->job_generation, "error");
+        }
+        agent_unit_fail(agent, unit, "start", systemd_error_text(error));
+        agent_unit_explain_load_error(agent, unit);
+        return;
+    }
+    if (sd_bus_message_read(m, "o", &path) < 0)
+        return;
+    agent_unit_reset_retry(unit);
+    agent_unit_set_error(agent, unit, NULL);
+    agent_unit_set_state(agent, unit, unit->load_state, "loaded");
+    unit->job = AGENT_JOB_START;
+    unit->job_id = systemd_job_id(path);
+    /* It is the same run, unless that is being stopped. */
+    if (streq(unit->active_state, "activating") && unit->record.restarting != unit->job_generation)
+        systemd_runs_continue(unit, unit->job_generation);
+    note_asked(agent, unit);
+}
+
+/* Notes the first start of a unit before it is requested. If fleetd is stopped before it has the answer, the
+ * next fleetd finds a unit that runs, and must know whether a restart was requested since, and for which
+ * generation a job runs. A start that systemd has refused was not the first one. */
+static void note_first_start(struct agent *agent, struct local_unit *unit, bool restart)
+{
+    const bool was_refused = !restart && !unit->record.launched &&
+                             (unit->record.generation == 0 || streq(unit->record.result, "error"));
+
+    if ((unit->record.generation != 0 || unit->record.asked != 0) && !was_refused)
+        return;
+    unit->record.asked = unit->job_generation;
+    agent_unit_save_record(agent, unit);
+    agent_records_flush(&agent->records);
+}
+
+/* Starts or restarts the unit. A person or a new placement is behind every start, so earlier failures,
+ * perhaps of another content, must not make systemd refuse it: the start limit is reset. Restarts by
+ * systemd itself stay limited. */
+static void send_start(struct agent *agent, struct local_unit *unit, bool restart)
+{
+    if (!unit->record.halfway) /* Otherwise systemd has forgotten the failures together with the unit. */
+        systemd_reset_failed(agent, unit->name);
+    agent_unit_set_busy(agent, unit, false);
+    /* Without a leader, the agent ends only what it had begun for this generation. */
+    unit->job_generation =
+        unit->desired == AGENT_DESIRED_UNKNOWN ? unit->record.restarting : unit->generation;
+    note_first_start(agent, unit, restart);
+    unit->signalled = false;
+    unit->asked_us = uv_hrtime() / 1000;
+    agent_unit_log(unit, LOG_INFO, "%s (generation %" PRIu64 ")", restart ? "restarting" : "starting",
+                   unit->job_generation);
+    systemd_send(agent, systemd_new_job(agent, restart ? "RestartUnit" : "StartUnit", unit->name), on_started,
+                 &unit, 1);
+}
+
+void systemd_read_invocation(sd_bus_message *m, char ret[static AGENT_INVOCATION_SIZE])
+{
+    const void *id;
+    size_t size;
+
+    ret[0] = '\0';
+    if (sd_bus_message_enter_container(m, 'v', "ay") > 0 &&
+        sd_bus_message_read_array(m, 'y', &id, &size) >= 0 && size == AGENT_INVOCATION_SIZE / 2)
+        id_to_hex(id, size, ret);
+}
+
+/* Receives the unit's present run, which the restart is to end. If the record says that this restart was
+ * requested before, fleetd was stopped before it had the answer: another run now means that systemd had
+ * accepted the request. If the run is still the same, the request is repeated, and systemd makes one
+ * restart of both. */
+static void on_invocation(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
+{
+    struct agent *agent = call->agent;
+    struct local_unit *unit = call->units[0];
+    struct agent_record *record = &unit->record;
+    char invocation[AGENT_INVOCATION_SIZE];
+    bool any_run;
+
+    agent_unit_set_idle(agent, unit);
+    if (error != NULL) {
+        agent_unit_fail(agent, unit, "restart", systemd_error_text(error));
+        return;
+    }
+    if (!agent_unit_restarts_now(unit))
+        return; /* The desired state has changed. */
+    systemd_read_invocation(m, invocation);
+    any_run = record->halfway && record->invocation[0] == '\0'; /* See note_reload() in link.c. */
+    if (record->restarting == unit->generation && !any_run && !streq(record->invocation, invocation)) {
+        unit->job_generation = unit->generation;
+        systemd_runs_continue(unit, unit->generation);
+        note_asked(agent, unit);
+        return;
+    }
+    record->restarting = unit->generation;
+    memcpy(record->invocation, invocation, sizeof invocation);
+    agent_unit_save_record(agent, unit);
+    agent_records_flush(&agent->records);
+    send_start(agent, unit, true);
+}
+
+static void on_stopped(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
+{
+    struct agent *agent = call->agent;
+    struct local_unit *unit = call->units[0];
+    const char *path;
+
+    agent_unit_set_idle(agent, unit);
+    if (error != NULL && streq(error->name, SYSTEMD ".JobTypeNotApplicable")) {
+        unit->unstoppable =
+            /* For example -.slice, which systemd never stops: the unit counts as stopped. */
+            true;
+    } else if (error != NULL && !streq(error->name, SYSTEMD ".NoSuchUnit")) {
+        agent_unit_fail(agent, unit, "stop", systemd_error_text(error));
+        return;
+    }
+    agent_unit_reset_retry(unit);
+    unit->record.launched = false;
+    unit->record.restart = unit->record.halfway = false;
+    if (unit->ending_invocation[0] != '\0') {
+        unit->record.restarting = unit->ending_generation;
+        memcpy(unit->record.invocation, unit->ending_invocation, sizeof unit->record.invocation);
+    }
+    agent_unit_save_record(agent, unit);
+    agent_unit_mark_unreported(agent, unit);
+    if (error != NULL) {
+        if (!unit->unstoppable)
+            agent_unit_set_inactive(agent, unit);
+        unit->job = AGENT_JOB_NONE;
+    } else if (sd_bus_message_read(m, "o", &path) >= 0) {
+        unit->job = AGENT_JOB_STOP;
+        unit->job_id = systemd_job_id(path);
+    }
+}
+
+/* The record is written first: if fleetd is stopped before the answer, the stop must not look like an
+ * operator's. */
+static void send_stop(struct agent *agent, struct local_unit *unit)
+{
+    agent_unit_set_busy(agent, unit, false);
+    unit->record.launched = false;
+    agent_unit_save_record(agent, unit);
+    agent_records_flush(&agent->records);
+    agent_unit_log(unit, LOG_INFO, "stopping");
+    systemd_send(agent, systemd_new_job(agent, "StopUnit", unit->name), on_stopped, &unit, 1);
+}
+
+/* Receives the present run of a unit that stays loaded, which the stop is to end. If the record says that
+ * this stop was requested before, and another run is there now, a timer, a socket or another unit has
+ * started it since: it is left alone. */
+static void on_ending(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
+{
+    struct agent *agent = call->agent;
+    struct local_unit *unit = call->units[0];
+    char invocation[AGENT_INVOCATION_SIZE] = "";
+
+    agent_unit_set_idle(agent, unit);
+    if (unit->desired != AGENT_DESIRED_LOADED)
+        return; /* The desired state has changed. */
+    if (error == NULL)
+        systemd_read_invocation(m, invocation);
+    if (unit->record.restarting == unit->generation && !streq(unit->record.invocation, invocation)) {
+        unit->stopped_generation = unit->generation;
+        return;
+    }
+    unit->ending_generation = unit->generation;
+    memcpy(unit->ending_invocation, invocation, sizeof invocation);
+    send_stop(agent, unit);
+}
+
+void systemd_stop_unit(struct agent *agent, struct local_unit *unit)
+{
+    unit->ending_invocation[0] = '\0';
+    if (unit->desired != AGENT_DESIRED_LOADED) {
+        send_stop(agent, unit);
+        return;
+    }
+    agent_unit_set_busy(agent, unit, false);
+    systemd_send(agent, systemd_new_get(agent, unit->name, "InvocationID"), on_ending, &unit, 1);
+}
+
+void systemd_start_unit(struct agent *agent, struct local_unit *unit)
+{
+    struct agent_facts facts;
+
+    agent_facts(unit, &facts);
+    if (!facts.restart || facts.start_suffices || (facts.halfway && !agent_facts_up(&facts))) {
+        send_start(agent, unit, false);
+        return;
+    }
+    agent_unit_set_busy(agent, unit, false);
+    systemd_send(agent, systemd_new_get(agent, unit->name, "InvocationID"), on_invocation, &unit, 1);
+}

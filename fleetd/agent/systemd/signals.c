@@ -1,0 +1,314 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/systemd/signals.h"
+
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/hex.h"
+#include "base/log.h"
+#include "base/str.h"
+#include "fleetd/agent/files/edited_files.h"
+#include "fleetd/agent/jobs/systemd_runs.h"
+#include "fleetd/agent/jobs/timers.h"
+#include "fleetd/agent/local_unit.h"
+#include "fleetd/agent/systemd/call.h"
+#include "fleetd/agent/systemd/failure_reason.h"
+
+#define UNIT_PATH "/org/freedesktop/systemd1/unit"
+
+/* On a message bus any process may send signals. */
+static bool is_from_systemd(const struct agent *agent, sd_bus_message *m)
+{
+    const char *sender = sd_bus_message_get_sender(m);
+
+    return agent->direct || (agent->owner != NULL && sender != NULL && streq(sender, agent->owner));
+}
+
+/* Explains systemd's word for a job's result (org.freedesktop.systemd1(5)). */
+static const char *result_text(const char *result)
+{
+    static const struct {
+        const char *result, *text;
+    } map[] = {
+        {"assert", " (an Assert...= of its file is not met on this host)"},
+        {"canceled", " (it was stopped meanwhile)"},
+        {"dependency", " (a unit that it requires did not start)"},
+        {"timeout", " (it took too long)"},
+        {"unsupported", " (systemd on this host does not support this type of unit)"},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(map); i++)
+        if (streq(result, map[i].result))
+            return map[i].text;
+    return "";
+}
+
+static void start_job_removed(struct agent *agent, struct local_unit *unit, const char *result)
+{
+    _cleanup_(freep) char *error = NULL;
+
+    if (!streq(result, "done")) {
+        error = xasprintf("its start job ended with '%s'%s", result, result_text(result));
+        agent_unit_log(unit, LOG_WARNING, "%s", error);
+        agent_unit_set_error(agent, unit, error);
+        if (result_text(result)[0] == '\0' || streq(result, "timeout"))
+            failure_reason_ask(agent, unit, unit->asked_us);
+    }
+    if (!unit->signalled) /* The unit was active already, so no signal had its states. */
+        unit->known = false;
+    agent_unit_set_result(agent, unit, unit->job_generation, result);
+}
+
+static int on_job_removed(sd_bus_message *m, void *data, sd_bus_error *ret_error)
+{
+    struct agent *agent = data;
+    const char *path, *name, *result;
+    struct local_unit *unit;
+    enum agent_job job;
+    uint32_t id;
+
+    if (!is_from_systemd(agent, m) || sd_bus_message_read(m, "uoss", &id, &path, &name, &result) < 0)
+        return 0;
+    unit = agent_find(agent, name);
+    if (unit == NULL)
+        agent_templates_job_removed(agent, name);
+    else if (!unit->is_host_unit)
+        systemd_runs_job_removed(agent, unit, result);
+    if (unit == NULL || unit->is_host_unit || unit->job == AGENT_JOB_NONE || unit->job_id != id)
+        return 0;
+    job = unit->job;
+    unit->job = AGENT_JOB_NONE;
+    unit->job_id = 0;
+    if (unit->busy && streq(result, "canceled"))
+        ; /* The agent's next job has replaced it. */
+    else if (job == AGENT_JOB_START)
+        start_job_removed(agent, unit, result);
+    else if (!streq(result, "done") && !unit->record.halfway)
+        agent_unit_fail(agent, unit, "stop", result);
+    agent_unit_mark_dirty(agent, unit);
+    return 0;
+}
+
+/* The properties of a unit in PropertiesChanged; NULL or 0 if they have not changed. Valid as long as the
+ * message. */
+struct changes {
+    const char *active, *sub;
+    uint64_t run;           /* The first bytes of the InvocationID. */
+    const void *invocation; /* AGENT_INVOCATION_SIZE / 2 bytes. */
+    uint64_t begin_us;      /* When the unit has left the state "inactive", by the wall clock. */
+    int condition;          /* Whether the unit's conditions were met. */
+    uint64_t condition_us;  /* When they were tested; 0: never. */
+};
+
+/* Another one for each start of a unit; empty: it was not started. */
+static int read_run(sd_bus_message *m, struct changes *ret)
+{
+    const void *bytes;
+    size_t size;
+    int r = sd_bus_message_enter_container(m, 'v', "ay");
+
+    if (r >= 0)
+        r = sd_bus_message_read_array(m, 'y', &bytes, &size);
+    if (r >= 0 && size == AGENT_INVOCATION_SIZE / 2) {
+        memcpy(&ret->run, bytes, sizeof ret->run);
+        ret->invocation = bytes;
+    }
+    return r >= 0 ? sd_bus_message_exit_container(m) : r;
+}
+
+/* Returns false if the message could not be read to its end. */
+static bool read_changes(sd_bus_message *m, struct changes *ret)
+{
+    const char *name;
+
+    *ret = (struct changes){0};
+    if (sd_bus_message_skip(m, "s") < 0 || sd_bus_message_enter_container(m, 'a', "{sv}") < 0)
+        return false;
+    while (sd_bus_message_enter_container(m, 'e', "sv") > 0) {
+        int r;
+
+        if (sd_bus_message_read(m, "s", &name) < 0)
+            return false;
+        if (streq(name, "ActiveState"))
+            r = sd_bus_message_read(m, "v", "s", &ret->active);
+        else if (streq(name, "SubState"))
+            r = sd_bus_message_read(m, "v", "s", &ret->sub);
+        else if (streq(name, "InvocationID"))
+            r = read_run(m, ret);
+        else if (streq(name, "InactiveExitTimestamp"))
+            r = sd_bus_message_read(m, "v", "t", &ret->begin_us);
+        else if (streq(name, "ConditionResult"))
+            r = sd_bus_message_read(m, "v", "b", &ret->condition);
+        else if (streq(name, "ConditionTimestampMonotonic"))
+            r = sd_bus_message_read(m, "v", "t", &ret->condition_us);
+        else
+            r = sd_bus_message_skip(m, "v");
+        if (r < 0 || sd_bus_message_exit_container(m) < 0)
+            return false;
+    }
+    return true;
+}
+
+/* Records that systemd has skipped a start because a condition was not met: the job is "done", and nothing
+ * runs. systemd unloads such a unit at once, so only this signal has the result. */
+static void note_conditions(struct agent *agent, struct local_unit *unit, const struct changes *c)
+{
+    bool skipped = c->active != NULL && streq(c->active, "inactive") && !c->condition;
+
+    if (c->condition_us == 0 || skipped == unit->record.skipped || (skipped && !unit->record.launched))
+        return;
+    agent_unit_set_skipped(agent, unit, skipped);
+    agent_unit_save_record(agent, unit);
+}
+
+static int on_properties(sd_bus_message *m, void *data, sd_bus_error *ret_error)
+{
+    _cleanup_(freep) char *name = NULL;
+    struct agent *agent = data;
+    struct local_unit *unit;
+    struct changes c;
+    char invocation[AGENT_INVOCATION_SIZE] = "";
+    bool is_keeper, whole;
+
+    if (!is_from_systemd(agent, m) || sd_bus_path_decode(sd_bus_message_get_path(m), UNIT_PATH, &name) <= 0)
+        return 0;
+    is_keeper = streq(name, AGENT_KEEPER_UNIT);
+    unit = is_keeper ? NULL : agent_find(agent, name);
+    if (!is_keeper && (unit == NULL || unit->is_host_unit))
+        return 0;
+    whole = read_changes(m, &c);
+    if (is_keeper) {
+        if (c.active != NULL)
+            agent_lease_set_keeper_state(agent, c.active);
+        return 0;
+    }
+    if (c.active != NULL) {
+        agent_edit_note_start(agent, unit, c.active);
+        agent_unit_set_state(agent, unit, unit->active_state, c.active);
+    }
+    if (c.sub != NULL)
+        agent_unit_set_state(agent, unit, unit->sub_state, c.sub);
+    if (c.run != 0 && c.run != unit->run) {
+        unit->run = c.run;
+        agent_unit_mark_unreported(agent, unit);
+    }
+    if (unit->watch != NULL) {
+        if (c.invocation != NULL)
+            id_to_hex(c.invocation, AGENT_INVOCATION_SIZE / 2, invocation);
+        systemd_runs_note_states(agent, unit, invocation, c.begin_us / 1000);
+    }
+    note_conditions(agent, unit, &c);
+    if (whole)
+        unit->signalled = true;
+    agent_unit_mark_dirty(agent, unit);
+    return 0;
+}
+
+/* Reads LastTriggerUSec; 0: the timer has not run since it was started. */
+static uint64_t read_last_trigger(sd_bus_message *m)
+{
+    uint64_t last_us = 0;
+    const char *name;
+
+    if (sd_bus_message_skip(m, "s") < 0 || sd_bus_message_enter_container(m, 'a', "{sv}") < 0)
+        return 0;
+    while (sd_bus_message_enter_container(m, 'e', "sv") > 0)
+        if (sd_bus_message_read(m, "s", &name) < 0 ||
+            (streq(name, "LastTriggerUSec") ? sd_bus_message_read(m, "v", "t", &last_us)
+                                            : sd_bus_message_skip(m, "v")) < 0 ||
+            sd_bus_message_exit_container(m) < 0)
+            return 0;
+    return last_us;
+}
+
+static int on_timer(sd_bus_message *m, void *data, sd_bus_error *ret_error)
+{
+    _cleanup_(freep) char *name = NULL;
+    struct agent *agent = data;
+    struct local_unit *unit;
+
+    if (!is_from_systemd(agent, m) || sd_bus_path_decode(sd_bus_message_get_path(m), UNIT_PATH, &name) <= 0)
+        return 0;
+    unit = agent_find(agent, name);
+    if (unit != NULL && !unit->is_host_unit)
+        agent_timer_triggered(agent, unit, read_last_trigger(m));
+    return 0;
+}
+
+/* systemd unloads stopped units, and during a reload all units for a moment. A failed unit that is
+ * unloaded at once (CollectMode=inactive-or-failed) has still failed. */
+static int on_unit_removed(sd_bus_message *m, void *data, sd_bus_error *ret_error)
+{
+    struct agent *agent = data;
+    const char *name, *path;
+    struct local_unit *unit;
+
+    if (!is_from_systemd(agent, m) || agent->reloading || sd_bus_message_read(m, "so", &name, &path) < 0)
+        return 0;
+    unit = agent_find(agent, name);
+    if (unit == NULL || unit->is_host_unit || !unit->known || streq(unit->active_state, "failed"))
+        return 0;
+    agent_unit_set_inactive(agent, unit);
+    agent_unit_mark_dirty(agent, unit);
+    return 0;
+}
+
+/* After a reload, whoever asked for it, units may be loaded from other files: asks for all states, in one
+ * call. */
+static int on_reloading(sd_bus_message *m, void *data, sd_bus_error *ret_error)
+{
+    struct agent *agent = data;
+    int reloading;
+
+    if (!is_from_systemd(agent, m) || sd_bus_message_read(m, "b", &reloading) < 0)
+        return 0;
+    agent->reloading = reloading;
+    if (!reloading)
+        agent_check_all(agent);
+    return 0;
+}
+
+/* On a message bus this means that systemd has executed itself again. */
+static int on_owner_changed(sd_bus_message *m, void *data, sd_bus_error *ret_error)
+{
+    struct agent *agent = data;
+
+    bus_fail(agent->bus, "systemd has left the bus");
+    return 0;
+}
+
+int systemd_signals_match(struct agent *agent, sd_bus *sd)
+{
+    static const struct {
+        const char *rule; /* On a message bus the sender is added. */
+        sd_bus_message_handler_t handler;
+    } rules[] = {
+        {"interface='" SYSTEMD ".Manager',member='JobRemoved'", on_job_removed},
+        {"interface='" SYSTEMD ".Manager',member='UnitRemoved'", on_unit_removed},
+        {"interface='" SYSTEMD ".Manager',member='Reloading'", on_reloading},
+        {"interface='org.freedesktop.DBus.Properties',member='PropertiesChanged',path_namespace='" UNIT_PATH
+         "',arg0='" SYSTEMD ".Unit'",
+         on_properties},
+        {"interface='org.freedesktop.DBus.Properties',member='PropertiesChanged',path_namespace='" UNIT_PATH
+         "',arg0='" SYSTEMD ".Timer'",
+         on_timer},
+    };
+    int r = 0;
+
+    for (size_t i = 0; i < ARRAY_SIZE(rules) && r >= 0; i++) {
+        _cleanup_(freep) char *rule =
+            xasprintf("type='signal',%s%s", agent->direct ? "" : "sender='" SYSTEMD "',", rules[i].rule);
+
+        r = sd_bus_add_match_async(sd, &agent->matches[i], rule, rules[i].handler, NULL, agent);
+    }
+    if (r >= 0 && !agent->direct)
+        r = sd_bus_add_match_async(
+            sd, &agent->matches[ARRAY_SIZE(rules)],
+            "type='signal',sender='org.freedesktop.DBus',interface='org.freedesktop.DBus',"
+            "member='NameOwnerChanged',arg0='" SYSTEMD "'",
+            on_owner_changed, NULL, agent);
+    return r;
+}

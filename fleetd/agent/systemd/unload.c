@@ -1,0 +1,246 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/systemd/unload.h"
+
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/log.h"
+#include "base/str.h"
+#include "fleetd/agent/files/host_unit.h"
+#include "fleetd/agent/local_unit.h"
+#include "fleetd/agent/systemd/call.h"
+#include "fleetd/agent/systemd/jobs.h"
+#include "units/name.h"
+#include "units/requirements.h"
+
+/* ---- questions about a unit ---- */
+
+/* A property of a unit, and the values that it may have: patterns for a text or each item of a list. A number
+ * or a truth value must be 0. */
+struct question {
+    bool of_service; /* The property belongs to services, not to all units. */
+    const char *property, *type, *allowed[6];
+};
+
+/* What a service refers to by default. */
+#define DEFAULTS "*.target", "*.mount", "system.slice", "system-*.slice", "-.slice"
+
+static const struct question running_questions[] = {
+    {false, "RequiredBy", "as", {0}},
+    {false, "RequisiteOf", "as", {0}},
+    {false, "BoundBy", "as", {0}},
+    {false, "UpheldBy", "as", {0}},
+    {false, "WantedBy", "as", {0}},
+    {false, "ConsistsOf", "as", {0}},
+    {false, "TriggeredBy", "as", {0}},
+    {false, "PropagatesStopTo", "as", {0}},
+    {false, "OnSuccess", "as", {0}},
+    {false, "Before", "as", {"shutdown.target"}},
+    /* A wanted or required unit with StopWhenUnneeded=yes would stop, too. */
+    {false, "Wants", "as", {DEFAULTS}},
+    {false, "Requires", "as", {DEFAULTS}},
+    {true, "NFileDescriptorStore", "u", {0}},
+    {true, "RuntimeDirectoryPreserve", "s", {"no", "yes"}},
+};
+
+static const struct question content_questions[] = {
+    {false, "LoadState", "s", {"loaded"}},
+    {false, "Requires", "as", {"sysinit.target", "*.mount", "system.slice", "system-*.slice", "-.slice"}},
+    {false, "BindsTo", "as", {0}},
+    {false, "Requisite", "as", {0}},
+    {false, "RefuseManualStart", "b", {0}},
+    /* A oneshot that has ended looks like one that was not started: a new fleetd would run it again. */
+    {true, "Type", "s", {"simple", "exec", "forking", "notify*", "idle"}},
+};
+
+static bool is_allowed(const struct question *question, const char *text)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(question->allowed) && question->allowed[i] != NULL; i++)
+        if (requirements_glob(question->allowed[i], text))
+            return true;
+    return false;
+}
+
+static bool answer_is_good(const struct question *question, sd_bus_message *m)
+{
+    uint32_t number = 1; /* Also large enough for a truth value. */
+    const char *text;
+    int r;
+
+    if (streq(question->type, "s"))
+        return sd_bus_message_read(m, "v", "s", &text) >= 0 && is_allowed(question, text);
+    if (!streq(question->type, "as"))
+        return sd_bus_message_read(m, "v", question->type, &number) >= 0 && number == 0;
+    if (sd_bus_message_enter_container(m, 'v', "as") < 0 || sd_bus_message_enter_container(m, 'a', "s") < 0)
+        return false;
+    while ((r = sd_bus_message_read(m, "s", &text)) > 0)
+        if (!is_allowed(question, text))
+            return false;
+    return r == 0;
+}
+
+/* Asks all questions at once. systemd answers them in their order. */
+static void ask(struct agent *agent, const char *name, const struct question *questions, size_t count,
+                systemd_reply *reply, struct local_unit *const *unit)
+{
+    for (size_t i = 0; i < count; i++)
+        systemd_send(agent,
+                     questions[i].of_service ? systemd_new_get_service(agent, name, questions[i].property)
+                                             : systemd_new_get(agent, name, questions[i].property),
+                     reply, unit, unit != NULL);
+}
+
+/* ---- the new content ---- */
+
+static void on_content_answer(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
+{
+    struct agent_trial *trial = &call->agent->trial;
+
+    if (error != NULL || !answer_is_good(&content_questions[trial->answers++], m))
+        trial->good = false;
+}
+
+/* Has systemd load the unit's content as an instance of the trial's template. The answers arrive before those
+ * for the unit. */
+static bool try_content(struct agent *agent, const struct local_unit *unit)
+{
+    struct agent_trial *trial = &agent->trial;
+    _cleanup_(freep) char *name = NULL;
+    struct unit_name_parts parts;
+
+    if (unit_name_split(unit->name, &parts) < 0 ||
+        agent_files_overwrite(agent->links, UNIT_NAME_TRIAL ".service", unit->file_text,
+                              unit->file_text_size) < 0)
+        return false;
+    *trial = (struct agent_trial){.good = true};
+    memcpy(trial->hash, unit->file_hash, sizeof trial->hash);
+    name = xasprintf(UNIT_NAME_TRIAL "%.*s.service",
+                     (int)(parts.instance_size > 0 ? parts.instance_size : parts.name_size),
+                     parts.instance_size > 0 ? parts.instance : unit->name);
+    ask(agent, name, content_questions, ARRAY_SIZE(content_questions), on_content_answer, NULL);
+    return true;
+}
+
+/* ---- the unit ---- */
+
+/* The last answer. */
+static void on_run(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
+{
+    struct agent_trial *trial = &call->agent->trial;
+    struct local_unit *unit = call->units[0];
+
+    agent_unit_set_idle(call->agent, unit);
+    unit->ending_generation = unit->generation;
+    unit->ending_invocation[0] = '\0';
+    if (error == NULL)
+        systemd_read_invocation(m, unit->ending_invocation);
+    unit->unload = unit->is_alone && trial->good && unit->ending_invocation[0] != '\0' ? AGENT_UNLOAD_YES
+                                                                                       : AGENT_UNLOAD_NO;
+    if (--trial->users > 0)
+        return;
+    /* The file is only needed for the trial. An empty one is a mask (systemd.unit(5)). */
+    agent_files_overwrite(call->agent->links, UNIT_NAME_TRIAL ".service", "", 0);
+    if (!trial->good) /* Not kept: systemd may have missed the first file, which was new to its directory. */
+        trial->hash[0] = '\0';
+}
+
+static void on_unit_answer(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
+{
+    struct local_unit *unit = call->units[0];
+
+    if (error != NULL || !answer_is_good(&running_questions[unit->answers++], m))
+        unit->is_alone = false;
+}
+
+void systemd_examine_unit(struct agent *agent, struct local_unit *unit)
+{
+    struct agent_trial *trial = &agent->trial;
+    bool is_tried = streq(trial->hash, unit->file_hash);
+
+    if (trial->users > 0 && !is_tried)
+        return; /* One content at a time. The unit stays dirty until a call has ended. */
+    /* The system bus would refuse so many calls. */
+    if (!agent->direct || agent->links == NULL || !str_has_suffix(unit->name, ".service") ||
+        unit->install != AGENT_INSTALL_NONE || /* Others refer to it, perhaps by another name. */
+        !host_unit_is_alone(agent->links, agent->directory, unit->name, agent->user) ||
+        (!is_tried && !try_content(agent, unit))) {
+        unit->unload = AGENT_UNLOAD_NO;
+        return;
+    }
+    trial->users++;
+    unit->answers = 0;
+    unit->is_alone = true;
+    agent_unit_set_busy(agent, unit, true);
+    ask(agent, unit->name, running_questions, ARRAY_SIZE(running_questions), on_unit_answer, &unit);
+    systemd_send(agent, systemd_new_get(agent, unit->name, "InvocationID"), on_run, &unit, 1);
+}
+
+/* ---- the stop ---- */
+
+static void on_unloading(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
+{
+    struct agent *agent = call->agent;
+    struct local_unit *unit = call->units[0];
+    const char *path;
+
+    agent_unit_set_idle(agent, unit);
+    if (error != NULL || sd_bus_message_read(m, "o", &path) < 0) {
+        unit->unload = AGENT_UNLOAD_NO;
+        unit->record.halfway = false;
+        unit->record.restarting = 0;
+        agent_unit_save_record(agent, unit);
+        return;
+    }
+    unit->job = AGENT_JOB_STOP;
+    unit->job_id = systemd_job_id(path);
+    unit->stale = AGENT_STALE_UNKNOWN;
+}
+
+void systemd_unload_unit(struct agent *agent, struct local_unit *unit)
+{
+    unit->unload = AGENT_UNLOAD_UNKNOWN;
+    unit->record.halfway = true;
+    unit->record.restarting = unit->ending_generation;
+    memcpy(unit->record.invocation, unit->ending_invocation, sizeof unit->record.invocation);
+    agent_unit_save_record(agent, unit);
+    agent_records_flush(&agent->records);
+    agent_unit_set_busy(agent, unit, false);
+    agent_unit_log(unit, LOG_INFO, "stopping, to start it with its new content");
+    systemd_send(agent, systemd_new_job(agent, "StopUnit", unit->name), on_unloading, &unit, 1);
+}
+
+/* Returns the method that starts the unit.
+ *
+ * If systemd was reloaded for the unit, the record says that any run must end (note_reload() in
+ * link.c). But the run that begins now has the new content, so the next fleetd must leave it alone:
+ * from now on, only the run that was stopped counts as outdated. */
+static const char *prepare_last_start(struct agent *agent, struct local_unit *unit)
+{
+    struct agent_facts facts;
+
+    agent_facts(unit, &facts);
+    if (unit->record.invocation[0] != '\0' || agent_facts_up(&facts))
+        return "StartUnit"; /* If it is up, somebody else has started it, perhaps before the reload. */
+    memcpy(unit->record.invocation, unit->ending_invocation, sizeof unit->record.invocation);
+    agent_unit_save_record(agent, unit);
+    /* Until systemd has answered the reload, somebody may have started the older content unseen. */
+    return unit->stale == AGENT_STALE_NO ? "StartUnit" : "RestartUnit";
+}
+
+void systemd_start_halfway(struct agent *agent)
+{
+    struct local_unit *unit, *tmp;
+
+    HASH_ITER (hh, agent->units, unit, tmp) {
+        const char *method;
+
+        if (!agent->attached || !unit->record.halfway || unit->stop_ms > 0 || unit->dropin.stop_ms > 0)
+            continue; /* Meanwhile the unit may need a lease: then the next fleetd starts it under that. */
+        method = prepare_last_start(agent, unit);
+        unit->job_generation = unit->record.restarting;
+        systemd_send(agent, systemd_new_job(agent, method, unit->name), systemd_ignore_reply, NULL, 0);
+    }
+}

@@ -1,0 +1,267 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* GET /machines, and GET /explain/UNIT: whether the unit fits on each machine, and why not. */
+#include <config.h>
+
+#include <stdlib.h>
+#include <string.h>
+
+#include <uthash.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/api/machines/machines.h"
+#include "fleetd/api/routes.h"
+#include "fleetd/http/json.h"
+
+/* ---- the number of units on each machine ---- */
+
+struct load_machine {
+    char id[MACHINE_ID_SIZE];
+    size_t count;
+    UT_hash_handle hh;
+};
+
+struct load {
+    struct load_machine *machines; /* One for each machine. */
+    struct load_machine *by_id;    /* A hash of the same. */
+};
+
+static void count_global(struct load *load, size_t machine_count, const struct scheduler *scheduler,
+                         const struct registry_unit *unit)
+{
+    for (size_t i = 0; i < machine_count; i++)
+        load->machines[i].count += scheduler_machine_wants(scheduler, load->machines[i].id, unit);
+}
+
+static struct load *load_new(const struct registry *registry, const struct scheduler *scheduler)
+{
+    struct load *load = NEW0(struct load);
+    size_t machine_count, unit_count;
+    const struct registry_machine *const *machines = registry_machines(registry, &machine_count);
+    const struct registry_unit *const *units = registry_units(registry, &unit_count);
+    struct load_machine *machine;
+
+    load->machines = xcalloc(machine_count, sizeof *load->machines);
+    for (size_t i = 0; i < machine_count; i++) {
+        machine = &load->machines[i];
+        memcpy(machine->id, machines[i]->id, sizeof machine->id);
+        HASH_ADD_STR(load->by_id, id, machine);
+    }
+    for (size_t i = 0; i < unit_count; i++) {
+        if (units[i]->requirements->global) {
+            count_global(load, machine_count, scheduler, units[i]);
+            continue;
+        }
+        HASH_FIND_STR(load->by_id, units[i]->target, machine);
+        if (machine != NULL)
+            machine->count++;
+    }
+    return load;
+}
+
+static size_t load_of(const struct load *load, const char *machine_id)
+{
+    struct load_machine *machine;
+
+    HASH_FIND_STR(load->by_id, machine_id, machine);
+    return machine != NULL ? machine->count : 0;
+}
+
+static void load_free(struct load *load)
+{
+    if (load == NULL)
+        return;
+    HASH_CLEAR(hh, load->by_id);
+    free(load->machines);
+    free(load);
+}
+
+DEFINE_FREEP(struct load, load)
+
+/* ---- the list ---- */
+
+const char *api_machine_state(const struct scheduler *scheduler, const struct registry_machine *machine)
+{
+    enum machine_state state;
+
+    if (!scheduler_leads(scheduler))
+        return "";
+    state = scheduler_machine_state(scheduler, machine->id);
+    if (state != MACHINE_LOST && state != MACHINE_READY && machine->daemon_stopped)
+        return "stopped"; /* Only fleetd has stopped, not the machine. */
+    if ((state == MACHINE_READY || state == MACHINE_SUSPECTED) &&
+        scheduler_machine_shuts_down(scheduler, machine->id))
+        return "shutting-down";
+    /* A machine that has not called this leader yet is joining, for a user. */
+    return state == MACHINE_EXPECTED ? "joining" : machine_state_to_string(state);
+}
+
+char *api_machine_silence(const struct api_request *request, const char *machine_id)
+{
+    const struct api *api = request->api;
+    const struct scheduler *scheduler = api_scheduler(request);
+    const struct registry_machine *machine = registry_machine(api_registry(request), machine_id);
+    enum machine_state state = scheduler_machine_state(scheduler, machine_id);
+    uint64_t silent_ms;
+
+    if (request->stale)
+        return xstrdup("there is no leader who could ask it");
+    if (state == MACHINE_READY)
+        return NULL;
+    if (state == MACHINE_EXPECTED)
+        return xstrdup("it has not called this leader yet");
+    silent_ms = scheduler_machine_silent_ms(scheduler, machine_id, api->backend.now_ms(api->data));
+    return xasprintf("it does not answer: %s, nothing heard of it for %llu s",
+                     machine != NULL ? api_machine_state(scheduler, machine) : machine_state_to_string(state),
+                     (unsigned long long)silent_ms / 1000);
+}
+
+const char *api_machine_availability(const struct registry_machine *machine)
+{
+    static const char *const words[] = {
+        [MACHINE_ACTIVE] = "active",
+        [MACHINE_CORDONED] = "cordoned",
+        [MACHINE_DRAINING] = "draining",
+    };
+
+    return words[machine->availability];
+}
+
+void api_machine_add_capacity(json_t *json, const struct machine_capacity *capacity)
+{
+    if (!capacity->known)
+        return;
+    http_json_set_count(json, "memory", capacity->memory);
+    http_json_set_count(json, "otherMemory", capacity->other_memory);
+    http_json_set_count(json, "cpuPercent", capacity->cpu);
+    http_json_set_count(json, "otherCpuPercent", capacity->other_cpu);
+}
+
+void api_machine_set_metadata(json_t *json, const struct registry_machine *machine)
+{
+    json_t *metadata = json_object();
+
+    for (size_t i = 0; i < machine->label_count; i++)
+        if (json_object_set_new(metadata, machine->labels[i].key, http_json_text(machine->labels[i].value)) <
+            0)
+            continue; /* A key that is not UTF-8 cannot be shown. */
+    if (json_object_size(metadata) > 0)
+        json_object_set_new(json, "metadata", metadata);
+    else
+        json_decref(metadata);
+}
+
+static json_t *machine_json(const struct scheduler *scheduler, const struct load *load,
+                            const struct registry_machine *machine)
+{
+    const struct machine_capacity capacity = scheduler_capacity(scheduler, machine->id);
+    json_t *json = json_object();
+
+    api_machine_set_metadata(json, machine);
+    http_json_set_text(json, "id", machine->id);
+    http_json_set_text(json, "primaryIP", machine->public_ip);
+    http_json_set_text(json, "hostname", machine->hostname);
+    http_json_set_text(json, "address", machine->cluster_address);
+    http_json_set_text(json, "version", machine->version);
+    if (machine->level > 0)
+        http_json_set_count(json, "featureLevel", machine->level);
+    http_json_set_text(json, "state", api_machine_state(scheduler, machine));
+    if (machine->availability != MACHINE_ACTIVE)
+        http_json_set_text(json, "availability", api_machine_availability(machine));
+    http_json_set_count(json, "units", load_of(load, machine->id));
+    api_machine_add_capacity(json, &capacity);
+    return json;
+}
+
+/* Lists the machines. Clients of the first fleet expect only live ones. So lost machines, and those that
+ * only the mass-failure brake keeps from being lost, are listed only on request. */
+static const struct registry_machine **listed_machines(const struct api_request *request, size_t *ret_count)
+{
+    size_t count, listed = 0;
+    const struct registry_machine *const *all = registry_machines(api_registry(request), &count);
+    const struct registry_machine **machines = xcalloc(count, sizeof *machines);
+    bool lost_too = streq(api_query(request, "lost"), "yes");
+
+    for (size_t i = 0; i < count; i++)
+        if (lost_too || scheduler_machine_state(api_scheduler(request), all[i]->id) < MACHINE_MISSING)
+            machines[listed++] = all[i];
+    *ret_count = listed;
+    return machines;
+}
+
+void api_machines_get(struct api_request *request)
+{
+    _cleanup_(load_freep) struct load *load = NULL;
+    _cleanup_(freep) const struct registry_machine **machines = NULL;
+    struct api_page page;
+    size_t count;
+
+    if (api_request_page(request, &page) < 0)
+        return;
+    load = load_new(api_registry(request), api_scheduler(request));
+    machines = listed_machines(request, &count);
+    for (size_t i = 0; i < count && !page.full; i++)
+        if (api_page_wants(&page, machines[i]->id))
+            api_page_add(&page, machine_json(api_scheduler(request), load, machines[i]));
+    api_answer_json(request, api_page_end(&page, "machines"));
+}
+
+/* ---- explaining ---- */
+
+static json_t *explanation_json(const struct scheduler *scheduler, const struct load *load,
+                                const struct registry_unit *unit)
+{
+    json_t *list = json_array();
+    size_t count;
+    struct machine_reason *machines = scheduler_explain(scheduler, unit, &count);
+
+    for (size_t i = 0; i < count; i++) {
+        const char *id = machines[i].machine_id, *reason = machines[i].reason;
+        const bool wanted = scheduler_machine_wants(scheduler, id, unit);
+        _cleanup_(freep) char *avoided =
+            reason[0] == '\0' && !wanted ? scheduler_avoided_text(scheduler, unit, id) : NULL;
+        json_t *json = json_object();
+
+        http_json_set_text(json, "machineID", id);
+        http_json_set_text(json, "hostname", machines[i].hostname);
+        http_json_set_count(json, "units", load_of(load, id));
+        if (machines[i].weighed)
+            http_json_set_count(json, "instances", machines[i].instances);
+        if (machines[i].weighed && machines[i].reserved >= 0)
+            http_json_set_count(json, "reservedPercent", (uint64_t)machines[i].reserved);
+        json_object_set_new(json, "reason",
+                            http_json_text(avoided != NULL ? avoided : reason)); /* "": the unit fits. */
+        if (wanted)
+            json_object_set_new(json, "wanted", json_true());
+        json_array_append_new(list, json);
+    }
+    machine_reasons_free(machines, count);
+    return list;
+}
+
+void api_explain_get(struct api_request *request)
+{
+    const struct registry_unit *unit = registry_unit(api_registry(request), request->name);
+    _cleanup_(load_freep) struct load *load = NULL;
+    _cleanup_(scheduler_status_freep) struct scheduler_status *status = NULL;
+    _cleanup_(freep) char *rollout = NULL;
+    const struct scheduler *scheduler = api_scheduler(request);
+    json_t *json;
+
+    if (unit == NULL) {
+        api_answer_error(request, 404, "unit does not exist");
+        return;
+    }
+    load = load_new(api_registry(request), scheduler);
+    if (scheduler_leads(scheduler))
+        status = scheduler_status_new(scheduler, unit->name);
+    json = json_object();
+    http_json_set_text(json, "name", unit->name);
+    http_json_set_text(json, "target", unit->target);
+    http_json_set_text(json, "reason",
+                       status != NULL && status->reason[0] != '\0' ? status->reason : unit->reason);
+    rollout = api_rollout_text(api_registry(request), scheduler, unit);
+    http_json_set_text(json, "rollout", rollout != NULL ? rollout : "");
+    http_json_set_array(json, "machines", explanation_json(scheduler, load, unit));
+    api_answer_json(request, json);
+}

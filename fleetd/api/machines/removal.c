@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* DELETE /machines/ID: removes a machine from the cluster. Its fleetd learns this, stops the cluster's
+ * units, and can only return with a new join token. */
+#include <config.h>
+
+#include <errno.h>
+
+#include "base/str.h"
+#include "fleetd/api/machines/members.h"
+#include "fleetd/api/routes.h"
+#include "fleetd/http/json.h"
+#include "protocol/limits.h"
+
+/* Counts the units that a drain would move. Global units run on every machine, and just stop. */
+static size_t count_placed(const struct api_request *request, const char *machine_id)
+{
+    size_t unit_count, placed = 0;
+    const struct registry_unit *const *units = registry_units(api_registry(request), &unit_count);
+
+    for (size_t i = 0; i < unit_count; i++)
+        placed += !units[i]->requirements->global && streq(units[i]->target, machine_id);
+    return placed;
+}
+
+static size_t count_voters(struct api_request *request, uint64_t server_id, bool *ret_votes)
+{
+    struct store_server servers[RAFT_SERVERS_MAX];
+    size_t count = request->api->backend.servers(servers, RAFT_SERVERS_MAX, request->api->data), voters = 0;
+
+    *ret_votes = false;
+    for (size_t i = 0; i < count; i++) {
+        voters += servers[i].role == SERVER_VOTER;
+        *ret_votes = *ret_votes || (servers[i].role == SERVER_VOTER && servers[i].id == server_id);
+    }
+    return voters;
+}
+
+/* Returns an error if a person must first decide about the machine's units. */
+static int check_units(struct api_request *request, const struct registry_machine *machine, struct err *err)
+{
+    size_t count;
+
+    if (streq(api_query(request, "force"), "yes") ||
+        scheduler_machine_state(api_scheduler(request), machine->id) == MACHINE_LOST)
+        return 0;
+    count = count_placed(request, machine->id);
+    if (count == 0)
+        return 0;
+    return err_set(
+        err, -EEXIST,
+        "machine %s (%s) has %zu unit%s: drain it first (fleetctl drain), or use --force: then its "
+        "fleetd, if it runs, stops them before they are started elsewhere",
+        machine->id, machine->hostname, count, count == 1 ? "" : "s");
+}
+
+void api_machine_delete(struct api_request *request, const Fleet__ApiRequest *message)
+{
+    struct api *api = request->api;
+    const struct registry_machine *machine = registry_machine(api_registry(request), request->name);
+    Fleet__RemoveMachine body = FLEET__REMOVE_MACHINE__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    const struct voters_facts *facts;
+    struct err err = {0};
+    size_t voters;
+    bool votes;
+    int r;
+
+    if (api_earlier(request) != NULL) {
+        api_answer_done(request, api_earlier(request));
+        return;
+    }
+    if (machine == NULL || !machine->registered) {
+        api_answer_error(request, 404, "machine %s does not exist", request->name);
+        return;
+    }
+    voters = count_voters(request, machine->server_id, &votes);
+    r = check_units(request, machine, &err);
+    if (r >= 0 && votes && voters == 1)
+        r = err_set(&err, -EEXIST,
+                    "machine %s (%s) is the only one that keeps the cluster's data: let another one join, "
+                    "and wait until "
+                    "it votes (fleetctl list-members)",
+                    machine->id, machine->hostname);
+    facts = api->backend.voters(api->data);
+    if (r >= 0 && facts != NULL)
+        r = voters_may_remove(facts, machine->server_id, &err);
+    if (r < 0) {
+        api_answer_failure(request, r, &err);
+        return;
+    }
+    if (machine->server_id == api->backend.leader_id(api->data)) {
+        /* The client's host passes the request to the next leader, which removes this machine. */
+
+        r = api_hand_over(request, NULL, &err);
+        if (r < 0)
+            api_answer_failure(request, r, &err);
+        else
+            api_answer_error(request, 503, "the machine leads: leadership is being handed over first");
+        return;
+    }
+    body.machine_id = request->name;
+    command.body_case = FLEET__COMMAND__BODY_REMOVE_MACHINE;
+    command.remove_machine = &body;
+    api_propose(request, &command, api_answer_done);
+}

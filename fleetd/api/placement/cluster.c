@@ -1,0 +1,213 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/api/placement/cluster.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/random.h>
+
+#include <utlist.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/hex.h"
+#include "fleetd/api/placement/cluster_view.h"
+#include "fleetd/api/routes.h"
+#include "protocol/limits.h"
+
+#define ID_SIZE         8
+#define WAIT_DEFAULT_MS 30000u
+#define PAGES_IDLE_MS   30000u
+
+/* The state of a large cluster is long. While the cluster changes all the time, clients that ask for the next
+ * state at once get it after a pause, not with every change. The leader spends at most a quarter of its time
+ * on this. */
+#define PAUSE_MS     50u
+#define PAUSE_FACTOR 3u
+
+/* A request that waits for a newer state. */
+struct api_cluster_wait {
+    struct api_request *request;
+    uint64_t after, earliest_ms, deadline_ms;
+    bool waits; /* It is in api->cluster_waits. */
+    struct api_cluster_wait *prev, *next;
+};
+
+/* The pages of an answer, all of the same moment. */
+struct api_cluster_pages {
+    char id[2 * ID_SIZE + 1];
+    struct strlist pages;
+    uint64_t until_ms;
+    struct api_cluster_pages *prev, *next;
+};
+
+/* ---- pages ---- */
+
+static void pages_free(struct api *api, struct api_cluster_pages *pages)
+{
+    DL_DELETE(api->cluster_pages, pages);
+    strlist_done(&pages->pages);
+    free(pages);
+}
+
+void api_cluster_forget(struct api *api)
+{
+    while (api->cluster_pages != NULL)
+        pages_free(api, api->cluster_pages);
+}
+
+static void answer_page(struct api_request *request, const char *page)
+{
+    api_answer(request, 200, CONTENT_TYPE_JSON, page, strlen(page));
+}
+
+/* Answers with the first page, and keeps the others. */
+static void answer_state(struct api_request *request)
+{
+    struct api *api = request->api;
+    struct api_cluster_pages *pages = NEW0(struct api_cluster_pages), *other;
+    const uint64_t begin_ms = api->backend.now_ms(api->data);
+    uint8_t id[ID_SIZE];
+    uint64_t end_ms;
+    size_t count;
+
+    if (getrandom(id, sizeof id, 0) != (ssize_t)sizeof id)
+        abort();
+    id_to_hex(id, sizeof id, pages->id);
+    api_cluster_print(request, api_query(request, "scheduler"), pages->id, &pages->pages);
+    end_ms = api->backend.now_ms(api->data);
+    api->cluster_pause_ms = end_ms + PAUSE_FACTOR * (end_ms - begin_ms);
+    pages->until_ms = end_ms + PAGES_IDLE_MS;
+    DL_APPEND(api->cluster_pages, pages);
+    answer_page(request, pages->pages.items[0]);
+    DL_COUNT(api->cluster_pages, other, count);
+    if (pages->pages.count == 1)
+        pages_free(api, pages);
+    else if (count > API_CLUSTER_PAGES_MAX)
+        pages_free(api, api->cluster_pages);
+}
+
+static void answer_next_page(struct api_request *request, const char *token)
+{
+    struct api *api = request->api;
+    struct api_cluster_pages *pages;
+
+    DL_FOREACH (api->cluster_pages, pages)
+        for (size_t i = 1; i < pages->pages.count; i++) {
+            _cleanup_(freep) char *name = xasprintf("%s-%zu", pages->id, i);
+
+            if (!streq(name, token))
+                continue;
+            pages->until_ms = api->backend.now_ms(api->data) + PAGES_IDLE_MS;
+            answer_page(request, pages->pages.items[i]);
+            return;
+        }
+    api_answer_error(request, 404, "the leader does not have these pages any more: begin with the first one");
+}
+
+/* ---- waiting ---- */
+
+static uint64_t due_ms(const struct api_cluster_wait *wait)
+{
+    const uint64_t pause_ms = wait->request->api->cluster_pause_ms;
+    const uint64_t next_ms = wait->earliest_ms > pause_ms ? wait->earliest_ms : pause_ms;
+    const bool is_newer = registry_version(api_registry(wait->request)) > wait->after;
+
+    return is_newer && next_ms < wait->deadline_ms ? next_ms : wait->deadline_ms;
+}
+
+static void wait_free(void *data)
+{
+    struct api_cluster_wait *wait = data;
+
+    if (wait->waits)
+        DL_DELETE(wait->request->api->cluster_waits, wait);
+    free(wait);
+}
+
+void api_cluster_tick(struct api *api, uint64_t now_ms)
+{
+    struct api_cluster_wait *wait, *next_wait;
+    struct api_cluster_pages *pages, *next;
+
+    DL_FOREACH_SAFE (api->cluster_waits, wait, next_wait)
+        if (due_ms(wait) <= now_ms)
+            answer_state(wait->request);
+    DL_FOREACH_SAFE (api->cluster_pages, pages, next)
+        if (pages->until_ms <= now_ms)
+            pages_free(api, pages);
+}
+
+uint64_t api_cluster_deadline_ms(const struct api *api)
+{
+    uint64_t deadline_ms = UINT64_MAX;
+
+    for (const struct api_cluster_wait *wait = api->cluster_waits; wait != NULL; wait = wait->next)
+        if (due_ms(wait) < deadline_ms)
+            deadline_ms = due_ms(wait);
+    for (const struct api_cluster_pages *pages = api->cluster_pages; pages != NULL; pages = pages->next)
+        if (pages->until_ms < deadline_ms)
+            deadline_ms = pages->until_ms;
+    return deadline_ms;
+}
+
+/* ---- requests ---- */
+
+/* Reads a whole number from the query. */
+static int read_number(const struct api_request *request, const char *key, uint64_t otherwise, uint64_t *ret,
+                       struct err *err)
+{
+    const char *text = api_query(request, key);
+
+    *ret = otherwise;
+    if (text[0] == '\0')
+        return 0;
+    if (strlen(text) > 18 || strspn(text, "0123456789") != strlen(text))
+        return err_set(err, -EINVAL, "\"%s\" must be a whole number, not \"%.40s\"", key, text);
+    *ret = strtoull(text, NULL, 10);
+    return 0;
+}
+
+void api_cluster_begin(struct api_request *request, const Fleet__ApiRequest *message)
+{
+    struct api_cluster_wait *wait = NEW0(struct api_cluster_wait);
+    const uint64_t now_ms = request->api->backend.now_ms(request->api->data);
+    uint64_t wait_ms = 0;
+    struct err err = {0};
+    int r;
+
+    wait->request = request;
+    request->work = wait;
+    request->work_free = wait_free;
+    r = read_number(request, "after", UINT64_MAX, &wait->after, &err);
+    if (r >= 0)
+        r = read_number(request, "waitMs", WAIT_DEFAULT_MS, &wait_ms, &err);
+    if (r < 0) {
+        api_answer_failure(request, r, &err);
+        return;
+    }
+    if (wait->after == UINT64_MAX) /* Not given. */
+        wait_ms = 0;
+    wait_ms = api_time_left_ms(request, wait_ms < API_WAIT_MS_MAX ? wait_ms : API_WAIT_MS_MAX);
+    wait->deadline_ms = now_ms + wait_ms;
+    wait->earliest_ms = now_ms + (wait_ms < PAUSE_MS ? wait_ms : PAUSE_MS);
+}
+
+/* After the barrier. */
+void api_cluster_get(struct api_request *request)
+{
+    struct api *api = request->api;
+    struct api_cluster_wait *wait = request->work;
+    const char *token = api_query(request, "nextPageToken");
+
+    if (token[0] != '\0') {
+        answer_next_page(request, token);
+    } else if (due_ms(wait) <= api->backend.now_ms(api->data)) {
+        answer_state(request);
+    } else {
+        wait->waits = true;
+        DL_APPEND(api->cluster_waits, wait);
+    }
+}

@@ -1,0 +1,347 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/api/queries/one_unit.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/api/machines/machines.h"
+#include "fleetd/api/queries/run_journals.h"
+#include "fleetd/api/routes.h"
+#include "fleetd/api/units/runs.h"
+#include "fleetd/http/json.h"
+#include "protocol/limits.h"
+
+#define STATUS_LINES  10
+#define JOURNAL_LINES 10
+
+/* ---- the answer about states ---- */
+
+static json_t *report_json(const struct scheduler_report *report)
+{
+    json_t *json = json_object();
+
+    http_json_set_text(json, "result", report->result);
+    http_json_set_text(json, "error", report->error);
+    http_json_set_text(json, "skipped", report->skipped);
+    http_json_set_text(json, "hash", report->hash);
+    http_json_set_count(json, "generation", report->generation);
+    json_object_set_new(json, "launched", json_boolean(report->launched));
+    return json;
+}
+
+/* Returns systemd's state of the unit or, without an answer, the agent's last report. */
+static json_t *unit_json(const json_t *answer, const struct scheduler_report *report)
+{
+    json_t *unit = json_object_get(answer, "unit"), *json;
+
+    if (json_is_object(unit))
+        return json_incref(unit);
+    json = json_object();
+    if (report == NULL)
+        return json;
+    http_json_set_text(json, "loadState", report->load_state);
+    http_json_set_text(json, "activeState", report->active_state);
+    http_json_set_text(json, "subState", report->sub_state);
+    return json;
+}
+
+static void copy_member(json_t *to, const json_t *answer, const char *key)
+{
+    json_t *value = json_object_get(answer, key);
+
+    if (value != NULL)
+        json_object_set(to, key, value);
+}
+
+json_t *api_hosts_machine_json(const struct api_hosts *hosts, const struct asked_host *asked)
+{
+    const struct registry_machine *machine =
+        registry_machine(api_registry(hosts->request), asked->machine_id);
+    json_t *json = json_object();
+
+    http_json_set_text(json, "machineID", asked->machine_id);
+    http_json_set_text(json, "hostname", machine != NULL ? machine->hostname : "");
+    http_json_set_text(json, "machineIP", machine != NULL ? machine->public_ip : "");
+    if (machine != NULL)
+        http_json_set_text(json, "machineState", api_machine_state(api_scheduler(hosts->request), machine));
+    http_json_set_text(json, "error", asked->error != NULL ? asked->error : "");
+    return json;
+}
+
+json_t *api_hosts_status_json(const struct api_hosts *hosts, const struct asked_host *asked, const char *unit,
+                              const json_t *answer)
+{
+    const struct scheduler_report *report =
+        scheduler_report(api_scheduler(hosts->request), asked->machine_id, unit);
+    json_t *json = api_hosts_machine_json(hosts, asked);
+
+    json_object_set_new(json, "unit", unit_json(answer, report));
+    if (report != NULL)
+        json_object_set_new(json, "fleet", report_json(report));
+    copy_member(json, answer, "processes");
+    copy_member(json, answer, "processesLeftOut");
+    copy_member(json, answer, "journal");
+    copy_member(json, answer, "journalError");
+    return json;
+}
+
+json_t *api_hosts_unit_json(const struct api_request *request, const struct registry_unit *unit)
+{
+    _cleanup_(scheduler_status_freep) struct scheduler_status *status =
+        scheduler_leads(api_scheduler(request)) ? scheduler_status_new(api_scheduler(request), unit->name)
+                                                : NULL;
+    json_t *json = json_object();
+
+    http_json_set_text(json, "name", unit->name);
+    http_json_set_text(json, "desiredState", unit_state_to_string(unit->desired));
+    http_json_set_text(json, "hash", unit->content->hash);
+    http_json_set_text(json, "target", unit->target);
+    json_object_set_new(json, "global", json_boolean(unit->requirements->global));
+    if (status != NULL)
+        http_json_set_text(json, "state", unit_outcome_to_string(status->outcome));
+    http_json_set_text(json, "reason",
+                       status != NULL && status->reason[0] != '\0' ? status->reason : unit->reason);
+    if (registry_last_run(unit) != NULL)
+        json_object_set_new(json, "lastRun", api_run_json(unit, registry_last_run(unit)));
+    return json;
+}
+
+static json_t *status_answer(const struct api_hosts *hosts)
+{
+    const struct registry_unit *unit = registry_unit(api_registry(hosts->request), hosts->request->name);
+    json_t *json = api_hosts_unit_json(hosts->request, unit), *machines = json_array();
+
+    for (size_t i = 0; i < hosts->count; i++)
+        json_array_append_new(
+            machines, api_hosts_status_json(hosts, &hosts->asked[i], unit->name, hosts->asked[i].answer));
+    http_json_set_array(json, "machines", machines);
+    if (hosts->left_out > 0)
+        http_json_set_count(json, "machinesLeftOut", hosts->left_out);
+    return json;
+}
+
+/* ---- the answer about journals ---- */
+
+struct entry {
+    json_t *json;
+    uint64_t usec;
+    size_t order; /* The hosts' order, which entries of the same time keep. */
+};
+
+static int compare_entries(const void *a, const void *b)
+{
+    const struct entry *x = a, *y = b;
+
+    if (x->usec != y->usec)
+        return x->usec < y->usec ? -1 : 1;
+    return x->order < y->order ? -1 : 1;
+}
+
+static json_t *merge_entries(const struct api_hosts *hosts)
+{
+    _cleanup_(freep) struct entry *entries = NULL;
+    size_t count = 0, capacity = 0, i;
+    json_t *merged = json_array(), *entry;
+
+    for (size_t h = 0; h < hosts->count; h++)
+        json_array_foreach (json_object_get(hosts->asked[h].answer, "entries"), i, entry) {
+            const char *usec = json_string_value(json_object_get(entry, "__REALTIME_TIMESTAMP"));
+
+            if (!json_is_object(entry))
+                continue;
+            json_object_set_new(entry, "_MACHINE_ID", json_string(hosts->asked[h].machine_id));
+            GROW(entries, capacity, count + 1);
+            entries[count] = (struct entry){entry, usec != NULL ? strtoull(usec, NULL, 10) : 0, count};
+            count++;
+        }
+    if (count > 1)
+        qsort(entries, count, sizeof *entries, compare_entries);
+    for (i = 0; i < count; i++)
+        json_array_append(merged, entries[i].json);
+    return merged;
+}
+
+static void add_cursor(struct strbuf *cursors, const char *machine_id, const char *place)
+{
+    if (place[0] != '\0')
+        strbuf_addf(cursors, "%s%s:%s", cursors->size > 0 ? "," : "", machine_id, place);
+}
+
+/* How many places in journals a request may name. Jobs may run on any number of machines, and a place that is
+ * lost would repeat the output there. */
+static size_t cursors_max(const struct api_hosts *hosts)
+{
+    return hosts->output ? API_OUTPUT_HOSTS_MAX : API_HOSTS_ASKED_MAX;
+}
+
+/* Writes the place in each machine's journal for the next request. A machine that has not answered, or was
+ * not asked, keeps its old place. So nothing is left out or read twice when it answers again. */
+static char *merge_cursors(const struct api_hosts *hosts)
+{
+    struct strbuf cursors = {0};
+    size_t count = hosts->count;
+
+    for (size_t i = 0; i < hosts->count; i++) {
+        const struct asked_host *asked = &hosts->asked[i];
+        const char *place = json_string_value(json_object_get(asked->answer, "cursor"));
+
+        if (place == NULL || strlen(place) > HOST_CURSOR_MAX || strchr(place, ',') != NULL)
+            place = asked->from;
+        add_cursor(&cursors, asked->machine_id, place);
+    }
+    for (size_t i = 0; i + 1 < hosts->cursors.count && count < cursors_max(hosts); i += 2) {
+        const char *machine_id = hosts->cursors.items[i];
+
+        if (api_hosts_find(hosts, machine_id) != NULL ||
+            registry_machine(api_registry(hosts->request), machine_id) == NULL)
+            continue;
+        add_cursor(&cursors, machine_id, hosts->cursors.items[i + 1]);
+        count++;
+    }
+    return strbuf_take(&cursors);
+}
+
+json_t *api_hosts_journal_json(const struct api_hosts *hosts)
+{
+    _cleanup_(freep) char *cursor = merge_cursors(hosts);
+    json_t *json = json_object(), *machines = json_array();
+    bool more = false;
+
+    for (size_t i = 0; i < hosts->count; i++) {
+        const json_t *answer = hosts->asked[i].answer;
+        json_t *machine = api_hosts_machine_json(hosts, &hosts->asked[i]);
+
+        more = more || json_is_true(json_object_get(answer, "more"));
+        if (json_is_true(json_object_get(answer, "more")))
+            json_object_set_new(machine, "more", json_true());
+        copy_member(machine, answer, "searchedFrom");
+        json_array_append_new(machines, machine);
+    }
+    if (!hosts->several)
+        http_json_set_text(json, "name", hosts->request->name);
+    http_json_set_array(json, "entries", merge_entries(hosts));
+    http_json_set_array(json, "machines", machines);
+    if (hosts->left_out > 0)
+        http_json_set_count(json, "machinesLeftOut", hosts->left_out);
+    if (hosts->run > 0)
+        http_json_set_count(json, "run", (uint64_t)hosts->run);
+    http_json_set_text(json, "cursor", cursor);
+    json_object_set_new(json, "more", json_boolean(more));
+    return json;
+}
+
+/* ---- requests ---- */
+
+/* Reads a whole number from the query, and limits it to 'max'. */
+static int read_number(const struct api_request *request, const char *key, uint64_t otherwise, uint64_t max,
+                       uint64_t *ret, struct err *err)
+{
+    const char *text = api_query(request, key);
+
+    *ret = otherwise;
+    if (text[0] == '\0')
+        return 0;
+    if (strlen(text) > 9 || strspn(text, "0123456789") != strlen(text))
+        return err_set(err, -EINVAL, "\"%s\" must be a whole number, not \"%.40s\"", key, text);
+    *ret = strtoull(text, NULL, 10);
+    if (*ret > max)
+        *ret = max;
+    return 0;
+}
+
+int api_hosts_read_cursor(struct api_hosts *hosts, const char *cursor, struct err *err)
+{
+    struct strlist pairs = {0};
+    int r = 0;
+
+    if (strlen(cursor) > cursors_max(hosts) * (MACHINE_ID_SIZE + HOST_CURSOR_MAX + 1))
+        return err_set(err, -EINVAL, "\"cursor\" is not one that this API has given");
+    strlist_add_split(&pairs, cursor, ',');
+    for (size_t i = 0; i < pairs.count && r == 0; i++) {
+        char *colon = strchr(pairs.items[i], ':');
+
+        if (colon == NULL || colon - pairs.items[i] != MACHINE_ID_SIZE - 1 ||
+            strlen(colon + 1) > HOST_CURSOR_MAX || i >= cursors_max(hosts)) {
+            r = err_set(err, -EINVAL, "\"cursor\" is not one that this API has given");
+            break;
+        }
+        *colon = '\0';
+        strlist_add(&hosts->cursors, pairs.items[i]);
+        strlist_add(&hosts->cursors, colon + 1);
+    }
+    strlist_done(&pairs);
+    return r;
+}
+
+/* Begins a request about one unit. Returns NULL if it was answered with an error. */
+static struct api_hosts *hosts_begin(struct api_request *request, Fleet__HostQuestion question,
+                                     json_t *(*answer_json)(const struct api_hosts *hosts))
+{
+    const char *only = api_query(request, "machineID");
+    struct api_hosts *hosts;
+
+    if (registry_unit(api_registry(request), request->name) == NULL) {
+        api_answer_error(request, 404, "unit does not exist");
+        return NULL;
+    }
+    if (only[0] != '\0' && registry_machine(api_registry(request), only) == NULL) {
+        api_answer_error(request, 404, "machine does not exist");
+        return NULL;
+    }
+    hosts = api_hosts_new(request, question, answer_json);
+    strlist_add(&hosts->units, request->name);
+    return hosts;
+}
+
+void api_status_get(struct api_request *request)
+{
+    struct api_hosts *hosts = hosts_begin(request, FLEET__HOST_QUESTION__HOST_QUESTION_STATUS, status_answer);
+    struct err err = {0};
+    uint64_t lines;
+    int r;
+
+    if (hosts == NULL)
+        return;
+    r = read_number(request, "lines", STATUS_LINES, API_JOURNAL_LINES_MAX, &lines, &err);
+    if (r < 0) {
+        api_answer_failure(request, r, &err);
+        return;
+    }
+    hosts->question.lines = (uint32_t)lines;
+    api_hosts_ask(hosts);
+}
+
+void api_journal_get(struct api_request *request)
+{
+    struct api_hosts *hosts =
+        hosts_begin(request, FLEET__HOST_QUESTION__HOST_QUESTION_JOURNAL, api_hosts_journal_json);
+    struct err err = {0};
+    uint64_t wait_ms, lines;
+    int r;
+
+    if (hosts == NULL)
+        return;
+    r = read_number(request, "lines", JOURNAL_LINES, API_JOURNAL_LINES_MAX, &lines, &err);
+    if (r >= 0)
+        r = read_number(request, "waitMs", 0, API_JOURNAL_WAIT_MS_MAX, &wait_ms, &err);
+    if (r >= 0)
+        r = api_hosts_read_cursor(hosts, api_query(request, "cursor"), &err);
+    if (r < 0) {
+        api_answer_failure(request, r, &err);
+        return;
+    }
+    if (request->stale) {
+        api_answer_error(request, 503, "no leader: the journals of hosts are read through it");
+        return;
+    }
+    hosts->question.lines = (uint32_t)lines;
+    hosts->question.all_fields = streq(api_query(request, "fields"), "all");
+    run_journals_choose(hosts, NULL);
+    api_hosts_follow(hosts, wait_ms);
+    api_hosts_ask(hosts);
+}

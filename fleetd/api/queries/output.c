@@ -1,0 +1,167 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/api/queries/output.h"
+
+#include <errno.h>
+
+#include <utlist.h>
+
+#include "base/cleanup.h"
+#include "fleetd/api/queries/one_unit.h"
+#include "fleetd/api/routes.h"
+#include "fleetd/api/units/runs.h"
+#include "fleetd/http/json.h"
+#include "protocol/limits.h"
+
+/* A short job ends before that, and then its hosts are asked only once. */
+#define FIRST_LINES_MS 100
+
+#define DETAILS_MAX 32 /* With more units, only those that have ended are in the answer. */
+
+/* Whether no further run follows by itself: a finished job is inactive. */
+static bool has_ended(const struct api_request *request, const char *name)
+{
+    const struct registry_unit *unit = registry_unit(api_registry(request), name);
+
+    return unit == NULL || unit->desired != UNIT_STATE_LAUNCHED;
+}
+
+static bool one_has_ended(const struct api_hosts *hosts)
+{
+    for (size_t i = 0; i < hosts->units.count; i++)
+        if (has_ended(hosts->request, hosts->units.items[i]))
+            return true;
+    return false;
+}
+
+/* ---- the answer ---- */
+
+static json_t *run_json(const struct api_request *request, const struct registry_unit *unit,
+                        const struct registry_run *run)
+{
+    const struct registry_machine *machine = registry_machine(api_registry(request), run->machine_id);
+    json_t *json = api_run_json(unit, run);
+
+    http_json_set_text(json, "hostname", machine != NULL ? machine->hostname : "");
+    return json;
+}
+
+static json_t *unit_json(const struct api_request *request, const char *name)
+{
+    const struct registry_unit *unit = registry_unit(api_registry(request), name);
+    _cleanup_(scheduler_status_freep) struct scheduler_status *status =
+        scheduler_status_new(api_scheduler(request), name);
+    const struct registry_machine *machine = registry_machine(api_registry(request), status->machine_id);
+    json_t *json = json_object(), *runs = json_array();
+    struct registry_run run;
+
+    http_json_set_text(json, "name", name);
+    json_object_set_new(json, "waiting",
+                        json_boolean(unit != NULL && !has_ended(request, name) &&
+                                     !api_run_goes_on(request, unit, unit->target, &run)));
+    http_json_set_text(json, "state", unit_outcome_to_string(status->outcome));
+    http_json_set_text(json, "result", unit != NULL ? run_result_to_string(unit->runs.finished) : "");
+    http_json_set_text(json, "machineID", status->machine_id);
+    http_json_set_text(json, "hostname", machine != NULL ? machine->hostname : "");
+    http_json_set_text(json, "reason", status->reason);
+    for (size_t i = 0; unit != NULL && i < unit->runs.count; i++)
+        json_array_append_new(runs, run_json(request, unit, &unit->runs.items[i]));
+    http_json_set_array(json, "runs", runs);
+    return json;
+}
+
+/* A job that has ended since the hosts were asked may have written more than the answer has. So "ended" is
+ * what was known then. */
+static json_t *output_json(const struct api_hosts *hosts)
+{
+    json_t *json = api_hosts_journal_json(hosts), *units = json_array();
+
+    for (size_t i = 0; i < hosts->units.count; i++) {
+        const bool ended = strlist_has(&hosts->ended, hosts->units.items[i]);
+        json_t *unit;
+
+        if (!ended && hosts->units.count > DETAILS_MAX)
+            continue;
+        unit = unit_json(hosts->request, hosts->units.items[i]);
+        json_object_set_new(unit, "ended", json_boolean(ended));
+        json_array_append_new(units, unit);
+    }
+    http_json_set_array(json, "units", units);
+    return json;
+}
+
+/* ---- the request ---- */
+
+static int read_request(struct api_hosts *hosts, struct err *err)
+{
+    const char *identifier, *cursor;
+    uint64_t wait_ms;
+    int r = http_json_get_string(hosts->body, "identifier", &identifier, err);
+
+    hosts->output = true;
+    if (r >= 0)
+        r = http_json_get_string(hosts->body, "cursor", &cursor, err);
+    if (r >= 0)
+        r = api_hosts_read_cursor(hosts, cursor, err);
+    if (r >= 0)
+        r = http_json_get_count(hosts->body, "waitMs", 0, &wait_ms, err);
+    if (r < 0)
+        return r;
+    if (identifier[0] == '\0')
+        return err_set(err, -EINVAL, "\"identifier\" must be the SyslogIdentifier= of the units");
+    hosts->search.output = (char *)identifier;
+    hosts->search.oldest_first = true;
+    hosts->question.search = &hosts->search;
+    hosts->question.lines = API_JOURNAL_LINES_MAX;
+    hosts->question.wait_ms = wait_ms < API_JOURNAL_WAIT_MS_MAX ? wait_ms : API_JOURNAL_WAIT_MS_MAX;
+    return 0;
+}
+
+void api_output_begin(struct api_request *request, const Fleet__ApiRequest *message)
+{
+    api_hosts_begin(request, message, API_OUTPUT_UNITS_MAX, FLEET__HOST_QUESTION__HOST_QUESTION_SEARCH,
+                    output_json, read_request);
+}
+
+/* The jobs that have ended come first. So there is an answer with all output of some of them, even if they
+ * have run on more machines than one request may ask. */
+static void ask_finally(struct api_hosts *hosts)
+{
+    char **units = hosts->units.items;
+
+    for (size_t i = 0; i < hosts->units.count; i++)
+        if (has_ended(hosts->request, units[i])) {
+            char *const ended = units[i];
+
+            strlist_add(&hosts->ended, ended);
+            units[i] = units[hosts->ended.count - 1];
+            units[hosts->ended.count - 1] = ended;
+        }
+    hosts->search.sync = true;
+    api_hosts_ask_finally(hosts);
+}
+
+void api_output_ask(struct api_request *request)
+{
+    struct api_hosts *hosts = request->work;
+
+    if (one_has_ended(hosts)) {
+        ask_finally(hosts);
+        return;
+    }
+    api_hosts_follow(hosts, hosts->question.wait_ms);
+    if (hosts->follows && hosts->cursors.count == 0)
+        api_hosts_ask_later(hosts, FIRST_LINES_MS);
+    else
+        api_hosts_ask(hosts);
+}
+
+void api_output_check(struct api *api, const char *unit)
+{
+    struct api_hosts *hosts, *next;
+
+    DL_FOREACH_SAFE (api->following, hosts, next)
+        if (hosts->output && (unit[0] == '\0' || strlist_has(&hosts->units, unit)) && one_has_ended(hosts))
+            ask_finally(hosts);
+}

@@ -1,0 +1,287 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* GET /usage: for each machine, how much memory and CPU it has, what the units there reserve, and what they
+ * really use. All machines of a page are asked at once. One that does not answer is in the list, with the
+ * reason.
+ *
+ * Answers of hosts are not trusted: only numbers are taken from them. */
+#include <config.h>
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/api/labels.h"
+#include "fleetd/api/machines/machines.h"
+#include "fleetd/api/routes.h"
+#include "fleetd/http/json.h"
+#include "protocol/limits.h"
+
+#define ASK_MS     1000u /* The timeout for a host's answer: "fleetctl top" asks every few seconds. */
+#define ANSWER_MAX (FRAME_MAX / 4 * 3)
+
+struct asked {
+    struct usage *usage;
+    char machine_id[MACHINE_ID_SIZE];
+    uint64_t id;    /* Of the open question; 0: there is none. */
+    json_t *answer; /* NULL: none. */
+    char *error;    /* Why there is no answer; NULL: none is missing. */
+
+    /* While the answer is made. */
+    uint64_t installed, reserved_memory, used_memory, reserved_cpu, used_cpu, tasks;
+    json_t *units;
+};
+
+struct usage {
+    struct api_request *request;
+    struct selector selector; /* Chooses the units in the answer. The sums are about all. */
+    struct api_page page;
+    bool more;           /* Other machines follow on the next page. */
+    struct asked *asked; /* Sorted by machine id. */
+    size_t count, pending;
+    bool asking; /* Questions are being sent: answers wait for the last one. */
+};
+
+static void usage_free(void *data)
+{
+    struct usage *usage = data;
+    struct api *api = usage->request->api;
+
+    for (size_t i = 0; i < usage->count; i++) {
+        if (usage->asked[i].id != 0)
+            api->backend.ask_cancel(usage->asked[i].id, api->data);
+        json_decref(usage->asked[i].answer);
+        json_decref(usage->asked[i].units);
+        free(usage->asked[i].error);
+    }
+    free(usage->asked);
+    json_decref(usage->page.items);
+    selector_done(&usage->selector);
+    free(usage);
+}
+
+/* ---- units ---- */
+
+/* Reads a number of a host's answer. */
+static bool read_count(const json_t *from, const char *key, uint64_t *ret)
+{
+    const json_t *value = json_object_get(from, key);
+
+    if (!json_is_integer(value) || json_integer_value(value) < 0)
+        return false;
+    *ret = (uint64_t)json_integer_value(value);
+    return true;
+}
+
+/* Copies a number from a host's answer, and returns it; 0: there is none. */
+static uint64_t copy_count(const json_t *from, json_t *to, const char *key)
+{
+    uint64_t count = 0;
+
+    if (read_count(from, key, &count))
+        http_json_set_count(to, key, count);
+    return count;
+}
+
+/* 'unit' NULL: the cluster does not have it there any more. 'measured' NULL: it has no processes. */
+static void add_unit(struct asked *asked, const char *name, const struct registry_unit *unit,
+                     const json_t *measured)
+{
+    const struct reservation *reservation = unit != NULL ? &unit->requirements->reservation : NULL;
+    const uint64_t memory = unit != NULL ? reservation_memory(reservation, asked->installed) : 0;
+    json_t *json;
+
+    if (measured == NULL && memory == 0 && (unit == NULL || reservation->cpu == 0))
+        return;
+    json = json_object();
+    json_object_set_new(json, "name", http_json_text(name));
+    if (unit != NULL) {
+        http_json_set_count(json, "reservedMemory", memory);
+        http_json_set_count(json, "reservedCpuPercent", reservation->cpu);
+        asked->reserved_memory += memory;
+        asked->reserved_cpu += reservation->cpu;
+    }
+    asked->used_memory += copy_count(measured, json, "usedMemory");
+    asked->used_cpu += copy_count(measured, json, "usedCpuPercent");
+    asked->tasks += copy_count(measured, json, "tasks");
+    copy_count(measured, json, "peakMemory");
+    copy_count(measured, json, "cpuUsec");
+    if (api_labels_fit(&asked->usage->selector, unit))
+        json_array_append(asked->units, json);
+    json_decref(json);
+}
+
+static void add_placed(struct asked *asked, const struct registry_unit *unit)
+{
+    json_t *measured = json_object_get(asked->answer, "units");
+
+    add_unit(asked, unit->name, unit, json_object_get(measured, unit->name));
+    json_object_del(measured, unit->name);
+}
+
+static int compare_id(const void *id, const void *asked)
+{
+    return strcmp(id, ((const struct asked *)asked)->machine_id);
+}
+
+/* One pass over all units is enough for all machines. */
+static void add_units(struct usage *usage)
+{
+    const struct scheduler *scheduler = api_scheduler(usage->request);
+    size_t count;
+    const struct registry_unit *const *units = registry_units(api_registry(usage->request), &count);
+
+    for (size_t i = 0; i < count && usage->count > 0; i++) {
+        struct asked *asked;
+
+        if (units[i]->desired == UNIT_STATE_INACTIVE)
+            continue;
+        for (size_t j = 0; j < usage->count && units[i]->requirements->global; j++)
+            if (scheduler_machine_wants(scheduler, usage->asked[j].machine_id, units[i]))
+                add_placed(&usage->asked[j], units[i]);
+        asked = bsearch(units[i]->target, usage->asked, usage->count, sizeof *usage->asked, compare_id);
+        if (asked != NULL)
+            add_placed(asked, units[i]);
+    }
+}
+
+/* Adds what else the host has of the cluster's units: it is about to stop them. */
+static void add_leaving(struct asked *asked)
+{
+    const char *name;
+    json_t *measured;
+
+    json_object_foreach (json_object_get(asked->answer, "units"), name, measured)
+        add_unit(asked, name, NULL, measured);
+}
+
+/* ---- machines ---- */
+
+static json_t *machine_json(const struct usage *usage, struct asked *asked)
+{
+    const struct registry_machine *machine =
+        registry_machine(api_registry(usage->request), asked->machine_id);
+    const struct machine_capacity capacity =
+        scheduler_capacity(api_scheduler(usage->request), asked->machine_id);
+    uint64_t memory = 0, tasks = 0, cpu = 0; /* Of everything else there. */
+    json_t *json = json_object();
+
+    http_json_set_text(json, "machineID", asked->machine_id);
+    http_json_set_text(json, "hostname", machine != NULL ? machine->hostname : "");
+    http_json_set_text(json, "error", asked->error != NULL ? asked->error : "");
+    api_machine_add_capacity(json, &capacity);
+    http_json_set_count(json, "reservedMemory", asked->reserved_memory);
+    http_json_set_count(json, "reservedCpuPercent", asked->reserved_cpu);
+    if (asked->answer != NULL) {
+        read_count(asked->answer, "otherMemory", &memory);
+        read_count(asked->answer, "otherTasks", &tasks);
+        http_json_set_count(json, "usedMemory", asked->used_memory + memory);
+        http_json_set_count(json, "tasks", asked->tasks + tasks);
+        if (read_count(asked->answer, "otherCpuPercent", &cpu))
+            http_json_set_count(json, "usedCpuPercent", asked->used_cpu + cpu);
+    }
+    http_json_set_array(json, "units", TAKE_PTR(asked->units));
+    return json;
+}
+
+static void usage_answer(struct usage *usage)
+{
+    struct api_request *request = usage->request;
+    json_t *json;
+
+    for (size_t i = 0; i < usage->count; i++) {
+        usage->asked[i].installed =
+            scheduler_capacity(api_scheduler(request), usage->asked[i].machine_id).installed;
+        usage->asked[i].units = json_array();
+    }
+    add_units(usage);
+    for (size_t i = 0; i < usage->count; i++) {
+        add_leaving(&usage->asked[i]);
+        if (api_page_wants(&usage->page, usage->asked[i].machine_id))
+            api_page_add(&usage->page, machine_json(usage, &usage->asked[i]));
+    }
+    usage->page.full = usage->page.full || usage->more;
+    json = api_page_end(&usage->page, "machines");
+    usage->page.items = NULL;
+    if (http_json_size(json) > ANSWER_MAX) {
+        json_decref(json);
+        api_answer_error(request, 413, "a machine has too many units for one answer");
+        return;
+    }
+    api_answer_json(request, json);
+}
+
+/* ---- questions ---- */
+
+static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
+{
+    struct asked *asked = data;
+    struct usage *usage = asked->usage;
+
+    asked->id = 0;
+    usage->pending--;
+    if (reply != NULL && reply->json.len <= UNIT_ANSWER_MAX)
+        asked->answer = json_loadb((const char *)reply->json.data, reply->json.len, 0, NULL);
+    if (reply == NULL || !json_is_object(asked->answer)) {
+        json_decref(TAKE_PTR(asked->answer));
+        asked->error = xstrdup(reply == NULL ? why : "its answer makes no sense");
+    }
+    if (!usage->asking && usage->pending == 0)
+        usage_answer(usage);
+}
+
+static void ask(struct asked *asked)
+{
+    struct api_request *request = asked->usage->request;
+    const struct api *api = request->api;
+    Fleet__HostRequest question = FLEET__HOST_REQUEST__INIT;
+    struct err err = {0};
+
+    asked->error = api_machine_silence(request, asked->machine_id);
+    if (asked->error != NULL)
+        return;
+    question.question = FLEET__HOST_QUESTION__HOST_QUESTION_USAGE;
+    asked->id = api->backend.ask(asked->machine_id, &question, ASK_MS, on_reply, asked, &err, api->data);
+    if (asked->id != 0)
+        asked->usage->pending++;
+    else
+        asked->error = xstrdup(err_text(&err, -EIO));
+}
+
+/* Chooses the machines of the page. */
+static void choose(struct usage *usage)
+{
+    size_t count;
+    const struct registry_machine *const *machines = registry_machines(api_registry(usage->request), &count);
+    struct api_page page = usage->page;
+
+    usage->asked = xcalloc(count, sizeof *usage->asked);
+    for (size_t i = 0; i < count; i++) {
+        if (!api_page_wants(&page, machines[i]->id))
+            continue;
+        page.count++;
+        usage->asked[usage->count].usage = usage;
+        memcpy(usage->asked[usage->count++].machine_id, machines[i]->id, MACHINE_ID_SIZE);
+    }
+    usage->more = page.full;
+}
+
+void api_usage_get(struct api_request *request)
+{
+    struct usage *usage = NEW0(struct usage);
+
+    usage->request = request;
+    request->work = usage;
+    request->work_free = usage_free;
+    if (api_labels_read(request, &usage->selector) < 0 || api_request_page(request, &usage->page) < 0)
+        return;
+    choose(usage);
+    usage->page.first = 0; /* The list to come has only these machines. */
+    usage->asking = true;
+    for (size_t i = 0; i < usage->count; i++)
+        ask(&usage->asked[i]);
+    usage->asking = false;
+    if (usage->pending == 0)
+        usage_answer(usage);
+}

@@ -1,0 +1,170 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/api/units/apply.h"
+
+#include <errno.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/str.h"
+#include "fleetd/scheduler/placement/machine_facts.h"
+#include "raftstore/registry/replicas.h"
+
+const char *apply_action_word(enum apply_action action)
+{
+    static const char *const words[APPLY_ACTION_COUNT] = {
+        [APPLY_NOTHING] = "unchanged",
+        [APPLY_CREATE] = "created",
+        [APPLY_START] = "started",
+        [APPLY_CHANGE] = "changed",
+    };
+
+    return words[action];
+}
+
+/* Whether systemd finds nothing new in the content. */
+static bool is_same_to_systemd(const struct registry_unit *before, const char *text, size_t size)
+{
+    const struct registry_content *content = registry_wanted_content(before);
+    _cleanup_(unit_file_freep) struct unit_file *old = NULL, *new = NULL;
+
+    return unit_file_parse(content->text, content->text_size, &old, NULL) >= 0 &&
+           unit_file_parse(text, size, &new, NULL) >= 0 && requirements_only_differ(old, new);
+}
+
+enum apply_action apply_compare(const struct registry_unit *before, const char *text, size_t size,
+                                const char *hash, bool job, Fleet__DesiredState *desired)
+{
+    const bool same = before != NULL && streq(registry_wanted_content(before)->hash, hash),
+               runs_again = before != NULL && !same && !(job && is_same_to_systemd(before, text, size));
+    const enum unit_state state = before != NULL ? registry_wanted_state(before) : UNIT_STATE_INACTIVE;
+
+    if (before == NULL)
+        return APPLY_CREATE;
+    /* With new content a job runs again, also the replicas that have finished. */
+    if ((state != UNIT_STATE_INACTIVE && (same || !job || state != UNIT_STATE_LAUNCHED)) ||
+        (!runs_again && before->runs.finished != RUN_NONE))
+        *desired = FLEET__DESIRED_STATE__DESIRED_UNCHANGED;
+    if (!same)
+        return APPLY_CHANGE;
+    return state == UNIT_STATE_INACTIVE && *desired > FLEET__DESIRED_STATE__DESIRED_INACTIVE ? APPLY_START
+                                                                                             : APPLY_NOTHING;
+}
+
+/* Whether systemd has skipped an instance that is to run on. A global unit may choose its machines so. */
+static bool is_skipped(const struct registry_unit *instance, const struct scheduler_status *status)
+{
+    return status->skipped.count > 0 && !instance->requirements->global && !instance->requirements->job.ends;
+}
+
+bool apply_is_healthy(const struct registry *registry, const struct scheduler *scheduler,
+                      const struct registry_unit *unit)
+{
+    const struct registry_unit *instance;
+
+    for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++) {
+        _cleanup_(scheduler_status_freep) struct scheduler_status *status =
+            scheduler_status_new(scheduler, instance->name);
+
+        if ((status->outcome != OUTCOME_ACTIVE && status->outcome != OUTCOME_FINISHED) ||
+            is_skipped(instance, status))
+            return false;
+    }
+    return registry_rollout_instance(registry, unit, 0) != NULL;
+}
+
+char *apply_failure(const struct registry *registry, const struct scheduler *scheduler,
+                    const struct registry_unit *unit, char **waiting)
+{
+    const struct registry_unit *instance;
+
+    for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++) {
+        _cleanup_(scheduler_status_freep) struct scheduler_status *status =
+            scheduler_status_new(scheduler, instance->name);
+
+        if (instance->desired == UNIT_STATE_LOADED)
+            continue;
+        if (status->outcome == OUTCOME_FAILED)
+            return xasprintf("%s has failed: %s", instance->name, status->reason);
+        if (status->outcome == OUTCOME_UNPLACED && !instance->requirements->global)
+            return xasprintf("%s has no machine: %s", instance->name, status->reason);
+        if (status->outcome == OUTCOME_WAITING && *waiting == NULL)
+            *waiting = xasprintf("%s has not settled: %s", instance->name, status->reason);
+        if (is_skipped(instance, status))
+            return xasprintf("%s does not run: %s", instance->name, status->reason);
+    }
+    return NULL;
+}
+
+unsigned apply_replicas(const struct registry_unit *unit, const struct requirements *requirements)
+{
+    if (unit == NULL || (requirements->has_replicas && unit->replicas.file != requirements->replicas + 1))
+        return requirements->replicas;
+    return registry_replicas_goal(unit);
+}
+
+int apply_check_order(const struct registry *registry, const char *name,
+                      const struct requirements *requirements, unsigned replicas, struct err *err)
+{
+    _cleanup_(freep) char *replica = registry_replica_name(name, 1);
+    const bool apart = placement_keeps_apart(&requirements->placement) ||
+                       requirements_glob_any(&requirements->conflicts, replica);
+    size_t machines;
+
+    registry_machines(registry, &machines);
+    if (!requirements->update.start_first || !apart || replicas < machines)
+        return 0;
+    return err_set(
+        err, -EINVAL,
+        "UpdateOrder=start-first needs a machine without a replica, but there are %u replicas, each on a "
+        "machine of its own, and %zu machines; use UpdateOrder=stop-first, or fewer replicas",
+        replicas, machines);
+}
+
+int apply_check_version(const struct registry_unit *unit, uint64_t version, struct err *err)
+{
+    const struct registry_revision *newest = unit != NULL ? registry_newest_revision(unit) : NULL;
+
+    if (newest == NULL || newest->since <= version)
+        return 0;
+    return err_set(
+        err, -ESTALE,
+        "%s%sit was changed since (revision %u); compare with \"fleetctl diff\", then repeat --dry-run",
+        newest->user, newest->user[0] != '\0' ? ": " : "", newest->number);
+}
+
+static int check_instance(const struct plan_facts *facts, const struct registry_unit *instance,
+                          const struct unit_file *file, struct err *err)
+{
+    _cleanup_(requirements_freep) struct requirements *after = requirements_new(file, instance->name);
+    _cleanup_(freep) char *unmet = plan_unmet_option(facts, after), *before = NULL;
+
+    if (unmet == NULL)
+        return 0;
+    before = plan_unmet_option(facts, instance->requirements);
+    if (before != NULL)
+        return 0;
+    return err_set(err, -EINVAL, "%s would be stopped, because no machine has %s", instance->name, unmet);
+}
+
+int apply_check_machines(const struct registry *registry, const struct registry_unit *unit, const char *text,
+                         size_t text_size, struct err *err)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    _cleanup_(freep) struct plan_machine *machines = NULL;
+    _cleanup_(freep) struct plan_label *labels = NULL;
+    const struct registry_unit *instance;
+    struct plan_facts facts = {0};
+    int r = unit_file_parse(text, text_size, &file, err);
+
+    if (r < 0)
+        return r;
+    facts.machines = machines = machine_facts_new(registry, &labels, &facts.machine_count);
+    for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++) {
+        r = instance->desired == UNIT_STATE_LAUNCHED ? check_instance(&facts, instance, file, err) : 0;
+        if (r < 0)
+            return r;
+    }
+    return 0;
+}

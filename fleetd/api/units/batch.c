@@ -1,0 +1,252 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* POST /units: changes many units in one command. The first error refuses the request, and names its unit. */
+#include <config.h>
+
+#include "fleetd/api/units/batch.h"
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/api/routes.h"
+#include "fleetd/http/json.h"
+#include "raftstore/registry/replicas.h"
+
+/* ---- answering ---- */
+
+static const char *state_word(const struct item *item, const struct registry_unit *unit)
+{
+    switch (item->desired) {
+    case FLEET__DESIRED_STATE__DESIRED_LOADED: return unit_state_to_string(UNIT_STATE_LOADED);
+    case FLEET__DESIRED_STATE__DESIRED_LAUNCHED: return unit_state_to_string(UNIT_STATE_LAUNCHED);
+    case FLEET__DESIRED_STATE__DESIRED_INACTIVE: return unit_state_to_string(UNIT_STATE_INACTIVE);
+    default: return unit_state_to_string(unit != NULL ? registry_wanted_state(unit) : UNIT_STATE_INACTIVE);
+    }
+}
+
+/* The number of replicas in the unit file, and the number that the cluster keeps. */
+static void set_replicas(json_t *json, const struct item *item, const struct registry_unit *unit)
+{
+    const struct requirements *requirements = item->requirements;
+
+    if (!item->apply || requirements == NULL || !requirements->has_replicas)
+        return;
+    http_json_set_count(json, "fileReplicas", requirements->replicas);
+    http_json_set_count(json, "replicas", apply_replicas(unit, requirements));
+    if (item->replicas_before > 0)
+        http_json_set_count(json, "replicasBefore", item->replicas_before);
+}
+
+static json_t *item_json(const struct batch *batch, const struct item *item, bool repeated)
+{
+    const struct registry_unit *unit = registry_unit(batch->registry, item->name);
+    const struct registry_revision *rollout = unit != NULL ? registry_rollout(unit) : NULL;
+    json_t *json = json_object();
+
+    http_json_set_text(json, "name", item->name);
+    if (item->destroy) {
+        json_object_set_new(json, "destroyed", json_true());
+        return json;
+    }
+    if (item->text.text != NULL)
+        http_json_set_text(json, "hash", item->text.hash);
+    else if (unit != NULL)
+        http_json_set_text(json, "hash", unit->content->hash);
+    http_json_set_text(json, "desiredState", state_word(item, unit));
+    if (unit != NULL)
+        http_json_set_count(json, "generation", unit->generation);
+    if (!repeated) /* For a repeated request this is unknown. */
+        json_object_set_new(json, "created", json_boolean(item->created));
+    if (item->apply && !repeated)
+        http_json_set_text(json, "action", apply_action_word(item->action));
+    if (item->failure != NULL)
+        http_json_set_text(json, "failure", item->failure);
+    if (item->waiting != NULL)
+        http_json_set_text(json, "waiting", item->waiting);
+    set_replicas(json, item, unit);
+    /* A restart at once has no part in the rollout that the unit may have. */
+    if (rollout != NULL && (item->apply || (item->restart && rollout->restart > 0 && !batch->at_once)))
+        http_json_set_count(json, "revision", rollout->number);
+    if (rollout != NULL && item->restart && batch->at_once && rollout->state == ROLLOUT_PAUSED)
+        http_json_set_count(json, "pausedRevision", rollout->number);
+    return json;
+}
+
+static void answer_units(struct api_request *request, const struct batch *batch, uint64_t version,
+                         bool repeated)
+{
+    json_t *json = json_object(), *units = json_array();
+
+    for (size_t i = 0; i < batch->count; i++)
+        json_array_append_new(units, item_json(batch, &batch->items[i], repeated));
+    for (size_t i = 0; i < batch->pruned.count; i++)
+        json_array_append_new(units, json_pack("{s:s, s:b}", "name", batch->pruned.items[i], "destroyed", 1));
+    http_json_set_count(json, "version", version);
+    http_json_set_array(json, "units", units);
+    api_answer_json(request, json);
+}
+
+static void batch_applied(struct api_request *request, const struct registry_result *result)
+{
+    if (result->status == 0)
+        answer_units(request, request->work, result->version, false);
+    else
+        api_answer_refused(request, result);
+}
+
+/* ---- proposing ---- */
+
+/* A new text or a restart reaches the instances by a rollout. */
+static void fill_rollout(const struct batch *batch, const struct item *item, Fleet__UnitChange *change)
+{
+    change->roll = true;
+    change->at_once = batch->at_once;
+    change->canary = batch_requirements(item)->update.canary > 0;
+    change->was_healthy =
+        item->before != NULL && apply_is_healthy(batch->registry, batch->scheduler, item->before);
+}
+
+static void fill_change(const struct batch *batch, const struct item *item, Fleet__UnitChange *change)
+{
+    fleet__unit_change__init(change);
+    change->name = (char *)item->name;
+    change->destroy = item->destroy;
+    change->restart = item->restart;
+    change->again = item->again;
+    change->set = item->set;
+    change->desired = item->desired;
+    change->if_absent = item->if_absent;
+    change->if_hash = (char *)item->if_hash;
+    change->scale = item->replicas != UINT64_MAX;
+    change->replicas = change->scale ? (uint32_t)item->replicas : 0;
+    change->has_text = item->text.text != NULL;
+    if (change->has_text)
+        change->text = (ProtobufCBinaryData){.len = item->text.size, .data = (uint8_t *)item->text.text};
+    if (!item->destroy)
+        api_change_describe(batch->registry, batch_requirements(item), change);
+}
+
+/* Adds a change before the one that makes the unit loaded. A unit that is loaded already would not change;
+ * this gives it a new generation, for which its hosts stop it once. All versions apply these two changes
+ * alike. */
+static void fill_stop(const struct item *item, Fleet__UnitChange *first)
+{
+    fleet__unit_change__init(first);
+    first->name = (char *)item->name;
+    first->restart = true;
+}
+
+/* Adds a change before that of a unit that becomes global (api_change_becomes_global()). */
+static void fill_release(struct item *item, Fleet__UnitChange *release)
+{
+    fleet__unit_change__init(release);
+    release->name = (char *)item->name;
+    release->desired = FLEET__DESIRED_STATE__DESIRED_INACTIVE;
+    if (item->desired == FLEET__DESIRED_STATE__DESIRED_UNCHANGED)
+        item->desired = item->before->desired == UNIT_STATE_LOADED ? FLEET__DESIRED_STATE__DESIRED_LOADED
+                                                                   : FLEET__DESIRED_STATE__DESIRED_LAUNCHED;
+}
+
+/* The unit stays as it is, but belongs to its folder from now on. */
+static bool fill_set(const struct item *item, Fleet__UnitChange *change)
+{
+    if (item->set == 0 || item->before == NULL || item->before->set == item->set)
+        return false;
+    fleet__unit_change__init(change);
+    change->name = (char *)item->name;
+    change->set = item->set;
+    return true;
+}
+
+static void batch_propose(struct batch *batch, struct api_request *request)
+{
+    const size_t most = 2 * batch->count + batch->pruned.count;
+    _cleanup_(freep) Fleet__UnitChange *changes = xcalloc(most, sizeof *changes);
+    _cleanup_(freep) Fleet__UnitChange **list = xcalloc(most, sizeof *list);
+    Fleet__ChangeUnits body = FLEET__CHANGE_UNITS__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    size_t count = 0;
+
+    for (size_t i = 0; i < batch->count; i++) {
+        struct item *item = &batch->items[i];
+
+        if (item->apply && item->action == APPLY_NOTHING) {
+            count += fill_set(item, &changes[count]);
+            continue;
+        }
+        if (api_change_becomes_global(item->before, item->requirements))
+            fill_release(item, &changes[count++]);
+        if (item->stop)
+            fill_stop(item, &changes[count++]);
+        fill_change(batch, item, &changes[count++]);
+        if (batch_rolls(batch, item))
+            fill_rollout(batch, item, &changes[count - 1]);
+        item->before = NULL;
+    }
+    for (size_t i = 0; i < batch->pruned.count; i++) {
+        fleet__unit_change__init(&changes[count]);
+        changes[count].name = batch->pruned.items[i];
+        changes[count++].destroy = true;
+    }
+    if (count == 0) {
+        answer_units(request, batch, registry_version(batch->registry), false);
+        return;
+    }
+    for (size_t i = 0; i < count; i++)
+        list[i] = &changes[i];
+    body.n_changes = count;
+    body.changes = list;
+    if (registry_level(batch->registry) >= FEATURE_LEVEL_ROLLOUTS)
+        body.message = (char *)batch->message;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_UNITS;
+    command.change_units = &body;
+    api_propose(request, &command, batch_applied);
+}
+
+static void answer_repeated(struct batch *batch, struct api_request *request,
+                            const struct registry_result *earlier)
+{
+    if (earlier->status == 0)
+        answer_units(request, batch, earlier->version, true);
+    else
+        api_answer_refused(request, earlier);
+}
+
+static bool take_turn(const struct batch *batch, struct api_request *request,
+                      const Fleet__ApiRequest *message)
+{
+    struct strlist units = {0};
+    bool ret;
+
+    for (size_t i = 0; i < batch->count; i++)
+        strlist_add(&units, batch->items[i].name);
+    ret = api_request_take_turn(request, message, &units);
+    strlist_done(&units);
+    return ret;
+}
+
+void api_units_post(struct api_request *request, const Fleet__ApiRequest *message)
+{
+    const struct registry_result *earlier = api_earlier(request);
+    struct batch *batch = NEW0(struct batch);
+    struct err err = {0};
+    int r;
+
+    request->work = batch;
+    request->work_free = batch_free;
+    batch->registry = api_registry(request);
+    batch->scheduler = api_scheduler(request);
+    r = batch_read(batch, message, &err);
+    if (r >= 0 && earlier != NULL) {
+        answer_repeated(batch, request, earlier);
+        return;
+    }
+    if (r >= 0 && !batch->dry_run && !take_turn(batch, request, message))
+        return;
+    if (r >= 0)
+        r = batch_check(batch, &err);
+    if (r < 0)
+        api_answer_failure(request, r, &err);
+    else if (batch->dry_run)
+        answer_units(request, batch, registry_version(batch->registry), false);
+    else
+        batch_propose(batch, request);
+}

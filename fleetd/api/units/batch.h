@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The changes of one POST /units, from the body to the command. Internal to batch.c, which sends them,
+ * batch_check.c, which reads and checks them, batch_folders.c and batch_places.c. */
+#pragma once
+
+#include <jansson.h>
+#include <uthash.h>
+
+#include "fleetd/api/request.h"
+#include "fleetd/api/units/apply.h"
+#include "fleetd/api/units/rules.h"
+#include "units/requirements.h"
+
+struct item {
+    const char *name, *state, *if_hash; /* Borrowed from the body. */
+    const json_t *options;
+    bool destroy, if_absent, restart, again, stop, apply;
+    enum apply_action action;           /* Of an item with 'apply'. */
+    uint64_t folder;                    /* The file is in this one of 'folders'; UINT64_MAX: in none. */
+    uint64_t set;                       /* Of the units of that folder; 0: no change. */
+    uint64_t replicas;                  /* Of a template, from now on; UINT64_MAX: not given. */
+    unsigned replicas_before;           /* With 'apply': how many it had; 0: none. */
+    const struct registry_unit *before; /* Borrowed; valid until the change is proposed. */
+    bool created;
+    char *failure; /* With 'apply': why an unchanged unit does not run; NULL: it has not failed. */
+    char *waiting; /* With 'apply': what an unchanged unit waits for; NULL: nothing. */
+    Fleet__DesiredState desired;
+    struct api_text text;              /* With a NULL text the content stays. */
+    struct requirements *requirements; /* Of 'text'. */
+    UT_hash_handle hh;
+};
+
+struct batch {
+    const struct registry *registry;
+    const struct scheduler *scheduler; /* Valid until the change is proposed. */
+    json_t *body;
+    struct item *items;
+    size_t count;
+    struct item *by_name;
+    const json_t *folders; /* Their names. Borrowed from the body. */
+    const json_t *origins; /* Their computers and paths; may be NULL. Borrowed from the body. */
+    bool dry_run, at_once, prune;
+    struct strlist pruned; /* Units that are destroyed because their folder has them no more. */
+    const char *message;   /* For the history. Borrowed from the body. */
+    uint64_t if_version;   /* Refused if the history of a unit has gone on since; UINT64_MAX: not given. */
+};
+
+void batch_free(void *batch);
+
+/* Both fail with a negative errno and a text. */
+int batch_read(struct batch *batch, const Fleet__ApiRequest *message, struct err *err);
+/* Checks each item, in the order of the request, against the registry as the whole request will leave it. */
+int batch_check(struct batch *batch, struct err *err);
+
+/* Says which set the units of each folder belong to, and with 'prune' which units are destroyed. */
+int batch_assign_folders(struct batch *batch, struct err *err);
+
+/* Refuses new content with which a launched instance would fit on no machine. -EINVAL. */
+int batch_check_places(const struct batch *batch, struct err *err);
+
+/* The requirements that the unit will have after this request; NULL: it will not exist. */
+const struct requirements *batch_requirements(const struct item *item);
+
+/* Whether a rollout brings the change to the instances. New content of a job applies at once. */
+bool batch_rolls(const struct batch *batch, const struct item *item);
+/* Whether the item is a restart that follows the unit's Update* options. */
+bool batch_restarts_in_steps(const struct batch *batch, const struct item *item);

@@ -1,0 +1,425 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/api/units/batch.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/http/json.h"
+#include "protocol/limits.h"
+#include "raftstore/registry/replicas.h"
+#include "units/name.h"
+
+void batch_free(void *data)
+{
+    struct batch *batch = data;
+
+    HASH_CLEAR(hh, batch->by_name);
+    for (size_t i = 0; i < batch->count; i++) {
+        free(batch->items[i].failure);
+        free(batch->items[i].waiting);
+        api_text_done(&batch->items[i].text);
+        requirements_free(batch->items[i].requirements);
+    }
+    free(batch->items);
+    strlist_done(&batch->pruned);
+    json_decref(batch->body);
+    free(batch);
+}
+
+/* ---- reading ---- */
+
+static int read_item(const json_t *json, struct item *item, struct err *err)
+{
+    int r;
+
+    if (!json_is_object(json))
+        return err_set(err, -EINVAL, "a unit must be an object");
+    r = http_json_get_string(json, "name", &item->name, err);
+    if (r >= 0)
+        r = http_json_get_string(json, "desiredState", &item->state, err);
+    if (r >= 0)
+        r = http_json_get_string(json, "ifHash", &item->if_hash, err);
+    if (r >= 0)
+        r = http_json_get_array(json, "options", &item->options, err);
+    if (r >= 0)
+        r = http_json_get_bool(json, "destroy", &item->destroy, err);
+    if (r >= 0)
+        r = http_json_get_bool(json, "ifAbsent", &item->if_absent, err);
+    if (r >= 0)
+        r = http_json_get_bool(json, "restart", &item->restart, err);
+    if (r >= 0)
+        r = http_json_get_bool(json, "again", &item->again, err);
+    if (r >= 0)
+        r = http_json_get_bool(json, "stop", &item->stop, err);
+    if (r >= 0)
+        r = http_json_get_bool(json, "apply", &item->apply, err);
+    if (r >= 0)
+        r = http_json_get_count(json, "folder", UINT64_MAX, &item->folder, err);
+    if (r >= 0)
+        r = http_json_get_count(json, "replicas", UINT64_MAX, &item->replicas, err);
+    return r;
+}
+
+static int read_items(struct batch *batch, const json_t *units, struct err *err)
+{
+    size_t count = json_array_size(units);
+
+    if (count == 0)
+        return err_set(err, -EINVAL, "no units are given");
+    if (count > CHANGES_PER_COMMAND_MAX)
+        return err_set(err, -E2BIG, "%zu units are given, the limit for one request is %u", count,
+                       CHANGES_PER_COMMAND_MAX);
+    batch->items = xcalloc(count, sizeof *batch->items);
+    for (; batch->count < count; batch->count++) {
+        struct item *item = &batch->items[batch->count], *twin;
+        int r = read_item(json_array_get(units, batch->count), item, err);
+
+        if (r < 0)
+            return err_prefix(err, r, "unable to decode body: unit %zu", batch->count + 1);
+        HASH_FIND_STR(batch->by_name, item->name, twin);
+        if (twin != NULL)
+            return err_set(err, -EINVAL, "unit %s: it is named twice", item->name);
+        HASH_ADD_KEYPTR(hh, batch->by_name, item->name, strlen(item->name), item);
+    }
+    return 0;
+}
+
+int batch_read(struct batch *batch, const Fleet__ApiRequest *message, struct err *err)
+{
+    const json_t *units;
+    int r = http_json_parse_object(message->body.data, message->body.len, &batch->body, err);
+
+    if (r >= 0)
+        r = http_json_get_bool(batch->body, "dryRun", &batch->dry_run, err);
+    if (r >= 0)
+        r = http_json_get_bool(batch->body, "allAtOnce", &batch->at_once, err);
+    if (r >= 0)
+        r = http_json_get_bool(batch->body, "prune", &batch->prune, err);
+    if (r >= 0)
+        r = http_json_get_string(batch->body, "message", &batch->message, err);
+    if (r >= 0)
+        r = http_json_get_count(batch->body, "ifVersion", UINT64_MAX, &batch->if_version, err);
+    if (r >= 0)
+        r = http_json_get_array(batch->body, "folders", &batch->folders, err);
+    if (r >= 0)
+        r = http_json_get_array(batch->body, "origins", &batch->origins, err);
+    if (r >= 0)
+        r = http_json_get_array(batch->body, "units", &units, err);
+    return r < 0 ? err_prefix(err, r, "unable to decode body") : read_items(batch, units, err);
+}
+
+/* ---- checking ---- */
+
+static int check_conditions(const struct item *item, struct err *err)
+{
+    if (item->if_absent && item->before != NULL)
+        return err_set(err, -EEXIST, "it exists already");
+    if (item->if_hash[0] != '\0' &&
+        (item->before == NULL || !streq(item->before->content->hash, item->if_hash)))
+        return err_set(err, -ESTALE, "it has other content meanwhile (hash %s)",
+                       item->before != NULL ? item->before->content->hash : "none");
+    return 0;
+}
+
+static int check_destroy(const struct batch *batch, const struct item *item, struct err *err)
+{
+    const struct registry_unit *template = registry_replica_template(batch->registry, item->name);
+    const struct item *template_item = NULL;
+
+    if (item->before == NULL)
+        return err_set(err, -ENOENT, "it does not exist");
+    if (template != NULL)
+        HASH_FIND_STR(batch->by_name, template->name, template_item);
+    if (template != NULL && (template_item == NULL || !template_item->destroy))
+        return api_change_check_replica(batch->registry, item->name, err);
+    if (item->state[0] != '\0' || json_array_size(item->options) > 0 || item->restart || item->stop ||
+        item->apply)
+        return err_set(err, -EINVAL, "it cannot be destroyed and changed at once");
+    return 0;
+}
+
+const struct requirements *batch_requirements(const struct item *item)
+{
+    if (item->requirements != NULL)
+        return item->requirements;
+    return item->before != NULL ? item->before->requirements : NULL;
+}
+
+bool batch_rolls(const struct batch *batch, const struct item *item)
+{
+    return (item->apply && !item->requirements->job.run_once) || batch_restarts_in_steps(batch, item);
+}
+
+bool batch_restarts_in_steps(const struct batch *batch, const struct item *item)
+{
+    const struct requirements *requirements = item->restart ? batch_requirements(item) : NULL;
+
+    return requirements != NULL && requirements->update.is_set && !requirements->job.run_once &&
+           !batch->at_once && registry_level(batch->registry) >= FEATURE_LEVEL_ROLLOUTS;
+}
+
+/* A restart in steps brings the newest content to all instances, and a paused rollout must not do that. */
+static int check_paused(const struct batch *batch, const struct item *item, struct err *err)
+{
+    const struct registry_revision *rollout = registry_rollout(item->before);
+
+    if (rollout == NULL || rollout->state != ROLLOUT_PAUSED || !batch_restarts_in_steps(batch, item))
+        return 0;
+    return err_set(err, -EINVAL,
+                   "the rollout of revision %u is paused. Go on with it (fleetctl resume), take it back "
+                   "(fleetctl rollback), or restart each instance with the content that it has (fleetctl "
+                   "restart --all-at-once)",
+                   rollout->number);
+}
+
+static int check_restart(const struct batch *batch, struct item *item, struct err *err)
+{
+    if (item->state[0] != '\0' || json_array_size(item->options) > 0)
+        return err_set(err, -EINVAL, "it cannot be restarted and changed at once");
+    if (item->before == NULL)
+        return err_set(err, -ENOENT, "it does not exist");
+    if (registry_wanted_state(item->before) == UNIT_STATE_INACTIVE)
+        return err_set(err, -EINVAL, "it is inactive: it cannot be restarted");
+    item->desired = FLEET__DESIRED_STATE__DESIRED_LAUNCHED;
+    return check_paused(batch, item, err);
+}
+
+/* Checks "stop". The item may also have the desired state "loaded", for leaders that do not know "stop". */
+static int check_stop(struct item *item, struct err *err)
+{
+    if (item->restart || json_array_size(item->options) > 0 ||
+        (item->state[0] != '\0' && !streq(item->state, unit_state_to_string(UNIT_STATE_LOADED))))
+        return err_set(err, -EINVAL, "it cannot be stopped and changed at once");
+    if (item->before == NULL)
+        return err_set(err, -ENOENT, "it does not exist");
+    if (registry_wanted_state(item->before) == UNIT_STATE_INACTIVE)
+        return err_set(err, -EINVAL, "it is inactive: it cannot be stopped");
+    item->desired = FLEET__DESIRED_STATE__DESIRED_LOADED;
+    return 0;
+}
+
+/* Returns the text that a template will have after this request, or NULL. */
+static const char *template_text(struct batch *batch, const char *name, size_t *ret_size)
+{
+    const struct registry_unit *stored = registry_unit(batch->registry, name);
+    struct item *item;
+
+    HASH_FIND_STR(batch->by_name, name, item);
+    if (item != NULL && item->destroy)
+        return NULL;
+    if (item != NULL && item->text.text != NULL) {
+        *ret_size = item->text.size;
+        return item->text.text;
+    }
+    if (stored == NULL)
+        return NULL;
+    *ret_size = stored->content->text_size;
+    return stored->content->text;
+}
+
+/* Gives an instance without options its template's text. */
+static int instantiate(struct batch *batch, struct item *item, struct err *err)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    _cleanup_(freep) char *template = unit_name_template(item->name);
+    const char *text;
+    size_t size;
+    int r;
+
+    if (template == NULL)
+        return err_set(err, -ENOENT, "it does not exist, and no options are given");
+    text = template_text(batch, template, &size);
+    if (text == NULL)
+        return err_set(err, -ENOENT, "it does not exist, and neither does its template %s", template);
+    r = unit_file_parse(text, size, &file, err);
+    if (r < 0)
+        return err_prefix(err, r, "template %s", template);
+    item->text.text = xmemdup(text, size);
+    item->text.size = size;
+    unit_hash(text, size, item->text.hash);
+    item->requirements = requirements_new(file, item->name);
+    return 0;
+}
+
+/* Checks only the item's own options. References to other units are checked when all items are read. */
+static int check_options(struct item *item, struct err *err)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    int r;
+
+    if (item->destroy || json_array_size(item->options) == 0)
+        return 0;
+    r = api_change_read_options(item->options, &file, err);
+    if (r < 0)
+        return r;
+    api_text_set(&item->text, file);
+    r = api_change_check_text(item->name, file, &item->text, err);
+    if (r >= 0)
+        item->requirements = requirements_new(file, item->name);
+    return r;
+}
+
+static int check_replicas(const struct item *item, struct err *err)
+{
+    if (item->replicas == UINT64_MAX)
+        return 0;
+    if (!unit_name_is_template(item->name))
+        return err_set(err, -EINVAL, "it is no template: only templates have replicas");
+    if (item->replicas > REPLICAS_MAX)
+        return err_set(err, -E2BIG, "a template has at most %d replicas", REPLICAS_MAX);
+    return 0;
+}
+
+/* Whether the template has a number of replicas, by its unit file or by a command. */
+static bool has_replicas(const struct item *item)
+{
+    const struct requirements *requirements = batch_requirements(item);
+
+    if (requirements != NULL && requirements->global)
+        return false;
+    return item->replicas != UINT64_MAX || (requirements != NULL && requirements->has_replicas) ||
+           (item->before != NULL &&
+            (item->before->replicas.scaled || item->before->replicas.desired != UNIT_STATE_INACTIVE));
+}
+
+/* How many units the request adds as replicas of this template. */
+static size_t added_replicas(const struct item *item)
+{
+    const struct registry_replicas *now = item->before != NULL ? &item->before->replicas : NULL;
+    size_t count = 0, have = now != NULL ? now->number_count : 0;
+
+    if (!unit_name_is_template(item->name) ||
+        (item->desired <= FLEET__DESIRED_STATE__DESIRED_INACTIVE && have == 0))
+        return 0;
+    if (item->replicas != UINT64_MAX)
+        count = item->replicas;
+    else if (batch_requirements(item) != NULL)
+        count = apply_replicas(item->before, batch_requirements(item));
+    return count > have ? count - have : 0;
+}
+
+static int check_apply(const struct batch *batch, struct item *item, struct err *err)
+{
+    int r;
+
+    if (item->text.text == NULL)
+        return err_set(err, -EINVAL, "\"apply\" needs options");
+    if (unit_name_is_template(item->name)) {
+        r = apply_check_order(batch->registry, item->name, item->requirements,
+                              apply_replicas(item->before, item->requirements), err);
+        if (r < 0)
+            return r;
+    }
+    item->replicas_before = item->before != NULL ? registry_replicas_goal(item->before) : 0;
+    item->action = apply_compare(item->before, item->text.text, item->text.size, item->text.hash,
+                                 item->requirements->job.run_once, &item->desired);
+    if (item->action == APPLY_NOTHING) {
+        item->failure = apply_failure(batch->registry, batch->scheduler, item->before, &item->waiting);
+        return 0;
+    }
+    r = apply_check_version(item->before, batch->if_version, err);
+    if (r >= 0 && item->action == APPLY_CHANGE)
+        r = apply_check_machines(batch->registry, item->before, item->text.text, item->text.size, err);
+    return r;
+}
+
+static int check_item(struct batch *batch, struct item *item, struct err *err)
+{
+    int r;
+
+    item->before = registry_unit(batch->registry, item->name);
+    if (item->destroy)
+        r = check_destroy(batch, item, err);
+    else
+        r = api_change_check_name(batch->registry, item->name, err);
+    if (r >= 0)
+        r = check_conditions(item, err);
+    if (r < 0 || item->destroy)
+        return r;
+    if (item->stop)
+        return check_stop(item, err);
+    if (item->restart)
+        return check_restart(batch, item, err);
+    r = check_replicas(item, err);
+    if (r >= 0)
+        r = api_change_check_template(item->before, item->requirements, err);
+    if (r >= 0)
+        r = api_change_check_state(item->name, has_replicas(item), item->state, &item->desired, err);
+    if (r < 0)
+        return r;
+    if (item->again && item->desired != FLEET__DESIRED_STATE__DESIRED_LAUNCHED)
+        return err_set(err, -EINVAL, "\"again\" goes with the desired state launched");
+    item->created = item->before == NULL;
+    if (item->apply)
+        return check_apply(batch, item, err);
+    if (item->created && item->text.text == NULL)
+        return instantiate(batch, item, err);
+    return 0;
+}
+
+static const struct strlist *peers_of(const char *name, void *data)
+{
+    struct batch *batch = data;
+    const struct registry_unit *unit = registry_unit(batch->registry, name);
+    struct item *item;
+
+    HASH_FIND_STR(batch->by_name, name, item);
+    if (item != NULL && item->destroy)
+        return NULL;
+    if (item != NULL && item->requirements != NULL)
+        return &item->requirements->machine_of;
+    return unit != NULL ? &unit->requirements->machine_of : NULL;
+}
+
+static int check_peers(struct batch *batch, struct item *item, struct err *err)
+{
+    if (item->requirements == NULL || item->requirements->machine_of.count == 0 ||
+        unit_name_is_template(item->name))
+        return 0;
+    return api_cycle_check("MachineOf", item->name, peers_of, batch, err);
+}
+
+static int check_needs(const struct batch *batch, struct err *err)
+{
+    _cleanup_(freep) struct api_unit_after *after = xcalloc(batch->count, sizeof *after);
+
+    for (size_t i = 0; i < batch->count; i++)
+        after[i] = (struct api_unit_after){
+            batch->items[i].name, batch->items[i].destroy ? NULL : batch_requirements(&batch->items[i])};
+    return api_needs_check(batch->registry, after, batch->count, err);
+}
+
+int batch_check(struct batch *batch, struct err *err)
+{
+    size_t created = 0, destroyed = 0;
+    int r;
+
+    for (size_t i = 0; i < batch->count; i++) {
+        r = check_options(&batch->items[i], err);
+        if (r < 0)
+            return err_prefix(err, r, "unit %s", batch->items[i].name);
+    }
+    for (size_t i = 0; i < batch->count; i++) {
+        r = check_item(batch, &batch->items[i], err);
+        if (r < 0)
+            return err_prefix(err, r, "unit %s", batch->items[i].name);
+        created += batch->items[i].created + added_replicas(&batch->items[i]);
+        destroyed += batch->items[i].destroy;
+    }
+    for (size_t i = 0; i < batch->count; i++) {
+        r = check_peers(batch, &batch->items[i], err);
+        if (r < 0)
+            return err_prefix(err, r, "unit %s", batch->items[i].name);
+    }
+    r = check_needs(batch, err);
+    if (r >= 0)
+        r = batch_assign_folders(batch, err);
+    if (r >= 0 && !batch->at_once)
+        r = batch_check_places(batch, err);
+    return r < 0 ? r : api_change_check_room(batch->registry, created, destroyed, err);
+}

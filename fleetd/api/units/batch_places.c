@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Plans the cluster as it will be when the rollouts of a request have ended, to refuse content for which the
+ * running instances would find no machines. */
+#include <config.h>
+
+#include "fleetd/api/units/batch.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "units/name.h"
+
+struct trial {
+    struct scheduler_trial *changes;
+    size_t count, capacity;
+};
+
+static void trial_done(struct trial *trial)
+{
+    for (size_t i = 0; i < trial->count; i++)
+        requirements_free(trial->changes[i].requirements);
+    free(trial->changes);
+}
+
+/* The first 'kept' instances get the content of 'file', and the others are removed. */
+static void add_instances(struct trial *trial, const struct registry *registry,
+                          const struct registry_unit *unit, const struct unit_file *file, size_t kept)
+{
+    const struct registry_unit *instance;
+
+    for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++) {
+        GROW(trial->changes, trial->capacity, trial->count + 1);
+        trial->changes[trial->count++] = (struct scheduler_trial){
+            .unit = instance, .requirements = i < kept ? requirements_new(file, instance->name) : NULL};
+    }
+}
+
+static void add_item(struct trial *trial, const struct batch *batch, const struct item *item)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+
+    if (item->destroy)
+        add_instances(trial, batch->registry, item->before, NULL, 0);
+    else if (item->apply && item->action == APPLY_CHANGE && !item->requirements->job.run_once &&
+             unit_file_parse(item->text.text, item->text.size, &file, NULL) >= 0)
+        add_instances(trial, batch->registry, item->before, file,
+                      unit_name_is_template(item->name) ? apply_replicas(item->before, item->requirements)
+                                                        : 1);
+}
+
+int batch_check_places(const struct batch *batch, struct err *err)
+{
+    _cleanup_(trial_done) struct trial trial = {0};
+    _cleanup_(freep) char *why = NULL;
+
+    for (size_t i = 0; i < batch->count; i++)
+        add_item(&trial, batch, &batch->items[i]);
+    for (size_t i = 0; i < batch->pruned.count; i++)
+        add_instances(&trial, batch->registry, registry_unit(batch->registry, batch->pruned.items[i]), NULL,
+                      0);
+    why = scheduler_try_changes(batch->scheduler, trial.changes, trial.count);
+    return why != NULL ? err_set(err, -EINVAL, "%s; correct the file, or make room first", why) : 0;
+}

@@ -1,0 +1,429 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* GET /units; GET, PUT and DELETE /units/NAME. */
+#include <config.h>
+
+#include <errno.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "fleetd/api/labels.h"
+#include "fleetd/api/routes.h"
+#include "fleetd/api/units/restart_compat.h"
+#include "fleetd/api/units/rules.h"
+#include "fleetd/http/json.h"
+#include "raftstore/registry/replicas.h"
+#include "units/name.h"
+
+/* ---- reading ---- */
+
+static json_t *options_json(const struct registry_unit *unit)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    json_t *options = json_array();
+
+    if (unit_file_parse(unit->content->text, unit->content->text_size, &file, NULL) < 0)
+        return options;
+    for (size_t i = 0; i < file->count; i++) {
+        json_t *option = json_object();
+
+        http_json_set_text(option, "section", file->options[i].section);
+        http_json_set_text(option, "name", file->options[i].name);
+        http_json_set_text(option, "value", file->options[i].value);
+        json_array_append_new(options, option);
+    }
+    return options;
+}
+
+/* The unit's present state in the first fleet's words (§3.2). */
+static enum unit_state current_state(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct scheduler_report *report;
+
+    if (unit->target[0] == '\0' || scheduler_machine_state(scheduler, unit->target) == MACHINE_LOST)
+        return UNIT_STATE_INACTIVE;
+    report = scheduler_report(scheduler, unit->target, unit->name);
+    if (report == NULL)
+        return UNIT_STATE_INACTIVE;
+    return report->launched ? UNIT_STATE_LAUNCHED : UNIT_STATE_LOADED;
+}
+
+/* Adds why the unit is on its machine or, on the leader, why it has none. */
+static void set_reason(json_t *json, const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    bool waits =
+        unit->desired != UNIT_STATE_INACTIVE && unit->target[0] == '\0' && !unit->requirements->global;
+    _cleanup_(scheduler_status_freep) struct scheduler_status *status =
+        waits && scheduler_leads(scheduler) ? scheduler_status_new(scheduler, unit->name) : NULL;
+
+    if (unit->runs.finished != RUN_NONE && registry_last_run(unit) != NULL) {
+        http_json_set_text(json, "reason",
+                           unit->runs.finished == RUN_SUCCEEDED ? "the job has succeeded"
+                                                                : registry_last_run(unit)->reason);
+        return;
+    }
+    http_json_set_text(json, "reason",
+                       status != NULL && status->reason[0] != '\0' ? status->reason : unit->reason);
+}
+
+static void set_replicas(json_t *json, const struct registry_unit *template)
+{
+    json_t *names = json_array();
+
+    for (size_t i = 0; i < template->replicas.number_count; i++) {
+        _cleanup_(freep) char *name = registry_replica_name(template->name, template->replicas.numbers[i]);
+
+        json_array_append_new(names, http_json_text(name));
+    }
+    /* A template that was stored before the cluster had this feature level has told the registry nothing. */
+    http_json_set_count(json, "replicas",
+                        template->replicas.scaled || template->replicas.file > 0
+                            ? registry_replicas_goal(template)
+                            : template->requirements->replicas);
+    http_json_set_array(json, "replicaUnits", names);
+}
+
+static json_t *unit_json(const struct api_request *request, const struct registry_unit *unit)
+{
+    const struct registry_unit *template = registry_replica_template(api_registry(request), unit->name);
+    const struct scheduler *scheduler = api_scheduler(request);
+    json_t *json = json_object();
+
+    http_json_set_text(json, "name", unit->name);
+    http_json_set_text(json, "desiredState", unit_state_to_string(registry_wanted_state(unit)));
+    /* Only the leader knows the reports of other hosts, and a new leader only after they have called. */
+    if (unit->target[0] == '\0' || scheduler_report(scheduler, unit->target, unit->name) != NULL ||
+        (scheduler_leads(scheduler) && scheduler_machine_state(scheduler, unit->target) != MACHINE_EXPECTED))
+        http_json_set_text(json, "currentState", unit_state_to_string(current_state(scheduler, unit)));
+    http_json_set_text(json, "machineID", unit->target);
+    http_json_set_text(json, "hash", unit->content->hash);
+    http_json_set_count(json, "generation", unit->generation);
+    http_json_set_array(json, "options", options_json(unit));
+    api_labels_set(json, unit);
+    if (unit_name_is_template(unit->name) && (unit->requirements->has_replicas || unit->replicas.scaled))
+        set_replicas(json, unit);
+    if (template != NULL)
+        http_json_set_text(json, "replicaOf", template->name);
+    set_reason(json, scheduler, unit);
+    http_json_set_text(json, "result", run_result_to_string(unit->runs.finished));
+    return json;
+}
+
+void api_units_list(struct api_request *request)
+{
+    _cleanup_(selector_done) struct selector selector = {0};
+    const struct registry_unit *const *units;
+    struct api_page page;
+    size_t count;
+
+    if (api_labels_read(request, &selector) < 0 || api_request_page(request, &page) < 0)
+        return;
+    units = registry_units(api_registry(request), &count);
+    for (size_t i = 0; i < count && !page.full; i++)
+        if (api_labels_fit(&selector, units[i]) && api_page_wants(&page, units[i]->name))
+            api_page_add(&page, unit_json(request, units[i]));
+    api_answer_json(request, api_page_end(&page, "units"));
+}
+
+void api_unit_get(struct api_request *request)
+{
+    const struct registry_unit *unit = registry_unit(api_registry(request), request->name);
+    json_t *json;
+
+    if (unit == NULL) {
+        api_answer_error(request, 404, "unit does not exist");
+        return;
+    }
+    json = unit_json(request, unit);
+    if (unit->requirements->global) /* The first fleet has no currentState here (§4.4). */
+        json_object_del(json, "currentState");
+    else if (request->first_fleet && api_restart_shows_launched(request->api, unit))
+        http_json_set_text(json, "currentState", unit_state_to_string(UNIT_STATE_LAUNCHED));
+    api_answer_json(request, json);
+}
+
+static bool take_turn(struct api_request *request, const Fleet__ApiRequest *message)
+{
+    struct strlist units = {.items = &request->name, .count = 1};
+
+    return api_request_take_turn(request, message, &units);
+}
+
+/* ---- destroying ---- */
+
+static void destroyed(struct api_request *request, const struct registry_result *result)
+{
+    if (result->status == 0)
+        api_answer_empty(request, 204);
+    else if (result->status == -ENOENT)
+        api_answer_error(request, 404, "unit does not exist");
+    else
+        api_answer_refused(request, result);
+}
+
+/* 'release': takes the unit's machine away first. */
+static void propose_change(struct api_request *request, Fleet__UnitChange *change, bool release,
+                           void (*applied)(struct api_request *request, const struct registry_result *result))
+{
+    Fleet__UnitChange released = FLEET__UNIT_CHANGE__INIT;
+    Fleet__UnitChange *changes[] = {&released, change};
+    Fleet__ChangeUnits body = FLEET__CHANGE_UNITS__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    change->name = released.name = request->name;
+    released.desired = FLEET__DESIRED_STATE__DESIRED_INACTIVE;
+    body.n_changes = release ? 2 : 1;
+    body.changes = release ? changes : changes + 1;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_UNITS;
+    command.change_units = &body;
+    api_propose(request, &command, applied);
+}
+
+void api_unit_delete(struct api_request *request, const Fleet__ApiRequest *message)
+{
+    const struct registry_result *earlier = api_earlier(request);
+    Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT;
+    struct err err = {0};
+    int r;
+
+    if (!take_turn(request, message))
+        return;
+    change.destroy = true;
+    if (earlier != NULL)
+        destroyed(request, earlier);
+    else if (registry_unit(api_registry(request), request->name) == NULL)
+        api_answer_error(request, 404, "unit does not exist");
+    else if ((r = api_change_check_replica(api_registry(request), request->name, &err)) < 0)
+        api_answer_failure(request, r, &err);
+    else
+        propose_change(request, &change, false, destroyed);
+}
+
+/* ---- creating and changing ---- */
+
+#define TEXT_ABSENT "unit does not exist and options field empty"
+
+/* A PUT body that was read, but not yet compared with the registry. */
+struct put {
+    json_t *body;
+    const char *state; /* "": not given. Borrowed from 'body'. */
+    struct unit_file *file;
+    struct api_text text;
+};
+
+static void put_done(struct put *put)
+{
+    json_decref(put->body);
+    unit_file_free(put->file);
+    api_text_done(&put->text);
+}
+
+static void put_created(struct api_request *request, const struct registry_result *result)
+{
+    if (result->status == 0)
+        api_answer_empty(request, 201);
+    else
+        api_answer_refused(request, result);
+}
+
+static void put_updated(struct api_request *request, const struct registry_result *result)
+{
+    const struct registry_unit *unit = registry_unit(api_registry(request), request->name);
+
+    if (result->status == 0 && request->first_fleet_stop && unit != NULL)
+        api_restart_note_stop(request->api, unit);
+    if (result->status == 0)
+        api_answer_empty(request, 204);
+    else if (result->status == -ENOENT)
+        api_answer_error(request, 409, TEXT_ABSENT);
+    else
+        api_answer_refused(request, result);
+}
+
+/* Step 1 of §4.5. */
+static bool content_type_fits(struct api_request *request, const Fleet__ApiRequest *message)
+{
+    const char *type = message->content_type + strspn(message->content_type, " \t");
+    size_t size = strcspn(type, ";");
+
+    while (size > 0 && strchr(" \t", type[size - 1]) != NULL)
+        size--;
+    if (message->content_type_count != 1)
+        api_answer_error(request, 415, "expected 1 Content-Type, got %u", message->content_type_count);
+    else if (size != strlen(CONTENT_TYPE_JSON) || strncmp(type, CONTENT_TYPE_JSON, size) != 0)
+        api_answer_error(request, 415, "only acceptable Content-Type is " CONTENT_TYPE_JSON);
+    else
+        return true;
+    return false;
+}
+
+/* Step 2. */
+static int put_decode(struct put *put, const Fleet__ApiRequest *message, const char **ret_name,
+                      struct err *err)
+{
+    static const char *const ignored[] = {"currentState", "machineID"}; /* Their types are checked. */
+    const json_t *options;
+    const char *unused;
+    int r = http_json_parse_object(message->body.data, message->body.len, &put->body, err);
+
+    if (r >= 0)
+        r = http_json_get_string(put->body, "name", ret_name, err);
+    if (r >= 0)
+        r = http_json_get_string(put->body, "desiredState", &put->state, err);
+    for (size_t i = 0; r >= 0 && i < ARRAY_SIZE(ignored); i++)
+        r = http_json_get_string(put->body, ignored[i], &unused, err);
+    if (r >= 0)
+        r = http_json_get_array(put->body, "options", &options, err);
+    if (r >= 0)
+        r = api_change_read_options(options, &put->file, err);
+    if (r >= 0)
+        api_text_set(&put->text, put->file);
+    return r < 0 ? err_prefix(err, r, "unable to decode body") : 0;
+}
+
+/* Steps 2 to 4. Answers if it returns false. */
+static bool put_read(struct put *put, struct api_request *request, const Fleet__ApiRequest *message)
+{
+    const char *name = "";
+    struct err err = {0};
+    int r = put_decode(put, message, &name, &err);
+
+    if (r >= 0 && name[0] != '\0' && !streq(name, request->name))
+        r = err_set(&err, -EINVAL, "name in URL \"%s\" differs from unit name in request body \"%s\"",
+                    request->name, name);
+    if (r >= 0)
+        r = api_change_check_name(api_registry(request), request->name, &err);
+    if (r < 0)
+        api_answer_failure(request, r, &err);
+    return r >= 0;
+}
+
+/* For the search for circles: the registry with the changed unit. */
+struct put_peers {
+    const struct registry *registry;
+    const char *name;
+    const struct requirements *requirements; /* Of the changed unit. */
+};
+
+static const struct strlist *peers_of(const char *name, void *data)
+{
+    const struct put_peers *peers = data;
+    const struct registry_unit *unit;
+
+    if (streq(name, peers->name))
+        return &peers->requirements->machine_of;
+    unit = registry_unit(peers->registry, name);
+    return unit != NULL ? &unit->requirements->machine_of : NULL;
+}
+
+static int put_check_peers(const struct api_request *request, const struct requirements *requirements,
+                           struct err *err)
+{
+    struct put_peers peers = {api_registry(request), request->name, requirements};
+    struct api_unit_after after = {request->name, requirements};
+    int r = api_needs_check(peers.registry, &after, 1, err);
+
+    if (r < 0)
+        return r;
+    if (requirements->machine_of.count == 0 || unit_name_is_template(request->name))
+        return 0;
+    return api_cycle_check("MachineOf", request->name, peers_of, &peers, err);
+}
+
+/* Adds the text to the change, even if the unit already has it: then the result is what the client
+ * requested, whatever happens to the unit meanwhile. */
+static void set_text(Fleet__UnitChange *change, const struct put *put)
+{
+    change->has_text = put->file->count > 0;
+    change->text = (ProtobufCBinaryData){.len = put->text.size, .data = (uint8_t *)put->text.text};
+}
+
+/* Creates or replaces the unit. The default state is inactive. */
+static void put_create(struct put *put, struct api_request *request, const struct registry_unit *before)
+{
+    _cleanup_(requirements_freep) struct requirements *requirements =
+        requirements_new(put->file, request->name);
+    Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT;
+    struct err err = {0};
+    int r = api_change_check_text(request->name, put->file, &put->text, &err);
+
+    if (r >= 0)
+        r = api_change_check_template(before, requirements, &err);
+    if (r >= 0)
+        r = put_check_peers(request, requirements, &err);
+    if (r >= 0)
+        r = api_change_check_state(request->name, requirements->has_replicas, put->state, &change.desired,
+                                   &err);
+    if (r >= 0)
+        r = api_change_check_room(api_registry(request), before == NULL, 0, &err);
+    if (r < 0) {
+        api_answer_failure(request, r, &err);
+        return;
+    }
+    if (change.desired == FLEET__DESIRED_STATE__DESIRED_UNCHANGED &&
+        (before == NULL || before->replicas.desired == UNIT_STATE_INACTIVE)) /* New text stops no replica. */
+        change.desired = FLEET__DESIRED_STATE__DESIRED_INACTIVE;
+    set_text(&change, put);
+    change.name = request->name;
+    api_change_describe(api_registry(request), requirements, &change);
+    propose_change(request, &change, api_change_becomes_global(before, requirements), put_created);
+}
+
+static bool is_first_fleet_stop(const struct api_request *request, const struct registry_unit *unit,
+                                Fleet__DesiredState desired)
+{
+    return request->first_fleet && desired == FLEET__DESIRED_STATE__DESIRED_LOADED &&
+           unit->desired == UNIT_STATE_LAUNCHED && !unit->requirements->global &&
+           current_state(api_scheduler(request), unit) == UNIT_STATE_LAUNCHED;
+}
+
+/* Steps 8 to 10. */
+static void put_update(struct put *put, struct api_request *request, const struct registry_unit *unit)
+{
+    Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT;
+    struct err err = {0};
+    int r;
+
+    if (put->state[0] == '\0') {
+        api_answer_error(request, 409, "must provide DesiredState to update existing unit");
+        return;
+    }
+    r = api_change_check_state(request->name, unit->requirements->has_replicas, put->state, &change.desired,
+                               &err);
+    if (r < 0) {
+        api_answer_failure(request, r, &err);
+        return;
+    }
+    set_text(&change, put);
+    change.name = request->name;
+    api_change_describe(api_registry(request), unit->requirements, &change);
+    request->first_fleet_stop = is_first_fleet_stop(request, unit, change.desired);
+    propose_change(request, &change, false, put_updated);
+}
+
+/* Steps 5 to 7. */
+static void put_decide(struct put *put, struct api_request *request)
+{
+    const struct registry_unit *unit = registry_unit(api_registry(request), request->name);
+    const struct registry_result *earlier = api_earlier(request);
+    bool has_options = put->file->count > 0;
+
+    if (earlier != NULL && has_options)
+        put_created(request, earlier);
+    else if (earlier != NULL)
+        put_updated(request, earlier);
+    else if (unit == NULL && !has_options)
+        api_answer_error(request, 409, TEXT_ABSENT);
+    else if (unit == NULL || (has_options && !streq(unit->content->hash, put->text.hash)))
+        put_create(put, request, unit);
+    else
+        put_update(put, request, unit);
+}
+
+void api_unit_put(struct api_request *request, const Fleet__ApiRequest *message)
+{
+    _cleanup_(put_done) struct put put = {0};
+
+    if (content_type_fits(request, message) && put_read(&put, request, message) &&
+        take_turn(request, message))
+        put_decide(&put, request);
+}

@@ -1,0 +1,363 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/assignments.h"
+
+#include <string.h>
+
+#include "fleetd/scheduler/discovery/needs.h"
+#include "fleetd/scheduler/discovery/withdrawal.h"
+#include "fleetd/scheduler/jobs/runs.h"
+#include "fleetd/scheduler/liveness/holders.h"
+#include "fleetd/scheduler/liveness/leases.h"
+#include "fleetd/scheduler/moves/handover.h"
+#include "fleetd/scheduler/placement/plan.h"
+#include "fleetd/scheduler/placement/recheck.h"
+#include "fleetd/scheduler/rollouts/global_units.h"
+#include "fleetd/scheduler/templates.h"
+
+/* How many followers, and followers of followers (MachineOf), are checked. Groups are small. */
+#define FOLLOWERS_MAX 64u
+
+/* ---- what a unit waits for ---- */
+
+const char *scheduler_awaited_peer(const struct scheduler *scheduler, const struct host *host,
+                                   const struct registry_unit *unit)
+{
+    const struct strlist *peers = &unit->requirements->machine_of;
+    const char *service;
+
+    if ((peers->count == 0 && unit->requirements->timer_starts == NULL) || unit->requirements->global ||
+        host_report(host, unit->name) != NULL)
+        return NULL;
+    /* systemd refuses to start a timer without its service. */
+    service = plan_timer_service(scheduler_plan(scheduler), unit->name);
+    if (service != NULL && !host_is_assigned(host, service, 0))
+        return service;
+    if (plan_leads_into_circle(scheduler_plan(scheduler), unit->name))
+        return NULL; /* The units of a circle would wait for each other for ever. */
+    for (size_t i = 0; i < peers->count; i++)
+        if (!host_is_assigned(host, peers->items[i], 0))
+            return peers->items[i];
+    return NULL;
+}
+
+/* Another host that is about to let go of the unit; NULL: none. */
+static const struct host *find_leaving_holder(const struct scheduler *scheduler, const struct host *host,
+                                              const struct registry_unit *unit)
+{
+    const struct host *holder = scheduler_holder(scheduler, unit, host->id);
+
+    return holder != NULL &&
+                   (holder->state == MACHINE_READY || scheduler_lease_end_ms(scheduler, holder, unit) != 0)
+               ? holder
+               : NULL;
+}
+
+/* Searches followers, and their followers; at most 'left' in all. */
+static const char *awaited_below(const struct scheduler *scheduler, const struct host *host, const char *unit,
+                                 const struct host **ret_holder, unsigned *left)
+{
+    const char *name, *found = NULL;
+
+    for (size_t i = 0;
+         found == NULL && *left > 0 && (name = plan_follower(scheduler_plan(scheduler), unit, i)) != NULL;
+         i++) {
+        const struct registry_unit *follower = registry_unit(scheduler->registry, name);
+
+        (*left)--;
+        if (follower == NULL || follower->requirements->global || host_is_assigned(host, name, 0) ||
+            !scheduler_machine_wants(scheduler, host->id, follower))
+            continue;
+        *ret_holder = find_leaving_holder(scheduler, host, follower);
+        found = *ret_holder != NULL ? follower->name : awaited_below(scheduler, host, name, ret_holder, left);
+    }
+    return found;
+}
+
+const char *scheduler_awaited_follower(const struct scheduler *scheduler, const struct host *host,
+                                       const struct registry_unit *unit, const struct host **ret_holder)
+{
+    unsigned left = FOLLOWERS_MAX;
+
+    if (unit->requirements->global || host_report(host, unit->name) != NULL ||
+        plan_leads_into_circle(scheduler_plan(scheduler), unit->name))
+        return NULL;
+    return awaited_below(scheduler, host, unit->name, ret_holder, &left);
+}
+
+const char *scheduler_awaited_conflict(const struct host *host, const struct registry_unit *unit)
+{
+    const char *other;
+
+    /* The unit is on the host already: waiting would not undo the conflict. */
+    if (host_report(host, unit->name) != NULL)
+        return NULL;
+    other = host_leaving_conflict(host, unit->name, &unit->requirements->conflicts);
+    /* MaxPer=machine=1 is often there because two instances cannot share a port. */
+    if (other == NULL && placement_keeps_apart(&unit->requirements->placement))
+        other = host_leaving_sibling(host, unit->name);
+    return other;
+}
+
+static bool must_wait(const struct scheduler *scheduler, struct host *host, const struct registry_unit *unit)
+{
+    const struct host *holder = scheduler_holder(scheduler, unit, host->id);
+    const char *follower;
+
+    if (scheduler_has_open_run(scheduler, unit->name) && host_report(host, unit->name) == NULL)
+        return true; /* The job may have succeeded elsewhere. */
+    if (holder != NULL)
+        scheduler_lease_await(scheduler, host, holder, unit);
+    if (holder != NULL || scheduler_awaited_peer(scheduler, host, unit) != NULL)
+        return true;
+    follower = scheduler_awaited_follower(scheduler, host, unit, &holder);
+    if (follower != NULL) {
+        scheduler_lease_await(scheduler, host, holder, registry_unit(scheduler->registry, follower));
+        return true;
+    }
+    if (scheduler_awaited_conflict(host, unit) == NULL)
+        return false;
+    host->conflict_waits = true;
+    return true;
+}
+
+/* ---- the units of a share ---- */
+
+/* The generation of the unit that the host should have if nothing is in the way; 0: none. */
+static uint64_t wanted_generation(const struct scheduler *scheduler, const struct host *host,
+                                  const struct registry_unit *unit)
+{
+    if (unit == NULL || host->removed)
+        return 0;
+    /* The old machine keeps the generation that this leader has assigned to it, if any. */
+    if (scheduler_hands_over(scheduler, host, unit))
+        return host_is_assigned(host, unit->name, 0) ? host_assigned_generation(host, unit->name)
+                                                     : unit->generation;
+    return scheduler_machine_wants(scheduler, host->id, unit) ? scheduler_generation_on(host, unit) : 0;
+}
+
+/* Whether the unit waits for others to start or stop first. */
+static bool waits_for_turn(struct scheduler *scheduler, const struct host *host, const char *name,
+                           const struct registry_unit *unit)
+{
+    if ((unit == NULL || scheduler_awaited_service(scheduler, host, unit) == NULL) &&
+        (!host_is_assigned(host, name, 0) || scheduler_awaited_client(scheduler, host, name) == NULL))
+        return false;
+    scheduler_begin_need(scheduler, name);
+    return true;
+}
+
+/* Called before add_to_share(): new units may have to wait for those that leave. */
+static void remove_from_share(struct scheduler *scheduler, struct host *host, const char *name,
+                              const struct registry_unit *unit, struct effect *share)
+{
+    if (!host_is_assigned(host, name, 0))
+        return;
+    if (wanted_generation(scheduler, host, unit) == 0) {
+        if (waits_for_turn(scheduler, host, name, NULL) || scheduler_awaits_withdrawal(scheduler, host, name))
+            return;
+        scheduler_end_need(scheduler, name);
+        host_unassign(host, name);
+        strlist_add(&share->removed, name);
+    } else if (scheduler_hands_over(scheduler, host, unit)) {
+        host_hand_over(host, name);
+    } else if (host_is_assigned(host, name, wanted_generation(scheduler, host, unit))) {
+        scheduler_end_withdrawal(scheduler, host, name);
+    }
+}
+
+static void add_to_share(struct scheduler *scheduler, struct host *host, const struct registry_unit *unit,
+                         struct effect *share)
+{
+    uint64_t generation = wanted_generation(scheduler, host, unit);
+
+    if (generation == 0 || host_is_assigned(host, unit->name, generation))
+        return;
+    /* The new content is not started on a machine that it is about to leave. */
+    if (host_is_assigned(host, unit->name, 0) && plan_rechecks(scheduler_recheck(scheduler, unit)) &&
+        plan_find_change(scheduler_plan(scheduler), unit->name) != NULL)
+        return;
+    /* A unit that was assigned once is not held back any more. */
+    if (!host_is_assigned(host, unit->name, 0) && !scheduler_hands_over(scheduler, host, unit) &&
+        must_wait(scheduler, host, unit))
+        return;
+    if (waits_for_turn(scheduler, host, unit->name, unit) ||
+        scheduler_awaits_withdrawal(scheduler, host, unit->name))
+        return;
+    scheduler_end_need(scheduler, unit->name);
+    host_assign(host, unit, generation);
+    strlist_add(&share->names, unit->name);
+}
+
+/* Handles the reported units that must leave the host. Called before other units are added, which may have to
+ * wait for them. */
+static void add_leaving_units(struct scheduler *scheduler, struct host *host, struct effect *share)
+{
+    for (const struct host_report *entry = host->reports; entry != NULL; entry = entry->hh.next) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, entry->unit);
+
+        if (wanted_generation(scheduler, host, unit) == 0) {
+            host_unassign(host, entry->unit);
+        } else if (scheduler_hands_over(scheduler, host, unit)) {
+            add_to_share(scheduler, host, unit, share);
+            host_hand_over(host, entry->unit);
+        }
+    }
+}
+
+/* Adds units that have waited for a unit of the share (MachineOf, and timers), and units that have waited for
+ * those. */
+static void add_followers(struct scheduler *scheduler, struct host *host, struct effect *share)
+{
+    for (size_t i = 0; i < share->names.count; i++) {
+        const struct plan *plan = scheduler_plan(scheduler);
+        const char *follower;
+
+        for (size_t j = 0; (follower = plan_follower(plan, share->names.items[i], j)) != NULL; j++)
+            add_to_share(scheduler, host, registry_unit(scheduler->registry, follower), share);
+        for (size_t j = 0; (follower = plan_timer(plan, share->names.items[i], j)) != NULL; j++)
+            add_to_share(scheduler, host, registry_unit(scheduler->registry, follower), share);
+    }
+    strlist_sort(&share->names);
+}
+
+/* Adds the templates that the units of the share need. */
+static void add_templates(const struct scheduler *scheduler, struct effect *share)
+{
+    for (size_t i = 0; i < share->names.count; i++)
+        scheduler_add_templates(scheduler, registry_unit(scheduler->registry, share->names.items[i]),
+                                &share->templates);
+}
+
+void scheduler_mark_unassigned(struct scheduler *scheduler, struct host *host)
+{
+    size_t count;
+    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
+
+    host->conflict_waits = false;
+    for (size_t i = 0; i < count; i++)
+        if (!host_is_assigned(host, units[i]->name, 0) &&
+            scheduler_machine_wants(scheduler, host->id, units[i]))
+            scheduler_mark(scheduler, units[i]->name);
+}
+
+/* ---- the first share of a session ---- */
+
+/* The share is complete: the host lets go of every unit that is not named. */
+static void send_first_share(struct scheduler *scheduler, struct host *host, struct effects *out)
+{
+    struct effect *share = effects_add(out, EFFECT_SHARE);
+    size_t count;
+    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
+
+    share->complete = true;
+    memcpy(share->machine_id, host->id, sizeof share->machine_id);
+    add_leaving_units(scheduler, host, share);
+    for (size_t i = 0; i < count; i++)
+        add_to_share(scheduler, host, units[i], share);
+    add_followers(scheduler, host, share);
+    add_templates(scheduler, share);
+    for (const struct host_report *entry = host->reports; entry != NULL; entry = entry->hh.next)
+        if (!host_is_assigned(host, entry->unit, 0))
+            host_unassign(host, entry->unit);
+    share->share_number = ++host->share_count;
+}
+
+/* Whether the plan is about to place a unit on this host that runs there and has no place: when the host was
+ * lost, the unit fitted nowhere else. A share without the unit would stop it, and the next share would start
+ * it again. */
+static bool regains_unit(const struct scheduler *scheduler, const struct host *host)
+{
+    const struct plan_change *change;
+
+    for (const struct host_report *entry = host->reports; entry != NULL; entry = entry->hh.next) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, entry->unit);
+
+        if (unit == NULL || unit->target[0] != '\0' || unit->requirements->global ||
+            unit->desired == UNIT_STATE_INACTIVE || !report_is_up(host_report(host, entry->unit)))
+            continue;
+        /* The plan is only made if there is such a unit, because it is costly. */
+        change = plan_find_change(scheduler_plan(scheduler), entry->unit);
+        if (change != NULL && change->to != NULL && streq(change->to, host->id))
+            return true;
+    }
+    return false;
+}
+
+void scheduler_begin_shares(struct scheduler *scheduler, struct host *host, struct effects *out)
+{
+    /* The host has just reported all that it has. What earlier sessions assigned does not count any more. */
+    host_forget_assignments(host);
+    host->share_count = 0;
+    host->share_held = regains_unit(scheduler, host);
+    if (!host->share_held)
+        send_first_share(scheduler, host, out);
+}
+
+void scheduler_send_held_shares(struct scheduler *scheduler, struct effects *out)
+{
+    for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
+        if (host->session_id == 0 || !host->share_held ||
+            (scheduler->schedule_in_flight && regains_unit(scheduler, host)))
+            continue;
+        host->share_held = false;
+        send_first_share(scheduler, host, out);
+    }
+}
+
+/* ---- the following shares ---- */
+
+/* Marks the peers (MachineOf) of marked units: they may have waited for their followers. */
+static void mark_peers(struct scheduler *scheduler)
+{
+    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, mark->unit);
+
+        for (size_t i = 0; unit != NULL && i < unit->requirements->machine_of.count; i++)
+            scheduler_mark(scheduler, unit->requirements->machine_of.items[i]);
+    }
+}
+
+static int compare_marks(const struct mark *a, const struct mark *b)
+{
+    return strcmp(a->unit, b->unit);
+}
+
+/* Adds assigned units again that must get to know more of a service. */
+static void add_environments(const struct scheduler *scheduler, const struct host *host, struct effect *share)
+{
+    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
+        if (mark->environment && mark->found != NULL && host_is_assigned(host, mark->unit, 0) &&
+            !strlist_has(&share->names, mark->unit))
+            strlist_add(&share->names, mark->unit);
+}
+
+void scheduler_update_shares(struct scheduler *scheduler, struct effects *out)
+{
+    mark_peers(scheduler);
+    HASH_SORT(scheduler->marks, compare_marks);
+    for (struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
+        mark->found = registry_unit(scheduler->registry, mark->unit);
+    for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
+        struct effect share = {.kind = EFFECT_SHARE};
+
+        if (host->session_id == 0 || host->share_held)
+            continue;
+        for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
+            remove_from_share(scheduler, host, mark->unit, mark->found, &share);
+        for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
+            add_to_share(scheduler, host, mark->found, &share);
+        add_environments(scheduler, host, &share);
+        add_followers(scheduler, host, &share);
+        add_templates(scheduler, &share);
+        for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
+            if (mark->templates && mark->found != NULL && host_is_assigned(host, mark->unit, 0))
+                scheduler_add_templates(scheduler, mark->found, &share.templates);
+        if (share.names.count + share.removed.count + share.templates.count == 0)
+            continue;
+        memcpy(share.machine_id, host->id, sizeof share.machine_id);
+        share.share_number = ++host->share_count;
+        *effects_add(out, EFFECT_SHARE) = share;
+    }
+}

@@ -1,0 +1,332 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/discovery/index.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include <utlist.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "raftstore/registry/addresses.h"
+
+/* ---- services ---- */
+
+struct service *service_find(const struct scheduler *scheduler, const char *name)
+{
+    struct service *service;
+
+    HASH_FIND_STR(scheduler->services->all, name, service);
+    return service;
+}
+
+static struct service *service_get(struct scheduler *scheduler, const char *name)
+{
+    struct service *service = service_find(scheduler, name);
+
+    if (service != NULL)
+        return service;
+    service = NEW0(struct service);
+    service->name = xstrdup(name);
+    HASH_ADD_KEYPTR(hh, scheduler->services->all, service->name, strlen(service->name), service);
+    return service;
+}
+
+static void list(struct scheduler *scheduler, struct service *service)
+{
+    if (!service->listed)
+        DL_APPEND2(scheduler->services->listed, service, listed_prev, listed_next);
+    service->listed = true;
+}
+
+void service_mark(struct scheduler *scheduler, struct service *service)
+{
+    const char *address = registry_service_address(scheduler->registry, service->name);
+    struct service *same = address != NULL ? service_find(scheduler, address) : NULL;
+
+    service->outdated = true;
+    list(scheduler, service);
+    if (same == NULL)
+        return;
+    same->outdated = true;
+    list(scheduler, same);
+}
+
+/* Frees the service if nobody has to do with it any more. */
+static void service_release(struct scheduler *scheduler, struct service *service)
+{
+    if (service->announcers != NULL || service->needers != NULL || service->watches != NULL)
+        return;
+    if (service->listed)
+        DL_DELETE2(scheduler->services->listed, service, listed_prev, listed_next);
+    HASH_DEL(scheduler->services->all, service);
+    free(service->record);
+    free(service->name);
+    free(service);
+}
+
+/* ---- units ---- */
+
+struct service_unit *service_unit_find(const struct scheduler *scheduler, const char *name)
+{
+    struct service_unit *unit;
+
+    HASH_FIND_STR(scheduler->services->units, name, unit);
+    return unit;
+}
+
+const struct service_unit *service_announcer(const struct scheduler *scheduler, const char *name)
+{
+    const struct service *service = service_find(scheduler, name);
+
+    for (const struct service_link *link = service != NULL ? service->announcers : NULL; link != NULL;
+         link = link->next)
+        if (!link->unit->destroyed)
+            return link->unit;
+    return NULL;
+}
+
+void service_mark_announced(struct scheduler *scheduler, const struct service_unit *unit)
+{
+    for (size_t i = 0; i < unit->announce_count; i++)
+        service_mark(scheduler, unit->announces[i].service);
+}
+
+static void check_addresses(struct scheduler *scheduler, const struct service_unit *unit)
+{
+    for (size_t i = 0; i < unit->announce_count; i++)
+        strlist_add(&scheduler->services->unchecked, unit->announces[i].service->name);
+}
+
+static void forget_links(struct scheduler *scheduler, struct service_unit *unit)
+{
+    service_mark_announced(scheduler, unit);
+    check_addresses(scheduler, unit);
+    for (size_t i = 0; i < unit->announce_count; i++) {
+        struct service *service = unit->announces[i].service;
+
+        DL_DELETE(service->announcers, &unit->announces[i]);
+        service_release(scheduler, service);
+    }
+    for (size_t i = 0; i < unit->need_count; i++) {
+        struct service *service = unit->needs[i].service;
+
+        DL_DELETE(service->needers, &unit->needs[i]);
+        service_release(scheduler, service);
+    }
+    free(unit->announces);
+    free(unit->needs);
+    unit->announces = unit->needs = NULL;
+    unit->announce_count = unit->need_count = 0;
+}
+
+void service_forget_unit(struct scheduler *scheduler, struct service_unit *unit)
+{
+    forget_links(scheduler, unit);
+    HASH_DEL(scheduler->services->units, unit);
+    free(unit->name);
+    free(unit);
+}
+
+static struct service_link *new_links(struct scheduler *scheduler, struct service_unit *unit,
+                                      const struct strlist *names)
+{
+    struct service_link *links = xcalloc(names->count, sizeof *links);
+
+    for (size_t i = 0; i < names->count; i++) {
+        links[i].unit = unit;
+        links[i].service = service_get(scheduler, names->items[i]);
+        service_mark(scheduler, links[i].service);
+    }
+    return links;
+}
+
+static void add_links(struct scheduler *scheduler, struct service_unit *unit,
+                      const struct service_rules *rules)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    service_add_names(rules, unit->name, &names);
+    unit->announces = new_links(scheduler, unit, &names);
+    unit->announce_count = names.count;
+    for (size_t i = 0; i < unit->announce_count; i++)
+        DL_APPEND(unit->announces[i].service->announcers, &unit->announces[i]);
+    check_addresses(scheduler, unit);
+    unit->needs = new_links(scheduler, unit, &rules->needs);
+    unit->need_count = rules->needs.count;
+    for (size_t i = 0; i < unit->need_count; i++)
+        DL_APPEND(unit->needs[i].service->needers, &unit->needs[i]);
+}
+
+/* Units that need what this one announces must get to know its ports, if they know those of no other
+ * (needs.c).
+ */
+static void mark_environments(struct scheduler *scheduler, const struct service_unit *unit)
+{
+    for (size_t i = 0; i < unit->announce_count; i++) {
+        const struct service *service = unit->announces[i].service;
+
+        if (service->announcers != &unit->announces[i])
+            continue;
+        for (const struct service_link *need = service->needers; need != NULL; need = need->next)
+            scheduler_mark(scheduler, need->unit->name)->environment = true;
+    }
+}
+
+void service_index_unit(struct scheduler *scheduler, const char *name)
+{
+    const struct registry_unit *known = registry_unit(scheduler->registry, name);
+    const struct service_rules *rules = known != NULL ? &known->requirements->service : NULL;
+    struct service_unit *unit = service_unit_find(scheduler, name);
+
+    if (known == NULL) {
+        if (unit == NULL || unit->destroyed)
+            return;
+        unit->destroyed = true; /* needs.c forgets it when it is on no machine any more. */
+        service_mark_announced(scheduler, unit);
+        check_addresses(scheduler, unit);
+        mark_environments(scheduler, unit);
+        return;
+    }
+    if (unit != NULL && !unit->destroyed && streq(unit->hash, known->content->hash))
+        return;
+    if (unit != NULL)
+        mark_environments(scheduler, unit);
+    if (rules->port_count == 0 && rules->needs.count == 0) {
+        if (unit != NULL)
+            service_forget_unit(scheduler, unit);
+        return;
+    }
+    if (unit == NULL) {
+        unit = NEW0(struct service_unit);
+        unit->name = xstrdup(name);
+        HASH_ADD_KEYPTR(hh, scheduler->services->units, unit->name, strlen(unit->name), unit);
+    }
+    forget_links(scheduler, unit);
+    unit->destroyed = false;
+    memcpy(unit->hash, known->content->hash, sizeof unit->hash);
+    add_links(scheduler, unit, rules);
+    mark_environments(scheduler, unit);
+}
+
+void service_index_all(struct scheduler *scheduler)
+{
+    struct service_unit *unit, *next;
+    size_t count;
+    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
+
+    HASH_ITER (hh, scheduler->services->units, unit, next)
+        service_index_unit(scheduler, unit->name); /* It may have been destroyed. */
+    for (size_t i = 0; i < count; i++)
+        service_index_unit(scheduler, units[i]->name);
+}
+
+/* ---- watchers ---- */
+
+static void remove_watch(struct scheduler *scheduler, struct service_watch *watch)
+{
+    struct service *service = watch->service;
+
+    HASH_DEL(watch->watcher->watches, watch);
+    watch->watcher->count--;
+    DL_DELETE(service->watches, watch);
+    service->watch_count--;
+    free(watch);
+    service_release(scheduler, service);
+}
+
+bool service_watch(struct scheduler *scheduler, struct service_watcher *watcher, const char *name)
+{
+    struct service_watch *watch;
+
+    HASH_FIND_STR(watcher->watches, name, watch);
+    if (watch != NULL) {
+        watch->answered = false;
+        list(scheduler, watch->service);
+        return true;
+    }
+    if (watcher->count >= SERVICES_WATCHED_MAX)
+        return false;
+    watch = NEW0(struct service_watch);
+    watch->watcher = watcher;
+    watch->service = service_get(scheduler, name);
+    HASH_ADD_KEYPTR(hh, watcher->watches, watch->service->name, strlen(name), watch);
+    watcher->count++;
+    DL_APPEND(watch->service->watches, watch);
+    watch->service->watch_count++;
+    list(scheduler, watch->service);
+    return true;
+}
+
+void service_unwatch(struct scheduler *scheduler, struct service_watcher *watcher, const char *name)
+{
+    struct service_watch *watch;
+
+    HASH_FIND_STR(watcher->watches, name, watch);
+    if (watch != NULL)
+        remove_watch(scheduler, watch);
+}
+
+static void forget_watcher(struct scheduler *scheduler, struct service_watcher *watcher)
+{
+    while (watcher->watches != NULL)
+        remove_watch(scheduler, watcher->watches);
+    HASH_DEL(scheduler->services->watchers, watcher);
+    strbuf_done(&watcher->answer);
+    free(watcher);
+}
+
+struct service_watcher *service_watcher_get(struct scheduler *scheduler, const char *machine_id,
+                                            uint64_t session_id)
+{
+    struct service_watcher *watcher;
+
+    HASH_FIND_STR(scheduler->services->watchers, machine_id, watcher);
+    if (watcher != NULL && watcher->session_id != session_id) {
+        forget_watcher(scheduler, watcher);
+        watcher = NULL;
+    }
+    if (watcher == NULL) {
+        watcher = NEW0(struct service_watcher);
+        memcpy(watcher->machine_id, machine_id, strnlen(machine_id, sizeof watcher->machine_id - 1));
+        HASH_ADD_STR(scheduler->services->watchers, machine_id, watcher);
+    }
+    watcher->session_id = session_id;
+    return watcher;
+}
+
+void service_forget_session(struct scheduler *scheduler, const char *machine_id, uint64_t session_id)
+{
+    struct service_watcher *watcher;
+
+    HASH_FIND_STR(scheduler->services->watchers, machine_id, watcher);
+    if (watcher != NULL && watcher->session_id == session_id)
+        forget_watcher(scheduler, watcher);
+}
+
+void service_forget_machine(struct scheduler *scheduler, struct service_machine *machine)
+{
+    HASH_DEL(scheduler->services->machines, machine);
+    free(machine->name);
+    free(machine->facts);
+    free(machine);
+}
+
+void service_index_clear(struct scheduler *scheduler)
+{
+    struct services *services = scheduler->services;
+
+    while (services->watchers != NULL)
+        forget_watcher(scheduler, services->watchers);
+    while (services->units != NULL)
+        service_forget_unit(scheduler, services->units);
+    while (services->machines != NULL)
+        service_forget_machine(scheduler, services->machines);
+    strlist_done(&services->unchecked);
+    services->assigning = services->used_up = false;
+    services->assign_again_ms = 0;
+    strlist_done(&services->withdrawn);
+    services->due_ms = services->needs_due_ms = services->withdrawn_due_ms = UINT64_MAX;
+}

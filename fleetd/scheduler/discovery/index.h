@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Which units announce a service, which ones need it, and which machines watch its name. The index follows
+ * the registry unit by unit, so a change costs no more than what it concerns. services.h works with it.
+ *
+ * A service exists here as long as anybody announces, needs or watches it. Names that end in ".machine" are
+ * those of machines, and only watched. */
+#pragma once
+
+#include "fleetd/scheduler/state.h"
+
+/* A unit with Announce= or Needs=. A destroyed unit stays until no machine has anything of it: what it needs
+ * is stopped after it. */
+struct service_unit {
+    char *name;
+    char hash[UNIT_HASH_SIZE]; /* Of the content that was read. */
+    bool destroyed;
+    struct service_link *announces, *needs;
+    size_t announce_count, need_count;
+    /* It has run since a user has started it, so a move does not wait for ever (needs.h). */
+    bool has_run;
+    uint64_t waits_since_ms; /* 0: it does not wait for a service. */
+    UT_hash_handle hh;
+};
+
+/* The unit announces the service, or needs it. */
+struct service_link {
+    struct service_unit *unit;
+    struct service *service;
+    struct service_link *prev, *next; /* The next unit that does the same. */
+};
+
+struct service_watcher {
+    char machine_id[MACHINE_ID_SIZE];
+    uint64_t session_id;
+    struct service_watch *watches; /* By name. */
+    size_t count;
+    bool knows_domain;    /* It has got the present domain of the cluster. */
+    struct strbuf answer; /* Encoded records that it is to get at the end of the turn. */
+    UT_hash_handle hh;
+};
+
+struct service_watch {
+    struct service *service;
+    struct service_watcher *watcher;
+    bool answered;                     /* The machine has got a record. */
+    struct service_watch *prev, *next; /* The next machine that watches the same name. */
+    UT_hash_handle hh;
+};
+
+struct service {
+    char *name;
+    struct service_link *announcers, *needers;
+    struct service_watch *watches;
+    size_t watch_count;
+    bool active; /* It has an active instance. */
+    /* The record that the machines have got last, as an encoded ServiceRecords message; NULL: none was sent.
+     */
+    uint8_t *record;
+    size_t record_size;
+    uint64_t paced_until_ms; /* No record is sent before. */
+    bool outdated;           /* The record may have to change. */
+    bool listed;             /* It is in the list of services to look at again. */
+    struct service *listed_prev, *listed_next;
+    UT_hash_handle hh;
+};
+
+/* What is known of a machine besides its state, to see what has changed. */
+struct service_machine {
+    char id[MACHINE_ID_SIZE];
+    char *name;  /* "node3.machine" */
+    char *facts; /* All that a record depends on. */
+    UT_hash_handle hh;
+};
+
+struct services {
+    struct service *all;        /* By name. */
+    struct service_unit *units; /* By name. */
+    struct service_watcher *watchers;
+    struct service *listed; /* Those to look at again at the end of the turn. */
+    struct service_machine *machines;
+    /* Services that may need an address, or have one in vain (addresses.h). They may repeat. */
+    struct strlist unchecked;
+    bool used_up;             /* Some service has found no free address. */
+    bool assigning;           /* The outcome of an EFFECT_ADDRESSES is open. */
+    uint64_t assign_again_ms; /* It has failed, and is tried again then. */
+    struct strlist withdrawn; /* Units that are about to be stopped or changed (withdrawal.h). */
+    uint64_t withdrawn_due_ms;
+    uint64_t needs_due_ms; /* When a unit has waited long enough for others; UINT64_MAX: none waits. */
+    uint64_t
+        due_ms; /* When a service that is held back must be looked at again; UINT64_MAX: there is none. */
+};
+
+/* The registry's unit of this name was created, changed or destroyed. */
+void service_index_unit(struct scheduler *scheduler, const char *name);
+void service_index_all(struct scheduler *scheduler); /* Units. */
+void service_index_clear(struct scheduler *scheduler);
+
+struct service *service_find(const struct scheduler *scheduler, const char *name);
+/* The first unit that announces the service; NULL: none does. */
+const struct service_unit *service_announcer(const struct scheduler *scheduler, const char *name);
+struct service_unit *service_unit_find(const struct scheduler *scheduler, const char *unit);
+/* The service's record may have to change, also under its address. */
+void service_mark(struct scheduler *scheduler, struct service *service);
+void service_mark_announced(struct scheduler *scheduler, const struct service_unit *unit);
+
+/* Returns false if the machine has as many watches as it may have. */
+bool service_watch(struct scheduler *scheduler, struct service_watcher *watcher, const char *name);
+void service_unwatch(struct scheduler *scheduler, struct service_watcher *watcher, const char *name);
+/* The watches of an earlier session are forgotten. */
+struct service_watcher *service_watcher_get(struct scheduler *scheduler, const char *machine_id,
+                                            uint64_t session_id);
+/* The session has ended, and with it what the machine watches. */
+void service_forget_session(struct scheduler *scheduler, const char *machine_id, uint64_t session_id);
+void service_forget_machine(struct scheduler *scheduler, struct service_machine *machine);
+
+/* The destroyed unit is on no machine any more. */
+void service_forget_unit(struct scheduler *scheduler, struct service_unit *unit);

@@ -1,0 +1,366 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/discovery/records.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/numbering.h"
+#include "raftstore/registry/addresses.h"
+#include "units/name.h"
+
+/* So many bytes of instances are in a record at most: it must fit into a frame. */
+#define RECORD_BYTES_MAX (1024u * 1024)
+
+/* A record lists so many announced ports at most. Further ones are served only while their unit is active. */
+#define RECORD_PORTS_MAX 16384u
+
+/* ---- which instances there are ---- */
+
+enum presence {
+    ABSENT,
+    LEAVING, /* It is active, but only for now. */
+    PRESENT,
+};
+
+/* A machine that has not called this leader may run what it ran before. */
+static bool may_be_active(const struct host *host, const struct registry_unit *unit)
+{
+    return host_is_unknown(host) && !unit->requirements->global && unit->desired == UNIT_STATE_LAUNCHED &&
+           streq(unit->target, host->id);
+}
+
+static enum presence presence_on(const struct scheduler *scheduler, const struct registry_unit *unit,
+                                 const struct host *host)
+{
+    const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
+    const struct scheduler_report *report = host_report(host, unit->name);
+    const bool active =
+        report == NULL ? may_be_active(host, unit)
+                       : streq(report->active_state, "active") || streq(report->active_state, "reloading");
+
+    if (!active || machine == NULL || host->state == MACHINE_LOST || host->shutdown == SHUTDOWN_READY ||
+        host_is_letting_go(host, unit->name))
+        return ABSENT;
+    if (host->state == MACHINE_MISSING || scheduler_drain_cause(scheduler, machine) != NULL ||
+        host_withdrawn_ms(host, unit->name) != 0 ||
+        (report != NULL && host_assigned_generation(host, unit->name) > report->generation) ||
+        (!unit->requirements->global && !streq(unit->target, host->id)))
+        return LEAVING;
+    return PRESENT;
+}
+
+struct place {
+    const struct registry_unit *unit;
+    const struct host *host;
+    enum presence presence;
+};
+
+struct place_list {
+    struct place *items;
+    size_t count, capacity, present;
+};
+
+static void add_place(const struct scheduler *scheduler, const struct registry_unit *unit,
+                      const struct host *host, struct place_list *list)
+{
+    const enum presence presence = host != NULL ? presence_on(scheduler, unit, host) : ABSENT;
+
+    if (presence == ABSENT)
+        return;
+    GROW(list->items, list->capacity, list->count + 1);
+    list->items[list->count++] = (struct place){unit, host, presence};
+    list->present += presence == PRESENT;
+}
+
+static bool is_everywhere(const struct registry_unit *unit)
+{
+    return unit->requirements->global || unit->was_global;
+}
+
+static void add_places(const struct scheduler *scheduler, const struct registry_unit *unit,
+                       struct place_list *list)
+{
+    if (is_everywhere(unit)) {
+        for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+            add_place(scheduler, unit, host, list);
+        return;
+    }
+    if (unit->target[0] != '\0')
+        add_place(scheduler, unit, host_find(scheduler->hosts, unit->target), list);
+    for (size_t i = 0; i < unit->previous_machines.count; i++)
+        add_place(scheduler, unit, host_find(scheduler->hosts, unit->previous_machines.items[i]), list);
+}
+
+/* Whether any instance of the service fits the question. */
+static bool has_place(const struct scheduler *scheduler, const struct service *service,
+                      bool (*fits)(const struct place *place, const struct place *other),
+                      const struct place *other)
+{
+    struct place_list list = {0};
+    bool found = false;
+
+    for (const struct service_link *link = service->announcers; link != NULL && !found; link = link->next) {
+        const struct registry_unit *known = registry_unit(scheduler->registry, link->unit->name);
+
+        if (known != NULL)
+            add_places(scheduler, known, &list);
+        for (size_t i = 0; i < list.count && !found; i++)
+            found = fits(&list.items[i], other);
+        list.count = 0;
+    }
+    free(list.items);
+    return found;
+}
+
+static bool has_called(const struct place *place, const struct place *other)
+{
+    return place->host->state != MACHINE_EXPECTED;
+}
+
+bool service_is_active(const struct scheduler *scheduler, const struct service *service)
+{
+    return has_place(scheduler, service, has_called, NULL);
+}
+
+static bool is_other(const struct place *place, const struct place *other)
+{
+    return place->presence == PRESENT && (place->host != other->host || place->unit != other->unit);
+}
+
+bool service_has_other(const struct scheduler *scheduler, const struct service *service, const char *unit,
+                       const struct host *host)
+{
+    const struct place own = {.unit = registry_unit(scheduler->registry, unit), .host = host};
+
+    return has_place(scheduler, service, is_other, &own);
+}
+
+static bool is_awaited(const struct scheduler *scheduler, const char *machine_id)
+{
+    const struct host *host = host_find(scheduler->hosts, machine_id);
+
+    return host != NULL && host->state == MACHINE_EXPECTED;
+}
+
+bool service_is_unknown(const struct scheduler *scheduler, const struct service *service)
+{
+    for (const struct service_link *link = service->announcers; link != NULL; link = link->next) {
+        const struct registry_unit *known = registry_unit(scheduler->registry, link->unit->name);
+
+        if (known == NULL)
+            continue;
+        if ((is_everywhere(known) && scheduler->expecting) || is_awaited(scheduler, known->target))
+            return true;
+        for (size_t i = 0; i < known->previous_machines.count; i++)
+            if (is_awaited(scheduler, known->previous_machines.items[i]))
+                return true;
+    }
+    return false;
+}
+
+/* ---- groups of ports ---- */
+
+/* Ports of one protocol are in a group if they have the same name, or no name and the same template. A unit
+ * has at most one port in each group (units/service.c). */
+static uint32_t group_of(struct numbering *groups, const char *unit, const char *port_name, bool udp)
+{
+    _cleanup_(freep) char *template = port_name[0] == '\0' ? unit_name_template(unit) : NULL;
+    const char *owner = template != NULL ? template : unit;
+    _cleanup_(freep) char *key = xasprintf("%d %s", udp, port_name[0] != '\0' ? port_name : owner);
+
+    return numbering_intern(groups, key);
+}
+
+static void set_groups(struct numbering *groups, Fleet__ServiceInstance *instance)
+{
+    for (size_t i = 0; i < instance->n_ports; i++)
+        instance->ports[i]->group =
+            group_of(groups, instance->unit, instance->ports[i]->name, instance->ports[i]->udp);
+}
+
+static Fleet__ServicePort *new_port(const struct announced_port *announced, uint32_t group)
+{
+    Fleet__ServicePort *port = NEW0(Fleet__ServicePort);
+
+    fleet__service_port__init(port);
+    port->port = announced->port;
+    port->udp = announced->udp;
+    port->group = group;
+    return port;
+}
+
+/* Lists the ports of all stored units of the service, each number of a group once. */
+static void fill_announced(const struct scheduler *scheduler, const struct service *service,
+                           struct numbering *groups, Fleet__ServiceRecord *record)
+{
+    _cleanup_(numbering_done) struct numbering listed = {0};
+    size_t capacity = 0;
+
+    for (const struct service_link *link = service->announcers; link != NULL; link = link->next) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, link->unit->name);
+        const size_t count = unit != NULL ? unit->requirements->service.port_count : 0;
+
+        for (size_t i = 0; i < count && record->n_announced < RECORD_PORTS_MAX; i++) {
+            const struct announced_port *port = &unit->requirements->service.ports[i];
+            _cleanup_(freep) char *key = NULL;
+            unsigned group;
+
+            if (!service_has_port(service->name, unit->name, port))
+                continue;
+            group = group_of(groups, unit->name, port->name, port->udp);
+            key = xasprintf("%u %u", group, port->port);
+            if (numbering_intern(&listed, key) <= record->n_announced)
+                continue;
+            GROW(record->announced, capacity, record->n_announced + 1);
+            record->announced[record->n_announced++] = new_port(port, group);
+        }
+    }
+}
+
+/* ---- the record ---- */
+
+static Fleet__ServiceInstance *new_instance(const struct registry_machine *machine)
+{
+    Fleet__ServiceInstance *instance = NEW0(Fleet__ServiceInstance);
+
+    fleet__service_instance__init(instance);
+    instance->machine_id = xstrdup(machine->id);
+    instance->hostname = xstrdup(machine->hostname);
+    if (machine->public_ip[0] != '\0') {
+        instance->addresses = xcalloc(1, sizeof *instance->addresses);
+        instance->addresses[instance->n_addresses++] = xstrdup(machine->public_ip);
+    }
+    return instance;
+}
+
+static void add_ports(Fleet__ServiceInstance *instance, const char *service,
+                      const struct service_rules *rules)
+{
+    instance->ports = xcalloc(rules->port_count, sizeof *instance->ports);
+    for (size_t i = 0; i < rules->port_count; i++) {
+        Fleet__ServicePort *port;
+
+        if (!service_has_port(service, instance->unit, &rules->ports[i]))
+            continue;
+        port = new_port(&rules->ports[i], 0);
+        port->name = xstrdup(rules->ports[i].name);
+        instance->ports[instance->n_ports++] = port;
+    }
+}
+
+static Fleet__ServiceInstance *new_unit_instance(const struct scheduler *scheduler, const char *service,
+                                                 const struct place *place)
+{
+    Fleet__ServiceInstance *instance = new_instance(registry_machine(scheduler->registry, place->host->id));
+    struct unit_name_parts parts;
+
+    instance->unit = xstrdup(place->unit->name);
+    if (unit_name_split(place->unit->name, &parts) == 0)
+        instance->instance = xstrndup(parts.instance, parts.instance_size);
+    add_ports(instance, service, &place->unit->requirements->service);
+    return instance;
+}
+
+static void fill_service(const struct scheduler *scheduler, const struct service *service,
+                         Fleet__ServiceRecord *record)
+{
+    const char *address = registry_service_address(scheduler->registry, service->name);
+    struct place_list list = {0};
+    _cleanup_(numbering_done) struct numbering groups = {0};
+    size_t bytes = 0;
+
+    for (const struct service_link *link = service->announcers; link != NULL; link = link->next) {
+        const struct registry_unit *known = registry_unit(scheduler->registry, link->unit->name);
+
+        if (known == NULL)
+            continue;
+        record->exists = true;
+        add_places(scheduler, known, &list);
+    }
+    if (address != NULL) {
+        record->address = xstrdup(address);
+        fill_announced(scheduler, service, &groups, record);
+        bytes = fleet__service_record__get_packed_size(record);
+    }
+    record->instances = xcalloc(list.count, sizeof *record->instances);
+    record->leaving = xcalloc(list.count, sizeof *record->leaving);
+    for (size_t i = 0; i < list.count && bytes < RECORD_BYTES_MAX; i++) {
+        Fleet__ServiceInstance *instance = new_unit_instance(scheduler, service->name, &list.items[i]);
+
+        if (address != NULL)
+            set_groups(&groups, instance);
+        bytes += fleet__service_instance__get_packed_size(instance);
+        if (list.items[i].presence == PRESENT || list.present == 0)
+            record->instances[record->n_instances++] = instance;
+        else
+            record->leaving[record->n_leaving++] = instance;
+    }
+    free(list.items);
+}
+
+/* ---- machines ---- */
+
+char *service_machine_name(const struct registry_machine *machine)
+{
+    const int size = (int)strcspn(machine->hostname, ".");
+    char *name = size > 0 ? xasprintf("%.*s" MACHINE_NAMES, size, machine->hostname) : NULL;
+
+    for (char *c = name; c != NULL && *c != '\0'; c++)
+        *c = (char)tolower((unsigned char)*c);
+    return name;
+}
+
+static void fill_machine(const struct scheduler *scheduler, Fleet__ServiceRecord *record)
+{
+    const struct services *services = scheduler->services;
+    size_t count = 0;
+
+    record->instances = xcalloc(HASH_COUNT(services->machines), sizeof *record->instances);
+    for (const struct service_machine *known = services->machines; known != NULL; known = known->hh.next) {
+        const struct registry_machine *machine = registry_machine(scheduler->registry, known->id);
+
+        if (known->name != NULL && streq(known->name, record->name) && machine != NULL && machine->registered)
+            record->instances[count++] = new_instance(machine);
+    }
+    record->n_instances = count;
+    record->exists = count > 0;
+}
+
+const struct service *service_behind(const struct scheduler *scheduler, const char *name)
+{
+    const char *owner = registry_service_at(scheduler->registry, name);
+
+    return service_find(scheduler, owner != NULL ? owner : name);
+}
+
+Fleet__ServiceRecord *scheduler_service(const struct scheduler *scheduler, const char *name)
+{
+    const struct service *service = service_behind(scheduler, name);
+    Fleet__ServiceRecord *record = NEW0(Fleet__ServiceRecord);
+
+    fleet__service_record__init(record);
+    record->name = xstrdup(name);
+    if (str_has_suffix(name, MACHINE_NAMES))
+        fill_machine(scheduler, record);
+    else if (service != NULL)
+        fill_service(scheduler, service, record);
+    return record;
+}
+
+uint8_t *service_record_encode(const struct scheduler *scheduler, const char *name, size_t *ret_size)
+{
+    Fleet__ServiceRecord *record = scheduler_service(scheduler, name);
+    Fleet__ServiceRecords message = FLEET__SERVICE_RECORDS__INIT;
+    uint8_t *bytes;
+
+    message.records = &record;
+    message.n_records = 1;
+    bytes = xmalloc(fleet__service_records__get_packed_size(&message));
+    *ret_size = fleet__service_records__pack(&message, bytes);
+    fleet__service_record__free_unpacked(record, NULL);
+    return bytes;
+}

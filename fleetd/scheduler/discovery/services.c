@@ -1,0 +1,294 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/discovery/services.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include <utlist.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/scheduler/discovery/addresses.h"
+#include "fleetd/scheduler/discovery/index.h"
+#include "fleetd/scheduler/discovery/needs.h"
+#include "fleetd/scheduler/discovery/records.h"
+#include "fleetd/scheduler/discovery/withdrawal.h"
+#include "fleetd/scheduler/turn.h"
+
+/* A message to one machine has at most about so many bytes. */
+#define ANSWER_BYTES (512u * 1024)
+
+/* So many bytes of one service's records may leave the leader in a millisecond, on average. A service of 200
+ * instances that is watched by 20 machines is never held back. */
+#define PACE_BYTES 50000u
+
+/* ---- what has changed ---- */
+
+static void mark_services(struct scheduler *scheduler)
+{
+    if (scheduler->services->units == NULL)
+        return;
+    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next) {
+        const struct service_unit *unit = service_unit_find(scheduler, mark->unit);
+
+        if (unit != NULL)
+            service_mark_announced(scheduler, unit);
+    }
+}
+
+/* The service has got its first active instance, or has lost the last one. */
+static void note_needers(struct scheduler *scheduler, const struct service *service)
+{
+    for (const struct service_link *need = service->needers; need != NULL; need = need->next) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, need->unit->name);
+
+        if (service->active)
+            scheduler_mark(scheduler, need->unit->name);
+        if (unit != NULL && unit->requirements->job.run_once && unit->target[0] == '\0') {
+            scheduler_forget_plan(scheduler);
+            scheduler->plan_wanted = true;
+        }
+    }
+}
+
+void scheduler_note_services(struct scheduler *scheduler)
+{
+    struct service *service;
+
+    scheduler_note_withdrawals(scheduler);
+    scheduler_note_needs(scheduler);
+    mark_services(scheduler);
+    DL_FOREACH2 (scheduler->services->listed, service, listed_next) {
+        const bool was_active = service->active;
+
+        if (service->needers == NULL)
+            continue;
+        service->active = service_is_active(scheduler, service);
+        if (service->active != was_active)
+            note_needers(scheduler, service);
+    }
+}
+
+/* Whether the unit is, or may be, on the machine. */
+static bool concerns(const struct scheduler *scheduler, const struct service_unit *unit,
+                     const char *machine_id)
+{
+    const struct registry_unit *known = registry_unit(scheduler->registry, unit->name);
+
+    return known != NULL &&
+           (known->requirements->global || known->was_global || streq(known->target, machine_id) ||
+            strlist_has(&known->previous_machines, machine_id));
+}
+
+static void mark_name(struct scheduler *scheduler, const char *name)
+{
+    struct service *service = name != NULL ? service_find(scheduler, name) : NULL;
+
+    if (service != NULL)
+        service_mark(scheduler, service);
+}
+
+static void note_machine(struct scheduler *scheduler, const char *id, const struct registry_machine *machine)
+{
+    const bool exists = machine != NULL;
+    _cleanup_(freep) char *facts = exists ? xasprintf("%s %s %d", machine->hostname, machine->public_ip,
+                                                      machine->availability == MACHINE_DRAINING)
+                                          : xstrdup("");
+    struct service_machine *known;
+
+    HASH_FIND_STR(scheduler->services->machines, id, known);
+    if (known == NULL) {
+        known = NEW0(struct service_machine);
+        memcpy(known->id, id, strnlen(id, sizeof known->id - 1));
+        HASH_ADD_STR(scheduler->services->machines, id, known);
+    } else if (streq(known->facts, facts)) {
+        return;
+    }
+    mark_name(scheduler, known->name);
+    free(known->name);
+    free(known->facts);
+    known->name = exists ? service_machine_name(machine) : NULL;
+    known->facts = TAKE_PTR(facts);
+    mark_name(scheduler, known->name);
+    for (const struct service_unit *unit = scheduler->services->units; unit != NULL; unit = unit->hh.next)
+        if (unit->announce_count > 0 && concerns(scheduler, unit, id))
+            service_mark_announced(scheduler, unit);
+}
+
+void scheduler_note_machines(struct scheduler *scheduler)
+{
+    struct service_machine *known, *next;
+    size_t count;
+    const struct registry_machine *const *machines = registry_machines(scheduler->registry, &count);
+
+    for (size_t i = 0; i < count; i++)
+        note_machine(scheduler, machines[i]->id, machines[i]);
+    HASH_ITER (hh, scheduler->services->machines, known, next) {
+        const struct registry_machine *machine = registry_machine(scheduler->registry, known->id);
+
+        if (machine != NULL && machine->registered)
+            continue;
+        note_machine(scheduler, known->id, NULL);
+        service_forget_machine(scheduler, known);
+    }
+}
+
+void scheduler_note_addresses(struct scheduler *scheduler, const struct strlist *names)
+{
+    for (size_t i = 0; i < names->count; i++)
+        mark_name(scheduler, names->items[i]);
+    if (names->count > 0 && scheduler->services->used_up) {
+        scheduler->services->used_up = false;
+        scheduler_check_addresses(scheduler);
+    }
+}
+
+void scheduler_note_domain(struct scheduler *scheduler)
+{
+    for (struct service_watcher *watcher = scheduler->services->watchers; watcher != NULL;
+         watcher = watcher->hh.next)
+        watcher->knows_domain = false;
+    for (const struct service_unit *unit = scheduler->services->units; unit != NULL; unit = unit->hh.next)
+        if (unit->need_count > 0)
+            scheduler_mark(scheduler, unit->name)->environment = true;
+}
+
+/* ---- what the machines get ---- */
+
+static struct effect *add_effect(struct effects *out, const uint8_t *bytes, size_t size)
+{
+    struct effect *effect = effects_add(out, EFFECT_SERVICES);
+
+    effect->records = xmemdup(bytes, size);
+    effect->records_size = size;
+    return effect;
+}
+
+static void flush_answer(struct service_watcher *watcher, struct effects *out)
+{
+    if (watcher->answer.size == 0)
+        return;
+    strlist_add(&add_effect(out, (const uint8_t *)watcher->answer.text, watcher->answer.size)->names,
+                watcher->machine_id);
+    strbuf_done(&watcher->answer);
+}
+
+static void add_domain(const struct scheduler *scheduler, struct service_watcher *watcher)
+{
+    _cleanup_(freep) char *domain = registry_setting_text(scheduler->registry, SETTING_DNS_DOMAIN),
+                          *network = registry_setting_text(scheduler->registry, SETTING_SERVICE_NETWORK);
+    Fleet__ServiceRecords message = FLEET__SERVICE_RECORDS__INIT;
+    _cleanup_(freep) uint8_t *bytes = NULL;
+
+    message.domain = domain;
+    message.network = network;
+    bytes = xmalloc(fleet__service_records__get_packed_size(&message));
+    strbuf_add_bytes(&watcher->answer, bytes, fleet__service_records__pack(&message, bytes));
+    watcher->knows_domain = true;
+}
+
+/* Sends the last record to the machines that have begun to watch the name. */
+static void answer_new_watches(struct service *service, struct effects *out)
+{
+    for (struct service_watch *watch = service->watches; watch != NULL; watch = watch->next) {
+        if (watch->answered)
+            continue;
+        watch->answered = true;
+        if (watch->watcher->answer.size + service->record_size > ANSWER_BYTES)
+            flush_answer(watch->watcher, out);
+        strbuf_add_bytes(&watch->watcher->answer, service->record, service->record_size);
+    }
+}
+
+/* Sends the record to the machines that have an older one. */
+static void tell_watchers(const struct scheduler *scheduler, struct service *service, struct effects *out)
+{
+    struct effect *effect = NULL;
+
+    for (const struct service_watch *watch = service->watches; watch != NULL; watch = watch->next) {
+        if (!watch->answered)
+            continue;
+        if (effect == NULL)
+            effect = add_effect(out, service->record, service->record_size);
+        strlist_add(&effect->names, watch->watcher->machine_id);
+    }
+    if (effect != NULL)
+        service->paced_until_ms = scheduler->now_ms + service->record_size * effect->names.count / PACE_BYTES;
+}
+
+/* When the service's record may be made; 0: now. A new leader waits a moment for the machines. Until then,
+ * what they know from the last leader is better than what it could say. */
+static uint64_t held_until_ms(const struct scheduler *scheduler, const struct service *service)
+{
+    const struct service *behind = service_behind(scheduler, service->name);
+
+    if (scheduler->now_ms < service->paced_until_ms)
+        return service->paced_until_ms;
+    return scheduler->now_ms < scheduler->gather_until_ms && behind != NULL &&
+                   service_is_unknown(scheduler, behind)
+               ? scheduler->gather_until_ms
+               : 0;
+}
+
+/* Returns when to call it again; 0: not before another change. */
+static uint64_t send_service(struct scheduler *scheduler, struct service *service, struct effects *out)
+{
+    const uint64_t held_ms = held_until_ms(scheduler, service);
+    uint8_t *record;
+    size_t size;
+
+    if (held_ms == 0 && (service->outdated || service->record == NULL)) {
+        service->outdated = false;
+        record = service_record_encode(scheduler, service->name, &size);
+        if (service->record != NULL && size == service->record_size &&
+            memcmp(record, service->record, size) == 0) {
+            free(record);
+        } else {
+            free(service->record);
+            service->record = record;
+            service->record_size = size;
+            tell_watchers(scheduler, service, out);
+        }
+    }
+    if (service->record != NULL)
+        answer_new_watches(service, out);
+    return held_ms;
+}
+
+void scheduler_send_services(struct scheduler *scheduler, struct effects *out)
+{
+    struct services *services = scheduler->services;
+    struct service *service, *next;
+
+    mark_services(scheduler);
+    services->due_ms = UINT64_MAX;
+    DL_FOREACH_SAFE2 (services->listed, service, next, listed_next) {
+        const uint64_t held_ms = service->watches != NULL ? send_service(scheduler, service, out) : 0;
+
+        if (held_ms != 0) {
+            services->due_ms = earlier_ms(services->due_ms, held_ms);
+            continue;
+        }
+        DL_DELETE2(services->listed, service, listed_prev, listed_next);
+        service->listed = false;
+        if (service->watches == NULL) {
+            free(service->record);
+            service->record = NULL;
+        }
+    }
+    for (struct service_watcher *watcher = services->watchers; watcher != NULL; watcher = watcher->hh.next) {
+        if (!watcher->knows_domain)
+            add_domain(scheduler, watcher);
+        flush_answer(watcher, out);
+    }
+}
+
+uint64_t scheduler_services_deadline_ms(const struct scheduler *scheduler)
+{
+    const struct services *services = scheduler->services;
+
+    return earlier_ms(earlier_ms(services->due_ms, services->needs_due_ms),
+                      earlier_ms(services->withdrawn_due_ms, scheduler_addresses_deadline_ms(scheduler)));
+}

@@ -1,0 +1,331 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/jobs/expiry.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include <uthash.h>
+
+#include "base/alloc.h"
+#include "base/str.h"
+#include "base/times.h"
+#include "raftstore/registry/events.h"
+#include "raftstore/registry/replicas.h"
+
+/* A unit that goes at some time. */
+struct entry {
+    char *name;
+    uint64_t due_wall_ms;
+    size_t place; /* In the heap. */
+    UT_hash_handle hh;
+};
+
+struct expiry {
+    const struct registry *registry;
+    struct entry *entries; /* By name. */
+    struct entry *
+        *heap; /* The first one is due first; heap[i] is due no later than heap[2i + 1] and [2i + 2]. */
+    size_t count, capacity;
+    struct strlist changed; /* Units to look at again. */
+    int64_t offset_ms;      /* The trusted wall clock, less the monotonic one. */
+    uint64_t doubted_ms;    /* Since when the wall clock is far ahead of that; 0: it is not. */
+};
+
+/* ---- the clock ---- */
+
+static uint64_t trusted_wall_ms(struct expiry *expiry, uint64_t wall_ms, uint64_t now_ms)
+{
+    const int64_t offset_ms = (int64_t)(wall_ms - now_ms);
+
+    if (offset_ms <= expiry->offset_ms + (int64_t)EXPIRY_JUMP_MS ||
+        (expiry->doubted_ms != 0 && now_ms - expiry->doubted_ms >= EXPIRY_DOUBT_MS)) {
+        expiry->offset_ms = offset_ms;
+        expiry->doubted_ms = 0;
+    } else if (expiry->doubted_ms == 0) {
+        expiry->doubted_ms = now_ms > 0 ? now_ms : 1;
+    }
+    return now_ms + (uint64_t)expiry->offset_ms;
+}
+
+/* When the last event has happened, by the clock of the leader of that time; 0: there is none. */
+static uint64_t last_known_wall_ms(const struct registry *registry)
+{
+    const struct registry_event *first = registry_events(registry);
+
+    return first != NULL ? first->prev->wall_ms : 0; /* The list's first item knows the last one. */
+}
+
+/* ---- one unit ---- */
+
+/* What is known of a unit, or of all replicas of a template together. */
+struct facts {
+    uint64_t first_start_ms; /* 0: none. */
+    uint64_t finished_ms;    /* When the last run has ended for good; 0: not all have. */
+    enum run_result finished;
+    bool runs;
+};
+
+static struct facts facts_of_unit(const struct registry_unit *unit)
+{
+    const bool finished = unit->runs.finished != RUN_NONE;
+
+    return (struct facts){
+        .first_start_ms = unit->runs.first_start_wall_ms,
+        .finished_ms = finished ? unit->runs.finished_wall_ms : 0,
+        .finished = unit->runs.finished,
+        .runs =
+            unit->desired == UNIT_STATE_LAUNCHED && (unit->target[0] != '\0' || unit->requirements->global),
+    };
+}
+
+static void add_facts(struct facts *sum, const struct facts *one, bool first)
+{
+    if (one->first_start_ms != 0 && (sum->first_start_ms == 0 || one->first_start_ms < sum->first_start_ms))
+        sum->first_start_ms = one->first_start_ms;
+    if (one->finished_ms == 0 || (!first && sum->finished_ms == 0))
+        sum->finished_ms = 0;
+    else if (one->finished_ms > sum->finished_ms)
+        sum->finished_ms = one->finished_ms;
+    if (sum->finished <= RUN_SUCCEEDED) /* One that has failed says most. */
+        sum->finished = one->finished;
+    sum->runs = sum->runs || one->runs;
+}
+
+static struct facts facts_of(const struct registry *registry, const struct registry_unit *unit)
+{
+    struct facts facts = {0};
+
+    if (unit->replicas.number_count == 0)
+        return facts_of_unit(unit);
+    for (size_t i = 0; i < unit->replicas.number_count; i++) {
+        _cleanup_(freep) char *name = registry_replica_name(unit->name, unit->replicas.numbers[i]);
+        const struct registry_unit *replica = registry_unit(registry, name);
+
+        if (replica != NULL) {
+            const struct facts one = facts_of_unit(replica);
+
+            add_facts(&facts, &one, i == 0);
+        }
+    }
+    return facts;
+}
+
+static bool may_go(const struct registry_unit *unit)
+{
+    return unit->requirements->job.expire_ms > 0 || unit->requirements->job.is_removed;
+}
+
+/* When the unit goes; UINT64_MAX: never. */
+static uint64_t expires_at(const struct registry_unit *unit, const struct facts *facts)
+{
+    const uint64_t expire_ms = unit->requirements->job.expire_ms;
+
+    return expire_ms > 0 && facts->first_start_ms > 0 ? facts->first_start_ms + expire_ms : UINT64_MAX;
+}
+
+static uint64_t removed_at(const struct registry_unit *unit, const struct facts *facts)
+{
+    const struct job_rules *job = &unit->requirements->job;
+
+    return job->is_removed && facts->finished_ms > 0 ? facts->finished_ms + job->remove_after_ms : UINT64_MAX;
+}
+
+static uint64_t due_at(const struct registry *registry, const struct registry_unit *unit)
+{
+    const struct facts facts = facts_of(registry, unit);
+    const uint64_t expires = expires_at(unit, &facts), removed = removed_at(unit, &facts);
+
+    return expires < removed ? expires : removed;
+}
+
+static char *reason_of(const struct registry *registry, const struct registry_unit *unit)
+{
+    const struct job_rules *job = &unit->requirements->job;
+    const struct facts facts = facts_of(registry, unit);
+    const bool expires = expires_at(unit, &facts) <= removed_at(unit, &facts);
+    _cleanup_(freep) char *time = duration_format(expires ? job->expire_ms : job->remove_after_ms);
+
+    if (expires)
+        return xasprintf("ExpireSec=%s is over since its first start%s", time,
+                         facts.runs ? ", and what still runs of it is stopped" : "");
+    return xasprintf("RemoveAfterSec=%s is over since its run has ended (%s)", time,
+                     run_result_to_string(facts.finished));
+}
+
+/* ---- the heap ---- */
+
+static void put(struct expiry *expiry, size_t place, struct entry *entry)
+{
+    expiry->heap[place] = entry;
+    entry->place = place;
+}
+
+/* Moves the entry to where it belongs. */
+static void settle(struct expiry *expiry, struct entry *entry)
+{
+    size_t place = entry->place, next;
+
+    while (place > 0 && expiry->heap[(place - 1) / 2]->due_wall_ms > entry->due_wall_ms) {
+        put(expiry, place, expiry->heap[(place - 1) / 2]);
+        place = (place - 1) / 2;
+    }
+    while ((next = 2 * place + 1) < expiry->count) {
+        if (next + 1 < expiry->count && expiry->heap[next + 1]->due_wall_ms < expiry->heap[next]->due_wall_ms)
+            next++;
+        if (expiry->heap[next]->due_wall_ms >= entry->due_wall_ms)
+            break;
+        put(expiry, place, expiry->heap[next]);
+        place = next;
+    }
+    put(expiry, place, entry);
+}
+
+static void forget(struct expiry *expiry, struct entry *entry)
+{
+    struct entry *last = expiry->heap[--expiry->count];
+
+    if (last != entry) {
+        put(expiry, entry->place, last);
+        settle(expiry, last);
+    }
+    HASH_DEL(expiry->entries, entry);
+    free(entry->name);
+    free(entry);
+}
+
+static void update_deadline(struct expiry *expiry, const char *name)
+{
+    const struct registry_unit *unit = registry_unit(expiry->registry, name);
+    const uint64_t due_ms =
+        unit != NULL && may_go(unit) && registry_replica_template(expiry->registry, name) == NULL
+            ? due_at(expiry->registry, unit)
+            : UINT64_MAX;
+    struct entry *entry;
+
+    HASH_FIND_STR(expiry->entries, name, entry);
+    if (due_ms == UINT64_MAX) {
+        if (entry != NULL)
+            forget(expiry, entry);
+        return;
+    }
+    if (entry == NULL) {
+        entry = NEW0(struct entry);
+        entry->name = xstrdup(name);
+        HASH_ADD_KEYPTR(hh, expiry->entries, entry->name, strlen(entry->name), entry);
+        GROW(expiry->heap, expiry->capacity, expiry->count + 1);
+        entry->place = expiry->count++;
+        expiry->heap[entry->place] = entry;
+    }
+    entry->due_wall_ms = due_ms;
+    settle(expiry, entry);
+}
+
+/* ---- all units ---- */
+
+struct expiry *expiry_new(const struct registry *registry)
+{
+    struct expiry *expiry = NEW0(struct expiry);
+
+    expiry->registry = registry;
+    return expiry;
+}
+
+static void clear(struct expiry *expiry)
+{
+    while (expiry->count > 0)
+        forget(expiry, expiry->heap[expiry->count - 1]);
+    strlist_done(&expiry->changed);
+}
+
+void expiry_free(struct expiry *expiry)
+{
+    if (expiry == NULL)
+        return;
+    clear(expiry);
+    free(expiry->heap);
+    free(expiry);
+}
+
+static void update_all_deadlines(struct expiry *expiry)
+{
+    size_t count;
+    const struct registry_unit *const *units = registry_units(expiry->registry, &count);
+
+    clear(expiry);
+    for (size_t i = 0; i < count; i++)
+        if (may_go(units[i]))
+            update_deadline(expiry, units[i]->name);
+}
+
+void expiry_begin(struct expiry *expiry, uint64_t wall_ms, uint64_t now_ms)
+{
+    const uint64_t known_ms = last_known_wall_ms(expiry->registry);
+
+    expiry->offset_ms = (int64_t)((known_ms != 0 ? known_ms : wall_ms) - now_ms);
+    expiry->doubted_ms = 0;
+    update_all_deadlines(expiry);
+}
+
+void expiry_changed(struct expiry *expiry, const struct registry_changes *changes)
+{
+    if (changes->everything) {
+        update_all_deadlines(expiry);
+        return;
+    }
+    for (size_t i = 0; i < changes->units.count; i++) {
+        const char *name = changes->units.items[i];
+        const struct registry_unit *template = registry_replica_template(expiry->registry, name);
+
+        /* Many replicas may change together, and their template need be looked at only once. */
+        if (template != NULL && may_go(template) && !strlist_has(&expiry->changed, template->name))
+            strlist_add(&expiry->changed, template->name);
+        update_deadline(expiry, name);
+    }
+}
+
+struct expired_unit *expiry_due(struct expiry *expiry, uint64_t wall_ms, uint64_t now_ms, size_t max,
+                                size_t *ret_count)
+{
+    const uint64_t trusted_ms = trusted_wall_ms(expiry, wall_ms, now_ms);
+    struct expired_unit *units = NULL;
+    struct entry **due = NULL;
+    size_t count = 0, capacity = 0, due_capacity = 0;
+
+    for (size_t i = 0; i < expiry->changed.count; i++)
+        update_deadline(expiry, expiry->changed.items[i]);
+    strlist_done(&expiry->changed);
+    /* The children of a unit that is not due are not due either. */
+    if (expiry->count > 0 && expiry->heap[0]->due_wall_ms <= trusted_ms) {
+        GROW(due, due_capacity, 1);
+        due[0] = expiry->heap[0];
+        count = 1;
+    }
+    for (size_t i = 0; i < count && count < max; i++)
+        for (size_t child = 2 * due[i]->place + 1; child <= 2 * due[i]->place + 2; child++)
+            if (child < expiry->count && count < max && expiry->heap[child]->due_wall_ms <= trusted_ms) {
+                GROW(due, due_capacity, count + 1);
+                due[count++] = expiry->heap[child];
+            }
+    for (size_t i = 0; i < count; i++) {
+        const struct registry_unit *unit = registry_unit(expiry->registry, due[i]->name);
+
+        GROW(units, capacity, i + 1);
+        units[i] = (struct expired_unit){.name = xstrdup(unit->name),
+                                         .reason = reason_of(expiry->registry, unit),
+                                         .generation = unit->generation};
+    }
+    free(due);
+    *ret_count = count;
+    return units;
+}
+
+void expired_units_free(struct expired_unit *units, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        free(units[i].name);
+        free(units[i].reason);
+    }
+    free(units);
+}

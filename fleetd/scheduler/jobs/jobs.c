@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/jobs/jobs.h"
+
+bool scheduler_is_job(const struct registry_unit *unit)
+{
+    return unit->requirements->job.run_once && !unit->requirements->global;
+}
+
+unsigned scheduler_tries(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct requirements *r = unit->requirements;
+    const unsigned burst =
+        r->has_failure_limit
+            ? r->failure_burst
+            : (unsigned)registry_setting_number(scheduler->registry, SETTING_FAILURE_LIMIT_BURST);
+
+    return burst > 0 ? burst : 1;
+}
+
+bool scheduler_is_job_running(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct scheduler_report *report =
+        scheduler_is_job(unit) ? scheduler_report(scheduler, unit->target, unit->name) : NULL;
+
+    return report != NULL && !report_is_down(report);
+}
+
+bool scheduler_is_at_work(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct scheduler_report *report =
+        unit->requirements->global ? NULL : scheduler_report(scheduler, unit->target, unit->name);
+
+    return scheduler_is_job_running(scheduler, unit) ||
+           (report != NULL && !report_is_down(report) && report_has_run(report));
+}
+
+bool scheduler_cannot_start(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct scheduler_report *report =
+        scheduler_is_job(unit) ? scheduler_report(scheduler, unit->target, unit->name) : NULL;
+
+    return report != NULL && report->generation >= unit->generation && report_is_down(report) &&
+           streq(report->result, "error") &&
+           (!streq(report->hash, unit->content->hash) || streq(report->load_state, "masked"));
+}
+
+bool scheduler_runs_any_job(const struct scheduler *scheduler, const struct host *host)
+{
+    for (const struct host_report *entry = host->reports; entry != NULL; entry = entry->hh.next) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, entry->unit);
+
+        if (unit != NULL && streq(unit->target, host->id) && scheduler_is_at_work(scheduler, unit))
+            return true;
+    }
+    return false;
+}
+
+/* A later run may be of a machine that was given up, and is back. */
+const struct registry_run *scheduler_run_of_try(const struct registry_unit *unit)
+{
+    for (size_t i = unit->runs.count; i-- > 0;)
+        if (streq(unit->runs.items[i].machine_id, unit->target) &&
+            unit->runs.items[i].generation >= unit->generation)
+            return &unit->runs.items[i];
+    return NULL;
+}

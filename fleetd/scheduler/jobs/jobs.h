@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Which units are jobs (RunOnce=yes, docs/JOBS.md), and whether they run. moves.h says when they leave
+ * their machines, tries.h when they are started again, and runs.h how their results get into the
+ * registry. */
+#pragma once
+
+#include "fleetd/scheduler/state.h"
+
+bool scheduler_is_job(const struct registry_unit *unit);
+bool scheduler_is_job_running(const struct scheduler *scheduler, const struct registry_unit *unit);
+unsigned scheduler_tries(const struct scheduler *scheduler, const struct registry_unit *unit); /* In all. */
+
+/* Whether the command has not run because of the job's machine: that could not write the unit's file, or has
+ * a unit or a mask of that name itself. The machine tries again by itself. */
+bool scheduler_cannot_start(const struct scheduler *scheduler, const struct registry_unit *unit);
+
+/* Whether any job runs on the machine. */
+bool scheduler_runs_any_job(const struct scheduler *scheduler, const struct host *host);
+/* The registry's run of the job's present try; NULL: it has none. */
+const struct registry_run *scheduler_run_of_try(const struct registry_unit *unit);

@@ -1,0 +1,432 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/jobs/runs.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/hex.h"
+#include "fleetd/scheduler/jobs/jobs.h"
+#include "fleetd/scheduler/jobs/timers.h"
+#include "protocol/limits.h"
+
+/* The estimated size that one RecordRuns command may have, and that of a run besides its texts. */
+#define COMMAND_BYTES (COMMAND_MAX / 2)
+#define RUN_BYTES     256u
+
+struct open_run {
+    char *key; /* The machine, the unit, and the run there. */
+    struct ended_run what;
+    bool in_flight;
+    UT_hash_handle hh; /* In the order in which they were reported. */
+};
+
+/* A unit with runs that the registry does not have. */
+struct open_unit {
+    char *name;
+    size_t count;
+    UT_hash_handle hh;
+};
+
+static const uint8_t no_invocation[INVOCATION_SIZE];
+
+/* ---- runs that the registry does not have ---- */
+
+static struct open_unit *find_unit(const struct scheduler *scheduler, const char *name)
+{
+    struct open_unit *unit;
+
+    HASH_FIND_STR(scheduler->open_units, name, unit);
+    return unit;
+}
+
+static void count_run(struct scheduler *scheduler, const char *name)
+{
+    struct open_unit *unit = find_unit(scheduler, name);
+
+    if (unit == NULL) {
+        unit = NEW0(struct open_unit);
+        unit->name = xstrdup(name);
+        HASH_ADD_KEYPTR(hh, scheduler->open_units, unit->name, strlen(unit->name), unit);
+    }
+    unit->count++;
+}
+
+static void remove_run(struct scheduler *scheduler, struct open_run *run)
+{
+    struct host *host = host_find(scheduler->hosts, run->what.run.machine_id);
+    struct open_unit *unit = find_unit(scheduler, run->what.unit);
+
+    if (host != NULL && host->open_run_count > 0)
+        host->open_run_count--;
+    if (--unit->count == 0) {
+        HASH_DEL(scheduler->open_units, unit);
+        free(unit->name);
+        free(unit);
+    }
+    scheduler->proposed_runs -= run->in_flight;
+    HASH_DEL(scheduler->open_runs, run);
+    ended_run_done(&run->what);
+    free(run->key);
+    free(run);
+}
+
+static char *key_of(const char *machine_id, const char *unit, const struct registry_run *run)
+{
+    char invocation[2 * INVOCATION_SIZE + 1];
+
+    for (size_t i = 0; i < INVOCATION_SIZE; i++)
+        snprintf(invocation + 2 * i, 3, "%02x", run->invocation[i]);
+    return xasprintf("%s %s %s %llu", machine_id, unit, invocation,
+                     memcmp(run->invocation, no_invocation, INVOCATION_SIZE) == 0
+                         ? (unsigned long long)run->generation
+                         : 0);
+}
+
+static void add_run(struct scheduler *scheduler, struct host *host, const char *unit,
+                    const struct registry_run *run)
+{
+    _cleanup_(freep) char *key = key_of(host->id, unit, run);
+    struct open_run *open;
+
+    HASH_FIND_STR(scheduler->open_runs, key, open);
+    if (open != NULL || host->open_run_count >= RUNS_OPEN_MAX)
+        return;
+    open = NEW0(struct open_run);
+    open->key = TAKE_PTR(key);
+    open->what = (struct ended_run){.unit = xstrdup(unit), .run = *run};
+    open->what.run.machine_id = xstrdup(host->id);
+    open->what.run.hash = xstrndup(run->hash, strnlen(run->hash, UNIT_HASH_SIZE));
+    open->what.run.reason = xstrndup(run->reason, strnlen(run->reason, RUN_REASON_MAX));
+    host->open_run_count++;
+    count_run(scheduler, unit);
+    HASH_ADD_KEYPTR(hh, scheduler->open_runs, open->key, strlen(open->key), open);
+    scheduler_mark(scheduler, unit);
+}
+
+bool scheduler_awaits_runs(const struct scheduler *scheduler)
+{
+    return HASH_COUNT(scheduler->open_runs) > scheduler->proposed_runs;
+}
+
+bool scheduler_has_open_run(const struct scheduler *scheduler, const char *unit)
+{
+    return scheduler->open_units != NULL && find_unit(scheduler, unit) != NULL;
+}
+
+void scheduler_forget_runs(struct scheduler *scheduler)
+{
+    while (scheduler->open_runs != NULL)
+        remove_run(scheduler, scheduler->open_runs);
+    scheduler->runs_in_flight = false;
+    scheduler->runs_retry_ms = 0;
+}
+
+/* ---- what machines report ---- */
+
+/* Tells the machine that it may forget the run. */
+static void note(struct effects *out, const char *machine_id, const uint8_t *invocation)
+{
+    struct effect *effect = out->count > 0 ? &out->items[out->count - 1] : NULL;
+
+    if (effect == NULL || effect->kind != EFFECT_RUNS_NOTED || !streq(effect->machine_id, machine_id)) {
+        effect = effects_add(out, EFFECT_RUNS_NOTED);
+        snprintf(effect->machine_id, sizeof effect->machine_id, "%s", machine_id);
+    }
+    GROW(effect->invocations, effect->invocation_capacity, effect->invocation_count + 1);
+    memcpy(effect->invocations[effect->invocation_count++], invocation, INVOCATION_SIZE);
+}
+
+/* Whether the machine may have run this. It may be one that was given up, and is back: then its run was noted
+ * as interrupted. After a restore from a backup, the run may have a later generation than the unit. */
+static bool is_credible(const struct scheduler *scheduler, const struct host *host,
+                        const struct registry_unit *unit, const struct registry_run *run)
+{
+    if (run->generation > registry_version(scheduler->registry) || run->result == RUN_NONE)
+        return false;
+    if (registry_may_have_had(scheduler->registry, unit->name, host->id))
+        return true;
+    for (size_t i = 0; i < unit->runs.count; i++)
+        if (streq(unit->runs.items[i].machine_id, host->id) &&
+            unit->runs.items[i].generation == run->generation)
+            return true;
+    return false;
+}
+
+static bool is_known(const struct registry_unit *unit, const struct registry_run *run)
+{
+    const struct registry_run *known = registry_run_of(unit, run->invocation);
+
+    return known != NULL && known->result == run->result;
+}
+
+/* The last run of a global unit on a machine is kept here only: there may be one on each machine every
+ * minute. */
+static void keep_global_run(struct host *host, const char *unit, const struct registry_run *run)
+{
+    struct host_run *last;
+
+    HASH_FIND_STR(host->global_runs, unit, last);
+    if (last == NULL) {
+        last = NEW0(struct host_run);
+        last->last.unit = xstrdup(unit);
+        HASH_ADD_KEYPTR(hh, host->global_runs, last->last.unit, strlen(last->last.unit), last);
+    } else {
+        free(last->last.run.machine_id);
+        free(last->last.run.hash);
+        free(last->last.run.reason);
+    }
+    last->last.run = *run;
+    last->last.run.machine_id = xstrdup(host->id);
+    last->last.run.hash = xstrndup(run->hash, strnlen(run->hash, UNIT_HASH_SIZE));
+    last->last.run.reason = xstrndup(run->reason, strnlen(run->reason, RUN_REASON_MAX));
+}
+
+static void take_run(struct scheduler *scheduler, struct host *host, const char *name,
+                     const Fleet__Run *message, struct effects *out)
+{
+    const struct registry_unit *unit = registry_unit(scheduler->registry, name);
+    const struct registry_run run = registry_run_from(message);
+
+    if (memcmp(run.invocation, no_invocation, INVOCATION_SIZE) == 0)
+        return; /* It could not be noted. */
+    if (unit != NULL && unit->requirements->global)
+        keep_global_run(host, name, &run);
+    if (unit == NULL || unit->requirements->global ||
+        registry_level(scheduler->registry) < FEATURE_LEVEL_JOBS || is_known(unit, &run) ||
+        !is_credible(scheduler, host, unit, &run))
+        note(out, host->id, run.invocation);
+    else
+        add_run(scheduler, host, name, &run);
+}
+
+void scheduler_take_runs(struct scheduler *scheduler, struct host *host, const Fleet__UnitReport *message,
+                         struct effects *out)
+{
+    for (size_t i = 0; i < message->n_ended_runs; i++)
+        take_run(scheduler, host, message->name, message->ended_runs[i], out);
+}
+
+void scheduler_add_unseen_run(struct scheduler *scheduler, const struct registry_unit *unit,
+                              enum run_result result, const char *reason)
+{
+    struct host *host = host_find(scheduler->hosts, unit->target);
+
+    if (host != NULL)
+        add_run(scheduler, host, unit->name,
+                &(struct registry_run){
+                    .result = result,
+                    .hash = (char *)unit->content->hash,
+                    .generation = unit->generation,
+                    .reason = (char *)reason,
+                });
+}
+
+struct running_job *scheduler_running_jobs(const struct scheduler *scheduler, const struct host *host,
+                                           size_t *ret_count)
+{
+    struct running_job *jobs = NULL;
+    size_t count = 0, capacity = 0;
+
+    for (const struct host_report *entry = host->reports; entry != NULL; entry = entry->hh.next) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, entry->unit);
+
+        if (unit == NULL || !streq(unit->target, host->id) || !scheduler_is_job_running(scheduler, unit) ||
+            !report_has_run(&entry->report))
+            continue;
+        GROW(jobs, capacity, count + 1);
+        jobs[count++] = (struct running_job){unit, entry->report.present_run, entry->report.generation};
+    }
+    *ret_count = count;
+    return jobs;
+}
+
+void scheduler_find_vanished(struct scheduler *scheduler, struct host *host, const struct running_job *before,
+                             size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        const struct scheduler_report *report = host_report(host, before[i].unit->name);
+        const uint8_t *present =
+            report != NULL && !report_is_down(report) ? report->present_run.invocation : NULL;
+        struct registry_run run = {
+            .result = RUN_INTERRUPTED,
+            .hash = (char *)before[i].unit->content->hash,
+            .generation = before[i].generation,
+            .begin_wall_ms = before[i].run.begin_wall_ms,
+            .planned_wall_ms = before[i].run.planned_wall_ms,
+            .reason = (char *)"its machine went down",
+        };
+
+        /* A fleetd that has just been started does not know yet which run it is. */
+        if ((present != NULL && (memcmp(present, no_invocation, INVOCATION_SIZE) == 0 ||
+                                 memcmp(present, before[i].run.invocation, INVOCATION_SIZE) == 0)) ||
+            scheduler_has_open_run(scheduler, before[i].unit->name) ||
+            registry_run_of(before[i].unit, before[i].run.invocation) != NULL)
+            continue;
+        memcpy(run.invocation, before[i].run.invocation, INVOCATION_SIZE);
+        add_run(scheduler, host, before[i].unit->name, &run);
+    }
+}
+
+/* An id for a run that nobody knows any more. It is not noted twice by it. */
+static void make_invocation(const struct registry_unit *unit, const char *boot_id, uint8_t *ret)
+{
+    _cleanup_(freep) char *text =
+        xasprintf("%s %s %llu", boot_id, unit->name, (unsigned long long)unit->generation);
+    char hash[UNIT_HASH_SIZE];
+
+    unit_hash(text, strlen(text), hash);
+    hash[2 * INVOCATION_SIZE] = '\0';
+    id_from_hex(hash, ret, INVOCATION_SIZE);
+}
+
+/* The timer had started a job before the machine went down, and no run of that has been noted since. */
+static void find_forgotten_of_timer(struct scheduler *scheduler, struct host *host,
+                                    const struct registry_unit *timer, const char *boot_id)
+{
+    const struct registry_unit *job = scheduler_service_of(scheduler, timer);
+    const struct scheduler_report *report = job != NULL ? host_report(host, job->name) : NULL;
+    struct registry_run run = {
+        .result = RUN_INTERRUPTED,
+        .begin_wall_ms = timer->runs.timer.triggered_wall_ms,
+        .planned_wall_ms = timer->runs.timer.planned_wall_ms,
+        .reason = (char *)"its machine went down",
+    };
+
+    if (job == NULL || job->desired != UNIT_STATE_LOADED ||
+        !scheduler_timer_is_interrupted(scheduler, timer) || (report != NULL && !report_is_down(report)) ||
+        scheduler_has_open_run(scheduler, job->name))
+        return;
+    run.hash = (char *)job->content->hash;
+    run.generation = job->generation;
+    make_invocation(timer, boot_id, run.invocation);
+    add_run(scheduler, host, job->name, &run);
+}
+
+void scheduler_find_forgotten(struct scheduler *scheduler, struct host *host)
+{
+    const char *boot_id = registry_machine(scheduler->registry, host->id)->boot_id;
+    size_t count;
+    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
+
+    for (size_t i = 0; i < count && registry_level(scheduler->registry) >= FEATURE_LEVEL_JOBS; i++) {
+        struct registry_run run = {
+            .result = RUN_INTERRUPTED,
+            .hash = (char *)units[i]->content->hash,
+            .begin_wall_ms = units[i]->placed_wall_ms,
+            .reason = (char *)"its machine went down",
+        };
+
+        if (units[i]->requirements->timer_starts != NULL && streq(units[i]->target, host->id))
+            find_forgotten_of_timer(scheduler, host, units[i], boot_id);
+        if (!streq(units[i]->target, host->id) || !scheduler_is_job(units[i]) ||
+            units[i]->desired != UNIT_STATE_LAUNCHED || host_report(host, units[i]->name) != NULL ||
+            scheduler_has_open_run(scheduler, units[i]->name) || scheduler_run_of_try(units[i]) != NULL)
+            continue;
+        make_invocation(units[i], boot_id, run.invocation);
+        add_run(scheduler, host, units[i]->name, &run);
+    }
+}
+
+const struct registry_run *scheduler_global_run(const struct scheduler *scheduler, const char *machine_id,
+                                                const char *unit)
+{
+    const struct host *host = host_find(scheduler->hosts, machine_id);
+    const struct host_run *last = NULL;
+
+    if (host != NULL)
+        HASH_FIND_STR(host->global_runs, unit, last);
+    return last != NULL ? &last->last.run : NULL;
+}
+
+/* ---- the command ---- */
+
+static bool has_unit(const struct effect *effect, const char *unit)
+{
+    for (size_t i = 0; i < effect->run_count; i++)
+        if (streq(effect->runs[i].unit, unit))
+            return true;
+    return false;
+}
+
+/* Whether the unit is not started again by itself after this run. The registry checks in addition that the
+ * unit has not changed meanwhile. */
+static bool is_final(const struct scheduler *scheduler, const struct registry_unit *unit,
+                     const struct registry_run *run)
+{
+    if (unit == NULL || !scheduler_is_job(unit))
+        return false;
+    if (run->result == RUN_FAILED)
+        return unit->runs.failures + 1 >= scheduler_tries(scheduler, unit);
+    return run->result == RUN_SUCCEEDED || run->result == RUN_EXPIRED;
+}
+
+void scheduler_propose_runs(struct scheduler *scheduler, struct effects *out)
+{
+    struct effect effect = {.kind = EFFECT_RUNS, .term = scheduler->term};
+    size_t bytes = 0;
+
+    if (scheduler->runs_in_flight || scheduler->now_ms < scheduler->runs_retry_ms)
+        return;
+    for (struct open_run *run = scheduler->open_runs; run != NULL; run = run->hh.next) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, run->what.unit);
+        struct ended_run *copy;
+
+        /* The outcome of each run decides what the next one means. */
+        if (has_unit(&effect, run->what.unit))
+            continue;
+        bytes += RUN_BYTES + strlen(run->what.unit) + strlen(run->what.run.reason);
+        if (bytes > COMMAND_BYTES && effect.run_count > 0)
+            break;
+        GROW(effect.runs, effect.run_capacity, effect.run_count + 1);
+        copy = &effect.runs[effect.run_count++];
+        *copy = run->what;
+        copy->unit = xstrdup(run->what.unit);
+        copy->run.machine_id = xstrdup(run->what.run.machine_id);
+        copy->run.hash = xstrdup(run->what.run.hash);
+        copy->run.reason = xstrdup(run->what.run.reason);
+        copy->final = is_final(scheduler, unit, &run->what.run);
+        run->in_flight = true;
+        scheduler->proposed_runs++;
+    }
+    scheduler_add_timers(scheduler, &effect);
+    if (effect.run_count + effect.timer_count == 0)
+        return;
+    scheduler->runs_in_flight = true;
+    *effects_add(out, EFFECT_RUNS) = effect;
+}
+
+void scheduler_end_runs(struct scheduler *scheduler, bool applied, struct effects *out)
+{
+    struct open_run *run, *next;
+
+    scheduler->runs_in_flight = false;
+    scheduler->runs_retry_ms = applied ? 0 : scheduler->now_ms + SCHEDULER_RETRY_MS;
+    HASH_ITER (hh, scheduler->open_runs, run, next) {
+        if (!run->in_flight)
+            continue;
+        run->in_flight = false;
+        scheduler->proposed_runs--;
+        if (!applied)
+            continue;
+        scheduler_mark(scheduler, run->what.unit);
+        if (memcmp(run->what.run.invocation, no_invocation, INVOCATION_SIZE) != 0)
+            note(out, run->what.run.machine_id, run->what.run.invocation);
+        remove_run(scheduler, run);
+    }
+    if (applied)
+        scheduler_end_timers(scheduler);
+    scheduler_forget_plan(scheduler); /* Units whose runs are stored may leave their machines now. */
+    scheduler->plan_wanted = true;
+}
+
+uint64_t scheduler_runs_deadline_ms(const struct scheduler *scheduler)
+{
+    const bool any = scheduler->open_runs != NULL || scheduler->open_timers != NULL;
+
+    return any && !scheduler->runs_in_flight ? scheduler->runs_retry_ms : UINT64_MAX;
+}

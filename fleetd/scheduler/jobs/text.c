@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/jobs/text.h"
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/times.h"
+#include "fleetd/scheduler/jobs/jobs.h"
+#include "fleetd/scheduler/jobs/moves.h"
+#include "fleetd/scheduler/jobs/runs.h"
+#include "fleetd/scheduler/jobs/tries.h"
+#include "fleetd/scheduler/moves/drain.h"
+
+/* Rounded up, so that it does not change every moment. */
+static char *about(uint64_t ms)
+{
+    const uint64_t minute = 60000, step = ms > 10 * minute ? 10 * minute : ms > minute ? minute : 10000;
+
+    return duration_format((ms + step - 1) / step * step);
+}
+
+/* The command runs on a machine that the unit is to leave. */
+static char *last_run_text(const struct scheduler *scheduler, const struct host *host)
+{
+    _cleanup_(freep) char *time = NULL;
+
+    if (host->drain_due_ms == UINT64_MAX)
+        return xasprintf("it runs on %s, which is shutting down, and is interrupted with it",
+                         scheduler_hostname(scheduler, host->id));
+    time = about(host->drain_due_ms - scheduler->now_ms);
+    return xasprintf("it may finish on %s, and is interrupted if that takes longer than %s",
+                     scheduler_hostname(scheduler, host->id), time);
+}
+
+char *scheduler_job_text(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct host *host = host_find(scheduler->hosts, unit->target);
+    const struct scheduler_report *report;
+    _cleanup_(freep) char *time = NULL, *why = NULL;
+    uint64_t in_ms;
+
+    if (host == NULL || host->state != MACHINE_READY)
+        return NULL;
+    if (scheduler_is_at_work(scheduler, unit) && scheduler_is_drained(scheduler, unit) &&
+        scheduler_keeps_job(scheduler, unit))
+        return last_run_text(scheduler, host);
+    if (!scheduler_is_job(unit) || unit->desired != UNIT_STATE_LAUNCHED)
+        return NULL;
+    report = host_report(host, unit->name);
+    if (report != NULL && report->generation >= unit->generation && !report_is_down(report))
+        return xasprintf("it has failed on %s, and systemd starts it again there",
+                         scheduler_hostname(scheduler, host->id)); /* Restart= */
+    if (scheduler_cannot_start(scheduler, unit))
+        return xasprintf("it cannot start on %s (%s), and goes to another machine as soon as it fits on one",
+                         scheduler_hostname(scheduler, host->id), report->error);
+    if (scheduler_has_open_run(scheduler, unit->name))
+        return xstrdup("its run has ended, and the cluster is about to note that");
+    if (!scheduler_next_try(scheduler, unit, &in_ms))
+        return scheduler_job_is_down(scheduler, unit)
+                   ? xstrdup("it is down, and its machine is about to say why")
+                   : NULL;
+    why = scheduler_try_text(scheduler, unit);
+    if (scheduler_drain_move(scheduler, unit->name) != NULL || in_ms == 0)
+        return xasprintf("%s; it is about to be tried again", why);
+    time = about(in_ms);
+    return xasprintf("%s; it is tried again within %s", why, time);
+}

@@ -1,0 +1,143 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/jobs/timers.h"
+
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/str.h"
+#include "base/times.h"
+
+/* The rest comes with the next command. */
+#define TIMERS_PER_COMMAND_MAX 1000u
+
+/* A run that the registry does not have yet. */
+struct open_timer {
+    char *unit;
+    struct registry_timer run;
+    UT_hash_handle hh;
+};
+
+static struct open_timer *find_open(const struct scheduler *scheduler, const char *unit)
+{
+    struct open_timer *open;
+
+    HASH_FIND_STR(scheduler->open_timers, unit, open);
+    return open;
+}
+
+void scheduler_take_timer(struct scheduler *scheduler, const Fleet__UnitReport *message)
+{
+    const struct registry_unit *unit = registry_unit(scheduler->registry, message->name);
+    struct registry_timer run;
+    struct open_timer *open;
+
+    if (message->timer == NULL || unit == NULL || unit->requirements->global ||
+        !str_has_suffix(unit->name, ".timer") || registry_level(scheduler->registry) < FEATURE_LEVEL_JOBS)
+        return;
+    run = (struct registry_timer){message->timer->planned_wall_ms, message->timer->triggered_wall_ms};
+    if (!registry_timer_is_new(&unit->runs, &run))
+        return;
+    open = find_open(scheduler, unit->name);
+    if (open == NULL) {
+        open = NEW0(struct open_timer);
+        open->unit = xstrdup(unit->name);
+        HASH_ADD_KEYPTR(hh, scheduler->open_timers, open->unit, strlen(open->unit), open);
+    }
+    if (run.planned_wall_ms > open->run.planned_wall_ms)
+        open->run = run;
+}
+
+static void remove_open(struct scheduler *scheduler, struct open_timer *open)
+{
+    HASH_DEL(scheduler->open_timers, open);
+    free(open->unit);
+    free(open);
+}
+
+void scheduler_add_timers(struct scheduler *scheduler, struct effect *effect)
+{
+    for (const struct open_timer *open = scheduler->open_timers;
+         open != NULL && effect->timer_count < TIMERS_PER_COMMAND_MAX; open = open->hh.next) {
+        GROW(effect->timers, effect->timer_capacity, effect->timer_count + 1);
+        effect->timers[effect->timer_count++] =
+            (struct timer_run){.unit = xstrdup(open->unit), .run = open->run};
+    }
+}
+
+void scheduler_end_timers(struct scheduler *scheduler)
+{
+    struct open_timer *open, *next;
+
+    HASH_ITER (hh, scheduler->open_timers, open, next) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, open->unit);
+
+        if (unit == NULL || !registry_timer_is_new(&unit->runs, &open->run))
+            remove_open(scheduler, open);
+    }
+}
+
+void scheduler_forget_timers(struct scheduler *scheduler)
+{
+    while (scheduler->open_timers != NULL)
+        remove_open(scheduler, scheduler->open_timers);
+}
+
+struct registry_timer scheduler_timer_run(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct open_timer *open = find_open(scheduler, unit->name);
+    struct registry_timer run = unit->runs.timer;
+
+    if (!str_has_suffix(unit->name, ".timer") || unit->requirements->global)
+        return (struct registry_timer){0};
+    if (open != NULL && registry_timer_is_new(&unit->runs, &open->run))
+        run = open->run;
+    if (run.triggered_wall_ms == 0) /* It has never run. */
+        run.triggered_wall_ms = unit->runs.first_start_wall_ms;
+    return run;
+}
+
+char *scheduler_timer_text(const char *hostname, const struct scheduler_report *report)
+{
+    _cleanup_(freep) char *time = wall_format(report->timer_held_wall_ms);
+
+    return xasprintf("it has run for %s already, and the clock of %s is not there yet: it goes on then", time,
+                     hostname);
+}
+
+/* ---- interrupted jobs ---- */
+
+/* The job that the timer starts, on the timer's machine; NULL: it starts no job of the cluster. */
+static const struct registry_unit *job_of(const struct registry *registry, const struct registry_unit *timer)
+{
+    const char *name = timer->requirements->timer_starts;
+    const struct registry_unit *job = name != NULL ? registry_unit(registry, name) : NULL;
+
+    return job != NULL && job->requirements->job.run_once && !job->requirements->global ? job : NULL;
+}
+
+bool scheduler_timer_is_interrupted(const struct scheduler *scheduler, const struct registry_unit *timer)
+{
+    const struct registry_runs *runs = &timer->runs;
+    const struct registry_unit *job;
+
+    if (!str_has_suffix(timer->name, ".timer") || timer->requirements->global ||
+        timer->desired != UNIT_STATE_LAUNCHED ||
+        runs->timer.planned_wall_ms <= runs->timer_before.planned_wall_ms)
+        return false;
+    job = job_of(scheduler->registry, timer);
+    if (job == NULL)
+        return false;
+    for (size_t i = job->runs.count; i-- > 0;) {
+        const struct registry_run *run = &job->runs.items[i];
+
+        /* The run may have been on another machine: the timer has moved since. A timer never goes on before
+         * its last trigger, so the clocks can be compared. */
+        if (run->planned_wall_ms == runs->timer.planned_wall_ms ||
+            run->end_wall_ms >= runs->timer.triggered_wall_ms)
+            return run->result == RUN_INTERRUPTED;
+    }
+    return true;
+}

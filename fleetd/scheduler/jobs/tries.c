@@ -1,0 +1,212 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/jobs/tries.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/scheduler/jobs/jobs.h"
+#include "fleetd/scheduler/jobs/runs.h"
+#include "fleetd/scheduler/moves/failure_limit.h"
+
+/* A job that is down on its machine, and is to be started again. */
+struct job_try {
+    char *unit;
+    uint64_t generation; /* Of the try that has ended. */
+    uint64_t due_ms;     /* When the next one begins there. */
+    bool due;            /* That time has come. */
+    bool silent;         /* The machine has told of no run. */
+    bool in_time;        /* When that was last checked, its heartbeats were in time. */
+    UT_hash_handle hh;
+};
+
+static struct job_try *find_try(const struct scheduler *scheduler, const char *unit)
+{
+    struct job_try *next;
+
+    HASH_FIND_STR(scheduler->tries, unit, next);
+    return next;
+}
+
+static void forget_try(struct scheduler *scheduler, struct job_try *next)
+{
+    HASH_DEL(scheduler->tries, next);
+    free(next->unit);
+    free(next);
+}
+
+bool scheduler_job_is_down(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct scheduler_report *report;
+
+    if (unit == NULL || !scheduler_is_job(unit) || unit->desired != UNIT_STATE_LAUNCHED ||
+        unit->target[0] == '\0' || scheduler_machine_state(scheduler, unit->target) != MACHINE_READY ||
+        scheduler_has_open_run(scheduler, unit->name))
+        return false;
+    report = scheduler_report(scheduler, unit->target, unit->name);
+    return report != NULL && report->generation >= unit->generation && report_is_down(report);
+}
+
+/* It doubles with each run of this launch that has ended. */
+static uint64_t pause_ms(const struct registry_unit *unit)
+{
+    uint64_t pause = JOB_PAUSE_MS / 2;
+
+    for (size_t i = 0; i < unit->runs.count && pause < JOB_PAUSE_MAX_MS; i++)
+        if (unit->runs.items[i].generation >= unit->runs.launch)
+            pause *= 2;
+    return pause < JOB_PAUSE_MAX_MS ? pause : JOB_PAUSE_MAX_MS;
+}
+
+/* Whether the job waits for another try: after a run, or after a start of which nothing was heard. If its
+ * machine cannot start it, that one goes on trying by itself. */
+static bool needs_try(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    return scheduler_job_is_down(scheduler, unit) && !scheduler_cannot_start(scheduler, unit);
+}
+
+static void add_try(struct scheduler *scheduler, const struct registry_unit *unit, struct effects *out)
+{
+    const struct registry_run *run = scheduler_run_of_try(unit);
+    struct job_try *next = find_try(scheduler, unit->name);
+
+    if (next != NULL && next->generation == unit->generation && next->silent == (run == NULL))
+        return;
+    if (next == NULL) {
+        next = NEW0(struct job_try);
+        next->unit = xstrdup(unit->name);
+        HASH_ADD_KEYPTR(hh, scheduler->tries, next->unit, strlen(next->unit), next);
+    }
+    next->generation = unit->generation;
+    next->due = false;
+    next->silent = run == NULL;
+    next->in_time = false;
+    next->due_ms = scheduler->now_ms + (run == NULL ? JOB_SILENT_MS - JOB_SILENT_AGAIN_MS : pause_ms(unit));
+    if (run != NULL && run->result == RUN_FAILED)
+        scheduler_avoid_after_run(scheduler, unit, out);
+    /* Nobody has stopped it: its machine could not start it. */
+    else if (run != NULL && report_has_failed(scheduler_report(scheduler, unit->target, unit->name)))
+        scheduler_avoid_unable(scheduler, unit, "was interrupted", run->reason, out);
+}
+
+/* The machine has told of no run: systemd has refused the unit or skipped it, or nobody knows. */
+static void give_up_waiting(struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct scheduler_report *report = scheduler_report(scheduler, unit->target, unit->name);
+    const bool is_unknown = streq(report->result, "done") && report->skipped[0] == '\0';
+    /* Its start job was replaced by a stop, and fleetd did not run when that ended. */
+    const bool is_stopped = streq(report->result, "canceled");
+    _cleanup_(freep) char *why =
+        is_unknown                   ? xstrdup("its machine does not know how it has ended")
+        : is_stopped                 ? xstrdup("it was stopped on its machine")
+        : report->skipped[0] != '\0' ? xasprintf("systemd did not start it: %s is not met", report->skipped)
+        : report->error[0] != '\0'   ? xstrdup(report->error)
+                                     : xasprintf("systemd did not start it (%s)", report->result);
+
+    scheduler_add_unseen_run(scheduler, unit, is_unknown || is_stopped ? RUN_INTERRUPTED : RUN_FAILED, why);
+}
+
+/* Whether the machine has missed a heartbeat. */
+static bool is_late(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct host *host = host_find(scheduler->hosts, unit->target);
+
+    return host != NULL && scheduler->now_ms > host->heard_ms + scheduler->ttl_ms / 4;
+}
+
+/* Whether the machine may have told of a run in reports that have not been read yet: it is silent, or this
+ * leader has stood still. */
+static bool may_have_told(const struct scheduler *scheduler, const struct registry_unit *unit,
+                          struct job_try *next)
+{
+    const bool was_in_time = next->in_time;
+
+    next->in_time = !is_late(scheduler, unit);
+    return !next->in_time || !was_in_time;
+}
+
+void scheduler_review_tries(struct scheduler *scheduler, struct effects *out)
+{
+    struct job_try *next, *after;
+
+    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, mark->unit);
+
+        if (needs_try(scheduler, unit))
+            add_try(scheduler, unit, out);
+        else if (scheduler_job_is_down(scheduler, unit))
+            scheduler_avoid_unable(scheduler, unit, "could not start",
+                                   scheduler_report(scheduler, unit->target, unit->name)->error, out);
+    }
+    HASH_ITER (hh, scheduler->tries, next, after) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, next->unit);
+
+        if (!needs_try(scheduler, unit) || next->generation != unit->generation) {
+            forget_try(scheduler, next);
+        } else if (scheduler->now_ms >= next->due_ms && next->silent &&
+                   may_have_told(scheduler, unit, next)) {
+            next->due_ms = scheduler->now_ms + JOB_SILENT_AGAIN_MS;
+        } else if (scheduler->now_ms >= next->due_ms && next->silent) {
+            give_up_waiting(scheduler, unit);
+            forget_try(scheduler, next);
+        } else if (scheduler->now_ms >= next->due_ms && !next->due) {
+            next->due = true;
+            scheduler->plan_wanted = true;
+            scheduler_mark(scheduler, next->unit);
+        }
+    }
+}
+
+char *scheduler_try_text(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct registry_run *run = scheduler_run_of_try(unit);
+    const char *name = scheduler_hostname(scheduler, run->machine_id);
+
+    if (run->result != RUN_FAILED)
+        return xasprintf("its run on %s was interrupted%s%s", name, run->reason[0] != '\0' ? ": " : "",
+                         run->reason);
+    return xasprintf("it has failed on %s (%u of %u tries)%s%s", name, unit->runs.failures,
+                     scheduler_tries(scheduler, unit), run->reason[0] != '\0' ? ": " : "", run->reason);
+}
+
+char *scheduler_try_reason(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct job_try *next = find_try(scheduler, unit->name);
+    _cleanup_(freep) char *why = NULL;
+
+    if (next == NULL || next->silent || !next->due || !scheduler_job_is_down(scheduler, unit) ||
+        scheduler_run_of_try(unit) == NULL)
+        return NULL;
+    why = scheduler_try_text(scheduler, unit);
+    return xasprintf("tried again; %s", why);
+}
+
+void scheduler_forget_tries(struct scheduler *scheduler)
+{
+    while (scheduler->tries != NULL)
+        forget_try(scheduler, scheduler->tries);
+}
+
+uint64_t scheduler_tries_deadline_ms(const struct scheduler *scheduler)
+{
+    uint64_t deadline_ms = UINT64_MAX;
+
+    for (const struct job_try *next = scheduler->tries; next != NULL; next = next->hh.next)
+        if (!next->due)
+            deadline_ms = earlier_ms(deadline_ms, next->due_ms);
+    return deadline_ms;
+}
+
+bool scheduler_next_try(const struct scheduler *scheduler, const struct registry_unit *unit,
+                        uint64_t *ret_in_ms)
+{
+    const struct job_try *next = find_try(scheduler, unit->name);
+
+    if (next == NULL || scheduler_run_of_try(unit) == NULL)
+        return false;
+    *ret_in_ms = next->due || next->due_ms <= scheduler->now_ms ? 0 : next->due_ms - scheduler->now_ms;
+    return true;
+}

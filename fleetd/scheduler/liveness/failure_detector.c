@@ -1,0 +1,505 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/liveness/failure_detector.h"
+
+#include <stdlib.h>
+#include <syslog.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/scheduler/liveness/holders.h"
+#include "raftstore/registry/feature_level.h"
+
+/* For how long a lost machine counts as part of the same mass failure as the machines that are lost after it.
+ */
+#define BRAKE_WINDOW_MS(ttl_ms) (6 * (ttl_ms))
+
+/* For how long an answer of a machine's kernel counts. It spans some failed probes. */
+#define ANSWER_MS(ttl_ms) ((ttl_ms) / 2 + 2000u)
+
+/* A machine whose kernel refuses connections is up. Either fleetd has died there, and its stand-in
+ * (fleetd/worker/shutdown/stand_in.h) is about to take over the port, or the machine was booted without
+ * fleetd. If the machine has a stand-in, the leader waits REFUSED_WAIT_MS longer than the ttl, and a refusal
+ * counts for REFUSED_MS. */
+#define REFUSED_WAIT_MS 3000u
+#define REFUSED_MS      2500u
+
+/* systemd restarts a stand-in that has failed after 10 s (data/fleet-stand-in.service). */
+#define STAND_IN_RESTART_MS 15000u
+
+/* How long to wait for a proposed state to be in the registry before it is proposed again. */
+#define PROPOSAL_RETRY_MS 5000u
+
+static const struct registry_machine *member(const struct scheduler *scheduler, const struct host *host)
+{
+    const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
+
+    return machine != NULL && machine->registered && !host->removed ? machine : NULL;
+}
+
+static uint64_t silent_ms(const struct scheduler *scheduler, const struct host *host)
+{
+    return scheduler->now_ms - host->heard_ms;
+}
+
+/* When the last answer of the machine's kernel stops to count; 0: there was none. */
+static uint64_t answer_end_ms(const struct scheduler *scheduler, const struct host *host)
+{
+    return host->answers ? host->answered_ms + ANSWER_MS(scheduler->ttl_ms) : 0;
+}
+
+/* Whether the machine is up although its fleetd is silent. */
+static bool still_answers(const struct scheduler *scheduler, const struct host *host)
+{
+    return scheduler->now_ms < answer_end_ms(scheduler, host);
+}
+
+/* Until when the machine's stand-in, or its fleetd, may be about to answer probes; 0: nothing suggests that.
+ */
+static uint64_t awaited_answer_ms(const struct scheduler *scheduler, const struct host *host)
+{
+    const struct registry_machine *machine = member(scheduler, host);
+    uint64_t refusal_end_ms = host->refused_ms + REFUSED_MS, wait_end_ms = host->heard_ms + scheduler->ttl_ms;
+
+    if (machine == NULL || machine->level < FEATURE_LEVEL_STAND_IN || host->refused_ms == 0)
+        return 0;
+    /* A fleetd that had hung for longer than the ttl, and was killed, may be restarted at any moment, too. */
+    if (answer_end_ms(scheduler, host) > wait_end_ms)
+        wait_end_ms = answer_end_ms(scheduler, host);
+    wait_end_ms += REFUSED_WAIT_MS;
+    return refusal_end_ms < wait_end_ms ? refusal_end_ms : wait_end_ms;
+}
+
+static bool may_answer_soon(const struct scheduler *scheduler, const struct host *host)
+{
+    return scheduler->now_ms < awaited_answer_ms(scheduler, host);
+}
+
+/* Whether the leader need not wait for the machine: it is no member, or the registry says that it is lost. */
+static bool is_given_up(const struct scheduler *scheduler, const struct host *host)
+{
+    const struct registry_machine *machine = member(scheduler, host);
+
+    return machine == NULL || machine->lost;
+}
+
+bool scheduler_is_unjoined(const struct scheduler *scheduler, const struct host *host)
+{
+    const struct registry_machine *machine = member(scheduler, host);
+
+    return machine != NULL && machine->awaited && !machine->lost;
+}
+
+/* ---- the mass-failure brake ---- */
+
+/* Whether the machine was lost recently, by this leader's own decision. */
+static bool lost_lately(const struct host *host)
+{
+    return host->state == MACHINE_LOST && !host->long_lost;
+}
+
+/* Counts the silent machines among those that take part in the present situation. Machines that were lost
+ * earlier, and those that have not joined a restored cluster yet, take no part. */
+static void count_silent(const struct scheduler *scheduler, size_t *ret_silent, size_t *ret_of)
+{
+    *ret_silent = *ret_of = 0;
+    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
+        const struct registry_machine *machine = member(scheduler, host);
+        bool lately = lost_lately(host);
+
+        if (machine == NULL || scheduler_is_unjoined(scheduler, host) ||
+            ((machine->lost || host->state == MACHINE_LOST) && !lately))
+            continue;
+        (*ret_of)++;
+        *ret_silent += lately || (silent_ms(scheduler, host) >= scheduler->ttl_ms / 2 &&
+                                  !still_answers(scheduler, host));
+    }
+}
+
+static bool brake_holds(const struct scheduler *scheduler)
+{
+    size_t silent, of;
+
+    count_silent(scheduler, &silent, &of);
+    return silent > 1 && 3 * silent > of;
+}
+
+size_t scheduler_count_missing(const struct scheduler *scheduler, size_t *ret_of)
+{
+    size_t missing = 0, silent, of;
+
+    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+        missing += host->state == MACHINE_MISSING;
+    count_silent(scheduler, &silent, &of);
+    if (ret_of != NULL)
+        *ret_of = of;
+    return missing;
+}
+
+static size_t count_unjoined(const struct scheduler *scheduler)
+{
+    size_t count = 0;
+
+    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+        count += host->state == MACHINE_MISSING && scheduler_is_unjoined(scheduler, host);
+    return count;
+}
+
+static void log_brake(struct scheduler *scheduler, struct effects *out)
+{
+    size_t of, missing = scheduler_count_missing(scheduler, &of), unjoined = count_unjoined(scheduler);
+
+    if (unjoined > 0 && unjoined != scheduler->unjoined)
+        effects_add_log(
+            out, NEWS_BRAKE_ON, LOG_NOTICE, "", NULL, "",
+            "%zu machines of the cluster that this one was restored from have not joined it: their units "
+            "are not placed anew, until they do, or somebody confirms that they are lost (fleetctl "
+            "confirm-lost)",
+            unjoined);
+    scheduler->unjoined = unjoined;
+    missing -= unjoined;
+    if ((missing > 0) == scheduler->braking)
+        return;
+    scheduler->braking = missing > 0;
+    if (scheduler->braking)
+        effects_add_log(
+            out, NEWS_BRAKE_ON, LOG_CRIT, "", NULL, "",
+            "%zu of %zu machines have fallen silent together: their units are not placed anew, until "
+            "enough of them are back, or somebody confirms that they are lost (fleetctl confirm-lost)",
+            missing, of);
+    else
+        effects_add_log(out, NEWS_BRAKE_OFF, LOG_NOTICE, "", NULL, "",
+                        "No machine is missing any more: units are placed as usual");
+}
+
+/* ---- the states ---- */
+
+/* How many units stay placed on a lost host. */
+static size_t count_staying(const struct scheduler *scheduler, const struct host *host)
+{
+    size_t count, staying = 0;
+    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
+
+    for (size_t i = 0; i < count; i++)
+        staying += streq(units[i]->target, host->id) && scheduler_stays_lost(scheduler, units[i]);
+    return staying;
+}
+
+static void set_lost(struct scheduler *scheduler, struct host *host, struct effects *out)
+{
+    const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
+    _cleanup_(freep) char *but = NULL;
+    size_t staying;
+
+    host->long_lost = machine != NULL && machine->lost;
+    scheduler_set_host_state(scheduler, host, MACHINE_LOST);
+    host_remember_units(host);
+    staying = count_staying(scheduler, host);
+    if (staying > 0)
+        but = xasprintf(", but for %zu that may run on there (fleetctl explain says why)", staying);
+    if (host->called || !host->departed)
+        effects_add_log(out, NEWS_MACHINE_LOST, LOG_WARNING, host->id, NULL, "",
+                        "Machine %s (%s) is lost: not heard for %.1f s. Its units are placed on others%s",
+                        host->id, scheduler_hostname(scheduler, host->id),
+                        (double)silent_ms(scheduler, host) / 1000, but != NULL ? but : "");
+    scheduler_drop_session(host, out);
+}
+
+static void set_missing(struct scheduler *scheduler, struct host *host, struct effects *out)
+{
+    host->give_up_ms = 0;
+    if (host->state == MACHINE_MISSING)
+        return;
+    if (!scheduler_is_unjoined(scheduler, host)) /* log_brake() logs all unjoined machines together. */
+        effects_add_log(out, NEWS_MACHINE_MISSING, LOG_WARNING, host->id, NULL, "",
+                        "Machine %s (%s) is missing, together with others: not heard for %.1f s", host->id,
+                        scheduler_hostname(scheduler, host->id), (double)silent_ms(scheduler, host) / 1000);
+    scheduler_set_host_state(scheduler, host, MACHINE_MISSING);
+    scheduler_drop_session(host, out);
+}
+
+static void set_hung(struct scheduler *scheduler, struct host *host, struct effects *out)
+{
+    const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
+
+    if (host->state == MACHINE_HUNG)
+        return;
+    effects_add_log(
+        out, NEWS_DAEMON_SILENT, LOG_WARNING, host->id, NULL, "",
+        machine != NULL && machine->daemon_stopped
+            ? "Machine %s (%s): fleetd was stopped there. Its units run on and stay"
+            : "Machine %s (%s): fleetd does not answer there, but the machine does. Its units run on and "
+              "stay",
+        host->id, scheduler_hostname(scheduler, host->id));
+    scheduler_set_host_state(scheduler, host, MACHINE_HUNG);
+    scheduler_drop_session(host, out);
+}
+
+/* Whether a machine that was MISSING has time left to call. It gets a ttl for that when the brake is
+ * released: other machines have just called again, and this one may, too. */
+static bool may_still_call(const struct scheduler *scheduler, struct host *host)
+{
+    if (host->state != MACHINE_MISSING)
+        return false;
+    if (host->give_up_ms == 0)
+        host->give_up_ms = scheduler->now_ms + scheduler->ttl_ms;
+    return scheduler->now_ms < host->give_up_ms;
+}
+
+static void update_state(struct scheduler *scheduler, struct host *host, bool braking, struct effects *out)
+{
+    bool given_up = is_given_up(scheduler, host);
+
+    if (silent_ms(scheduler, host) >= scheduler->ttl_ms) {
+        if (!given_up && still_answers(scheduler, host))
+            set_hung(scheduler, host, out);
+        else if (!given_up && may_answer_soon(scheduler, host))
+            return;
+        else if (!given_up && (braking || scheduler_is_unjoined(scheduler, host)))
+            set_missing(scheduler, host, out);
+        else if (given_up || !may_still_call(scheduler, host))
+            set_lost(scheduler, host, out);
+    } else if (host->state == MACHINE_READY && silent_ms(scheduler, host) >= scheduler->ttl_ms / 2) {
+        scheduler_set_host_state(scheduler, host, MACHINE_SUSPECTED);
+    } else if (host->state == MACHINE_SUSPECTED && host->session_id != 0 &&
+               silent_ms(scheduler, host) < scheduler->ttl_ms / 2) {
+        scheduler_set_host_state(scheduler, host, MACHINE_READY);
+    }
+}
+
+/* A machine that a person has confirmed as lost is LOST at once. When the brake is released, each missing
+ * machine gets a ttl to call. */
+static void update_given_up(struct scheduler *scheduler, struct host *host, bool braking, struct effects *out)
+{
+    if (silent_ms(scheduler, host) < scheduler->ttl_ms)
+        return;
+    if (is_given_up(scheduler, host))
+        set_lost(scheduler, host, out);
+    else if (!braking)
+        may_still_call(scheduler, host);
+}
+
+void scheduler_detect_given_up(struct scheduler *scheduler, struct effects *out)
+{
+    bool braking = brake_holds(scheduler);
+
+    for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+        if (host->state != MACHINE_LOST)
+            update_given_up(scheduler, host, braking, out);
+    log_brake(scheduler, out);
+}
+
+void scheduler_detect_failures(struct scheduler *scheduler, struct effects *out)
+{
+    bool braking;
+
+    for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+        if (lost_lately(host) && silent_ms(scheduler, host) >= BRAKE_WINDOW_MS(scheduler->ttl_ms))
+            host->long_lost = true;
+    braking = brake_holds(scheduler); /* Checked once, before any state changes: machines that fall silent
+                                         together get the same state. */
+    for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+        if (host->state != MACHINE_LOST)
+            update_state(scheduler, host, braking, out);
+    log_brake(scheduler, out);
+}
+
+/* ---- probes ---- */
+
+bool scheduler_wants_probe(const struct scheduler *scheduler, const char *machine_id)
+{
+    const struct host *host = scheduler->leads ? host_find(scheduler->hosts, machine_id) : NULL;
+    uint64_t quiet_ms;
+
+    /* An unjoined machine may answer as a member of another cluster. */
+    if (host == NULL || host->state == MACHINE_LOST || scheduler_is_unjoined(scheduler, host))
+        return false;
+    /* The end of a session means that fleetd has stopped. A restart takes less than a quarter of the ttl;
+     * with the shortest ttl, that leaves time for one probe at least. */
+    quiet_ms = host->session_id == 0 ? scheduler->ttl_ms / 4 : scheduler->ttl_ms / 2;
+    return silent_ms(scheduler, host) >= quiet_ms;
+}
+
+/* Whether a machine whose fleetd was stopped on purpose may be up although it refuses connections: it has no
+ * stand-in, or its stand-in may be restarting. Otherwise the machine was booted, and runs none of its units.
+ */
+static bool may_refuse(const struct scheduler *scheduler, const struct host *host, unsigned level)
+{
+    return level < FEATURE_LEVEL_STAND_IN || host->stand_in_ms == 0 ||
+           scheduler->now_ms < host->stand_in_ms + STAND_IN_RESTART_MS;
+}
+
+void scheduler_probed(struct scheduler *scheduler, const char *machine_id, bool accepted, uint64_t now_ms)
+{
+    const struct registry_machine *machine = registry_machine(scheduler->registry, machine_id);
+    struct host *host = scheduler->leads ? host_find(scheduler->hosts, machine_id) : NULL;
+    const bool stopped = machine != NULL && machine->daemon_stopped;
+
+    if (host == NULL)
+        return;
+    if (!accepted)
+        host->refused_ms = now_ms;
+    else if (stopped)
+        host->stand_in_ms = now_ms;
+    /* A refusal by a machine whose fleetd was not stopped on purpose does not count as an answer: the machine
+     * may have just been booted, and run nothing. */
+    if (host->state == MACHINE_LOST ||
+        !(accepted || (stopped && may_refuse(scheduler, host, machine->level))))
+        return;
+    host->answers = true;
+    host->answered_ms = now_ms;
+}
+
+bool scheduler_identified(struct scheduler *scheduler, const char *machine_id, const char *boot_id,
+                          uint64_t now_ms)
+{
+    const struct registry_machine *machine = registry_machine(scheduler->registry, machine_id);
+
+    if (machine != NULL && boot_id[0] != '\0' && machine->boot_id[0] != '\0' &&
+        !streq(machine->boot_id, boot_id))
+        return false;
+    scheduler_probed(scheduler, machine_id, true, now_ms);
+    return true;
+}
+
+/* ---- the registry ---- */
+
+/* Whether the registry is to note that the host has unlisted copies (holders.h). */
+static bool may_note_unlisted(const struct scheduler *scheduler, const struct host *host)
+{
+    return host->unlisted && registry_level(scheduler->registry) >= FEATURE_LEVEL_UNLISTED;
+}
+
+/* Whether the registry does not have the host's present state yet. */
+static bool needs_proposal(const struct scheduler *scheduler, const struct host *host)
+{
+    const struct registry_machine *machine = member(scheduler, host);
+
+    return machine != NULL &&
+           ((host->state == MACHINE_LOST && !machine->lost) ||
+            (host->state == MACHINE_READY && (machine->lost || machine->daemon_stopped ||
+                                              machine->unlisted != may_note_unlisted(scheduler, host))));
+}
+
+/* A cheap check before needs_proposal(), which looks the machine up in the registry. Called for every host in
+ * every turn of the event loop. */
+static bool may_need_proposal(const struct scheduler *scheduler, const struct host *host)
+{
+    return host->state == MACHINE_LOST ||
+           (host->state == MACHINE_READY && (scheduler->noted_machines || host->unlisted));
+}
+
+static uint64_t next_proposal_ms(const struct host *host)
+{
+    return host->proposed == host->state ? host->proposed_ms + PROPOSAL_RETRY_MS : 0;
+}
+
+void scheduler_propose_lost(struct scheduler *scheduler, struct effects *out)
+{
+    struct effect effect = {.kind = EFFECT_MARK_LOST, .term = scheduler->term};
+
+    for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
+        if (!needs_proposal(scheduler, host) || scheduler->now_ms < next_proposal_ms(host))
+            continue;
+        host->proposed = host->state;
+        host->proposed_ms = scheduler->now_ms;
+        strlist_add(host->state == MACHINE_LOST ? &effect.names : &effect.removed, host->id);
+        if (host->state == MACHINE_READY && may_note_unlisted(scheduler, host))
+            strlist_add(&effect.unlisted, host->id);
+    }
+    if (effect.names.count + effect.removed.count > 0)
+        *effects_add(out, EFFECT_MARK_LOST) = effect;
+}
+
+/* ---- time ---- */
+
+/* When a host that has been silent for a full ttl changes its state, if it stays silent; UINT64_MAX: only
+ * after other machines have called. Once it has passed, the time stays the same: scheduler_detector_late_ms()
+ * finds a standstill of this host by it. */
+static uint64_t silent_state_ends_ms(const struct scheduler *scheduler, const struct host *host)
+{
+    uint64_t when_ms = awaited_answer_ms(scheduler, host);
+
+    if (is_given_up(scheduler, host) || (host->state != MACHINE_HUNG && still_answers(scheduler, host)))
+        return 0;
+    if (host->state == MACHINE_MISSING && host->give_up_ms == 0)
+        return UINT64_MAX;
+    if (host->state == MACHINE_MISSING && host->give_up_ms > when_ms)
+        when_ms = host->give_up_ms;
+    if (host->state == MACHINE_HUNG && answer_end_ms(scheduler, host) > when_ms)
+        when_ms = answer_end_ms(scheduler, host);
+    return when_ms;
+}
+
+/* When the host's state must be updated next if the host stays silent. */
+static uint64_t state_ends_ms(const struct scheduler *scheduler, const struct host *host)
+{
+    uint64_t half_ms = host->heard_ms + scheduler->ttl_ms / 2, full_ms = host->heard_ms + scheduler->ttl_ms;
+    uint64_t latest_ms = scheduler->now_ms + scheduler->ttl_ms / 2, silent_ends_ms;
+
+    if (host->state == MACHINE_READY)
+        return half_ms;
+    if (host->state == MACHINE_LOST) /* When it stops to count for the brake. */
+        return scheduler->braking && lost_lately(host) ? host->heard_ms + BRAKE_WINDOW_MS(scheduler->ttl_ms)
+                                                       : UINT64_MAX;
+    if (host->state == MACHINE_SUSPECTED && host->session_id != 0 && scheduler->now_ms < half_ms)
+        return scheduler->now_ms; /* It was heard again, and is READY at once. */
+    silent_ends_ms = silent_state_ends_ms(scheduler, host);
+    if (silent_ends_ms == UINT64_MAX)
+        return UINT64_MAX;
+    if (silent_ends_ms < full_ms)
+        silent_ends_ms = full_ms;
+    /* A tick is needed every half ttl: without any input, the leader could not tell its own standstill from
+     * the silence of others. */
+    return silent_ends_ms < latest_ms ? silent_ends_ms : latest_ms;
+}
+
+uint64_t scheduler_detector_late_ms(const struct scheduler *scheduler, uint64_t now_ms)
+{
+    uint64_t first_ms = now_ms;
+
+    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
+        bool counts =
+            host->state != MACHINE_LOST && host->state != MACHINE_MISSING && !is_given_up(scheduler, host);
+
+        if (counts && state_ends_ms(scheduler, host) < first_ms)
+            first_ms = state_ends_ms(scheduler, host);
+    }
+    return now_ms - first_ms;
+}
+
+uint64_t scheduler_detector_deadline_ms(const struct scheduler *scheduler)
+{
+    uint64_t deadline = UINT64_MAX;
+
+    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
+        uint64_t when = state_ends_ms(scheduler, host);
+
+        if (may_need_proposal(scheduler, host) && needs_proposal(scheduler, host) &&
+            next_proposal_ms(host) < when)
+            when = next_proposal_ms(host);
+        if (when < deadline)
+            deadline = when;
+    }
+    return deadline;
+}
+
+static uint64_t later(const struct scheduler *scheduler, uint64_t when_ms, uint64_t ms)
+{
+    return when_ms + ms < scheduler->now_ms ? when_ms + ms : scheduler->now_ms;
+}
+
+void scheduler_excuse_silence(struct scheduler *scheduler, uint64_t ms)
+{
+    for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
+        if (host->state == MACHINE_MISSING && host->give_up_ms > 0)
+            host->give_up_ms += ms;
+        else if (host->state != MACHINE_MISSING && host->state != MACHINE_LOST)
+            host->heard_ms = later(scheduler, host->heard_ms, ms);
+        if (host->answers)
+            host->answered_ms = later(scheduler, host->answered_ms, ms);
+        if (host->stand_in_ms != 0)
+            host->stand_in_ms = later(scheduler, host->stand_in_ms, ms);
+    }
+}

@@ -1,0 +1,141 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/liveness/leases.h"
+
+/* The lease length that this leader wants. The rest of the ttl covers the heartbeat's way and clocks that run
+ * at different speeds. */
+static uint64_t wanted_ms(const struct scheduler *scheduler)
+{
+    return scheduler->ttl_ms - scheduler->ttl_ms / 10;
+}
+
+uint64_t scheduler_lease_grant(struct scheduler *scheduler, const char *machine_id, uint64_t session_id,
+                               uint64_t heard_ms)
+{
+    struct host *host = scheduler->leads ? host_find(scheduler->hosts, machine_id) : NULL;
+    uint64_t known_ms = registry_lease_ms(scheduler->registry);
+    uint64_t lease_ms = wanted_ms(scheduler) < known_ms ? wanted_ms(scheduler) : known_ms;
+
+    if (host == NULL || host->session_id != session_id || session_id == 0 || host->state == MACHINE_LOST ||
+        host->removed)
+        return 0;
+    if (lease_ms > 0 && heard_ms + scheduler_other_clock_ms(lease_ms) > host->lease_until_ms)
+        host->lease_until_ms = heard_ms + scheduler_other_clock_ms(lease_ms);
+    return lease_ms;
+}
+
+/* ---- ends ---- */
+
+uint64_t scheduler_stop_ms(const struct registry_unit *unit)
+{
+    return unit->stop_ms > unit->requirements->stop_ms ? unit->stop_ms : unit->requirements->stop_ms;
+}
+
+uint64_t scheduler_lease_end_after_ms(const struct scheduler *scheduler, const struct host *host,
+                                      uint64_t stop)
+{
+    uint64_t end_ms = host->lease_until_ms + scheduler_other_clock_ms(stop) + SCHEDULER_LEASE_MARGIN_MS;
+
+    return host->lease_until_ms == 0 || scheduler->now_ms >= end_ms ? 0 : end_ms;
+}
+
+uint64_t scheduler_lease_end_ms(const struct scheduler *scheduler, const struct host *host,
+                                const struct registry_unit *unit)
+{
+    return scheduler_needs_lease(unit)
+               ? scheduler_lease_end_after_ms(scheduler, host, scheduler_stop_ms(unit))
+               : 0;
+}
+
+uint64_t scheduler_lease_last_end_ms(const struct scheduler *scheduler, const struct host *host)
+{
+    size_t count;
+    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
+    uint64_t last_ms = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        uint64_t end_ms = scheduler_lease_end_ms(scheduler, host, units[i]);
+
+        if (end_ms > last_ms)
+            last_ms = end_ms;
+    }
+    return last_ms;
+}
+
+void scheduler_lease_await(const struct scheduler *scheduler, struct host *host, const struct host *holder,
+                           const struct registry_unit *unit)
+{
+    uint64_t end_ms = scheduler_lease_end_ms(scheduler, holder, unit);
+
+    if (end_ms != 0 && (host->awaited_ms == 0 || end_ms < host->awaited_ms))
+        host->awaited_ms = end_ms;
+}
+
+uint64_t scheduler_lease_awaited_ms(const struct scheduler *scheduler)
+{
+    uint64_t first_ms = UINT64_MAX;
+
+    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+        if (host->awaited_ms != 0 && host->awaited_ms < first_ms)
+            first_ms = host->awaited_ms;
+    return first_ms;
+}
+
+/* ---- the longest lease ---- */
+
+void scheduler_lease_check_units(struct scheduler *scheduler)
+{
+    size_t count;
+    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
+
+    scheduler->lease_wanted = false;
+    for (size_t i = 0; i < count && !scheduler->lease_wanted; i++)
+        scheduler->lease_wanted = scheduler_needs_lease(units[i]) && units[i]->desired != UNIT_STATE_INACTIVE;
+}
+
+void scheduler_lease_lead(struct scheduler *scheduler)
+{
+    uint64_t known_ms = registry_lease_ms(scheduler->registry);
+
+    scheduler->lease_in_flight = false;
+    scheduler->lease_due_ms = scheduler->now_ms;
+    scheduler->longer_until_ms = scheduler->now_ms + scheduler_other_clock_ms(known_ms);
+    for (struct host *host = scheduler->hosts; host != NULL && known_ms > 0; host = host->hh.next)
+        host->lease_until_ms = scheduler->longer_until_ms;
+    scheduler_lease_check_units(scheduler);
+}
+
+uint64_t scheduler_lease_deadline_ms(const struct scheduler *scheduler)
+{
+    uint64_t known_ms = registry_lease_ms(scheduler->registry);
+    uint64_t due_ms = scheduler->lease_due_ms;
+
+    if (!scheduler->lease_wanted || scheduler->lease_in_flight || known_ms == wanted_ms(scheduler))
+        return UINT64_MAX;
+    if (known_ms > wanted_ms(scheduler) && scheduler->longer_until_ms > due_ms)
+        due_ms = scheduler->longer_until_ms;
+    return due_ms;
+}
+
+void scheduler_lease_propose(struct scheduler *scheduler, struct effects *out)
+{
+    struct effect *effect;
+
+    if (scheduler_lease_deadline_ms(scheduler) > scheduler->now_ms)
+        return;
+    scheduler->lease_in_flight = true;
+    effect = effects_add(out, EFFECT_LEASE);
+    effect->term = scheduler->term;
+    effect->lease_ms = wanted_ms(scheduler);
+}
+
+void scheduler_lease_done(struct scheduler *scheduler, uint64_t term, bool applied, uint64_t now_ms,
+                          struct effects *out)
+{
+    if (!scheduler->leads || term != scheduler->term)
+        return; /* The command was proposed in an earlier term. */
+    scheduler->lease_in_flight = false;
+    if (!applied)
+        scheduler->lease_due_ms = now_ms + SCHEDULER_RETRY_MS;
+}

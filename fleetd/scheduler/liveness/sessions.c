@@ -1,0 +1,333 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The sessions of machines with the leader: what machines report in them, and how they begin and end. */
+#include <config.h>
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <syslog.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/scheduler/assignments.h"
+#include "fleetd/scheduler/discovery/index.h"
+#include "fleetd/scheduler/jobs/jobs.h"
+#include "fleetd/scheduler/jobs/runs.h"
+#include "fleetd/scheduler/jobs/timers.h"
+#include "fleetd/scheduler/liveness/holders.h"
+#include "fleetd/scheduler/moves/failure_limit.h"
+#include "fleetd/scheduler/moves/shutdown.h"
+#include "fleetd/scheduler/placement/decide.h"
+#include "fleetd/scheduler/state.h"
+#include "fleetd/scheduler/turn.h"
+
+/* A removed machine may only report units that it had: its other reports must not delay those units
+ * elsewhere. */
+static bool may_report(const struct scheduler *scheduler, const struct host *host, const char *name)
+{
+    return !host->removed || host_may_have(host, name) ||
+           registry_may_have_had(scheduler->registry, name, host->id);
+}
+
+static bool store_report(const struct scheduler *scheduler, struct host *host,
+                         const Fleet__UnitReport *message)
+{
+    return host_set_report(host, message, registry_unit(scheduler->registry, message->name) != NULL);
+}
+
+/* No correct fleetd reports that many units. The journals of that machine and of this one show more. */
+static void log_refused_reports(const struct scheduler *scheduler, struct host *host, struct effects *out)
+{
+    uint64_t count = host_take_refused(host, scheduler->now_ms);
+
+    if (count > 0)
+        effects_add_log(out, NEWS_REPORTS_REFUSED, LOG_WARNING, host->id, NULL, "",
+                        "Machine %s (%s) reports of units that the cluster does not have, more than %u or by "
+                        "names that are none: %" PRIu64 " reports are left out. Is it in the wrong hands?",
+                        host->id, scheduler_hostname(scheduler, host->id), REPORTS_UNKNOWN_MAX, count);
+}
+
+/* Chosen by what is known of the host before this session. The caller frees the list, but not the reports. */
+static Fleet__UnitReport **accepted_reports(const struct scheduler *scheduler, const struct host *host,
+                                            Fleet__UnitReport *const *reports, size_t count,
+                                            size_t *ret_count)
+{
+    Fleet__UnitReport **accepted = xcalloc(count, sizeof *accepted);
+
+    *ret_count = 0;
+    for (size_t i = 0; i < count; i++)
+        if (may_report(scheduler, host, reports[i]->name))
+            accepted[(*ret_count)++] = reports[i];
+    return accepted;
+}
+
+void scheduler_session_open(struct scheduler *scheduler, const char *machine_id, uint64_t session_id,
+                            Fleet__UnitReport *const *reports, size_t report_count, bool was_booted,
+                            bool shuts_down, uint64_t now_ms, struct effects *out)
+{
+    const struct registry_machine *machine = registry_machine(scheduler->registry, machine_id);
+    _cleanup_(freep) Fleet__UnitReport **accepted = NULL;
+    size_t accepted_count;
+    _cleanup_(freep) struct running_job *jobs = NULL;
+    size_t job_count;
+    struct host *host;
+
+    assert(session_id != 0);
+    if (!scheduler->leads ||
+        ((machine == NULL || !machine->registered) && !scheduler_awaits_removed(scheduler, machine_id))) {
+        struct effect *drop = effects_add(out, EFFECT_DROP);
+
+        snprintf(drop->machine_id, sizeof drop->machine_id, "%s", machine_id);
+        return;
+    }
+    scheduler_begin_turn(scheduler, now_ms, 0);
+    host = host_get(&scheduler->hosts, machine_id, now_ms);
+    if (host->state == MACHINE_LOST)
+        effects_add_log(out, NEWS_MACHINE_BACK, LOG_NOTICE, machine_id, NULL, "", "Machine %s (%s) is back",
+                        machine_id, scheduler_hostname(scheduler, machine_id));
+    host->session_id = session_id;
+    host->stand_in_ms = 0;
+    host->called = true;
+    host->heard_ms = now_ms;
+    scheduler_mark_held(scheduler, host);
+    accepted = accepted_reports(scheduler, host, reports, report_count, &accepted_count);
+    jobs = scheduler_running_jobs(scheduler, host, &job_count);
+    host_forget_reports(host);
+    host_forget_units(host);
+    for (size_t i = 0; i < accepted_count; i++) {
+        scheduler_take_runs(scheduler, host, accepted[i], out);
+        scheduler_take_timer(scheduler, accepted[i]);
+        store_report(scheduler, host, accepted[i]);
+    }
+    if (was_booted && machine != NULL) {
+        scheduler_find_vanished(scheduler, host, jobs, job_count);
+        scheduler_find_forgotten(scheduler, host);
+    }
+    host->unlisted = scheduler_has_unlisted(scheduler, host);
+    log_refused_reports(scheduler, host, out);
+    scheduler_shutdown_set(scheduler, host, shuts_down);
+    scheduler_set_host_state(scheduler, host, MACHINE_READY);
+    scheduler_mark_host(scheduler, host);
+    scheduler_find_failures(scheduler, host, out);
+    scheduler_begin_shares(scheduler, host, out);
+    scheduler_end_turn(scheduler, now_ms, out);
+}
+
+static struct host *host_of_session(struct scheduler *scheduler, const char *machine_id, uint64_t session_id)
+{
+    struct host *host = scheduler->leads ? host_find(scheduler->hosts, machine_id) : NULL;
+
+    return host != NULL && host->session_id == session_id ? host : NULL;
+}
+
+/* Whether the unit stays on its machine for now. A timer's job is not being changed while it runs. */
+static bool is_busy(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    return scheduler_is_being_changed(scheduler, unit) || scheduler_is_at_work(scheduler, unit);
+}
+
+/* Whether the unit is to leave the host as soon as it is not busy there any more. */
+static bool waits_to_leave(const struct scheduler *scheduler, const struct host *host, const char *name)
+{
+    const struct registry_unit *unit = registry_unit(scheduler->registry, name);
+
+    return unit != NULL && streq(unit->target, host->id) &&
+           (scheduler_is_drained(scheduler, unit) || scheduler_leaves_failing(scheduler, unit)) &&
+           is_busy(scheduler, unit);
+}
+
+static bool somebody_waits(const struct scheduler *scheduler)
+{
+    return scheduler->decision != NULL && scheduler->decision->plan->pending_count > 0;
+}
+
+/* A report that differs from the unit's last one was stored. 'was_failing' and 'was_busy' describe the
+ * last one. */
+static void handle_report(struct scheduler *scheduler, const struct host *host, const char *name,
+                          bool was_failing, bool was_busy, struct effects *out)
+{
+    const struct registry_unit *unit = registry_unit(scheduler->registry, name);
+    const struct scheduler_report *report = host_report(host, name);
+
+    scheduler_mark(scheduler, name);
+    /* The unit may have waited for the end of the change, or of its run, to leave. */
+    if (was_busy && !is_busy(scheduler, unit)) {
+        scheduler_forget_plan(scheduler);
+        scheduler->plan_wanted = true;
+    }
+    if ((report == NULL || report_is_down(report)) && somebody_waits(scheduler)) {
+        scheduler_forget_plan(scheduler); /* Perhaps for what the unit has used. */
+        scheduler->plan_wanted = true;
+    }
+    if (unit != NULL && report != NULL && !was_failing && report_is_failing(report))
+        scheduler_count_failure(scheduler, host, unit, out);
+    if (unit == NULL || !scheduler_needs_update(scheduler, unit))
+        return;
+    if (unit->handover && somebody_waits(scheduler)) { /* Perhaps for the memory of the old copy. */
+        scheduler_forget_plan(scheduler);
+        scheduler->plan_wanted = true;
+    } else if (scheduler->updates_due_ms == UINT64_MAX) {
+        scheduler->updates_due_ms = scheduler->now_ms + SCHEDULER_UPDATES_MS;
+    }
+}
+
+void scheduler_session_report(struct scheduler *scheduler, const char *machine_id, uint64_t session_id,
+                              Fleet__UnitReport *const *reports, size_t report_count, uint64_t now_ms,
+                              struct effects *out)
+{
+    struct host *host = host_of_session(scheduler, machine_id, session_id);
+
+    if (host == NULL)
+        return;
+    scheduler_begin_turn(scheduler, now_ms, 0);
+    host->heard_ms = now_ms;
+    for (size_t i = 0; i < report_count; i++) {
+        const struct scheduler_report *before = host_report(host, reports[i]->name);
+        /* A failed start is reported twice. The first report still has the old generation, and does not
+         * count; the second one, when the host has carried out the new generation, is a new failure. */
+        bool was_failing =
+            before != NULL && report_is_failing(before) && before->generation == reports[i]->generation;
+        bool was_busy = waits_to_leave(scheduler, host, reports[i]->name);
+
+        if (!may_report(scheduler, host, reports[i]->name))
+            continue;
+        scheduler_take_runs(scheduler, host, reports[i], out);
+        scheduler_take_timer(scheduler, reports[i]);
+        if (!store_report(scheduler, host, reports[i]))
+            continue;
+        handle_report(scheduler, host, reports[i]->name, was_failing, was_busy, out);
+        if (reports[i]->gone && host->conflict_waits)
+            scheduler_mark_unassigned(scheduler, host);
+    }
+    host->unlisted = host->unlisted && scheduler_has_unlisted(scheduler, host);
+    log_refused_reports(scheduler, host, out);
+    scheduler_end_turn(scheduler, now_ms, out);
+}
+
+void scheduler_session_heard(struct scheduler *scheduler, const char *machine_id, uint64_t session_id,
+                             uint64_t now_ms)
+{
+    struct host *host = host_of_session(scheduler, machine_id, session_id);
+
+    if (host == NULL)
+        return;
+    scheduler_begin_turn(scheduler, now_ms, 0);
+    host->heard_ms = now_ms;
+}
+
+void scheduler_session_shutdown(struct scheduler *scheduler, const char *machine_id, uint64_t session_id,
+                                bool begins, uint64_t now_ms, struct effects *out)
+{
+    struct host *host = host_of_session(scheduler, machine_id, session_id);
+
+    if (host == NULL)
+        return;
+    scheduler_begin_turn(scheduler, now_ms, 0);
+    host->heard_ms = now_ms;
+    if (begins != (host->shutdown != SHUTDOWN_NONE))
+        effects_add_log(out, NEWS_SHUTDOWN, LOG_NOTICE, host->id, NULL, "",
+                        begins ? "Machine %s (%s) is being shut down: what can move goes to others"
+                               : "Machine %s (%s) is not being shut down after all: it takes units again",
+                        host->id, scheduler_hostname(scheduler, host->id));
+    scheduler_shutdown_set(scheduler, host, begins);
+    scheduler_mark_host(scheduler, host);
+    scheduler_mark_unplaced(scheduler);
+    scheduler_end_turn(scheduler, now_ms, out);
+}
+
+/* A machine that has just joined may call before scheduler_registry_changed() has told of it. */
+static struct host *host_of_member(struct scheduler *scheduler, const char *machine_id, uint64_t now_ms)
+{
+    const struct registry_machine *machine = registry_machine(scheduler->registry, machine_id);
+
+    if (!scheduler->leads)
+        return NULL;
+    return machine != NULL && machine->registered ? host_get(&scheduler->hosts, machine_id, now_ms)
+                                                  : host_find(scheduler->hosts, machine_id);
+}
+
+static struct machine_capacity read_capacity(const Fleet__HostCapacity *message)
+{
+    if (message == NULL)
+        return (struct machine_capacity){0};
+    return (struct machine_capacity){
+        .known = true,
+        .installed = message->installed_memory,
+        .memory = message->memory,
+        .cpu = message->cpu,
+        .other_memory = message->other_memory,
+        .other_cpu = message->other_cpu,
+    };
+}
+
+void scheduler_set_capacity(struct scheduler *scheduler, const char *machine_id,
+                            const Fleet__HostCapacity *message, uint64_t now_ms, struct effects *out)
+{
+    struct host *host = host_of_member(scheduler, machine_id, now_ms);
+    struct machine_capacity told;
+    struct plan_capacity before, now;
+
+    if (host == NULL)
+        return;
+    told = host->capacity;
+    before = capacity_for_units(&told);
+    host->capacity = read_capacity(message);
+    if (told.memory != host->capacity.memory || told.cpu != host->capacity.cpu)
+        scheduler_forget_plan(scheduler); /* Somebody has changed fleet.conf, and may ask for the effect. */
+    now = capacity_for_units(&host->capacity);
+    /* A machine that becomes READY makes a new plan necessary anyway. */
+    if (host->state != MACHINE_READY || !capacity_helps(scheduler, machine_id, &before, &now))
+        return;
+    scheduler_begin_turn(scheduler, now_ms, 0);
+    scheduler_forget_plan(scheduler);
+    scheduler->plan_wanted = true;
+    scheduler_mark_unplaced(scheduler); /* The reason why they wait may have figures. */
+    scheduler_end_turn(scheduler, now_ms, out);
+}
+
+void scheduler_session_closed(struct scheduler *scheduler, const char *machine_id, uint64_t session_id,
+                              uint64_t now_ms, struct effects *out)
+{
+    struct host *host = host_of_session(scheduler, machine_id, session_id);
+
+    service_forget_session(scheduler, machine_id, session_id);
+    if (host == NULL)
+        return;
+    scheduler_begin_turn(scheduler, now_ms, 0);
+    /* Its assignments stay: the machine may have those units until it reports what it has. */
+    host->session_id = 0;
+    scheduler_set_host_state(scheduler, host, MACHINE_SUSPECTED);
+    scheduler_end_turn(scheduler, now_ms, out);
+}
+
+void scheduler_local_reports(struct scheduler *scheduler, const char *machine_id,
+                             Fleet__UnitReport *const *reports, size_t report_count)
+{
+    struct host *host;
+
+    if (scheduler->leads)
+        return;
+    host = host_get(&scheduler->hosts, machine_id, 0);
+    for (size_t i = 0; i < report_count; i++)
+        store_report(scheduler, host, reports[i]);
+}
+
+void scheduler_watch_services(struct scheduler *scheduler, const char *machine_id, uint64_t session_id,
+                              const Fleet__WatchServices *message, uint64_t now_ms, struct effects *out)
+{
+    const struct host *host = scheduler->leads ? host_find(scheduler->hosts, machine_id) : NULL;
+    struct service_watcher *watcher;
+
+    if (host == NULL || host->session_id != session_id || host->removed)
+        return;
+    scheduler_begin_turn(scheduler, now_ms, 0);
+    watcher = service_watcher_get(scheduler, machine_id, session_id);
+    for (size_t i = 0; i < message->n_removed; i++)
+        service_unwatch(scheduler, watcher, message->removed[i]);
+    for (size_t i = 0; i < message->n_added; i++)
+        if (strlen(message->added[i]) <= WATCHED_NAME_MAX)
+            service_watch(scheduler, watcher, message->added[i]);
+    scheduler_end_turn(scheduler, now_ms, out);
+}

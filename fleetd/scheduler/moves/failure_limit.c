@@ -1,0 +1,422 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/moves/failure_limit.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <syslog.h>
+
+#include <utlist.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/times.h"
+#include "fleetd/scheduler/jobs/jobs.h"
+
+/* How many units are checked along MachineOf, all in all. Groups are small. */
+#define FOLLOWED_MAX 64u
+
+/* From the unit's own options, or else from the cluster's settings. */
+static struct failure_limit limit_of(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct requirements *r = unit->requirements;
+
+    return (struct failure_limit){
+        .burst = r->has_failure_limit
+                     ? r->failure_burst
+                     : (unsigned)registry_setting_number(scheduler->registry, SETTING_FAILURE_LIMIT_BURST),
+        .own = r->has_failure_limit,
+        .interval_ms = r->failure_interval_ms > 0
+                           ? r->failure_interval_ms
+                           : registry_setting_number(scheduler->registry, SETTING_FAILURE_LIMIT_INTERVAL),
+    };
+}
+
+static struct failing_unit *find_unit(const struct scheduler *scheduler, const char *unit)
+{
+    struct failing_unit *found;
+
+    HASH_FIND_STR(scheduler->failing, unit, found);
+    return found;
+}
+
+static struct failing *find_record(const struct failing_unit *unit, const char *machine_id)
+{
+    struct failing *failing;
+
+    DL_FOREACH (unit->machines, failing)
+        if (streq(failing->machine_id, machine_id))
+            return failing;
+    return NULL;
+}
+
+static void forget_record(struct scheduler *scheduler, struct failing_unit *unit, struct failing *failing)
+{
+    scheduler->avoided_count -= failing->avoided;
+    DL_DELETE(unit->machines, failing);
+    free(failing->other);
+    free(failing);
+    if (unit->machines != NULL)
+        return;
+    HASH_DEL(scheduler->failing, unit);
+    free(unit->unit);
+    free(unit);
+}
+
+static struct failing *get_record(struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    struct failing_unit *known = find_unit(scheduler, unit->name);
+    struct failing *failing;
+
+    if (known == NULL) {
+        known = NEW0(struct failing_unit);
+        known->unit = xstrdup(unit->name);
+        memcpy(known->hash, unit->content->hash, sizeof known->hash);
+        HASH_ADD_KEYPTR(hh, scheduler->failing, known->unit, strlen(known->unit), known);
+    }
+    failing = find_record(known, unit->target);
+    if (failing == NULL) {
+        failing = NEW0(struct failing);
+        snprintf(failing->machine_id, sizeof failing->machine_id, "%s", unit->target);
+        DL_APPEND(known->machines, failing);
+    }
+    return failing;
+}
+
+/* How many of the latest failures are no older than the interval. */
+static unsigned count_recent(const struct scheduler *scheduler, const struct failing *failing,
+                             uint64_t interval_ms)
+{
+    unsigned n = 0;
+
+    for (size_t i = 0; i < failing->count && i < FAILURES_MAX; i++)
+        n += scheduler->now_ms - failing->times_ms[i] <= interval_ms;
+    return n;
+}
+
+/* Keeps the record in its present state for at least 'ms' from now. */
+static void prolong(struct scheduler *scheduler, struct failing *failing, uint64_t ms)
+{
+    if (scheduler->now_ms + ms > failing->until_ms)
+        failing->until_ms = scheduler->now_ms + ms;
+    if (failing->until_ms < scheduler->failures_due_ms)
+        scheduler->failures_due_ms = failing->until_ms;
+}
+
+char *scheduler_failing_text(const struct scheduler *scheduler, const struct failing *failing)
+{
+    const struct registry_machine *machine = registry_machine(scheduler->registry, failing->machine_id);
+    const char *name = machine != NULL ? machine->hostname : failing->machine_id,
+               *key = failing->limit.own ? "its FailureLimitBurst" : "the cluster's failure_limit_burst";
+    _cleanup_(freep) char *interval = duration_format(failing->limit.interval_ms);
+
+    if (failing->other != NULL)
+        return xstrdup(failing->other);
+    if (failing->tries > 0)
+        return xasprintf("has failed on %s (%u of %u tries)", name, failing->tries, failing->limit.burst);
+    if (failing->gave_up)
+        return xasprintf("has failed on %s, where systemd does not start it again (%s=%u)", name, key,
+                         failing->limit.burst);
+    return failing->failures == 1 ? xasprintf("has failed on %s (%s=1)", name, key)
+                                  : xasprintf("has failed %u times within %s on %s (%s=%u)",
+                                              failing->failures, interval, name, key, failing->limit.burst);
+}
+
+/* Avoids the machine for the length of the interval, or for twice as long as the last time if that was not
+ * long ago. */
+static void avoid(struct scheduler *scheduler, const struct registry_unit *unit, struct failing *failing,
+                  struct effects *out)
+{
+    uint64_t ms =
+        2 * failing->avoid_ms < FAILURE_INTERVAL_MAX_MS ? 2 * failing->avoid_ms : FAILURE_INTERVAL_MAX_MS;
+    _cleanup_(freep) char *why = scheduler_failing_text(scheduler, failing);
+
+    failing->judge_ms = 0;
+    failing->avoided = true;
+    failing->avoid_ms = ms > failing->limit.interval_ms ? ms : failing->limit.interval_ms;
+    prolong(scheduler, failing, failing->avoid_ms);
+    scheduler->avoided_count++;
+    scheduler_forget_plan(scheduler);
+    scheduler->plan_wanted = true;
+    scheduler_mark(scheduler, unit->name);
+    effects_add_log(out, NEWS_UNIT_FAILS, LOG_WARNING, failing->machine_id, unit->name, why,
+                    "%s %s: it is tried elsewhere, if it fits", unit->name, why);
+}
+
+/* ---- counting ---- */
+
+static void count_failure(struct scheduler *scheduler, const struct registry_unit *unit,
+                          const struct scheduler_report *report, struct effects *out)
+{
+    const struct failure_limit limit = limit_of(scheduler, unit);
+    struct failing *failing;
+
+    if (limit.burst == 0 || unit->requirements->global || scheduler_is_job(unit))
+        return;
+    failing = get_record(scheduler, unit);
+    failing->times_ms[failing->count++ % FAILURES_MAX] = scheduler->now_ms;
+    prolong(scheduler, failing, limit.interval_ms);
+    if (failing->avoided)
+        return;
+    failing->limit = limit;
+    failing->failures = count_recent(scheduler, failing, limit.interval_ms);
+    failing->gave_up = false;
+    if (failing->failures >= limit.burst) {
+        avoid(scheduler, unit, failing, out);
+        return;
+    }
+    failing->judge_ms = 0;
+    if (report_has_failed(report)) {
+        failing->judge_ms = scheduler->now_ms + FAILED_FOR_GOOD_MS;
+        prolong(scheduler, failing, FAILED_FOR_GOOD_MS);
+        if (failing->judge_ms < scheduler->failures_due_ms)
+            scheduler->failures_due_ms = failing->judge_ms;
+    }
+}
+
+/* Takes over 'other'. */
+static void avoid_for_reason(struct scheduler *scheduler, const struct registry_unit *unit, char *other,
+                             struct effects *out)
+{
+    struct failing *failing = get_record(scheduler, unit);
+
+    failing->limit = limit_of(scheduler, unit);
+    failing->limit.burst = scheduler_tries(scheduler, unit);
+    failing->tries = unit->runs.failures;
+    free(failing->other);
+    failing->other = other;
+    if (!failing->avoided)
+        avoid(scheduler, unit, failing, out);
+}
+
+void scheduler_avoid_after_run(struct scheduler *scheduler, const struct registry_unit *unit,
+                               struct effects *out)
+{
+    avoid_for_reason(scheduler, unit, NULL, out);
+}
+
+void scheduler_avoid_unable(struct scheduler *scheduler, const struct registry_unit *unit, const char *what,
+                            const char *why, struct effects *out)
+{
+    avoid_for_reason(scheduler, unit,
+                     xasprintf("%s on %s: %s", what, scheduler_hostname(scheduler, unit->target), why), out);
+}
+
+void scheduler_forget_unable(struct scheduler *scheduler, const char *name)
+{
+    struct failing_unit *known = find_unit(scheduler, name);
+    const struct registry_unit *unit = known != NULL ? registry_unit(scheduler->registry, name) : NULL;
+    struct failing *failing = unit != NULL ? find_record(known, unit->target) : NULL;
+    const struct scheduler_report *report =
+        failing != NULL ? scheduler_report(scheduler, unit->target, name) : NULL;
+
+    if (report == NULL || failing->other == NULL || scheduler_is_job(unit) ||
+        report_outcome(unit->desired, report) != OUTCOME_ACTIVE)
+        return;
+    forget_record(scheduler, known, failing);
+    scheduler_forget_plan(scheduler);
+}
+
+void scheduler_count_failure(struct scheduler *scheduler, const struct host *host,
+                             const struct registry_unit *unit, struct effects *out)
+{
+    const struct scheduler_report *report = host_report(host, unit->name);
+
+    if (unit->desired == UNIT_STATE_LAUNCHED && streq(unit->target, host->id) &&
+        report->generation >= unit->generation)
+        count_failure(scheduler, unit, report, out);
+}
+
+/* ---- questions ---- */
+
+bool scheduler_may_restart(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct failing_unit *known = find_unit(scheduler, unit->name);
+    const struct failing *failing = known != NULL ? find_record(known, unit->target) : NULL;
+
+    return failing != NULL && failing->judge_ms > 0;
+}
+
+const struct failing *scheduler_failures(const struct scheduler *scheduler, const char *unit)
+{
+    const struct failing_unit *known = find_unit(scheduler, unit);
+
+    return known != NULL ? known->machines : NULL;
+}
+
+const struct failing *scheduler_avoids(const struct scheduler *scheduler, const struct registry_unit *unit,
+                                       const char *machine_id)
+{
+    const struct failing_unit *known = scheduler->avoided_count > 0 ? find_unit(scheduler, unit->name) : NULL;
+    const struct failing *failing = known != NULL ? find_record(known, machine_id) : NULL;
+
+    return failing != NULL && failing->avoided ? failing : NULL;
+}
+
+char *scheduler_avoided_text(const struct scheduler *scheduler, const struct registry_unit *unit,
+                             const char *machine_id)
+{
+    const struct failing *failing = scheduler_avoids(scheduler, unit, machine_id);
+
+    return failing != NULL ? scheduler_failing_text(scheduler, failing) : NULL;
+}
+
+/* Searches along MachineOf, and from a timer to its service. Circles are refused at submit; the search would
+ * end in one, too, by 'left'. */
+static const struct failing *fails_above(const struct scheduler *scheduler, const struct registry_unit *unit,
+                                         unsigned *left)
+{
+    const struct failing *failing = scheduler_avoids(scheduler, unit, unit->target);
+    const struct strlist *peers = &unit->requirements->machine_of;
+    const struct registry_unit *service = scheduler_service_of(scheduler, unit);
+
+    if (failing == NULL && service != NULL && *left > 0) {
+        (*left)--;
+        failing = fails_above(scheduler, service, left);
+    }
+    for (size_t i = 0; failing == NULL && *left > 0 && i < peers->count; i++) {
+        const struct registry_unit *peer = registry_unit(scheduler->registry, peers->items[i]);
+
+        (*left)--;
+        if (peer != NULL && streq(peer->target, unit->target))
+            failing = fails_above(scheduler, peer, left);
+    }
+    return failing;
+}
+
+bool scheduler_leaves_failing(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    unsigned left = FOLLOWED_MAX;
+
+    return scheduler->avoided_count > 0 && !unit->requirements->global &&
+           fails_above(scheduler, unit, &left) != NULL;
+}
+
+void scheduler_find_failures(struct scheduler *scheduler, const struct host *host, struct effects *out)
+{
+    for (const struct host_report *entry = host->reports; entry != NULL; entry = entry->hh.next) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, entry->unit);
+
+        if (unit != NULL && report_has_failed(&entry->report) &&
+            scheduler_avoids(scheduler, unit, host->id) == NULL)
+            scheduler_count_failure(scheduler, host, unit, out);
+    }
+}
+
+/* ---- reviewing ---- */
+
+/* Whether the unit was stopped, changed or destroyed since: its failures say nothing about what is wanted
+ * now. */
+static bool is_outdated(const struct scheduler *scheduler, const struct failing_unit *failing)
+{
+    const struct registry_unit *unit = registry_unit(scheduler->registry, failing->unit);
+
+    return unit == NULL || unit->desired != UNIT_STATE_LAUNCHED || !streq(unit->content->hash, failing->hash);
+}
+
+/* Whether the unit is placed on the machine and lies failed there, or cannot be started. */
+static bool lies_failed(const struct scheduler *scheduler, const struct registry_unit *unit,
+                        const struct failing *failing)
+{
+    const struct scheduler_report *report = scheduler_report(scheduler, failing->machine_id, unit->name);
+
+    return streq(unit->target, failing->machine_id) && report != NULL &&
+           (report_has_failed(report) || scheduler_cannot_start(scheduler, unit));
+}
+
+/* The unit was reported as failed a while ago. If it still is, systemd does not restart it. */
+static void check_given_up(struct scheduler *scheduler, const struct registry_unit *unit,
+                           struct failing *failing, struct effects *out)
+{
+    failing->judge_ms = 0;
+    failing->gave_up = lies_failed(scheduler, unit, failing) && !scheduler_is_being_changed(scheduler, unit);
+    scheduler_mark(scheduler, unit->name);
+    if (failing->gave_up)
+        avoid(scheduler, unit, failing, out);
+}
+
+/* The time of the record's present state is over. Returns true if the record is to be forgotten, and
+ * otherwise puts it into its next state. */
+static bool end_period(struct scheduler *scheduler, const struct registry_unit *unit, struct failing *failing)
+{
+    if (!failing->avoided)
+        return true;
+    if (lies_failed(scheduler, unit, failing)) {
+        prolong(scheduler, failing, failing->limit.interval_ms);
+        return false;
+    }
+    failing->avoided = false;
+    scheduler->avoided_count--;
+    prolong(scheduler, failing, failing->avoid_ms);
+    return false;
+}
+
+static void review_unit(struct scheduler *scheduler, struct failing_unit *known, struct effects *out)
+{
+    const struct registry_unit *unit = registry_unit(scheduler->registry, known->unit);
+    struct failing *failing, *next;
+    bool outdated = is_outdated(scheduler, known);
+
+    DL_FOREACH_SAFE (known->machines, failing, next) {
+        if (!outdated && failing->judge_ms > 0 && scheduler->now_ms >= failing->judge_ms)
+            check_given_up(scheduler, unit, failing, out);
+        if (outdated || (scheduler->now_ms >= failing->until_ms && end_period(scheduler, unit, failing))) {
+            forget_record(scheduler, known, failing); /* The last record frees the unit's entry, too. */
+            continue;
+        }
+        if (failing->until_ms < scheduler->failures_due_ms)
+            scheduler->failures_due_ms = failing->until_ms;
+        if (failing->judge_ms > 0 && failing->judge_ms < scheduler->failures_due_ms)
+            scheduler->failures_due_ms = failing->judge_ms;
+    }
+}
+
+void scheduler_review_failures(struct scheduler *scheduler, struct effects *out)
+{
+    struct failing_unit *unit, *next;
+    size_t avoided = scheduler->avoided_count;
+
+    if (scheduler->now_ms < scheduler->failures_due_ms)
+        return;
+    scheduler->failures_due_ms = UINT64_MAX;
+    HASH_ITER (hh, scheduler->failing, unit, next)
+        review_unit(scheduler, unit, out);
+    if (scheduler->avoided_count >= avoided)
+        return;
+    scheduler_forget_plan(scheduler);
+    scheduler->plan_wanted = true;
+}
+
+void scheduler_want_review(struct scheduler *scheduler)
+{
+    scheduler->failures_due_ms = 0;
+}
+
+uint64_t scheduler_failures_deadline_ms(const struct scheduler *scheduler)
+{
+    return scheduler->failures_due_ms;
+}
+
+void scheduler_forget_unlimited(struct scheduler *scheduler)
+{
+    struct failing_unit *unit, *next_unit;
+
+    HASH_ITER (hh, scheduler->failing, unit, next_unit) {
+        const struct registry_unit *known = registry_unit(scheduler->registry, unit->unit);
+        struct failing *failing, *next;
+
+        if (known != NULL && limit_of(scheduler, known).burst > 0)
+            continue;
+        DL_FOREACH_SAFE (unit->machines, failing, next)
+            forget_record(scheduler, unit, failing);
+    }
+}
+
+void scheduler_forget_failures(struct scheduler *scheduler)
+{
+    while (scheduler->failing != NULL)
+        forget_record(scheduler, scheduler->failing, scheduler->failing->machines);
+    scheduler->failures_due_ms = UINT64_MAX;
+}

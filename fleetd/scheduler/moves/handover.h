@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The handover of a unit in a planned move: the old machine runs the unit until it is active on the new one.
+ *
+ *      runs on A --placed on B, handover--> A runs it, B starts it --active on B--> A stops it
+ *                                                |
+ *                                                '-- fails on B, or B is lost: A runs it on
+ *
+ * If the unit is placed on C before it is active on B, A still runs it, and B stops it at once. If it fails
+ * on B, it avoids B, and goes to C or back to A.
+ *
+ * "Active" means for a second (start_result.h), and in a rollout for UpdateWatchSec=.
+ *
+ * There is no handover, and the old machine lets go of the unit first, as in every other move, if the unit is
+ * not active there, conflicts with itself (its Conflicts= matches its own name), has OnDisconnect=stop, or is
+ * a job or a timer. */
+#pragma once
+
+#include "fleetd/scheduler/state.h"
+
+/* Whether the unit can be started on a new machine before it is stopped on its present one. */
+bool scheduler_may_hand_over(const struct scheduler *scheduler, const struct registry_unit *unit);
+
+/* Whether the unit's Conflicts= matches its own name, and so those of other instances. */
+bool scheduler_conflicts_with_itself(const struct registry_unit *unit);
+
+/* Whether the host is to run the unit on for now, although the unit is placed on another machine. */
+bool scheduler_hands_over(const struct scheduler *scheduler, const struct host *host,
+                          const struct registry_unit *unit);
+
+/* Whether a previous machine runs the unit until it is up on its new one. */
+bool scheduler_is_handed_over(const struct scheduler *scheduler, const struct registry_unit *unit);
+
+/* Whether the unit can be started on its new machine before this host has stopped it: the host, or another
+ * one, hands it over. */
+bool scheduler_may_start_beside(const struct scheduler *scheduler, const struct host *host,
+                                const struct registry_unit *unit);
+
+/* Whether the unit is up on its new machine: the old one is not needed any more. */
+bool scheduler_handover_is_done(const struct scheduler *scheduler, const struct registry_unit *unit);
+/* The machine that runs the unit until it is up elsewhere, as the unit is wanted now; NULL: none does. */
+const struct host *scheduler_home(const struct scheduler *scheduler, const struct registry_unit *unit);
+/* Marks the units whose old machine may have waited for a time or a rollout. Called before the shares are
+ * updated. */
+void scheduler_review_handovers(struct scheduler *scheduler);
+/* Whether the unit has failed on its new machine, while it still runs on the old one and could go back. It
+ * does not avoid the new one yet. */
+bool scheduler_cannot_take_over(const struct scheduler *scheduler, const struct registry_unit *unit);

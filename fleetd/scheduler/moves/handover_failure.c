@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/moves/handover_failure.h"
+
+#include "base/cleanup.h"
+#include "fleetd/scheduler/moves/failure_limit.h"
+#include "fleetd/scheduler/moves/handover.h"
+#include "fleetd/scheduler/status.h"
+
+static void avoid_new_machine(struct scheduler *scheduler, const struct registry_unit *unit,
+                              struct effects *out)
+{
+    const struct scheduler_report *report = scheduler_report(scheduler, unit->target, unit->name);
+    _cleanup_(freep) char *why = scheduler_failure_text(scheduler, unit->target, unit, report);
+
+    scheduler_avoid_unable(scheduler, unit, "could not run", why, out);
+}
+
+void scheduler_review_takeovers(struct scheduler *scheduler, struct effects *out)
+{
+    size_t count;
+    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
+
+    for (const struct mark *mark = scheduler->marks; mark != NULL && scheduler->avoided_count > 0;
+         mark = mark->hh.next)
+        scheduler_forget_unable(scheduler, mark->unit);
+    for (size_t i = 0; i < count && scheduler->now_ms >= scheduler->handovers_due_ms; i++)
+        if (scheduler_cannot_take_over(scheduler, units[i]))
+            avoid_new_machine(scheduler, units[i], out);
+}

@@ -1,0 +1,192 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/moves/shutdown.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <syslog.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/scheduler/jobs/jobs.h"
+#include "fleetd/scheduler/moves/drain.h"
+#include "fleetd/scheduler/moves/handover.h"
+#include "fleetd/scheduler/placement/plan.h"
+
+/* How long to wait after a machine has announced its shutdown before its units move. One command may shut
+ * down several machines: the others announce it meanwhile, and no unit moves from one of them to the next. A
+ * machine delays its shutdown for 5 s in all, unless that was configured to be longer, so this is a small
+ * part. */
+#define GATHER_MS 300u
+
+void scheduler_shutdown_set(struct scheduler *scheduler, struct host *host, bool begins)
+{
+    if (!begins)
+        host->shutdown = SHUTDOWN_NONE;
+    else if (host->shutdown == SHUTDOWN_READY)
+        host->shutdown = SHUTDOWN_MOVING; /* The machine may not have received the EFFECT_SHUTDOWN_READY. */
+    else if (host->shutdown == SHUTDOWN_NONE) {
+        host->shutdown = SHUTDOWN_BEGUN;
+        host->shutdown_ms = scheduler->now_ms;
+    }
+    scheduler_forget_plan(scheduler);
+}
+
+/* Whether the host counts among the machines that are up, or are being shut down. A missing machine does not,
+ * for it could not take over any unit, unless it has announced its shutdown before. */
+static bool is_counted(const struct host *host)
+{
+    return host->state == MACHINE_MISSING ? host->shutdown != SHUTDOWN_NONE : host->state != MACHINE_LOST;
+}
+
+/* If most machines are being shut down, the few others are not meant to run everything. Units would also move
+ * again and again, as one machine after the other goes down, until all of them are on the last one. */
+static bool are_most_shut_down(const struct scheduler *scheduler, size_t *ret_down, size_t *ret_of)
+{
+    *ret_down = *ret_of = 0;
+    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
+        if (host->removed || !is_counted(host))
+            continue;
+        (*ret_of)++;
+        *ret_down += host->shutdown != SHUTDOWN_NONE;
+    }
+    return *ret_down > 1 && 2 * *ret_down > *ret_of;
+}
+
+static void update_brake(struct scheduler *scheduler, struct effects *out)
+{
+    size_t down, of;
+
+    if (are_most_shut_down(scheduler, &down, &of) == scheduler->shutdown_brake)
+        return;
+    scheduler->shutdown_brake = !scheduler->shutdown_brake;
+    scheduler_forget_plan(scheduler);
+    scheduler->plan_wanted = true;
+    if (scheduler->shutdown_brake)
+        effects_add_log(out, NEWS_SHUTDOWN, LOG_NOTICE, "", NULL, "",
+                        "%zu of %zu machines are being shut down together: nothing is moved off them", down,
+                        of);
+}
+
+void scheduler_shutdown_update(struct scheduler *scheduler, struct effects *out)
+{
+    update_brake(scheduler, out);
+    for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
+        if (host->shutdown != SHUTDOWN_BEGUN || scheduler->now_ms < host->shutdown_ms + GATHER_MS)
+            continue;
+        host->shutdown = SHUTDOWN_MOVING;
+        scheduler_forget_plan(scheduler);
+        scheduler_mark_host(scheduler, host);
+    }
+}
+
+uint64_t scheduler_shutdown_deadline_ms(const struct scheduler *scheduler)
+{
+    uint64_t deadline = UINT64_MAX;
+
+    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+        if (host->shutdown == SHUTDOWN_BEGUN && host->shutdown_ms + GATHER_MS < deadline)
+            deadline = host->shutdown_ms + GATHER_MS;
+    return deadline;
+}
+
+/* ---- the end of the delay ---- */
+
+static bool has_failed(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct scheduler_report *report = scheduler_report(scheduler, unit->target, unit->name);
+
+    return report != NULL && report->generation >= unit->generation &&
+           report_outcome(unit->desired, report) == OUTCOME_FAILED;
+}
+
+/* Whether the host must keep the unit until another machine has it. */
+static bool is_moving(const struct scheduler *scheduler, const struct host *host, const char *name)
+{
+    const struct registry_unit *unit = registry_unit(scheduler->registry, name);
+
+    return unit != NULL && !unit->requirements->global && unit->desired != UNIT_STATE_INACTIVE &&
+           unit->target[0] != '\0' && !streq(unit->target, host->id) &&
+           !scheduler_handover_is_done(scheduler, unit) && !has_failed(scheduler, unit);
+}
+
+static bool any_is_moving(const struct scheduler *scheduler, const struct host *host)
+{
+    for (const struct host_report *entry = host->reports; entry != NULL; entry = entry->hh.next)
+        if (is_moving(scheduler, host, entry->unit))
+            return true;
+    for (const struct assignment *assignment = host->assignments; assignment != NULL;
+         assignment = assignment->hh.next)
+        if (is_moving(scheduler, host, assignment->unit))
+            return true;
+    return false;
+}
+
+static bool has_units(const struct scheduler *scheduler, const struct host *host)
+{
+    size_t count;
+    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
+
+    for (size_t i = 0; i < count; i++)
+        if (streq(units[i]->target, host->id))
+            return true;
+    return false;
+}
+
+static bool is_done(const struct scheduler *scheduler, const struct host *host)
+{
+    /* The command in flight may still place units on this host. */
+    if (any_is_moving(scheduler, host) || scheduler->schedule_in_flight)
+        return false;
+    if (scheduler->placing_off || scheduler->shutdown_brake || !has_units(scheduler, host))
+        return true;
+    return host->shutdown == SHUTDOWN_MOVING && !scheduler->plan_wanted &&
+           !scheduler_runs_any_job(scheduler, host) && !scheduler_drain_goes_on(scheduler, host->id);
+}
+
+static char *staying_reason(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct drain *drain =
+        scheduler->placing_off || scheduler->shutdown_brake ? NULL : scheduler_drain(scheduler);
+    const char *why = drain != NULL ? scheduler_pending_reason(drain->decision->plan, unit->name) : "";
+
+    if (scheduler->placing_off)
+        return xstrdup("the leader has disable_engine set, and moves nothing");
+    if (scheduler->shutdown_brake)
+        return xstrdup("most machines are being shut down together");
+    return why[0] != '\0' ? xstrdup(why) : xstrdup("what it belongs to stays (MachineOf)");
+}
+
+static void log_staying_units(const struct scheduler *scheduler, const struct host *host, struct effects *out)
+{
+    size_t count;
+    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
+
+    for (size_t i = 0; i < count; i++) {
+        _cleanup_(freep) char *why = NULL;
+
+        if (streq(units[i]->target, host->id))
+            why = staying_reason(scheduler, units[i]);
+        else if (host_may_have(host, units[i]->name) && units[i]->handover && has_failed(scheduler, units[i]))
+            why = xasprintf("it failed on %s", scheduler_hostname(scheduler, units[i]->target));
+        if (why != NULL)
+            effects_add_log(out, NEWS_STAYS, LOG_WARNING, host->id, units[i]->name, why,
+                            "%s stays on %s, which is shutting down: %s", units[i]->name,
+                            scheduler_hostname(scheduler, host->id), why);
+    }
+}
+
+void scheduler_shutdown_release(struct scheduler *scheduler, struct effects *out)
+{
+    for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
+        if ((host->shutdown != SHUTDOWN_BEGUN && host->shutdown != SHUTDOWN_MOVING) ||
+            host->session_id == 0 || host->state != MACHINE_READY || !is_done(scheduler, host))
+            continue;
+        host->shutdown = SHUTDOWN_READY;
+        memcpy(effects_add(out, EFFECT_SHUTDOWN_READY)->machine_id, host->id, sizeof host->id);
+        log_staying_units(scheduler, host, out);
+        /* The status of its units does not wait for this host any more. */
+        scheduler_mark_host(scheduler, host);
+    }
+}

@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/moves/start_result.h"
+
+#include "fleetd/scheduler/moves/failure_limit.h"
+
+bool scheduler_has_ended(const struct registry_unit *unit, const struct scheduler_report *report)
+{
+    return !unit->requirements->job.ends && report_outcome(unit->desired, report) == OUTCOME_FINISHED &&
+           (str_has_suffix(unit->name, ".service") || report->skipped[0] != '\0');
+}
+
+/* A state that began at 'since_ms' counts after 'ms'. */
+static enum unit_fate settle(const struct scheduler *scheduler, uint64_t since_ms, uint64_t ms,
+                             enum unit_fate fate, uint64_t *ret_due_ms)
+{
+    if (scheduler->now_ms >= since_ms + ms)
+        return fate;
+    *ret_due_ms = since_ms + ms;
+    return FATE_OPEN;
+}
+
+enum unit_fate scheduler_unit_fate(const struct scheduler *scheduler, const struct host *host,
+                                   const struct registry_unit *unit, uint64_t generation,
+                                   uint64_t *ret_due_ms)
+{
+    const struct scheduler_report *report = host_report(host, unit->name);
+    const uint64_t since_ms = host_report_since_ms(host, unit->name);
+    enum unit_outcome outcome;
+
+    *ret_due_ms = UINT64_MAX;
+    if (report == NULL || report->generation < generation ||
+        str_has_prefix(report->sub_state, "auto-restart"))
+        return FATE_OPEN;
+    outcome = report_outcome(unit->desired, report);
+    if (outcome == OUTCOME_WAITING)
+        return FATE_OPEN;
+    if (outcome == OUTCOME_FAILED || scheduler_has_ended(unit, report))
+        return settle(scheduler, since_ms, FAILED_FOR_GOOD_MS, FATE_DOWN, ret_due_ms);
+    return outcome == OUTCOME_ACTIVE ? settle(scheduler, since_ms, FATE_ACTIVE_MS, FATE_GOOD, ret_due_ms)
+                                     : FATE_GOOD;
+}

@@ -1,0 +1,275 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/placement/plan.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <utlist.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/scheduler/discovery/needs.h"
+#include "fleetd/scheduler/jobs/moves.h"
+#include "fleetd/scheduler/liveness/holders.h"
+#include "fleetd/scheduler/moves/failure_limit.h"
+#include "fleetd/scheduler/moves/handover.h"
+#include "fleetd/scheduler/placement/machine_facts.h"
+#include "fleetd/scheduler/placement/recheck.h"
+#include "fleetd/scheduler/rollouts/instance_watch.h"
+
+static const char *unavailable_text(const struct scheduler *scheduler, const struct registry_machine *machine,
+                                    enum machine_state state)
+{
+    if (state == MACHINE_READY && scheduler_machine_shuts_down(scheduler, machine->id))
+        return "the machine is shutting down";
+    if (machine->availability == MACHINE_CORDONED)
+        return "the machine is cordoned";
+    if (machine->availability == MACHINE_DRAINING)
+        return "the machine is being drained";
+    return state == MACHINE_READY  ? NULL
+           : state == MACHINE_HUNG ? "fleetd does not answer there"
+                                   : "the machine does not answer at the moment";
+}
+
+/* Whether the plan counts what the unit needs on the machine: it is placed there, or is handed over to
+ * another one (plan_unit.holders). */
+static bool is_in_plan(const struct registry_unit *unit, const char *machine_id)
+{
+    return unit != NULL && unit->desired != UNIT_STATE_INACTIVE &&
+           (unit->requirements->global || streq(unit->target, machine_id) ||
+            (unit->handover && strlist_has(&unit->previous_machines, machine_id)));
+}
+
+/* Takes away what units still use that the machine has to stop. */
+static void take_leaving(const struct scheduler *scheduler, const char *machine_id,
+                         struct plan_capacity *capacity)
+{
+    const struct host *host = host_find(scheduler->hosts, machine_id);
+
+    if (host == NULL || host->state != MACHINE_READY)
+        return;
+    for (const struct assignment *old = host->assignments; old != NULL; old = old->hh.next) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, old->unit);
+        const struct scheduler_report *report = host_report(host, old->unit);
+        const struct reservation *reservation = old->reservation.memory_option == NULL && unit != NULL
+                                                    ? &unit->requirements->reservation
+                                                    : &old->reservation;
+        uint64_t memory;
+
+        if (is_in_plan(unit, machine_id) || (report != NULL && report_is_down(report)) ||
+            (unit != NULL && unit->runs.finished != RUN_NONE))
+            continue;
+        memory = reservation_memory(reservation, capacity->installed);
+        capacity->memory -= memory < capacity->memory ? memory : capacity->memory;
+        capacity->cpu -= reservation->cpu < capacity->cpu ? reservation->cpu : capacity->cpu;
+    }
+}
+
+static void add_machines(const struct scheduler *scheduler, bool drained, struct decision *decision)
+{
+    size_t count;
+    const struct registry_machine *const *machines = registry_machines(scheduler->registry, &count);
+
+    decision->machines = machine_facts_new(scheduler->registry, &decision->labels, &count);
+    for (size_t i = 0; i < count; i++) {
+        enum machine_state state = scheduler_machine_state(scheduler, machines[i]->id);
+        const char *drain_cause = drained ? scheduler_drain_cause(scheduler, machines[i]) : NULL;
+        const struct machine_capacity capacity = scheduler_capacity(scheduler, machines[i]->id);
+        struct plan_machine *machine = &decision->machines[i];
+
+        machine->available = state == MACHINE_READY && machines[i]->availability == MACHINE_ACTIVE &&
+                             !scheduler_machine_shuts_down(scheduler, machines[i]->id);
+        machine->unavailable = unavailable_text(scheduler, machines[i], state);
+        machine->lost = state == MACHINE_LOST || drain_cause != NULL;
+        machine->drain_cause = state != MACHINE_LOST ? drain_cause : NULL;
+        machine->capacity = capacity_for_units(&capacity);
+        take_leaving(scheduler, machines[i]->id, &machine->capacity);
+    }
+    decision->facts.machines = decision->machines;
+    decision->facts.machine_count = count;
+}
+
+/* The machines that run the unit until it is active elsewhere, and so are no places for it; unless it can
+ * stay at home. */
+static const struct strlist *kept_by(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    static const struct strlist none;
+
+    return unit->handover && unit->target[0] == '\0' && scheduler_home(scheduler, unit) == NULL
+               ? &unit->previous_machines
+               : &none;
+}
+
+static void add_avoided(const struct scheduler *scheduler, const struct registry_unit *const *units,
+                        struct decision *decision)
+{
+    const struct failing *failing;
+    size_t used = 0, count = scheduler->avoided_count;
+
+    for (size_t i = 0; i < decision->facts.unit_count; i++)
+        count += kept_by(scheduler, units[i])->count;
+    decision->avoided = xcalloc(count, sizeof *decision->avoided);
+    for (size_t i = 0; count > 0 && i < decision->facts.unit_count; i++) {
+        struct plan_unit *unit = &decision->units[i];
+
+        unit->avoided = decision->avoided + used;
+        LL_FOREACH (scheduler_failures(scheduler, unit->name), failing)
+            if (failing->avoided)
+                decision->avoided[used++] = failing->machine_id;
+        for (size_t j = 0; j < kept_by(scheduler, units[i])->count; j++)
+            decision->avoided[used++] = kept_by(scheduler, units[i])->items[j];
+        unit->avoided_count = (size_t)(decision->avoided + used - unit->avoided);
+    }
+}
+
+/* Whether the unit is to leave the machine where it keeps failing, if it fits elsewhere. */
+static bool leaves_its_machine(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    return unit->target[0] != '\0' && scheduler_leaves_failing(scheduler, unit);
+}
+
+/* The unit's machine for the plan. If the unit's lease runs out there, the unit counts as not placed. */
+static const char *planned_target(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct host *host = host_find(scheduler->hosts, unit->target);
+
+    if (unit->target[0] == '\0' || (host != NULL && scheduler_lease_runs_out(host, unit)))
+        return NULL;
+    return unit->target;
+}
+
+/* Why a job that has no machine needs none yet; NULL: it does. The decision owns the text. */
+static const char *awaited_text(const struct scheduler *scheduler, const struct registry_unit *unit,
+                                struct decision *decision)
+{
+    const char *service =
+        unit->requirements->job.run_once && unit->desired == UNIT_STATE_LAUNCHED && unit->target[0] == '\0'
+            ? scheduler_missing_service(scheduler, unit)
+            : NULL;
+
+    if (service == NULL)
+        return NULL;
+    strlist_take(&decision->awaits, scheduler_awaited_service_text(scheduler, service));
+    return decision->awaits.items[decision->awaits.count - 1];
+}
+
+static void add_units(const struct scheduler *scheduler, bool drained, const bool *stays,
+                      struct decision *decision)
+{
+    size_t count;
+    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
+
+    decision->units = xcalloc(count, sizeof *decision->units);
+    for (size_t i = 0; i < count; i++) {
+        bool away = drained && !(stays != NULL && stays[i]) && leaves_its_machine(scheduler, units[i]);
+        const struct host *home = scheduler_home(scheduler, units[i]);
+        const struct instance_watch *watch = scheduler_watch_of(scheduler, units[i]->name);
+
+        decision->units[i] = (struct plan_unit){
+            .name = units[i]->name,
+            .requirements = units[i]->requirements,
+            .desired = units[i]->desired,
+            .holders = (const char *const *)units[i]->previous_machines.items,
+            .holder_count = units[i]->handover && !scheduler_previous_are_done(scheduler, units[i])
+                                ? units[i]->previous_machines.count
+                                : 0,
+            .home = home != NULL ? home->id : NULL,
+            .target = away ? NULL : planned_target(scheduler, units[i]),
+            .launch = units[i]->runs.launch,
+            .awaits = awaited_text(scheduler, units[i], decision),
+            .recheck = scheduler_recheck(scheduler, units[i]),
+            .outdated = watch != NULL && watch->outdated && units[i]->target[0] != '\0',
+            .pinned = scheduler_stays_lost(scheduler, units[i]) || (!drained && stays != NULL && stays[i]) ||
+                      (drained && scheduler_keeps_job(scheduler, units[i])),
+        };
+    }
+    decision->facts.units = decision->units;
+    decision->facts.unit_count = count;
+    add_avoided(scheduler, units, decision);
+}
+
+struct decision *scheduler_gather_facts(const struct scheduler *scheduler, bool drained, const bool *stays)
+{
+    struct decision *decision = NEW0(struct decision);
+
+    add_machines(scheduler, drained, decision);
+    add_units(scheduler, drained, stays, decision);
+    return decision;
+}
+
+struct decision *scheduler_decision_new(const struct scheduler *scheduler, bool drained, const bool *stays)
+{
+    struct decision *decision = scheduler_gather_facts(scheduler, drained, stays);
+
+    decision->plan = plan_new(&decision->facts);
+    return decision;
+}
+
+const struct plan *scheduler_plan(const struct scheduler *borrowed)
+{
+    struct scheduler *scheduler = (struct scheduler *)borrowed; /* Only a cache changes. */
+
+    if (scheduler->decision == NULL)
+        scheduler->decision = scheduler_decision_new(scheduler, false, NULL);
+    return scheduler->decision->plan;
+}
+
+/* ---- questions ---- */
+
+bool scheduler_room(const struct scheduler *scheduler, const char *machine_id, struct plan_room *ret)
+{
+    return plan_room(scheduler_plan(scheduler), machine_id, ret);
+}
+
+bool scheduler_machine_wants(const struct scheduler *scheduler, const char *machine_id,
+                             const struct registry_unit *unit)
+{
+    if (unit->desired == UNIT_STATE_INACTIVE)
+        return false;
+    if (!unit->requirements->global)
+        return streq(unit->target, machine_id);
+    return plan_global_wanted(scheduler_plan(scheduler), unit->name, machine_id, NULL);
+}
+
+struct machine_reason *scheduler_explain(const struct scheduler *scheduler, const struct registry_unit *unit,
+                                         size_t *ret_count)
+{
+    _cleanup_(plan_explanation_freep) struct plan_explanation *explanation =
+        plan_explain(scheduler_plan(scheduler), unit->name);
+    struct machine_reason *machines;
+
+    *ret_count = 0;
+    if (explanation == NULL)
+        return NULL;
+    machines = xcalloc(explanation->count, sizeof *machines);
+    for (size_t i = 0; i < explanation->count; i++) {
+        const struct plan_verdict *proposed = &explanation->verdicts[i];
+        const struct registry_machine *machine = registry_machine(scheduler->registry, proposed->machine);
+
+        snprintf(machines[i].machine_id, sizeof machines[i].machine_id, "%s", proposed->machine);
+        machines[i].hostname = xstrdup(machine->hostname);
+        machines[i].reason = xstrdup(proposed->text != NULL ? proposed->text : "");
+        machines[i].weighed = proposed->weighed;
+        machines[i].instances = proposed->instances;
+        machines[i].reserved = proposed->reserved;
+    }
+    *ret_count = explanation->count;
+    return machines;
+}
+
+const char *scheduler_pending_reason(const struct plan *plan, const char *unit)
+{
+    const struct plan_pending *found = plan_find_pending(plan, unit);
+
+    return found != NULL ? found->reason : "";
+}
+
+const struct plan_pending *scheduler_queued_job(const struct scheduler *scheduler, const char *unit)
+{
+    const struct plan_pending *pending = plan_find_pending(scheduler_plan(scheduler), unit);
+
+    return pending != NULL && pending->place > 0 ? pending : NULL;
+}

@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Plans with changes that are not stored yet, to refuse those that would stop a unit. */
+#include <config.h>
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "constraints/recheck.h"
+#include "fleetd/scheduler/placement/plan.h"
+
+static int compare_unit(const void *name, const void *unit)
+{
+    return strcmp(name, ((const struct plan_unit *)unit)->name);
+}
+
+static struct plan_unit *find_unit(const struct decision *decision, const char *name)
+{
+    return bsearch(name, decision->units, decision->facts.unit_count, sizeof *decision->units, compare_unit);
+}
+
+/* Whether the change stops a unit for lack of a machine. The plan cannot tell for another scheduler, or if a
+ * peer (MachineOf=) is yet to come. */
+static bool is_loss(const struct decision *decision, const struct plan_change *change)
+{
+    const struct plan_unit *unit = find_unit(decision, change->unit);
+    const struct requirements *r = unit->requirements;
+
+    if (change->to != NULL || unit->desired != UNIT_STATE_LAUNCHED || r->global ||
+        r->placement.scheduler != NULL)
+        return false;
+    for (size_t i = 0; i < r->machine_of.count; i++) {
+        const struct plan_unit *peer = find_unit(decision, r->machine_of.items[i]);
+
+        if (peer == NULL || peer->desired == UNIT_STATE_INACTIVE)
+            return false;
+    }
+    return true;
+}
+
+static struct decision *decide_with(const struct scheduler *scheduler, const struct scheduler_trial *changes,
+                                    size_t count)
+{
+    struct decision *decision = scheduler_gather_facts(scheduler, false, NULL);
+
+    for (size_t i = 0; i < count; i++) {
+        struct plan_unit *unit = find_unit(decision, changes[i].unit->name);
+
+        assert(unit != NULL);
+        unit->holder_count = 0;
+        if (changes[i].requirements == NULL) {
+            unit->desired = UNIT_STATE_INACTIVE;
+            continue;
+        }
+        unit->recheck = plan_recheck_for(unit->requirements, changes[i].requirements);
+        unit->requirements = changes[i].requirements;
+    }
+    decision->plan = plan_new(&decision->facts);
+    return decision;
+}
+
+char *scheduler_try_changes(const struct scheduler *scheduler, const struct scheduler_trial *changes,
+                            size_t count)
+{
+    struct decision *decision;
+    bool is_stricter = false;
+    char *why = NULL;
+
+    for (size_t i = 0; i < count && !is_stricter; i++)
+        is_stricter = changes[i].requirements != NULL &&
+                      plan_rechecks(plan_recheck_for(changes[i].unit->requirements, changes[i].requirements));
+    if (!is_stricter)
+        return NULL;
+    decision = decide_with(scheduler, changes, count);
+    for (size_t i = 0; i < decision->plan->change_count && why == NULL; i++) {
+        const struct plan_change *change = &decision->plan->changes[i];
+
+        if (is_loss(decision, change) && plan_find_pending(scheduler_plan(scheduler), change->unit) == NULL)
+            why = xasprintf("%s would be stopped, because %s", change->unit, change->reason);
+    }
+    scheduler_free_decision(decision);
+    return why;
+}

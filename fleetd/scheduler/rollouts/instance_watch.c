@@ -1,0 +1,306 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/rollouts/instance_watch.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/times.h"
+#include "fleetd/scheduler/liveness/holders.h"
+#include "fleetd/scheduler/moves/failure_limit.h"
+#include "fleetd/scheduler/moves/start_result.h"
+
+static char *key_of(const char *unit, const char *machine_id)
+{
+    return machine_id[0] != '\0' ? xasprintf("%s %s", unit, machine_id) : xstrdup(unit);
+}
+
+const struct instance_watch *instance_watch_find(const struct scheduler *scheduler, const char *unit,
+                                                 const char *machine_id)
+{
+    _cleanup_(freep) char *key = key_of(unit, machine_id);
+    struct instance_watch *watch;
+
+    HASH_FIND_STR(scheduler->watches, key, watch);
+    return watch;
+}
+
+struct instance_watch *instance_watch_get(struct scheduler *scheduler, const char *unit,
+                                          const char *machine_id)
+{
+    struct instance_watch *watch = (struct instance_watch *)instance_watch_find(scheduler, unit, machine_id);
+
+    if (watch != NULL)
+        return watch;
+    watch = NEW0(struct instance_watch);
+    watch->key = key_of(unit, machine_id);
+    watch->why = xstrdup("");
+    watch->state = INSTANCE_AWAY; /* Nothing is known of it yet. */
+    watch->stale = true;
+    HASH_ADD_KEYPTR(hh, scheduler->watches, watch->key, strlen(watch->key), watch);
+    return watch;
+}
+
+void instance_watch_remove(struct scheduler *scheduler, struct instance_watch *watch)
+{
+    HASH_DEL(scheduler->watches, watch);
+    free(watch->key);
+    free(watch->why);
+    free(watch);
+}
+
+static void set_state(struct instance_watch *watch, enum instance_state state, char *why)
+{
+    watch->state = state;
+    free(watch->why);
+    watch->why = why;
+}
+
+bool instance_runs(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
+        const struct scheduler_report *report =
+            host->state == MACHINE_READY ? host_report(host, unit->name) : NULL;
+
+        if (report != NULL && streq(report->active_state, "active"))
+            return true;
+    }
+    return false;
+}
+
+/* The outcome on the instance's machine; OUTCOME_WAITING if that has not carried out the latest change. A
+ * machine that is held back has nothing to carry out. */
+static enum unit_outcome outcome_of(const struct instance *instance)
+{
+    const struct registry_unit *unit = instance->unit;
+    const struct scheduler_report *report =
+        instance->host != NULL ? host_report(instance->host, unit->name) : NULL;
+    const bool held = unit->requirements->global && instance->outdated;
+
+    if (unit->desired == UNIT_STATE_INACTIVE)
+        return OUTCOME_INACTIVE;
+    if (report == NULL || report->generation < (held ? 1 : instance->generation) ||
+        (!held && report->asked < unit->restart))
+        return OUTCOME_WAITING;
+    return report_outcome(unit->desired, report);
+}
+
+/* Whether the instance has ended by itself or was skipped, and so is not available. A global unit may have a
+ * condition to choose its machines: that counts only where the unit was active before. */
+static bool has_ended(const struct instance *instance, const struct instance_watch *watch)
+{
+    const struct scheduler_report *report =
+        instance->host != NULL ? host_report(instance->host, instance->unit->name) : NULL;
+
+    return report != NULL && scheduler_has_ended(instance->unit, report) &&
+           (report->skipped[0] == '\0' || !instance->unit->requirements->global || watch->was_active);
+}
+
+static char *ended_text(const struct scheduler *scheduler, const struct instance *instance)
+{
+    const char *host = scheduler_hostname(scheduler, instance->host->id),
+               *condition = host_report(instance->host, instance->unit->name)->skipped;
+
+    if (condition[0] != '\0')
+        return xasprintf("systemd did not start it on %s: %s is not met", host, condition);
+    return xasprintf("it has ended by itself on %s; a service that is to end needs Type=oneshot", host);
+}
+
+static bool is_as_wanted(const struct instance *instance, const struct instance_watch *watch)
+{
+    const enum unit_outcome outcome = outcome_of(instance);
+
+    return outcome == OUTCOME_ACTIVE || (outcome == OUTCOME_FINISHED && !has_ended(instance, watch)) ||
+           outcome == OUTCOME_LOADED || outcome == OUTCOME_INACTIVE;
+}
+
+/* The reason, with the machine if it does not name that. */
+static char *with_machine(const struct scheduler *scheduler, const char *machine_id, const char *reason)
+{
+    const char *host = machine_id[0] != '\0' ? scheduler_hostname(scheduler, machine_id) : "";
+
+    return strstr(reason, host) != NULL ? xstrdup(reason) : xasprintf("on %s: %s", host, reason);
+}
+
+/* What became of the instance, and why. */
+static enum unit_outcome find_trouble(const struct scheduler *scheduler, const struct instance *instance,
+                                      char **ret_why)
+{
+    _cleanup_(scheduler_status_freep) struct scheduler_status *status = NULL;
+
+    if (instance->unit->requirements->global)
+        return scheduler_outcome_on(scheduler, instance->unit, instance->host, ret_why);
+    status = scheduler_status_new(scheduler, instance->unit->name);
+    *ret_why = with_machine(scheduler, status->machine_id, status->reason);
+    return status->outcome;
+}
+
+/* Whether the instance has no machine because that was lost, and not because of its content. */
+static bool has_lost_its_machine(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    for (size_t i = 0; i < unit->previous_machines.count; i++) {
+        const struct host *host = host_find(scheduler->hosts, unit->previous_machines.items[i]);
+
+        if (host != NULL && host->state == MACHINE_LOST)
+            return true;
+    }
+    return false;
+}
+
+/* An instance that fitted on a machine with the new content, or on none with the old one, says nothing of the
+ * new one if it fits on none now. */
+static void observe_trouble(const struct scheduler *scheduler, const struct instance *instance,
+                            struct instance_watch *watch)
+{
+    _cleanup_(freep) char *why = NULL;
+    const enum unit_outcome outcome = find_trouble(scheduler, instance, &why);
+    const bool ended = outcome == OUTCOME_FINISHED && has_ended(instance, watch),
+               failed = outcome == OUTCOME_FAILED || outcome == OUTCOME_UNPLACED || ended;
+
+    watch->up_ms = 0;
+    if (ended) {
+        free(why);
+        why = ended_text(scheduler, instance);
+    }
+    if (outcome != OUTCOME_UNPLACED && failed && !instance->outdated && instance->host != NULL &&
+        scheduler_unit_fate(scheduler, instance->host, instance->unit, instance->generation,
+                            &watch->due_ms) == FATE_OPEN &&
+        watch->attempts < INSTANCE_ATTEMPTS_MAX) {
+        set_state(watch, INSTANCE_STARTING, TAKE_PTR(why)); /* systemd may start it again. */
+        return;
+    }
+    if (outcome == OUTCOME_UNPLACED &&
+        (instance->outdated || instance->had_it || watch->placed || watch->state == INSTANCE_UNPLACED ||
+         has_lost_its_machine(scheduler, instance->unit)))
+        set_state(watch, INSTANCE_UNPLACED, TAKE_PTR(why));
+    else if ((!failed || ended) && watch->attempts >= INSTANCE_ATTEMPTS_MAX)
+        set_state(watch, INSTANCE_FAILED,
+                  xasprintf("it was started %u times since its update; %s", watch->attempts + 1, why));
+    else
+        set_state(watch, failed ? INSTANCE_FAILED : INSTANCE_STARTING, TAKE_PTR(why));
+}
+
+/* Notes another start or another machine. */
+static void count_attempts(const struct instance *instance, struct instance_watch *watch)
+{
+    const struct registry_unit *unit = instance->unit;
+    const struct scheduler_report *report =
+        instance->host != NULL ? host_report(instance->host, unit->name) : NULL;
+    /* The start before the update does not count. */
+    const bool is_new = report != NULL && report->run != 0 && report->generation >= instance->generation;
+    const uint64_t run = is_new ? report->run : watch->run;
+    const bool again = watch->generation != 0 &&
+                       (watch->generation != instance->generation || (watch->run != 0 && watch->run != run));
+
+    if (watch->state == INSTANCE_GOOD)
+        watch->attempts = 0;
+    if (again) {
+        watch->attempts++;
+        watch->up_ms = 0;
+    }
+    watch->run = watch->generation == instance->generation || watch->generation == 0 ? run : 0;
+    watch->generation = instance->generation;
+}
+
+/* A machine that has missed a heartbeat may be gone, and the instance with it. */
+static bool is_late(const struct scheduler *scheduler, const struct host *host)
+{
+    return host != NULL && scheduler->now_ms > host->heard_ms + scheduler->ttl_ms / 4;
+}
+
+static void observe_up(const struct scheduler *scheduler, uint64_t watch_ms, const struct host *host,
+                       struct instance_watch *watch)
+{
+    _cleanup_(freep) char *time = NULL;
+
+    if (watch->up_ms == 0)
+        watch->up_ms = scheduler->now_ms;
+    if (scheduler->now_ms - watch->up_ms >= watch_ms && is_late(scheduler, host)) {
+        watch->due_ms = scheduler->now_ms + scheduler->ttl_ms / 8;
+        set_state(watch, INSTANCE_STARTING,
+                  xasprintf("%s does not answer", scheduler_hostname(scheduler, host->id)));
+        return;
+    }
+    if (scheduler->now_ms - watch->up_ms >= watch_ms) {
+        set_state(watch, INSTANCE_GOOD, xstrdup(""));
+        return;
+    }
+    time = duration_format(watch_ms);
+    watch->due_ms = watch->up_ms + watch_ms;
+    set_state(watch, INSTANCE_STARTING, xasprintf("it must run for %s (UpdateWatchSec=)", time));
+}
+
+static void observe_updated(const struct scheduler *scheduler, uint64_t watch_ms,
+                            const struct instance *instance, struct instance_watch *watch)
+{
+    const struct registry_unit *unit = instance->unit;
+    const enum unit_outcome outcome = outcome_of(instance);
+
+    watch->placed = watch->placed || (instance->host != NULL && outcome != OUTCOME_WAITING);
+    /* An instance without a machine is about to get another one, and a new generation. */
+    if (unit->target[0] != '\0' || unit->requirements->global)
+        count_attempts(instance, watch);
+    if (is_as_wanted(instance, watch) && watch->attempts < INSTANCE_ATTEMPTS_MAX)
+        observe_up(scheduler, unit->desired == UNIT_STATE_LAUNCHED && !instance->had_it ? watch_ms : 0,
+                   instance->host, watch);
+    else
+        observe_trouble(scheduler, instance, watch);
+}
+
+/* What is observed of an instance that the rollout has not updated yet: only whether it runs. */
+static void observe_outdated(const struct scheduler *scheduler, const struct instance *instance,
+                             struct instance_watch *watch)
+{
+    const struct registry_unit *unit = instance->unit;
+    /* During a handover, another machine than its own runs the instance. */
+    const bool moves = !unit->requirements->global && (unit->handover || unit->target[0] == '\0');
+
+    watch->generation = watch->run = watch->up_ms = 0;
+    watch->attempts = 0;
+    watch->placed = false;
+    watch->was_active = outcome_of(instance) == OUTCOME_ACTIVE;
+    if (is_as_wanted(instance, watch) || (moves && instance_runs(scheduler, unit)))
+        set_state(watch, INSTANCE_GOOD, xstrdup(""));
+    else
+        observe_trouble(scheduler, instance, watch);
+}
+
+/* Whether the instance runs on, as far as is known, if the fleetd of its machine does not answer. */
+static bool is_steady(const struct instance *instance, const struct instance_watch *watch)
+{
+    if (!instance->outdated)
+        return watch->state == INSTANCE_GOOD || watch->state == INSTANCE_UNHEARD;
+    return host_report(instance->host, instance->unit->name) == NULL || is_as_wanted(instance, watch);
+}
+
+void instance_watch_update(const struct scheduler *scheduler, const struct registry_revision *rollout,
+                           uint64_t watch_ms, const struct instance *instance, struct instance_watch *watch)
+{
+    const struct host *host = instance->host;
+    const bool steady = host != NULL && is_steady(instance, watch);
+
+    if (watch->since != rollout->since) {
+        watch->since = rollout->since;
+        watch->attempts = 0;
+        watch->was_active = false; /* A user who resumes the rollout accepts the condition. */
+        /* What was healthy with the new content when the rollout was resumed need not show that again. */
+        if (!rollout->resumed || watch->outdated || watch->state != INSTANCE_GOOD)
+            watch->generation = watch->run = watch->up_ms = 0;
+    }
+    watch->stale = false;
+    watch->outdated = instance->outdated;
+    watch->due_ms = UINT64_MAX;
+    if (steady && host->state == MACHINE_HUNG && !scheduler_lease_runs_out(host, instance->unit))
+        set_state(watch, INSTANCE_UNHEARD,
+                  xasprintf("fleetd does not answer on %s", scheduler_hostname(scheduler, host->id)));
+    else if (host != NULL && host->state != MACHINE_READY && host->state != MACHINE_LOST)
+        set_state(watch, INSTANCE_AWAY,
+                  xasprintf("%s does not answer", scheduler_hostname(scheduler, host->id)));
+    else if (instance->outdated)
+        observe_outdated(scheduler, instance, watch);
+    else
+        observe_updated(scheduler, watch_ms, instance, watch);
+}

@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/rollouts/instances.h"
+
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "base/times.h"
+#include "fleetd/scheduler/rollouts/global_units.h"
+#include "fleetd/scheduler/rollouts/instance_watch.h"
+#include "fleetd/scheduler/rollouts/tied_updates.h"
+
+static struct instance_watch *observe(struct review *r, const struct instance *instance,
+                                      const char *machine_id, bool changed)
+{
+    struct instance_watch *watch = instance_watch_get(r->scheduler, instance->unit->name, machine_id);
+
+    watch->wanted = true;
+    if (changed || watch->stale || watch->since != r->rollout->since || r->scheduler->now_ms >= watch->due_ms)
+        instance_watch_update(r->scheduler, r->rollout, r->view->policy.watch_ms, instance, watch);
+    r->scheduler->rollouts_due_ms = earlier_ms(r->scheduler->rollouts_due_ms, watch->due_ms);
+    return watch;
+}
+
+static struct rollout_instance *add_instance(struct review *r, const struct instance_watch *watch)
+{
+    GROW(r->instances, r->capacity, r->count + 1);
+    r->instances[r->count] = (struct rollout_instance){.state = watch->state, .why = watch->why};
+    return &r->instances[r->count++];
+}
+
+/* A user who resumes a rollout wants the instances that had failed to be tried again. One that systemd has
+ * restarted too often since has had that try. */
+static bool wants_another_try(const struct review *r, const struct instance_watch *watch, uint64_t generation)
+{
+    return watch->state == INSTANCE_FAILED && generation < r->rollout->since &&
+           watch->attempts < INSTANCE_ATTEMPTS_MAX;
+}
+
+static void tie(struct review *r, struct rollout_instance *instance)
+{
+    const struct registry_unit *unit = registry_unit(r->scheduler->registry, instance->target);
+    char *why = NULL;
+
+    if (instance->outdated) {
+        why = scheduler_tied_wait(r->scheduler, unit, &instance->halted);
+        instance->blocked = why != NULL;
+    } else if (instance->state == INSTANCE_GOOD) {
+        instance->state = scheduler_tied_state(r->scheduler, unit, &why);
+    }
+    if (why == NULL)
+        return;
+    strlist_take(&r->texts, why);
+    instance->why = why;
+}
+
+static void add_unit(struct review *r, const struct registry_unit *unit)
+{
+    const struct registry_revision *before = registry_revision_before(r->unit);
+    const struct instance instance = {
+        .unit = unit,
+        .host = unit->target[0] != '\0' ? host_find(r->scheduler->hosts, unit->target) : NULL,
+        .generation = unit->generation,
+        .outdated = registry_is_outdated(r->rollout, unit),
+        .had_it = unit->generation < r->rollout->since && !r->rollout->resumed,
+    };
+    const struct instance_watch *watch = observe(r, &instance, "", false);
+    struct rollout_instance *added = add_instance(r, watch);
+
+    if (unit->handover && r->view->policy.start_first && !instance.outdated && watch->state != INSTANCE_GOOD)
+        strlist_add(&r->scheduler->unproven, unit->name);
+    added->name = added->target = unit->name;
+    added->outdated = instance.outdated || wants_another_try(r, watch, unit->generation);
+    added->foreign =
+        unit->content != r->rollout->content && before != NULL && unit->content != before->content;
+}
+
+/* A global unit is updated machine by machine. */
+static void add_machines(struct review *r)
+{
+    const struct registry_revision *before = registry_revision_before(r->unit);
+    const struct mark *mark;
+
+    HASH_FIND_STR(r->scheduler->marks, r->unit->name, mark);
+    for (const struct host *host = r->scheduler->hosts; host != NULL; host = host->hh.next) {
+        const struct scheduler_report *report = host_report(host, r->unit->name);
+        const bool held = scheduler_holds_back(host, r->unit);
+        const struct instance instance = {
+            .unit = r->unit,
+            .host = host,
+            .generation = scheduler_generation_on(host, r->unit),
+            .outdated = held,
+            .had_it = !held && registry_is_held_back(r->unit, host->id),
+        };
+        const struct instance_watch *watch;
+        struct rollout_instance *added;
+
+        if (host->removed || host->state == MACHINE_LOST ||
+            !scheduler_machine_wants(r->scheduler, host->id, r->unit))
+            continue;
+        watch = observe(r, &instance, host->id, mark != NULL);
+        added = add_instance(r, watch);
+        added->name = scheduler_hostname(r->scheduler, host->id);
+        added->target = host->id;
+        added->outdated = held || wants_another_try(r, watch, instance.generation);
+        added->foreign =
+            held && before != NULL && report != NULL && !streq(report->hash, before->content->hash);
+    }
+}
+
+void review_instances(struct review *r)
+{
+    const struct registry_unit *instance;
+
+    if (r->unit->requirements->global)
+        add_machines(r);
+    else
+        for (size_t i = 0; (instance = registry_rollout_instance(r->scheduler->registry, r->unit, i)) != NULL;
+             i++)
+            add_unit(r, instance);
+}
+
+void review_ties(struct review *r)
+{
+    for (size_t i = 0; i < r->count && !r->unit->requirements->global; i++)
+        tie(r, &r->instances[i]);
+}
+
+void review_done(struct review *r)
+{
+    free(r->instances);
+    strlist_done(&r->texts);
+}

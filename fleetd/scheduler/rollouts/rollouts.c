@@ -1,0 +1,551 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/rollouts/rollouts.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <syslog.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/times.h"
+#include "fleetd/scheduler/moves/handover.h"
+#include "fleetd/scheduler/placement/plan.h"
+#include "fleetd/scheduler/placement/recheck.h"
+#include "fleetd/scheduler/rollouts/deadline.h"
+#include "fleetd/scheduler/rollouts/instance_watch.h"
+#include "fleetd/scheduler/rollouts/instances.h"
+#include "fleetd/scheduler/rollouts/room.h"
+#include "fleetd/scheduler/rollouts/tied_updates.h"
+#include "protocol/limits.h"
+#include "raftstore/registry/replicas.h"
+
+/* The estimated size that one ChangeRollouts command may have before the steps of another rollout are left to
+ * the next one. The steps of one rollout need less than the rest. */
+#define STEPS_BYTES (COMMAND_MAX / 2)
+#define STEP_BYTES  32 /* Of a step, besides its texts. */
+#define MISSED_MAX  5  /* Machines that a reason names. */
+
+/* ---- what is remembered ---- */
+
+static struct rollout_view *find_view(const struct scheduler *scheduler, const char *unit)
+{
+    struct rollout_view *view;
+
+    HASH_FIND_STR(scheduler->rollouts, unit, view);
+    return view;
+}
+
+static struct update_policy read_policy(const struct registry_content *content)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    _cleanup_(requirements_freep) struct requirements *requirements = NULL;
+    struct update_policy policy;
+
+    if (unit_file_parse(content->text, content->text_size, &file, NULL) < 0)
+        file = unit_file_new(); /* A newer leader knew its syntax. */
+    requirements = requirements_new(file, NULL);
+    policy = requirements->update;
+    policy.wrong = NULL; /* Was checked before it was stored. */
+    return policy;
+}
+
+static void remove_view(struct scheduler *scheduler, struct rollout_view *view)
+{
+    HASH_DEL(scheduler->rollouts, view);
+    free(view->waits_for);
+    free(view->unit);
+    free(view);
+}
+
+static struct rollout_view *get_view(struct scheduler *scheduler, const struct registry_unit *unit,
+                                     const struct registry_revision *rollout)
+{
+    struct rollout_view *view = find_view(scheduler, unit->name);
+
+    if (view != NULL && view->revision == rollout->number && view->since == rollout->since)
+        return view;
+    if (view != NULL)
+        remove_view(scheduler, view);
+    view = NEW0(struct rollout_view);
+    view->unit = xstrdup(unit->name);
+    view->revision = rollout->number;
+    view->since = rollout->since;
+    view->policy = read_policy(rollout->content);
+    view->best = rollout->good;
+    view->changed_ms = scheduler->now_ms;
+    view->before_ms = rollout->stalled_ms;
+    view->waits_for = xstrdup("");
+    HASH_ADD_KEYPTR(hh, scheduler->rollouts, view->unit, strlen(view->unit), view);
+    return view;
+}
+
+/* Removes what no rollout needs any more. */
+static void sweep(struct scheduler *scheduler)
+{
+    struct rollout_view *view, *next_view;
+    struct instance_watch *watch, *next;
+
+    HASH_ITER (hh, scheduler->rollouts, view, next_view) {
+        if (!view->wanted)
+            remove_view(scheduler, view);
+        else
+            view->wanted = false;
+    }
+    HASH_ITER (hh, scheduler->watches, watch, next) {
+        if (!watch->wanted)
+            instance_watch_remove(scheduler, watch);
+        else
+            watch->wanted = false;
+    }
+}
+
+void scheduler_forget_rollouts(struct scheduler *scheduler)
+{
+    while (scheduler->rollouts != NULL)
+        remove_view(scheduler, scheduler->rollouts);
+    while (scheduler->watches != NULL)
+        instance_watch_remove(scheduler, scheduler->watches);
+    effects_done(&scheduler->rollout_news);
+    strlist_done(&scheduler->unproven);
+    scheduler->has_proven = false;
+    scheduler->rollouts_in_flight = false;
+    scheduler->rollouts_due_ms = UINT64_MAX;
+}
+
+/* ---- steps ---- */
+
+static void note_numbers(struct review *r)
+{
+    struct rollout_view *view = r->view;
+    size_t updated = 0, good = 0;
+    bool changed;
+
+    for (size_t i = 0; i < r->count; i++) {
+        updated += !r->instances[i].outdated;
+        good += !r->instances[i].outdated && r->instances[i].state == INSTANCE_GOOD;
+    }
+    changed = view->counted && (view->count != r->count || view->updated != updated);
+    if (changed || good > view->best) {
+        view->changed_ms = r->scheduler->now_ms;
+        view->before_ms = 0;
+        view->best = good;
+    }
+    if (!view->counted || changed || view->good != good)
+        scheduler_mark(r->scheduler, r->unit->name); /* Somebody may wait for news of the rollout. */
+    view->counted = true;
+    view->count = r->count;
+    view->updated = updated;
+    view->good = good;
+}
+
+static struct scheduler_rollout *add_step_of(const struct registry_unit *unit,
+                                             const struct registry_revision *rollout, struct effect *effect,
+                                             Fleet__RolloutStep step, const char *reason)
+{
+    GROW(effect->rollouts, effect->rollout_capacity, effect->rollout_count + 1);
+    effect->rollouts[effect->rollout_count] = (struct scheduler_rollout){
+        .unit = xstrdup(unit->name), .reason = xstrdup(reason), .revision = rollout->number, .step = step};
+    effect->bytes += STEP_BYTES + strlen(unit->name) + strlen(reason);
+    return &effect->rollouts[effect->rollout_count++];
+}
+
+static struct scheduler_rollout *add_step(const struct review *r, struct effect *effect,
+                                          Fleet__RolloutStep step, const char *reason)
+{
+    return add_step_of(r->unit, r->rollout, effect, step, reason);
+}
+
+static void add_instance(struct scheduler_rollout *step, const char *name, struct effect *effect)
+{
+    strlist_add(&step->instances, name);
+    effect->bytes += strlen(name) + 3;
+}
+
+/* Whether the instance can run elsewhere with the new content before it stops. Not if the content is the same
+ * to systemd: then nothing is restarted. Not if other units come with it (MachineOf=): they would have to
+ * stop before it runs there. */
+static bool starts_first(const struct review *r, const struct rollout_instance *instance)
+{
+    const struct registry_unit *unit = registry_unit(r->scheduler->registry, instance->target);
+    _cleanup_(unit_file_freep) struct unit_file *before = NULL, *after = NULL;
+
+    if (r->unit->requirements->global || unit->desired != UNIT_STATE_LAUNCHED || scheduler_needs_lease(unit))
+        return false;
+    /* It is not up on its new machine. Whatever the new content says, the old copy runs until another one is
+     * up. */
+    if (scheduler_is_handed_over(r->scheduler, unit))
+        return true;
+    if (!r->view->policy.start_first || !instance_runs(r->scheduler, unit) ||
+        plan_follower(scheduler_plan(r->scheduler), unit->name, 0) != NULL)
+        return false;
+    return r->rollout->restart > 0 ||
+           unit_file_parse(unit->content->text, unit->content->text_size, &before, NULL) < 0 ||
+           unit_file_parse(r->rollout->content->text, r->rollout->content->text_size, &after, NULL) < 0 ||
+           !requirements_only_differ(before, after);
+}
+
+static void add_updates(const struct review *r, const struct rollout_step *step, struct effect *effect)
+{
+    for (int first = 0; first <= 1; first++) {
+        struct scheduler_rollout *change = NULL;
+
+        for (size_t i = 0; i < step->update_count; i++) {
+            const struct rollout_instance *instance = &r->instances[step->update[i]];
+
+            if (starts_first(r, instance) != (first == 1))
+                continue;
+            if (change == NULL)
+                change = add_step(r, effect, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_UPDATE, "");
+            change->start_first = first == 1;
+            add_instance(change, instance->target, effect);
+            if (!r->unit->requirements->global)
+                scheduler_note_update(r->scheduler, registry_unit(r->scheduler->registry, instance->target),
+                                      r->rollout);
+        }
+    }
+}
+
+/* Updates the units that come with those of the step (MachineOf=), so that their machine changes all of them
+ * at once: systemd restarts no socket while its old service runs. */
+static void add_followers(const struct review *r, const struct rollout_step *step, struct effect *effect)
+{
+    for (size_t i = 0; i < step->update_count && !r->unit->requirements->global; i++) {
+        const struct registry_unit *unit = registry_unit(r->scheduler->registry,
+                                                         r->instances[step->update[i]].target),
+                                   *follower, *root;
+        const struct registry_revision *rollout;
+        size_t next = 0;
+
+        while ((follower = scheduler_tied_follower(r->scheduler, unit, &next, &root, &rollout)) != NULL) {
+            add_instance(add_step_of(root, rollout, effect, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_UPDATE, ""),
+                         follower->name, effect);
+            scheduler_note_update(r->scheduler, follower, rollout);
+        }
+    }
+}
+
+static void __attribute__((format(printf, 4, 5)))
+add_news(const struct review *r, int priority, const char *reason, const char *format, ...)
+{
+    _cleanup_(freep) char *text = NULL;
+    va_list ap;
+
+    va_start(ap, format);
+    text = xvasprintf(format, ap);
+    va_end(ap);
+    effects_add_log(&r->scheduler->rollout_news, NEWS_ROLLOUT, priority, "", r->unit->name, reason,
+                    "%s: revision %u %s%s%s", r->unit->name, r->rollout->number, text,
+                    reason[0] != '\0' ? ": " : "", reason);
+}
+
+/* Names the instances that have failed with the new content. */
+static void add_failed(const struct review *r, struct scheduler_rollout *step)
+{
+    if (registry_level(r->scheduler->registry) < FEATURE_LEVEL_NOTES)
+        return;
+    for (size_t i = 0; i < r->count && step->failed.count < ROLLOUT_FAILED_MAX; i++)
+        if (!r->instances[i].outdated && r->instances[i].state == INSTANCE_FAILED)
+            strlist_add(&step->failed, r->instances[i].target);
+}
+
+static void pause_rollout(const struct review *r, struct effect *effect, const char *reason)
+{
+    add_failed(r, add_step(r, effect, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE, reason));
+    add_news(r, LOG_WARNING, reason, "is not rolled out further");
+}
+
+/* Whether the rollout restarts the instances with the content that was healthy last: an older one would not
+ * help. */
+static bool restarts_healthy(const struct review *r)
+{
+    const struct registry_revision *healthy = registry_last_healthy(r->unit);
+
+    return r->rollout->restart > 0 && healthy != NULL && healthy->content == r->rollout->content;
+}
+
+/* Appends the lost machines that get a global unit's content when they are back. The caller owns the text. */
+static char *with_missed(const struct review *r, const char *reason)
+{
+    struct strbuf text = {0};
+    size_t count = 0;
+
+    strbuf_add(&text, reason);
+    for (const struct host *host = r->scheduler->hosts; host != NULL; host = host->hh.next) {
+        if (!r->unit->requirements->global || host->state != MACHINE_LOST || host->removed ||
+            registry_machine(r->scheduler->registry, host->id) == NULL || count++ >= MISSED_MAX)
+            continue;
+        strbuf_add(&text, count > 1 ? ", " : reason[0] != '\0' ? "; " : "");
+        strbuf_addf(&text, "%s%s", count > 1 ? "" : "updated when they are back: ",
+                    scheduler_hostname(r->scheduler, host->id));
+    }
+    if (count > MISSED_MAX)
+        strbuf_addf(&text, " and %zu more", count - MISSED_MAX);
+    return strbuf_take(&text);
+}
+
+static void carry_out(const struct review *r, const struct rollout_step *step, struct effect *effect)
+{
+    const struct registry_revision *before = registry_revision_before(r->unit);
+    _cleanup_(freep) char *missed = NULL;
+    struct scheduler_rollout *end;
+
+    switch (step->verdict) {
+    case ROLLOUT_WAITS: break;
+    case ROLLOUT_UPDATES:
+        add_updates(r, step, effect);
+        add_followers(r, step, effect);
+        break;
+    case ROLLOUT_ENDS:
+        missed = with_missed(r, step->reason);
+        end = add_step(r, effect, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_DONE, missed);
+        end->healthy = step->healthy && registry_wanted_state(r->unit) == UNIT_STATE_LAUNCHED;
+        /* A machine gets the content of a global unit in any case when it answers. */
+        end->unfinished = step->unfinished && !r->unit->requirements->global;
+        add_failed(r, end);
+        add_news(r, LOG_INFO, missed, "is rolled out");
+        break;
+    case ROLLOUT_PAUSES: pause_rollout(r, effect, step->reason); break;
+    case ROLLOUT_GOES_BACK:
+        if (before == NULL || restarts_healthy(r)) {
+            _cleanup_(freep) char *reason =
+                xasprintf("%s; %s", step->reason,
+                          before == NULL ? "no earlier content was healthy, so there is none to go back to"
+                                         : "this is a restart, and the content was healthy before: it stays");
+
+            pause_rollout(r, effect, reason);
+            break;
+        }
+        add_failed(r, add_step(r, effect, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK, step->reason));
+        add_news(r, LOG_WARNING, step->reason, "is taken back, to that of revision %u", before->number);
+        break;
+    }
+}
+
+/* Pauses a rollout that waits for too long. */
+static void check_stall(const struct review *r, struct effect *effect)
+{
+    uint64_t stalled_ms;
+
+    if (rollout_is_stuck(r, &stalled_ms)) {
+        _cleanup_(freep) char *time = duration_format(stalled_ms),
+                              *reason = xasprintf("nothing has changed for %s; %s", time, r->view->waits_for);
+
+        pause_rollout(r, effect, reason);
+    } else if (rollout_needs_note(r, &stalled_ms)) {
+        struct scheduler_rollout *note = add_step(r, effect, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_NOTE, "");
+
+        note->stalled_ms = stalled_ms;
+        note->good = (unsigned)r->view->best;
+    }
+}
+
+/* Whether the updates wait a moment for more, up to the number that may be updated at a time. */
+static bool gathers(const struct review *r, const struct rollout_step *step)
+{
+    const struct update_policy *policy = &r->view->policy;
+    struct rollout_view *view = r->view;
+
+    if (step->verdict != ROLLOUT_UPDATES || view->updated == view->good ||
+        step->update_count >= update_policy_parallel(policy, (unsigned)r->count)) {
+        view->ready_ms = 0;
+        return false;
+    }
+    if (view->ready_ms == 0)
+        view->ready_ms = r->scheduler->now_ms;
+    if (r->scheduler->now_ms - view->ready_ms >= ROLLOUT_GATHER_MS) {
+        view->ready_ms = 0;
+        return false;
+    }
+    r->scheduler->rollouts_due_ms =
+        earlier_ms(r->scheduler->rollouts_due_ms, view->ready_ms + ROLLOUT_GATHER_MS);
+    return true;
+}
+
+static bool conflict_among_themselves(const struct review *r)
+{
+    const struct registry_unit *first = registry_rollout_instance(r->scheduler->registry, r->unit, 0);
+
+    return first != NULL &&
+           (scheduler_conflicts_with_itself(first) || placement_keeps_apart(&first->requirements->placement));
+}
+
+/* Who has stopped or unloaded the unit since its rollout began or was resumed; NULL: nobody. What does not
+ * run cannot show that it is healthy. */
+static const struct registry_event *find_stop(const struct review *r)
+{
+    const struct registry_revision *rollout = r->rollout;
+    const uint64_t since_ms =
+        rollout->changed_wall_ms > rollout->wall_ms ? rollout->changed_wall_ms : rollout->wall_ms;
+    const struct registry_event *found = NULL;
+
+    if (registry_wanted_state(r->unit) == UNIT_STATE_LAUNCHED)
+        return NULL;
+    for (const struct registry_event *event = registry_events(r->scheduler->registry); event != NULL;
+         event = event->next)
+        if ((event->kind == EVENT_STOPPED || event->kind == EVENT_UNLOADED) && event->wall_ms > since_ms &&
+            streq(event->unit, r->unit->name))
+            found = event;
+    return found;
+}
+
+static void decide(const struct review *r, struct effect *effect)
+{
+    const struct registry_event *stop = find_stop(r);
+    struct rollout_step step;
+
+    if (stop != NULL) {
+        _cleanup_(freep) char *reason =
+            xasprintf("%s has %s it", stop->user[0] != '\0' ? stop->user : "somebody",
+                      stop->kind == EVENT_STOPPED ? "stopped" : "unloaded");
+
+        pause_rollout(r, effect, reason);
+        return;
+    }
+    rollout_step_decide(
+        &(struct rollout_facts){.instances = r->instances,
+                                .count = r->count,
+                                .policy = &r->view->policy,
+                                .back = r->rollout->back,
+                                .resumed = r->rollout->resumed,
+                                .alone = r->view->policy.start_first && conflict_among_themselves(r)},
+        &step);
+    rollout_check_room(r, effect->rollout_count == 0, &step);
+    free(r->view->waits_for);
+    r->view->waits_for = xstrdup(step.verdict == ROLLOUT_WAITS ? step.reason : "");
+    if (step.verdict == ROLLOUT_WAITS)
+        check_stall(r, effect);
+    else if (!gathers(r, &step))
+        carry_out(r, &step, effect);
+    rollout_step_done(&step);
+}
+
+/* Updates the instances that were left out, as their machines answer. What becomes of them does not change
+ * how the rollout has ended. */
+static void finish_later(const struct review *r, struct effect *effect)
+{
+    struct update_policy policy = r->view->policy;
+    struct rollout_step step;
+
+    policy.on_failure = UPDATE_ON_FAILURE_CONTINUE;
+    rollout_step_decide(
+        &(struct rollout_facts){
+            .instances = r->instances, .count = r->count, .policy = &policy, .resumed = true, .alone = true},
+        &step);
+    rollout_check_room(r, effect->rollout_count == 0, &step);
+    if (step.verdict == ROLLOUT_UPDATES)
+        add_updates(r, &step, effect);
+    else if (step.verdict == ROLLOUT_ENDS && !step.unfinished)
+        add_step(r, effect, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_DONE, "")->healthy = step.healthy;
+    rollout_step_done(&step);
+}
+
+static void take_step(struct review *r, struct effect *effect)
+{
+    const bool may_step = !r->scheduler->rollouts_in_flight && effect->bytes < STEPS_BYTES;
+
+    note_numbers(r);
+    if (r->rollout->state == ROLLOUT_RUNNING && may_step)
+        decide(r, effect);
+    else if (r->rollout->unfinished && may_step)
+        finish_later(r, effect);
+}
+
+/* Observes all instances before the first decision, which may depend on those of another rollout. */
+static void review_all(struct scheduler *scheduler, struct effect *effect)
+{
+    struct review *reviews = NULL;
+    struct strlist unproven = scheduler->unproven;
+    size_t count = 0, capacity = 0;
+
+    scheduler->unproven = (struct strlist){0};
+
+    for (const struct registry_unit *unit = registry_first_rollout(scheduler->registry); unit != NULL;
+         unit = registry_next_rollout(unit)) {
+        const struct registry_revision *rollout = registry_rollout(unit);
+
+        GROW(reviews, capacity, count + 1);
+        reviews[count] = (struct review){.scheduler = scheduler,
+                                         .unit = unit,
+                                         .rollout = rollout,
+                                         .view = get_view(scheduler, unit, rollout)};
+        reviews[count].view->wanted = true;
+        review_instances(&reviews[count++]);
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (count > 1)
+            review_ties(&reviews[i]);
+        take_step(&reviews[i], effect);
+        review_done(&reviews[i]);
+    }
+    for (size_t i = 0; i < unproven.count; i++)
+        scheduler->has_proven =
+            scheduler->has_proven || !strlist_has(&scheduler->unproven, unproven.items[i]);
+    strlist_done(&unproven);
+    free(reviews);
+}
+
+void scheduler_drive_rollouts(struct scheduler *scheduler, struct effects *out)
+{
+    struct effect effect = {.kind = EFFECT_ROLLOUTS, .term = scheduler->term};
+
+    if (scheduler->marks == NULL && scheduler->now_ms < scheduler->rollouts_due_ms)
+        return;
+    scheduler->rollouts_due_ms = UINT64_MAX;
+    if ((registry_first_rollout(scheduler->registry) == NULL && scheduler->rollouts == NULL) ||
+        scheduler->placing_off)
+        return;
+    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next) {
+        struct instance_watch *watch = scheduler_watch_of(scheduler, mark->unit);
+
+        if (watch != NULL)
+            watch->stale = true;
+    }
+    review_all(scheduler, &effect);
+    sweep(scheduler);
+    if (effect.rollout_count == 0)
+        return;
+    scheduler->rollouts_in_flight = true;
+    *effects_add(out, EFFECT_ROLLOUTS) = effect;
+}
+
+void scheduler_end_rollout_steps(struct scheduler *scheduler, bool applied, struct effects *out)
+{
+    scheduler->rollouts_in_flight = false;
+    scheduler->rollouts_due_ms = scheduler->now_ms + (applied ? 0 : SCHEDULER_RETRY_MS);
+    for (size_t i = 0; i < scheduler->rollout_news.count && applied; i++) {
+        *effects_add(out, EFFECT_LOG) = scheduler->rollout_news.items[i];
+        scheduler->rollout_news.items[i] = (struct effect){0}; /* Its texts are owned by 'out' now. */
+    }
+    effects_done(&scheduler->rollout_news);
+}
+
+/* ---- questions ---- */
+
+bool scheduler_rollout_progress(const struct scheduler *scheduler, const char *unit,
+                                struct scheduler_progress *ret)
+{
+    const struct rollout_view *view = find_view(scheduler, unit);
+
+    if (view == NULL)
+        return false;
+    *ret = (struct scheduler_progress){
+        .count = view->count, .updated = view->updated, .healthy = view->good, .waits_for = view->waits_for};
+    return true;
+}
+
+bool scheduler_instance(const struct scheduler *scheduler, const char *unit, const char *machine_id,
+                        struct scheduler_instance *ret)
+{
+    static const char *const words[] = {
+        [INSTANCE_GOOD] = "healthy", [INSTANCE_STARTING] = "starting", [INSTANCE_FAILED] = "failed",
+        [INSTANCE_AWAY] = "unheard", [INSTANCE_UNHEARD] = "unheard",   [INSTANCE_UNPLACED] = "unplaced",
+    };
+    const struct instance_watch *watch = instance_watch_find(scheduler, unit, machine_id);
+
+    if (watch == NULL)
+        return false;
+    *ret = (struct scheduler_instance){words[watch->state], watch->why, !watch->outdated};
+    return true;
+}

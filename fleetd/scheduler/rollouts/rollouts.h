@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Drives the rollouts of the registry (raftstore/registry/revisions.h): observes their instances
+ * (instance_watch.h), and proposes the next step of each (step.h). A rollout that gets no further for
+ * a while pauses (deadline.h). */
+#pragma once
+
+#include "fleetd/scheduler/state.h"
+
+/* How long an update waits for others to go with it, if other instances are still being updated. If they need
+ * a reload of systemd, one serves all of them. */
+#define ROLLOUT_GATHER_MS 200u
+
+#define ROLLOUT_FAILED_MAX 5u /* How many failed instances the registry notes. */
+
+/* What the scheduler remembers of a rollout. */
+struct rollout_view {
+    char *unit;
+    unsigned revision;
+    uint64_t since;              /* registry_revision.since. */
+    struct update_policy policy; /* Of the new content. */
+    size_t count, updated,
+        good;            /* All instances; those with the new content; and those of them that are good. */
+    uint64_t ready_ms;   /* Since when some instance could be updated; 0: none can. */
+    size_t best;         /* The largest 'good' since one of the other two has changed. */
+    uint64_t changed_ms; /* When the rollout last got further, or when this leader began: an instance that
+                            fails now and then does not count. */
+    uint64_t before_ms;  /* How long it had got no further then: under earlier leaders. */
+    bool counted;        /* The numbers above are known. */
+    char *waits_for;     /* What the rollout waits for; "": nothing. */
+    bool wanted;         /* The rollout still runs; for the removal of the others. */
+    UT_hash_handle hh;
+};
+
+/* Called at the end of each turn, before the marks are cleared. */
+void scheduler_drive_rollouts(struct scheduler *scheduler, struct effects *out);
+/* The proposed steps were applied, or refused. */
+void scheduler_end_rollout_steps(struct scheduler *scheduler, bool applied, struct effects *out);
+void scheduler_forget_rollouts(struct scheduler *scheduler);

@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/rollouts/room.h"
+
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+
+static bool has_other_rollout(const struct review *r)
+{
+    for (const struct registry_unit *unit = registry_first_rollout(r->scheduler->registry); unit != NULL;
+         unit = registry_next_rollout(unit))
+        if (unit != r->unit && registry_rollout(unit)->state == ROLLOUT_RUNNING)
+            return true;
+    return false;
+}
+
+/* Why the updates cannot be made now; NULL: they can. The caller owns the text. */
+static char *find_obstacle(const struct review *r, bool is_first, const struct rollout_step *step)
+{
+    _cleanup_(freep) struct scheduler_trial *changes = xcalloc(step->update_count, sizeof *changes);
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    bool is_stricter = false;
+    char *why;
+
+    if (unit_file_parse(r->rollout->content->text, r->rollout->content->text_size, &file, NULL) < 0)
+        return NULL;
+    for (size_t i = 0; i < step->update_count; i++) {
+        const struct registry_unit *unit =
+            registry_unit(r->scheduler->registry, r->instances[step->update[i]].target);
+
+        changes[i] = (struct scheduler_trial){unit, requirements_new(file, unit->name)};
+        is_stricter =
+            is_stricter || plan_rechecks(plan_recheck_for(unit->requirements, changes[i].requirements));
+    }
+    why = is_stricter && !is_first ? xstrdup("a step of another rollout comes first")
+                                   : scheduler_try_changes(r->scheduler, changes, step->update_count);
+    for (size_t i = 0; i < step->update_count; i++)
+        requirements_free(changes[i].requirements);
+    return why;
+}
+
+void rollout_check_room(const struct review *r, bool is_first, struct rollout_step *step)
+{
+    char *why;
+
+    if (step->verdict != ROLLOUT_UPDATES || r->unit->requirements->global || r->rollout->back)
+        return;
+    why = find_obstacle(r, is_first, step);
+    if (why == NULL)
+        return;
+    rollout_step_done(step);
+    *step = (struct rollout_step){.verdict = ROLLOUT_WAITS, .reason = why};
+    if (is_first && !has_other_rollout(r))
+        step->verdict =
+            r->view->policy.on_failure == UPDATE_ON_FAILURE_ROLLBACK ? ROLLOUT_GOES_BACK : ROLLOUT_PAUSES;
+}

@@ -1,0 +1,131 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/rollouts/tied_updates.h"
+
+#include "base/alloc.h"
+#include "fleetd/scheduler/placement/plan.h"
+#include "fleetd/scheduler/rollouts/instance_watch.h"
+#include "raftstore/registry/replicas.h"
+
+/* The unit whose rollout updates this one. */
+static const struct registry_unit *find_root(const struct scheduler *scheduler,
+                                             const struct registry_unit *unit)
+{
+    const struct registry_unit *template = registry_replica_template(scheduler->registry, unit->name);
+
+    return template != NULL ? template : unit;
+}
+
+/* The other unit's rollout, if both are updated together; or NULL. */
+static const struct registry_revision *find_tied_rollout(const struct scheduler *scheduler,
+                                                         const struct registry_unit *unit,
+                                                         const struct registry_unit *other)
+{
+    const struct registry_revision *own = registry_rollout(find_root(scheduler, unit)),
+                                   *rollout = other != NULL && !other->requirements->global
+                                                  ? registry_rollout(find_root(scheduler, other))
+                                                  : NULL;
+
+    return own != NULL && rollout != NULL && rollout->state != ROLLOUT_DONE && rollout->since == own->since
+               ? rollout
+               : NULL;
+}
+
+/* Only asks for the plan, which is costly, if there are several rollouts. */
+static bool is_tied(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct registry_unit *first = registry_first_rollout(scheduler->registry);
+
+    return first != NULL && registry_next_rollout(first) != NULL && !unit->requirements->global &&
+           !plan_leads_into_circle(scheduler_plan(scheduler), unit->name);
+}
+
+/* The next follower that is updated together with the unit; NULL behind the last one. */
+static const struct registry_unit *next_follower(const struct scheduler *scheduler,
+                                                 const struct registry_unit *unit, size_t *index,
+                                                 const struct registry_revision **ret_rollout)
+{
+    const char *name;
+
+    while ((name = plan_follower(scheduler_plan(scheduler), unit->name, (*index)++)) != NULL) {
+        const struct registry_unit *follower = registry_unit(scheduler->registry, name);
+
+        *ret_rollout = find_tied_rollout(scheduler, unit, follower);
+        if (*ret_rollout != NULL)
+            return follower;
+    }
+    return NULL;
+}
+
+char *scheduler_tied_wait(const struct scheduler *scheduler, const struct registry_unit *unit,
+                          bool *ret_halted)
+{
+    const struct strlist *peers = &unit->requirements->machine_of;
+    const struct registry_revision *rollout;
+    const struct registry_unit *follower;
+    size_t next = 0;
+
+    *ret_halted = false;
+    if (!is_tied(scheduler, unit))
+        return NULL;
+    for (size_t i = 0; i < peers->count; i++) {
+        const struct registry_unit *peer = registry_unit(scheduler->registry, peers->items[i]);
+
+        rollout = find_tied_rollout(scheduler, unit, peer);
+        *ret_halted = rollout != NULL && rollout->state == ROLLOUT_PAUSED;
+        if (rollout != NULL && (*ret_halted || registry_is_outdated(rollout, peer)))
+            return xasprintf("%s, which is updated first, %s", peer->name,
+                             *ret_halted ? "is paused" : "has not been");
+    }
+    while ((follower = next_follower(scheduler, unit, &next, &rollout)) != NULL)
+        if (rollout->state == ROLLOUT_PAUSED) {
+            *ret_halted = true;
+            return xasprintf("%s, which is updated with it, is paused", follower->name);
+        }
+    return NULL;
+}
+
+const struct registry_unit *scheduler_tied_follower(const struct scheduler *scheduler,
+                                                    const struct registry_unit *unit, size_t *index,
+                                                    const struct registry_unit **ret_root,
+                                                    const struct registry_revision **ret_rollout)
+{
+    const struct registry_unit *follower;
+
+    if (!is_tied(scheduler, unit))
+        return NULL;
+    while ((follower = next_follower(scheduler, unit, index, ret_rollout)) != NULL)
+        if ((*ret_rollout)->state == ROLLOUT_RUNNING && registry_is_outdated(*ret_rollout, follower)) {
+            *ret_root = find_root(scheduler, follower);
+            return follower;
+        }
+    return NULL;
+}
+
+enum instance_state scheduler_tied_state(const struct scheduler *scheduler, const struct registry_unit *unit,
+                                         char **ret_why)
+{
+    const struct registry_revision *rollout;
+    const struct registry_unit *follower;
+    size_t next = 0;
+
+    *ret_why = NULL;
+    if (!is_tied(scheduler, unit))
+        return INSTANCE_GOOD;
+    while ((follower = next_follower(scheduler, unit, &next, &rollout)) != NULL) {
+        const struct instance_watch *watch = instance_watch_find(scheduler, follower->name, "");
+
+        if (registry_is_outdated(rollout, follower)) {
+            *ret_why = xasprintf("%s is updated with it", follower->name);
+            return INSTANCE_STARTING;
+        }
+        if (watch == NULL || watch->state == INSTANCE_GOOD || watch->state == INSTANCE_UNHEARD ||
+            (watch->state == INSTANCE_FAILED &&
+             follower->requirements->update.on_failure == UPDATE_ON_FAILURE_CONTINUE))
+            continue;
+        *ret_why = xasprintf("%s: %s", follower->name, watch->why);
+        return watch->state;
+    }
+    return INSTANCE_GOOD;
+}

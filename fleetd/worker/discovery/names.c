@@ -1,0 +1,455 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/worker/discovery/names.h"
+
+#include <pwd.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <uthash.h>
+#include <utlist.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/log.h"
+#include "fleetd/worker/discovery/names_note.h"
+#include "fleetd/worker/discovery/names_socket.h"
+#include "fleetd/worker/state.h"
+#include "protocol/limits.h"
+
+/* So many names stay watched although no client watches them: the DNS server may be restarting. */
+#define NAMES_KEPT_MAX 1024u
+
+#define FORWARDER_USER "fleet-forward" /* Of data/fleet-forward.service. */
+
+/* fleet-forward has so long to prepare a new service address, before the name gets those of the instances. */
+#define FORWARDER_WAIT_MS 200u
+
+struct name {
+    char *name;
+    /* Encoded ServiceRecords messages, with and without the service address; NULL: the leader has not
+     * answered yet. */
+    struct strbuf record, plain;
+    char *address; /* NULL: the service has none, or the name itself is an address. */
+    bool held;     /* No client has got the record yet: it waits for fleet-forward. */
+    struct name_watch *watches;
+    struct name *prev, *next; /* In the list of names that no client watches, the longest first. */
+    UT_hash_handle hh;
+    UT_hash_handle by_address;
+};
+
+struct name_watch {
+    struct name *name;
+    struct names_client *client;
+    struct name_watch *prev, *next; /* Of the name. */
+    UT_hash_handle hh;              /* Of the client, by name. */
+};
+
+struct names {
+    struct worker *worker;
+    struct names_socket *socket;
+    struct name *all, *unused, *addresses;
+    size_t unused_count;
+    bool used;              /* A client has asked. */
+    char *domain, *network; /* NULL: unknown. */
+    /* The client that brings connections to service addresses to the instances; NULL: there is none. */
+    struct names_client *forwarder;
+    uv_timer_t forwarder_timer; /* Limits how long held names wait for fleet-forward. */
+    void (*done)(void *data);
+    void *done_data;
+};
+
+/* ---- what the leader is told ---- */
+
+static void tell_leader(struct names *names, const struct strlist *added, const struct strlist *removed)
+{
+    Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
+    Fleet__WatchServices watch = FLEET__WATCH_SERVICES__INIT;
+
+    if (names->worker->uplink == NULL)
+        return;
+    watch.added = added->items;
+    watch.n_added = added->count;
+    watch.removed = removed->items;
+    watch.n_removed = removed->count;
+    message.message_case = FLEET__SESSION_UP__MESSAGE_WATCH_SERVICES;
+    message.watch_services = &watch;
+    uplink_send(names->worker->uplink, &message); /* Without a session, names_session_opened() will tell. */
+}
+
+void names_session_opened(struct names *names)
+{
+    struct strlist added = {0}, none = {0};
+
+    for (const struct name *name = names->all; name != NULL; name = name->hh.next)
+        strlist_add(&added, name->name);
+    if (names->used)
+        tell_leader(names, &added, &none);
+    strlist_done(&added);
+}
+
+/* ---- names ---- */
+
+static void set_address(struct names *names, struct name *name, const char *address)
+{
+    struct name *before;
+
+    if (name->address != NULL) {
+        HASH_DELETE(by_address, names->addresses, name);
+        free(TAKE_PTR(name->address));
+    }
+    if (*address == '\0' || streq(address, name->name))
+        return;
+    HASH_FIND(by_address, names->addresses, address, strlen(address), before);
+    if (before != NULL)
+        set_address(names, before, ""); /* The leader is about to say so. */
+    name->address = xstrdup(address);
+    HASH_ADD_KEYPTR(by_address, names->addresses, name->address, strlen(name->address), name);
+}
+
+static void name_free(struct names *names, struct name *name)
+{
+    HASH_DEL(names->all, name);
+    set_address(names, name, "");
+    strbuf_done(&name->record);
+    strbuf_done(&name->plain);
+    free(name->name);
+    free(name);
+}
+
+/* Forgets names that nobody watches, so that at most 'max' are left. */
+static void drop_unused(struct names *names, size_t max, struct strlist *removed)
+{
+    while (names->unused_count > max) {
+        struct name *oldest = names->unused;
+
+        strlist_add(removed, oldest->name);
+        DL_DELETE(names->unused, oldest);
+        names->unused_count--;
+        name_free(names, oldest);
+    }
+}
+
+/* NULL: the host watches as many names as it may. */
+static struct name *name_get(struct names *names, const char *text, struct strlist *added,
+                             struct strlist *removed)
+{
+    struct name *name;
+
+    HASH_FIND_STR(names->all, text, name);
+    if (name != NULL)
+        return name;
+    if (HASH_COUNT(names->all) >= SERVICES_WATCHED_MAX)
+        drop_unused(names, 0, removed);
+    if (HASH_COUNT(names->all) >= SERVICES_WATCHED_MAX)
+        return NULL;
+    name = NEW0(struct name);
+    name->name = xstrdup(text);
+    HASH_ADD_KEYPTR(hh, names->all, name->name, strlen(name->name), name);
+    DL_APPEND(names->unused, name);
+    names->unused_count++;
+    strlist_add(added, text);
+    return name;
+}
+
+/* ---- clients ---- */
+
+static void unwatch(struct names *names, struct name_watch **watches, struct name_watch *watch)
+{
+    struct name *name = watch->name;
+
+    HASH_DEL(*watches, watch);
+    DL_DELETE(name->watches, watch);
+    free(watch);
+    if (name->watches != NULL)
+        return;
+    DL_APPEND(names->unused, name);
+    names->unused_count++;
+}
+
+/* Returns the name if the client watches it from now on. */
+static struct name *watch(struct names *names, struct names_client *client, const char *text,
+                          struct strlist *added, struct strlist *removed)
+{
+    struct name_watch **watches = (struct name_watch **)names_client_data(client), *new;
+    struct name *name =
+        *text != '\0' && strlen(text) <= WATCHED_NAME_MAX ? name_get(names, text, added, removed) : NULL;
+
+    if (name == NULL)
+        return NULL;
+    HASH_FIND_STR(*watches, text, new);
+    if (new != NULL)
+        return name;
+    if (name->watches == NULL) {
+        DL_DELETE(names->unused, name);
+        names->unused_count--;
+    }
+    new = NEW0(struct name_watch);
+    new->name = name;
+    new->client = client;
+    DL_APPEND(name->watches, new);
+    HASH_ADD_KEYPTR(hh, *watches, name->name, strlen(name->name), new);
+    return name;
+}
+
+static void add_domain(const struct names *names, struct strbuf *answer)
+{
+    Fleet__ServiceRecords message = FLEET__SERVICE_RECORDS__INIT;
+    _cleanup_(freep) uint8_t *bytes = NULL;
+
+    if (names->domain == NULL)
+        return;
+    message.domain = names->domain;
+    message.network = names->network;
+    bytes = xmalloc(fleet__service_records__get_packed_size(&message));
+    strbuf_add_bytes(answer, bytes, fleet__service_records__pack(&message, bytes));
+}
+
+/* ---- what the clients get ---- */
+
+/* Whether connections to the address reach the service. */
+static bool is_forwarded(const struct names *names, const char *address)
+{
+    struct name *name;
+    const struct name_watch *watch = NULL;
+
+    HASH_FIND_STR(names->all, address, name);
+    if (name != NULL)
+        DL_SEARCH_SCALAR(name->watches, watch, client, names->forwarder);
+    return watch != NULL;
+}
+
+/* A host where nothing serves the service address is told those of the instances only. */
+static const struct strbuf *record_for(const struct names *names, const struct name *name,
+                                       const struct names_client *client)
+{
+    return name->address == NULL || client == names->forwarder || is_forwarded(names, name->address)
+               ? &name->record
+               : &name->plain;
+}
+
+static void send_record(const struct names *names, const struct name *name, struct names_client *client)
+{
+    const struct strbuf *record = record_for(names, name, client);
+
+    names_client_send(client, (const uint8_t *)record->text, record->size);
+}
+
+static void tell_clients(struct names *names, struct name *name)
+{
+    struct name_watch *watch, *next;
+
+    name->held = false;
+    DL_FOREACH_SAFE (name->watches, watch, next)
+        send_record(names, name, watch->client);
+}
+
+static void on_forwarder_timeout(uv_timer_t *timer)
+{
+    struct names *names = timer->data;
+    struct name *name, *next;
+
+    HASH_ITER (by_address, names->addresses, name, next)
+        if (name->held)
+            tell_clients(names, name);
+}
+
+/* Before the first client gets to know the address, fleet-forward is to serve it. */
+static void hold(struct names *names, struct name *name)
+{
+    name->held = true;
+    if (!uv_is_active((uv_handle_t *)&names->forwarder_timer))
+        uv_timer_start(&names->forwarder_timer, on_forwarder_timeout, FORWARDER_WAIT_MS, 0);
+}
+
+/* fleet-forward serves these addresses from now on. */
+static void note_forwarded(struct names *names, char *const *addresses, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        struct name *name;
+
+        HASH_FIND(by_address, names->addresses, addresses[i], strlen(addresses[i]), name);
+        if (name != NULL)
+            tell_clients(names, name);
+    }
+}
+
+/* Any user may connect, and another one's word would lead connections nowhere. */
+static bool may_forward(const struct names_client *client)
+{
+    const struct passwd *user = getpwnam(FORWARDER_USER);
+    const uid_t uid = names_client_user(client);
+
+    return uid == 0 || (user != NULL && uid == user->pw_uid);
+}
+
+static void begin_forwarding(struct names *names, struct names_client *client)
+{
+    struct name *name, *next;
+
+    names->forwarder = client;
+    HASH_ITER (by_address, names->addresses, name, next)
+        send_record(names, name, client);
+}
+
+static void on_message(struct names_client *client, const Fleet__WatchServices *message, void *data)
+{
+    struct names *names = data;
+    struct name_watch **watches = (struct name_watch **)names_client_data(client);
+    struct strlist added = {0}, removed = {0};
+    struct strbuf answer = {0};
+
+    names->used = true;
+    for (size_t i = 0; i < message->n_removed; i++) {
+        struct name_watch *old;
+
+        HASH_FIND_STR(*watches, message->removed[i], old);
+        if (old != NULL)
+            unwatch(names, watches, old);
+    }
+    add_domain(names, &answer);
+    for (size_t i = 0; i < message->n_added; i++) {
+        const struct name *name = watch(names, client, message->added[i], &added, &removed);
+        const struct strbuf *record = name != NULL && !name->held ? record_for(names, name, client) : NULL;
+
+        if (record != NULL && record->size > 0)
+            strbuf_add_bytes(&answer, record->text, record->size);
+    }
+    drop_unused(names, NAMES_KEPT_MAX, &removed);
+    if (answer.size > 0)
+        names_client_send(client, (const uint8_t *)answer.text, answer.size);
+    /* The leader also answers an empty message: with the cluster's domain. */
+    if (added.count + removed.count > 0 || names->domain == NULL)
+        tell_leader(names, &added, &removed);
+    if (message->forwards && names->forwarder != client && may_forward(client))
+        begin_forwarding(names, client);
+    if (client == names->forwarder)
+        note_forwarded(names, message->added, message->n_added);
+    strbuf_done(&answer);
+    strlist_done(&added);
+    strlist_done(&removed);
+}
+
+static void on_closed(struct names_client *client, void *data)
+{
+    struct names *names = data;
+    struct name_watch **watches = (struct name_watch **)names_client_data(client);
+    struct strlist removed = {0};
+
+    if (client == names->forwarder)
+        names->forwarder = NULL;
+    while (*watches != NULL)
+        unwatch(names, watches, *watches);
+    drop_unused(names, NAMES_KEPT_MAX, &removed);
+    if (removed.count > 0)
+        tell_leader(names, &(struct strlist){0}, &removed);
+    strlist_done(&removed);
+}
+
+/* ---- records ---- */
+
+static void encode(Fleet__ServiceRecord *record, struct strbuf *ret)
+{
+    Fleet__ServiceRecords message = FLEET__SERVICE_RECORDS__INIT;
+    _cleanup_(freep) uint8_t *bytes = NULL;
+
+    message.records = &record;
+    message.n_records = 1;
+    bytes = xmalloc(fleet__service_records__get_packed_size(&message));
+    strbuf_done(ret);
+    strbuf_add_bytes(ret, bytes, fleet__service_records__pack(&message, bytes));
+}
+
+static void keep_record(struct names *names, struct name *name, Fleet__ServiceRecord *record)
+{
+    Fleet__ServiceRecord plain = *record;
+
+    plain.address = (char *)protobuf_c_empty_string;
+    encode(record, &name->record);
+    encode(&plain, &name->plain);
+    set_address(names, name, record->address);
+}
+
+void names_received(struct names *names, const Fleet__ServiceRecords *message)
+{
+    if (message->domain[0] != '\0') {
+        struct strbuf news = {0};
+
+        free(names->domain);
+        free(names->network);
+        names->domain = xstrdup(message->domain);
+        names->network = xstrdup(message->network);
+        if (!names->worker->config->systemd_user) {
+            names_note(names->worker->config, names->domain);
+            names_note_network(names->network);
+        }
+        add_domain(names, &news);
+        names_socket_send(names->socket, (const uint8_t *)news.text, news.size);
+        strbuf_done(&news);
+    }
+    for (size_t i = 0; i < message->n_records; i++) {
+        struct name *name;
+        bool is_first, is_new;
+
+        HASH_FIND_STR(names->all, message->records[i]->name, name);
+        if (name == NULL)
+            continue;
+        is_first = name->record.size == 0;
+        keep_record(names, name, message->records[i]);
+        is_new = name->address != NULL && names->forwarder != NULL && !is_forwarded(names, name->address);
+        if (is_new)
+            send_record(names, name, names->forwarder);
+        if (is_new && (is_first || name->held))
+            hold(names, name);
+        else
+            tell_clients(names, name);
+    }
+}
+
+/* ---- life ---- */
+
+struct names *names_new(struct worker *worker)
+{
+    static const struct names_socket_callbacks callbacks = {.on_message = on_message, .on_closed = on_closed};
+    _cleanup_(freep) char *path = xasprintf("%s/names.sock", worker->directory);
+    struct names *names = NEW0(struct names);
+    struct err err = {0};
+    int r;
+
+    names->worker = worker;
+    uv_timer_init(worker->loop, &names->forwarder_timer);
+    names->forwarder_timer.data = names;
+    r = names_socket_new(worker->loop, path, &callbacks, names, &names->socket, &err);
+    if (r < 0)
+        log_warn("The DNS server of this host cannot ask fleetd: %s", err_text(&err, r));
+    return names;
+}
+
+static void on_timer_closed(uv_handle_t *handle)
+{
+    struct names *names = handle->data;
+    void (*done)(void *) = names->done;
+    void *done_data = names->done_data;
+
+    while (names->all != NULL)
+        name_free(names, names->all);
+    free(names->domain);
+    free(names->network);
+    free(names);
+    done(done_data);
+}
+
+static void on_socket_closed(void *data)
+{
+    struct names *names = data;
+
+    uv_close((uv_handle_t *)&names->forwarder_timer, on_timer_closed);
+}
+
+void names_close(struct names *names, void (*done)(void *data), void *data)
+{
+    names->done = done;
+    names->done_data = data;
+    names_socket_close(names->socket, on_socket_closed, names);
+}

@@ -1,0 +1,246 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/worker/queries/unit_queries.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include <utlist.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/str.h"
+#include "fleetd/http/json.h"
+#include "fleetd/worker/queries/unit_answers.h"
+#include "protocol/decode.h"
+#include "protocol/limits.h"
+
+/* A question, with a thread of its own. The thread owns 'text' and 'err' until it has put the question on the
+ * list of finished ones. */
+struct unit_query {
+    struct unit_queries *queries;
+    Fleet__HostRequest *request;
+    bool user;
+    int cancel_fd; /* -1: the thread was not started. */
+    bool cancelled;
+    pthread_t thread;
+    char *text; /* NULL: 'err' says why. */
+    size_t size;
+    struct err err;
+    struct unit_query *prev, *next;
+    struct unit_query *done_next;
+};
+
+struct unit_queries {
+    uv_loop_t *loop;
+    bool user;
+    unit_queries_reply *reply;
+    void *data;
+    uv_async_t async;
+    struct unit_query *running;
+    unsigned count;
+    pthread_mutex_t lock; /* Protects 'done'. */
+    struct unit_query *done;
+    bool closing;
+    void (*closed)(void *data);
+    void *closed_data;
+};
+
+/* ---- in the thread ---- */
+
+static int answer(struct unit_query *query)
+{
+    _cleanup_(http_json_decrefp) json_t *json = NULL;
+    size_t max;
+    int r = unit_answer(query->request, query->user, query->cancel_fd, &json, &max, &query->err);
+
+    if (r < 0)
+        return r;
+    query->text = http_json_print(json, &query->size);
+    if (query->size > max) {
+        free(TAKE_PTR(query->text));
+        return err_set(&query->err, -E2BIG, "its answer has %zu bytes, asked for were at most %zu",
+                       query->size, max);
+    }
+    return 0;
+}
+
+static void *run(void *data)
+{
+    struct unit_query *query = data;
+    struct unit_queries *queries = query->queries;
+    int r = answer(query);
+
+    if (r < 0 && query->err.text[0] == '\0')
+        err_set(&query->err, r, "%s", err_text(&query->err, r));
+    pthread_mutex_lock(&queries->lock);
+    LL_PREPEND2(queries->done, query, done_next);
+    pthread_mutex_unlock(&queries->lock);
+    uv_async_send(&queries->async);
+    return NULL;
+}
+
+/* ---- on the loop ---- */
+
+static void query_free(struct unit_query *query)
+{
+    decode_free(query->request);
+    closep(&query->cancel_fd);
+    free(query->text);
+    free(query);
+}
+
+static void send_reply(struct unit_query *query)
+{
+    Fleet__HostReply reply = FLEET__HOST_REPLY__INIT;
+
+    reply.id = query->request->id;
+    if (query->text != NULL)
+        reply.json = (ProtobufCBinaryData){.len = query->size, .data = (uint8_t *)query->text};
+    else
+        reply.error = query->err.text;
+    query->queries->reply(&reply, query->queries->data);
+}
+
+static void on_async_closed(uv_handle_t *handle)
+{
+    struct unit_queries *queries = handle->data;
+    void (*closed)(void *) = queries->closed;
+    void *closed_data = queries->closed_data;
+
+    pthread_mutex_destroy(&queries->lock);
+    free(queries);
+    closed(closed_data);
+}
+
+static void close_if_idle(struct unit_queries *queries)
+{
+    if (queries->closing && queries->running == NULL && !uv_is_closing((uv_handle_t *)&queries->async))
+        uv_close((uv_handle_t *)&queries->async, on_async_closed);
+}
+
+static void finish(struct unit_query *query)
+{
+    struct unit_queries *queries = query->queries;
+
+    if (query->cancel_fd >= 0)
+        pthread_join(query->thread, NULL);
+    DL_DELETE(queries->running, query);
+    queries->count--;
+    if (!query->cancelled)
+        send_reply(query);
+    query_free(query);
+}
+
+static void on_async(uv_async_t *async)
+{
+    struct unit_queries *queries = async->data;
+    struct unit_query *done, *query, *next;
+
+    pthread_mutex_lock(&queries->lock);
+    done = TAKE_PTR(queries->done);
+    pthread_mutex_unlock(&queries->lock);
+    LL_FOREACH_SAFE2 (done, query, next, done_next)
+        finish(query);
+    close_if_idle(queries);
+}
+
+static int start(struct unit_query *query)
+{
+    int r;
+
+    query->cancel_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    if (query->cancel_fd < 0)
+        return -errno;
+    r = pthread_create(&query->thread, NULL, run, query);
+    if (r != 0)
+        closep(&query->cancel_fd);
+    return -r;
+}
+
+/* Refuses the question later, from the loop, because the reply must not come inside unit_queries_begin(). */
+static void refuse(struct unit_query *query, int r, const char *why)
+{
+    struct unit_queries *queries = query->queries;
+
+    query->cancel_fd = -1;
+    err_set(&query->err, r, "%s", why);
+    pthread_mutex_lock(&queries->lock);
+    LL_PREPEND2(queries->done, query, done_next);
+    pthread_mutex_unlock(&queries->lock);
+    uv_async_send(&queries->async);
+}
+
+void unit_queries_begin(struct unit_queries *queries, const Fleet__HostRequest *request)
+{
+    struct unit_query *query = NEW0(struct unit_query);
+    int r;
+
+    assert(!queries->closing);
+    query->queries = queries;
+    query->user = queries->user;
+    query->cancel_fd = -1;
+    query->request = decode_copy(request);
+    DL_APPEND(queries->running, query);
+    if (++queries->count > HOST_QUESTIONS_MAX) {
+        refuse(query, -EBUSY, "it works on as many questions as it may already: try again");
+        return;
+    }
+    r = start(query);
+    if (r < 0)
+        refuse(query, r, "it cannot start a thread for the answer: too many processes?");
+}
+
+static void cancel(struct unit_query *query)
+{
+    if (query->cancelled)
+        return;
+    query->cancelled = true;
+    if (query->cancel_fd >= 0)
+        eventfd_write(query->cancel_fd, 1);
+}
+
+void unit_queries_cancel(struct unit_queries *queries, uint64_t id)
+{
+    struct unit_query *query;
+
+    DL_FOREACH (queries->running, query)
+        if (query->request->id == id)
+            cancel(query);
+}
+
+void unit_queries_cancel_all(struct unit_queries *queries)
+{
+    struct unit_query *query;
+
+    DL_FOREACH (queries->running, query)
+        cancel(query);
+}
+
+struct unit_queries *unit_queries_new(uv_loop_t *loop, bool user, unit_queries_reply *reply, void *data)
+{
+    struct unit_queries *queries = NEW0(struct unit_queries);
+
+    queries->loop = loop;
+    queries->user = user;
+    queries->reply = reply;
+    queries->data = data;
+    pthread_mutex_init(&queries->lock, NULL);
+    uv_async_init(loop, &queries->async, on_async);
+    queries->async.data = queries;
+    return queries;
+}
+
+void unit_queries_close(struct unit_queries *queries, void (*done)(void *data), void *data)
+{
+    queries->closing = true;
+    queries->closed = done;
+    queries->closed_data = data;
+    unit_queries_cancel_all(queries);
+    close_if_idle(queries);
+}

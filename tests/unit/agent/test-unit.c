@@ -1,0 +1,286 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A restart needs two calls to systemd: one reads the present run, one restarts. Tests changes between
+ * them. The agent has one unit "x", no loop, and no systemd. */
+#include <config.h>
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/alloc.h"
+#include "fleetd/agent/jobs/systemd_runs.h"
+#include "fleetd/agent/local_unit.h"
+#include "fleetd/agent/plan.h"
+#include "fleetd/agent/systemd/bus.h"
+#include "fleetd/agent/systemd/jobs.h"
+#include "fleetd/agent/systemd/unload.h"
+
+struct world {
+    struct agent agent;
+    struct local_unit *unit;
+};
+
+/* There is no bus: every request is lost. */
+void bus_fail(struct bus *bus, const char *why)
+{
+}
+
+/* The unit runs an older content. That of generation 2 is written and loaded. */
+static int set_up(void **state)
+{
+    struct world *w = NEW0(struct world);
+
+    w->agent.closing = true; /* It has no loop. */
+    w->agent.records.fd = -1;
+    w->unit = agent_unit_new(&w->agent, "x.service");
+    w->unit->desired = AGENT_DESIRED_LAUNCHED;
+    w->unit->generation = 2;
+    w->unit->known = w->unit->linked = true;
+    w->unit->stale = AGENT_STALE_NO;
+    strcpy(w->unit->load_state, "loaded");
+    strcpy(w->unit->active_state, "active");
+    strcpy(w->unit->hash, "second");
+    strcpy(w->unit->file_hash, "second");
+    strcpy(w->unit->record.hash, "second");
+    w->unit->record.generation = w->unit->record.asked = 1;
+    w->unit->record.restart = true;
+    *state = w;
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    struct world *w = *state;
+
+    agent_unit_free(&w->agent, w->unit);
+    strbuf_done(&w->agent.records.pending);
+    free(w);
+    return 0;
+}
+
+static void test_nothing_has_changed(void **state)
+{
+    struct world *w = *state;
+
+    assert_true(agent_unit_restarts_now(w->unit));
+}
+
+static void test_it_has_ended_by_itself(void **state)
+{
+    struct world *w = *state;
+
+    strcpy(w->unit->active_state, "inactive");
+    assert_true(agent_unit_restarts_now(w->unit));
+}
+
+static void test_other_content_has_come(void **state)
+{
+    struct world *w = *state;
+
+    w->unit->generation = 3;
+    strcpy(w->unit->hash, "third");
+    assert_false(agent_unit_restarts_now(w->unit)); /* The file still has the second content. */
+    strcpy(w->unit->file_hash, "third");
+    w->unit->stale = AGENT_STALE_YES;
+    assert_false(agent_unit_restarts_now(w->unit)); /* systemd has it loaded. */
+    w->unit->stale = AGENT_STALE_NO;
+    assert_true(agent_unit_restarts_now(w->unit)); /* systemd's content is outdated. */
+}
+
+static void test_the_same_content_for_another_generation(void **state)
+{
+    struct world *w = *state;
+
+    w->unit->generation = 3;
+    assert_true(agent_unit_restarts_now(w->unit));
+}
+
+static void test_it_is_not_wanted_any_more(void **state)
+{
+    struct world *w = *state;
+
+    w->unit->desired = AGENT_DESIRED_ABSENT;
+    assert_false(agent_unit_restarts_now(w->unit));
+    w->unit->desired = AGENT_DESIRED_LOADED;
+    assert_false(agent_unit_restarts_now(w->unit));
+}
+
+static void test_its_lease_has_ended(void **state)
+{
+    struct world *w = *state;
+
+    w->unit->no_lease = true;
+    assert_false(agent_unit_restarts_now(w->unit));
+}
+
+static void test_it_is_outdated_no_more(void **state)
+{
+    struct world *w = *state;
+
+    w->unit->record.restart = false;
+    assert_false(agent_unit_restarts_now(w->unit));
+}
+
+/* The unit was not wanted here for a while: it was stopped, but not removed yet. */
+static void test_what_we_have_stopped_is_started_again(void **state)
+{
+    struct world *w = *state;
+    struct agent_facts facts;
+
+    w->unit->generation = w->unit->record.generation = w->unit->record.asked = 2;
+    w->unit->record.restart = false;
+    strcpy(w->unit->record.result, "done");
+    strcpy(w->unit->active_state, "inactive");
+    w->unit->record.launched = true; /* An operator has stopped it. */
+    agent_facts(w->unit, &facts);
+    assert_int_equal(agent_plan_unit(&facts), AGENT_OP_NONE);
+    w->unit->record.launched = false; /* The agent has stopped it. */
+    agent_facts(w->unit, &facts);
+    assert_int_equal(agent_plan_unit(&facts), AGENT_OP_START);
+}
+
+static enum agent_op next(const struct world *w)
+{
+    struct agent_facts facts;
+
+    agent_facts(w->unit, &facts);
+    return agent_plan_unit(&facts);
+}
+
+/* systemd starts the unit for the first time, and fleetd is stopped before it has the answer. The next fleetd
+ * finds the unit running. */
+static void test_a_restart_is_requested_during_the_first_start(void **state)
+{
+    struct world *w = *state;
+
+    w->unit->record.generation = w->unit->record.asked = 0;
+    w->unit->record.restart = false;
+    strcpy(w->unit->active_state, "inactive");
+    assert_int_equal(next(w), AGENT_OP_START);
+    systemd_start_unit(&w->agent, w->unit);
+    w->unit->busy = false;
+    assert_int_equal(next(w), AGENT_OP_START); /* If the request was lost, too. */
+    strcpy(w->unit->active_state, "active");
+    w->unit->restart = 1;
+    assert_int_equal(next(w), AGENT_OP_SETTLE); /* The unit was started after that restart was requested. */
+    w->unit->generation = w->unit->restart = 3;
+    assert_int_equal(next(w), AGENT_OP_RESTART);
+}
+
+/* The agent has stopped the unit for its second content, and systemd has unloaded it. */
+static void test_what_is_halfway_is_started_also_without_a_leader(void **state)
+{
+    struct world *w = *state;
+
+    w->unit->record.halfway = true;
+    w->unit->record.restarting = 2;
+    strcpy(w->unit->active_state, "inactive");
+    assert_int_equal(next(w), AGENT_OP_START);
+    w->unit->desired = AGENT_DESIRED_UNKNOWN; /* A new fleetd. */
+    w->unit->generation = 0;
+    w->unit->hash[0] = '\0';
+    assert_int_equal(next(w), AGENT_OP_START);
+    w->unit->record.halfway = false;
+    assert_int_equal(next(w), AGENT_OP_NONE);
+}
+
+static void test_what_is_halfway_is_not_started_if_it_is_not_wanted(void **state)
+{
+    struct world *w = *state;
+
+    w->unit->record.halfway = true;
+    w->unit->record.restarting = 2;
+    strcpy(w->unit->active_state, "inactive");
+    agent_unit_leave_stopped(&w->agent, w->unit);
+    w->unit->desired = AGENT_DESIRED_UNKNOWN;
+    assert_int_equal(next(w), AGENT_OP_NONE);
+    w->unit->desired = AGENT_DESIRED_LAUNCHED; /* Wanted after all. */
+    assert_int_equal(next(w), AGENT_OP_START);
+    assert_int_equal(w->unit->record.restarting, 0); /* The stop was no restart. */
+}
+
+/* The unit was stopped for its new content, and systemd was reloaded for that. Then fleetd ends, and has
+ * systemd start the unit. */
+static void test_what_fleetd_starts_at_its_end_is_not_restarted(void **state)
+{
+    struct world *w = *state;
+
+    w->agent.attached = true;
+    w->unit->record.halfway = true;
+    strcpy(w->unit->ending_invocation, "old");
+    systemd_start_halfway(&w->agent);
+    assert_string_equal(w->unit->record.invocation, ""); /* It is up: somebody else has started it. */
+    strcpy(w->unit->active_state, "inactive");
+    systemd_start_halfway(&w->agent);
+    assert_string_equal(w->unit->record.invocation, "old"); /* Only this run would be restarted. */
+}
+
+/* The session needs the states of all units: a unit with a retry pause of a minute must not delay it. */
+static void test_a_pause_does_not_hide_its_state(void **state)
+{
+    struct world *w = *state;
+    struct agent_facts facts;
+
+    w->unit->retry_at_ms = 1;
+    agent_facts(w->unit, &facts);
+    assert_int_equal(agent_plan_unit(&facts), AGENT_OP_NONE);
+    agent_check_all(&w->agent); /* Like after a reload. */
+    agent_facts(w->unit, &facts);
+    assert_int_equal(agent_plan_unit(&facts), AGENT_OP_CHECK);
+    w->unit->states_outdated = false; /* systemd was asked, and has not answered: this is repeated later. */
+    agent_facts(w->unit, &facts);
+    assert_int_equal(agent_plan_unit(&facts), AGENT_OP_NONE);
+}
+
+/* The last fleetd was killed after it had recorded the start, and before the note of the run was written. */
+static void test_a_failed_run_that_nobody_has_told_is_told(void **state)
+{
+    struct world *w = *state;
+    struct local_unit *unit = w->unit;
+    struct agent_facts facts;
+
+    unit->is_job = unit->record.launched = true;
+    unit->record.restart = false;
+    unit->record.generation = unit->record.asked = unit->generation;
+    unit->watch = NEW0(struct run_watch);
+    strcpy(unit->record.result, "failed");
+    strcpy(unit->active_state, "failed");
+    agent_facts(unit, &facts);
+    assert_int_equal(agent_plan_unit(&facts), AGENT_OP_SETTLE);
+    unit->job = AGENT_JOB_STOP; /* Its end is yet to tell how the run ended. */
+    agent_facts(unit, &facts);
+    assert_int_equal(agent_plan_unit(&facts), AGENT_OP_NONE);
+    unit->job = AGENT_JOB_NONE;
+    unit->watch->has_ended = true;
+    agent_facts(unit, &facts);
+    assert_int_equal(agent_plan_unit(&facts), AGENT_OP_NONE);
+}
+
+int main(void)
+{
+    static const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_nothing_has_changed, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_it_has_ended_by_itself, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_other_content_has_come, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_the_same_content_for_another_generation, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_it_is_not_wanted_any_more, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_its_lease_has_ended, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_it_is_outdated_no_more, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_what_we_have_stopped_is_started_again, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_restart_is_requested_during_the_first_start, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(test_what_is_halfway_is_started_also_without_a_leader, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(test_what_is_halfway_is_not_started_if_it_is_not_wanted, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(test_what_fleetd_starts_at_its_end_is_not_restarted, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(test_a_pause_does_not_hide_its_state, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_failed_run_that_nobody_has_told_is_told, set_up, tear_down),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

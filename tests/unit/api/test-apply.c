@@ -1,0 +1,390 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* "apply" in POST /units: what it changes, what it leaves alone, and what it refuses. */
+#include <config.h>
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <jansson.h>
+
+#include "raftstore/registry/replicas.h"
+#include "tests/unit/support/api-world.h"
+
+#define WEB "web@.service"
+/* Applies web@.service with this program, number of replicas and further options. */
+#define APPLY(program, replicas, more)                                                                     \
+    "{\"units\":[{\"name\":\"" WEB "\",\"apply\":true,\"desiredState\":\"launched\",\"options\":[" OPTION( \
+        "Service", "ExecStart", program) "," OPTION("X-Fleet", "Replicas", replicas) more "]}]}"
+
+static void applies(struct world *world, const char *body)
+{
+    ask(world, "POST", V1 "/units", body);
+    assert_int_equal(world->status, 200);
+}
+
+static void the_same_content_changes_nothing(void **state)
+{
+    struct world *world = *state;
+    unsigned proposals;
+
+    applies(world, APPLY("/bin/true", "3", ""));
+    assert_has(world, "\"action\":\"created\"");
+    proposals = world->proposals;
+    applies(world, APPLY("/bin/true", "3", ""));
+    assert_has(world, "\"action\":\"unchanged\"");
+    assert_int_equal(world->proposals, proposals);
+}
+
+static void a_scaled_number_stays_until_the_line_changes(void **state)
+{
+    struct world *world = *state;
+    const struct registry_unit *unit;
+
+    applies(world, APPLY("/bin/true", "3", ""));
+    unit = registry_unit(world->registry, WEB);
+    applies(world, "{\"units\":[{\"name\":\"" WEB "\",\"replicas\":19}]}");
+    applies(world, APPLY("/bin/false", "3", ""));
+    assert_int_equal(registry_replicas_goal(unit), 19);
+    assert_has(world, "\"fileReplicas\":3"); /* All numbers are told. */
+    assert_has(world, "\"replicasBefore\":");
+    assert_has(world, "\"replicas\":19");
+    applies(world, APPLY("/bin/false", "3", ""));
+    assert_has(world, "\"replicas\":19");
+    applies(world, APPLY("/bin/false", "4", ""));
+    assert_int_equal(registry_replicas_goal(unit), 4);
+    assert_has(world, "\"replicas\":4");
+}
+
+/* ---- jobs ---- */
+
+#define JOB(name, program, more)                                                                            \
+    "{\"units\":[{\"name\":\"" name "\",\"apply\":true,\"desiredState\":\"launched\",\"options\":[" OPTION( \
+        "Service", "Type", "oneshot") "," OPTION("Service", "ExecStart",                                    \
+                                                 program) "," OPTION("X-Fleet", "RunOnce", "yes") more      \
+        "]}]}"
+#define SUCCEEDED FLEET__RUN_RESULT__RUN_RESULT_SUCCEEDED
+
+static void a_finished_job_runs_again_only_with_new_content(void **state)
+{
+    struct world *world = *state;
+    const struct registry_unit *unit;
+
+    applies(world, JOB("j.service", "/bin/true", ""));
+    assert_lacks(world, "revision"); /* There is no rollout. */
+    unit = registry_unit(world->registry, "j.service");
+    record_run(world, "j.service", "0123456789abcdef", SUCCEEDED, 0);
+    assert_int_equal(unit->desired, UNIT_STATE_INACTIVE);
+    applies(world, JOB("j.service", "/bin/true", ""));
+    assert_has(world, "\"action\":\"unchanged\",");
+    assert_has(world, "\"desiredState\":\"inactive\"");
+    assert_int_equal(unit->desired, UNIT_STATE_INACTIVE);
+    applies(world, JOB("j.service", "/bin/true", "," OPTION("X-Fleet", "Labels", "app=shop")));
+    assert_has(world, "\"action\":\"changed\"");
+    assert_int_equal(unit->desired, UNIT_STATE_INACTIVE);
+    applies(world, JOB("j.service", "/bin/false", ""));
+    assert_int_equal(unit->desired, UNIT_STATE_LAUNCHED);
+    assert_int_equal(unit->runs.finished, RUN_NONE);
+}
+
+#define REPLICAS "," OPTION("X-Fleet", "Replicas", "2")
+
+static void finished_replicas_run_again_only_with_new_content(void **state)
+{
+    struct world *world = *state;
+
+    applies(world, JOB("j@.service", "/bin/true", REPLICAS));
+    record_run(world, "j@1.service", "0123456789abcdef", SUCCEEDED, 0);
+    record_run(world, "j@2.service", "ABCDEFGHIJKLMNOP", SUCCEEDED, 0);
+    applies(world, JOB("j@.service", "/bin/true", REPLICAS));
+    assert_has(world, "\"action\":\"unchanged\"");
+    assert_int_equal(registry_unit(world->registry, "j@1.service")->desired, UNIT_STATE_INACTIVE);
+    applies(world, JOB("j@.service", "/bin/false", REPLICAS));
+    assert_int_equal(registry_unit(world->registry, "j@1.service")->desired, UNIT_STATE_LAUNCHED);
+    assert_int_equal(registry_unit(world->registry, "j@2.service")->desired, UNIT_STATE_LAUNCHED);
+}
+
+/* One replica on each machine, and a new one before the old one stops. */
+#define START_FIRST "," OPTION("X-Fleet", "UpdateOrder", "start-first")
+#define APART       "," OPTION("X-Fleet", "Conflicts", "web@*") START_FIRST
+#define MAX_PER(n)  "," OPTION("X-Fleet", "MaxPer", "machine=" n) START_FIRST
+
+static void what_needs_a_free_machine_is_refused_if_there_is_none(void **state)
+{
+    struct world *world = *state;
+
+    add_machine(world, ID_A, "host-a", "10.0.0.1", 1);
+    add_machine(world, ID_B, "host-b", "10.0.0.2", 2);
+    ask(world, "POST", V1 "/units", APPLY("/bin/true", "2", APART));
+    assert_error(
+        world, 400,
+        "unit web@.service: UpdateOrder=start-first needs a machine without a replica, but there are 2 "
+        "replicas, each on a machine of its own, and 2 machines; use UpdateOrder=stop-first");
+    applies(world, APPLY("/bin/true", "1", APART));
+    ask(world, "POST", V1 "/units", APPLY("/bin/true", "2", APART));
+    assert_int_equal(world->status, 400);
+    applies(world, "{\"units\":[{\"name\":\"" WEB "\",\"replicas\":2}]}");
+    ask(world, "POST", V1 "/units", APPLY("/bin/false", "1", APART));
+    assert_int_equal(world->status, 400); /* The cluster keeps two. */
+    ask(world, "POST", V1 "/units", APPLY("/bin/true", "2", MAX_PER("1")));
+    assert_error(world, 400, "unit web@.service: UpdateOrder=start-first needs a machine without a replica");
+    ask(world, "POST", V1 "/units", APPLY("/bin/true", "2", MAX_PER("2")));
+    assert_int_equal(world->status, 200);
+}
+
+/* ---- folders ---- */
+
+/* Applies a folder with these units (words, without their ".service"); 'more' are further members. */
+static void apply_folder(struct world *world, const char *folder, const char *units, const char *program,
+                         const char *more)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+    _cleanup_(strbuf_done) struct strbuf body = {0};
+
+    strlist_add_split(&names, units, ' ');
+    strbuf_addf(&body, "{\"folders\":[\"%s\"]%s,\"units\":[", folder, more);
+    for (size_t i = 0; i < names.count; i++)
+        strbuf_addf(&body,
+                    "%s{\"name\":\"%s.service\",\"apply\":true,\"folder\":0,\"desiredState\":\"launched\","
+                    "\"options\":[" OPTION("Service", "ExecStart", "%s") "]}",
+                    i > 0 ? "," : "", names.items[i], program);
+    strbuf_add(&body, "]}");
+    ask(world, "POST", V1 "/units", body.text);
+}
+
+#define PRUNE ",\"prune\":true"
+
+static void assert_units(const struct world *world, const char *expected)
+{
+    _cleanup_(strbuf_done) struct strbuf names = {0};
+    size_t count;
+    const struct registry_unit *const *units = registry_units(world->registry, &count);
+
+    for (size_t i = 0; i < count; i++)
+        strbuf_addf(&names, "%s%.*s", i > 0 ? " " : "", (int)strcspn(units[i]->name, "."), units[i]->name);
+    assert_string_equal(names.text, expected);
+}
+
+static void a_folder_prunes_nothing_of_another_one(void **state)
+{
+    struct world *world = *state;
+
+    apply_folder(world, "a", "common a1 a2", "/bin/true", "");
+    apply_folder(world, "b", "common b1", "/bin/true", PRUNE);
+    assert_int_equal(world->status, 200);
+    assert_units(world, "a1 a2 b1 common");
+    apply_folder(world, "a", "a1", "/bin/true", PRUNE); /* The common unit came from b last. */
+    assert_int_equal(world->status, 200);
+    assert_units(world, "a1 b1 common");
+    apply_folder(world, "b", "b1", "/bin/true", PRUNE);
+    assert_int_equal(world->status, 200);
+    assert_units(world, "a1 b1");
+}
+
+static void most_units_of_a_folder_are_never_pruned(void **state)
+{
+    struct world *world = *state;
+
+    apply_folder(world, "units", "common a1 a2", "/bin/true", "");
+    apply_folder(world, "units", "common b1", "/bin/true", PRUNE); /* Another folder of this name. */
+    assert_error(
+        world, 400,
+        "pruning would destroy 2 units, but folder units still has only 1 that came from it. If nobody "
+        "needs them: fleetctl destroy a1.service a2.service\"");
+    assert_units(world, "a1 a2 common");
+}
+
+static void a_unit_that_was_changed_since_is_not_pruned(void **state)
+{
+    struct world *world = *state;
+    char more[64];
+
+    apply_folder(world, "units", "a b", "/bin/true", "");
+    snprintf(more, sizeof more, PRUNE ",\"ifVersion\":%" PRIu64, registry_version(world->registry));
+    apply_folder(world, "units", "b", "/bin/false", "");
+    apply_folder(world, "units", "a", "/bin/true", more);
+    assert_error(world, 409, "unit b.service, which would be destroyed: ");
+    assert_has(world, "it was changed since (revision 2)");
+    assert_units(world, "a b");
+    snprintf(more, sizeof more, PRUNE ",\"ifVersion\":%" PRIu64, registry_version(world->registry));
+    apply_folder(world, "units", "a", "/bin/true", more);
+    assert_units(world, "a");
+}
+
+/* ---- paused rollouts ---- */
+
+static void a_restart_brings_no_paused_content(void **state)
+{
+    struct world *world = *state;
+    const struct registry_unit *replica;
+
+    applies(world, APPLY("/bin/true", "1", "," OPTION("X-Fleet", "UpdateParallel", "1")));
+    applies(world, APPLY("/bin/false", "1", "," OPTION("X-Fleet", "UpdateParallel", "1")));
+    ask(world, "POST", V1 "/rollouts", "{\"action\":\"pause\",\"units\":[\"" WEB "\"]}");
+    assert_int_equal(world->status / 100, 2);
+    ask(world, "POST", V1 "/units", "{\"units\":[{\"name\":\"" WEB "\",\"restart\":true}]}");
+    assert_error(world, 400, "unit web@.service: the rollout of revision 2 is paused. ");
+    assert_has(world, "fleetctl resume");
+    assert_has(world, "fleetctl rollback");
+    assert_has(world, "fleetctl restart --all-at-once");
+
+    replica = registry_unit(world->registry, "web@1.service");
+    assert_int_equal(replica->restart, 0);
+    applies(world, "{\"allAtOnce\":true,\"units\":[{\"name\":\"" WEB "\",\"restart\":true}]}");
+    assert_true(replica->restart > 0);
+    assert_non_null(strstr(replica->content->text, "/bin/true"));
+    assert_int_equal(registry_rollout(registry_unit(world->registry, WEB))->state, ROLLOUT_PAUSED);
+    assert_has(world, "\"pausedRevision\":2");
+}
+
+/* ---- machines ---- */
+
+static void a_running_unit_is_not_taken_from_all_machines(void **state)
+{
+    struct world *world = *state;
+
+    add_machine(world, ID_A, "host-a", "10.0.0.1", 1);
+    add_machine(world, ID_B, "host-b", "10.0.0.2", 2);
+    applies(world, APPLY("/bin/true", "2", "," OPTION("X-Fleet", "MachineMetadata", "hostname=host-a")));
+    ask(world, "POST", V1 "/units",
+        APPLY("/bin/true", "2", "," OPTION("X-Fleet", "MachineMetadata", "hostnmae=host-a")));
+    assert_error(world, 400,
+                 "unit web@.service: web@1.service would be stopped, because no machine has "
+                 "MachineMetadata=hostnmae=host-a\"");
+    ask(world, "POST", V1 "/units", APPLY("/bin/true", "2", "," OPTION("X-Fleet", "MachineID", "host-c")));
+    assert_error(world, 400,
+                 "unit web@.service: web@1.service would be stopped, because no machine has "
+                 "MachineID=host-c\"");
+    ask(world, "POST", V1 "/units",
+        APPLY("/bin/true", "2",
+              "," OPTION("X-Fleet", "MachineMetadata",
+                         "hostname=host-a") "," OPTION("X-Fleet", "MachineMetadata", "machine-id=" ID_B)));
+    assert_error(world, 400,
+                 "unit web@.service: web@1.service would be stopped, because no machine has all of its "
+                 "MachineMetadata=\"");
+    applies(world, APPLY("/bin/true", "2", "," OPTION("X-Fleet", "MachineMetadata", "hostname=host-b")));
+}
+
+static void what_does_not_run_may_wait_for_a_machine(void **state)
+{
+    struct world *world = *state;
+
+    add_machine(world, ID_A, "host-a", "10.0.0.1", 1);
+    applies(world, APPLY("/bin/true", "1", "," OPTION("X-Fleet", "MachineID", "host-b")));
+    applies(world, APPLY("/bin/true", "1", "," OPTION("X-Fleet", "MachineID", "host-c")));
+    applies(world, APPLY("/bin/true", "1", ""));
+    applies(world, "{\"units\":[{\"name\":\"" WEB "\",\"stop\":true}]}");
+    applies(world, APPLY("/bin/true", "1", "," OPTION("X-Fleet", "MachineID", "host-b")));
+}
+
+/* Asserts that each item of the last answer's list has the same members, and returns how many items there
+ * are. */
+static size_t check_members(const struct world *world)
+{
+    static const char *const names[] = {"name",       "revision", "hash",     "state",     "reason",
+                                        "failed",     "healthy",  "user",     "message",   "created",
+                                        "changed",    "updated",  "waitsFor", "instances", "healthyInstances",
+                                        "canRollBack"};
+    _cleanup_(json_decrefp) json_t *answer = json_loads(world->body, 0, NULL);
+    const json_t *list = json_object_get(answer, "rollouts"), *item;
+    size_t i;
+
+    json_array_foreach (list, i, item) {
+        assert_int_equal(json_object_size(item), ARRAY_SIZE(names));
+        for (size_t n = 0; n < ARRAY_SIZE(names); n++)
+            assert_non_null(json_object_get(item, names[n]));
+    }
+    return json_array_size(list);
+}
+
+static void rollouts_have_the_same_members_in_every_state(void **state)
+{
+    struct world *world = *state;
+
+    applies(world, APPLY("/bin/true", "3", ""));
+    for (unsigned rolls = 0; rolls <= 1; rolls++) {
+        world->scheduler.rolls = rolls == 1;
+        ask(world, "GET", V1 "/rollouts", NULL);
+        assert_int_equal(check_members(world), 1);
+    }
+    ask(world, "POST", V1 "/rollouts", "{\"units\":[\"" WEB "\"],\"action\":\"pause\"}");
+    assert_int_equal(world->status, 204);
+    ask(world, "GET", V1 "/rollouts", NULL);
+    assert_int_equal(check_members(world), 1);
+}
+
+static void a_pause_says_who_and_why(void **state)
+{
+    struct world *world = *state;
+
+    applies(world, APPLY("/bin/true", "3", ""));
+    world->scheduler.rolls = true;
+    ask(world, "POST", V1 "/rollouts",
+        "{\"units\":[\"" WEB "\"],\"action\":\"pause\",\"message\":\"lunch\"}");
+    assert_int_equal(world->status, 204);
+    ask(world, "GET", V1 "/rollouts", NULL);
+    assert_has(world, " has paused it: lunch\"");
+    assert_has(world, "\"waitsFor\":\"\"");
+}
+
+/* By name, or by machine if the unit is global. */
+static void failed_instances_are_named(void **state)
+{
+    struct world *world = *state;
+    char *failed[] = {(char *)"web@2.service", (char *)ID_A};
+    Fleet__RolloutChange change = FLEET__ROLLOUT_CHANGE__INIT, *list[] = {&change};
+    Fleet__ChangeRollouts body = FLEET__CHANGE_ROLLOUTS__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    applies(world, APPLY("/bin/true", "3", ""));
+    change.unit = (char *)WEB;
+    change.revision = 1;
+    change.step = FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE;
+    change.failed = failed;
+    change.n_failed = ARRAY_SIZE(failed);
+    body.changes = list;
+    body.n_changes = 1;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_ROLLOUTS;
+    command.change_rollouts = &body;
+    world_apply(world, &command);
+    ask(world, "GET", V1 "/rollouts", NULL);
+    assert_has(world, "\"failed\":[{\"machineID\":\"\",\"name\":\"web@2.service\"},"
+                      "{\"machineID\":\"" ID_A "\",\"name\":\"" WEB "\"}]");
+}
+
+static void a_replica_names_its_template(void **state)
+{
+    struct world *world = *state;
+
+    applies(world, APPLY("/bin/true", "3", ""));
+    ask(world, "POST", V1 "/rollouts", "{\"units\":[\"web@1.service\"],\"action\":\"rollback\"}");
+    assert_error(world, 400,
+                 "unit web@1.service is a replica, and gets its content from web@.service: name that one\"");
+    ask(world, "GET", V1 "/rollouts/web@1.service", NULL);
+    assert_error(world, 404, "unit web@1.service is a replica, and gets its content from web@.service");
+}
+
+#define ROLLOUT_TEST(name) cmocka_unit_test_setup_teardown(name, world_setup_newest, world_teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        ROLLOUT_TEST(the_same_content_changes_nothing),
+        ROLLOUT_TEST(a_scaled_number_stays_until_the_line_changes),
+        ROLLOUT_TEST(a_finished_job_runs_again_only_with_new_content),
+        ROLLOUT_TEST(finished_replicas_run_again_only_with_new_content),
+        ROLLOUT_TEST(what_needs_a_free_machine_is_refused_if_there_is_none),
+        ROLLOUT_TEST(a_folder_prunes_nothing_of_another_one),
+        ROLLOUT_TEST(most_units_of_a_folder_are_never_pruned),
+        ROLLOUT_TEST(a_unit_that_was_changed_since_is_not_pruned),
+        ROLLOUT_TEST(a_restart_brings_no_paused_content),
+        ROLLOUT_TEST(a_running_unit_is_not_taken_from_all_machines),
+        ROLLOUT_TEST(what_does_not_run_may_wait_for_a_machine),
+        ROLLOUT_TEST(rollouts_have_the_same_members_in_every_state),
+        ROLLOUT_TEST(a_pause_says_who_and_why),
+        ROLLOUT_TEST(failed_instances_are_named),
+        ROLLOUT_TEST(a_replica_names_its_template),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

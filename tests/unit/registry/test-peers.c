@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Which machine may be at the other end of a connection, according to the registry. */
+#include <config.h>
+
+#include <errno.h>
+
+#include "base/cleanup.h"
+#include "raftstore/registry/peers.h"
+#include "tests/unit/support/cluster-world.h"
+
+#define A        "0000000000000000000000000000000a"
+#define B        "0000000000000000000000000000000b"
+#define STRANGER "000000000000000000000000000000ff"
+
+static const uint8_t key_a[FINGERPRINT_SIZE] = "key of A", key_b[FINGERPRINT_SIZE] = "key of B";
+static const uint8_t none[FINGERPRINT_SIZE];
+
+static void joins(struct registry *registry, const char *id, uint64_t server_id, const uint8_t *key)
+{
+    Fleet__RegisterMachine body = FLEET__REGISTER_MACHINE__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    body.machine_id = (char *)id;
+    body.server_id = server_id;
+    body.joins = true;
+    if (key != NULL)
+        body.key = (ProtobufCBinaryData){.len = FINGERPRINT_SIZE, .data = (uint8_t *)key};
+    command.body_case = FLEET__COMMAND__BODY_REGISTER_MACHINE;
+    command.register_machine = &body;
+    registry_take(registry, &command, 0);
+}
+
+static void is_removed(struct registry *registry, const char *id)
+{
+    Fleet__RemoveMachine body = FLEET__REMOVE_MACHINE__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    body.machine_id = (char *)id;
+    command.body_case = FLEET__COMMAND__BODY_REMOVE_MACHINE;
+    command.remove_machine = &body;
+    registry_take(registry, &command, 0);
+}
+
+/* Somebody with the authority's key can sign a certificate for any name, but not for a member's key. */
+static void test_members_are_known_by_their_keys(void **state)
+{
+    _cleanup_(registry_freep) struct registry *registry = secure_registry("root");
+
+    assert_false(peers_is_member(registry, A, 1, key_a));
+    joins(registry, A, 1, key_a);
+    joins(registry, B, 2, NULL);
+    assert_true(peers_is_member(registry, A, 1, key_a));
+    assert_false(peers_is_member(registry, A, 1, key_b));
+    assert_false(peers_is_member(registry, A, 3, key_a));
+    assert_false(peers_is_member(registry, STRANGER, 1, key_a));
+    assert_false(peers_is_member(registry, B, 2, key_b)); /* The registry does not know this key. */
+    assert_false(peers_is_member(registry, B, 2, none));
+    is_removed(registry, A);
+    assert_false(peers_is_member(registry, A, 1, key_a));
+}
+
+static int check(const struct registry *registry, const char *id, uint64_t server_id, bool is_out,
+                 uint64_t leader_id)
+{
+    return peers_check_server(registry, id, server_id, is_out, leader_id, NULL);
+}
+
+static void test_a_server_id_is_one_machines_for_ever(void **state)
+{
+    _cleanup_(registry_freep) struct registry *registry = secure_registry("root");
+
+    joins(registry, A, 1, key_a);
+    joins(registry, B, 2, key_b);
+    assert_int_equal(check(registry, A, 1, false, 2), 0);
+    assert_int_equal(check(registry, A, 2, false, 2), -EACCES);
+    assert_int_equal(check(registry, STRANGER, 1, false, 2), -EACCES);
+    assert_int_equal(check(registry, STRANGER, 3, false, 2), 0); /* The machine may have joined since. */
+
+    is_removed(registry, A);
+    /* Its vote may be needed for the majority that removes it. */
+    assert_int_equal(check(registry, A, 1, false, 2), 0);
+    assert_int_equal(check(registry, A, 1, true, 2), -EACCES);
+    assert_int_equal(check(registry, A, 1, true, 0), -EACCES);
+    /* No other machine may use this server id, and this machine has no other one, as far as a host with a
+     * leader can know. */
+    assert_int_equal(check(registry, STRANGER, 1, false, 0), -EACCES);
+    assert_int_equal(check(registry, B, 1, false, 0), -EACCES);
+    assert_int_equal(check(registry, A, 3, false, 2), -EACCES);
+    assert_int_equal(check(registry, A, 3, true, 2), -EACCES);
+    /* A host that was away while the machine joined again learns this from the machine, if it has no
+     * leader. */
+    assert_int_equal(check(registry, A, 3, true, 0), 0);
+    assert_int_equal(check(registry, A, 3, true, 3), 0);
+
+    joins(registry, A, 3, key_a);
+    assert_int_equal(check(registry, A, 3, false, 2), 0);
+}
+
+static void test_who_joins_anew_is_another_server(void **state)
+{
+    _cleanup_(registry_freep) struct registry *registry = secure_registry("root");
+
+    assert_int_equal(peers_check_present(registry, A, 1, NULL), 0); /* The machine is unknown. */
+    joins(registry, A, 1, key_a);
+    assert_int_equal(peers_check_present(registry, A, 1, NULL), 0);
+    joins(registry, A, 3, key_b);
+    assert_int_equal(peers_check_present(registry, A, 1, NULL), -EACCES);
+    assert_int_equal(peers_check_present(registry, A, 3, NULL), 0);
+    is_removed(registry, A); /* Its vote may be needed for the majority that removes it. */
+    assert_int_equal(peers_check_present(registry, A, 3, NULL), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_members_are_known_by_their_keys),
+        cmocka_unit_test(test_a_server_id_is_one_machines_for_ever),
+        cmocka_unit_test(test_who_joins_anew_is_another_server),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

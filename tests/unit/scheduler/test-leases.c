@@ -1,0 +1,433 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Units under a lease: no other machine gets such a unit before the lease has ended. */
+#include <config.h>
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "fleetd/scheduler/moves/handover.h"
+#include "fleetd/scheduler/state.h"
+#include "tests/unit/support/scheduler-world.h"
+
+#define LEASE_MS (TTL_MS - TTL_MS / 10)
+/* What the leader's clock counts while another host counts 'ms': that clock may be slower by a tenth. */
+#define ELSEWHERE(ms) ((ms) + (ms) / 10)
+
+/* x.service runs on a, which has just been granted a lease. */
+static void a_leased_unit(struct world *w, const char *text)
+{
+    three_machines(w);
+    user_submits(w, "x.service", text, LAUNCHED);
+    assert_string_equal(placed_on(w, "x.service"), "a");
+    reports(w, "a", "x.service", "active");
+    advance(w, BEAT_MS);
+    sends_heartbeat(w, "a");
+    assert_int_equal(machine_of(w, "a")->lease_until_ms, w->now_ms + LEASE_MS);
+}
+
+static bool is_assigned_elsewhere(struct world *w, const char *unit)
+{
+    return is_assigned(w, "b", unit) || is_assigned(w, "c", unit);
+}
+
+/* The unit moves after that time, not earlier, and then at once. */
+static void assert_moves_after(struct world *w, uint64_t ms)
+{
+    advance(w, ms - 1);
+    assert_false(is_assigned_elsewhere(w, "x.service"));
+    advance(w, 1);
+    assert_true(is_assigned_elsewhere(w, "x.service"));
+    assert_string_not_equal(placed_on(w, "x.service"), "a");
+}
+
+static void test_a_leased_unit_moves_when_its_lease_has_ended(void **state)
+{
+    struct world w;
+
+    a_leased_unit(&w, STOP_3S);
+    falls_silent(&w, "a");
+    assert_moves_after(&w, ELSEWHERE(LEASE_MS + 3000) + SCHEDULER_LEASE_MARGIN_MS);
+    world_done(&w);
+}
+
+static void test_status_says_how_long_a_lease_is_waited_for(void **state)
+{
+    struct world w;
+
+    a_leased_unit(&w, PLAIN STOP);
+    falls_silent(&w, "a");
+    advance(&w, TTL_MS);
+    assert_string_equal(outcome_of(&w, "x.service"), "waiting");
+    assert_string_equal(reason_of(&w, "x.service"), "host-a is lost, and may run it for another 13 s");
+    world_done(&w);
+}
+
+static void test_a_new_leader_waits_for_leases_it_did_not_grant(void **state)
+{
+    struct world w;
+
+    a_leased_unit(&w, STOP_3S);
+    leads(&w);
+    opens_session(&w, "b");
+    opens_session(&w, "c");
+    assert_moves_after(&w, ELSEWHERE(LEASE_MS + 3000) + SCHEDULER_LEASE_MARGIN_MS);
+    world_done(&w);
+}
+
+static void test_a_longer_lease_is_waited_for_after_the_ttl_was_shortened(void **state)
+{
+    for (int new_leader = 0; new_leader < 2; new_leader++) {
+        struct world w;
+
+        a_leased_unit(&w, STOP_3S);
+        scheduler_set_ttl(w.scheduler, 3 * TTL_MS, w.now_ms);
+        advance(&w, 1); /* The registry learns the longer length before such a lease is granted. */
+        assert_int_equal(registry_lease_ms(w.registry), 3 * LEASE_MS);
+        sends_heartbeat(&w, "a");
+        assert_int_equal(machine_of(&w, "a")->lease_until_ms, w.now_ms + 3 * LEASE_MS);
+        falls_silent(&w, "a");
+        scheduler_set_ttl(w.scheduler, TTL_MS, w.now_ms);
+        if (new_leader) {
+            leads(&w);
+            opens_session(&w, "b");
+            opens_session(&w, "c");
+        }
+        assert_int_equal(registry_lease_ms(w.registry), 3 * LEASE_MS);
+        assert_moves_after(&w, ELSEWHERE(3 * LEASE_MS + 3000) + SCHEDULER_LEASE_MARGIN_MS);
+        assert_int_equal(registry_lease_ms(w.registry), LEASE_MS); /* All longer leases have ended. */
+        world_done(&w);
+    }
+}
+
+static void test_what_may_run_counts_and_not_what_is_wanted(void **state)
+{
+    struct world w;
+
+    a_leased_unit(&w, STOP_3S);
+    user_submits(&w, "x.service", PLAIN "TimeoutStopSec=60\n" STOP, LAUNCHED);
+    sends_heartbeat(&w, "a");
+    falls_silent(&w, "a");
+    /* a may have carried out the generation between the two. */
+    user_submits(&w, "x.service", STOP_3S, LAUNCHED);
+    assert_moves_after(&w, ELSEWHERE(LEASE_MS + 60000) + SCHEDULER_LEASE_MARGIN_MS);
+    world_done(&w);
+}
+
+static void test_the_same_name_again_while_the_first_may_run(void **state)
+{
+    struct world w;
+
+    a_leased_unit(&w, STOP_3S);
+    falls_silent(&w, "a");
+    advance(&w, TTL_MS);
+    user_destroys(&w, "x.service");
+    user_submits(&w, "x.service", STOP_3S, LAUNCHED);
+    assert_moves_after(&w, ELSEWHERE(LEASE_MS + 3000) + SCHEDULER_LEASE_MARGIN_MS - TTL_MS);
+    world_done(&w);
+}
+
+/* The registry still names the units that the removed machine had, long after their leases have ended. */
+static void test_a_machine_that_was_removed_holds_up_nothing_else(void **state)
+{
+    struct world w;
+
+    a_leased_unit(&w, STOP_3S);
+    is_removed(&w, "a");
+    lets_go(&w, "a", "x.service");
+    user_destroys(&w, "x.service");
+    advance(&w, 10 * TTL_MS);
+    leads(&w);
+    opens_session(&w, "b");
+    opens_session(&w, "c");
+    user_submits(&w, "y.service", STOP_3S, LAUNCHED);
+    assert_true(is_assigned_elsewhere(&w, "y.service"));
+    /* For all that this leader knows, the unit may run there. */
+    user_submits(&w, "x.service", STOP_3S, LAUNCHED);
+    assert_false(is_assigned_elsewhere(&w, "x.service"));
+    world_done(&w);
+}
+
+static void test_a_removed_machine_may_run_what_it_had(void **state)
+{
+    struct world w;
+
+    a_leased_unit(&w, STOP_3S);
+    falls_silent(&w, "a");
+    is_removed(&w, "a");
+    assert_moves_after(&w, ELSEWHERE(LEASE_MS + 3000) + SCHEDULER_LEASE_MARGIN_MS);
+    world_done(&w);
+}
+
+/* On a machine whose fleetd hangs, other units run on and stay, but nobody renews the lease. */
+static void test_a_leased_unit_leaves_a_machine_that_hangs(void **state)
+{
+    struct world w;
+
+    a_leased_unit(&w, STOP_3S);
+    user_submits(&w, "kept.service", ON_A, LAUNCHED);
+    falls_silent(&w, "a");
+    for (unsigned ms = 0; ms < ELSEWHERE(LEASE_MS + 3000) + SCHEDULER_LEASE_MARGIN_MS - 500; ms += 500) {
+        advance(&w, 500);
+        scheduler_probed(w.scheduler, machine_of(&w, "a")->id, true, w.now_ms);
+        assert_false(is_assigned_elsewhere(&w, "x.service"));
+    }
+    assert_int_equal(state_of(&w, "a"), MACHINE_HUNG);
+    assert_string_not_equal(placed_on(&w, "x.service"), "a");
+    advance(&w, 500);
+    assert_true(is_assigned_elsewhere(&w, "x.service"));
+    assert_string_equal(placed_on(&w, "kept.service"), "a");
+    opens_session(&w, "a"); /* a has something left of the unit, and is not assigned the unit again. */
+    assert_false(is_assigned(&w, "a", "x.service"));
+    assert_true(is_assigned_elsewhere(&w, "x.service"));
+    world_done(&w);
+}
+
+static void test_a_leased_unit_leaves_a_machine_that_hangs_from_the_first(void **state)
+{
+    struct world w;
+
+    a_leased_unit(&w, STOP_3S);
+    leads(&w);
+    opens_session(&w, "b");
+    opens_session(&w, "c");
+    advance_probing(&w, "a", true, ELSEWHERE(LEASE_MS + 3000) + SCHEDULER_LEASE_MARGIN_MS - 1);
+    assert_int_equal(state_of(&w, "a"), MACHINE_HUNG);
+    assert_false(is_assigned_elsewhere(&w, "x.service"));
+    advance_probing(&w, "a", true, 1);
+    assert_true(is_assigned_elsewhere(&w, "x.service"));
+    world_done(&w);
+}
+
+/* Much longer than a lease, the unit's time to stop, and the margin together. */
+#define LONG_MS (10 * TTL_MS)
+
+static void assert_stays_on_a(struct world *w)
+{
+    advance_probing(w, "a", true, LONG_MS);
+    assert_int_equal(state_of(w, "a"), MACHINE_HUNG);
+    assert_string_equal(placed_on(w, "x.service"), "a");
+    assert_false(is_assigned_elsewhere(w, "x.service"));
+    assert_string_equal(reason_of(w, "x.service"),
+                        "fleetd does not answer on host-a, though the machine does: what runs there runs on "
+                        "until the machine goes down (or you stop it there, and say fleetctl confirm-lost "
+                        "host-a)");
+}
+
+static void assert_leaves_a(struct world *w)
+{
+    advance_probing(w, "a", true, LONG_MS);
+    assert_int_equal(state_of(w, "a"), MACHINE_HUNG);
+    assert_true(is_assigned_elsewhere(w, "x.service"));
+}
+
+/* A machine whose fleetd hangs does not run the content that was submitted meanwhile. */
+static void test_what_hangs_without_a_lease_stays(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    user_submits(&w, "x.service", PLAIN, LAUNCHED);
+    reports(&w, "a", "x.service", "active");
+    falls_silent(&w, "a");
+    advance_probing(&w, "a", true, TTL_MS);
+    user_submits(&w, "x.service", STOP_3S, LAUNCHED);
+    assert_stays_on_a(&w);
+    opens_session(&w, "a"); /* a carries out the change, and hangs again. */
+    reports(&w, "a", "x.service", "active");
+    falls_silent(&w, "a");
+    assert_leaves_a(&w);
+    world_done(&w);
+}
+
+/* a was told of the change, and may have hung before it carried that out. */
+static void test_what_was_told_only_is_not_under_a_lease(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    user_submits(&w, "x.service", PLAIN, LAUNCHED);
+    reports(&w, "a", "x.service", "active");
+    user_submits(&w, "x.service", STOP_3S, LAUNCHED);
+    assert_true(is_assigned(&w, "a", "x.service"));
+    falls_silent(&w, "a");
+    assert_stays_on_a(&w);
+    world_done(&w);
+}
+
+static void test_what_systemd_refuses_gives_no_lease(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    user_submits(&w, "x.service", PLAIN, LAUNCHED);
+    reports(&w, "a", "x.service", "active");
+    user_submits(&w, "x.service", STOP_3S, LAUNCHED);
+    refuses(&w, "a", "x.service", "active");
+    falls_silent(&w, "a");
+    assert_stays_on_a(&w);
+    world_done(&w);
+}
+
+static void test_what_never_reported_is_under_its_lease(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    user_submits(&w, "x.service", STOP_3S, LAUNCHED);
+    assert_true(is_assigned(&w, "a", "x.service"));
+    falls_silent(&w, "a");
+    assert_leaves_a(&w);
+    world_done(&w);
+}
+
+/* a has not called the new leader. From the registry alone, that leader knows whether a's copy has a
+ * lease. */
+static void test_a_new_leader_knows_who_runs_without_a_lease(void **state)
+{
+    static const struct {
+        const char *texts[4];
+        bool again; /* The unit was destroyed before the last leader began. */
+        bool stays;
+    } table[] = {
+        {{PLAIN, STOP_3S}, .again = false, .stays = true},
+        {{PLAIN, STOP_3S, PLAIN STOP}, .again = false, .stays = true},
+        {{STOP_3S, PLAIN, STOP_3S}, .again = false, .stays = true},
+        {{STOP_3S, PLAIN STOP}, .again = false, .stays = false},
+        {{PLAIN, STOP_3S}, .again = true, .stays = true},
+        {{STOP_3S, PLAIN STOP}, .again = true, .stays = false},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
+        struct world w;
+
+        three_machines(&w);
+        for (size_t j = 0; table[i].texts[j] != NULL; j++) {
+            if (table[i].again && table[i].texts[j + 1] == NULL)
+                user_destroys(&w, "x.service");
+            user_submits(&w, "x.service", table[i].texts[j], LAUNCHED);
+            if (j == 0)
+                falls_silent(&w, "a");
+        }
+        leads(&w);
+        opens_session(&w, "b");
+        opens_session(&w, "c");
+        advance_probing(&w, "a", true, LONG_MS);
+        assert_int_equal(state_of(&w, "a"), MACHINE_HUNG);
+        assert_int_equal(is_assigned_elsewhere(&w, "x.service"), !table[i].stays);
+        world_done(&w);
+    }
+}
+
+static void test_a_lease_survives_a_change_of_leader(void **state)
+{
+    struct world w;
+
+    a_leased_unit(&w, STOP_3S);
+    leads(&w);
+    opens_session(&w, "a"); /* The unit runs on a already, so a need not wait for others. */
+    assert_true(is_assigned(&w, "a", "x.service"));
+    assert_string_equal(outcome_of(&w, "x.service"), "active");
+    world_done(&w);
+}
+
+static void test_stopped_by_its_lease_it_is_started_like_a_new_one(void **state)
+{
+    struct world w;
+
+    a_leased_unit(&w, STOP_3S);
+    is_stopped_by_its_lease(&w, "a", "x.service");
+    assert_string_equal(outcome_of(&w, "x.service"), "waiting");
+    leads(&w);
+    opens_session(&w, "a");
+    opens_session(&w, "b");
+    lets_go(&w, "a", "x.service");
+    assert_string_equal(outcome_of(&w, "x.service"), "waiting");
+    assert_string_equal(reason_of(&w, "x.service"),
+                        "host-c has not called the leader yet, and may run it for another 16 s");
+    opens_session(&w, "c");
+    assert_true(is_assigned(&w, "a", "x.service"));
+    world_done(&w);
+}
+
+static void test_a_drained_unit_with_a_lease_stops_first(void **state)
+{
+    struct world w;
+
+    a_leased_unit(&w, STOP_3S);
+    assert_false(scheduler_may_hand_over(w.scheduler, registry_unit(w.registry, "x.service")));
+    world_done(&w);
+}
+
+/* The removed machine keeps its session while it stops its units. It gets no lease, because they must not
+ * run on. */
+static void test_a_removed_machine_gets_no_lease(void **state)
+{
+    struct world w;
+    const struct machine *a;
+
+    three_machines(&w);
+    a = machine_of(&w, "a");
+    user_submits(&w, "x.service", STOP_3S, LAUNCHED);
+    reports(&w, "a", "x.service", "active");
+    assert_int_equal(scheduler_lease_grant(w.scheduler, a->id, a->session, w.now_ms), LEASE_MS);
+    is_removed(&w, "a");
+    assert_int_equal(w.drops, 0);
+    assert_int_equal(scheduler_lease_grant(w.scheduler, a->id, a->session, w.now_ms), 0);
+    world_done(&w);
+}
+
+static void test_who_gets_no_lease(void **state)
+{
+    struct world w;
+    struct machine *a;
+
+    three_machines(&w);
+    a = machine_of(&w, "a");
+    /* No unit needs a lease. */
+    assert_int_equal(scheduler_lease_grant(w.scheduler, a->id, a->session, w.now_ms), 0);
+    w.refuse_lease = true;
+    user_submits(&w, "x.service", STOP_3S, LAUNCHED);
+    /* The registry does not have the length yet. */
+    assert_int_equal(scheduler_lease_grant(w.scheduler, a->id, a->session, w.now_ms), 0);
+    advance(&w, SCHEDULER_RETRY_MS);
+    assert_int_equal(scheduler_lease_grant(w.scheduler, a->id, a->session, w.now_ms), LEASE_MS);
+    assert_int_equal(scheduler_lease_grant(w.scheduler, a->id, a->session + 100, w.now_ms), 0);
+    assert_int_equal(scheduler_lease_grant(w.scheduler, a->id, 0, w.now_ms), 0);
+    falls_silent(&w, "a");
+    advance(&w, TTL_MS);
+    assert_int_equal(scheduler_lease_grant(w.scheduler, a->id, 1, w.now_ms), 0);
+    scheduler_step_down(w.scheduler);
+    assert_int_equal(scheduler_lease_grant(w.scheduler, a->id, a->session, w.now_ms), 0);
+    world_done(&w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_leased_unit_moves_when_its_lease_has_ended),
+        cmocka_unit_test(test_status_says_how_long_a_lease_is_waited_for),
+        cmocka_unit_test(test_a_new_leader_waits_for_leases_it_did_not_grant),
+        cmocka_unit_test(test_a_longer_lease_is_waited_for_after_the_ttl_was_shortened),
+        cmocka_unit_test(test_what_may_run_counts_and_not_what_is_wanted),
+        cmocka_unit_test(test_the_same_name_again_while_the_first_may_run),
+        cmocka_unit_test(test_a_machine_that_was_removed_holds_up_nothing_else),
+        cmocka_unit_test(test_a_removed_machine_may_run_what_it_had),
+        cmocka_unit_test(test_a_leased_unit_leaves_a_machine_that_hangs),
+        cmocka_unit_test(test_a_leased_unit_leaves_a_machine_that_hangs_from_the_first),
+        cmocka_unit_test(test_what_hangs_without_a_lease_stays),
+        cmocka_unit_test(test_what_was_told_only_is_not_under_a_lease),
+        cmocka_unit_test(test_what_systemd_refuses_gives_no_lease),
+        cmocka_unit_test(test_what_never_reported_is_under_its_lease),
+        cmocka_unit_test(test_a_new_leader_knows_who_runs_without_a_lease),
+        cmocka_unit_test(test_a_lease_survives_a_change_of_leader),
+        cmocka_unit_test(test_stopped_by_its_lease_it_is_started_like_a_new_one),
+        cmocka_unit_test(test_a_removed_machine_gets_no_lease),
+        cmocka_unit_test(test_who_gets_no_lease),
+        cmocka_unit_test(test_a_drained_unit_with_a_lease_stops_first),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

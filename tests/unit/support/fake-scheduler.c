@@ -1,0 +1,334 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "tests/unit/support/fake-scheduler.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/str.h"
+
+void fake_scheduler_report(struct scheduler *scheduler, const char *unit, const char *machine_id,
+                           const char *active, bool launched)
+{
+    scheduler->reports[scheduler->report_count++] = (struct fake_report){
+        .unit = unit,
+        .machine_id = machine_id,
+        .report = {.load_state = (char *)"loaded",
+                   .active_state = (char *)active,
+                   .sub_state = (char *)"running",
+                   .hash = (char *)"abc",
+                   .result = (char *)"done",
+                   .error = (char *)"",
+                   .skipped = (char *)"",
+                   .generation = 7,
+                   .launched = launched},
+    };
+}
+
+void fake_scheduler_status(struct scheduler *scheduler, const char *unit, enum unit_outcome outcome,
+                           const char *machine_id, const char *reason)
+{
+    struct fake_status *status = NULL;
+
+    for (size_t i = 0; i < scheduler->status_count; i++)
+        if (streq(scheduler->statuses[i].unit, unit))
+            status = &scheduler->statuses[i];
+    if (status == NULL)
+        status = &scheduler->statuses[scheduler->status_count++];
+    *status = (struct fake_status){.unit = unit,
+                                   .outcome = outcome,
+                                   .machine_id = machine_id,
+                                   .reason = reason,
+                                   .active = "",
+                                   .sub = ""};
+}
+
+const char *machine_state_to_string(enum machine_state state)
+{
+    static const char *const words[] = {"expected", "ready", "suspected", "hung", "missing", "lost"};
+
+    return words[state];
+}
+
+const char *unit_outcome_to_string(enum unit_outcome outcome)
+{
+    static const char *const words[] = {"waiting",  "active", "finished", "loaded",
+                                        "inactive", "failed", "unplaced", "gone"};
+
+    return words[outcome];
+}
+
+bool report_is_up(const struct scheduler_report *report)
+{
+    return !streq(report->active_state, "inactive") && !streq(report->active_state, "failed");
+}
+
+bool scheduler_leads(const struct scheduler *scheduler)
+{
+    return scheduler->leads;
+}
+
+enum machine_state scheduler_machine_state(const struct scheduler *scheduler, const char *machine_id)
+{
+    if (scheduler->lost != NULL && streq(scheduler->lost, machine_id))
+        return MACHINE_LOST;
+    if (scheduler->missing != NULL && streq(scheduler->missing, machine_id))
+        return MACHINE_MISSING;
+    if (scheduler->expected != NULL && streq(scheduler->expected, machine_id))
+        return MACHINE_EXPECTED;
+    return MACHINE_READY;
+}
+
+struct machine_capacity scheduler_capacity(const struct scheduler *scheduler, const char *machine_id)
+{
+    return scheduler->capacity;
+}
+
+uint64_t scheduler_machine_silent_ms(const struct scheduler *scheduler, const char *machine_id,
+                                     uint64_t now_ms)
+{
+    return scheduler->lost != NULL && streq(scheduler->lost, machine_id) ? 34000 : 0;
+}
+
+const struct scheduler_report *scheduler_report(const struct scheduler *scheduler, const char *machine_id,
+                                                const char *unit)
+{
+    for (size_t i = 0; i < scheduler->report_count; i++)
+        if (streq(scheduler->reports[i].unit, unit) && streq(scheduler->reports[i].machine_id, machine_id))
+            return &scheduler->reports[i].report;
+    return NULL;
+}
+
+bool scheduler_machine_had(const struct scheduler *scheduler, const char *machine_id, const char *unit)
+{
+    return scheduler_machine_state(scheduler, machine_id) == MACHINE_LOST && scheduler->lost_had != NULL &&
+           streq(scheduler->lost_had, unit);
+}
+
+bool scheduler_awaits_removed(const struct scheduler *scheduler, const char *machine_id)
+{
+    return scheduler->leaving != NULL && streq(scheduler->leaving, machine_id);
+}
+
+bool scheduler_remembers_removed(const struct scheduler *scheduler, const char *machine_id)
+{
+    return scheduler_awaits_removed(scheduler, machine_id);
+}
+
+bool scheduler_machine_shuts_down(const struct scheduler *scheduler, const char *machine_id)
+{
+    return scheduler->going != NULL && streq(scheduler->going, machine_id);
+}
+
+void scheduler_reports_each(const struct scheduler *scheduler,
+                            void (*each)(const char *unit, const char *machine_id,
+                                         const struct scheduler_report *report, void *data),
+                            void *data)
+{
+    for (size_t i = 0; i < scheduler->report_count; i++)
+        if (scheduler_machine_state(scheduler, scheduler->reports[i].machine_id) != MACHINE_LOST)
+            each(scheduler->reports[i].unit, scheduler->reports[i].machine_id, &scheduler->reports[i].report,
+                 data);
+}
+
+bool scheduler_machine_wants(const struct scheduler *scheduler, const char *machine_id,
+                             const struct registry_unit *unit)
+{
+    return unit->requirements->global ? unit->desired != UNIT_STATE_INACTIVE
+                                      : streq(unit->target, machine_id);
+}
+
+bool scheduler_is_at_work(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    return unit->requirements->job.run_once;
+}
+
+static const struct fake_status *find_status(const struct scheduler *scheduler, const char *unit)
+{
+    for (size_t i = 0; i < scheduler->status_count; i++)
+        if (streq(scheduler->statuses[i].unit, unit))
+            return &scheduler->statuses[i];
+    return NULL;
+}
+
+static struct machine_reasons make_list(const struct fake_status *fake, size_t count)
+{
+    struct machine_reasons list = {xcalloc(count, sizeof *list.items), count};
+
+    for (size_t i = 0; i < count; i++) {
+        snprintf(list.items[i].machine_id, MACHINE_ID_SIZE, "%s", fake->machine);
+        list.items[i].hostname = xstrdup("");
+        list.items[i].reason = xstrdup(fake->machine_reason);
+    }
+    return list;
+}
+
+struct scheduler_status *scheduler_status_new(const struct scheduler *scheduler, const char *unit)
+{
+    const struct fake_status *fake = find_status(scheduler, unit);
+    struct scheduler_status *status = NEW0(struct scheduler_status);
+
+    ((struct scheduler *)scheduler)->questions++;
+    status->outcome = registry_unit(scheduler->registry, unit) != NULL ? OUTCOME_WAITING : OUTCOME_GONE;
+    if (fake != NULL) {
+        status->outcome = fake->outcome;
+        snprintf(status->machine_id, sizeof status->machine_id, "%s", fake->machine_id);
+    }
+    status->result = "";
+    status->active_state = xstrdup(fake != NULL ? fake->active : "");
+    status->sub_state = xstrdup(fake != NULL ? fake->sub : "");
+    status->reason = xstrdup(fake != NULL ? fake->reason : "");
+    if (fake != NULL && fake->machine != NULL) {
+        status->machines = make_list(fake, fake->machine_times > 0 ? fake->machine_times : 1);
+        status->unheard = make_list(fake, fake->unheard);
+    }
+    return status;
+}
+
+void scheduler_status_free(struct scheduler_status *status)
+{
+    if (status == NULL)
+        return;
+    machine_reasons_free(status->machines.items, status->machines.count);
+    machine_reasons_free(status->unheard.items, status->unheard.count);
+    free(status->active_state);
+    free(status->sub_state);
+    free(status->reason);
+    free(status);
+}
+
+struct machine_reason *scheduler_explain(const struct scheduler *scheduler, const struct registry_unit *unit,
+                                         size_t *ret_count)
+{
+    size_t count;
+    const struct registry_machine *const *machines = registry_machines(scheduler->registry, &count);
+    struct machine_reason *list = xcalloc(count, sizeof *list);
+
+    for (size_t i = 0; i < count; i++) {
+        snprintf(list[i].machine_id, MACHINE_ID_SIZE, "%s", machines[i]->id);
+        list[i].hostname = xstrdup(machines[i]->hostname);
+        list[i].reason = xstrdup(i == 0 ? "" : "too far");
+    }
+    *ret_count = count;
+    return list;
+}
+
+char *scheduler_try_changes(const struct scheduler *scheduler, const struct scheduler_trial *changes,
+                            size_t count)
+{
+    return NULL;
+}
+
+bool scheduler_room(const struct scheduler *scheduler, const char *machine_id, struct plan_room *ret)
+{
+    *ret = (struct plan_room){.capacity = {.known = true, .installed = 4096, .memory = 2048, .cpu = 200},
+                              .memory = 1024,
+                              .cpu = 50};
+    return true;
+}
+
+char *scheduler_avoided_text(const struct scheduler *scheduler, const struct registry_unit *unit,
+                             const char *machine_id)
+{
+    return NULL;
+}
+
+void machine_reasons_free(struct machine_reason *machines, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        free(machines[i].hostname);
+        free(machines[i].reason);
+    }
+    free(machines);
+}
+
+bool scheduler_rollout_progress(const struct scheduler *scheduler, const char *unit,
+                                struct scheduler_progress *ret)
+{
+    *ret = (struct scheduler_progress){.count = 3, .updated = 2, .healthy = 1, .waits_for = "it must run"};
+    return scheduler->rolls;
+}
+
+bool scheduler_instance(const struct scheduler *scheduler, const char *unit, const char *machine_id,
+                        struct scheduler_instance *ret)
+{
+    *ret = (struct scheduler_instance){.state = "healthy", .why = "", .updated = true};
+    return scheduler->rolls;
+}
+
+/* Of each unit that announces the service, and was reported as active. */
+Fleet__ServiceRecord *scheduler_service(const struct scheduler *scheduler, const char *name)
+{
+    Fleet__ServiceRecord *record = NEW0(Fleet__ServiceRecord);
+
+    fleet__service_record__init(record);
+    record->name = xstrdup(name);
+    record->instances = xcalloc(scheduler->report_count, sizeof *record->instances);
+    for (size_t i = 0; i < scheduler->report_count; i++) {
+        const struct fake_report *report = &scheduler->reports[i];
+        const struct registry_unit *unit = registry_unit(scheduler->registry, report->unit);
+        _cleanup_(strlist_done) struct strlist names = {0};
+
+        if (unit != NULL)
+            service_add_names(&unit->requirements->service, unit->name, &names);
+        if (strlist_has(&names, name) && streq(report->report.active_state, "active")) {
+            Fleet__ServiceInstance *instance = NEW0(Fleet__ServiceInstance);
+
+            fleet__service_instance__init(instance);
+            instance->unit = xstrdup(report->unit);
+            instance->machine_id = xstrdup(report->machine_id);
+            record->instances[record->n_instances++] = instance;
+        }
+    }
+    return record;
+}
+
+struct scheduler_move *scheduler_moves(const struct scheduler *scheduler, size_t max, size_t *ret_count,
+                                       bool *ret_more)
+{
+    struct scheduler_move *moves = xcalloc(scheduler->move_count, sizeof *moves);
+
+    *ret_count = scheduler->move_count < max ? scheduler->move_count : max;
+    *ret_more = *ret_count == max;
+    for (size_t i = 0; i < *ret_count; i++) {
+        moves[i] = scheduler->moves[i];
+        moves[i].reason = xstrdup(moves[i].reason);
+    }
+    return moves;
+}
+
+void scheduler_moves_free(struct scheduler_move *moves, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        free(moves[i].reason);
+    free(moves);
+}
+
+char *scheduler_move_reason(const struct scheduler_move *move)
+{
+    return xstrdup(move->reason);
+}
+
+const struct registry_run *scheduler_global_run(const struct scheduler *scheduler, const char *machine_id,
+                                                const char *unit)
+{
+    return scheduler->global_run.machine_id != NULL && streq(scheduler->global_run.machine_id, machine_id)
+               ? &scheduler->global_run
+               : NULL;
+}
+
+const struct plan_pending *scheduler_queued_job(const struct scheduler *scheduler, const char *unit)
+{
+    for (size_t i = 0; i < scheduler->queue_count; i++)
+        if (streq(scheduler->queue[i].unit, unit))
+            return &scheduler->queue[i];
+    return NULL;
+}
+
+char *scheduler_move_obstacle(const struct scheduler *scheduler)
+{
+    return scheduler->obstacle != NULL ? xstrdup(scheduler->obstacle) : NULL;
+}

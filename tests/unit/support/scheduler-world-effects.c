@@ -1,0 +1,647 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Carries out the effects of the scheduler, and checks its laws. */
+#include <config.h>
+
+#include "tests/unit/support/scheduler-world-parts.h"
+
+#include <errno.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <utlist.h>
+
+#include <cmocka.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/scheduler/state.h"
+#include "protocol/decode.h"
+
+static void write_effect(struct world *w, const struct effect *effect)
+{
+    if (w->transcript == NULL)
+        return;
+    fprintf(w->transcript, "%llu %d %.4s %d %s", (unsigned long long)w->now_ms, (int)effect->kind,
+            effect->machine_id, effect->complete, effect->text != NULL ? effect->text : "");
+    for (size_t i = 0; i < effect->names.count; i++)
+        fprintf(w->transcript, " +%s", effect->names.items[i]);
+    for (size_t i = 0; i < effect->removed.count; i++)
+        fprintf(w->transcript, " -%s", effect->removed.items[i]);
+    for (size_t i = 0; i < effect->placement_count; i++)
+        fprintf(w->transcript, " %s:%.4s>%.4s(%s)", effect->placements[i].unit, effect->placements[i].from,
+                effect->placements[i].to, effect->placements[i].reason);
+    fprintf(w->transcript, "\n");
+}
+
+/* ---- shares ---- */
+
+/* Whether the machine runs the unit without a lease, or may begin to. */
+static bool may_run_unleased(const struct machine *m, const char *unit)
+{
+    const struct item *item = item_of(m, unit);
+    const struct mail *mail;
+
+    DL_FOREACH (m->down, mail)
+        for (size_t i = 0; i < mail->names.count; i++)
+            if (streq(mail->names.items[i], unit) && mail->stop_ms[i] == 0)
+                return true;
+    return item != NULL && (item->unleased || item->wants_unleased);
+}
+
+/* The law of OnDisconnect=stop: the unit is not assigned to a machine while another one may run it under a
+ * lease, whatever its state. An older copy without a lease may run for ever, unless a person has confirmed
+ * the machine's loss. */
+static void check_leases(struct world *w, const struct machine *to, const struct registry_unit *unit)
+{
+    for (size_t i = 0; i < MACHINES_ALL; i++) {
+        const struct machine *m = &w->machines[i];
+        const struct item *item = item_of(m, unit->name);
+        uint64_t stop_ms = item != NULL ? item->stop_ms : 0;
+
+        if (m != to && stop_ms > 0 && w->now_ms < m->lease_until_ms + stop_ms)
+            fail_msg("%llu: %s is given to %.1s while %.1s may run it until %llu",
+                     (unsigned long long)w->now_ms, unit->name, to->id, m->id,
+                     (unsigned long long)(m->lease_until_ms + stop_ms));
+        if (m != to && !m->dead && may_run_unleased(m, unit->name))
+            fail_msg("%llu: %s is given to %.1s while %.1s may run it without a lease",
+                     (unsigned long long)w->now_ms, unit->name, to->id, m->id);
+    }
+}
+
+/* The law of single copies: a unit is newly assigned to a machine only if no other machine may have it. If
+ * a machine has not called this leader yet, the scheduler knows only from the unit's previous machines
+ * what it may have; and it knows a removed machine only while that one has a session, or units that are
+ * still placed there. */
+static void check_alone(struct world *w, const struct machine *to, const char *name)
+{
+    const struct registry_unit *unit = registry_unit(w->registry, name);
+
+    if (unit->requirements->global || may_have(to, name))
+        return;
+    for (size_t i = 0; i < MACHINES_ALL; i++) {
+        const struct machine *m = &w->machines[i];
+        enum machine_state state = scheduler_machine_state(w->scheduler, m->id);
+
+        /* check_leases() covers this. */
+        if (m == to || !may_have(m, name) || state == MACHINE_LOST || m->given_up ||
+            (state == MACHINE_HUNG && !may_run_unleased(m, name)) ||
+            (m->called_term != w->term && !strlist_has(&unit->previous_machines, m->id)) ||
+            host_find(w->scheduler->hosts, m->id) == NULL ||
+            (unit->handover && strlist_has(&unit->previous_machines, m->id)))
+            continue;
+        fail_msg("%llu: %s is given to %.1s while %.1s (%s) may have it", (unsigned long long)w->now_ms, name,
+                 to->id, m->id, machine_state_to_string(state));
+    }
+}
+
+/* Whether more than 'steps' steps lead on from peer to peer. If the cluster has fewer units, they lead
+ * through a circle. */
+static bool is_endless(const struct world *w, const char *name, size_t steps)
+{
+    const struct registry_unit *unit = registry_unit(w->registry, name);
+
+    for (size_t i = 0; unit != NULL && i < unit->requirements->machine_of.count; i++)
+        if (steps == 0 || is_endless(w, unit->requirements->machine_of.items[i], steps - 1))
+            return true;
+    return false;
+}
+
+/* The laws of company: a unit is newly assigned to a machine after its peers (MachineOf), or together with
+ * them, and after the units that it conflicts with were stopped there. */
+static void check_company(struct world *w, const struct machine *to, const struct effect *share,
+                          const char *name)
+{
+    const struct requirements *r = registry_unit(w->registry, name)->requirements;
+
+    if (may_have(to, name))
+        return;
+    for (size_t i = 0; i < r->machine_of.count && !r->global; i++)
+        if (!is_endless(w, name, registry_unit_count(w->registry)) && !may_have(to, r->machine_of.items[i]) &&
+            !strlist_has(&share->names, r->machine_of.items[i]))
+            fail_msg("%llu: %s is given to %.1s before %s", (unsigned long long)w->now_ms, name, to->id,
+                     r->machine_of.items[i]);
+    for (size_t i = 0; i < to->count; i++) {
+        const struct registry_unit *other = registry_unit(w->registry, to->items[i].unit);
+
+        if (other != NULL && scheduler_machine_wants(w->scheduler, to->id, other))
+            continue; /* Both units are wanted there: that is the planner's decision. */
+        for (size_t j = 0; j < r->conflicts.count; j++)
+            if (requirements_glob(r->conflicts.items[j], to->items[i].unit))
+                fail_msg("%llu: %s is given to %.1s beside %s", (unsigned long long)w->now_ms, name, to->id,
+                         to->items[i].unit);
+    }
+}
+
+static struct machine *machine_by_id(struct world *w, const char *id)
+{
+    return w->unchecked ? NULL : machine_of(w, id);
+}
+
+static uint64_t generation_for(const struct world *w, const char *machine_id, const char *name)
+{
+    const struct registry_unit *unit = registry_unit(w->registry, name);
+    struct scheduler_part part;
+
+    return scheduler_part(w->scheduler, machine_id, unit, &part) ? part.generation : unit->generation;
+}
+
+static void do_share(struct world *w, const struct effect *effect)
+{
+    struct machine *m = machine_by_id(w, effect->machine_id);
+    struct mail *mail;
+
+    w->shares++;
+    if (m == NULL)
+        return;
+    assert_true(m->session != 0);
+    if (m->off)
+        return;
+    for (size_t i = 0; i < effect->templates.count; i++)
+        strlist_add(&m->templates, effect->templates.items[i]);
+    mail = NEW0(struct mail);
+    mail->complete = effect->complete;
+    mail->number = effect->share_number;
+    mail->generations = xcalloc(effect->names.count, sizeof *mail->generations);
+    mail->stop_ms = xcalloc(effect->names.count, sizeof *mail->stop_ms);
+    for (size_t i = 0; i < effect->names.count; i++) {
+        const char *name = effect->names.items[i];
+
+        assert_true(i == 0 || strcmp(effect->names.items[i - 1], name) < 0);
+        check_alone(w, m, name);
+        check_company(w, m, effect, name);
+        if (scheduler_needs_lease(registry_unit(w->registry, name)) && !may_have(m, name))
+            check_leases(w, m, registry_unit(w->registry, name));
+        strlist_add(&mail->names, name);
+        mail->generations[i] = generation_for(w, effect->machine_id, name);
+        mail->stop_ms[i] = registry_unit(w->registry, name)->requirements->stop_ms;
+    }
+    for (size_t i = 0; i < effect->removed.count; i++)
+        strlist_add(&mail->removed, effect->removed.items[i]);
+    if (w->slow) {
+        send_mail(w, &m->down, mail);
+        return;
+    }
+    receive_share(w, m, mail);
+    mail_free(mail);
+}
+
+static void do_drop(struct world *w, const struct effect *effect)
+{
+    struct machine *m = machine_by_id(w, effect->machine_id);
+
+    w->drops++;
+    if (m == NULL)
+        return;
+    m->session = 0;
+    lose_mail(m);
+}
+
+/* ---- commands ---- */
+
+void applies(struct world *w, Fleet__Command *command)
+{
+    struct registry_changes changes;
+    struct effects effects = {0};
+    uint8_t *bytes;
+    size_t size;
+    int status;
+
+    command->format = COMMAND_FORMAT;
+    assert_int_equal(command_encode(command, &bytes, &size), 0);
+    status = registry_apply(w->registry, bytes, size)->status;
+    /* The registry has changed since the decision. */
+    if (status != -ESTALE || command->body_case != FLEET__COMMAND__BODY_SCHEDULE)
+        assert_int_equal(status, 0);
+    free(bytes);
+    scheduler_registry_touched(w->scheduler);
+    registry_changes_take(w->registry, &changes);
+    scheduler_registry_changed(w->scheduler, &changes, w->now_ms, &effects);
+    registry_changes_done(&changes);
+    carry_out(w, &effects);
+}
+
+static void apply_schedule(struct world *w, const struct effect *effect)
+{
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    Fleet__Schedule schedule = FLEET__SCHEDULE__INIT;
+    size_t count = effect->placement_count;
+    _cleanup_(freep) Fleet__Placement *items = xcalloc(count, sizeof *items);
+    _cleanup_(freep) Fleet__Placement **list = xcalloc(count, sizeof *list);
+
+    for (size_t i = 0; i < count; i++) {
+        fleet__placement__init(&items[i]);
+        items[i].unit = effect->placements[i].unit;
+        items[i].from = effect->placements[i].from;
+        items[i].to = effect->placements[i].to;
+        items[i].reason = effect->placements[i].reason;
+        items[i].if_generation = effect->placements[i].generation;
+        items[i].former_gone = effect->placements[i].former_gone;
+        items[i].handover = effect->placements[i].handover;
+        items[i].leased = effect->placements[i].leased;
+        items[i].interrupts = effect->placements[i].interrupts;
+        items[i].again = effect->placements[i].again;
+        list[i] = &items[i];
+    }
+    schedule.placements = list;
+    schedule.n_placements = count;
+    command.body_case = FLEET__COMMAND__BODY_SCHEDULE;
+    command.schedule = &schedule;
+    applies(w, &command);
+}
+
+void change_machine(struct world *w, Fleet__MachineChange *change)
+{
+    Fleet__ChangeMachines body = FLEET__CHANGE_MACHINES__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    body.changes = &change;
+    body.n_changes = 1;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_MACHINES;
+    command.change_machines = &body;
+    applies(w, &command);
+}
+
+static void apply_verdicts(struct world *w, const struct strlist *ids, Fleet__Verdict verdict,
+                           const struct strlist *unlisted)
+{
+    for (size_t i = 0; i < ids->count; i++) {
+        Fleet__MachineChange change = FLEET__MACHINE_CHANGE__INIT;
+
+        change.machine_id = ids->items[i];
+        change.verdict = verdict;
+        change.unlisted = strlist_has(unlisted, ids->items[i]);
+        change_machine(w, &change);
+    }
+}
+
+static void do_verdict(struct world *w, const struct effect *effect)
+{
+    w->marks++;
+    assert_int_equal(effect->term, w->term);
+    if (w->refuse_marks)
+        return;
+    apply_verdicts(w, &effect->names, FLEET__VERDICT__VERDICT_LOST, &effect->unlisted);
+    apply_verdicts(w, &effect->removed, FLEET__VERDICT__VERDICT_BACK, &effect->unlisted);
+}
+
+static void do_lease(struct world *w, const struct effect *effect)
+{
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    Fleet__SetLease body = FLEET__SET_LEASE__INIT;
+    struct effects effects = {0};
+    bool applied = !w->refuse_lease;
+
+    w->leases++;
+    assert_int_equal(effect->term, w->term);
+    body.lease_ms = effect->lease_ms;
+    command.body_case = FLEET__COMMAND__BODY_SET_LEASE;
+    command.set_lease = &body;
+    if (applied)
+        applies(w, &command);
+    w->refuse_lease = false;
+    scheduler_lease_done(w->scheduler, effect->term, applied, w->now_ms, &effects);
+    carry_out(w, &effects);
+}
+
+static void do_addresses(struct world *w, const struct effect *effect)
+{
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    Fleet__AssignAddresses body = FLEET__ASSIGN_ADDRESSES__INIT;
+    Fleet__ServiceAddress address = FLEET__SERVICE_ADDRESS__INIT, *list[] = {&address};
+    struct effects effects = {0};
+
+    assert_int_equal(effect->term, w->term);
+    assert_int_equal(effect->names.count, effect->addresses.count);
+    body.addresses = list;
+    body.n_addresses = 1;
+    command.body_case = FLEET__COMMAND__BODY_ASSIGN_ADDRESSES;
+    command.assign_addresses = &body;
+    for (size_t i = 0; i < effect->names.count; i++) {
+        address.service = effect->names.items[i];
+        address.address = effect->addresses.items[i];
+        applies(w, &command);
+    }
+    scheduler_addresses_done(w->scheduler, effect->term, true, w->now_ms, &effects);
+    carry_out(w, &effects);
+}
+
+static void do_timer_jobs(struct world *w, const struct effect *effect)
+{
+    struct effects effects = {0};
+
+    for (size_t i = 0; i < effect->names.count; i++)
+        user_loads(w, effect->names.items[i]);
+    for (size_t i = 0; i < effect->removed.count; i++)
+        user_starts(w, effect->removed.items[i]);
+    scheduler_timer_jobs_done(w->scheduler, effect->term, true, w->now_ms, &effects);
+    carry_out(w, &effects);
+}
+
+static void schedule_ends(struct world *w, const struct effect *effect, bool applied)
+{
+    struct effects effects = {0};
+
+    if (applied)
+        apply_schedule(w, effect);
+    scheduler_schedule_done(w->scheduler, effect->term, applied, w->now_ms, &effects);
+    carry_out(w, &effects);
+}
+
+/* The law of shutdowns: no unit moves to a machine that has announced its shutdown. */
+static void check_shutdowns(struct world *w, const struct effect *effect)
+{
+    for (size_t i = 0; i < effect->placement_count; i++)
+        for (size_t j = 0; j < MACHINES_ALL; j++) {
+            const struct machine *m = &w->machines[j];
+            const struct scheduler_placement *placement = &effect->placements[i];
+
+            if (m->session != 0 && m->called_term == w->term && m->shuts_down &&
+                streq(placement->to, m->id) && !streq(placement->from, m->id))
+                fail_msg("%llu: %s goes to %.1s, which is being shut down", (unsigned long long)w->now_ms,
+                         placement->unit, m->id);
+        }
+}
+
+static void do_schedule(struct world *w, struct effect *effect)
+{
+    check_shutdowns(w, effect);
+    w->schedules++;
+    w->placements += (unsigned)effect->placement_count;
+    for (size_t i = 0; i < effect->placement_count; i++)
+        w->moves += !streq(effect->placements[i].from, effect->placements[i].to);
+    assert_int_equal(effect->term, w->term);
+    if (w->hold) {
+        assert_null(w->held); /* There is one decision at a time. */
+        w->held = xmemdup(effect, sizeof *effect);
+        *effect = (struct effect){.kind = EFFECT_LOG};
+    } else if (w->refuse > 0) {
+        w->refuse--;
+        schedule_ends(w, effect, false);
+    } else {
+        schedule_ends(w, effect, true);
+    }
+}
+
+void held_schedule_ends(struct world *w, bool applied)
+{
+    struct effect *effect = TAKE_PTR(w->held);
+
+    assert_non_null(effect);
+    w->hold = false;
+    schedule_ends(w, effect, applied);
+    effect_free(effect);
+}
+
+void effect_free(struct effect *effect)
+{
+    struct effects one = {.items = effect, .count = 1, .capacity = 1};
+
+    if (effect != NULL)
+        effects_done(&one); /* This also frees 'effect'. */
+}
+
+/* ---- the others ---- */
+
+static void do_rollouts(struct world *w, const struct effect *effect)
+{
+    const size_t count = effect->rollout_count;
+    _cleanup_(freep) Fleet__RolloutChange *changes = xcalloc(count, sizeof *changes);
+    _cleanup_(freep) Fleet__RolloutChange **list = xcalloc(count, sizeof *list);
+    Fleet__ChangeRollouts body = FLEET__CHANGE_ROLLOUTS__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    struct effects effects = {0};
+
+    w->rollout_steps++;
+    assert_int_equal(effect->term, w->term);
+    for (size_t i = 0; i < count; i++) {
+        fleet__rollout_change__init(&changes[i]);
+        changes[i].unit = effect->rollouts[i].unit;
+        changes[i].revision = effect->rollouts[i].revision;
+        changes[i].step = effect->rollouts[i].step;
+        changes[i].reason = effect->rollouts[i].reason;
+        changes[i].healthy = effect->rollouts[i].healthy;
+        changes[i].unfinished = effect->rollouts[i].unfinished;
+        changes[i].failed = effect->rollouts[i].failed.items;
+        changes[i].n_failed = effect->rollouts[i].failed.count;
+        changes[i].stalled_ms = effect->rollouts[i].stalled_ms;
+        changes[i].good = effect->rollouts[i].good;
+        changes[i].start_first = effect->rollouts[i].start_first;
+        changes[i].instances = effect->rollouts[i].instances.items;
+        changes[i].n_instances = effect->rollouts[i].instances.count;
+        list[i] = &changes[i];
+    }
+    body.changes = list;
+    body.n_changes = count;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_ROLLOUTS;
+    command.change_rollouts = &body;
+    applies(w, &command);
+    scheduler_rollouts_done(w->scheduler, effect->term, true, w->now_ms, &effects);
+    carry_out(w, &effects);
+}
+
+static void record(Fleet__Command *command, void *data)
+{
+    applies(data, command);
+}
+
+static void runs_end(struct world *w, const struct effect *effect, bool applied)
+{
+    struct effects effects = {0};
+
+    if (applied)
+        effect_record_runs(effect, record, w);
+    scheduler_runs_done(w->scheduler, effect->term, applied, w->now_ms, &effects);
+    carry_out(w, &effects);
+}
+
+static void do_runs(struct world *w, struct effect *effect)
+{
+    w->records++;
+    assert_int_equal(effect->term, w->term);
+    if (!w->hold_runs) {
+        runs_end(w, effect, true);
+        return;
+    }
+    assert_null(w->held_runs); /* There is one command at a time. */
+    w->held_runs = xmemdup(effect, sizeof *effect);
+    *effect = (struct effect){.kind = EFFECT_LOG};
+}
+
+void held_runs_end(struct world *w, bool applied)
+{
+    struct effect *effect = TAKE_PTR(w->held_runs);
+
+    assert_non_null(effect);
+    w->hold_runs = false;
+    runs_end(w, effect, applied);
+    effect_free(effect);
+}
+
+/* The laws of loss: a machine is lost only if it was silent for a ttl, and its kernel has not answered for
+ * that long; or a person has confirmed the loss. */
+static void check_lost(struct world *w)
+{
+    for (size_t i = 0; i < MACHINES_ALL; i++) {
+        struct machine *m = &w->machines[i];
+        const struct host *host = host_find(w->scheduler->hosts, m->id);
+        const struct registry_machine *known = registry_machine(w->registry, m->id);
+        bool given_up = host == NULL || host->state == MACHINE_LOST;
+
+        if (host != NULL && given_up && !m->given_up && known != NULL && known->registered && !known->lost &&
+            (w->now_ms - m->heard_ms < TTL_MS ||
+             (m->kernel == KERNEL_ACCEPTS && w->now_ms - m->kernel_since_ms >= TTL_MS)))
+            fail_msg("%llu: %.1s is lost, though it is there", (unsigned long long)w->now_ms, m->id);
+        m->given_up |= given_up;
+    }
+}
+
+static void do_shutdown_ready(struct world *w, const struct effect *effect)
+{
+    struct machine *m = machine_of(w, (const char[]){effect->machine_id[0], '\0'});
+
+    assert_true(m->shuts_down && m->session != 0);
+    assert_false(m->ready); /* The scheduler says it only once. */
+    m->ready = true;
+}
+
+/* ---- names of services ---- */
+
+static size_t add_machines(struct strbuf *text, Fleet__ServiceInstance *const *instances, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        strbuf_addf(text, "%s%.1s", i > 0 ? " " : "", instances[i]->machine_id);
+    return count;
+}
+
+static void learn(struct machine *m, const Fleet__ServiceRecord *record)
+{
+    _cleanup_(freep) char *prefix = xasprintf("%s: ", record->name);
+    struct strbuf text = {0};
+
+    strbuf_add(&text, prefix);
+    if (!record->exists)
+        strbuf_add(&text, "none");
+    add_machines(&text, record->instances, record->n_instances);
+    if (record->n_leaving > 0) {
+        strbuf_add(&text, " (");
+        add_machines(&text, record->leaving, record->n_leaving);
+        strbuf_add(&text, ")");
+    }
+    for (size_t i = 0; i < m->names.count; i++)
+        if (str_has_prefix(m->names.items[i], prefix)) {
+            free(m->names.items[i]);
+            m->names.items[i] = strbuf_take(&text);
+            return;
+        }
+    strlist_take(&m->names, strbuf_take(&text));
+}
+
+static void do_services(struct world *w, const struct effect *effect)
+{
+    Fleet__ServiceRecords *message =
+        decode(&fleet__service_records__descriptor, effect->records, effect->records_size);
+
+    assert_non_null(message);
+    for (size_t i = 0; i < effect->names.count && !w->unchecked; i++)
+        for (size_t j = 0; j < message->n_records; j++)
+            learn(machine_of(w, (const char[]){effect->names.items[i][0], '\0'}), message->records[j]);
+    w->told += effect->names.count;
+    decode_free(message);
+}
+
+const char *knows(struct world *w, const char *name, const char *service)
+{
+    const struct machine *m = machine_of(w, name);
+    const size_t size = strlen(service);
+
+    for (size_t i = 0; i < m->names.count; i++)
+        if (strncmp(m->names.items[i], service, size) == 0 && str_has_prefix(m->names.items[i] + size, ": "))
+            return m->names.items[i] + size + 2;
+    return "?";
+}
+
+static enum unit_outcome status_of(const struct world *w, const char *unit)
+{
+    _cleanup_(scheduler_status_freep) struct scheduler_status *status =
+        scheduler_status_new(w->scheduler, unit);
+
+    return status->outcome;
+}
+
+void check_status(struct world *w, const char *unit)
+{
+    for (size_t i = 0; i < w->watched_count; i++)
+        if (unit[0] == '\0' || streq(w->watched[i].unit, unit))
+            w->watched[i].outcome = status_of(w, w->watched[i].unit);
+}
+
+void watch(struct world *w, const char *unit)
+{
+    struct watched *watched = &w->watched[w->watched_count++];
+
+    assert_true(w->watched_count <= ARRAY_SIZE(w->watched));
+    snprintf(watched->unit, sizeof watched->unit, "%s", unit);
+    check_status(w, unit);
+}
+
+void check_watched(struct world *w)
+{
+    for (size_t i = 0; i < w->watched_count; i++) {
+        enum unit_outcome outcome = status_of(w, w->watched[i].unit);
+
+        if (outcome != w->watched[i].outcome)
+            fail_msg("%s is %s, and those who wait for it still know it as %s", w->watched[i].unit,
+                     unit_outcome_to_string(outcome), unit_outcome_to_string(w->watched[i].outcome));
+    }
+}
+
+void carry_out(struct world *w, struct effects *effects)
+{
+    check_lost(w);
+    for (size_t i = 0; i < effects->count; i++) {
+        const struct effect *effect = &effects->items[i];
+
+        write_effect(w, effect);
+        switch (effect->kind) {
+        case EFFECT_SHARE: do_share(w, effect); break;
+        case EFFECT_DROP: do_drop(w, effect); break;
+        case EFFECT_SETTLED:
+            strlist_add(&w->settled, effect->names.items[0]);
+            check_status(w, effect->names.items[0]);
+            break;
+        case EFFECT_SHUTDOWN_READY: do_shutdown_ready(w, effect); break;
+        case EFFECT_SERVICES: do_services(w, effect); break;
+        case EFFECT_LOG: w->logs++; break;
+        case EFFECT_ANSWER: strlist_copy(&w->answer, &effect->names); break;
+        case EFFECT_RUNS_NOTED: w->noted += (unsigned)effect->invocation_count; break;
+        case EFFECT_RUNS:
+        case EFFECT_ADDRESSES:
+        case EFFECT_TIMER_JOBS:
+        case EFFECT_LEASE:
+        case EFFECT_ROLLOUTS:
+        case EFFECT_SCHEDULE:
+        case EFFECT_MARK_LOST: break;
+        }
+    }
+    for (size_t i = 0; i < effects->count; i++) {
+        if (effects->items[i].kind == EFFECT_MARK_LOST)
+            do_verdict(w, &effects->items[i]);
+        else if (effects->items[i].kind == EFFECT_SCHEDULE)
+            do_schedule(w, &effects->items[i]);
+        else if (effects->items[i].kind == EFFECT_LEASE)
+            do_lease(w, &effects->items[i]);
+        else if (effects->items[i].kind == EFFECT_ROLLOUTS)
+            do_rollouts(w, &effects->items[i]);
+        else if (effects->items[i].kind == EFFECT_RUNS)
+            do_runs(w, &effects->items[i]);
+        else if (effects->items[i].kind == EFFECT_ADDRESSES)
+            do_addresses(w, &effects->items[i]);
+        else if (effects->items[i].kind == EFFECT_TIMER_JOBS)
+            do_timer_jobs(w, &effects->items[i]);
+    }
+    effects_done(effects);
+}

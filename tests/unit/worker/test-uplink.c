@@ -1,0 +1,241 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A host's side of its session: which leader it follows. */
+#include <config.h>
+
+#include <errno.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/str.h"
+#include "fleetd/worker/uplink.h"
+#include "tests/unit/support/port-world.h"
+
+static const uint8_t cluster_id[CLUSTER_ID_SIZE] = {7}, other_id[CLUSTER_ID_SIZE] = {8};
+
+/* A host that has nothing, and follows every history but when it 'declines'. */
+struct host {
+    struct fixture *f;
+    struct uplink *uplink;
+    const char *directory; /* For the note of the latest leader; NULL: there is none. */
+    unsigned followed, shares, closed;
+    bool declines;
+};
+
+static bool is_informed(void *data)
+{
+    return true;
+}
+
+static Fleet__SessionOpen *on_session_opening(void *data)
+{
+    Fleet__SessionOpen *open = xmalloc(sizeof *open);
+
+    fleet__session_open__init(open);
+    open->session_id = 1;
+    return open;
+}
+
+static int on_accepted(const Fleet__SessionAccepted *accepted, void *data)
+{
+    const struct followed_leader leader = {.term = accepted->term, .recoveries = accepted->recoveries};
+    struct host *host = data;
+
+    if (host->declines)
+        return -EXDEV;
+    if (host->directory != NULL)
+        followed_leader_write(host->directory, cluster_id, &leader);
+    host->followed++;
+    return 0;
+}
+
+static int on_share(const Fleet__Share *share, void *data)
+{
+    ((struct host *)data)->shares++;
+    return 0;
+}
+
+static bool on_heartbeat(uint64_t sequence, void *data)
+{
+    return false;
+}
+
+static void on_lost(const char *why, void *data)
+{
+}
+
+static void on_uplink_closed(void *data)
+{
+    ((struct host *)data)->closed++;
+}
+
+static void host_init(struct host *host, struct fixture *f)
+{
+    static const struct uplink_callbacks callbacks = {.is_informed = is_informed,
+                                                      .on_open = on_session_opening,
+                                                      .on_accepted = on_accepted,
+                                                      .on_share = on_share,
+                                                      .on_heartbeat = on_heartbeat,
+                                                      .on_lost = on_lost};
+    struct strlist members = {0};
+
+    *host = (struct host){.f = f};
+    host->uplink = uplink_new(&f->loop, f->client, &callbacks, host);
+    strlist_add(&members, port_listening(f->server));
+    uplink_set_members(host->uplink, &members);
+    strlist_done(&members);
+}
+
+static void host_done(struct host *host)
+{
+    uplink_close(host->uplink, on_uplink_closed, host);
+    WAIT(host->f, host->closed == 1);
+}
+
+static void send_down(struct end *end, const Fleet__SessionDown *message)
+{
+    uint8_t bytes[512];
+    size_t size = fleet__session_down__pack(message, bytes);
+
+    assert_int_equal(conn_send(end->conn, bytes, size), 0);
+}
+
+/* The host has called: whoever leads by this term takes it in, and tells it its share in the same breath. */
+static struct end *take_in(struct host *host, uint64_t term, uint64_t recoveries)
+{
+    struct fixture *f = host->f;
+    size_t count = f->accepted_count;
+    struct end *end = &f->accepted[count > 0 && f->accepted[count - 1].closed == 0 ? count - 1 : count];
+    Fleet__SessionAccepted accepted = FLEET__SESSION_ACCEPTED__INIT;
+    Fleet__Share share = FLEET__SHARE__INIT;
+    Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
+
+    WAIT(f, end->messages == 1);
+    accepted.term = term;
+    accepted.recoveries = recoveries;
+    accepted.heartbeat_ms = DEADLINE_MS;
+    message.message_case = FLEET__SESSION_DOWN__MESSAGE_ACCEPTED;
+    message.accepted = &accepted;
+    send_down(end, &message);
+    share.version = 1;
+    message.message_case = FLEET__SESSION_DOWN__MESSAGE_SHARE;
+    message.share = &share;
+    send_down(end, &message);
+    return end;
+}
+
+static void is_followed(struct host *host, uint64_t term, uint64_t recoveries)
+{
+    unsigned shares = host->shares;
+    struct end *end = take_in(host, term, recoveries);
+
+    WAIT(host->f, host->shares == shares + 1);
+    assert_true(uplink_is_open(host->uplink));
+    conn_close(end->conn, "enough");
+    WAIT(host->f, end->closed == 1 && !uplink_is_open(host->uplink));
+}
+
+static void is_not_followed(struct host *host, uint64_t term, uint64_t recoveries)
+{
+    unsigned followed = host->followed, shares = host->shares;
+    struct end *end = take_in(host, term, recoveries);
+
+    WAIT(host->f, end->closed == 1);
+    assert_int_equal(host->followed, followed);
+    assert_int_equal(host->shares, shares);
+}
+
+/* It would have the host take up again what it has let go since, and others have. */
+static void test_a_deposed_leader_is_not_followed(void **state)
+{
+    struct host host;
+
+    host_init(&host, *state);
+    is_followed(&host, 6, 0);
+    is_followed(&host, 8, 0);
+    is_not_followed(&host, 6, 0);
+    is_not_followed(&host, 7, 0);
+    is_followed(&host, 8, 0);
+    is_followed(&host, 9, 0);
+    host_done(&host);
+}
+
+/* fleetd is restarted, and reaches the deposed leader first. That would stop what its successor has started.
+ */
+static void test_a_restarted_fleetd_does_not_follow_it_either(void **state)
+{
+    char directory[] = "/tmp/test-uplink-XXXXXX";
+    _cleanup_(freep) char *note = NULL;
+    struct followed_leader leader = {0};
+    struct host host;
+
+    assert_non_null(mkdtemp(directory));
+    note = xasprintf("%s/leader", directory);
+    assert_false(followed_leader_read(directory, cluster_id, &leader));
+    host_init(&host, *state);
+    host.directory = directory;
+    is_followed(&host, 8, 1);
+    host_done(&host);
+
+    assert_false(followed_leader_read(directory, other_id, &leader));
+    assert_true(followed_leader_read(directory, cluster_id, &leader));
+    host_init(&host, *state);
+    uplink_set_followed(host.uplink, &leader);
+    is_not_followed(&host, 7, 1);
+    is_followed(&host, 8, 1);
+    host_done(&host);
+    assert_int_equal(unlink(note), 0);
+    assert_int_equal(rmdir(directory), 0);
+}
+
+static void test_terms_begin_anew_with_a_recovery(void **state)
+{
+    struct host host;
+
+    host_init(&host, *state);
+    is_followed(&host, 8, 0);
+    host.declines = true; /* Another history: its terms say nothing. */
+    is_not_followed(&host, 9, 1);
+    is_not_followed(&host, 9, 0);
+    host.declines = false;
+    is_followed(&host, 8, 0);
+    is_followed(&host, 2, 1);
+    is_not_followed(&host, 1, 1);
+    host_done(&host);
+}
+
+/* Else "this host does not lead" would be about the one that a person asks. */
+static void test_who_does_not_lead_is_named(void **state)
+{
+    struct fixture *f = *state;
+    _cleanup_(freep) char *want = NULL;
+    struct host host;
+
+    f->refuse = "this host does not lead";
+    host_init(&host, f);
+    want = xasprintf("%s: refused: this host does not lead", port_listening(f->server));
+    WAIT(f, strstr(uplink_trouble(host.uplink), "lead") != NULL &&
+                strcmp(uplink_trouble(host.uplink), "looking for the leader") != 0);
+    assert_string_equal(uplink_trouble(host.uplink), want);
+    host_done(&host);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_a_deposed_leader_is_not_followed, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_restarted_fleetd_does_not_follow_it_either, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_terms_begin_anew_with_a_recovery, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_who_does_not_lead_is_named, setup, teardown),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
