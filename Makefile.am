@@ -23,10 +23,7 @@ AM_DISTCHECK_CONFIGURE_FLAGS = --sysconfdir="$$dc_install_base/etc"
 BUILT_SOURCES =
 CLEANFILES =
 EXTRA_DIST = bootstrap LICENSE README.md .clang-format .ci/run tests/COMPATIBILITY.md \
-	docs/AGENT.md docs/ARCHITECTURE.md docs/COMPATIBILITY.md docs/CONSENSUS.md docs/CONTRIBUTING.md docs/GLOSSARY.md docs/LEASES.md \
-	docs/JOBS.md docs/LIVENESS.md docs/MOVING.md docs/NAMES.md docs/PERFORMANCE.md docs/PLACEMENT.md docs/PROMISES.md docs/RECOVERY.md docs/ROLLOUTS.md docs/SANDBOX.md docs/SCHEDULERS.md \
-	docs/SECURITY-DESIGN.md docs/SECURITY.md docs/UPGRADE.md docs/examples/packing-scheduler.py \
-	docs/examples/proxy.service docs/examples/web@.service
+	CONTRIBUTING.md docs
 EXTRA_DIST += debian/control debian/copyright debian/rules debian/source/format debian/fleetd.alternatives \
 	debian/fleetctl.alternatives debian/fleetctl.postinst debian/fleetd.postinst debian/fleetd.postrm \
 	debian/fleetd.preinst debian/fleetd.prerm debian/fleetd.docs

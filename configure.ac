@@ -49,7 +49,7 @@ AC_PATH_PROG([PROTOC_C], [protoc-c])
 AS_IF([test -z "$PROTOC_C"], [AC_MSG_ERROR([protoc-c is missing: install protobuf-c-compiler])])
 AC_PATH_PROG([PYTHON3], [python3], [python3])
 
-# Assertions are for our own bugs and always on (docs/CONTRIBUTING.md).
+# Assertions are for our own bugs and always on (CONTRIBUTING.md).
 WARN_CFLAGS="-Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wformat=2 -Wvla -Wno-unused-parameter"
 AS_IF([test "$enable_werror" = yes], [WARN_CFLAGS="$WARN_CFLAGS -Werror"])
 AS_IF([test "$enable_sanitize" = yes], [

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Chooses among the machines where a unit fits (docs/PLACEMENT.md). Internal to constraints/. */
+/* Chooses among the machines where a unit fits (docs/design/placement.md). Internal to constraints/. */
 #pragma once
 
 #include "constraints/planner_state.h"

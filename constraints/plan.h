@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Which unit goes on which machine, and why. Pure: facts in, a plan out. The same facts give the same plan in
  * whatever order they are given, and planning again after the plan was carried out gives an empty one.
- * docs/PLACEMENT.md has the rules. */
+ * docs/design/placement.md has the rules. */
 #pragma once
 
 #include <stdbool.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The names that fleet-dns answers (docs/NAMES.md), as parts of a DNS name. Pure. Names are in wire format,
- * which is a length before each label and 0 at the end (RFC 1035), and in lower case. */
+/* The names that fleet-dns answers (docs/guide/service-discovery.md), as parts of a DNS name. Pure. Names are
+ * in wire format, which is a length before each label and 0 at the end (RFC 1035), and in lower case. */
 #pragma once
 
 #include <stdbool.h>

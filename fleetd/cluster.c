@@ -182,11 +182,12 @@ static void on_later_history(const struct cluster_history *history, const char *
         if (cluster->complaint_ms != 0 && now_ms() - cluster->complaint_ms < HISTORY_COMPLAINT_MS)
             return;
         cluster->complaint_ms = now_ms();
-        log_error("Machine %s has data of the cluster's recovery number %llu, this host of number %llu, %s. "
-                  "They do not speak with each other; one of the two must be given up (docs/RECOVERY.md)",
-                  machine_id, (unsigned long long)history->recoveries,
-                  (unsigned long long)local_machine_member(cluster->parts->machine)->history.recoveries,
-                  led ? "and here there is a leader" : "and that machine kept no data before");
+        log_error(
+            "Machine %s has data of the cluster's recovery number %llu, this host of number %llu, %s. "
+            "They do not speak with each other; one of the two must be given up (docs/guide/recovery.md)",
+            machine_id, (unsigned long long)history->recoveries,
+            (unsigned long long)local_machine_member(cluster->parts->machine)->history.recoveries,
+            led ? "and here there is a leader" : "and that machine kept no data before");
         return;
     }
     why = xasprintf(

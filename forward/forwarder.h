@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Keeps the kernel's rules for service addresses as the cluster wants them (docs/NAMES.md).
+/* Keeps the kernel's rules for service addresses as the cluster wants them (docs/guide/service-discovery.md).
  *
  * It serves an address from the first time that a program of this host asks for it, by name or by connecting
  * to it, until no service has it any more. The kernel's table is the only memory: after a restart, the

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fleet-forward brings connections to service addresses to the instances (docs/NAMES.md). It runs beside
- * fleetd, on clusters with a service_network, and may change nothing but the host's network. */
+/* fleet-forward brings connections to service addresses to the instances (docs/guide/service-discovery.md).
+ * It runs beside fleetd, on clusters with a service_network, and may change nothing but the host's network.
+ */
 #include <config.h>
 
 #include <signal.h>

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Which ports of a service address lead to which ports of the instances (docs/NAMES.md). Pure.
+/* Which ports of a service address lead to which ports of the instances (docs/guide/service-discovery.md).
+ * Pure.
  *
  * Ports that the leader has put into the same groups (ServicePort.group) share one pool. So the size of all
  * pools is linear in the number of instances, also if each instance has a port of its own. */

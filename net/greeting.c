@@ -96,7 +96,7 @@ static int check_cluster(const struct port_identity *identity, const Fleet__Hell
 }
 
 /* Logs of two histories must not mix. A host without a log may begin a session, and then adopts the later
- * history (docs/RECOVERY.md). The texts are for the host that dials. */
+ * history (docs/guide/recovery.md). The texts are for the host that dials. */
 static int check_history(const struct port_identity *identity, const Fleet__Hello *hello, struct err *err)
 {
     const uint64_t ours = identity->history.recoveries;
@@ -111,7 +111,7 @@ static int check_history(const struct port_identity *identity, const Fleet__Hell
     if (theirs.recoveries == ours)
         return err_set(err, -EPERM,
                        "the cluster was recovered twice, on two hosts, and what you have is not what this "
-                       "host has: one of the two must be given up (docs/RECOVERY.md)");
+                       "host has: one of the two must be given up (docs/guide/recovery.md)");
     if (theirs.recoveries > ours)
         return err_set(err, -EPERM,
                        "this host's data are of before the cluster's recovery number %" PRIu64

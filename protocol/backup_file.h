@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The format of a backup file (docs/RECOVERY.md): a header for people, an empty line, the cluster's data, and
- * a line with the SHA-256 of everything before it. fleetctl can write and check the file without
+/* The format of a backup file (docs/guide/recovery.md): a header for people, an empty line, the cluster's
+ * data, and a line with the SHA-256 of everything before it. fleetctl can write and check the file without
  * understanding the data.
  *
  *      fleet-backup 1

@@ -4,10 +4,10 @@
  * So it reads a view in $TMPDIR or /tmp, with links to the unchanging files (closed segments, snapshots) and
  * copies of the others. These are at most three segments of 8 MiB, mostly holes.
  *
- * The copies may have the authority's key, and some damaged segments make libraft crash (docs/CONSENSUS.md
- * §6). So a separate process, the janitor, removes the view when this process has finished or died. Both work
- * through the open directory and not by its name, because somebody else may take the name after the
- * removal. */
+ * The copies may have the authority's key, and some damaged segments make libraft crash
+ * (docs/design/consensus.md §6). So a separate process, the janitor, removes the view when this process has
+ * finished or died. Both work through the open directory and not by its name, because somebody else may take
+ * the name after the removal. */
 #pragma once
 
 #include "base/err.h"

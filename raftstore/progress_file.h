@@ -3,8 +3,8 @@
  *
  * If a server forgets what it acknowledged, or how it voted, Raft loses a committed entry or elects two
  * leaders in one term. This happens after restoring a disk from a backup, or if log files were cut off or
- * deleted. libraft does not notice it (docs/CONSENSUS.md §6). So this file records how far the log had come,
- * and at the next start the log must be at least as long.
+ * deleted. libraft does not notice it (docs/design/consensus.md §6). So this file records how far the log had
+ * come, and at the next start the log must be at least as long.
  *
  * The file counts only entries that are committed and on the disk, because these never disappear. It is
  * written about once a second and at closing, so it may be behind the log. It is one line of text with a

@@ -16,9 +16,9 @@
 #include "raftstore/raft/crash_message.h"
 #include "raftstore/store_state.h"
 
-/* A failover takes 1.4 to 2 election timeouts (docs/CONSENSUS.md §3). With 700 ms a new leader is there in
- * well under two seconds. The longest known stall of the loop, when a log segment is closed, is only 50
- * ms. */
+/* A failover takes 1.4 to 2 election timeouts (docs/design/consensus.md §3). With 700 ms a new leader is
+ * there in well under two seconds. The longest known stall of the loop, when a log segment is closed, is only
+ * 50 ms. */
 #define ELECTION_MS_DEFAULT     700u
 #define HEARTBEATS_PER_ELECTION 5u
 
@@ -202,7 +202,7 @@ static int open_raft(struct store *store, const struct store_config *config)
     if (r != 0)
         return r;
     /* libraft switches both on. Automatic recovery forgets acknowledged entries after a bit flip, and
-     * compression doubles the memory (docs/CONSENSUS.md §4, §6). */
+     * compression doubles the memory (docs/design/consensus.md §4, §6). */
     raft_uv_set_auto_recovery(&store->io, false);
     (void)raft_uv_set_snapshot_compression(&store->io, false);
     transport_install(store->net, &store->io);
@@ -408,14 +408,14 @@ static void close_raft(struct store *store)
     report_changes(store); /* The owner must learn that this host no longer leads. */
 }
 
-/* libraft 0.15 has several faults at closing (docs/CONSENSUS.md §7). Ending the process is always safe for
- * the data. */
+/* libraft 0.15 has several faults at closing (docs/design/consensus.md §7). Ending the process is always safe
+ * for the data. */
 static void on_close_watchdog(uv_timer_t *timer)
 {
     store_fatal(timer->data, "libraft did not close in time");
 }
 
-/* Transferring leadership takes milliseconds; a new election takes most of a second (docs/CONSENSUS.md
+/* Transferring leadership takes milliseconds; a new election takes most of a second (docs/design/consensus.md
  * §3). */
 void store_close(struct store *store, void (*done)(void *data), void *data)
 {

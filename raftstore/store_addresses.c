@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The addresses of the servers, and servers that have moved. Normally the leader removes a server that has
  * moved and adds it again. There is no leader if the only voter has moved, or a majority at once
- * (docs/CONSENSUS.md §5.2). The only voter changes its own address. For a majority, a person must say that
- * these are the servers and not copies of their disks. */
+ * (docs/design/consensus.md §5.2). The only voter changes its own address. For a majority, a person must say
+ * that these are the servers and not copies of their disks. */
 #include <config.h>
 
 #include <errno.h>

@@ -7,9 +7,9 @@
 #include "base/log.h"
 #include "raftstore/store_state.h"
 
-/* A snapshot is taken after THRESHOLD entries, or earlier if they are large (docs/CONSENSUS.md §4). The
- * trailing entries spare a host that has rebooted the whole snapshot. They are kept in memory. So if entries
- * are large, only those since the last snapshot are kept. */
+/* A snapshot is taken after THRESHOLD entries, or earlier if they are large (docs/design/consensus.md §4).
+ * The trailing entries spare a host that has rebooted the whole snapshot. They are kept in memory. So if
+ * entries are large, only those since the last snapshot are kept. */
 #define THRESHOLD          4096u
 #define TRAILING           8192u
 #define LOG_BYTES_DEFAULT  (UINT64_C(16) * 1024 * 1024)
@@ -88,7 +88,7 @@ static int fsm_snapshot_finalize(struct raft_fsm *fsm, struct raft_buffer *bufs[
     *n_bufs = 0;
     registry_snapshot_free(store->registry, store->snapshot);
     store->snapshot = NULL;
-    /* If a snapshot could not be written, 0.15 would retry at every entry (docs/CONSENSUS.md §4). */
+    /* If a snapshot could not be written, 0.15 would retry at every entry (docs/design/consensus.md §4). */
     raft_set_snapshot_threshold(&store->raft, behind < THRESHOLD ? THRESHOLD : behind + RETRY_AFTER_FAILED);
     return 0;
 }

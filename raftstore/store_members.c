@@ -88,7 +88,7 @@ static void on_changed(struct raft_change *request, int status)
 }
 
 /* Whether the removal must wait until the server has the entry that took its vote away. Without that entry
- * the server would campaign for ever (docs/CONSENSUS.md §5.4), until its session's leader calls
+ * the server would campaign for ever (docs/design/consensus.md §5.4), until its session's leader calls
  * store_retire() there. */
 static bool removal_must_wait(struct store *store, const struct raft_server *server)
 {
@@ -138,7 +138,7 @@ static void change_step(void *data)
     else if (server == NULL ? change->role == SERVER_REMOVED : (int)change->role == server->role)
         change_end(store, STORE_APPLIED, "");
     /* The change might reach only this server's log. After a crash it could not campaign, and would vote for
-     * nobody else, so there would be no leader (docs/CONSENSUS.md §5.4). */
+     * nobody else, so there would be no leader (docs/design/consensus.md §5.4). */
     else if (change->id == store->server_id)
         change_end(store, STORE_REFUSED, "a leader takes no vote from itself: another one must do it");
     else if (server == NULL && store->raft.configuration.n >= RAFT_SERVERS_MAX)

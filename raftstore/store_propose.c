@@ -129,7 +129,7 @@ static void on_applied(struct raft_apply *apply, int status, void *applied)
 
     assert(store->in_flight > 0);
     store->in_flight--;
-    /* No raft_*() function may be called here, because libraft may be stepping down (docs/CONSENSUS.md
+    /* No raft_*() function may be called here, because libraft may be stepping down (docs/design/consensus.md
      * §2). */
     release_one(store);
     if (status != 0) {

@@ -92,8 +92,8 @@ static bool promote(const struct voters_view *view, struct voters_plan *plan)
 
     if (ready == 0)
         return false;
-    /* The number of voters may become even only if the next step makes it odd again (docs/CONSENSUS.md §9,
-     * rules 1 and 3). */
+    /* The number of voters may become even only if the next step makes it odd again (docs/design/consensus.md
+     * §9, rules 1 and 3). */
     if (even ? view->voters >= view->goal
              : view->voters > view->goal || (!can_follow(view) && (view->voters == view->goal || ready < 2)))
         return false;
@@ -246,7 +246,7 @@ static bool may_be_removed(const struct voters_view *view, const struct candidat
 
 /* Removes a server that has moved. It is added again like any other host. If its address were changed in
  * place, one half of the servers could hear it at the old address, and the other half a copy of it at the new
- * one (docs/CONSENSUS.md §5.2). */
+ * one (docs/design/consensus.md §5.2). */
 static bool remove_moved(const struct voters_view *view, struct voters_plan *plan)
 {
     for (size_t i = 0; i < view->count; i++) {

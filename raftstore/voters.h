@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Chooses which hosts take part in consensus, and plans the next step towards that choice, with its reason.
- * Raft changes one server at a time (dissertation §4.1). The rules are in docs/CONSENSUS.md §9. Pure. */
+ * Raft changes one server at a time (dissertation §4.1). The rules are in docs/design/consensus.md §9. Pure.
+ */
 #pragma once
 
 #include <stdbool.h>

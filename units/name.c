@@ -108,7 +108,7 @@ static int check_type(const char *name, const char *suffix, struct err *err)
     return 0;
 }
 
-/* "fleet.*" are the names of the first fleet's units (docs/MOVING.md). */
+/* "fleet.*" are the names of the first fleet's units (docs/guide/migration.md). */
 bool unit_name_is_own(const char *name)
 {
     static const char *const own[] = {"fleetd.service", "fleetd.socket",       "fleet.service",

@@ -3,9 +3,9 @@
  * Values are split, specifiers are replaced for the unit's name, and deprecated spellings are turned into
  * the present ones. Plain data: constraints/ decides where a unit goes.
  *
- * With OnDisconnect=stop, at most one copy of the unit ever runs (docs/LEASES.md). The leader must know
- * how long the unit may take to stop, so that is read here, too: the unit's TimeoutStopSec= (TimeoutSec=),
- * or REQUIREMENTS_STOP_DEFAULT_MS.
+ * With OnDisconnect=stop, at most one copy of the unit ever runs (docs/design/leases.md). The leader must
+ * know how long the unit may take to stop, so that is read here, too: the unit's TimeoutStopSec=
+ * (TimeoutSec=), or REQUIREMENTS_STOP_DEFAULT_MS.
  *
  * The limits bound what is kept and compared, whatever the input. Values beyond them are left out, and
  * 'too_large' makes requirements_check() refuse the unit. They count the text before specifiers are

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* libnss_fleet.so.2 lets all programs that use glibc find the names of services, on hosts without
- * systemd-resolved (docs/NAMES.md). glibc calls it for each name, in each program, so:
+ * systemd-resolved (docs/guide/service-discovery.md). glibc calls it for each name, in each program, so:
  *
  * - A name that is not ours costs one small file, and the answer is UNAVAIL: glibc asks the next source.
  * - A name that is ours is never asked elsewhere: with "fleet [!UNAVAIL=return] dns" it does not reach the

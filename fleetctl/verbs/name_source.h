@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* How programs of this host find the names of services (docs/NAMES.md). Pure. */
+/* How programs of this host find the names of services (docs/guide/service-discovery.md). Pure. */
 #pragma once
 
 #include <stdbool.h>

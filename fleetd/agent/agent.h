@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The agent: runs this host's share of the schedule through systemd, and reports the units' states. Every
  * host has one. It knows no cluster: agent_want() gives it the desired units, and it keeps them in that
- * state. If it loses the leader or systemd, or fleetd stops, running units are left alone. docs/AGENT.md has
- * the rules. */
+ * state. If it loses the leader or systemd, or fleetd stops, running units are left alone.
+ * docs/design/agent.md has the rules. */
 #pragma once
 
 #include <stdbool.h>
@@ -18,7 +18,7 @@
 
 struct agent;
 
-/* What the cluster remembers of a timer (docs/JOBS.md), in milliseconds since 1970; 0: nothing. */
+/* What the cluster remembers of a timer (docs/design/jobs.md), in milliseconds since 1970; 0: nothing. */
 struct agent_timer {
     uint64_t planned_ms, triggered_ms;
 };

@@ -6,7 +6,7 @@
  *
  *      client === TCP, TLS ===  proxy (thread)  --- socket pair, plain --- HTTP server (the daemon's loop)
  *
- * Only clients with a valid certificate of this cluster pass. docs/SECURITY-DESIGN.md has the limits and
+ * Only clients with a valid certificate of this cluster pass. docs/design/security.md has the limits and
  * their reasons. */
 #pragma once
 

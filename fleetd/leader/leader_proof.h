@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Proofs that a host keeps the cluster's data: only such hosts may take part in consensus, and lead
- * (net/proof.h, docs/SECURITY-DESIGN.md). 'data' is a struct leader. */
+ * (net/proof.h, docs/design/security.md). 'data' is a struct leader. */
 #pragma once
 
 #include "fleetd/leader/leader.h"

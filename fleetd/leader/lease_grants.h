@@ -2,7 +2,7 @@
 /* The leader grants leases in its answers to heartbeats. A leader that was deposed and does not know it must
  * never extend a lease. So each answer waits for a barrier of the store that began after the heartbeat had
  * arrived: only a leader that still leads completes a barrier. Heartbeats of many hosts share one
- * (docs/LEASES.md). */
+ * (docs/design/leases.md). */
 #pragma once
 
 #include <stdbool.h>

@@ -13,7 +13,7 @@
 
 struct member {
     uint8_t cluster_id[CLUSTER_ID_SIZE];
-    /* Random; made with the data directory, and never used twice (docs/CONSENSUS.md §5). */
+    /* Random; made with the data directory, and never used twice (docs/design/consensus.md §5). */
     uint64_t server_id;
     char machine_id[MACHINE_ID_SIZE]; /* The host that the directory was made on. */
     bool removed; /* The host was removed from its cluster, and must stop the cluster's units. */

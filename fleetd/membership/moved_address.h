@@ -2,8 +2,8 @@
 /* Tells people that this host has another address than its log says. Usually that mends itself: the leader
  * removes one of several voters and adds it anew (raftstore/voters.h), and the only voter moves by itself
  * (fleetd/leader/relocation.h). But if more than half of the voters have moved at once, there is no leader.
- * Then only a person can say that these hosts are the voters, and no copies of their disks (docs/CONSENSUS.md
- * §5). */
+ * Then only a person can say that these hosts are the voters, and no copies of their disks
+ * (docs/design/consensus.md §5). */
 #pragma once
 
 #include "fleetd/membership/membership.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The repairs that a person runs while fleetd is stopped (docs/RECOVERY.md): --recover-quorum, if a majority
- * of the voters is lost for good, and --restore, from a backup. Both make the data of one host the beginning
- * of a new history, with this host as the only voter, and print what they find and do to stdout. */
+/* The repairs that a person runs while fleetd is stopped (docs/guide/recovery.md): --recover-quorum, if a
+ * majority of the voters is lost for good, and --restore, from a backup. Both make the data of one host the
+ * beginning of a new history, with this host as the only voter, and print what they find and do to stdout. */
 #pragma once
 
 #include <stdbool.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The states in which the leader sees a machine (docs/LIVENESS.md):
+/* The states in which the leader sees a machine (docs/design/liveness.md):
  *
  *      EXPECTED ------------.
  *         |                 | a full ttl without a heartbeat

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The scheduler decides which machine is alive and which unit runs where, by the rules in docs/LIVENESS.md.
- * It is a pure state machine: facts go in (sessions, reports, changes of the registry, the time), and effects
- * come out (effects.h). It opens nothing, sends nothing and reads no clock, so tests and the simulation run
- * it by the million.
+/* The scheduler decides which machine is alive and which unit runs where, by the rules in
+ * docs/design/liveness.md. It is a pure state machine: facts go in (sessions, reports, changes of the
+ * registry, the time), and effects come out (effects.h). It opens nothing, sends nothing and reads no clock,
+ * so tests and the simulation run it by the million.
  *
  * Every host has a scheduler, which works only while the host leads: scheduler_lead() starts it without any
  * knowledge of the machines (who is alive and what systemd reports is never stored), scheduler_step_down()
@@ -125,7 +125,7 @@ void scheduler_timer_jobs_done(struct scheduler *scheduler, uint64_t term, bool 
 void scheduler_addresses_done(struct scheduler *scheduler, uint64_t term, bool applied, uint64_t now_ms,
                               struct effects *out);
 
-/* ---- other schedulers (docs/SCHEDULERS.md) ---- */
+/* ---- other schedulers (docs/guide/external-schedulers.md) ---- */
 
 struct scheduler_wanted {
     const char *unit;

@@ -119,7 +119,7 @@ struct scheduler {
 };
 
 /* What this host's clock counts at most while another host's clock counts 'ms': the clocks of two hosts
- * differ by a tenth at most (docs/LEASES.md). */
+ * differ by a tenth at most (docs/design/leases.md). */
 static inline uint64_t scheduler_other_clock_ms(uint64_t ms)
 {
     return ms + (ms + 9) / 10;

@@ -69,8 +69,8 @@ static inline int raft_compat_set_address(struct raft *raft, raft_id id, const c
 }
 
 /* 0.15: the index of a membership change that libraft would undo if it were removed from the log; 0: none.
- * libraft undoes it wrongly (docs/CONSENSUS.md §1). If this is set to 0, the guard does it instead. A leader
- * accepts no membership change while there is one. */
+ * libraft undoes it wrongly (docs/design/consensus.md §1). If this is set to 0, the guard does it instead. A
+ * leader accepts no membership change while there is one. */
 static inline raft_index raft_compat_uncommitted_change(const struct raft *raft)
 {
 #if RAFT_COMPAT_IS_015

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Prints a message if the process dies of a signal. For most damaged files libraft 0.15 returns an error, but
- * some make it free memory twice (docs/CONSENSUS.md §6). This message tells the administrator why fleetd does
- * not start. */
+ * some make it free memory twice (docs/design/consensus.md §6). This message tells the administrator why
+ * fleetd does not start. */
 #pragma once
 
 /* From now on, SIGABRT, SIGBUS or SIGSEGV writes 'text' and a newline to stderr before the process dies. The

@@ -311,7 +311,7 @@ void guard_init(struct guard *guard, struct raft *raft, struct raft_io *inner,
         .io =
             {
                 /* Version 2 has async_work, which only raft_fsm.snapshot_async uses, and fleet does not use
-                 * that (docs/CONSENSUS.md §4). */
+                 * that (docs/design/consensus.md §4). */
                 .version = 1,
                 .data = raft,
                 .init = guard_io_init,

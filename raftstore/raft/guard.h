@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The guard: a thin layer between libraft and its disk and network. It closes the faults by which libraft
- * loses committed data (docs/CONSENSUS.md §1).
+ * loses committed data (docs/design/consensus.md §1).
  *
  *       raft  --- append, set_term, set_vote, send, ... --->  guard  --->  inner io (raft_uv, fixture, ours)
  *             <-- recv, tick, completions ------------------         <---
@@ -176,8 +176,8 @@ void guard_observe(struct guard *guard);
 bool guard_is_ready(const struct guard *guard);
 
 /* Keeps this server from campaigning until it hears a leader again. Its owner has learned that the server was
- * removed while it was away. Otherwise it would campaign for ever (docs/CONSENSUS.md §5). Raft allows a
- * server not to campaign, so a mistake can only delay an election that this server would have won. */
+ * removed while it was away. Otherwise it would campaign for ever (docs/design/consensus.md §5). Raft allows
+ * a server not to campaign, so a mistake can only delay an election that this server would have won. */
 void guard_retire(struct guard *guard);
 
 /* Whether log entries are being written. Then this server would refuse leadership. */

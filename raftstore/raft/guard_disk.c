@@ -86,7 +86,7 @@ static void on_appended(struct raft_io_append *inner, int status)
         return;
     }
     /* After a failed append on 0.15, a leader continues with a truncated log or crashes. A follower keeps
-     * entries in memory that never reached its disk, and skips them for ever (docs/CONSENSUS.md §1;
+     * entries in memory that never reached its disk, and skips them for ever (docs/design/consensus.md §1;
      * canonical/raft #450, #466: 0cac59c, 23ed201, 857e17e, a5cef60). */
     if (status != 0)
         guard_fail(guard, GUARD_RULE_APPEND_FAILED, "cannot write to the log", status);

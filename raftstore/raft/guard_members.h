@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The membership changes in the log: the last committed one and all later ones. A server uses the latest one
  * of its log, committed or not (dissertation §4.1). When the log is truncated, libraft does not always return
- * to the right one (docs/CONSENSUS.md §1), so the guard keeps this list. */
+ * to the right one (docs/design/consensus.md §1), so the guard keeps this list. */
 #pragma once
 
 #include <stddef.h>

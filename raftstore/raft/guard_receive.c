@@ -53,7 +53,7 @@ static bool must_refuse(struct guard *guard, const struct raft_message *message)
      * start (canonical/raft cd3bd28). */
     if (guard_message_is_misaligned(message))
         return refuse(guard, message, GUARD_RULE_ENTRY_LENGTH, "an entry whose length is no multiple of 8");
-    /* One such message would use up the terms of the whole cluster (docs/CONSENSUS.md §1). */
+    /* One such message would use up the terms of the whole cluster (docs/design/consensus.md §1). */
     if (term > raft_compat_term(guard->raft) && term - raft_compat_term(guard->raft) > TERM_JUMP_MAX)
         return refuse(guard, message, GUARD_RULE_TERM_JUMP, "its term is absurdly far ahead of ours");
     if (is_second_leader(guard, message))
@@ -103,7 +103,7 @@ static bool must_drop(struct guard *guard, const struct raft_message *message)
             return guard_fire(guard, GUARD_RULE_TIMEOUT_NOW_HELD);
         return false;
     case RAFT_IO_INSTALL_SNAPSHOT:
-        /* 0.22.1 dereferences NULL in takeSnapshotCb() (docs/CONSENSUS.md §1). */
+        /* 0.22.1 dereferences NULL in takeSnapshotCb() (docs/design/consensus.md §1). */
         if (raft_compat_is_taking_snapshot(guard->raft))
             return guard_fire(guard, GUARD_RULE_SNAPSHOT_COLLISION);
         return false;

@@ -143,7 +143,7 @@ void guard_observe(struct guard *guard)
     }
     if (guard->dead || guard->closing)
         return;
-    /* After an internal error libraft does nothing any more while the process lives (docs/CONSENSUS.md
+    /* After an internal error libraft does nothing any more while the process lives (docs/design/consensus.md
      * §2). */
     if (role == RAFT_UNAVAILABLE && old != RAFT_UNAVAILABLE)
         guard_fail(guard, GUARD_RULE_UNAVAILABLE, "raft gave up", 0);

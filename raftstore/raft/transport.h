@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sends and receives libraft's messages over fleet's cluster port. libraft's own transport lacks TCP_NODELAY,
- * knows no host names and trusts everybody (docs/CONSENSUS.md §5.4). This one replaces raft_io.send, and
- * passes received messages, decoded and checked, to the recv callback of raft_io.start.
+ * knows no host names and trusts everybody (docs/design/consensus.md §5.4). This one replaces raft_io.send,
+ * and passes received messages, decoded and checked, to the recv callback of raft_io.start.
  *
  * There is one connection per direction and pair of servers. It is opened for the first message, and again
  * after growing pauses. Requests use the connection that this server has dialled. Results return on the
@@ -57,7 +57,8 @@ void transport_install(struct transport *net, struct raft_io *io);
  * to be this server, in the same boot (net/identify.h). Otherwise the caller may run from a copied disk, and
  * two hosts with one server id could vote twice in a term. The exception is the only voter, which may call
  * from a new address if no host answers at the old one. A server outside the configuration is heard if the
- * port's owner accepts it, because the own configuration may be behind (docs/CONSENSUS.md §5.1 to §5.3). */
+ * port's owner accepts it, because the own configuration may be behind (docs/design/consensus.md §5.1 to
+ * §5.3). */
 const struct conn_callbacks *transport_accept(struct transport *net, uint64_t server_id,
                                               const uint8_t *boot_id, void **ret_data);
 

@@ -437,8 +437,8 @@ static void add_piece(struct registry_snapshot *snapshot, const void *base, size
     snapshot->pieces[snapshot->count++] = (struct registry_piece){.base = base, .size = size};
 }
 
-/* A backup must not give power over this cluster (docs/RECOVERY.md). So 'for_backup' leaves out every key and
- * secret. */
+/* A backup must not give power over this cluster (docs/guide/recovery.md). So 'for_backup' leaves out every
+ * key and secret. */
 static struct registry_snapshot *snapshot_take(struct registry *registry, bool for_backup)
 {
     struct registry_snapshot *snapshot = NEW0(struct registry_snapshot);

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Clusters that grow from one voter to three, or shrink to one, and lose a fleetd in the very moment of the change: from
 one voter to two, and back, both are needed, and what only one of them has on its disk must not leave them without a leader
-(docs/CONSENSUS.md, section 1).
+(docs/design/consensus.md, section 1).
 
 Who is to lose the moment has a slow disk: what it was told is on its way there, for as long as the test needs to see that
 the other one has it. FLEET_LAB_SEED=N draws the same kills again."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Who has the certificate of one host only takes the address of another one (docs/SECURITY-DESIGN.md): a host that is in the wrong
+"""Who has the certificate of one host only takes the address of another one (docs/design/security.md): a host that is in the wrong
 hands, or an old disk of a host that has joined anew since."""
 
 from __future__ import annotations

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What those need who come from the first fleet: its names, plain HTTP for its clients, and the way that docs/MOVING.md shows."""
+"""What those need who come from the first fleet: its names, plain HTTP for its clients, and the way that docs/guide/migration.md shows."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def test_units_move_as_the_page_says(cluster: Cluster) -> None:
         write_service(one, name)
     write_service(one, "everywhere.service", {"Global": "true"})
     one.run(["sh", "-c", "cd /root/units && fleetctl submit a c@ && fleetctl load b && fleetctl start c@1 everywhere"])
-    saves, gives = re.findall(r"```sh\n(.*?)```", (TOP / "docs" / "MOVING.md").read_text(), re.DOTALL)
+    saves, gives = re.findall(r"```sh\n(.*?)```", (TOP / "docs" / "docs/guide/migration.md").read_text(), re.DOTALL)
 
     def listed() -> list[str]:
         return sorted(cluster.ctl(one, "list-unit-files", "--no-legend", "--full", "--fields=unit,hash,dstate").stdout.splitlines())
@@ -77,7 +77,7 @@ def test_units_move_as_the_page_says(cluster: Cluster) -> None:
 
 @lab_test(hosts=1, deadline_s=60)
 def test_a_unit_that_requires_the_old_socket(cluster: Cluster) -> None:
-    """systemd opens it only while fleetd is stopped: docs/MOVING.md says how."""
+    """systemd opens it only while fleetd is stopped: docs/guide/migration.md says how."""
     [one] = cluster.hosts
     one.run(["sh", "-c", "getent group fleet >/dev/null || groupadd fleet"])
     one.install(TOP / "data" / "fleetd.socket", "/etc/systemd/system/fleetd.socket", 0o644)
@@ -86,7 +86,7 @@ def test_a_unit_that_requires_the_old_socket(cluster: Cluster) -> None:
     one.write("/root/units/ui.service", "[Unit]\nRequires=fleet.socket\nAfter=fleet.socket\n[Service]\nExecStart=/bin/sleep infinity\n")
     refused = cluster.ctl(one, "start", "/root/units/ui.service", check=False)
     assert "a unit that it requires did not start" in refused.stderr, refused
-    [row] = [line for line in (TOP / "docs" / "MOVING.md").read_text().splitlines() if "Requires=fleet.socket" in line]
+    [row] = [line for line in (TOP / "docs" / "docs/guide/migration.md").read_text().splitlines() if "Requires=fleet.socket" in line]
     one.run(["sh", "-e", "-c", re.findall("`(systemctl .*?)`", row)[0]])
     cluster.ctl(one, "start", "ui.service")
     cluster.wait_active("ui.service")

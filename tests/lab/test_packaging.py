@@ -18,7 +18,7 @@ NEEDS = Needs(hosts=1)
 DATA = TOP / "data"
 POLKITD = "/usr/lib/polkit-1/polkitd"
 
-# Ten times what systemd-analyze says. Who adds to it says why, in docs/SANDBOX.md.
+# Ten times what systemd-analyze says. Who adds to it says why, in docs/guide/sandbox.md.
 EXPOSURE_MAX = {"fleetd.service": 22, "fleet-dns.service": 14, "fleet-forward.service": 16, "fleet-lease.service": 26, "fleet-resolver.service": 16,
                 "fleet-stand-in.service": 18}
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A proxy on every host finds the instances of a service by name: the example of docs/NAMES.md runs as users run it."""
+"""A proxy on every host finds the instances of a service by name: the example of docs/guide/service-discovery.md runs as users run it."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Disasters: a backup under load and what comes of it, and majorities that are gone for good (docs/RECOVERY.md).
+"""Disasters: a backup under load and what comes of it, and majorities that are gone for good (docs/guide/recovery.md).
 
 What runs, runs on all the while; and two clusters never make one unit run twice, unless a person has said so.
 """

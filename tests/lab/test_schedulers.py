@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Other schedulers place units beside fleet's own: the example of docs/SCHEDULERS.md runs as users run it."""
+"""Other schedulers place units beside fleet's own: the example of docs/guide/external-schedulers.md runs as users run it."""
 
 from __future__ import annotations
 

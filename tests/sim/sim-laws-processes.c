@@ -75,7 +75,7 @@ static bool is_handed_over(const struct sim_unit *twin, const struct sim_host *t
 }
 
 /* Whether the host stood still as a whole when its lease ended. It stops nothing then, and goes on later
- * (docs/LEASES.md). */
+ * (docs/design/leases.md). */
 static bool stood_still(const struct sim_host *host)
 {
     return host->suspended_until_ms > 0 && host->suspended_until_ms >= sim_lease_end_ms(host);
@@ -94,12 +94,13 @@ static bool may_be_two(const struct sim_host *host, const struct sim_unit *unit,
 {
     if (sim_original_index(host) == sim_original_index(other) ||
         laws.hosts[sim_original_index(host)].doubled || laws.hosts[sim_original_index(other)].doubled)
-        return true; /* A copy was taken for the original after a reboot. docs/LEASES.md does not cover that.
+        return true; /* A copy was taken for the original after a reboot. docs/design/leases.md does not cover
+                      * that.
                       */
     if (unit->leased && twin->leased)
         return stood_still(host) || stood_still(other);
     /* The other process began with "keep". A process that runs already may get the new option in a restart
-     * (docs/LEASES.md). */
+     * (docs/design/leases.md). */
     if (unit->leased && unit->job != SIM_JOB_RESTART && !is_confirmed(other))
         return is_handed_over(twin, host, other);
     /* A copy on a host that was lost may get the new content when the host is back: it is restarted. */
@@ -153,7 +154,7 @@ void sim_law_failed(const struct sim_host *host, const struct sim_unit *unit)
     sim_assigned(host, unit->name)->failed_ms = sim.now_ms;
 }
 
-/* A job that cannot be started on a host has failed there, and is tried elsewhere (docs/JOBS.md). */
+/* A job that cannot be started on a host has failed there, and is tried elsewhere (docs/design/jobs.md). */
 void sim_law_unwritten(const struct sim_host *host, const char *unit)
 {
     if (sim_is_job(unit))
@@ -258,7 +259,7 @@ void sim_law_stopping(struct sim_host *host, struct sim_unit *unit, bool restart
     if (laws.hosts[sim_original_index(host)].removed_version > unit->since_generation)
         return; /* A removed host stops everything. */
     /* A host that cannot ask systemd does not report the unit as running, and must let go of it
-     * (docs/LEASES.md). */
+     * (docs/design/leases.md). */
     if (unit->leased && host->bus_away_ms > BUS_PATIENCE_MS && sim.now_ms - host->bus_back_ms < TTL_MS_MAX)
         return;
     if (!unit->running || unit->state == SIM_DEACTIVATING || repeats || !is_of_its_generation(history, unit))

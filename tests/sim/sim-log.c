@@ -54,7 +54,7 @@ void sim_consensus_forget(struct sim_host *host)
     *host->disk = (struct disk){0};
 }
 
-/* A copied log is no part of a majority (docs/CONSENSUS.md: never use one). */
+/* A copied log is no part of a majority (docs/design/consensus.md: never use one). */
 void sim_consensus_copy(struct sim_host *host, const struct sim_host *original)
 {
     struct disk *from = original->disk, *to = host->disk;

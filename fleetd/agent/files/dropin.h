@@ -2,10 +2,12 @@
 /* The drop-in of a unit with OnDisconnect=stop or RunOnce=yes. It is DIRECTORY/UNIT.d/50-fleet.conf, a
  * runtime drop-in, and the agent's only file there.
  *
- * With OnDisconnect=stop (docs/LEASES.md) it binds the unit to the host's lease, limits the time that a stop
- * may take, makes sure that a stop leaves no process, and puts the fencing token into the unit's environment.
+ * With OnDisconnect=stop (docs/design/leases.md) it binds the unit to the host's lease, limits the time that
+ * a stop may take, makes sure that a stop leaves no process, and puts the fencing token into the unit's
+ * environment.
  *
- * With RunOnce=yes (docs/JOBS.md) it adds a last ExecStartPost=, which notes the success (job_done.c). */
+ * With RunOnce=yes (docs/design/jobs.md) it adds a last ExecStartPost=, which notes the success (job_done.c).
+ */
 #pragma once
 
 #include <stdbool.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Templates that units on this host need, so that systemd can make instances of them: for
  * OnFailure=alert@%n.service, for example, or for a socket with Accept=yes. The leader sends the templates
- * with the units. docs/AGENT.md has the rules for installing and removing them. */
+ * with the units. docs/design/agent.md has the rules for installing and removing them. */
 #pragma once
 
 #include <stdbool.h>

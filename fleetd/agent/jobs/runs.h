@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The runs that have ended on this host (docs/JOBS.md, "Why a success is final"). Each one is reported until
- * the leader has noted it, also after its unit has left the host, fleetd was restarted or the host was
+/* The runs that have ended on this host (docs/design/jobs.md, "Why a success is final"). Each one is reported
+ * until the leader has noted it, also after its unit has left the host, fleetd was restarted or the host was
  * booted.
  *
  * The note of a success stays longer: as long as the share has this launch of the job, so that no share can

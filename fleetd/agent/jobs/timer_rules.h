@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* From where a timer goes on when it starts on this host (docs/JOBS.md, "Timers"). Pure. All times are of
- * wall clocks, in milliseconds since 1970; 0: there is none. */
+/* From where a timer goes on when it starts on this host (docs/design/jobs.md, "Timers"). Pure. All times are
+ * of wall clocks, in milliseconds since 1970; 0: there is none. */
 #pragma once
 
 #include <stdbool.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Timers that go on where they were, also on another host (docs/JOBS.md, "Timers"). Before a timer starts,
- * its last run is written to systemd's stamp file, or the start waits until this host's clock is there. After
- * each run the agent reports it. timer_rules.h decides.
+/* Timers that go on where they were, also on another host (docs/design/jobs.md, "Timers"). Before a timer
+ * starts, its last run is written to systemd's stamp file, or the start waits until this host's clock is
+ * there. After each run the agent reports it. timer_rules.h decides.
  *
  * A stamp file's content is the token of the placement since which systemd keeps it. So after a reboot, a run
  * that could not be reported is not repeated; and after a move to another host and back, the old stamp does

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fleet-lease, the keeper of this host's lease: lets the units with OnDisconnect=stop run until the lease
- * ends, and no longer (docs/LEASES.md). It is the main process of fleet-lease.service, to which those units
- * are bound.
+ * ends, and no longer (docs/design/leases.md). It is the main process of fleet-lease.service, to which those
+ * units are bound.
  *
  *      start: does a lease hold? --no--> fail; the start of the bound unit fails with it
  *                  | yes

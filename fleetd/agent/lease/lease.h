@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* This host's side of leases (docs/LEASES.md). It records when each heartbeat was sent, extends the lease
- * when the leader grants one for a heartbeat, and decides which units with OnDisconnect=stop may be
+/* This host's side of leases (docs/design/leases.md). It records when each heartbeat was sent, extends the
+ * lease when the leader grants one for a heartbeat, and decides which units with OnDisconnect=stop may be
  * started. Units that the end of a lease has stopped are started again under the next one. Stopping them
  * is not done here, but by the keeper (keeper.c) and systemd. */
 #pragma once

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The runs of jobs in answers (docs/JOBS.md). */
+/* The runs of jobs in answers (docs/design/jobs.md). */
 #pragma once
 
 #include <stdbool.h>

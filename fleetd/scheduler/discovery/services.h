@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The names of services (docs/NAMES.md): which active instances each one has, and which machines get to know
- * it.
+/* The names of services (docs/guide/service-discovery.md): which active instances each one has, and which
+ * machines get to know it.
  *
  * An instance is listed while systemd reports it as active. While it is about to leave its machine, it is
  * listed apart from the others, and takes their place only if there is no other. What marks a unit also marks

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Which units are jobs (RunOnce=yes, docs/JOBS.md), and whether they run. moves.h says when they leave
+/* Which units are jobs (RunOnce=yes, docs/design/jobs.md), and whether they run. moves.h says when they leave
  * their machines, tries.h when they are started again, and runs.h how their results get into the
  * registry. */
 #pragma once

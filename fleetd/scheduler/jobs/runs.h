@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The ended runs that machines report (docs/JOBS.md), on their way into the registry:
+/* The ended runs that machines report (docs/design/jobs.md), on their way into the registry:
  *
  *      reported --EFFECT_RUNS--> in the registry --EFFECT_RUNS_NOTED--> the machine may forget it
  *

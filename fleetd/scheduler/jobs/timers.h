@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The runs of timers that machines report, on their way into the registry (docs/JOBS.md, "Timers"). They go
- * there in the same commands as the runs of jobs (runs.h). */
+/* The runs of timers that machines report, on their way into the registry (docs/design/jobs.md, "Timers").
+ * They go there in the same commands as the runs of jobs (runs.h). */
 #pragma once
 
 #include "fleetd/scheduler/state.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The leader's side of leases (docs/LEASES.md): when the leases that machines hold have ended, and the
+/* The leader's side of leases (docs/design/leases.md): when the leases that machines hold have ended, and the
  * longest lease length, which the registry must know before it is granted. scheduler_lease_grant() is in
  * scheduler.h. */
 #pragma once

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The failure limit (docs/LIVENESS.md): a unit that keeps failing on a machine avoids that machine, and is
- * tried on another one.
+/* The failure limit (docs/design/liveness.md): a unit that keeps failing on a machine avoids that machine,
+ * and is tried on another one.
  *
  *      counted --limit--> avoided --time is over--> remembered --as long again--> forgotten
  *                            ^                          |

@@ -309,7 +309,7 @@ static int read_entries(struct reading *reading, bool there)
 /* ---- places ---- */
 
 /* Notes a place for the case that no entry matches: the last entry but one, of any unit. The last one may
- * still be added (docs/AGENT.md, "Following a journal"). */
+ * still be added (docs/design/agent.md, "Following a journal"). */
 static int note_place(struct reading *reading)
 {
     int r;

@@ -50,7 +50,7 @@ def copies(hosts: Iterable[Host], unit: str) -> list[Copy]:
 
 
 class Standstill(NamedTuple):
-    """Of a host as a whole. What ran there may breathe once more when it goes on (docs/LEASES.md, The promise)."""
+    """Of a host as a whole. What ran there may breathe once more when it goes on (docs/design/leases.md, The promise)."""
 
     host: str
     begin: float

@@ -319,7 +319,7 @@ static void set_file_limit(rlim_t bytes)
     assert_int_equal(setrlimit(RLIMIT_FSIZE, &limit), 0);
 }
 
-/* The next segment cannot be created. Without the guard, a leader crashes (docs/CONSENSUS.md §6). */
+/* The next segment cannot be created. Without the guard, a leader crashes (docs/design/consensus.md §6). */
 static void guarded_full_disk(void **state)
 {
     struct replica replica;

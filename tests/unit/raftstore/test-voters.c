@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Checks every rule of docs/CONSENSUS.md §9 in every case of a few hosts. */
+/* Checks every rule of docs/design/consensus.md §9 in every case of a few hosts. */
 #include <config.h>
 
 #include <errno.h>

@@ -178,8 +178,8 @@ static void test_snapshots(void **state)
 
 /* ---- documentation ---- */
 
-/* Reads the cells of a row of the table in docs/UPGRADE.md, "| 1 | 2.1.0 | texts |". Returns false if this is
- * no row. */
+/* Reads the cells of a row of the table in docs/guide/upgrade.md, "| 1 | 2.1.0 | texts |". Returns false if
+ * this is no row. */
 static bool read_row(char *line, char *cells[static 3])
 {
     if (line[0] != '|' || line[1] != ' ' || line[2] < '0' || line[2] > '9')
@@ -196,10 +196,10 @@ static bool read_row(char *line, char *cells[static 3])
     return true;
 }
 
-/* The table in docs/UPGRADE.md and the one for fleetctl's messages must agree. */
+/* The table in docs/guide/upgrade.md and the one for fleetctl's messages must agree. */
 static void test_the_table_in_the_documentation(void **state)
 {
-    _cleanup_(fclosep) FILE *file = fopen(SOURCE_DIR "/docs/UPGRADE.md", "re");
+    _cleanup_(fclosep) FILE *file = fopen(SOURCE_DIR "/docs/guide/upgrade.md", "re");
     unsigned level = 0;
     char line[1000];
 

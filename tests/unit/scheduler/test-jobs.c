@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Jobs: which run is the last one, and where the next one begins (docs/JOBS.md). */
+/* Jobs: which run is the last one, and where the next one begins (docs/design/jobs.md). */
 #include <config.h>
 
 #include <setjmp.h>

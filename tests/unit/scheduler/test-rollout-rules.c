@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The rules of docs/ROLLOUTS.md, with a real registry and a real scheduler. */
+/* The rules of docs/design/rollouts.md, with a real registry and a real scheduler. */
 #include <config.h>
 
 #include <setjmp.h>
