@@ -1,0 +1,12 @@
+UNIT_TESTS += \
+	tests/unit/agent/test-edited-files \
+	tests/unit/agent/test-files \
+	tests/unit/agent/test-lease \
+	tests/unit/agent/test-plan \
+	tests/unit/agent/test-runs \
+	tests/unit/agent/test-state-file \
+	tests/unit/agent/test-timer-rules \
+	tests/unit/agent/test-unit
+
+tests_unit_agent_test_runs_SOURCES = tests/unit/agent/test-runs.c $(STEPS)
+tests_unit_agent_test_runs_LDADD = tests/unit/libsteps.a $(LDADD)

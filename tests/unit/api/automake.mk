@@ -1,0 +1,20 @@
+UNIT_TESTS += $(API_TESTS)
+API_TESTS = \
+	tests/unit/api/test-access \
+	tests/unit/api/test-api \
+	tests/unit/api/test-apply \
+	tests/unit/api/test-cluster \
+	tests/unit/api/test-hosts \
+	tests/unit/api/test-labels \
+	tests/unit/api/test-membership \
+	tests/unit/api/test-metrics \
+	tests/unit/api/test-rebalance \
+	tests/unit/api/test-runs \
+	tests/unit/api/test-services \
+	tests/unit/api/test-truth \
+	tests/unit/api/test-usage \
+	tests/unit/api/test-wait \
+	tests/unit/api/test-wire
+# Their scheduler is a fake.
+$(API_TESTS): private WORLDS = $(API_WORLD)
+$(API_TESTS): $(API_WORLD)

@@ -1,0 +1,3 @@
+UNIT_TESTS += \
+	tests/unit/base/test-base \
+	tests/unit/base/test-pattern

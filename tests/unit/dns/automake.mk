@@ -1,0 +1,3 @@
+UNIT_TESTS += \
+	tests/unit/dns/test-dns \
+	tests/unit/dns/test-dns-cost

@@ -1,0 +1,9 @@
+UNIT_TESTS += $(FLEETCTL_TESTS)
+FLEETCTL_TESTS = \
+	tests/unit/fleetctl/test-apply-files \
+	tests/unit/fleetctl/test-args \
+	tests/unit/fleetctl/test-output \
+	tests/unit/fleetctl/test-ssh
+# They link the client, and nothing of fleetd.
+$(FLEETCTL_TESTS): private LDADD = $(FLEETCTL_LIBS) $(CMOCKA_LIBS)
+$(FLEETCTL_TESTS): fleetctl/libfleetctl.a

@@ -1,0 +1,6 @@
+UNIT_TESTS += \
+	tests/unit/http/test-http \
+	tests/unit/http/test-listeners \
+	tests/unit/http/test-peer \
+	tests/unit/http/test-tls-proxy \
+	tests/unit/http/test-url

@@ -1,0 +1,3 @@
+UNIT_TESTS += \
+	tests/unit/pki/test-pki \
+	tests/unit/pki/test-pki-verify

@@ -1,0 +1,32 @@
+UNIT_TESTS += \
+	tests/unit/scheduler/test-capacity \
+	tests/unit/scheduler/test-chance \
+	tests/unit/scheduler/test-change \
+	tests/unit/scheduler/test-costs \
+	tests/unit/scheduler/test-decisions \
+	tests/unit/scheduler/test-drain \
+	tests/unit/scheduler/test-expiry \
+	tests/unit/scheduler/test-external \
+	tests/unit/scheduler/test-failing \
+	tests/unit/scheduler/test-hung \
+	tests/unit/scheduler/test-jobs \
+	tests/unit/scheduler/test-leases \
+	tests/unit/scheduler/test-moving \
+	tests/unit/scheduler/test-queue \
+	tests/unit/scheduler/test-rebalance \
+	tests/unit/scheduler/test-rollout-rules \
+	tests/unit/scheduler/test-rollout-step \
+	tests/unit/scheduler/test-rollouts \
+	tests/unit/scheduler/test-services \
+	tests/unit/scheduler/test-sessions \
+	tests/unit/scheduler/test-shutdown \
+	tests/unit/scheduler/test-silence \
+	tests/unit/scheduler/test-status \
+	tests/unit/scheduler/test-templates \
+	tests/unit/scheduler/test-timers \
+	tests/unit/scheduler/test-unheard
+
+tests_unit_scheduler_test_costs_SOURCES = tests/unit/scheduler/test-costs.c $(STEPS)
+tests_unit_scheduler_test_costs_LDADD = $(WORLDS) tests/unit/libsteps.a $(LDADD)
+tests_unit_scheduler_test_queue_SOURCES = tests/unit/scheduler/test-queue.c $(STEPS)
+tests_unit_scheduler_test_queue_LDADD = $(WORLDS) tests/unit/libsteps.a $(LDADD)

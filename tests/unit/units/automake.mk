@@ -1,0 +1,12 @@
+UNIT_TESTS += \
+	tests/unit/units/test-exec-line \
+	tests/unit/units/test-instances \
+	tests/unit/units/test-job-warnings \
+	tests/unit/units/test-placement \
+	tests/unit/units/test-reading \
+	tests/unit/units/test-requirements \
+	tests/unit/units/test-selector \
+	tests/unit/units/test-service \
+	tests/unit/units/test-unit-file \
+	tests/unit/units/test-unit-name \
+	tests/unit/units/test-warnings

@@ -1,0 +1,7 @@
+UNIT_TESTS += \
+	tests/unit/worker/test-journal-entry \
+	tests/unit/worker/test-journal-streams \
+	tests/unit/worker/test-measure \
+	tests/unit/worker/test-shutdown-delay \
+	tests/unit/worker/test-unit-journal \
+	tests/unit/worker/test-uplink
