@@ -550,13 +550,13 @@ static const char *run_cluster(uint64_t seed)
         fault = "two configurations after recovery";
     if (fault == NULL && !has_all_acknowledged())
         fault = "an acknowledged command is lost";
-    cluster_done(&c);
+    raft_cluster_done(&c);
     return fault;
 }
 
 static const char *run(uint64_t seed, bool guarded)
 {
-    cluster_init(&c, SERVERS, guarded);
+    raft_cluster_init(&c, SERVERS, guarded);
     return run_cluster(seed);
 }
 

@@ -70,21 +70,21 @@ static void guarded_only_voter_crashes(void **state)
 {
     only_voter_crashes(true);
     assert_string_equal(cluster_applied(&c, 1), "Y");
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_only_voter_crashes(void **state)
 {
     only_voter_crashes(false);
     assert_string_equal(cluster_applied(&c, 1), "X"); /* There are two histories. */
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* S1 leads and makes itself a standby, so S2 is the only voter. S2 hears no more of S1, which continues to
  * lead until it has an answer. */
 static void leader_leaves_alone(bool guarded)
 {
-    cluster_init(&c, 2, guarded);
+    raft_cluster_init(&c, 2, guarded);
     c.anybody = true;
     assert_true(cluster_elect(&c, 0));
     cluster_run(&c, 300);
@@ -106,7 +106,7 @@ static void guarded_leader_leaves(void **state)
     leader_leaves(true);
     assert_true(cluster_term(&c, 1) > cluster_term(&c, 0));
     assert_int_equal(raft_fixture_voted_for(&c.fixture, 1), 2);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* There are two leaders in one term, and the fixture aborts. */
@@ -130,7 +130,7 @@ static void test_only_voter_told(void **state)
     assert_int_equal(cluster_fired(&c, 1, GUARD_RULE_TIMEOUT_NOW_HELD), 1);
     assert_true(cluster_run_until_state(&c, 1, RAFT_LEADER));
     assert_true(cluster_term(&c, 1) > cluster_term(&c, 0));
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* The term is on the disk before the server leads, and no other server gets its vote in that term. */
@@ -145,7 +145,7 @@ static void test_own_term(void **state)
     assert_true(cluster_leads(&c, 0));
     assert_int_equal(cluster_term(&c, 0), term + 1);
     assert_int_equal(raft_fixture_voted_for(&c.fixture, 0), 1);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* ---- a change that is removed from the log ---- */
@@ -172,7 +172,7 @@ static void elect_other(void)
 /* S1 was restarted in between, and libraft believes that the change in its log is committed. */
 static void change_lost_restart(bool guarded)
 {
-    cluster_init(&c, 3, guarded);
+    raft_cluster_init(&c, 3, guarded);
     assert_true(cluster_elect(&c, 0));
     cluster_run(&c, 300);
     change_lost();
@@ -187,20 +187,20 @@ static void guarded_change_lost_restart(void **state)
     change_lost_restart(true);
     assert_int_equal(cluster_role(&c, 0, 2), RAFT_VOTER);
     assert_true(cluster_has_held(&c, 0, GUARD_RULE_MEMBERS_RESTORED));
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_change_lost_restart(void **state)
 {
     change_lost_restart(false);
     assert_int_equal(cluster_role(&c, 0, 2), RAFT_STANDBY); /* No other server knows this change. */
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* The entry of the earlier configuration is in a snapshot. */
 static void change_lost_snapshot(bool guarded)
 {
-    cluster_init(&c, 3, guarded);
+    raft_cluster_init(&c, 3, guarded);
     raft_set_snapshot_threshold(cluster_raft(&c, 0), 3);
     raft_set_snapshot_trailing(cluster_raft(&c, 0), 1);
     assert_true(cluster_elect(&c, 0));
@@ -218,7 +218,7 @@ static void guarded_change_lost_snapshot(void **state)
     change_lost_snapshot(true);
     assert_string_equal(cluster_applied(&c, 0), "ABCDEFY");
     assert_int_equal(cluster_role(&c, 0, 2), RAFT_VOTER);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_change_lost_snapshot(void **state)
@@ -231,7 +231,7 @@ static void bare_change_lost_snapshot(void **state)
 /* S1 makes S3 a standby, then applies X, and takes a snapshot up to X. */
 static void change_in_snapshot(bool guarded)
 {
-    cluster_init(&c, 3, guarded);
+    raft_cluster_init(&c, 3, guarded);
     assert_true(cluster_elect(&c, 0));
     cluster_run(&c, 300);
     raft_set_snapshot_threshold(cluster_raft(&c, 0), 1);
@@ -253,7 +253,7 @@ static void guarded_change_in_snapshot(void **state)
     cluster_run(&c, 1000);
     assert_true(c.servers[0].snapshots > 0); /* The snapshot is taken when the change is committed. */
     assert_int_equal(c.servers[0].snapshot_roles[2], RAFT_STANDBY);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_change_in_snapshot(void **state)
@@ -261,7 +261,7 @@ static void bare_change_in_snapshot(void **state)
     change_in_snapshot(false);
     assert_true(c.servers[0].snapshots > 0);
     assert_int_equal(c.servers[0].snapshot_roles[2], RAFT_STANDBY);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* S2 has an uncommitted change, and the leader's snapshot replaces it. Then S2 leads and must be able to
@@ -270,7 +270,7 @@ static void change_and_install(bool guarded)
 {
     struct raft_message message;
 
-    cluster_init(&c, 3, guarded);
+    raft_cluster_init(&c, 3, guarded);
     assert_true(cluster_elect(&c, 0));
     cluster_run(&c, 300);
     cluster_cut(&c, 0, 2);
@@ -290,14 +290,14 @@ static void guarded_change_and_install(void **state)
 {
     change_and_install(true);
     assert_int_equal(cluster_assign(&c, 1, 0, RAFT_STANDBY), 0);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_change_and_install(void **state)
 {
     change_and_install(false);
     assert_int_equal(cluster_assign(&c, 1, 0, RAFT_STANDBY), RAFT_CANTCHANGE); /* This lasts for ever. */
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* ---- a change behind other entries of one message ---- */
@@ -334,7 +334,7 @@ static void guarded_change_behind_command(void **state)
     change_behind_command(true);
     assert_int_equal(c.servers[2].snapshot_roles[3], RAFT_SPARE);
     assert_int_equal(cluster_assign(&c, 2, 3, RAFT_STANDBY), 0);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_change_behind_command(void **state)
@@ -345,7 +345,7 @@ static void bare_change_behind_command(void **state)
         assert_int_equal(c.servers[2].snapshot_roles[3], RAFT_STANDBY);
         assert_int_equal(cluster_assign(&c, 2, 3, RAFT_STANDBY), RAFT_CANTCHANGE); /* This lasts for ever. */
     }
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* ---- pre-vote ---- */
@@ -353,7 +353,7 @@ static void bare_change_behind_command(void **state)
 /* S2 is several terms ahead, and S1 has the longer log. So S1 must lead. */
 static void pre_vote_behind(bool guarded)
 {
-    cluster_init(&c, 2, guarded);
+    raft_cluster_init(&c, 2, guarded);
     c.anybody = true;
     assert_true(cluster_elect(&c, 0));
     cluster_run(&c, 300);
@@ -373,14 +373,14 @@ static void guarded_pre_vote_behind(void **state)
     assert_true(cluster_run_until_state(&c, 0, RAFT_LEADER));
     assert_true(cluster_fired(&c, 1, GUARD_RULE_TERM_TOLD) > 0);
     assert_true(cluster_run_until_applied(&c, 1, "X"));
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_pre_vote_behind(void **state)
 {
     pre_vote_behind(false);
     assert_false(cluster_run_until_state(&c, 0, RAFT_LEADER));
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* S1 leads and makes S4 (S3 of three) a standby. Only S4 would receive the change, and S1 is lost for ever.
@@ -389,7 +389,7 @@ static void demotion_reaches_one(unsigned count)
 {
     unsigned demoted = count - 1;
 
-    cluster_init(&c, count, true);
+    raft_cluster_init(&c, count, true);
     assert_true(cluster_elect(&c, 0));
     cluster_run(&c, 300);
     for (unsigned i = 1; i < demoted; i++)
@@ -402,7 +402,7 @@ static void demotion_reaches_one(unsigned count)
     assert_true(cluster_elect(&c, 1));
     cluster_apply(&c, 1, 'X');
     assert_true(cluster_run_until_applied(&c, demoted, "X"));
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void test_demotion_reaches_one_of_four(void **state)
@@ -418,14 +418,14 @@ static void test_demotion_reaches_one_of_three(void **state)
 /* When the change is committed, the demoted server receives it, too. */
 static void test_demotion_arrives(void **state)
 {
-    cluster_init(&c, 3, true);
+    raft_cluster_init(&c, 3, true);
     assert_true(cluster_elect(&c, 0));
     cluster_run(&c, 300);
     assert_int_equal(cluster_assign(&c, 0, 2, RAFT_STANDBY), 0);
     cluster_apply(&c, 0, 'X');
     assert_true(cluster_run_until_applied(&c, 2, "X"));
     assert_int_equal(cluster_role(&c, 2, 2), RAFT_STANDBY);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 int main(void)

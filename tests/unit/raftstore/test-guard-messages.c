@@ -69,7 +69,7 @@ static void guarded_malformed_append(void **state)
         struct raft_message message;
         raft_term term;
 
-        cluster_init(&c, 3, true);
+        raft_cluster_init(&c, 3, true);
         assert_true(cluster_elect(&c, 0));
         cluster_run(&c, 300);
         message = faulty_append(fault);
@@ -82,7 +82,7 @@ static void guarded_malformed_append(void **state)
         assert_int_equal(c.servers[2].refusals, fault == FAULT_NONE ? 0 : 1);
         assert_int_equal(cluster_term(&c, 2), fault == FAULT_NONE ? 9 : term);
         cluster_kill(&c, 2); /* S3 is in term 9, and the others do not know that term. */
-        cluster_done(&c);
+        raft_cluster_done(&c);
     }
 }
 
@@ -92,7 +92,7 @@ static void guarded_malformed_snapshot(void **state)
         struct raft_message message;
         struct raft_install_snapshot *snapshot = &message.install_snapshot;
 
-        cluster_init(&c, 3, true);
+        raft_cluster_init(&c, 3, true);
         message = cluster_snapshot_message(&c, 2, SNAPSHOT_INDEX, 1, "ABC");
         switch (fault) {
         case 1:
@@ -112,7 +112,7 @@ static void guarded_malformed_snapshot(void **state)
         cluster_run(&c, 60);
         assert_int_equal(cluster_fired(&c, 2, GUARD_RULE_MALFORMED), fault == 0 ? 0 : 1);
         assert_string_equal(cluster_applied(&c, 2), fault == 0 ? "ABC" : "");
-        cluster_done(&c);
+        raft_cluster_done(&c);
     }
 }
 
@@ -120,21 +120,21 @@ static void guarded_malformed_vote(void **state)
 {
     struct raft_message message;
 
-    cluster_init(&c, 3, true);
+    raft_cluster_init(&c, 3, true);
     message = cluster_vote_message(2, 0, 1, 1, false);
     cluster_receive(&c, 1, 2, &message); /* The candidate is not the sender. */
     message = cluster_vote_message(2, 1, 1, 2, false);
     cluster_receive(&c, 1, 2, &message); /* The log is of the term that only begins. */
     assert_int_equal(cluster_fired(&c, 2, GUARD_RULE_MALFORMED), 2);
     assert_int_equal(cluster_term(&c, 2), 1);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void term_jump(bool guarded)
 {
     struct raft_message message = cluster_vote_message(UINT64_C(1) << 40, 1, 1, 1, true);
 
-    cluster_init(&c, 3, guarded);
+    raft_cluster_init(&c, 3, guarded);
     cluster_receive(&c, 1, 2, &message);
 }
 
@@ -149,14 +149,14 @@ static void guarded_term_jump(void **state)
     message = cluster_vote_message(1 + (UINT64_C(1) << 32), 1, 1, 1, true);
     cluster_receive(&c, 1, 2, &message);
     assert_int_equal(cluster_term(&c, 2), 1 + (UINT64_C(1) << 32));
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_term_jump(void **state)
 {
     term_jump(false);
     assert_int_equal(cluster_term(&c, 2), UINT64_C(1) << 40);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* Which server S3 believes to lead after S2 claimed to lead in S1's term. */
@@ -166,7 +166,7 @@ static raft_id second_leader(bool guarded)
     const char *address;
     raft_id id;
 
-    cluster_init(&c, 3, guarded);
+    raft_cluster_init(&c, 3, guarded);
     assert_true(cluster_elect(&c, 0));
     cluster_run(&c, 300);
     message.append_entries.term = cluster_term(&c, 0);
@@ -193,13 +193,13 @@ static void guarded_second_leader(void **state)
     message.append_entries.prev_log_index = message.append_entries.prev_log_term = 1;
     cluster_receive(&c, 1, 0, &message);
     assert_false(cluster_leads(&c, 0));
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_second_leader(void **state)
 {
     assert_int_equal(second_leader(false), 2);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* A server outside the configuration asks for votes with the disrupt flag. */
@@ -207,7 +207,7 @@ static void stranger_vote(bool guarded)
 {
     struct raft_message message;
 
-    cluster_init(&c, 3, guarded);
+    raft_cluster_init(&c, 3, guarded);
     assert_true(cluster_elect(&c, 0));
     cluster_run(&c, 300);
     message = cluster_vote_message(cluster_term(&c, 2) + 1, 7, 100, cluster_term(&c, 2), true);
@@ -231,14 +231,14 @@ static void guarded_stranger_vote(void **state)
     message = cluster_vote_message(cluster_term(&c, 2) + 1, 7, 100, cluster_term(&c, 2), false);
     cluster_receive(&c, 7, 2, &message);
     assert_true(c.servers[2].vote.vote_granted);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_stranger_vote(void **state)
 {
     stranger_vote(false);
     assert_false(cluster_leads(&c, 0));
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* test-guard-disk.c shows what happens to the entry at the next start. */
@@ -246,7 +246,7 @@ static void odd_entry(bool guarded)
 {
     struct raft_message message = cluster_append_message(2, 1, 1, 1, 13);
 
-    cluster_init(&c, 3, guarded);
+    raft_cluster_init(&c, 3, guarded);
     cluster_receive(&c, 1, 2, &message);
 }
 
@@ -259,14 +259,14 @@ static void guarded_odd_entry(void **state)
     assert_int_equal(cluster_fired(&c, 2, GUARD_RULE_ENTRY_LENGTH), 2);
     assert_int_equal(c.servers[2].refusals, 2);
     assert_int_equal(raft_last_index(cluster_raft(&c, 2)), 1);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_odd_entry(void **state)
 {
     odd_entry(false);
     assert_int_equal(raft_last_index(cluster_raft(&c, 2)), 2);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* A joining server has no configuration, and must accept a leader's messages. */
@@ -274,7 +274,7 @@ static void guarded_joining_server(void **state)
 {
     struct raft_message message;
 
-    cluster_init(&c, 3, true);
+    raft_cluster_init(&c, 3, true);
     raft_configuration_close(&cluster_raft(&c, 2)->configuration);
     raft_configuration_init(&cluster_raft(&c, 2)->configuration);
     message = cluster_append_message(5, 1, 1, 1, 8);
@@ -282,7 +282,7 @@ static void guarded_joining_server(void **state)
     assert_int_equal(c.servers[2].refusals, 0);
     assert_int_equal(raft_last_index(cluster_raft(&c, 2)), 2);
     cluster_kill(&c, 2);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 int main(void)

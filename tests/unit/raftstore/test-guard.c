@@ -29,7 +29,7 @@ static struct cluster c;
 /* S1 to S5 are the servers 0 to 4. At the end S1 has applied X, and the others continue without S1 and S2. */
 static void figure_8(bool guarded)
 {
-    cluster_init(&c, 5, guarded);
+    raft_cluster_init(&c, 5, guarded);
     assert_true(cluster_elect(&c, 0));
     cluster_run(&c, 300);
 
@@ -83,7 +83,7 @@ static void guarded_figure_8(void **state)
     assert_string_equal(cluster_applied(&c, 0), "X");
     assert_string_equal(cluster_applied(&c, 2), "XZ");
     assert_string_equal(cluster_applied(&c, 3), "XZ");
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_figure_8(void **state)
@@ -91,14 +91,14 @@ static void bare_figure_8(void **state)
     figure_8(false);
     assert_string_equal(cluster_applied(&c, 0), "X");  /* X was committed and reported to the client. */
     assert_string_equal(cluster_applied(&c, 2), "YZ"); /* X is gone. */
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* ---- acknowledgements of entries that were not compared ---- */
 
 static void unchecked_ack(bool guarded)
 {
-    cluster_init(&c, 3, guarded);
+    raft_cluster_init(&c, 3, guarded);
     assert_true(cluster_elect(&c, 0));
     cluster_run(&c, 300);
 
@@ -127,7 +127,7 @@ static void guarded_unchecked_ack(void **state)
     assert_string_equal(cluster_applied(&c, 1), "");
     assert_true(cluster_run_until_applied(&c, 1, "Y")); /* Y is committed when S1 really has it. */
     assert_true(cluster_run_until_applied(&c, 0, "Y"));
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_unchecked_ack(void **state)
@@ -140,14 +140,14 @@ static void bare_unchecked_ack(void **state)
     cluster_apply(&c, 0, 'Z');
     cluster_run(&c, 1500);
     assert_string_equal(cluster_applied(&c, 0), "WXZ"); /* S1 never had Y. */
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* ---- acknowledgements of an old leader's entries to a new one ---- */
 
 static void outdated_ack(bool guarded)
 {
-    cluster_init(&c, 5, guarded);
+    raft_cluster_init(&c, 5, guarded);
     assert_true(cluster_elect(&c, 1));
     cluster_run(&c, 300);
 
@@ -173,7 +173,7 @@ static void guarded_outdated_ack(void **state)
     outdated_ack(true);
     assert_true(cluster_has_held(&c, 0, GUARD_RULE_ACK_OUTDATED));
     assert_string_equal(cluster_applied(&c, 2), ""); /* Only S3 and S4 have the entry. */
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_outdated_ack(void **state)
@@ -190,7 +190,7 @@ static void bare_outdated_ack(void **state)
     cluster_apply(&c, 0, 'Z');
     cluster_run(&c, 5000);
     assert_string_equal(cluster_applied(&c, 0), "XZ");
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* ---- the leader's commit index ---- */
@@ -202,7 +202,7 @@ static void commit_beyond_message(bool guarded)
     struct raft_message message = {.type = RAFT_IO_APPEND_ENTRIES};
     raft_index last;
 
-    cluster_init(&c, 3, guarded);
+    raft_cluster_init(&c, 3, guarded);
     assert_true(cluster_elect(&c, 0));
     cluster_run(&c, 300);
     last = raft_last_index(cluster_raft(&c, 0));
@@ -222,14 +222,14 @@ static void guarded_commit_beyond_message(void **state)
     commit_beyond_message(true);
     assert_true(cluster_has_held(&c, 0, GUARD_RULE_COMMIT_CLIPPED));
     assert_string_equal(cluster_applied(&c, 0), "");
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_commit_beyond_message(void **state)
 {
     commit_beyond_message(false);
     assert_string_equal(cluster_applied(&c, 0), "X"); /* The leader meant another entry. */
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* ---- failing disks ---- */
@@ -237,7 +237,7 @@ static void bare_commit_beyond_message(void **state)
 /* Follower S2 cannot write X, but can write later entries. */
 static void failed_append_follower(bool guarded)
 {
-    cluster_init(&c, 3, guarded);
+    raft_cluster_init(&c, 3, guarded);
     assert_true(cluster_elect(&c, 0));
     cluster_run(&c, 300);
     cluster_catch_writes(&c, 1);
@@ -265,20 +265,20 @@ static void guarded_failed_append_follower(void **state)
     assert_string_equal(c.servers[1].fatal, "cannot write to the log");
     assert_int_equal(c.servers[1].fatal_status, RAFT_NOSPACE);
     assert_string_equal(cluster_applied(&c, 1), "XYZ");
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_failed_append_follower(void **state)
 {
     failed_append_follower(false);
     assert_string_not_equal(cluster_applied(&c, 1), "XYZ"); /* S2 has skipped X without noticing. */
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* The leader cannot write X after it has sent X. */
 static void failed_append_leader(bool guarded)
 {
-    cluster_init(&c, 3, guarded);
+    raft_cluster_init(&c, 3, guarded);
     assert_true(cluster_elect(&c, 0));
     cluster_run(&c, 300);
     cluster_catch_writes(&c, 0);
@@ -298,7 +298,7 @@ static void guarded_failed_append_leader(void **state)
     assert_true(cluster_elect(&c, 1));
     assert_true(cluster_run_until_applied(&c, 1, "X"));
     assert_true(cluster_run_until_applied(&c, 2, "X"));
-    cluster_done(&c); /* This releases the completion that was held back. */
+    raft_cluster_done(&c); /* This releases the completion that was held back. */
     assert_int_equal(c.servers[0].applies_done, RAFT_COMPAT_IS_015 ? 1 : 2); /* 0.15 did not accept Y. */
     assert_int_equal(c.servers[0].apply_status, RAFT_LEADERSHIPLOST);
 }
@@ -309,7 +309,7 @@ static void bare_failed_append_leader(void **state)
     /* There are two entries with the same index and term. */
     assert_string_equal(cluster_applied(&c, 0), "Y");
     assert_string_equal(cluster_applied(&c, 1), "X");
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* The disk refuses at once. */
@@ -317,7 +317,7 @@ static void refused_append(bool guarded)
 {
     struct raft_message message;
 
-    cluster_init(&c, 3, guarded);
+    raft_cluster_init(&c, 3, guarded);
     message = cluster_append_message(2, 1, 1, 1, 8);
     c.servers[0].refuses_append = true;
     cluster_receive(&c, 1, 0, &message);
@@ -328,14 +328,14 @@ static void guarded_refused_append(void **state)
     refused_append(true);
     assert_int_equal(c.servers[0].fatals, 1);
     assert_int_equal(c.servers[0].fatal_status, RAFT_IOERR);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* The library does nothing any more, and the process does not notice. */
 static void assert_inert(unsigned i)
 {
     assert_int_equal(raft_state(cluster_raft(&c, i)), RAFT_UNAVAILABLE);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_refused_append(void **state)
@@ -348,7 +348,7 @@ static void failed_term(bool guarded)
 {
     struct raft_message message = cluster_vote_message(2, 1, 1, 1, false);
 
-    cluster_init(&c, 3, guarded);
+    raft_cluster_init(&c, 3, guarded);
     raft_fixture_io_fault(&c.fixture, 0, 0, 1);
     cluster_receive(&c, 1, 0, &message);
 }
@@ -358,7 +358,7 @@ static void guarded_failed_term(void **state)
     failed_term(true);
     assert_int_equal(c.servers[0].fatals, 1);
     assert_string_equal(c.servers[0].fatal, "cannot store the term");
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_failed_term(void **state)
@@ -371,7 +371,7 @@ static void failed_vote(bool guarded)
 {
     struct raft_message message = cluster_vote_message(2, 1, 1, 1, false);
 
-    cluster_init(&c, 3, guarded);
+    raft_cluster_init(&c, 3, guarded);
     raft_fixture_io_fault(&c.fixture, 0, 1, 1);
     cluster_receive(&c, 1, 0, &message);
 }
@@ -381,7 +381,7 @@ static void guarded_failed_vote(void **state)
     failed_vote(true);
     assert_int_equal(c.servers[0].fatals, 1);
     assert_string_equal(c.servers[0].fatal, "cannot store the vote");
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_failed_vote(void **state)
@@ -396,7 +396,7 @@ static void guarded_unavailable(void **state)
 {
     struct raft_message message;
 
-    cluster_init(&c, 3, true);
+    raft_cluster_init(&c, 3, true);
     assert_true(cluster_elect(&c, 0));
     cluster_run(&c, 300);
     message = cluster_append_message(cluster_term(&c, 0) + 1, 1, 2, 1, 8);
@@ -404,7 +404,7 @@ static void guarded_unavailable(void **state)
     assert_int_equal(c.servers[1].fatals, 1);
     assert_string_equal(c.servers[1].fatal, "raft gave up");
     assert_int_equal(c.servers[1].role, RAFT_UNAVAILABLE);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* After on_fatal, no message arrives and none leaves. */
@@ -413,7 +413,7 @@ static void guarded_dead_is_deaf_and_mute(void **state)
     struct raft_message message;
     raft_term term;
 
-    cluster_init(&c, 3, true);
+    raft_cluster_init(&c, 3, true);
     assert_true(cluster_elect(&c, 0));
     cluster_run(&c, 300);
     cluster_catch_writes(&c, 0);
@@ -432,7 +432,7 @@ static void guarded_dead_is_deaf_and_mute(void **state)
     assert_int_equal(cluster_term(&c, 0), term);
     assert_int_equal(c.servers[0].sent.type, 0);
     assert_int_equal(c.servers[0].fatals, 1);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* ---- installing a snapshot ---- */
@@ -443,7 +443,7 @@ static void begin_install(bool guarded)
 {
     struct raft_message message;
 
-    cluster_init(&c, 3, guarded);
+    raft_cluster_init(&c, 3, guarded);
     message = cluster_snapshot_message(&c, 2, SNAPSHOT_INDEX, 1, "ABC");
     cluster_catch_writes(&c, 1);
     cluster_receive(&c, 0, 1, &message);
@@ -468,7 +468,7 @@ static void guarded_failed_install(void **state)
     assert_string_equal(c.servers[1].fatal, "cannot write the leader's snapshot");
     assert_int_equal(c.servers[1].ack.last_log_index, 0);
     assert_int_equal(guard_stored(&c.servers[1].guard).index, 1);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_failed_install(void **state)
@@ -477,7 +477,7 @@ static void bare_failed_install(void **state)
     assert_int_equal(c.servers[1].ack.rejected, 0); /* The server claims to have the snapshot. */
     assert_int_equal(c.servers[1].ack.last_log_index, SNAPSHOT_INDEX);
     assert_string_equal(cluster_applied(&c, 1), ""); /* The server has nothing. */
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void failed_restore(bool guarded)
@@ -496,7 +496,7 @@ static void guarded_failed_restore(void **state)
     failed_restore(true);
     assert_int_equal(c.servers[1].fatals, 1);
     assert_string_equal(c.servers[1].fatal, "cannot restore the leader's snapshot");
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_failed_restore(void **state)
@@ -504,7 +504,7 @@ static void bare_failed_restore(void **state)
     failed_restore(false);
     assert_int_equal(c.servers[1].ack.last_log_index, SNAPSHOT_INDEX);
     assert_string_equal(cluster_applied(&c, 1), "");
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void vote_while_installing(bool guarded)
@@ -523,7 +523,7 @@ static void guarded_vote_while_installing(void **state)
     cluster_answer_writes(&c, 1, 0);
     assert_string_equal(cluster_applied(&c, 1), "ABC");
     assert_int_equal(guard_stored(&c.servers[1].guard).index, SNAPSHOT_INDEX);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_vote_while_installing(void **state)
@@ -531,7 +531,7 @@ static void bare_vote_while_installing(void **state)
     vote_while_installing(false);
     assert_true(c.servers[1].vote.vote_granted);
     cluster_answer_writes(&c, 1, 0);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void election_while_installing(bool guarded)
@@ -549,21 +549,21 @@ static void guarded_election_while_installing(void **state)
     assert_true(cluster_has_held(&c, 1, GUARD_RULE_ELECTION_HELD));
     cluster_answer_writes(&c, 1, 0);
     assert_true(cluster_run_until_state(&c, 1, RAFT_CANDIDATE));
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_election_while_installing(void **state)
 {
     election_while_installing(false);
     assert_int_equal(raft_state(cluster_raft(&c, 1)), RAFT_CANDIDATE);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* ---- campaigns with a log that is not on the disk ---- */
 
 static void begin_slow_write(bool guarded)
 {
-    cluster_init(&c, 3, guarded);
+    raft_cluster_init(&c, 3, guarded);
     assert_true(cluster_elect(&c, 0));
     cluster_run(&c, 300);
     cluster_catch_writes(&c, 1);
@@ -589,7 +589,7 @@ static void guarded_election_while_writing(void **state)
     cluster_answer_writes(&c, 1, 0);
     assert_false(guard_is_writing(&c.servers[1].guard));
     assert_true(cluster_elect(&c, 1));
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_election_while_writing(void **state)
@@ -597,7 +597,7 @@ static void bare_election_while_writing(void **state)
     election_while_writing(false);
     assert_int_not_equal(raft_state(cluster_raft(&c, 1)), RAFT_FOLLOWER);
     cluster_answer_writes(&c, 1, 0);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void timeout_now_while_writing(bool guarded)
@@ -616,7 +616,7 @@ static void guarded_timeout_now_while_writing(void **state)
     timeout_now_while_writing(true);
     assert_true(cluster_has_held(&c, 1, GUARD_RULE_TIMEOUT_NOW_HELD));
     assert_int_equal(raft_state(cluster_raft(&c, 1)), RAFT_FOLLOWER);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_timeout_now_while_writing(void **state)
@@ -624,7 +624,7 @@ static void bare_timeout_now_while_writing(void **state)
     timeout_now_while_writing(false);
     assert_int_equal(raft_state(cluster_raft(&c, 1)), RAFT_CANDIDATE);
     cluster_answer_writes(&c, 1, 0);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* ---- leadership transfer ---- */
@@ -638,7 +638,7 @@ static void vote_for_transferee(bool guarded)
     raft_index last;
     raft_term term;
 
-    cluster_init(&c, 3, guarded);
+    raft_cluster_init(&c, 3, guarded);
     assert_true(cluster_elect(&c, 0));
     cluster_run(&c, 300);
     last = raft_last_index(cluster_raft(&c, 0));
@@ -660,7 +660,7 @@ static void guarded_vote_for_transferee(void **state)
     assert_true(cluster_has_held(&c, 0, GUARD_RULE_SECOND_VOTE));
     assert_false(c.servers[0].vote.vote_granted);
     assert_int_equal(raft_fixture_voted_for(&c.fixture, 0), 3);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_vote_for_transferee(void **state)
@@ -668,7 +668,7 @@ static void bare_vote_for_transferee(void **state)
     vote_for_transferee(false);
     assert_true(c.servers[0].vote.vote_granted); /* This is the second vote in the term. */
     assert_int_equal(raft_fixture_voted_for(&c.fixture, 0), 2);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* Whether the network gets a request that belongs to memory which the user may free. */
@@ -677,7 +677,7 @@ static bool transfer_lends_request(bool guarded)
     static struct raft_transfer transfer;
     bool lends;
 
-    cluster_init(&c, 3, guarded);
+    raft_cluster_init(&c, 3, guarded);
     assert_true(cluster_elect(&c, 0));
     cluster_run(&c, 300);
     assert_int_equal(raft_transfer(cluster_raft(&c, 0), &transfer, 2, NULL), 0);
@@ -686,7 +686,7 @@ static bool transfer_lends_request(bool guarded)
     c.favourite = 1;
     assert_true(cluster_run_until_state(&c, 1, RAFT_LEADER));
     cluster_run(&c, 1500);
-    cluster_done(&c);
+    raft_cluster_done(&c);
     return lends;
 }
 
@@ -706,7 +706,7 @@ static void failed_answer(bool guarded)
 {
     struct raft_message message = cluster_vote_message(2, 1, 1, 1, false);
 
-    cluster_init(&c, 3, guarded);
+    raft_cluster_init(&c, 3, guarded);
     /* First the term and the vote are written, then the result is sent. */
     raft_fixture_io_fault(&c.fixture, 0, 2, 1);
     cluster_receive(&c, 1, 0, &message);
@@ -718,7 +718,7 @@ static void guarded_failed_answer(void **state)
     assert_int_equal(cluster_fired(&c, 0, GUARD_RULE_SEND_FAILED), 1);
     assert_int_equal(raft_state(cluster_raft(&c, 0)), RAFT_FOLLOWER);
     assert_int_equal(c.servers[0].fatals, 0);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_failed_answer(void **state)
@@ -733,7 +733,7 @@ static void guarded_failed_ack(void **state)
 {
     struct raft_message message;
 
-    cluster_init(&c, 3, true);
+    raft_cluster_init(&c, 3, true);
     /* Entry 5 does not exist, so the message is rejected at once. */
     message = cluster_append_message(2, 5, 1, 1, 8);
     /* First the term is written (on 0.22 together with the vote), then the result is sent. */
@@ -742,7 +742,7 @@ static void guarded_failed_ack(void **state)
     assert_int_equal(c.servers[0].ack.rejected, 5);
     assert_int_equal(cluster_fired(&c, 0, GUARD_RULE_SEND_FAILED), 1);
     assert_int_equal(raft_state(cluster_raft(&c, 0)), RAFT_FOLLOWER);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* ---- the start of leadership ---- */
@@ -752,7 +752,7 @@ static void guarded_roles_are_told(void **state)
     struct cluster_server *server = &c.servers[0];
     raft_term term;
 
-    cluster_init(&c, 3, true);
+    raft_cluster_init(&c, 3, true);
     guard_observe(&server->guard); /* As after raft_start(). */
     assert_int_equal(server->role, RAFT_FOLLOWER);
     assert_true(cluster_elect(&c, 0));
@@ -773,7 +773,7 @@ static void guarded_roles_are_told(void **state)
     cluster_run(&c, 300);
     assert_int_equal(server->readies, 2);
     assert_true(server->ready_term > term);
-    cluster_done(&c);
+    raft_cluster_done(&c);
     assert_int_equal(server->role, RAFT_UNAVAILABLE);
 }
 
@@ -783,7 +783,7 @@ static void guarded_barrier_is_retried(void **state)
     static struct raft_transfer transfer;
     struct cluster_server *server = &c.servers[0];
 
-    cluster_init(&c, 3, true);
+    raft_cluster_init(&c, 3, true);
     c.favourite = 0;
     assert_true(cluster_run_until_state(&c, 0, RAFT_CANDIDATE));
     transfer = (struct raft_transfer){.id = 3, .start = raft_fixture_time(&c.fixture)};
@@ -796,7 +796,7 @@ static void guarded_barrier_is_retried(void **state)
     cluster_run(&c, 1000); /* The transfer has ended. */
     assert_true(guard_is_ready(&server->guard));
     assert_int_equal(server->readies, 1);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* ---- the log on the disk ---- */
@@ -814,7 +814,7 @@ static void guarded_stored_position(void **state)
     raft_index last;
     raft_term term;
 
-    cluster_init(&c, 3, true);
+    raft_cluster_init(&c, 3, true);
     assert_stored(0, 1, 1); /* The configuration of the bootstrap. */
     assert_true(cluster_elect(&c, 0));
     cluster_run(&c, 300);
@@ -843,7 +843,7 @@ static void guarded_stored_position(void **state)
 
     cluster_restart(&c, 0);
     assert_stored(0, last, cluster_term(&c, 2));
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* ---- errors of the caller, and closing, in a child process ---- */
@@ -881,7 +881,7 @@ static void apply_odd_command(void)
     struct raft_buffer buffer = {.base = raft_calloc(1, 16), .len = 13};
     static struct raft_apply request;
 
-    cluster_init(&c, 3, c.guarded);
+    raft_cluster_init(&c, 3, c.guarded);
     cluster_elect(&c, 0);
     raft_apply(cluster_raft(&c, 0), &request, &buffer, 1, NULL);
 }
@@ -901,13 +901,13 @@ static void bare_odd_command(void **state)
 /* A leader closes during two writes, and the disk reports that they were cancelled. */
 static void close_while_writing(void)
 {
-    cluster_init(&c, 3, c.guarded);
+    raft_cluster_init(&c, 3, c.guarded);
     cluster_elect(&c, 0);
     cluster_run(&c, 300);
     cluster_catch_writes(&c, 0);
     cluster_apply(&c, 0, 'X');
     cluster_apply(&c, 0, 'Y');
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void guarded_close_while_writing(void **state)
@@ -928,7 +928,7 @@ static void bare_close_while_writing(void **state)
 /* A server that was removed while it was away does not campaign until a leader includes it again. */
 static void test_retired(void **state)
 {
-    cluster_init(&c, 3, true);
+    raft_cluster_init(&c, 3, true);
     assert_true(cluster_elect(&c, 0));
     cluster_run(&c, 300);
     guard_retire(&c.servers[1].guard);
@@ -942,7 +942,7 @@ static void test_retired(void **state)
     cluster_cut(&c, 0, 1);
     cluster_cut(&c, 0, 2);
     assert_true(cluster_elect(&c, 1));
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* ---- membership changes while servers are lost ---- */
@@ -976,14 +976,14 @@ static void guarded_promotion_unheard(void **state)
     cluster_apply(&c, 0, 'X');
     assert_true(cluster_run_until_applied(&c, 1, "X"));
     assert_int_equal(cluster_raft(&c, 1)->configuration.servers[1].role, RAFT_VOTER);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_promotion_unheard(void **state)
 {
     promotion_unheard(false, false);
     assert_false(cluster_run_until_state(&c, 0, RAFT_LEADER));
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void guarded_promotion_unheard_restart(void **state)
@@ -991,14 +991,14 @@ static void guarded_promotion_unheard_restart(void **state)
     promotion_unheard(true, true);
     assert_true(cluster_run_until_state(&c, 0, RAFT_LEADER));
     assert_true(cluster_fired(&c, 1, GUARD_RULE_VOTE_LENT) > 0);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_promotion_unheard_restart(void **state)
 {
     promotion_unheard(false, true);
     assert_false(cluster_run_until_state(&c, 0, RAFT_LEADER));
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* A server that is no voter in its own log votes once per term, and only for a candidate whose log is at
@@ -1036,14 +1036,14 @@ static void test_lent_vote(void **state)
     assert_int_equal(cluster_raft(&c, 3)->configuration.servers[3].role, RAFT_STANDBY);
     cluster_run(&c, 5000);
     assert_int_equal(raft_state(cluster_raft(&c, 3)), RAFT_FOLLOWER); /* This server does not campaign. */
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* S1 and S2 vote. S1 makes S2 a standby, and crashes before the change is on its own disk. If S2 had the
  * change, it would neither campaign nor vote for S1, whose log is shorter. */
 static void demotion_not_written(bool guarded)
 {
-    cluster_init(&c, 2, guarded);
+    raft_cluster_init(&c, 2, guarded);
     c.anybody = true;
     assert_true(cluster_elect(&c, 0));
     cluster_run(&c, 300);
@@ -1061,20 +1061,20 @@ static void guarded_demotion_not_written(void **state)
 {
     demotion_not_written(true);
     assert_true(cluster_leads(&c, 0) || cluster_leads(&c, 1));
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void bare_demotion_not_written(void **state)
 {
     demotion_not_written(false);
     assert_false(cluster_leads(&c, 0) || cluster_leads(&c, 1));
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 /* The change is sent as soon as it is on the disk. The follower gets its heartbeats meanwhile. */
 static void test_held_change(void **state)
 {
-    cluster_init(&c, 3, true);
+    raft_cluster_init(&c, 3, true);
     assert_true(cluster_elect(&c, 0));
     cluster_run(&c, 300);
     raft_fixture_set_disk_latency(&c.fixture, 0, 3000);
@@ -1087,7 +1087,7 @@ static void test_held_change(void **state)
     cluster_run(&c, 1500);
     assert_true(cluster_leads(&c, 0));
     assert_int_equal(cluster_raft(&c, 1)->configuration.servers[1].role, RAFT_STANDBY);
-    cluster_done(&c);
+    raft_cluster_done(&c);
 }
 
 static void test_rules_have_names(void **state)

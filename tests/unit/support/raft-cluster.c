@@ -293,7 +293,7 @@ static void tap_close(struct raft_io *io, raft_io_close_cb cb)
     cluster_answer_writes(current, (unsigned)(server - current->servers), RAFT_CANCELED);
     fixture_io.close(io, cb); /* This calls back at once. */
     if (current->guarded)
-        guard_done(&server->guard); /* The io may be freed before cluster_done() reaches it. */
+        guard_done(&server->guard); /* The io may be freed before raft_cluster_done() reaches it. */
 }
 
 /* ---- the guard's callbacks ---- */
@@ -393,7 +393,7 @@ static void start_all(struct cluster *c, unsigned voters)
         c->servers[i].disk_entries = 1; /* The configuration. */
 }
 
-void cluster_init(struct cluster *c, unsigned count, bool guarded)
+void raft_cluster_init(struct cluster *c, unsigned count, bool guarded)
 {
     cluster_init_voters(c, count, count, guarded);
 }
@@ -410,7 +410,7 @@ void cluster_init_with(struct cluster *c, unsigned count, const struct cluster_m
     start_all(c, count);
 }
 
-void cluster_done(struct cluster *c)
+void raft_cluster_done(struct cluster *c)
 {
     raft_fixture_close(&c->fixture);
     for (unsigned i = 0; i < c->count; i++)

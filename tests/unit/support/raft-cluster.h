@@ -96,12 +96,12 @@ struct cluster {
 };
 
 /* Starts a cluster in which all servers vote and none leads. */
-void cluster_init(struct cluster *c, unsigned count, bool guarded);
+void raft_cluster_init(struct cluster *c, unsigned count, bool guarded);
 /* The same, but only the first 'voters' servers vote, and the others are standbys. */
 void cluster_init_voters(struct cluster *c, unsigned count, unsigned voters, bool guarded);
 /* With the guard and another state machine. */
 void cluster_init_with(struct cluster *c, unsigned count, const struct cluster_machine *kind);
-void cluster_done(struct cluster *c);
+void raft_cluster_done(struct cluster *c);
 
 struct raft *cluster_raft(struct cluster *c, unsigned i);
 raft_term cluster_term(struct cluster *c, unsigned i);
