@@ -49,9 +49,9 @@ def make_disks(lab: Lab, host: Host) -> None:
         "etc/hosts": f"127.0.0.1 localhost\n::1 localhost\n{names}",
         "etc/resolv.conf": "",
         "etc/fstab": "",
+        # Each difference from Debian's settings is in tests/lab/README.md, with its reason.
         "etc/systemd/system.conf": "[Manager]\nShowStatus=no\nLogTarget=journal\n",
-        "etc/systemd/journald.conf": "[Journal]\nStorage=volatile\nRuntimeMaxUse=256M\nRateLimitIntervalSec=0\n"
-                                     "ForwardToSyslog=no\nAudit=no\n",
+        "etc/systemd/journald.conf": "[Journal]\nStorage=volatile\nRuntimeMaxUse=256M\nAudit=no\n",
         # Mounted by the lab, so a soft reboot must leave them: systemd could not mount them again.
         "etc/systemd/system/var-lib-fleet.mount.d/lab.conf": "[Unit]\nDefaultDependencies=no\n",
         "etc/systemd/system/run-log-journal.mount.d/lab.conf": "[Unit]\nDefaultDependencies=no\n",
