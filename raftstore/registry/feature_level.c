@@ -12,19 +12,17 @@
 /* A host that does not tell its level has level 0. */
 static const struct feature_level levels[] = {
     [0] = {"2.0.0", ""},
-    [1] = {"2.1.0", "settings other than voters (fleetctl set); promote, demote and leave; and that a "
-                    "removed machine stays out"},
-    [2] = {"2.2.0", "where host_role is below admin, only hosts that were promoted get a copy of the data; "
-                    "and lines of more than 2047 bytes in unit files"},
-    [3] = {"2.3.0", "templates with replicas (Replicas=)"},
-    [4] = {"2.4.0", "rollouts (fleetctl apply, rollback) and the history of units"},
-    [5] = {"2.5.0",
-           "labels, reservations and spread of units, other schedulers, and deadlines of rollouts that hold "
-           "under a new leader"},
-    [6] =
-        {"2.6.0",
-         "jobs that run once (RunOnce=), units that expire, timers that move with their last run, and names "
-         "of services (Announce=, Needs=)"},
+    [1] = {"2.1.0", "cluster settings other than voters (fleetctl set); promote, demote and leave; keeping "
+                    "removed machines from rejoining"},
+    [2] = {"2.2.0", "replicating the data only to promoted machines if host_role is below admin; unit file "
+                    "lines longer than 2047 bytes"},
+    [3] = {"2.3.0", "replicated templates (Replicas=)"},
+    [4] = {"2.4.0", "rolling updates (fleetctl apply, rollback) and revision history"},
+    [5] = {"2.5.0", "labels, resource reservations, spreading, external schedulers, and rollout deadlines "
+                    "that survive a leader change"},
+    [6] = {"2.6.0", "one-off jobs (RunOnce=), unit expiry (ExpireSec=), timers that keep their last run "
+                    "when they move, and service discovery (Announce=, Needs=)"},
+    [7] = {"2.7.0", "client certificates for external schedulers (client-cert --role scheduler)"},
 };
 
 _Static_assert(ARRAY_SIZE(levels) == FEATURE_LEVEL + 1, "each level has its row");

@@ -114,7 +114,7 @@ def test_what_is_new_waits_for_the_last_host(cluster: Cluster) -> None:
     cluster.configure(one, {"feature_level": None})
     one.systemctl("reload", "fleetd")
     told = wait_until(lambda: waits_for(cluster, two), 10, "two to say what waits", accept=bool)
-    assert f"What came with fleet 2.1.0 waits until {two.name} ({VERSION}) is upgraded: settings" in told, told
+    assert f"What came with fleet 2.1.0 waits until {two.name} ({VERSION}) is upgraded: cluster settings" in told, told
     refused = cluster.ctl(two, "set", "failure_limit_burst=3", check=False)
     assert refused.returncode == 1, refused
 
