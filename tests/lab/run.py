@@ -2,7 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the lab's tests: every function test_* of every tests/lab/test_*.py, on hosts of its own (see testing.py).
 
-    run.py [--build DIR] [--release NAME] [--jobs N] [--keep-going] [--long] [--only KIND] [--list] [PATTERN...]
+    run.py [--build DIR] [--release NAME] [--jobs N] [--keep-going] [--long | --long-only] [--only KIND] [--list]
+           [--except PATTERN] [PATTERN...]
 
 A pattern is a part of "file:function". One line per test; at the end exactly one line "N passed, N failed".
 With --long also those that are marked so (testing.py): they take minutes each. With --jobs N so many files at a time;
@@ -46,7 +47,9 @@ from testing import Needs, NotHere  # noqa: E402
 
 JOURNAL_LINES = 150
 DISTURBED_S = 1.0  # Of a test's time: then its failure is not taken for the product's.
-REPEATED_MAX = 2  # Files that may fail beside others. With more of them the product is at fault, or the machine too small.
+REPEATED_MAX = 2  # Files that may fail beside others. With more of them the product is at fault, unless the machine is busy.
+BUSY_FRACTION = 0.25  # The machine is busy if other programs use this much of its processors before a run.
+SLOWEST_SHOWN = 10
 NEVER_EXCUSED = re.compile(r"A sanitizer has found|Assertion .* failed")  # Such a fault may well show only once.
 
 
@@ -97,8 +100,12 @@ def is_alone(module: ModuleType) -> bool:
     return getattr(module, "ALONE", False)
 
 
-def is_due(function: Callable[..., None], long: bool) -> bool:
-    return long or not getattr(function, "needs", Needs()).long
+def is_due(name: str, function: Callable[..., None], arguments: argparse.Namespace) -> bool:
+    if not is_wanted(name, arguments.patterns) or (arguments.excepted and is_wanted(name, arguments.excepted)):
+        return False
+    if getattr(function, "needs", Needs()).long:
+        return bool(arguments.long or arguments.long_only)
+    return not arguments.long_only
 
 
 class Stage:
@@ -235,16 +242,21 @@ class Jobs:
         self.keep_going = keep_going
         self.passed = 0
         self.failed = 0
+        self.is_busy = patience.busy_fraction() > BUSY_FRACTION
+        self.retried: list[str] = []
+        self.took_s: dict[str, float] = {}
         self._to_repeat: list[File] = []
         self._lock = threading.Lock()
         self._running: set[subprocess.Popen[str]] = set()
 
     def run(self, files: list[File], width: int) -> None:
-        self._run_files(files, width, may_repeat=width > 1 and not self.keep_going)
+        self._run_files(files, width, may_repeat=(width > 1 or self.is_busy) and not self.keep_going)
         repeated, self._to_repeat = self._to_repeat, []
         if repeated:
             print(f"Failed beside others (above), and once more alone: {', '.join(file.name for file in repeated)}", flush=True)
             self._run_files(repeated, 1, may_repeat=False)
+            if not self.failed:
+                self.retried += [file.name for file in repeated]
 
     def _run_files(self, files: list[File], width: int, may_repeat: bool) -> None:
         with ThreadPoolExecutor(width) as pool:
@@ -263,8 +275,10 @@ class Jobs:
             process = subprocess.Popen([sys.executable, "-B", __file__, *self.options, *file.tests], text=True,
                                        stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
             self._running.add(process)
+        begin = time.monotonic()
         said, _ = process.communicate()
         with self._lock:
+            self.took_s[file.name] = time.monotonic() - begin
             self._running.remove(process)
             result = re.search(r"^(\d+) passed, (\d+) failed\n\Z", said, re.MULTILINE)
             if result:
@@ -272,7 +286,8 @@ class Jobs:
             passed, failed = (int(result[1]), int(result[2])) if result else (0, 1)
             if result is None:
                 said += f"FAILED {file.name}: run.py ended with {process.returncode}\n"
-            if failed and may_repeat and len(self._to_repeat) < REPEATED_MAX and not NEVER_EXCUSED.search(said):
+            may_repeat = may_repeat and (self.is_busy or len(self._to_repeat) < REPEATED_MAX)
+            if failed and may_repeat and not NEVER_EXCUSED.search(said):
                 self._to_repeat.append(file)
             else:
                 self.passed += passed
@@ -284,6 +299,8 @@ def options_of(arguments: argparse.Namespace) -> list[str]:
     """What every run.py is told that does a part of this one's work."""
     options = ["--build", str(arguments.build)]
     options += ["--long"] if arguments.long else []
+    options += ["--long-only"] if arguments.long_only else []
+    options += [f"--except={pattern}" for pattern in arguments.excepted]
     options += ["--only", arguments.only] if arguments.only else []
     options += ["--keep-going"] if arguments.keep_going else []
     return options
@@ -297,8 +314,14 @@ def file_of(module: ModuleType, tests: list[tuple[str, Callable[..., None]]]) ->
 def run_jobs(arguments: argparse.Namespace, files: list[File]) -> tuple[int, int]:
     jobs = Jobs(options_of(arguments), arguments.keep_going)
     files = sorted(files, key=lambda file: -file.deadlines_s)  # So that no long one is left to run at the end by itself.
-    jobs.run([file for file in files if not file.alone], arguments.jobs)
+    if jobs.is_busy:
+        print("The machine is busy: running half as many files at a time.", flush=True)
+    jobs.run([file for file in files if not file.alone], max(1, arguments.jobs // (2 if jobs.is_busy else 1)))
     jobs.run([file for file in files if file.alone], 1)
+    slowest = sorted(jobs.took_s.items(), key=lambda item: -item[1])[:SLOWEST_SHOWN]
+    print(f"Slowest files: {', '.join(f'{name} {seconds:.0f} s' for name, seconds in slowest)}")
+    if jobs.retried:
+        print(f"Passed on a second attempt: {' '.join(jobs.retried)}")
     return jobs.passed, jobs.failed
 
 
@@ -332,9 +355,11 @@ def main() -> int:
     parser.add_argument("--build", type=Path, metavar="DIR", help="where fleet was built")
     parser.add_argument("--release", metavar="NAME", help="run on this release of Debian, as trixie; fleet is built for "
                         "it, in build-NAME/ unless --build names another folder")
-    parser.add_argument("--jobs", type=int, default=1, metavar="N", help="so many files at a time (1)")
+    parser.add_argument("--jobs", type=int, default=1, metavar="N", help="run N files at a time (1)")
     parser.add_argument("--keep-going", action="store_true", help="do not stop at the first failure")
     parser.add_argument("--long", action="store_true", help="also the tests that take minutes")
+    parser.add_argument("--long-only", action="store_true", help="only the tests that take minutes")
+    parser.add_argument("--except", dest="excepted", action="append", default=[], metavar="PATTERN", help="skip these tests")
     parser.add_argument("--only", choices=("alone", "together"), help="only the files that need the machine for "
                         "themselves, or only the others")
     parser.add_argument("--list", action="store_true", help="only list the tests")
@@ -348,8 +373,7 @@ def main() -> int:
     plan = []
     for path in sorted(HERE.glob("test_*.py")):
         module = load(path)
-        tests = [(name, function) for name, function in tests_of(module)
-                 if is_wanted(f"{path.stem}:{name}", arguments.patterns) and is_due(function, arguments.long)]
+        tests = [(name, function) for name, function in tests_of(module) if is_due(f"{path.stem}:{name}", function, arguments)]
         if tests and arguments.only in (None, "alone" if is_alone(module) else "together"):
             plan.append((module, tests))
     if arguments.list:

@@ -96,3 +96,15 @@ def disturbed_s() -> float:
 def now() -> float:
     """Seconds, from an arbitrary origin; never goes back."""
     return time.monotonic() - stalled_s()
+
+
+def busy_fraction() -> float:
+    """The fraction of processor time that programs of normal priority use now. Takes half a second."""
+    def ticks() -> tuple[int, int]:
+        user, nice, system, idle, iowait, irq, softirq, steal = map(int, Path("/proc/stat").read_text().split()[1:9])
+        return user + steal, user + nice + system + idle + iowait + irq + softirq + steal
+
+    busy_before, all_before = ticks()
+    time.sleep(0.5)
+    busy, everything = ticks()
+    return (busy - busy_before) / max(1, everything - all_before)
