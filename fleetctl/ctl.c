@@ -36,7 +36,7 @@ static int read_now(struct ctl *ctl, const char *path, json_t **ret, struct err 
         path = stale_path = xasprintf("%s%cstale=yes", path, strchr(path, '?') != NULL ? '&' : '?');
     r = ctl_api_call(ctl->api, "GET", path, NULL, 0, ret, err);
     if (r == 0 && *ret == NULL)
-        return err_set(err, -EBADMSG, "fleetd answered GET /fleet/v1/%s with nothing", path);
+        return err_set(err, -EBADMSG, "fleetd sent an empty response to GET /fleet/v1/%s", path);
     return r;
 }
 
@@ -46,7 +46,7 @@ static bool turn_stale(struct ctl *ctl, int r, const struct err *err)
 {
     if (r != -EAGAIN || ctl->stale || !str_has_prefix(err->text, "no leader"))
         return false;
-    print_error("WARNING: %s; what follows is what this host knows, and may be out of date", err->text);
+    print_error("WARNING: %s; showing this machine's local data, which may be out of date", err->text);
     ctl->stale = true;
     return true;
 }
@@ -79,13 +79,13 @@ static int read_pages(struct ctl *ctl, const char *resource, const char *key, js
         if (r < 0)
             return r;
         if (json_object_get(page, key) != NULL && json_array_extend(items, json_object_get(page, key)) < 0)
-            return err_set(err, -EBADMSG, "fleetd's answer to GET /fleet/v1/%s holds no list of %s", path,
+            return err_set(err, -EBADMSG, "fleetd's response to GET /fleet/v1/%s has no list of %s", path,
                            key);
         next = ctl_api_text(page, "nextPageToken");
         if (next[0] != '\0' && streq(next, token))
-            return err_set(err, -EBADMSG, "fleetd's pages of /fleet/v1/%s do not go on", resource);
+            return err_set(err, -EBADMSG, "fleetd repeats the same page of /fleet/v1/%s", resource);
         if (json_array_size(items) > LIST_ITEMS_MAX)
-            return err_set(err, -EBADMSG, "fleetd's list /fleet/v1/%s has no end", resource);
+            return err_set(err, -EBADMSG, "fleetd's list /fleet/v1/%s is too long", resource);
         free(token);
         token = xstrdup(next);
     } while (token[0] != '\0');
@@ -142,7 +142,7 @@ void ctl_note_left_out(const json_t *answer)
     const json_int_t count = json_integer_value(json_object_get(answer, "machinesLeftOut"));
 
     if (count > 0)
-        print_error("%" JSON_INTEGER_FORMAT " more machines were not asked", count);
+        print_error("%" JSON_INTEGER_FORMAT " more machines were not queried", count);
 }
 
 int ctl_fail(const struct err *err, int code, const char *format, ...)

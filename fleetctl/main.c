@@ -30,7 +30,7 @@ static int check_usage(const struct ctl *ctl, const struct verb *verb, size_t co
     const uint64_t wrong = ctl->options.used & ~(verb->options | OPTION_EVERYWHERE);
 
     if (wrong == OPTION_FORMAT && (verb->options & OPTION_OUTPUT) != 0) {
-        print_error("fleetctl %s: --output is text, json or json-pretty here", verb->name);
+        print_error("fleetctl %s: --output must be text, json or json-pretty", verb->name);
         return CTL_EXIT_USAGE;
     }
     if (wrong != 0) {

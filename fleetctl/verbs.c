@@ -15,265 +15,249 @@
 #define WAIT   (OPTION_NO_BLOCK | OPTION_BLOCK_ATTEMPTS | OPTION_DEADLINE | OPTION_FULL)
 #define CREATE (OPTION_REPLACE | OPTION_SIGN | OPTION_FULL)
 
-#define CREATE_DETAIL                                                         \
-    "A unit that is not stored yet is read from the file of that name, or "   \
-    "made from its template (stored or local). All units of one command are " \
-    "stored together, or none of them."
+#define CREATE_DETAIL                                                                                 \
+    "A unit that is not stored yet is read from the file of that name, or created from its template " \
+    "(stored or local). Either all units of a command are stored, or none."
 
-#define CHECK_DETAIL                                                     \
-    "Prints the state of each. Exit status: 0 if at least one is so, 3 " \
-    "(is-active) or 1 (is-failed) if not, 4 if there is none of these units."
+#define CHECK_DETAIL                                                                                         \
+    "Prints the state of each unit. Exit status: 0 if at least one unit is in that state, 3 (is-active) or " \
+    "1 (is-failed) if none is, 4 if none of the units exists."
 
 const struct verb verbs[] = {
-    {"apply", VERBS_UNITS, "FILE|FOLDER...", "Make units as their files say, step by step",
-     "New units are started. What runs of changed ones is updated as their Update* options say "
-     "(fleet.unit(5)), and watched. Unchanged units are left alone, and so are those that \"stop\" has "
-     "stopped. Exits with 1 if some new content did not become healthy everywhere.",
+    {"apply", VERBS_UNITS, "FILE|DIR...", "Create or update units from files (rolling update)",
+     "Starts new units. Updates changed units as their Update* options specify (fleet.unit(5)), and waits "
+     "until they are healthy. Does not restart unchanged units, or start units that were stopped with "
+     "\"stop\". Exits with 1 if a new revision does not become healthy on all its machines.",
      1, ANY, "No files given",
      OPTION_DRY_RUN | OPTION_APPLY | OPTION_AT_ONCE | OPTION_MESSAGE | OPTION_NO_BLOCK | OPTION_DEADLINE |
          OPTION_FULL,
      false, verb_apply},
-    {"backup", VERBS_CLUSTER, "FILE|-", "Save the cluster's data in a file",
-     "Everything that was acknowledged before is in it: units, what is wanted "
-     "of them, where they are, machines, settings; no keys and no secrets of the "
-     "cluster's, but those in unit files. \"fleetd --restore FILE\" begins a new "
-     "cluster with it. - is standard output.",
+    {"backup", VERBS_CLUSTER, "FILE|-", "Save the cluster's data to a file",
+     "The backup has all acknowledged changes: units, their desired states and placements, machines and "
+     "settings. It has none of the cluster's keys or tokens, but it has any secrets in unit files. \"fleetd "
+     "--restore FILE\" creates a new cluster from it. - is standard output.",
      1, 1, "One file must be provided", OPTION_VERIFY, false, verb_backup},
-    {"cat", VERBS_UNITS, "UNIT|PATTERN...", "Print stored unit files", NULL, 1, ANY,
+    {"cat", VERBS_UNITS, "UNIT|PATTERN...", "Show stored unit files", NULL, 1, ANY,
      "One unit file must be provided", OPTION_LABEL, false, verb_cat},
-    {"client-cert", VERBS_CLUSTER, "NAME", "Make a certificate for the remote API",
-     "Makes a key, has the cluster certify it, and writes both, with the cluster's authorities, to one file "
-     "that only its owner can read: what --cert-file takes on the computer where it is to be used, or "
-     "~/.config/fleet/client.pem there. The key is nowhere else.",
+    {"client-cert", VERBS_CLUSTER, "NAME", "Create a client certificate for the remote API",
+     "Generates a private key, has the cluster's certificate authority (CA) sign it, and writes the key, the "
+     "certificate and the CA certificates to one file that only its owner can read. On the client, pass the "
+     "file with --cert-file or save it as ~/.config/fleet/client.pem. The cluster keeps no copy of the key.",
      1, 1, "One name must be provided", OPTION_CLIENT_CERT | OPTION_TTL, false, verb_client_cert},
-    {"confirm-lost", VERBS_MACHINES, "MACHINE...", "Say that missing machines will not come back",
-     "When more than a third of the machines vanish together, their units "
-     "are not started elsewhere until enough of them are back. Nor is a unit "
-     "with OnDisconnect=stop of which a lost machine may run an older copy. "
-     "This starts those of the named machines elsewhere. Make sure that they "
-     "are off.",
+    {"confirm-lost", VERBS_MACHINES, "MACHINE...", "Mark machines as lost and reschedule their units",
+     "If more than a third of the machines become unreachable together, fleet does not reschedule their "
+     "units until enough of them return. It also does not reschedule a unit with OnDisconnect=stop while a "
+     "lost machine may run an older revision of it. This command reschedules the units of the named machines "
+     "now. Make sure that these machines are powered off.",
      1, ANY, "No machines given", OPTION_FULL, false, verb_confirm_lost},
-    {"cordon", VERBS_MACHINES, "MACHINE...", "Place no new units on machines", NULL, 1, ANY,
+    {"cordon", VERBS_MACHINES, "MACHINE...", "Stop placing new units on machines", NULL, 1, ANY,
      "No machines given", OPTION_FULL, false, verb_cordon},
-    {"demote", VERBS_MACHINES, "MACHINE...", "Keep machines from voting",
-     "Others get their votes first, and leadership if one of them leads. "
-     "Refused if that would leave too few voters.",
+    {"demote", VERBS_MACHINES, "MACHINE...", "Make machines non-voters",
+     "Other machines become voters first, and one of them takes over the leadership if necessary. The "
+     "command is refused if too few voters would remain.",
      1, ANY, "No machines given", OPTION_AUTOMATIC | OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_FULL, false,
      verb_demote},
-    {"destroy", VERBS_UNITS, "UNIT|PATTERN...", "Remove units from the cluster, stopping them first", NULL, 1,
-     ANY, "No units given", WAIT | OPTION_LABEL, false, verb_destroy},
-    {"diff", VERBS_UNITS, "FILE|FOLDER...", "Compare unit files with what is stored",
-     "Exit status: 0 if nothing differs, 1 if something does, 2 for an error.", 1, ANY, "No files given", 0,
+    {"destroy", VERBS_UNITS, "UNIT|PATTERN...", "Stop units and remove them from the cluster", NULL, 1, ANY,
+     "No units given", WAIT | OPTION_LABEL, false, verb_destroy},
+    {"diff", VERBS_UPDATES, "FILE|DIR...", "Compare local unit files with the stored ones",
+     "Exit status: 0 if there are no differences, 1 if there are, 2 on error.", 1, ANY, "No files given", 0,
      false, verb_diff},
-    {"drain", VERBS_MACHINES, "MACHINE...", "Move units off machines, and place no new ones there",
-     "A unit is started on its new machine before it is stopped on the old "
-     "one. What fits nowhere else stays, and is named with the reason; global "
-     "units stay, too. The running command of a service with Type=oneshot has until the --deadline (1h) to "
-     "end.",
+    {"drain", VERBS_MACHINES, "MACHINE...", "Cordon machines and move their units away",
+     "Each unit starts on its new machine before it stops on the old one. Global units stay. A unit that "
+     "fits on no other machine also stays, and is listed with the reason. A running service with "
+     "Type=oneshot may finish until the --deadline (default 1h). \"undrain\" returns the machine to service.",
      1, ANY, "No machines given", OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_FULL, false, verb_drain},
-    {"explain", VERBS_UNITS, "UNIT|PATTERN...", "Say for every machine why the unit is there or not", NULL, 1,
-     ANY, "One unit must be provided", OPTION_FULL | OPTION_OUTPUT | OPTION_LABEL, false, verb_explain},
+    {"explain", VERBS_UNITS, "UNIT|PATTERN...", "Show why units are or are not on each machine", NULL, 1, ANY,
+     "One unit must be provided", OPTION_FULL | OPTION_OUTPUT | OPTION_LABEL, false, verb_explain},
     {"fd-forward", VERBS_OWN, "SOCKET", "Connect stdin and stdout to a Unix socket",
-     "The far end of --tunnel; ssh runs it on the host that is tunnelled to.", 1, 1,
+     "The remote end of --tunnel: ssh runs this command on the tunnel host.", 1, 1,
      "Provide a single argument", 0, true, verb_fd_forward},
     /* Help is made from this table, so main.c runs it. */
-    {"help", VERBS_OWN, "[COMMAND]", "Print help", NULL, 0, 1, NULL, 0, true, NULL},
-    {"history", VERBS_UNITS, "UNIT|PATTERN...",
-     "List the latest contents of units, and what happened to them",
-     "Who stored them, when and why, and what became of them; and who started, stopped or moved it. Fields "
-     "of the contents: revision, state, created, user, "
-     "message, "
-     "reason (the default), hash.",
+    {"help", VERBS_OWN, "[COMMAND]", "Show help", NULL, 0, 1, NULL, 0, true, NULL},
+    {"history", VERBS_UPDATES, "UNIT|PATTERN...", "Show the revisions and events of units",
+     "Lists the latest revisions of each unit file: who stored them, when, why, and the result of the "
+     "rollout. Then lists events such as starts, stops and moves. Fields of the revisions: revision, state, "
+     "created, user, message, reason (the default), hash.",
      1, ANY, "No unit given", LIST | OPTION_LABEL, false, verb_history},
-    {"init", VERBS_CLUSTER, "", "Start a cluster, with this host as its first machine",
-     "For a host that belongs to no cluster. The cluster makes an authority of its own; by its certificates "
-     "all that hosts say to each other is secured.",
+    {"init", VERBS_CLUSTER, "", "Create a cluster with this host as first machine",
+     "Run it on a host that is not in a cluster. The cluster creates its own certificate authority, whose "
+     "certificates secure all traffic between machines.",
      0, 0, NULL, OPTION_INIT | OPTION_FULL, false, verb_init},
-    {"is-active", VERBS_UNITS, "UNIT|PATTERN...", "Check whether one of the units is active", CHECK_DETAIL, 1,
-     ANY, "No units given", OPTION_QUIET | OPTION_LABEL, false, verb_is_active},
-    {"is-failed", VERBS_UNITS, "UNIT|PATTERN...", "Check whether one of the units has failed", CHECK_DETAIL,
-     1, ANY, "No units given", OPTION_QUIET | OPTION_LABEL, false, verb_is_failed},
-    {"join", VERBS_CLUSTER, "HOST[:PORT]...", "Make this host a machine of a cluster",
-     "For a host that belongs to no cluster. The secret of the token is sent only to who proves to be of the "
-     "cluster that the token is for. Waits until the host is in, for 30 seconds unless --deadline says "
-     "otherwise.",
-     1, ANY, "No addresses of members given", OPTION_JOIN | OPTION_DEADLINE | OPTION_FULL, false, verb_join},
-    {"join-token", VERBS_CLUSTER, "", "Make, list or revoke tokens that let hosts in",
-     "Prints the token alone: it is a secret, and goes into a file that only root can read. Fields of "
-     "--list: id, state, expires, used (the default), created.",
+    {"is-active", VERBS_UNITS, "UNIT|PATTERN...", "Check whether units are active", CHECK_DETAIL, 1, ANY,
+     "No units given", OPTION_QUIET | OPTION_LABEL, false, verb_is_active},
+    {"is-failed", VERBS_UNITS, "UNIT|PATTERN...", "Check whether units have failed", CHECK_DETAIL, 1, ANY,
+     "No units given", OPTION_QUIET | OPTION_LABEL, false, verb_is_failed},
+    {"join", VERBS_CLUSTER, "HOST[:PORT]...", "Add this host to a cluster",
+     "Run it on a host that is not in a cluster. The token's secret is sent only to a machine that proves "
+     "that it belongs to the token's cluster. Waits until the host has joined, or until the --deadline "
+     "(default 30s).",
+     1, ANY, "No machine address given", OPTION_JOIN | OPTION_DEADLINE | OPTION_FULL, false, verb_join},
+    {"join-token", VERBS_CLUSTER, "", "Create, list or revoke join tokens",
+     "Prints only the new token. The token is a secret: store it in a file that only root can read. Fields "
+     "of --list: id, state, expires, used (the default), created.",
      0, 0, NULL, OPTION_JOIN_TOKEN | OPTION_TTL | LIST, false, verb_join_token},
-    {"journal", VERBS_UNITS, "UNIT|PATTERN...", "Print what units have written to journals",
-     "The entries of all machines that have the units, by time. With --since or --until all of that time, "
-     "unless "
-     "--lines is given.",
+    {"journal", VERBS_UNITS, "UNIT|PATTERN...", "Show the journal entries of units",
+     "Merges the entries from all machines that have the units, sorted by time. With --since or --until, "
+     "shows all entries of that period unless --lines is given.",
      0, ANY, NULL,
      OPTION_LINES | OPTION_FOLLOW | OPTION_OUTPUT | OPTION_FORMAT | OPTION_SEARCH | OPTION_PAST_RUN |
          OPTION_UNIT | OPTION_MACHINE | OPTION_LABEL | OPTION_SUDO | OPTION_SSH_PORT,
      false, verb_journal},
     {"kill", VERBS_UNITS, "UNIT|PATTERN...", "Send a signal to the processes of units",
-     "On every machine that has them. What is wanted of the units stays as it is: one that is to restart "
-     "does.",
+     "Acts on every machine that has the units. Their desired state does not change, so Restart= still "
+     "applies.",
      1, ANY, "No units given", OPTION_SIGNAL | OPTION_FULL | OPTION_LABEL, false, verb_kill},
-    {"leave", VERBS_CLUSTER, "", "Take this host out of its cluster",
-     "Drains it, removes it, and waits until it has forgotten that it was a machine of the cluster. It gets "
-     "in again "
-     "only with a new token.",
+    {"leave", VERBS_CLUSTER, "", "Remove this host from its cluster",
+     "Drains the machine, removes it from the cluster, and waits until it has deleted its membership data. "
+     "It needs a new token to join again.",
      0, 0, NULL, OPTION_FORCE | OPTION_DEADLINE | OPTION_FULL, false, verb_leave},
-    {"list-client-certs", VERBS_CLUSTER, "", "List who has a certificate for the remote API",
+    {"list-client-certs", VERBS_CLUSTER, "", "List client certificates for the remote API",
      "Fields: name, role, state, expires, serial (the default), issued.", 0, 0, NULL, LIST, false,
      verb_list_client_certs},
     {"list-machines", VERBS_MACHINES, "", "List the machines of the cluster",
      "Fields: machine, ip, metadata (the default), hostname, state, availability, address, units, version, "
      "level, memory, othermemory, cpus, othercpus.",
      0, ANY, NULL, LIST, false, verb_list_machines},
-    {"list-members", VERBS_MACHINES, "", "List who votes, who leads, and what is under way",
-     "Fields: machine, hostname, role, leader, state, preference, spread (the "
-     "default), address, server. What is under way, and why, is said on stderr.",
+    {"list-members", VERBS_MACHINES, "", "List voters, non-voters and the leader",
+     "Fields: machine, hostname, role, leader, state, preference, spread (the default), address, server, "
+     "data. Pending membership changes and their reasons are printed on stderr.",
      0, 0, NULL, LIST, false, verb_list_members},
-    {"list-rollouts", VERBS_UNITS, "[UNIT|PATTERN...]", "List how far new contents are",
+    {"list-rollouts", VERBS_UPDATES, "[UNIT|PATTERN...]", "List rolling updates and their progress",
      "Fields: unit, revision, state, progress, changed, reason (the default), user, message, labels.", 0, ANY,
      NULL, LIST | OPTION_LABEL, false, verb_list_rollouts},
-    {"list-runs", VERBS_UNITS, "[UNIT|PATTERN...]", "List the runs of jobs, and the jobs that wait",
-     "Also those of services that timers start. Fields: unit, run, planned, begin, duration, machine, "
+    {"list-runs", VERBS_JOBS, "[UNIT|PATTERN...]", "List job runs and queued jobs",
+     "Includes the runs of services that timers start. Fields: unit, run, planned, begin, duration, machine, "
      "result, reason (the default), end, exit, cpu, memory, invocation, hash, labels.",
      0, ANY, NULL, LIST | OPTION_LABEL, false, verb_list_runs},
-    {"list-services", VERBS_UNITS, "[SERVICE|PATTERN...]", "List the services that units announce",
-     "With the addresses of the machines where they are active. Fields: service, ports, active, addresses "
-     "(the "
-     "default), dns, units.",
+    {"list-services", VERBS_SERVICES, "[SERVICE|PATTERN...]", "List announced services and their addresses",
+     "Lists the services that units declare with Announce=, and the addresses of the machines where they are "
+     "active. Fields: service, ports, active, addresses (the default), dns, units.",
      0, ANY, NULL, LIST | OPTION_LABEL, false, verb_list_services},
-    {"list-settings", VERBS_CLUSTER, "", "List what is set for the whole cluster",
+    {"list-settings", VERBS_CLUSTER, "", "List cluster settings",
      "Fields: name, value, default, limits, meaning (all but limits are the default).", 0, 0, NULL, LIST,
      false, verb_list_settings},
-    {"list-timers", VERBS_UNITS, "[UNIT|PATTERN...]", "List the timers that run, and when they elapse next",
-     "Chosen by their own names, or those of the units that they start. Fields: unit, next, left, last, "
-     "passed, "
-     "machine, activates, result, reason (the default), labels.",
+    {"list-timers", VERBS_JOBS, "[UNIT|PATTERN...]", "List timers and when they elapse next",
+     "An argument matches the name of a timer or of the unit that it starts. Fields: unit, next, left, last, "
+     "passed, machine, activates, result, reason (the default), labels.",
      0, ANY, NULL, LIST | OPTION_LABEL, false, verb_list_timers},
-    {"list-unit-files", VERBS_UNITS, "[UNIT|PATTERN...]", "List what is stored, and where it is placed",
+    {"list-unit-files", VERBS_UNITS, "[UNIT|PATTERN...]", "List stored units and their placement",
      "Fields: unit, hash, dstate, state, target (the default), tmachine, global, desc, result, reason, "
      "labels.",
      0, ANY, NULL, LIST | OPTION_STATES | OPTION_LABEL, false, verb_list_unit_files},
-    {"list-units", VERBS_UNITS, "[UNIT|PATTERN...]", "List what machines report about their units",
+    {"list-units", VERBS_UNITS, "[UNIT|PATTERN...]", "List units and their state on each machine",
      "Fields: unit, machine, active, sub (the default), load, hash, result, error, labels.", 0, ANY, NULL,
      LIST | OPTION_STATES | OPTION_LABEL, false, verb_list_units},
-    {"load", VERBS_UNITS, "UNIT|PATTERN...", "Place units on machines, without starting them", CREATE_DETAIL,
+    {"load", VERBS_UNITS, "UNIT|PATTERN...", "Place units on machines without starting them", CREATE_DETAIL,
      1, ANY, "No units given", CREATE | WAIT | OPTION_LABEL, false, verb_load},
-    {"pause", VERBS_UNITS, "UNIT|PATTERN...", "Halt rollouts of units",
-     "What has the new content keeps it. \"resume\" goes on.", 1, ANY, "No units given",
-     OPTION_MESSAGE | OPTION_LABEL, false, verb_pause},
-    {"promote", VERBS_MACHINES, "MACHINE...", "Have machines vote, rather than others",
-     "They vote for as long as they are there; the number of voters stays what "
-     "the setting voters says.",
+    {"pause", VERBS_UPDATES, "UNIT|PATTERN...", "Pause rolling updates",
+     "Instances that are already updated keep the new revision. \"resume\" continues the update.", 1, ANY,
+     "No units given", OPTION_MESSAGE | OPTION_LABEL, false, verb_pause},
+    {"promote", VERBS_MACHINES, "MACHINE...", "Make machines voters",
+     "The machines are preferred as voters while they are reachable. The setting \"voters\" still determines "
+     "the number of voters.",
      1, ANY, "No machines given", OPTION_AUTOMATIC | OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_FULL, false,
      verb_promote},
-    {"rebalance", VERBS_MACHINES, "", "Move units to machines that have less to do",
-     "For a cluster that is uneven, for example because a machine was away. One unit moves after the other, "
-     "as \"drain\" moves them: it is started on its new machine before it is stopped on the old one. Ctrl-C "
-     "ends this after the present move.",
+    {"rebalance", VERBS_MACHINES, "", "Move units to less loaded machines",
+     "Evens out the load, for example after a machine was down. Units move one at a time, as with \"drain\": "
+     "each starts on its new machine before it stops on the old one. Ctrl-C stops after the current move.",
      0, 0, NULL, OPTION_DRY_RUN | OPTION_MAX_MOVES | OPTION_OUTPUT, false, verb_rebalance},
-    {"reload", VERBS_UNITS, "UNIT|PATTERN...", "Have units read their configuration again",
-     "Runs ExecReload= on every machine that has them.", 1, ANY, "No units given",
+    {"reload", VERBS_UNITS, "UNIT|PATTERN...", "Reload the configuration of units",
+     "Runs ExecReload= on every machine that has the units.", 1, ANY, "No units given",
      OPTION_NO_BLOCK | OPTION_FULL | OPTION_LABEL, false, verb_reload},
-    {"remove-machine", VERBS_CLUSTER, "MACHINE...", "Take machines out of the cluster for good",
-     "They are told so, stop what they have of the cluster's units, and get in again only with a new token. "
-     "One that has units is drained first, or removed with --force: then they are stopped there before they "
-     "are started elsewhere. Not even with --force goes one that votes while too few of the other voters "
-     "answer.",
+    {"remove-machine", VERBS_CLUSTER, "MACHINE...", "Remove machines from the cluster permanently",
+     "A removed machine stops its units, and needs a new token to join again. Drain a machine that has units "
+     "first, or use --force: its units are then stopped before they start elsewhere. A voter cannot be "
+     "removed, even with --force, while too few of the other voters are reachable.",
      1, ANY, "No machines given", OPTION_FORCE | OPTION_FULL, false, verb_remove_machine},
-    {"reset-failed", VERBS_UNITS, "[UNIT|PATTERN...]", "Forget that units have failed",
-     "And how often they were started. On every machine that has them; all units, if none is named.", 0, ANY,
-     NULL, OPTION_FULL | OPTION_LABEL, false, verb_reset_failed},
-    {"resolve", VERBS_MACHINES, "NAME", "Look up the name of a service on this host",
-     "Prints the addresses, and how programs of this host find them; or what is missing for that. \"web\" "
-     "stands "
-     "for web.fleet.internal.",
+    {"reset-failed", VERBS_UNITS, "[UNIT|PATTERN...]", "Reset the failed state of units",
+     "Also resets their start rate limit counters. Acts on every machine that has the units, and on all "
+     "units if none is named.",
+     0, ANY, NULL, OPTION_FULL | OPTION_LABEL, false, verb_reset_failed},
+    {"resolve", VERBS_SERVICES, "NAME", "Look up the DNS name of a service on this host",
+     "Prints the service's addresses and how programs on this host resolve its name, or why they cannot. "
+     "\"web\" is short for web.fleet.internal.",
      1, 1, "No name given", OPTION_OUTPUT, true, verb_resolve},
-    {"restart", VERBS_UNITS, "UNIT|PATTERN...", "Restart what runs of units, on every machine",
-     "A unit that is loaded, has finished or has failed is started. A unit with Update* options "
-     "(fleet.unit(5)) restarts step by step, unless --all-at-once is given.",
+    {"restart", VERBS_UNITS, "UNIT|PATTERN...", "Restart units on all their machines",
+     "Starts a unit that is loaded, finished or failed. A unit with Update* options (fleet.unit(5)) gets a "
+     "rolling restart, unless --all-at-once is given.",
      1, ANY, "No units given", WAIT | OPTION_SSH_PORT | OPTION_AT_ONCE | OPTION_LABEL, false, verb_restart},
-    {"resume", VERBS_UNITS, "UNIT|PATTERN...", "Go on with rollouts that are paused",
-     "Instances that have failed are tried again.", 1, ANY, "No units given",
+    {"resume", VERBS_UPDATES, "UNIT|PATTERN...", "Resume paused rolling updates",
+     "Failed instances are retried.", 1, ANY, "No units given",
      OPTION_MESSAGE | OPTION_LABEL | OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_FULL, false, verb_resume},
-    {"revoke-client-cert", VERBS_CLUSTER, "NAME|SERIAL...", "End what certificates can do",
-     "By a name: all certificates of that name.", 1, ANY, "No certificates given", 0, false,
+    {"revoke-client-cert", VERBS_CLUSTER, "NAME|SERIAL...", "Revoke client certificates",
+     "A NAME revokes all certificates with that name.", 1, ANY, "No certificates given", 0, false,
      verb_revoke_client_cert},
-    {"rollback", VERBS_UNITS, "UNIT|PATTERN...", "Bring back an earlier content of units",
-     "The last one that was healthy, or the one that --to says. It is rolled out as their Update* options "
-     "say. "
-     "\"history\" lists what there is.",
+    {"rollback", VERBS_UPDATES, "UNIT|PATTERN...", "Roll units back to an earlier revision",
+     "Restores the last healthy revision, or the one given with --to, as a rolling update that follows the "
+     "unit's Update* options. \"history\" lists the revisions.",
      1, ANY, "No units given",
      OPTION_TO | OPTION_MESSAGE | OPTION_LABEL | OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_FULL, false,
      verb_rollback},
-    {"rotate-authority", VERBS_CLUSTER, "", "Replace the authority that signs certificates",
-     "All machines first trust the new authority, then get certificates of it, then forget the old one. "
-     "Members stay connected. Connections with a certificate that was forged with the "
-     "old authority's key are closed. Machines that are away are waited for; with --force they are left "
-     "behind, and "
-     "need a new token to come back.",
+    {"rotate-authority", VERBS_CLUSTER, "", "Replace the cluster's certificate authority",
+     "All machines first trust the new certificate authority (CA), then get certificates from it, and then "
+     "stop trusting the old CA. Members stay connected. Connections with a certificate that was forged with "
+     "the old CA's key are closed. The rotation waits for unreachable machines; with --force it continues "
+     "without them, and they need a new token to join again.",
      0, 0, NULL,
      OPTION_ROTATE | OPTION_FORCE | OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_FULL | OPTION_OUTPUT, false,
      verb_rotate_authority},
-    {"run", VERBS_UNITS, "COMMAND [ARGUMENT...]", "Run a command on a machine of the cluster",
-     "As systemd-run(1) does on one machine. With --wait it prints what the command prints, and its exit "
-     "status is "
-     "the command's; 125 means that fleetctl has failed itself. Without a command, --wait --unit=NAME waits "
-     "for one "
-     "that was started before.",
+    {"run", VERBS_JOBS, "COMMAND [ARGUMENT...]", "Run a command on a machine of the cluster",
+     "Like systemd-run(1), but the cluster chooses the machine. With --wait, prints the command's output and "
+     "exits with its status; 125 means that fleetctl itself failed. Without a command, --wait --unit=NAME "
+     "waits for a command that was started earlier.",
      0, ANY, NULL,
      OPTION_RUN | OPTION_UNIT | OPTION_PROPERTY | OPTION_QUIET | OPTION_NO_BLOCK | OPTION_DEADLINE |
          OPTION_MACHINE | OPTION_FULL,
      false, verb_run_command},
-    {"scale", VERBS_UNITS, "NAME@=NUMBER...", "Change how many replicas templates have",
-     "The cluster keeps so many instances of the template, NAME@1 and so on. The number counts until the "
-     "Replicas= line of the unit file changes. A pattern in the place of NAME@ matches templates with "
+    {"scale", VERBS_UPDATES, "NAME@=NUMBER...", "Set the number of replicas of templates",
+     "The cluster keeps NUMBER instances of the template: NAME@1, NAME@2 and so on. The number applies until "
+     "the Replicas= line of the unit file changes. A pattern in place of NAME@ matches templates that have "
      "replicas.",
      1, ANY, "No units given", WAIT, false, verb_scale},
-    {"set", VERBS_CLUSTER, "NAME=VALUE...", "Set what holds for the whole cluster",
-     "fleetctl list-settings shows what there is. NAME= sets back to the "
-     "default. All of them are set, or none.",
+    {"set", VERBS_CLUSTER, "NAME=VALUE...", "Change cluster settings",
+     "\"list-settings\" shows all settings. NAME= restores the default. Either all given settings change, or "
+     "none.",
      1, ANY, "No settings given", 0, false, verb_set},
-    {"show", VERBS_UNITS, "UNIT|PATTERN...", "Print the properties that systemd has of units",
-     "For scripts. Of a unit on several machines there is one block for each.", 1, ANY, "No units given",
-     OPTION_PROPERTY | OPTION_VALUE | OPTION_LABEL, false, verb_show},
+    {"show", VERBS_UNITS, "UNIT|PATTERN...", "Show the systemd properties of units",
+     "The output is meant for scripts. A unit on several machines has one block for each machine.", 1, ANY,
+     "No units given", OPTION_PROPERTY | OPTION_VALUE | OPTION_LABEL, false, verb_show},
     {"ssh", VERBS_MACHINES, "[MACHINE|UNIT] [COMMAND...]", "Open a shell or run a command on a machine",
-     "MACHINE is a host name or the beginning of a machine id; a UNIT means "
-     "the machine that has it. Before a command with options of its own stands "
-     "a --: fleetctl ssh web@1 -- ls -l",
+     "MACHINE is a host name or a prefix of a machine ID. UNIT selects the machine that has the unit. Put -- "
+     "before a command that has options: fleetctl ssh web@1 -- ls -l",
      0, ANY, NULL, OPTION_MACHINE | OPTION_UNIT | OPTION_FORWARD_AGENT | OPTION_SSH_PORT, false, verb_ssh},
     {"start", VERBS_UNITS, "UNIT|PATTERN...", "Place units on machines and start them", CREATE_DETAIL, 1, ANY,
      "No units given", CREATE | WAIT | OPTION_LABEL, false, verb_start},
-    {"status", VERBS_UNITS, "[UNIT|PATTERN...]", "Show what systemd says of units, everywhere",
-     "As \"systemctl status -l\" does. Exits with 3 if a unit is not active everywhere. Without a unit: how "
-     "the "
-     "cluster is.",
+    {"status", VERBS_UNITS, "[UNIT|PATTERN...]", "Show the status of units or of the cluster",
+     "Like \"systemctl status -l\", for every machine that has the units. Exits with 3 if a unit is not "
+     "active on all its machines. Without a unit, shows the status of the cluster.",
      0, ANY, NULL, OPTION_FULL | OPTION_OUTPUT | OPTION_LINES | OPTION_SSH_PORT | OPTION_LABEL, false,
      verb_status},
-    {"stop", VERBS_UNITS, "UNIT|PATTERN...", "Stop units, leaving them on their machines", NULL, 1, ANY,
+    {"stop", VERBS_UNITS, "UNIT|PATTERN...", "Stop units and keep them on their machines", NULL, 1, ANY,
      "No units given", WAIT | OPTION_LABEL, false, verb_stop},
-    {"submit", VERBS_UNITS, "UNIT...", "Store unit files, without placing the units", CREATE_DETAIL, 1, ANY,
+    {"submit", VERBS_UNITS, "UNIT...", "Store unit files without placing the units", CREATE_DETAIL, 1, ANY,
      "No units given", CREATE, false, verb_submit},
-    {"top", VERBS_MACHINES, "[UNIT|PATTERN...]", "Show what machines and units reserve and use",
-     "Live on a terminal, with the keys of top(1): P, M, T and N sort by CPU, memory, time or name, R turns "
-     "the order round, q quits. Otherwise once, as with --once.",
+    {"top", VERBS_MACHINES, "[UNIT|PATTERN...]", "Show the resource usage of machines and units",
+     "Shows reservations and usage, and refreshes them on a terminal. The keys are those of top(1): P, M, T "
+     "and N sort by CPU, memory, time or name, R reverses the order, q quits. Without a terminal, prints one "
+     "table, like --once.",
      0, ANY, NULL, OPTION_TOP | OPTION_OUTPUT | OPTION_NO_LEGEND | OPTION_LABEL, false, verb_top},
-    {"transfer-leadership", VERBS_MACHINES, "[MACHINE]", "Have another voter lead",
-     "The machine, or whichever voter is there. Says who leads when it is done.", 0, 1, NULL,
+    {"transfer-leadership", VERBS_MACHINES, "[MACHINE]", "Make another voter the leader",
+     "Transfers the leadership to MACHINE, or to any reachable voter, and prints the new leader.", 0, 1, NULL,
      OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_FULL, false, verb_transfer_leadership},
     {"try-restart", VERBS_UNITS, "UNIT|PATTERN...", "Restart units where they are active",
-     "On every machine that has them. What does not run is left alone.", 1, ANY, "No units given",
+     "Acts on every machine that has the units. Inactive units are not started.", 1, ANY, "No units given",
      OPTION_NO_BLOCK | OPTION_FULL | OPTION_LABEL, false, verb_try_restart},
-    {"uncordon", VERBS_MACHINES, "MACHINE...", "Place new units on machines again", NULL, 1, ANY,
+    {"uncordon", VERBS_MACHINES, "MACHINE...", "Allow new units on cordoned machines", NULL, 1, ANY,
      "No machines given", OPTION_FULL, false, verb_uncordon},
-    {"undrain", VERBS_MACHINES, "MACHINE...", "Place units on machines again after a drain", NULL, 1, ANY,
+    {"undrain", VERBS_MACHINES, "MACHINE...", "Allow units on drained machines", NULL, 1, ANY,
      "No machines given", OPTION_FULL, false, verb_undrain},
-    {"unload", VERBS_UNITS, "UNIT|PATTERN...", "Stop units and take them off their machines", NULL, 1, ANY,
+    {"unload", VERBS_UNITS, "UNIT|PATTERN...", "Stop units and remove them from their machines", NULL, 1, ANY,
      "No units given", WAIT | OPTION_LABEL, false, verb_unload},
-    {"verify", VERBS_UNITS, "FILE...", "Check unit files, without asking the cluster",
-     "Says what submit would refuse: names, grammar, the rules of [X-Fleet].", 1, ANY, "No units given", 0,
-     true, verb_verify},
-    {"version", VERBS_OWN, "", "Print the version of fleetctl", NULL, 0, ANY, NULL, 0, true, verb_version},
+    {"verify", VERBS_UNITS, "FILE...", "Check unit files without contacting the cluster",
+     "Reports the errors for which \"submit\" would refuse a file: its name, its syntax and its [X-Fleet] "
+     "options.",
+     1, ANY, "No units given", 0, true, verb_verify},
+    {"version", VERBS_OWN, "", "Show the version of fleetctl", NULL, 0, ANY, NULL, 0, true, verb_version},
 };
 
 const size_t verb_count = ARRAY_SIZE(verbs);
@@ -306,11 +290,11 @@ static const struct {
     const char *word, *answer;
 } habits[] = {
     {"create", "is \"fleetctl start FILE\""},
-    {"daemon-reload", "is not needed: fleetd has systemd read what has changed"},
+    {"daemon-reload", "is not needed: fleetd reloads systemd when unit files change"},
     {"delete", "is \"fleetctl destroy UNIT\""},
-    {"disable", "is not needed: what \"fleetctl stop\" has stopped is not started by a reboot"},
-    {"edit", "is done in the local file; then \"fleetctl apply FILE\""},
-    {"enable", "is not needed: what \"fleetctl start\" has started is started again after a reboot"},
+    {"disable", "is not needed: a unit stopped with \"fleetctl stop\" stays stopped after a reboot"},
+    {"edit", "is not a command: edit the local file, then run \"fleetctl apply FILE\""},
+    {"enable", "is not needed: a unit started with \"fleetctl start\" starts again after a reboot"},
     {"exec", "is \"fleetctl ssh UNIT COMMAND\""},
     {"hosts", "is \"fleetctl list-machines\""},
     {"is-enabled",
@@ -325,7 +309,7 @@ static const struct {
     {"members", "is \"fleetctl list-members\""},
     {"nodes", "is \"fleetctl list-machines\""},
     {"ps", "is \"fleetctl list-units\""},
-    {"reenable", "is not needed: what \"fleetctl start\" has started is started again after a reboot"},
+    {"reenable", "is not needed: a unit started with \"fleetctl start\" starts again after a reboot"},
     {"reload-or-restart", "is \"fleetctl reload UNIT || fleetctl restart UNIT\""},
     {"revert", "is \"fleetctl rollback UNIT\""},
     {"rm", "is \"fleetctl destroy UNIT\""},

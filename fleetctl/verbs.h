@@ -16,6 +16,9 @@ typedef int verb_run(struct ctl *ctl, const struct strlist *args);
 /* The parts of the list in "fleetctl help". */
 enum verb_group {
     VERBS_UNITS,
+    VERBS_UPDATES,
+    VERBS_JOBS,
+    VERBS_SERVICES,
     VERBS_MACHINES,
     VERBS_CLUSTER,
     VERBS_OWN,

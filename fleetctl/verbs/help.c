@@ -12,14 +12,17 @@
 #define SUMMARY_COLUMN 28 /* A tab, 19 characters for the command, a space. */
 
 /* The verbs that most users need, most important first. */
-static const char *const everyday[] = {"start",   "status", "journal", "list-units",
-                                       "restart", "stop",   "destroy", "list-machines"};
+static const char *const everyday[] = {"apply", "status",  "journal", "list-units", "list-machines",
+                                       "start", "restart", "stop",    "destroy"};
 
 static const char *const group_titles[] = {
-    [VERBS_UNITS] = "More for units",
+    [VERBS_UNITS] = "Units",
+    [VERBS_UPDATES] = "Updates and scaling",
+    [VERBS_JOBS] = "Jobs and timers",
+    [VERBS_SERVICES] = "Service discovery",
     [VERBS_MACHINES] = "Machines",
-    [VERBS_CLUSTER] = "The cluster",
-    [VERBS_OWN] = "fleetctl itself",
+    [VERBS_CLUSTER] = "Cluster",
+    [VERBS_OWN] = "Other",
 };
 
 static bool is_everyday(const char *name)
@@ -56,8 +59,8 @@ static void print_root(void)
     print_verbs();
     printf("\nOPTIONS:\n");
     ctl_options_print_help(OPTION_GLOBAL);
-    printf("\n\tfleetctl help COMMAND says more about a command, and has all options.\n"
-           "\tEach of these has its environment variable: FLEETCTL_ENDPOINT, ...\n");
+    printf("\n\tfleetctl help COMMAND describes a command and all its options.\n\tGlobal options have "
+           "environment variables: FLEETCTL_ENDPOINT, ...\n");
 }
 
 static void print_verb(const struct verb *verb)

@@ -55,6 +55,7 @@ CASES = [
     ("help ver", ["verify", "version"]),
     ("verify files/a", ["files/a.service"]),
     ("start files/a", ["files/a.service"]),
+    ("apply files/a", ["files/a.service"]),
     ("explain --re", ["--request-timeout="]),
     ("promote --aut", ["--automatic"]),
     ("transfer-leadership n", ["node1", "node2"]),

@@ -508,7 +508,7 @@ def test_status_exit_codes(b: Bench) -> None:
     b.expect(["status", "nosuch", "dead", "good"], 4, ["\n○ dead.service", "\n\n● good.service"], None)
     b.expect(["status", "g*", "x*"], 0, ["good.service"], "No unit matches x*\n")
     b.expect(["status", "--lines=-1", "good"], 2, "", ["--lines must not be negative"])
-    b.expect(["status", "-o", "cat", "good"], 2, "", "fleetctl status: --output is text, json or json-pretty here\n")
+    b.expect(["status", "-o", "cat", "good"], 2, "", "fleetctl status: --output must be text, json or json-pretty\n")
     _, out, _ = b.expect(["status", "-o", "json", "good", "dead"], 3, None, "")
     assert [(u["name"], len(u["machines"])) for u in json.loads(out)] == [("good.service", 2), ("dead.service", 1)]
     b.fake.on("GET", "/status/good.service", status=404, message="", times=1)  # A leader that does not know the path.
@@ -519,7 +519,7 @@ def test_status_without_a_leader(b: Bench) -> None:
     b.fake.add("a.service", SERVICE, "launched")
     b.fake.hosts["a.service"] = [machine(0)]
     b.fake.on("GET", "/status/a.service", stale=False, status=503, message="no leader: none")
-    b.expect(["status", "a"], 0, ["Active: active"], ["WARNING: no leader: none; what follows"])
+    b.expect(["status", "a"], 0, ["Active: active"], ["WARNING: no leader: none; showing this"])
 
 
 def test_journal(b: Bench) -> None:
@@ -1150,7 +1150,7 @@ def test_paging(b: Bench) -> None:
         assert out.split() == [f"u{i:03}.service" for i in range(250)]
         assert len(b.fake.log) == requests
     b.fake.on("GET", "/units", json={"units": [], "nextPageToken": "x"})
-    b.expect(["list-unit-files"], 1, "", ["do not go on"])
+    b.expect(["list-unit-files"], 1, "", ["repeats the same page"])
 
 
 def test_huge_answer(b: Bench) -> None:
@@ -1167,7 +1167,7 @@ def test_huge_answer(b: Bench) -> None:
 def test_stale_reads(b: Bench) -> None:
     b.fake.on("GET", "/machines", stale=False, status=503, message="no leader: 1 of 3 voters is here")
     b.expect(["list-machines", "--no-legend", "--fields=ip"], 0, "10.0.0.1\n-\n",
-             "WARNING: no leader: 1 of 3 voters is here; what follows is what this host knows, and may be out of date\n")
+             "WARNING: no leader: 1 of 3 voters is here; showing this machine's local data, which may be out of date\n")
     assert b.fake.log[1][2] == {"lost": "yes", "stale": "yes"}
     b.fake.add("a.service", SERVICE)
     b.fake.on("GET", "/units/a.service", stale=False, status=503, message="no leader: x")
@@ -1315,7 +1315,7 @@ def test_errors_of_the_server(b: Bench) -> None:
         (dict(status=200, raw=b"{\"name\": "), "is not a JSON object\n"),
         (dict(status=200, raw=b"[1]"), "is not a JSON object\n"),
         (dict(status=200, raw=b"\xff\xfe"), "is not a JSON object\n"),
-        (dict(status=200), "answered GET /fleet/v1/units/a.service with nothing\n"),
+        (dict(status=200), "sent an empty response to GET /fleet/v1/units/a.service\n"),
         (dict(status=301), "with status 301\n"),
         (dict(close=True), "broke before there was an answer"),
         (dict(close=True, raw=b"garbage\r\n\r\n"), "does not speak HTTP"),

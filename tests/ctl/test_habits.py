@@ -40,7 +40,7 @@ def test_long_options_with_one_dash_work(b: Bench) -> None:
 
 
 def test_words_of_others_are_answered(b: Bench) -> None:
-    for word, answer in (("logs", "fleetctl journal UNIT"), ("enable", "started again after a reboot"),
+    for word, answer in (("logs", "fleetctl journal UNIT"), ("enable", "starts again after a reboot"),
                          ("is-enabled", "list-unit-files"),
                          ("daemon-reload", "is not needed"), ("edit", "fleetctl apply"), ("nodes", "fleetctl list-machines"),
                          ("ps", "fleetctl list-units"), ("rm", "fleetctl destroy")):
@@ -62,7 +62,7 @@ def test_help_begins_with_what_everybody_needs(b: Bench) -> None:
     listed = b.run("help")[1].split("COMMANDS:\n")[1].split("\n\n")[0]
     everyday, *groups = re.split(r"^    [A-Za-z ]+:\n", listed, flags=re.M)
     verbs = [re.findall(r"^\t([a-z][a-z-]*) ", group, re.M) for group in (everyday, *groups)]
-    assert verbs[0] == ["start", "status", "journal", "list-units", "restart", "stop", "destroy", "list-machines"]
+    assert verbs[0] == ["apply", "status", "journal", "list-units", "list-machines", "start", "restart", "stop", "destroy"]
     assert len(groups) >= 3 and all(group == sorted(group) and group for group in verbs[1:]), verbs
     named = [verb for group in verbs for verb in group]
     assert len(named) == len(set(named)), named

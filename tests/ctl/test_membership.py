@@ -65,7 +65,7 @@ def test_join_with_a_token_that_is_none(b: Bench) -> None:
     b.expect(["join", "h", "--token-file=nowhere"], 1, "", cannot + "cannot read the token from nowhere: No such file or directory\n")
     b.expect(["join", "h", "--token-file=."], 1, "", cannot + "cannot read the token from .: Is a directory\n")
     b.expect(["join", "h", "--token-file=binary"], 1, "", cannot + "the token is not even text\n")
-    b.expect(["join", "--token-file=empty"], 2, "", ["No addresses of members given"])
+    b.expect(["join", "--token-file=empty"], 2, "", ["No machine address given"])
     b.expect(["join", "h", TOKEN], 2, "", ["--token-file wants a file, not the token"])
     code, out, err = b.run("join", "h", "--token-file", TOKEN)  # The whole computer could see it, and now the log, too.
     assert (code, out) == (2, "") and "wants a file, not the token" in err and TOKEN not in err, err

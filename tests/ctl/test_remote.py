@@ -112,7 +112,7 @@ def test_https(b: Bench) -> None:
         b.expect([url, "--ca-file=ca.pem", "cat", "a"], 0, SERVICE, "")
         b.expect([url, "cat", "a"], 0, SERVICE, "", env={"FLEETCTL_CA_FILE": "ca.pem"})
         b.expect([url, "--etcd-cafile=ca.pem", "cat", "a"], 0, SERVICE,
-                 "WARNING: --etcd-cafile is deprecated, write --ca-file\n")
+                 "WARNING: --etcd-cafile is deprecated, use --ca-file\n")
         b.expect([url.replace("127.0.0.1", "localhost"), "--ca-file=ca.pem", "cat", "a"], 1, "",
                  ["is not to be trusted"])
     context.verify_mode = ssl.CERT_REQUIRED

@@ -82,7 +82,7 @@ RULES: list[tuple[str, list[str], int, Wanted, Wanted]] = [
     ("1.2 driver API", ["--driver=API", "cat", "launched"], 0, SERVICE, ""),
     ("1.2 --experimental-api", ["--experimental-api=false", "cat", "launched"], 0, SERVICE, ""),
     ("1.2 --etcd-key-prefix", ["--etcd-key-prefix=/x/", "cat", "launched"], 0, SERVICE,
-     "WARNING: --etcd-key-prefix means nothing any more: fleetd keeps its own data, without etcd\n"),
+     "WARNING: --etcd-key-prefix has no effect: fleetd does not use etcd\n"),
     ("1.2 TLS files do not matter without https", ["--cert-file=/nonexistent", "cat", "launched"], 0, SERVICE, ""),
     ("1.2 --strict-host-key-checking", ["--strict-host-key-checking=false", "cat", "launched"], 0, SERVICE, ""),
     ("1.2 --version", ["--version"], 0, ["fleetctl version "], ""),
@@ -304,5 +304,5 @@ def test_help_fits_a_screen(b: Bench) -> None:
     assert "submit" in verbs and len(verbs) > 15
     for verb in [None, *verbs]:
         lines = b.run("help", *([verb] if verb else []))[1].expandtabs(8).splitlines()
-        most = 72 if verb else 29 + len(verbs)  # Each command has one line in the list.
+        most = 72 if verb else 32 + len(verbs)  # Each command has one line in the list.
         assert len(lines) <= most and max(map(len, lines)) <= 80, (verb, len(lines), max(lines, key=len))

@@ -52,11 +52,11 @@ static void test_refuses(void **state)
         {"--block-attempts=2x", "--block-attempts: \"2x\" is not a number"},
         {"--block-attempts=99999999999", "--block-attempts: \"99999999999\" is not a number"},
         {"--request-timeout=0", "--request-timeout: \"0\" is out of range"},
-        {"-o yaml", "--output: \"yaml\" is none of text, json, json-pretty, nor of a journal's short, "
-                    "short-iso, short-precise, short-unix, cat"},
+        {"-o yaml", "--output: \"yaml\" is not an output format (use text, json or json-pretty; journal also "
+                    "has short, short-iso, short-precise, short-unix and cat)"},
         {"-bogus x", "unknown shorthand flag: 'b'"},
-        {"ssh --ssh-port=0", "--ssh-port: \"0\" is no port"},
-        {"ssh --ssh-port=65536", "--ssh-port: \"65536\" is no port"},
+        {"ssh --ssh-port=0", "--ssh-port: \"0\" is not a valid port"},
+        {"ssh --ssh-port=65536", "--ssh-port: \"65536\" is not a valid port"},
         {"--strict-host-key-checking=ask", "--strict-host-key-checking: \"ask\" is neither true nor false"},
     };
 
