@@ -102,17 +102,17 @@ static void request_start(struct api_request *request, const Fleet__ApiRequest *
 
 static void request_route(struct api_request *request, const Fleet__ApiRequest *message)
 {
-    const char *name = NULL, *text;
+    const char *name = NULL;
     unsigned status;
-    struct err err = {0};
+    struct err err = {0}, no_route = {0};
 
-    request->method = api_route(message->path, message->method, &name, &status, &text);
+    request->method = api_route(message->path, message->method, &name, &status, &no_route);
     request->name = xstrdup(name);
     request->stale = request->method != NULL && api_asks_stale(request->method, message);
     if (api_admit(request, request->method != NULL ? request->method->needs : PKI_ROLE_VIEWER, &err) < 0)
         api_answer_error(request, 403, "%s", err.text);
     else if (request->method == NULL)
-        api_answer_error(request, status, "%s", text);
+        api_answer_error(request, status, "%s", no_route.text);
     else if (message->body.len > API_BODY_MAX)
         api_answer_error(request, 413, "the body is %zu bytes, the limit is %u", message->body.len,
                          API_BODY_MAX);

@@ -3,231 +3,104 @@
 
 #include "fleetd/api/routes.h"
 
+#include <errno.h>
 #include <string.h>
 
 #include "base/cleanup.h"
 
 #define METHODS_MAX 3
 
+enum route_form { COLLECTION, ITEM }; /* "resource", or "resource/<name>". */
+
 struct route {
     const char *resource;
-    bool item;        /* "resource/<name>". */
-    unsigned refusal; /* Status and text for other methods. */
-    const char *refusal_text;
+    enum route_form form;
     struct api_method methods[METHODS_MAX];
+    /* The first fleet's response to other methods, if it differs from that of refuse_method(). */
+    struct {
+        unsigned status;
+        const char *text;
+    } refusal;
 };
 
 /* All resources (tests/COMPATIBILITY.md §4.3, fleet-api(7)), under both prefixes, and the role that each
  * method needs. A viewer reads. An operator decides about units and where they run. An administrator also
- * decides about members, permissions and settings. Resources of the first fleet keep its texts, even if a
- * method was added since. */
+ * decides about members, permissions and settings. */
 static const struct route routes[] = {
-    {"discovery",
-     false,
-     400,
-     "only HTTP GET supported against this resource",
-     {{"GET", PKI_ROLE_VIEWER, API_LOCAL, api_discovery_get, NULL}}},
-    {"machines",
-     false,
-     405,
-     "only GET and PATCH supported against this resource",
-     {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_machines_get},
-      {"PATCH", PKI_ROLE_OPERATOR, API_CHANGE, api_machines_patch, NULL}}},
-    {"machines",
-     true,
-     404, /* The first fleet did not have this path. */
-     "",
-     {{"DELETE", PKI_ROLE_ADMIN, API_CHANGE, api_machine_delete, NULL}}},
-    {"authority",
-     false,
-     405,
-     "only GET and POST supported against this resource",
-     {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_authority_get},
-      {"POST", PKI_ROLE_ADMIN, API_CHANGE, api_authority_post, NULL}}},
-    {"join-tokens",
-     false,
-     405,
-     "only GET and POST supported against this resource",
-     {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_join_tokens_get},
-      {"POST", PKI_ROLE_ADMIN, API_CHANGE, api_join_tokens_post, NULL}}},
-    {"join-tokens",
-     true,
-     405,
-     "only DELETE supported against this resource",
-     {{"DELETE", PKI_ROLE_ADMIN, API_CHANGE, api_join_token_delete, NULL}}},
-    {"units",
-     false,
-     405,
-     "only GET supported against this resource",
-     {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_units_list},
-      {"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_units_post, NULL}}},
-    {"units",
-     true,
-     405,
-     "only GET, PUT and DELETE supported against this resource",
-     {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_unit_get},
-      {"PUT", PKI_ROLE_OPERATOR, API_CHANGE, api_unit_put, NULL},
-      {"DELETE", PKI_ROLE_OPERATOR, API_CHANGE, api_unit_delete, NULL}}},
-    {"state",
-     false,
-     405,
-     "only GET supported against this resource",
-     {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_state_list}}},
-    {"state",
-     true,
-     405,
-     "only GET supported against this resource",
-     {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_state_get}}},
-    {"wait",
-     false,
-     405,
-     "only POST supported against this resource",
-     {{"POST", PKI_ROLE_VIEWER, API_WAIT, api_wait_begin, api_wait_start}}},
-    {"status",
-     true,
-     405,
-     "only GET supported against this resource",
-     {{"GET", PKI_ROLE_VIEWER, API_WAIT, NULL, api_status_get}}},
-    {"journal",
-     true,
-     405,
-     "only GET supported against this resource",
-     {{"GET", PKI_ROLE_VIEWER, API_WAIT, NULL, api_journal_get}}},
-    {"statuses",
-     false,
-     405,
-     "only POST supported against this resource",
-     {{"POST", PKI_ROLE_VIEWER, API_WAIT, api_statuses_begin, api_units_ask}}},
-    {"journals",
-     false,
-     405,
-     "only POST supported against this resource",
-     {{"POST", PKI_ROLE_VIEWER, API_WAIT, api_journals_begin, api_units_ask}}},
-    {"output",
-     false,
-     405,
-     "only POST supported against this resource",
-     {{"POST", PKI_ROLE_OPERATOR, API_WAIT, api_output_begin, api_output_ask}}},
-    {"properties",
-     false,
-     405,
-     "only POST supported against this resource",
-     {{"POST", PKI_ROLE_VIEWER, API_WAIT, api_properties_begin, api_units_ask}}},
-    {"orders",
-     false,
-     405,
-     "only POST supported against this resource",
-     {{"POST", PKI_ROLE_OPERATOR, API_ORDER, api_orders_begin, api_units_ask}}},
-    {"explain",
-     true,
-     405,
-     "only GET supported against this resource",
-     {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_explain_get}}},
-    {"availability",
-     false,
-     405,
-     "only POST supported against this resource",
-     {{"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_machines_availability, NULL}}},
-    {"confirm-lost",
-     false,
-     405,
-     "only POST supported against this resource",
-     {{"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_machines_confirm_lost, NULL}}},
-    {"backup",
-     false,
-     405,
-     "only GET supported against this resource",
-     {{"GET", PKI_ROLE_ADMIN, API_READ, api_backup_begin, api_backup_get}}},
-    {"backup",
-     true,
-     405,
-     "only GET supported against this resource",
-     {{"GET", PKI_ROLE_ADMIN, API_READ, api_backup_piece, NULL}}},
-    {"members",
-     false,
-     405,
-     "only GET and POST supported against this resource",
-     {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_members_get},
-      {"POST", PKI_ROLE_ADMIN, API_CHANGE, api_members_post, NULL}}},
-    {"leadership",
-     false,
-     405,
-     "only POST supported against this resource",
-     {{"POST", PKI_ROLE_ADMIN, API_CHANGE, api_leadership_post, NULL}}},
-    {"client-certificates",
-     false,
-     405,
-     "only GET and POST supported against this resource",
-     {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_clients_get},
-      {"POST", PKI_ROLE_ADMIN, API_CHANGE, api_clients_post, NULL}}},
-    {"client-certificates",
-     true,
-     405,
-     "only DELETE supported against this resource",
-     {{"DELETE", PKI_ROLE_ADMIN, API_CHANGE, api_client_delete, NULL}}},
-    {"level",
-     false,
-     405,
-     "only GET supported against this resource",
-     {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_level_get}}},
-    {"rollouts",
-     false,
-     405,
-     "only GET and POST supported against this resource",
-     {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_rollouts_get},
-      {"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_rollouts_post, NULL}}},
-    {"rollouts",
-     true,
-     405,
-     "only GET supported against this resource",
-     {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_rollout_get}}},
-    {"runs",
-     false,
-     405,
-     "only GET supported against this resource",
-     {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_runs_get}}},
-    {"timers",
-     false,
-     405,
-     "only GET supported against this resource",
-     {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_timers_get}}},
-    {"history",
-     true,
-     405,
-     "only GET supported against this resource",
-     {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_history_get}}},
-    {"rebalance",
-     false,
-     405,
-     "only GET and POST supported against this resource",
-     {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_rebalance_get},
-      {"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_rebalance_post, NULL}}},
-    {"usage",
-     false,
-     405,
-     "only GET supported against this resource",
-     {{"GET", PKI_ROLE_VIEWER, API_WAIT, NULL, api_usage_get}}},
-    {"cluster",
-     false,
-     405,
-     "only GET supported against this resource",
-     {{"GET", PKI_ROLE_VIEWER, API_WAIT, api_cluster_begin, api_cluster_get}}},
-    {"placements",
-     false,
-     405,
-     "only POST supported against this resource",
-     {{"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_placements_post, NULL}}},
-    {"services",
-     false,
-     405,
-     "only GET supported against this resource",
-     {{"GET", PKI_ROLE_VIEWER, API_READ, api_services_begin, api_services_get}}},
-    {"settings",
-     false,
-     405,
-     "only GET and PATCH supported against this resource",
-     {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_settings_get},
-      {"PATCH", PKI_ROLE_ADMIN, API_CHANGE, api_settings_patch, NULL}}},
+    {"discovery", COLLECTION, .methods = {{"GET", PKI_ROLE_VIEWER, API_LOCAL, api_discovery_get, NULL}},
+     .refusal = {400, "only HTTP GET supported against this resource"}},
+    {"machines", COLLECTION,
+     .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_machines_get},
+                 {"PATCH", PKI_ROLE_OPERATOR, API_CHANGE, api_machines_patch, NULL}}},
+    {"machines", ITEM, .methods = {{"DELETE", PKI_ROLE_ADMIN, API_CHANGE, api_machine_delete, NULL}},
+     .refusal = {404, ""}},
+    {"authority", COLLECTION,
+     .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_authority_get},
+                 {"POST", PKI_ROLE_ADMIN, API_CHANGE, api_authority_post, NULL}}},
+    {"join-tokens", COLLECTION,
+     .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_join_tokens_get},
+                 {"POST", PKI_ROLE_ADMIN, API_CHANGE, api_join_tokens_post, NULL}}},
+    {"join-tokens", ITEM, .methods = {{"DELETE", PKI_ROLE_ADMIN, API_CHANGE, api_join_token_delete, NULL}}},
+    {"units", COLLECTION,
+     .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_units_list},
+                 {"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_units_post, NULL}},
+     .refusal = {405, "only GET supported against this resource"}},
+    {"units", ITEM,
+     .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_unit_get},
+                 {"PUT", PKI_ROLE_OPERATOR, API_CHANGE, api_unit_put, NULL},
+                 {"DELETE", PKI_ROLE_OPERATOR, API_CHANGE, api_unit_delete, NULL}}},
+    {"state", COLLECTION, .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_state_list}}},
+    {"state", ITEM, .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_state_get}}},
+    {"wait", COLLECTION, .methods = {{"POST", PKI_ROLE_VIEWER, API_WAIT, api_wait_begin, api_wait_start}}},
+    {"status", ITEM, .methods = {{"GET", PKI_ROLE_VIEWER, API_WAIT, NULL, api_status_get}}},
+    {"journal", ITEM, .methods = {{"GET", PKI_ROLE_VIEWER, API_WAIT, NULL, api_journal_get}}},
+    {"statuses", COLLECTION,
+     .methods = {{"POST", PKI_ROLE_VIEWER, API_WAIT, api_statuses_begin, api_units_ask}}},
+    {"journals", COLLECTION,
+     .methods = {{"POST", PKI_ROLE_VIEWER, API_WAIT, api_journals_begin, api_units_ask}}},
+    {"output", COLLECTION,
+     .methods = {{"POST", PKI_ROLE_OPERATOR, API_WAIT, api_output_begin, api_output_ask}}},
+    {"properties", COLLECTION,
+     .methods = {{"POST", PKI_ROLE_VIEWER, API_WAIT, api_properties_begin, api_units_ask}}},
+    {"orders", COLLECTION,
+     .methods = {{"POST", PKI_ROLE_OPERATOR, API_ORDER, api_orders_begin, api_units_ask}}},
+    {"explain", ITEM, .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_explain_get}}},
+    {"availability", COLLECTION,
+     .methods = {{"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_machines_availability, NULL}}},
+    {"confirm-lost", COLLECTION,
+     .methods = {{"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_machines_confirm_lost, NULL}}},
+    {"backup", COLLECTION, .methods = {{"GET", PKI_ROLE_ADMIN, API_READ, api_backup_begin, api_backup_get}}},
+    {"backup", ITEM, .methods = {{"GET", PKI_ROLE_ADMIN, API_READ, api_backup_piece, NULL}}},
+    {"members", COLLECTION,
+     .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_members_get},
+                 {"POST", PKI_ROLE_ADMIN, API_CHANGE, api_members_post, NULL}}},
+    {"leadership", COLLECTION, .methods = {{"POST", PKI_ROLE_ADMIN, API_CHANGE, api_leadership_post, NULL}}},
+    {"client-certificates", COLLECTION,
+     .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_clients_get},
+                 {"POST", PKI_ROLE_ADMIN, API_CHANGE, api_clients_post, NULL}}},
+    {"client-certificates", ITEM,
+     .methods = {{"DELETE", PKI_ROLE_ADMIN, API_CHANGE, api_client_delete, NULL}}},
+    {"level", COLLECTION, .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_level_get}}},
+    {"rollouts", COLLECTION,
+     .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_rollouts_get},
+                 {"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_rollouts_post, NULL}}},
+    {"rollouts", ITEM, .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_rollout_get}}},
+    {"runs", COLLECTION, .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_runs_get}}},
+    {"timers", COLLECTION, .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_timers_get}}},
+    {"history", ITEM, .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_history_get}}},
+    {"rebalance", COLLECTION,
+     .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_rebalance_get},
+                 {"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_rebalance_post, NULL}}},
+    {"usage", COLLECTION, .methods = {{"GET", PKI_ROLE_VIEWER, API_WAIT, NULL, api_usage_get}}},
+    {"cluster", COLLECTION,
+     .methods = {{"GET", PKI_ROLE_VIEWER, API_WAIT, api_cluster_begin, api_cluster_get}}},
+    {"placements", COLLECTION,
+     .methods = {{"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_placements_post, NULL}}},
+    {"services", COLLECTION,
+     .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, api_services_begin, api_services_get}}},
+    {"settings", COLLECTION,
+     .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_settings_get},
+                 {"PATCH", PKI_ROLE_ADMIN, API_CHANGE, api_settings_patch, NULL}}},
 };
 
 /* Returns the path behind the prefix and its slash, "" for the prefix itself, and NULL for another path. */
@@ -257,7 +130,7 @@ static const struct route *find_route(const char *rest, const char **ret_name)
     if (item && (slash[1] == '\0' || strchr(slash + 1, '/') != NULL))
         return NULL;
     for (size_t i = 0; i < ARRAY_SIZE(routes); i++)
-        if (routes[i].item == item && strlen(routes[i].resource) == size &&
+        if ((routes[i].form == ITEM) == item && strlen(routes[i].resource) == size &&
             strncmp(routes[i].resource, rest, size) == 0) {
             *ret_name = item ? slash + 1 : NULL;
             return &routes[i];
@@ -270,19 +143,36 @@ bool api_route_each(size_t index, struct api_route *ret)
     for (size_t i = 0; i < ARRAY_SIZE(routes); i++)
         for (size_t j = 0; j < METHODS_MAX && routes[i].methods[j].name != NULL; j++)
             if (index-- == 0) {
-                *ret = (struct api_route){routes[i].resource, routes[i].item, &routes[i].methods[j]};
+                *ret = (struct api_route){routes[i].resource, routes[i].form == ITEM, &routes[i].methods[j]};
                 return true;
             }
     return false;
 }
 
+/* Returns the status for a method that the route does not have, and sets the text. */
+static unsigned refuse_method(const struct route *route, struct err *err)
+{
+    _cleanup_(strbuf_done) struct strbuf names = {0};
+
+    if (route->refusal.status != 0) {
+        err_set(err, -EINVAL, "%s", route->refusal.text);
+        return route->refusal.status;
+    }
+    for (size_t i = 0; i < METHODS_MAX && route->methods[i].name != NULL; i++) {
+        const bool last = i + 1 == METHODS_MAX || route->methods[i + 1].name == NULL;
+
+        strbuf_addf(&names, "%s%s", i == 0 ? "" : last ? " and " : ", ", route->methods[i].name);
+    }
+    err_set(err, -EINVAL, "only %s supported against this resource", names.text);
+    return 405;
+}
+
 const struct api_method *api_route(const char *path, const char *method, const char **ret_name,
-                                   unsigned *ret_status, const char **ret_text)
+                                   unsigned *ret_status, struct err *err)
 {
     const char *rest = below_prefix(path);
     const struct route *route;
 
-    *ret_text = "";
     *ret_status = 405;
     if (streq(path, "/") || (rest != NULL && rest[0] == '\0'))
         return NULL;
@@ -294,17 +184,16 @@ const struct api_method *api_route(const char *path, const char *method, const c
     for (size_t i = 0; i < METHODS_MAX && route->methods[i].name != NULL; i++)
         if (streq(route->methods[i].name, method))
             return &route->methods[i];
-    *ret_status = route->refusal;
-    *ret_text = route->refusal_text;
+    *ret_status = refuse_method(route, err);
     return NULL;
 }
 
 static const struct api_method *method_of(const Fleet__ApiRequest *request)
 {
-    const char *name, *text;
+    const char *name;
     unsigned status;
 
-    return api_route(request->path, request->method, &name, &status, &text);
+    return api_route(request->path, request->method, &name, &status, NULL);
 }
 
 static const char *first_value(const Fleet__ApiRequest *request, const char *key)

@@ -6,10 +6,10 @@
 
 #include "fleetd/api/request.h"
 
-/* Returns the method for the request, or NULL: then *ret_status and *ret_text are the answer. *ret_name is
- * the item's name, borrowed from 'path', or NULL. */
+/* Returns the method for the request, or NULL: then *ret_status and the text in 'err', which may stay empty,
+ * are the response. *ret_name is the item's name, borrowed from 'path', or NULL. */
 const struct api_method *api_route(const char *path, const char *method, const char **ret_name,
-                                   unsigned *ret_status, const char **ret_text);
+                                   unsigned *ret_status, struct err *err);
 
 /* The path and method number 'index', from 0. Returns false behind the last one. */
 struct api_route {
