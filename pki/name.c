@@ -17,10 +17,8 @@
 #define NAME_CHARS     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.@"
 
 static const char *const role_names[] = {
-    [PKI_ROLE_NONE] = "none",
-    [PKI_ROLE_VIEWER] = "viewer",
-    [PKI_ROLE_OPERATOR] = "operator",
-    [PKI_ROLE_ADMIN] = "admin",
+    [PKI_ROLE_NONE] = "none",   [PKI_ROLE_VIEWER] = "viewer",       [PKI_ROLE_OPERATOR] = "operator",
+    [PKI_ROLE_ADMIN] = "admin", [PKI_ROLE_SCHEDULER] = "scheduler",
 };
 
 const char *pki_role_name(enum pki_role role)
@@ -37,6 +35,12 @@ int pki_role_parse(const char *text, enum pki_role *ret)
             return 0;
         }
     return -EINVAL;
+}
+
+bool pki_role_includes(enum pki_role role, enum pki_role other)
+{
+    return role == other || other == PKI_ROLE_NONE || role == PKI_ROLE_ADMIN ||
+           (role == PKI_ROLE_OPERATOR && other != PKI_ROLE_ADMIN);
 }
 
 int pki_client_name_check(const char *name, struct err *err)

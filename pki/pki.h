@@ -37,8 +37,9 @@
 
 enum pki_kind { PKI_NOBODY, PKI_MACHINE, PKI_CLIENT, PKI_AUTHORITY };
 
-/* Each role includes the ones before it. */
-enum pki_role { PKI_ROLE_NONE, PKI_ROLE_VIEWER, PKI_ROLE_OPERATOR, PKI_ROLE_ADMIN };
+/* The numbers are stored and sent, so they are no ranking: compare roles with pki_role_includes(). */
+enum pki_role { PKI_ROLE_NONE, PKI_ROLE_VIEWER, PKI_ROLE_OPERATOR, PKI_ROLE_ADMIN, PKI_ROLE_SCHEDULER };
+#define PKI_ROLE_COUNT (PKI_ROLE_SCHEDULER + 1)
 
 /* The owner of a certificate is one URI in its subjectAltName (RFC 5280 §4.2.1.6). CLUSTER and MACHINE-ID are
  * 32 lower-case hex digits:
@@ -76,8 +77,12 @@ struct pki_info {
 
 /* ---- names ---- */
 
-const char *pki_role_name(enum pki_role role);            /* "none", "viewer", "operator", "admin". */
+const char *pki_role_name(enum pki_role role);            /* "none", "viewer", "operator", ... */
 int pki_role_parse(const char *text, enum pki_role *ret); /* -EINVAL: there is no such role. */
+
+/* Whether 'role' may do all that 'other' may. An administrator includes an operator, and an operator includes
+ * a viewer and a scheduler. */
+bool pki_role_includes(enum pki_role role, enum pki_role other);
 /* -EINVAL: this is no valid name. A name has 1 to PKI_ID_SIZE - 1 letters, digits and "-_.@", and begins with
  * a letter or a digit. */
 int pki_client_name_check(const char *name, struct err *err);

@@ -199,7 +199,7 @@ static struct proposal *proposal_new(struct store *store, const Fleet__Command *
 static bool must_wait(const struct store *store, const Fleet__Command *command, struct proposal *proposal)
 {
     const unsigned level = level_of_command(command);
-    const char *what = "this";
+    const char *what = command->body_case == FLEET__COMMAND__BODY_ADD_CLIENT ? "the role scheduler" : "this";
 
     if (command->body_case == FLEET__COMMAND__BODY_CHANGE_UNITS) /* See level_of_command(). */
         what = level == FEATURE_LEVEL_PLACEMENT

@@ -4,8 +4,8 @@
 
     packing-scheduler.py NAME [SOCKET | URL [CERTIFICATE]]
 
-It places the units with Scheduler=NAME in [X-Fleet]. For an https URL, CERTIFICATE is the file that "fleetctl client-cert" has
-written, for the role operator. docs/guide/external-schedulers.md explains the API.
+It places the units with Scheduler=NAME in [X-Fleet]. For an https URL, CERTIFICATE is the file that
+"fleetctl client-cert NAME --role scheduler" has written. docs/guide/external-schedulers.md explains the API.
 """
 
 from __future__ import annotations
@@ -64,7 +64,7 @@ def read_cluster(api: Api, name: str, after: int, wait_s: int) -> Any:
 
 
 def pack(state: Any, refused: set[tuple[str, str]]) -> list[dict[str, str]]:
-    """First fit decreasing: the largest unit comes first, and gets the first machine that has room."""
+    """First fit decreasing: the largest unit comes first, and gets the first machine with enough free capacity."""
     machines = [m for m in state["machines"] if m["state"] == "ready" and "availability" not in m]
     drained = {m["id"] for m in state["machines"] if m.get("availability") == "draining"}
     memory = {m["id"]: m.get("freeMemory", math.inf) for m in machines}
@@ -113,7 +113,7 @@ def main(name: str, endpoint: str = "/run/fleet.sock", certificate: str = "") ->
             else:
                 index, refused = state["index"], set()
         except (OSError, http.client.HTTPException) as error:
-            print("trying again:", error, file=sys.stderr, flush=True)
+            print("retrying:", error, file=sys.stderr, flush=True)
             time.sleep(1)
 
 

@@ -109,7 +109,7 @@ static void request_route(struct api_request *request, const Fleet__ApiRequest *
     request->method = api_route(message->path, message->method, &name, &status, &no_route);
     request->name = xstrdup(name);
     request->stale = request->method != NULL && api_asks_stale(request->method, message);
-    if (api_admit(request, request->method != NULL ? request->method->needs : PKI_ROLE_VIEWER, &err) < 0)
+    if (api_admit(request, api_role_needed(message->path, message->method, &request->caller), &err) < 0)
         api_answer_error(request, 403, "%s", err.text);
     else if (request->method == NULL)
         api_answer_error(request, status, "%s", no_route.text);

@@ -93,6 +93,9 @@ bool api_request_is_local(const Fleet__ApiRequest *request);
 /* Whether this request changes the registry or units. Then it needs the leader, and a request id. */
 bool api_request_changes(const Fleet__ApiRequest *request);
 
+/* The role that this caller needs for a request. It is PKI_ROLE_VIEWER if there is no such route. */
+enum pki_role api_role_needed(const char *path, const char *method, const struct access_caller *caller);
+
 /* Checks the certificate of an ACCESS_CLIENT against the registry. */
 enum access_certificate api_certificate(const struct registry *registry, const struct access_caller *caller,
                                         uint64_t wall_ms);

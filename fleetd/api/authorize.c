@@ -9,7 +9,7 @@
 #include "raftstore/registry/security.h"
 
 _Static_assert(CLIENT_NAME_BYTES == PKI_ID_SIZE && CLIENT_SERIAL_BYTES == PKI_SERIAL_SIZE &&
-                   FINGERPRINT_SIZE == PKI_FINGERPRINT_SIZE,
+                   FINGERPRINT_SIZE == PKI_FINGERPRINT_SIZE && CLIENT_ROLE_SCHEDULER == PKI_ROLE_SCHEDULER,
                "what a certificate says fits the registry");
 
 enum access_certificate api_certificate(const struct registry *registry, const struct access_caller *caller,
@@ -91,4 +91,15 @@ int api_admit(const struct api_request *request, enum pki_role needed, struct er
             ? api_certificate_here(registry, api->backend.leader_id(api->data), &request->caller, now)
             : api_certificate(registry, &request->caller, now);
     return access_check(&request->caller, &facts, needed, err);
+}
+
+int api_admit_scheduler(const struct api_request *request, const char *scheduler, struct err *err)
+{
+    const struct access_caller *caller = &request->caller;
+
+    if (caller->role != PKI_ROLE_SCHEDULER || (scheduler != NULL && streq(scheduler, caller->name)))
+        return 0;
+    return err_set(err, -EACCES,
+                   "client %s has the role scheduler, which covers only units with Scheduler=%s",
+                   caller->name, caller->name);
 }

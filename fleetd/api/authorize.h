@@ -6,3 +6,7 @@
 
 /* Whether the request's caller has the role 'needed'. Returns 0, or -EACCES with the reason. */
 int api_admit(const struct api_request *request, enum pki_role needed, struct err *err);
+
+/* Whether the caller may deal with the units of 'scheduler' (NULL: of fleet's own). The role "scheduler" is
+ * limited to the name in its certificate. Returns 0, or -EACCES with the reason. */
+int api_admit_scheduler(const struct api_request *request, const char *scheduler, struct err *err);

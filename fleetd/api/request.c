@@ -283,6 +283,7 @@ static unsigned status_of(int code)
 {
     switch (code) {
     case -EINVAL: return 400;
+    case -EACCES: return 403;
     case -ENOENT: return 404;
     case -EBUSY:
     case -EEXIST:

@@ -143,7 +143,7 @@ void api_answer_empty(struct api_request *request, unsigned status);
 void api_answer_json(struct api_request *request, json_t *object); /* Status 200; takes over 'object'. */
 void api_answer_error(struct api_request *request, unsigned status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* Answers a check that has failed with a negative errno: with status 400, 404, 409, 413, 507 or 500. */
+/* Answers a check that has failed with a negative errno: with status 400, 403, 404, 409, 413, 507 or 500. */
 void api_answer_failure(struct api_request *request, int code, const struct err *err);
 
 /* ---- for handlers: changing the registry ---- */

@@ -323,9 +323,11 @@ bool router_admits(struct router *router, struct http_request *request, enum pki
 
 void router_request(struct router *router, struct http_request *request)
 {
+    const enum pki_role needed = api_role_needed(request->path, request->method, request->caller);
     struct pending *pending;
 
-    if (refuse(router, request, PKI_ROLE_VIEWER, is_about_host(request)))
+    if (refuse(router, request, needed == PKI_ROLE_SCHEDULER ? needed : PKI_ROLE_VIEWER,
+               is_about_host(request)))
         return;
     if (answer_about_host(router, request))
         return;

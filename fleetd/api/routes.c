@@ -16,6 +16,7 @@ struct route {
     const char *resource;
     enum route_form form;
     struct api_method methods[METHODS_MAX];
+    bool schedulers; /* The role "scheduler" may use it, too. */
     /* The first fleet's response to other methods, if it differs from that of refuse_method(). */
     struct {
         unsigned status;
@@ -25,7 +26,7 @@ struct route {
 
 /* All resources (tests/COMPATIBILITY.md §4.3, fleet-api(7)), under both prefixes, and the role that each
  * method needs. A viewer reads. An operator decides about units and where they run. An administrator also
- * decides about members, permissions and settings. */
+ * decides about members, permissions and settings. A scheduler has only the routes that are marked for it. */
 static const struct route routes[] = {
     {"discovery", COLLECTION, .methods = {{"GET", PKI_ROLE_VIEWER, API_LOCAL, api_discovery_get, NULL}},
      .refusal = {400, "only HTTP GET supported against this resource"}},
@@ -64,7 +65,8 @@ static const struct route routes[] = {
      .methods = {{"POST", PKI_ROLE_VIEWER, API_WAIT, api_properties_begin, api_units_ask}}},
     {"orders", COLLECTION,
      .methods = {{"POST", PKI_ROLE_OPERATOR, API_ORDER, api_orders_begin, api_units_ask}}},
-    {"explain", ITEM, .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_explain_get}}},
+    {"explain", ITEM, .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_explain_get}},
+     .schedulers = true},
     {"availability", COLLECTION,
      .methods = {{"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_machines_availability, NULL}}},
     {"confirm-lost", COLLECTION,
@@ -93,9 +95,9 @@ static const struct route routes[] = {
                  {"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_rebalance_post, NULL}}},
     {"usage", COLLECTION, .methods = {{"GET", PKI_ROLE_VIEWER, API_WAIT, NULL, api_usage_get}}},
     {"cluster", COLLECTION,
-     .methods = {{"GET", PKI_ROLE_VIEWER, API_WAIT, api_cluster_begin, api_cluster_get}}},
+     .methods = {{"GET", PKI_ROLE_VIEWER, API_WAIT, api_cluster_begin, api_cluster_get}}, .schedulers = true},
     {"placements", COLLECTION,
-     .methods = {{"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_placements_post, NULL}}},
+     .methods = {{"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_placements_post, NULL}}, .schedulers = true},
     {"services", COLLECTION,
      .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, api_services_begin, api_services_get}}},
     {"settings", COLLECTION,
@@ -138,6 +140,14 @@ static const struct route *find_route(const char *rest, const char **ret_name)
     return NULL;
 }
 
+static const struct api_method *find_method(const struct route *route, const char *name)
+{
+    for (size_t i = 0; i < METHODS_MAX && route->methods[i].name != NULL; i++)
+        if (streq(route->methods[i].name, name))
+            return &route->methods[i];
+    return NULL;
+}
+
 bool api_route_each(size_t index, struct api_route *ret)
 {
     for (size_t i = 0; i < ARRAY_SIZE(routes); i++)
@@ -172,6 +182,7 @@ const struct api_method *api_route(const char *path, const char *method, const c
 {
     const char *rest = below_prefix(path);
     const struct route *route;
+    const struct api_method *found;
 
     *ret_status = 405;
     if (streq(path, "/") || (rest != NULL && rest[0] == '\0'))
@@ -181,11 +192,21 @@ const struct api_method *api_route(const char *path, const char *method, const c
         *ret_status = 404;
         return NULL;
     }
-    for (size_t i = 0; i < METHODS_MAX && route->methods[i].name != NULL; i++)
-        if (streq(route->methods[i].name, method))
-            return &route->methods[i];
-    *ret_status = refuse_method(route, err);
-    return NULL;
+    found = find_method(route, method);
+    if (found == NULL)
+        *ret_status = refuse_method(route, err);
+    return found;
+}
+
+enum pki_role api_role_needed(const char *path, const char *method_name, const struct access_caller *caller)
+{
+    const char *rest = below_prefix(path), *name;
+    const struct route *route = rest != NULL ? find_route(rest, &name) : NULL;
+    const struct api_method *method = route != NULL ? find_method(route, method_name) : NULL;
+
+    if (method == NULL)
+        return PKI_ROLE_VIEWER;
+    return route->schedulers && caller->role == PKI_ROLE_SCHEDULER ? PKI_ROLE_SCHEDULER : method->needs;
 }
 
 static const struct api_method *method_of(const Fleet__ApiRequest *request)

@@ -404,7 +404,7 @@ static int set_role(struct config *config, void *slot, const char *text, struct 
 {
     enum pki_role role;
 
-    if (pki_role_parse(text, &role) < 0 || role == PKI_ROLE_NONE)
+    if (pki_role_parse(text, &role) < 0 || !pki_role_includes(role, PKI_ROLE_VIEWER))
         return err_set(err, -EINVAL, "\"%s\" is neither viewer, operator nor admin", text);
     *(enum pki_role *)slot = role;
     return 0;

@@ -120,9 +120,9 @@ int access_check(const struct access_caller *caller, const struct access_facts *
         return r;
     if (!facts->secure && caller->kind != ACCESS_LOCAL && caller->kind != ACCESS_OPEN)
         return 0;
-    if (caller->role < needed)
+    if (!pki_role_includes(caller->role, needed))
         return refuse_role(caller, needed, err);
-    if (facts->secure && facts->via_role < needed)
+    if (facts->secure && !pki_role_includes(facts->via_role, needed))
         return err_set(err, -EACCES,
                        "this needs the role %s, and through host %s, which does not hold the cluster's data, "
                        "nobody is more than %s (setting host_role): ask a host that votes",
@@ -180,7 +180,7 @@ void access_from_wire(const Fleet__Caller *message, struct access_caller *ret)
 
     *ret = (struct access_caller){0};
     if (message == NULL || !kind_of(message->kind, &kind) || strlen(message->name) >= sizeof ret->name ||
-        strlen(message->serial) >= sizeof ret->serial || message->role > PKI_ROLE_ADMIN ||
+        strlen(message->serial) >= sizeof ret->serial || message->role >= PKI_ROLE_COUNT ||
         (message->fingerprint.len != 0 && message->fingerprint.len != sizeof ret->fingerprint))
         return;
     ret->kind = kind;

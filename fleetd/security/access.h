@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Decides what a caller may do at the API. Pure: the needed role, the caller and the facts about it go in,
  * and the decision comes out, with the reason for a refusal. The role that a path needs is in the table of
- * fleetd/api/routes.c. Roles are ordered: each includes those before it (pki.h).
+ * fleetd/api/routes.c. pki_role_includes() says which role includes which.
  *
  * The host with the client's connection identifies the caller, and tells the leader (message Caller), which
  * decides. A host that keeps the cluster's data may claim any role for a caller, because it has the

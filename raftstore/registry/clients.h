@@ -8,8 +8,9 @@
 
 #include "raftstore/registry/registry.h"
 
-#define CLIENT_NAME_BYTES   65u /* PKI_ID_SIZE and PKI_SERIAL_SIZE of pki/pki.h. */
-#define CLIENT_SERIAL_BYTES 41u
+#define CLIENT_NAME_BYTES     65u /* PKI_ID_SIZE and PKI_SERIAL_SIZE of pki/pki.h. */
+#define CLIENT_SERIAL_BYTES   41u
+#define CLIENT_ROLE_SCHEDULER 4u /* PKI_ROLE_SCHEDULER. */
 
 struct registry_client {
     char serial[CLIENT_SERIAL_BYTES];

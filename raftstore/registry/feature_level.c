@@ -6,6 +6,7 @@
 #include <assert.h>
 
 #include "base/cleanup.h"
+#include "raftstore/registry/clients.h"
 #include "units/file.h"
 #include "units/name.h"
 
@@ -120,8 +121,9 @@ unsigned level_of_command(const Fleet__Command *command)
     case FLEET__COMMAND__BODY_ROTATE_AUTHORITY:
     case FLEET__COMMAND__BODY_ADD_JOIN_TOKEN:
     case FLEET__COMMAND__BODY_REVOKE_JOIN_TOKEN:
-    case FLEET__COMMAND__BODY_ADD_CLIENT:
     case FLEET__COMMAND__BODY_REVOKE_CLIENT: return 1;
+    case FLEET__COMMAND__BODY_ADD_CLIENT:
+        return command->add_client->role == CLIENT_ROLE_SCHEDULER ? FEATURE_LEVEL_SCHEDULER_ROLE : 1;
     case FLEET__COMMAND__BODY_SCHEDULE: return level_of_schedule(command->schedule);
     case FLEET__COMMAND__BODY_RECORD_RUNS:
     case FLEET__COMMAND__BODY_ASSIGN_ADDRESSES: return FEATURE_LEVEL_JOBS;

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/api/authorize.h"
 #include "fleetd/api/machines/machines.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
@@ -246,10 +247,15 @@ void api_explain_get(struct api_request *request)
     _cleanup_(scheduler_status_freep) struct scheduler_status *status = NULL;
     _cleanup_(freep) char *rollout = NULL;
     const struct scheduler *scheduler = api_scheduler(request);
+    struct err err = {0};
     json_t *json;
 
     if (unit == NULL) {
         api_answer_error(request, 404, "unit does not exist");
+        return;
+    }
+    if (api_admit_scheduler(request, unit->requirements->placement.scheduler, &err) < 0) {
+        api_answer_failure(request, -EACCES, &err);
         return;
     }
     load = load_new(api_registry(request), scheduler);

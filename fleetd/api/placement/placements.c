@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/api/authorize.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
@@ -108,6 +109,8 @@ void api_placements_post(struct api_request *request, const Fleet__ApiRequest *m
     request->work = placements;
     request->work_free = placements_free;
     r = placements_read(placements, api_registry(request), message, &err);
+    if (r >= 0)
+        r = api_admit_scheduler(request, placements->scheduler, &err);
     if (r < 0) {
         api_answer_failure(request, r, &err);
         return;

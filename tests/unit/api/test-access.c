@@ -482,6 +482,63 @@ static void test_a_certificate_is_what_it_says(void **state)
     assert_int_equal(try_it(world, &caller, VOTER, "GET", V1 "/units", NULL), 403);
 }
 
+/* ---- the role "scheduler" ---- */
+
+static struct access_caller new_scheduler(struct world *world, const char *name)
+{
+    Fleet__SetLevel body = FLEET__SET_LEVEL__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    body.level = FEATURE_LEVEL;
+    command.body_case = FLEET__COMMAND__BODY_SET_LEVEL;
+    command.set_level = &body;
+    apply(world, &command);
+    return client(name, issue(world, name, "scheduler", "1h"), PKI_ROLE_SCHEDULER);
+}
+
+static void test_a_scheduler_has_three_routes(void **state)
+{
+    static const char *const allowed[] = {"cluster", "explain", "placements"};
+    const struct access_caller packer = new_scheduler(*state, "packer");
+    struct api_route route;
+
+    for (size_t i = 0; api_route_each(i, &route); i++)
+        assert_allowed(*state, &packer, VOTER, &route, STR_INDEX(allowed, route.resource) >= 0);
+    assert_int_equal(try_it(*state, &packer, VOTER, "GET", V1 "/nothing", NULL), 403);
+    /* A machine that may not place units cannot do so by claiming to speak for a scheduler. */
+    set_setting(*state, "host_role", "viewer");
+    assert_int_equal(try_it(*state, &packer, WORKER, "POST", V1 "/placements", "{}"), 403);
+}
+
+static unsigned place_as(struct world *world, const struct access_caller *caller, const char *scheduler)
+{
+    _cleanup_(freep) char *body = xasprintf(
+        "{\"index\":1,\"scheduler\":\"%s\",\"placements\":[{\"unit\":\"a.service\",\"machine\":\"\"}]}",
+        scheduler);
+
+    return try_it(world, caller, VOTER, "POST", V1 "/placements", body);
+}
+
+static void test_a_scheduler_acts_under_its_own_name(void **state)
+{
+    struct world *world = *state;
+    const struct access_caller packer = new_scheduler(world, "packer"), admin = local(ADMIN),
+                               laptop = client("laptop", issue(world, "laptop", "operator", "1h"), OPERATE);
+
+    assert_int_equal(place_as(world, &packer, "other"), 403);
+    assert_error(world, 403,
+                 "client packer has the role scheduler, which covers only units with Scheduler=packer");
+    assert_null(world->wish);
+    assert_int_equal(place_as(world, &packer, "packer"), 200);
+    assert_int_equal(place_as(world, &laptop, "other"), 200);
+
+    try_it(world, &admin, VOTER, "PUT", V1 "/units/own.service",
+           "{\"options\":[" OPTION("X-Fleet", "Scheduler", "packer") "]}");
+    try_it(world, &admin, VOTER, "PUT", V1 "/units/plain.service", "{" PLAIN "}");
+    assert_int_equal(try_it(world, &packer, VOTER, "GET", V1 "/explain/own.service", NULL), 200);
+    assert_int_equal(try_it(world, &packer, VOTER, "GET", V1 "/explain/plain.service", NULL), 403);
+}
+
 /* An attacker with the authority's key can sign another certificate with the same serial, name and role. */
 static void test_a_certificate_is_the_one_that_was_issued(void **state)
 {
@@ -601,9 +658,9 @@ static void test_bad_wishes(void **state)
         {"-x", "viewer", "1h", ""},
         {"a b", "viewer", "1h", ""},
         {"a/admin", "viewer", "1h", ""},
-        {"laptop", "", "1h", "role must be admin, operator or viewer, not \\\"\\\"\""},
-        {"laptop", "none", "1h", "role must be admin, operator or viewer, not \\\"none\\\"\""},
-        {"laptop", "root", "1h", "role must be admin, operator or viewer, not \\\"root\\\"\""},
+        {"laptop", "", "1h", "role must be admin, operator, viewer or scheduler, not \\\"\\\"\""},
+        {"laptop", "none", "1h", "role must be admin, operator, viewer or scheduler, not \\\"none\\\"\""},
+        {"laptop", "root", "1h", "role must be admin, operator, viewer or scheduler, not \\\"root\\\"\""},
         {"laptop", "viewer", "soon", "ttl: \\\"soon\\\" is not a duration"},
         {"laptop", "viewer", "0", "ttl: from 1s to 3660d\""},
         {"laptop", "viewer", "20000d", "ttl: from 1s to 3660d\""},
@@ -907,7 +964,7 @@ static void test_wire(void **state)
     access_from_wire(&message, &back);
     assert_int_equal(back.kind, ACCESS_UNKNOWN);
     access_to_wire(&callers[1], &message);
-    message.role = PKI_ROLE_ADMIN + 1;
+    message.role = PKI_ROLE_COUNT;
     access_from_wire(&message, &back);
     assert_int_equal(back.kind, ACCESS_UNKNOWN);
     assert_int_equal(back.role, PKI_ROLE_NONE);
@@ -956,6 +1013,8 @@ int main(void)
         SECURE(test_a_certificate_is_what_it_says),
         SECURE(test_a_certificate_is_the_one_that_was_issued),
         SECURE(test_a_certificate_ends),
+        SECURE(test_a_scheduler_has_three_routes),
+        SECURE(test_a_scheduler_acts_under_its_own_name),
         SECURE(test_a_certificate_that_a_host_cannot_know),
         SECURE(test_certificates_are_listed),
         SECURE(test_a_repeated_request),

@@ -14,6 +14,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "net/greeting.h"
+#include "raftstore/registry/clients.h"
 #include "raftstore/registry/feature_level.h"
 #include "raftstore/registry/registry.h"
 #include "raftstore/registry/security.h"
@@ -176,6 +177,18 @@ static void test_snapshots(void **state)
     assert_int_equal(registry_level(copy), 1);
 }
 
+static void test_the_role_scheduler_needs_level_7(void **state)
+{
+    Fleet__ClientCertificate certificate = FLEET__CLIENT_CERTIFICATE__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    command.body_case = FLEET__COMMAND__BODY_ADD_CLIENT;
+    command.add_client = &certificate;
+    for (certificate.role = 1; certificate.role < CLIENT_ROLE_SCHEDULER; certificate.role++)
+        assert_int_equal(level_of_command(&command), 1);
+    assert_int_equal(level_of_command(&command), 7);
+}
+
 /* ---- documentation ---- */
 
 /* Reads the cells of a row of the table in docs/guide/upgrade.md, "| 1 | 2.1.0 | texts |". Returns false if
@@ -324,6 +337,7 @@ int main(void)
         cmocka_unit_test(test_changes_of_machines_wait),
         cmocka_unit_test(test_long_lines_wait),
         cmocka_unit_test(test_peers),
+        cmocka_unit_test(test_the_role_scheduler_needs_level_7),
         cmocka_unit_test(test_the_table_in_the_documentation),
     };
 
