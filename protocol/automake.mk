@@ -4,7 +4,8 @@ protocol_libprotocol_a_SOURCES = \
 	protocol/backup_file.c protocol/backup_file.h \
 	protocol/decode.c protocol/decode.h \
 	protocol/history.c protocol/history.h \
-	protocol/limits.h
+	protocol/limits.h \
+	protocol/wire.c protocol/wire.h
 protocol_libprotocol_a_SOURCES += protocol/fleet.proto
 nodist_protocol_libprotocol_a_SOURCES = protocol/fleet.pb-c.c protocol/fleet.pb-c.h
 BUILT_SOURCES += protocol/fleet.pb-c.h

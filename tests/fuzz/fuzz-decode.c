@@ -25,7 +25,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     data++, size--;
     slow = decode_is_slow(type->type, data, size, SLACK * type->slowness_max, &cost);
     assert(cost.decoded == decode_is_affordable(type->type, data, size));
-    assert(!slow && cost.allocated <= decode_budget(type->type, size));
+    assert(!slow && cost.allocated <= decode_budget(type->type, data, size));
     if (type->type == &fleet__command__descriptor && !cost.decoded)
         assert(protobuf_c_message_unpack(type->type, NULL, size, data) == NULL);
     if (cost.decoded) {

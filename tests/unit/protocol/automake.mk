@@ -1,6 +1,9 @@
 UNIT_TESTS += \
 	tests/unit/protocol/test-backup-file \
-	tests/unit/protocol/test-decode
+	tests/unit/protocol/test-decode \
+	tests/unit/protocol/test-every-message
 
 tests_unit_protocol_test_decode_SOURCES = tests/unit/protocol/test-decode.c $(COUNT_DECODING)
 tests_unit_protocol_test_decode_LDFLAGS = -Wl,--wrap=xmalloc
+tests_unit_protocol_test_every_message_SOURCES = tests/unit/protocol/test-every-message.c $(COUNT_DECODING)
+tests_unit_protocol_test_every_message_LDFLAGS = -Wl,--wrap=xmalloc

@@ -117,6 +117,17 @@ static uint8_t *fill(const struct place *place, const struct bytes *unit, size_t
 
 /* ---- checks ---- */
 
+/* The most memory for any message: for its bytes, and for as many elements as a regular one may have. */
+static uint64_t memory_max(const struct decode_type *type, size_t size)
+{
+    const uint64_t least = 65536, elements = decode_elements_max(type->type);
+
+    if (elements == SIZE_MAX)
+        return least + (uint64_t)256 * size;
+    return least + (uint64_t)(type->type == &fleet__join_request__descriptor ? 2 : 16) * size +
+           elements * 320;
+}
+
 static void check(const struct decode_type *type, const struct place *place, const struct bytes *unit,
                   const char *what, size_t size)
 {
@@ -129,7 +140,8 @@ static void check(const struct decode_type *type, const struct place *place, con
         worst.slowness = cost.slowness;
         snprintf(worst.what, sizeof worst.what, "%s in %s", what, within);
     }
-    if (slow || cost.allocated > decode_budget(type->type, size))
+    if (slow || cost.allocated > decode_budget(type->type, bytes, size) ||
+        cost.allocated > memory_max(type, size))
         fail_msg("%s of %zu bytes, %s in %s: allocates %llu bytes, takes %.0f times as long as an honest one",
                  type->type->short_name, size, what, within, (unsigned long long)cost.allocated,
                  cost.slowness);
@@ -325,7 +337,7 @@ static void assert_decodes(const char *what, const ProtobufCMessage *message)
     print_message("%s: %zu bytes take %.1f times their size\n", what, size,
                   (double)cost.allocated / (double)size);
     assert_true(cost.decoded);
-    assert_true(cost.allocated <= decode_budget(message->descriptor, size) / 4 * 3);
+    assert_true(cost.allocated <= decode_budget(message->descriptor, bytes, size) / 4 * 3);
 }
 
 static void joins(const char *what, size_t text_size)

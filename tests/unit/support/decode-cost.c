@@ -120,7 +120,7 @@ static void affordable_free(void *data, void *p)
 
 bool decode_is_affordable(const ProtobufCMessageDescriptor *type, const uint8_t *bytes, size_t size)
 {
-    uint64_t left = decode_budget(type, size) + 1;
+    uint64_t left = decode_budget(type, bytes, size) + 1;
     ProtobufCAllocator allocator = {affordable_alloc, affordable_free, &left};
     ProtobufCMessage *message = protobuf_c_message_unpack(type, &allocator, size, bytes);
 
