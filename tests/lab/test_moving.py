@@ -59,7 +59,7 @@ def test_units_move_as_the_page_says(cluster: Cluster) -> None:
         write_service(one, name)
     write_service(one, "everywhere.service", {"Global": "true"})
     one.run(["sh", "-c", "cd /root/units && fleetctl submit a c@ && fleetctl load b && fleetctl start c@1 everywhere"])
-    saves, gives = re.findall(r"```sh\n(.*?)```", (TOP / "docs" / "docs/guide/migration.md").read_text(), re.DOTALL)
+    saves, gives = re.findall(r"```sh\n(.*?)```", (TOP / "docs/guide/migration.md").read_text(), re.DOTALL)
 
     def listed() -> list[str]:
         return sorted(cluster.ctl(one, "list-unit-files", "--no-legend", "--full", "--fields=unit,hash,dstate").stdout.splitlines())
@@ -86,7 +86,7 @@ def test_a_unit_that_requires_the_old_socket(cluster: Cluster) -> None:
     one.write("/root/units/ui.service", "[Unit]\nRequires=fleet.socket\nAfter=fleet.socket\n[Service]\nExecStart=/bin/sleep infinity\n")
     refused = cluster.ctl(one, "start", "/root/units/ui.service", check=False)
     assert "a unit that it requires did not start" in refused.stderr, refused
-    [row] = [line for line in (TOP / "docs" / "docs/guide/migration.md").read_text().splitlines() if "Requires=fleet.socket" in line]
+    [row] = [line for line in (TOP / "docs/guide/migration.md").read_text().splitlines() if "Requires=fleet.socket" in line]
     one.run(["sh", "-e", "-c", re.findall("`(systemctl .*?)`", row)[0]])
     cluster.ctl(one, "start", "ui.service")
     cluster.wait_active("ui.service")

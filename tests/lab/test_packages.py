@@ -13,6 +13,7 @@ from pathlib import Path
 import patience
 from fleet import TOP, Cluster, write_service
 from lab import Host, Lab, wait_until
+from pages import Reader
 from test_ledger import start_clients, stop_clients
 from test_versions import LEVEL_1, VERSION, check_alike, check_ledger, unpack, waits_for
 from testing import lab_test
@@ -21,13 +22,10 @@ from witness import fleetd_pid, lives, wait_once_each
 ALONE = True  # Building takes all processors.
 
 
-def readme() -> tuple[list[str], dict[str, str]]:
-    """The commands of the section "Three hosts", in their order, and the files that it shows by "cat"."""
-    section = (TOP / "README.md").read_text().split("## Three hosts\n")[1].split("\n## ")[0]
-    lines = [line[4:] for line in section.splitlines() if line.startswith("    ") or line == ""]
-    commands = [line.removeprefix("$ ") for line in lines if re.match(r"(\$ )?(apt install|\(umask|fleetctl) ", line)]
-    files = dict(re.findall(r"^\$ cat (\S+)\n(.*?)(?=^\$ )", "\n".join(lines), re.DOTALL | re.MULTILINE))
-    return commands, files
+def readme_commands() -> list[str]:
+    """The commands of the README's section "Install", in their order."""
+    [block] = re.findall(r"^## Install\n.*?^```sh\n(.*?)^```", (TOP / "README.md").read_text(), re.DOTALL | re.MULTILINE)
+    return [line.partition(" #")[0].strip() for line in block.splitlines()]
 
 
 def run(host: Host, command: str, check: bool = True) -> subprocess.CompletedProcess[str]:
@@ -59,8 +57,8 @@ def files_of_fleet(host: Host) -> set[str]:
 def test_packages_from_the_first_to_the_last(lab: Lab) -> None:
     one, two, three = lab.hosts
     before = files_of_fleet(three)
-    commands, files = readme()
-    installs, founds, makes_token, joins, lists, starts, one_too_many = commands
+    builds, installs, founds, makes_token, joins = readme_commands()
+    assert builds == "./tools/package"
     with tempfile.TemporaryDirectory() as folder:
         build_packages(Path(folder))
         for host in lab.hosts:
@@ -77,14 +75,10 @@ def test_packages_from_the_first_to_the_last(lab: Lab) -> None:
     for host in (two, three):
         host.write("/root/token", one.read("/root/token"), 0o600)
         assert "Joined cluster" in run(host, joins.replace("FIRST-HOST", one.name)).stdout
-    assert run(two, lists).stdout.count("\n") == 4
-    for name, text in files.items():
-        three.write(f"/root/{name}", text)
-    assert run(three, starts).stdout.count("launched on") == 3
+    assert run(two, "fleetctl list-machines").stdout.count("\n") == 4
+    Reader(Cluster(lab), TOP / "README.md").follow()
     print(f"       installed on three hosts, one after the other, in {installed - begin:.1f} s; from then to three units that run: "
           f"{patience.now() - installed:.1f} s")
-    refused = run(three, one_too_many, check=False)
-    assert refused.returncode == 1 and "3 Conflicts" in refused.stderr, refused
     # Names work at once, too.
     assert run(three, f"getent ahostsv4 {one.name}.machine.fleet.internal").stdout.startswith(f"{one.ip} ")
 
