@@ -207,6 +207,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/machine_reasons.c fleetd/scheduler/machine_reasons.h \
 	fleetd/scheduler/machine_state.c fleetd/scheduler/machine_state.h \
 	fleetd/scheduler/machines.c fleetd/scheduler/machines.h \
+	fleetd/scheduler/proposals.c fleetd/scheduler/proposals.h \
 	fleetd/scheduler/reports.c fleetd/scheduler/reports.h \
 	fleetd/scheduler/scheduler.c fleetd/scheduler/scheduler.h \
 	fleetd/scheduler/separated_units.c fleetd/scheduler/separated_units.h \

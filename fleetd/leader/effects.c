@@ -19,17 +19,15 @@
 
 #define SHARE_PIECE_BYTES (1024u * 1024)
 
-static void on_schedule_done(enum store_outcome outcome, const struct registry_result *result,
-                             const char *reason, void *data);
-
-/* A decision that is being written to the registry. Its term matters, because another leadership may have
- * begun before the outcome is known. */
-struct decision_ticket {
+/* A proposal of the scheduler that is being written to the registry. Its term matters, because another
+ * leadership may have begun before the outcome is known. */
+struct ticket {
     struct leader *leader;
+    enum proposal_kind kind;
     uint64_t term;
-    store_done *done; /* Who else wants to know the outcome; may be NULL. */
+    store_done *done; /* Also gets the outcome; may be NULL. */
     void *done_data;
-    size_t left, arrived; /* How many units leave a machine, and how many get one. */
+    size_t left, arrived; /* Of a Schedule command: how many units leave a machine, and how many get one. */
 };
 
 static bool is_away(const struct leader *leader, const char *machine_id)
@@ -40,8 +38,7 @@ static bool is_away(const struct leader *leader, const char *machine_id)
            scheduler_machine_state(leader->scheduler, machine_id) == MACHINE_LOST;
 }
 
-static void count_decision(struct leader *leader, const Fleet__Schedule *schedule,
-                           struct decision_ticket *ticket)
+static void count_decision(struct leader *leader, const Fleet__Schedule *schedule, struct ticket *ticket)
 {
     leader->engine.decisions++;
     for (size_t i = 0; i < schedule->n_placements; i++) {
@@ -56,126 +53,54 @@ static void count_decision(struct leader *leader, const Fleet__Schedule *schedul
     }
 }
 
-static void propose_schedule(struct leader *leader, const Fleet__Command *command, uint64_t term,
-                             store_done *done, void *done_data)
+static void on_proposed(enum store_outcome outcome, const struct registry_result *result, const char *reason,
+                        void *data)
 {
-    struct decision_ticket *ticket = NEW0(struct decision_ticket);
+    _cleanup_(freep) struct ticket *ticket = data;
+    struct leader *leader = ticket->leader;
+    bool applied = outcome == STORE_APPLIED && result->status == 0;
+    struct effects effects = {0};
 
-    *ticket = (struct decision_ticket){.leader = leader, .term = term, .done = done, .done_data = done_data};
-    count_decision(leader, command->schedule, ticket);
-    store_propose(leader->store, command, on_schedule_done, ticket);
+    if (ticket->kind == PROPOSAL_SCHEDULE) {
+        if (!applied)
+            metrics_count_failed(&leader->engine, ticket->left, ticket->arrived);
+        applied =
+            outcome == STORE_APPLIED; /* A refused placement was outdated: the next plan need not wait. */
+    }
+    if (ticket->done != NULL)
+        ticket->done(outcome, result, reason, ticket->done_data);
+    /* The scheduler must see the command's changes before it gets the outcome. */
+    leader_apply_changes(leader);
+    scheduler_proposal_done(leader->scheduler, ticket->kind, ticket->term, applied, now_ms(), &effects);
+    leader_carry_out(leader, &effects);
+}
+
+static void propose(const Fleet__Command *command, struct ticket ticket)
+{
+    if (ticket.kind == PROPOSAL_SCHEDULE)
+        count_decision(ticket.leader, command->schedule, &ticket);
+    store_propose(ticket.leader->store, command, on_proposed, xmemdup(&ticket, sizeof ticket));
 }
 
 void leader_propose_schedule(struct leader *leader, const Fleet__Command *command, store_done *done,
                              void *done_data)
 {
     scheduler_schedule_begins(leader->scheduler, command->schedule);
-    propose_schedule(leader, command, store_term(leader->store), done, done_data);
+    propose(command, (struct ticket){.leader = leader,
+                                     .kind = PROPOSAL_SCHEDULE,
+                                     .term = store_term(leader->store),
+                                     .done = done,
+                                     .done_data = done_data});
 }
 
-static void do_schedule(struct leader *leader, const struct effect *effect)
+static void do_propose(struct leader *leader, const struct effect *effect)
 {
-    Fleet__Command command = FLEET__COMMAND__INIT;
-    Fleet__Schedule schedule = FLEET__SCHEDULE__INIT;
-    size_t count = effect->placement_count;
-    _cleanup_(freep) Fleet__Placement *placements = xcalloc(count, sizeof *placements);
-    _cleanup_(freep) Fleet__Placement **list = xcalloc(count, sizeof *list);
-
-    for (size_t i = 0; i < count; i++) {
-        fleet__placement__init(&placements[i]);
-        placements[i].unit = effect->placements[i].unit;
-        placements[i].from = effect->placements[i].from;
-        placements[i].to = effect->placements[i].to;
-        placements[i].reason = effect->placements[i].reason;
-        placements[i].if_generation = effect->placements[i].generation;
-        placements[i].former_gone = effect->placements[i].former_gone;
-        placements[i].handover = effect->placements[i].handover;
-        placements[i].leased = effect->placements[i].leased;
-        placements[i].interrupts = effect->placements[i].interrupts;
-        placements[i].again = effect->placements[i].again;
-        list[i] = &placements[i];
-    }
-    schedule.placements = list;
-    schedule.n_placements = count;
-    command.if_term = effect->term;
-    command.body_case = FLEET__COMMAND__BODY_SCHEDULE;
-    command.schedule = &schedule;
-    propose_schedule(leader, &command, effect->term, NULL, NULL);
-}
-
-/* What the scheduler hears of a proposal whose outcome it waits for. */
-typedef void scheduler_hears(struct scheduler *scheduler, uint64_t term, bool applied, uint64_t now_ms,
-                             struct effects *out);
-
-struct term_ticket {
-    struct leader *leader;
-    uint64_t term;
-    scheduler_hears *done;
-};
-
-static void on_proposed(enum store_outcome outcome, const struct registry_result *result, const char *reason,
-                        void *data)
-{
-    struct term_ticket *ticket = data;
-    struct leader *leader = ticket->leader;
-    const bool applied = outcome == STORE_APPLIED && result->status == 0;
-    struct effects effects = {0};
-
-    leader_apply_changes(leader);
-    ticket->done(leader->scheduler, ticket->term, applied, now_ms(), &effects);
-    leader_carry_out(leader, &effects);
-    free(ticket);
-}
-
-/* The command is the scheduler's, and only for its term. */
-static void propose(struct leader *leader, Fleet__Command *command, uint64_t term, scheduler_hears *done)
-{
-    struct term_ticket *ticket = NEW0(struct term_ticket);
-
-    *ticket = (struct term_ticket){leader, term, done};
-    command->if_term = term;
-    store_propose(leader->store, command, on_proposed, ticket);
-}
-
-static void do_rollouts(struct leader *leader, const struct effect *effect)
-{
-    Fleet__Command command = FLEET__COMMAND__INIT;
-    Fleet__ChangeRollouts body = FLEET__CHANGE_ROLLOUTS__INIT;
-    const size_t count = effect->rollout_count;
-    _cleanup_(freep) Fleet__RolloutChange *changes = xcalloc(count, sizeof *changes);
-    _cleanup_(freep) Fleet__RolloutChange **list = xcalloc(count, sizeof *list);
-
-    for (size_t i = 0; i < count; i++) {
-        const struct scheduler_rollout *rollout = &effect->rollouts[i];
-
-        fleet__rollout_change__init(&changes[i]);
-        changes[i].unit = rollout->unit;
-        changes[i].revision = rollout->revision;
-        changes[i].instances = rollout->instances.items;
-        changes[i].n_instances = rollout->instances.count;
-        changes[i].start_first = rollout->start_first;
-        changes[i].step = rollout->step;
-        changes[i].reason = rollout->reason;
-        changes[i].healthy = rollout->healthy;
-        changes[i].unfinished = rollout->unfinished;
-        changes[i].failed = rollout->failed.items;
-        changes[i].n_failed = rollout->failed.count;
-        changes[i].stalled_ms = rollout->stalled_ms;
-        changes[i].good = rollout->good;
-        list[i] = &changes[i];
-    }
-    body.changes = list;
-    body.n_changes = count;
-    command.body_case = FLEET__COMMAND__BODY_CHANGE_ROLLOUTS;
-    command.change_rollouts = &body;
-    propose(leader, &command, effect->term, scheduler_rollouts_done);
-}
-
-static void propose_runs(Fleet__Command *command, void *data)
-{
-    struct leader *leader = data;
-
-    propose(leader, command, command->if_term, scheduler_runs_done);
+    if (effect->proposal == PROPOSAL_MACHINES)
+        store_propose(leader->store, effect->command, leader_log_outcome, leader);
+    else
+        propose(
+            effect->command,
+            (struct ticket){.leader = leader, .kind = effect->proposal, .term = effect->command->if_term});
 }
 
 static void do_runs_noted(struct leader *leader, const struct effect *effect)
@@ -192,103 +117,6 @@ static void do_runs_noted(struct leader *leader, const struct effect *effect)
     message.message_case = FLEET__SESSION_DOWN__MESSAGE_RUNS_NOTED;
     message.runs_noted = &noted;
     downlink_send(leader->downlink, effect->machine_id, &message);
-}
-
-static void do_lease(struct leader *leader, const struct effect *effect)
-{
-    Fleet__Command command = FLEET__COMMAND__INIT;
-    Fleet__SetLease lease = FLEET__SET_LEASE__INIT;
-
-    lease.lease_ms = effect->lease_ms;
-    command.body_case = FLEET__COMMAND__BODY_SET_LEASE;
-    command.set_lease = &lease;
-    propose(leader, &command, effect->term, scheduler_lease_done);
-}
-
-static void add_job(const struct leader *leader, const char *name, Fleet__DesiredState desired, char *reason,
-                    Fleet__ChangeUnits *body)
-{
-    const struct registry_unit *unit = registry_unit(store_registry(leader->store), name);
-    Fleet__UnitChange *change = body->changes[body->n_changes++];
-
-    fleet__unit_change__init(change);
-    change->name = (char *)name;
-    change->desired = desired;
-    change->if_generation = unit != NULL ? unit->generation : 0;
-    change->reason = reason;
-}
-
-static void do_timer_jobs(struct leader *leader, const struct effect *effect)
-{
-    static char loaded[] = "its timer starts it", started[] = "its machine went down during the run";
-    const size_t count = effect->names.count + effect->removed.count;
-    _cleanup_(freep) Fleet__UnitChange *changes = xcalloc(count, sizeof *changes);
-    _cleanup_(freep) Fleet__UnitChange **list = xcalloc(count, sizeof *list);
-    Fleet__ChangeUnits body = FLEET__CHANGE_UNITS__INIT;
-    Fleet__Command command = FLEET__COMMAND__INIT;
-
-    for (size_t i = 0; i < count; i++)
-        list[i] = &changes[i];
-    body.changes = list;
-    for (size_t i = 0; i < effect->names.count; i++)
-        add_job(leader, effect->names.items[i], FLEET__DESIRED_STATE__DESIRED_LOADED, loaded, &body);
-    for (size_t i = 0; i < effect->removed.count; i++)
-        add_job(leader, effect->removed.items[i], FLEET__DESIRED_STATE__DESIRED_LAUNCHED, started, &body);
-    command.body_case = FLEET__COMMAND__BODY_CHANGE_UNITS;
-    command.change_units = &body;
-    propose(leader, &command, effect->term, scheduler_timer_jobs_done);
-}
-
-static void do_addresses(struct leader *leader, const struct effect *effect)
-{
-    Fleet__Command command = FLEET__COMMAND__INIT;
-    Fleet__AssignAddresses body = FLEET__ASSIGN_ADDRESSES__INIT;
-    const size_t count = effect->names.count;
-    _cleanup_(freep) Fleet__ServiceAddress *addresses = xcalloc(count, sizeof *addresses);
-    _cleanup_(freep) Fleet__ServiceAddress **list = xcalloc(count, sizeof *list);
-
-    for (size_t i = 0; i < count; i++) {
-        fleet__service_address__init(&addresses[i]);
-        addresses[i].service = effect->names.items[i];
-        addresses[i].address = effect->addresses.items[i];
-        list[i] = &addresses[i];
-    }
-    body.addresses = list;
-    body.n_addresses = count;
-    command.body_case = FLEET__COMMAND__BODY_ASSIGN_ADDRESSES;
-    command.assign_addresses = &body;
-    propose(leader, &command, effect->term, scheduler_addresses_done);
-}
-
-static void add_changes(Fleet__ChangeMachines *body, const struct strlist *ids, Fleet__Verdict verdict,
-                        const struct strlist *unlisted)
-{
-    for (size_t i = 0; i < ids->count; i++) {
-        Fleet__MachineChange *change = NEW0(Fleet__MachineChange);
-
-        fleet__machine_change__init(change);
-        change->machine_id = xstrdup(ids->items[i]);
-        change->verdict = verdict;
-        change->unlisted = strlist_has(unlisted, change->machine_id);
-        body->changes[body->n_changes++] = change;
-    }
-}
-
-static void do_mark_lost(struct leader *leader, const struct effect *effect)
-{
-    Fleet__Command *command = NEW0(Fleet__Command);
-    Fleet__ChangeMachines *body = NEW0(Fleet__ChangeMachines);
-
-    fleet__change_machines__init(body);
-    body->changes = xcalloc(effect->names.count + effect->removed.count, sizeof(Fleet__MachineChange *));
-    add_changes(body, &effect->names, FLEET__VERDICT__VERDICT_LOST, &effect->unlisted);
-    add_changes(body, &effect->removed, FLEET__VERDICT__VERDICT_BACK, &effect->unlisted);
-    fleet__command__init(command);
-    command->if_term = effect->term;
-    command->body_case = FLEET__COMMAND__BODY_CHANGE_MACHINES;
-    command->change_machines = body;
-    store_propose(leader->store, command, leader_log_outcome, leader);
-    fleet__command__free_unpacked(command, NULL);
 }
 
 static Fleet__DesiredState wire_state(enum unit_state state)
@@ -483,29 +311,23 @@ void leader_carry_out(struct leader *leader, struct effects *effects)
         const struct effect *effect = &effects->items[i];
 
         switch (effect->kind) {
-        case EFFECT_SCHEDULE: do_schedule(leader, effect); break;
+        case EFFECT_PROPOSE: do_propose(leader, effect); break;
         case EFFECT_ANSWER:
             if (leader->api != NULL)
                 api_placed(leader->api, effect->request, &effect->names);
             break;
-        case EFFECT_LEASE: do_lease(leader, effect); break;
-        case EFFECT_ROLLOUTS: do_rollouts(leader, effect); break;
         case EFFECT_SHARE: do_share(leader, effect); break;
         case EFFECT_SETTLED:
             if (leader->api != NULL) /* While fleetd stops, the API ends before the store. */
                 api_unit_changed(leader->api, effect->names.items[0]);
             break;
-        case EFFECT_MARK_LOST: do_mark_lost(leader, effect); break;
         case EFFECT_DROP:
             if (admission_is_out(leader, effect->machine_id))
                 downlink_dismiss(leader->downlink, effect->machine_id);
             downlink_drop(leader->downlink, effect->machine_id,
                           "the host was silent for too long, or is no member");
             break;
-        case EFFECT_RUNS: effect_record_runs(effect, propose_runs, leader); break;
         case EFFECT_RUNS_NOTED: do_runs_noted(leader, effect); break;
-        case EFFECT_ADDRESSES: do_addresses(leader, effect); break;
-        case EFFECT_TIMER_JOBS: do_timer_jobs(leader, effect); break;
         case EFFECT_SHUTDOWN_READY: do_shutdown_ready(leader, effect); break;
         case EFFECT_SERVICES:
             for (size_t j = 0; j < effect->names.count; j++)
@@ -516,24 +338,6 @@ void leader_carry_out(struct leader *leader, struct effects *effects)
         }
     }
     effects_done(effects);
-}
-
-static void on_schedule_done(enum store_outcome outcome, const struct registry_result *result,
-                             const char *reason, void *data)
-{
-    struct decision_ticket *ticket = data;
-    struct leader *leader = ticket->leader;
-    struct effects effects = {0};
-
-    if (outcome != STORE_APPLIED || result->status < 0)
-        metrics_count_failed(&leader->engine, ticket->left, ticket->arrived);
-    if (ticket->done != NULL)
-        ticket->done(outcome, result, reason, ticket->done_data);
-    /* The scheduler must see the changes of the decision before it hears that the decision is through. */
-    leader_apply_changes(leader);
-    scheduler_schedule_done(leader->scheduler, ticket->term, outcome == STORE_APPLIED, now_ms(), &effects);
-    leader_carry_out(leader, &effects);
-    free(ticket);
 }
 
 void leader_apply_changes(struct leader *leader)

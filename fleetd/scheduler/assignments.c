@@ -299,7 +299,7 @@ void scheduler_send_held_shares(struct scheduler *scheduler, struct effects *out
 {
     for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
         if (host->session_id == 0 || !host->share_held ||
-            (scheduler->schedule_in_flight && regains_unit(scheduler, host)))
+            (scheduler->proposals[PROPOSAL_SCHEDULE].in_flight && regains_unit(scheduler, host)))
             continue;
         host->share_held = false;
         send_first_share(scheduler, host, out);

@@ -41,6 +41,14 @@ struct host *host_get(struct host **hosts, const char *id, uint64_t now_ms)
     return host;
 }
 
+void ended_run_done(struct ended_run *run)
+{
+    free(run->unit);
+    free(run->run.machine_id);
+    free(run->run.hash);
+    free(run->run.reason);
+}
+
 static void forget_global_runs(struct host *host)
 {
     while (host->global_runs != NULL) {

@@ -57,6 +57,13 @@ enum host_shutdown {
     SHUTDOWN_READY,
 };
 
+/* A run that a machine has reported. Owns its texts. */
+struct ended_run {
+    char *unit;
+    struct registry_run run;
+};
+void ended_run_done(struct ended_run *run);
+
 /* The last run of a global unit on a machine. */
 struct host_run {
     struct ended_run last;

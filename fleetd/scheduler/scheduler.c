@@ -43,7 +43,9 @@ struct scheduler *scheduler_new(const struct registry *registry, uint64_t ttl_ms
 void scheduler_step_down(struct scheduler *scheduler)
 {
     scheduler->leads = false;
-    scheduler->schedule_in_flight = false;
+    for (size_t i = 0; i < PROPOSAL_KINDS; i++)
+        proposal_reset(&scheduler->proposals[i]);
+    scheduler->timer_jobs_due = false;
     scheduler->plan_wanted = false;
     scheduler->updates_due_ms = UINT64_MAX;
     scheduler->braking = scheduler->shutdown_brake = false;
@@ -59,7 +61,6 @@ void scheduler_step_down(struct scheduler *scheduler)
     scheduler_forget_own_moves(scheduler);
     service_index_clear(scheduler);
     scheduler_forget_timers(scheduler);
-    effects_done(&scheduler->news);
     scheduler_forget_plan(scheduler);
     scheduler_clear_marks(scheduler);
 }
@@ -165,9 +166,7 @@ void scheduler_lead(struct scheduler *scheduler, uint64_t term, uint64_t now_ms,
     scheduler_step_down(scheduler);
     scheduler->leads = true;
     scheduler->term = term;
-    scheduler->retry_ms = now_ms;
     scheduler->now_ms = now_ms;
-    scheduler->timer_jobs_in_flight = false;
     scheduler->gather_until_ms = now_ms + SCHEDULER_GATHER_MS;
     expect_targets(scheduler, now_ms);
     expect_machines(scheduler, now_ms);
@@ -262,17 +261,24 @@ void scheduler_registry_changed(struct scheduler *scheduler, const struct regist
     scheduler_end_turn(scheduler, now_ms, out);
 }
 
-void scheduler_schedule_done(struct scheduler *scheduler, uint64_t term, bool applied, uint64_t now_ms,
-                             struct effects *out)
+void scheduler_proposal_done(struct scheduler *scheduler, enum proposal_kind kind, uint64_t term,
+                             bool applied, uint64_t now_ms, struct effects *out)
 {
+    /* What the module that has proposed the command does with the outcome, if anything. */
+    static void (*const end[PROPOSAL_KINDS])(struct scheduler * scheduler, bool applied,
+                                             struct effects *out) = {
+        [PROPOSAL_SCHEDULE] = scheduler_end_decision,
+        [PROPOSAL_ROLLOUTS] = scheduler_end_rollout_steps,
+        [PROPOSAL_RUNS] = scheduler_end_runs,
+        [PROPOSAL_TIMER_JOBS] = scheduler_end_timer_jobs,
+    };
+
     if (!scheduler->leads || term != scheduler->term)
         return; /* The command was proposed in an earlier term. */
     scheduler_begin_turn(scheduler, now_ms, 0);
-    scheduler_decision_done(scheduler, out);
-    if (!applied) {
-        scheduler->plan_wanted = true;
-        scheduler->retry_ms = now_ms + SCHEDULER_RETRY_MS;
-    }
+    if (end[kind] != NULL)
+        end[kind](scheduler, applied, out);
+    proposal_end(&scheduler->proposals[kind], applied, now_ms, out);
     scheduler_end_turn(scheduler, now_ms, out);
 }
 
@@ -281,46 +287,6 @@ void scheduler_place(struct scheduler *scheduler, const struct scheduler_request
 {
     scheduler_begin_turn(scheduler, now_ms, 0);
     scheduler_add_external(scheduler, request);
-    scheduler_end_turn(scheduler, now_ms, out);
-}
-
-void scheduler_rollouts_done(struct scheduler *scheduler, uint64_t term, bool applied, uint64_t now_ms,
-                             struct effects *out)
-{
-    if (!scheduler->leads || term != scheduler->term)
-        return;
-    scheduler_begin_turn(scheduler, now_ms, 0);
-    scheduler_end_rollout_steps(scheduler, applied, out);
-    scheduler_end_turn(scheduler, now_ms, out);
-}
-
-void scheduler_runs_done(struct scheduler *scheduler, uint64_t term, bool applied, uint64_t now_ms,
-                         struct effects *out)
-{
-    if (!scheduler->leads || term != scheduler->term)
-        return;
-    scheduler_begin_turn(scheduler, now_ms, 0);
-    scheduler_end_runs(scheduler, applied, out);
-    scheduler_end_turn(scheduler, now_ms, out);
-}
-
-void scheduler_timer_jobs_done(struct scheduler *scheduler, uint64_t term, bool applied, uint64_t now_ms,
-                               struct effects *out)
-{
-    if (!scheduler->leads || term != scheduler->term)
-        return;
-    scheduler_begin_turn(scheduler, now_ms, 0);
-    scheduler_end_timer_jobs(scheduler, applied);
-    scheduler_end_turn(scheduler, now_ms, out);
-}
-
-void scheduler_addresses_done(struct scheduler *scheduler, uint64_t term, bool applied, uint64_t now_ms,
-                              struct effects *out)
-{
-    if (!scheduler->leads || term != scheduler->term)
-        return;
-    scheduler_begin_turn(scheduler, now_ms, 0);
-    scheduler_end_assignment(scheduler, applied);
     scheduler_end_turn(scheduler, now_ms, out);
 }
 

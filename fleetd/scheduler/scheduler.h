@@ -104,26 +104,13 @@ void scheduler_registry_touched(struct scheduler *scheduler);
 /* Acts on changes of the registry, several together if the caller has collected them. */
 void scheduler_registry_changed(struct scheduler *scheduler, const struct registry_changes *changes,
                                 uint64_t now_ms, struct effects *out);
-/* A Schedule command that a user has asked for is being proposed. Until scheduler_schedule_done(), the
- * scheduler makes none. */
+/* A Schedule command that a user has asked for is being proposed. It counts as a PROPOSAL_SCHEDULE: until
+ * scheduler_proposal_done(), the scheduler makes none. */
 void scheduler_schedule_begins(struct scheduler *scheduler, const Fleet__Schedule *schedule);
-void scheduler_schedule_done(struct scheduler *scheduler, uint64_t term, bool applied, uint64_t now_ms,
-                             struct effects *out);
-
-/* 'applied': the command of the last EFFECT_ROLLOUTS was carried out. */
-void scheduler_rollouts_done(struct scheduler *scheduler, uint64_t term, bool applied, uint64_t now_ms,
-                             struct effects *out);
-
-/* 'applied': the command of the last EFFECT_RUNS was carried out. */
-void scheduler_runs_done(struct scheduler *scheduler, uint64_t term, bool applied, uint64_t now_ms,
-                         struct effects *out);
-
-/* The same for the last EFFECT_TIMER_JOBS. */
-void scheduler_timer_jobs_done(struct scheduler *scheduler, uint64_t term, bool applied, uint64_t now_ms,
-                               struct effects *out);
-/* The same for the last EFFECT_ADDRESSES. */
-void scheduler_addresses_done(struct scheduler *scheduler, uint64_t term, bool applied, uint64_t now_ms,
-                              struct effects *out);
+/* The outcome of the command of this kind that was proposed in 'term' is known. To be called after
+ * scheduler_registry_changed() for the command's changes. */
+void scheduler_proposal_done(struct scheduler *scheduler, enum proposal_kind kind, uint64_t term,
+                             bool applied, uint64_t now_ms, struct effects *out);
 
 /* ---- other schedulers (docs/guide/external-schedulers.md) ---- */
 
@@ -152,8 +139,6 @@ void scheduler_place(struct scheduler *scheduler, const struct scheduler_request
  * barrier of the store that began after 'heard_ms' has shown that this host led then. */
 uint64_t scheduler_lease_grant(struct scheduler *scheduler, const char *machine_id, uint64_t session_id,
                                uint64_t heard_ms);
-void scheduler_lease_done(struct scheduler *scheduler, uint64_t term, bool applied, uint64_t now_ms,
-                          struct effects *out);
 
 /* ---- time ---- */
 

@@ -8,14 +8,12 @@
 #include "constraints/plan.h"
 #include "fleetd/scheduler/effects.h"
 #include "fleetd/scheduler/machines.h"
+#include "fleetd/scheduler/proposals.h"
 #include "fleetd/scheduler/scheduler.h"
 
 /* How long a new leader waits for machines to call before it places units; otherwise the first machine that
  * calls would get all of them. */
 #define SCHEDULER_GATHER_MS 1000u
-
-/* How long to wait before a command that the store refused is proposed again. */
-#define SCHEDULER_RETRY_MS 500u
 
 /* How long updates of the registry that change no placement are collected (decide.h): nothing waits for them.
  */
@@ -60,6 +58,7 @@ struct scheduler {
     bool placing_off; /* scheduler_set_placing(false) holds. */
     uint64_t now_ms;  /* The time of the latest input. */
     uint64_t term;
+    struct proposal proposals[PROPOSAL_KINDS];
 
     struct host *hosts; /* Sorted by id. */
     struct mark *marks;
@@ -76,9 +75,6 @@ struct scheduler {
     bool plan_wanted;    /* Something that placement depends on has changed. */
     uint64_t gather_until_ms; /* Until then, units are placed only if every machine has called. */
     uint64_t updates_due_ms;  /* When the registry gets the collected updates; UINT64_MAX: there are none. */
-    uint64_t retry_ms;        /* No Schedule command is proposed before: the store refused the last one. */
-    bool schedule_in_flight;  /* A Schedule command was proposed, and its outcome is not known yet. */
-    struct effects news;      /* Log lines about that command, for when it is applied. */
     struct external_request *external; /* What other schedulers ask for, the oldest first. */
 
     struct instance_watch *watches; /* The instances of all rollouts, by name. */
@@ -89,8 +85,6 @@ struct scheduler {
     bool has_proven;
     uint64_t handovers_due_ms; /* When the handovers must be reviewed. */
     uint64_t rollouts_due_ms;  /* When the rollouts must be reviewed. */
-    bool rollouts_in_flight;   /* A ChangeRollouts command was proposed, and its outcome is not known yet. */
-    struct effects rollout_news; /* Log lines about that command, for when it is applied. */
 
     struct failing_unit *failing; /* In the order of their first failure. */
     size_t avoided_count;         /* All pairs of a unit and a machine that the unit avoids. */
@@ -99,12 +93,9 @@ struct scheduler {
     struct services *services;  /* Who announces, needs and watches which name (discovery/index.h). */
     struct open_run *open_runs; /* The ended runs that the registry does not have yet (runs.h). */
     struct open_unit *open_units;
-    bool timer_jobs_in_flight; /* A command of timer_jobs.h was proposed, and its outcome is not known yet. */
-    uint64_t timer_jobs_due_ms;     /* When to look at all of them again; 0: when one has changed. */
-    bool runs_in_flight;            /* A RecordRuns command was proposed, and its outcome is not known yet. */
-    size_t proposed_runs;           /* Those of 'open_runs' that are in this command. */
-    uint64_t runs_retry_ms;         /* No such command is proposed before: the store refused the last one. */
-    struct job_try *tries;          /* Jobs that wait for another try (jobs.h). */
+    bool timer_jobs_due;   /* All jobs of timers must be reviewed, not only the marked ones (timer_jobs.h). */
+    size_t proposed_runs;  /* Those of 'open_runs' that are in the command in flight. */
+    struct job_try *tries; /* Jobs that wait for another try (jobs.h). */
     int64_t wall_offset_ms;         /* This host's wall clock, less its monotonic one. */
     struct open_timer *open_timers; /* Runs of timers that the registry does not have yet (timers.h). */
 
@@ -113,8 +104,6 @@ struct scheduler {
     uint64_t own_moves_due_ms; /* When this list is forgotten. */
 
     bool lease_wanted;        /* Some active unit has OnDisconnect=stop. */
-    bool lease_in_flight;     /* A SetLease command was proposed, and its outcome is not known yet. */
-    uint64_t lease_due_ms;    /* No SetLease command is proposed before. */
     uint64_t longer_until_ms; /* Leases of the length that the registry names may hold until then. */
 };
 

@@ -72,18 +72,18 @@ static uint64_t forget_due_ms(const struct scheduler *scheduler)
 /* When units may be placed. */
 static uint64_t decision_due_ms(const struct scheduler *scheduler)
 {
+    const uint64_t retry_ms = scheduler->proposals[PROPOSAL_SCHEDULE].retry_ms;
     bool all_called = true;
 
     for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
         all_called = all_called && (host->removed || host->state != MACHINE_EXPECTED);
-    return all_called || scheduler->retry_ms > scheduler->gather_until_ms ? scheduler->retry_ms
-                                                                          : scheduler->gather_until_ms;
+    return all_called || retry_ms > scheduler->gather_until_ms ? retry_ms : scheduler->gather_until_ms;
 }
 
 static bool may_decide(const struct scheduler *scheduler)
 {
-    return scheduler->plan_wanted && !scheduler->placing_off && !scheduler->schedule_in_flight &&
-           !scheduler_awaits_runs(scheduler);
+    return scheduler->plan_wanted && !scheduler->placing_off &&
+           !scheduler->proposals[PROPOSAL_SCHEDULE].in_flight && !scheduler_awaits_runs(scheduler);
 }
 
 static bool has_unplaced(const struct scheduler *scheduler)

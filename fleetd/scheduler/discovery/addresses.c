@@ -35,9 +35,17 @@ static uint32_t hash_of(const char *name) /* FNV-1a */
     return hash;
 }
 
+static bool is_chosen(const Fleet__AssignAddresses *body, const char *address)
+{
+    for (size_t i = 0; i < body->n_addresses; i++)
+        if (streq(body->addresses[i]->address, address))
+            return true;
+    return false;
+}
+
 /* The first free address from the one that follows from the name. NULL: there is none. The caller owns it. */
 static char *choose(const struct scheduler *scheduler, const struct network *network, const char *service,
-                    const struct strlist *chosen)
+                    const Fleet__AssignAddresses *body)
 {
     const uint32_t count = network_size(network) - 2, first = hash_of(service) % count; /* Not both ends. */
     const uint32_t tries = count < SERVICE_ADDRESSES_MAX ? count : SERVICE_ADDRESSES_MAX;
@@ -45,7 +53,7 @@ static char *choose(const struct scheduler *scheduler, const struct network *net
     for (uint32_t i = 0; i < tries; i++) {
         char *address = network_address(network, 1 + (uint32_t)(((uint64_t)first + i) % count));
 
-        if (registry_service_at(scheduler->registry, address) == NULL && !strlist_has(chosen, address))
+        if (registry_service_at(scheduler->registry, address) == NULL && !is_chosen(body, address))
             return address;
         free(address);
     }
@@ -54,61 +62,60 @@ static char *choose(const struct scheduler *scheduler, const struct network *net
 
 /* Adds the change that the service needs, if any. */
 static void check(struct scheduler *scheduler, const struct network *network, const char *service,
-                  struct effect *effect)
+                  Fleet__AssignAddresses *body)
 {
     const char *present = registry_service_address(scheduler->registry, service);
     const bool announced = network->family != 0 && service_announcer(scheduler, service) != NULL;
+    Fleet__ServiceAddress *change;
     char *address;
 
     if (announced ? present != NULL && network_has(network, present) : present == NULL)
         return;
-    address = announced ? choose(scheduler, network, service, &effect->addresses) : xstrdup("");
+    address = announced ? choose(scheduler, network, service, body) : xstrdup("");
     scheduler->services->used_up = scheduler->services->used_up || address == NULL;
     if (address == NULL && present == NULL)
         return;
-    strlist_add(&effect->names, service);
-    strlist_take(&effect->addresses, address != NULL ? address : xstrdup(""));
+    change = NEW0(Fleet__ServiceAddress);
+    fleet__service_address__init(change);
+    change->service = xstrdup(service);
+    change->address = address != NULL ? address : xstrdup("");
+    PROPOSAL_APPEND(body, addresses) = change;
 }
 
 void scheduler_assign_addresses(struct scheduler *scheduler, struct effects *out)
 {
     struct services *services = scheduler->services;
     _cleanup_(freep) char *text = NULL;
-    struct effect effect = {.kind = EFFECT_ADDRESSES, .term = scheduler->term};
+    Fleet__AssignAddresses body = FLEET__ASSIGN_ADDRESSES__INIT;
+    Fleet__Command *command;
     struct network network = {0};
     size_t i;
 
-    if (services->unchecked.count == 0 || services->assigning ||
-        scheduler->now_ms < services->assign_again_ms ||
+    if (services->unchecked.count == 0 ||
+        scheduler->now_ms < proposal_next_ms(&scheduler->proposals[PROPOSAL_ADDRESSES]) ||
         registry_level(scheduler->registry) < FEATURE_LEVEL_JOBS)
         return;
     text = registry_setting_text(scheduler->registry, SETTING_SERVICE_NETWORK);
     if (*text != '\0')
         network_parse(text, &network, NULL);
     strlist_sort(&services->unchecked);
-    for (i = 0; i < services->unchecked.count && effect.names.count < CHANGES_MAX; i++)
+    for (i = 0; i < services->unchecked.count && body.n_addresses < CHANGES_MAX; i++)
         if (i == 0 || !streq(services->unchecked.items[i], services->unchecked.items[i - 1]))
-            check(scheduler, &network, services->unchecked.items[i], &effect);
-    if (effect.names.count == 0) {
+            check(scheduler, &network, services->unchecked.items[i], &body);
+    if (body.n_addresses == 0) {
         strlist_done(&services->unchecked);
         return;
     }
     /* They stay in the list, and are checked again when the outcome is known. */
-    services->assigning = true;
-    *effects_add(out, EFFECT_ADDRESSES) = effect;
-}
-
-void scheduler_end_assignment(struct scheduler *scheduler, bool applied)
-{
-    scheduler->services->assigning = false;
-    scheduler->services->assign_again_ms = applied ? 0 : scheduler->now_ms + SCHEDULER_RETRY_MS;
+    command = scheduler_propose(scheduler, PROPOSAL_ADDRESSES, out);
+    command->body_case = FLEET__COMMAND__BODY_ASSIGN_ADDRESSES;
+    command->assign_addresses = xmemdup(&body, sizeof body);
 }
 
 uint64_t scheduler_addresses_deadline_ms(const struct scheduler *scheduler)
 {
-    const struct services *services = scheduler->services;
+    const struct proposal *proposal = &scheduler->proposals[PROPOSAL_ADDRESSES];
 
-    return services->unchecked.count > 0 && !services->assigning && services->assign_again_ms > 0
-               ? services->assign_again_ms
-               : UINT64_MAX;
+    return scheduler->services->unchecked.count > 0 && proposal->retry_ms > 0 ? proposal_next_ms(proposal)
+                                                                              : UINT64_MAX;
 }

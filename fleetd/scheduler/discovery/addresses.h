@@ -6,10 +6,8 @@
 
 #include "fleetd/scheduler/state.h"
 
-/* Adds an EFFECT_ADDRESSES if an address must be given or taken back. Called at the end of the turn. */
+/* Proposes a command if an address must be given or taken back. Called at the end of the turn. */
 void scheduler_assign_addresses(struct scheduler *scheduler, struct effects *out);
-/* The outcome of the last EFFECT_ADDRESSES is known. */
-void scheduler_end_assignment(struct scheduler *scheduler, bool applied);
 uint64_t scheduler_addresses_deadline_ms(const struct scheduler *scheduler); /* When to call it again. */
 
 /* The setting has changed, or this leader is new. */

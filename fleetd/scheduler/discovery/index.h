@@ -81,8 +81,6 @@ struct services {
     /* Services that may need an address, or have one in vain (addresses.h). They may repeat. */
     struct strlist unchecked;
     bool used_up;             /* Some service has found no free address. */
-    bool assigning;           /* The outcome of an EFFECT_ADDRESSES is open. */
-    uint64_t assign_again_ms; /* It has failed, and is tried again then. */
     struct strlist withdrawn; /* Units that are about to be stopped or changed (withdrawal.h). */
     uint64_t withdrawn_due_ms;
     uint64_t needs_due_ms; /* When a unit has waited long enough for others; UINT64_MAX: none waits. */

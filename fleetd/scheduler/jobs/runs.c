@@ -122,8 +122,6 @@ void scheduler_forget_runs(struct scheduler *scheduler)
 {
     while (scheduler->open_runs != NULL)
         remove_run(scheduler, scheduler->open_runs);
-    scheduler->runs_in_flight = false;
-    scheduler->runs_retry_ms = 0;
 }
 
 /* ---- what machines report ---- */
@@ -345,12 +343,28 @@ const struct registry_run *scheduler_global_run(const struct scheduler *schedule
 
 /* ---- the command ---- */
 
-static bool has_unit(const struct effect *effect, const char *unit)
+static bool has_unit(const Fleet__RecordRuns *body, const char *unit)
 {
-    for (size_t i = 0; i < effect->run_count; i++)
-        if (streq(effect->runs[i].unit, unit))
+    for (size_t i = 0; i < body->n_runs; i++)
+        if (streq(body->runs[i]->unit, unit))
             return true;
     return false;
+}
+
+/* The message owns all its parts. */
+static Fleet__Run *run_message_new(const struct ended_run *ended, bool final)
+{
+    Fleet__Run *message = NEW0(Fleet__Run);
+
+    registry_run_message(&ended->run, message);
+    message->unit = xstrdup(ended->unit);
+    message->final = final;
+    message->machine_id = xstrdup(message->machine_id);
+    message->hash = xstrdup(message->hash);
+    message->reason = xstrdup(message->reason);
+    if (message->invocation.len > 0)
+        message->invocation.data = xmemdup(message->invocation.data, message->invocation.len);
+    return message;
 }
 
 /* Whether the unit is not started again by itself after this run. The registry checks in addition that the
@@ -367,45 +381,37 @@ static bool is_final(const struct scheduler *scheduler, const struct registry_un
 
 void scheduler_propose_runs(struct scheduler *scheduler, struct effects *out)
 {
-    struct effect effect = {.kind = EFFECT_RUNS, .term = scheduler->term};
+    Fleet__RecordRuns body = FLEET__RECORD_RUNS__INIT;
+    Fleet__Command *command;
     size_t bytes = 0;
 
-    if (scheduler->runs_in_flight || scheduler->now_ms < scheduler->runs_retry_ms)
+    if (scheduler->now_ms < proposal_next_ms(&scheduler->proposals[PROPOSAL_RUNS]))
         return;
     for (struct open_run *run = scheduler->open_runs; run != NULL; run = run->hh.next) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, run->what.unit);
-        struct ended_run *copy;
 
         /* The outcome of each run decides what the next one means. */
-        if (has_unit(&effect, run->what.unit))
+        if (has_unit(&body, run->what.unit))
             continue;
         bytes += RUN_BYTES + strlen(run->what.unit) + strlen(run->what.run.reason);
-        if (bytes > COMMAND_BYTES && effect.run_count > 0)
+        if (bytes > COMMAND_BYTES && body.n_runs > 0)
             break;
-        GROW(effect.runs, effect.run_capacity, effect.run_count + 1);
-        copy = &effect.runs[effect.run_count++];
-        *copy = run->what;
-        copy->unit = xstrdup(run->what.unit);
-        copy->run.machine_id = xstrdup(run->what.run.machine_id);
-        copy->run.hash = xstrdup(run->what.run.hash);
-        copy->run.reason = xstrdup(run->what.run.reason);
-        copy->final = is_final(scheduler, unit, &run->what.run);
+        PROPOSAL_APPEND(&body, runs) = run_message_new(&run->what, is_final(scheduler, unit, &run->what.run));
         run->in_flight = true;
         scheduler->proposed_runs++;
     }
-    scheduler_add_timers(scheduler, &effect);
-    if (effect.run_count + effect.timer_count == 0)
+    scheduler_add_timers(scheduler, &body);
+    if (body.n_runs + body.n_timers == 0)
         return;
-    scheduler->runs_in_flight = true;
-    *effects_add(out, EFFECT_RUNS) = effect;
+    command = scheduler_propose(scheduler, PROPOSAL_RUNS, out);
+    command->body_case = FLEET__COMMAND__BODY_RECORD_RUNS;
+    command->record_runs = xmemdup(&body, sizeof body);
 }
 
 void scheduler_end_runs(struct scheduler *scheduler, bool applied, struct effects *out)
 {
     struct open_run *run, *next;
 
-    scheduler->runs_in_flight = false;
-    scheduler->runs_retry_ms = applied ? 0 : scheduler->now_ms + SCHEDULER_RETRY_MS;
     HASH_ITER (hh, scheduler->open_runs, run, next) {
         if (!run->in_flight)
             continue;
@@ -428,5 +434,5 @@ uint64_t scheduler_runs_deadline_ms(const struct scheduler *scheduler)
 {
     const bool any = scheduler->open_runs != NULL || scheduler->open_timers != NULL;
 
-    return any && !scheduler->runs_in_flight ? scheduler->runs_retry_ms : UINT64_MAX;
+    return any ? proposal_next_ms(&scheduler->proposals[PROPOSAL_RUNS]) : UINT64_MAX;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The ended runs that machines report (docs/design/jobs.md), on their way into the registry:
  *
- *      reported --EFFECT_RUNS--> in the registry --EFFECT_RUNS_NOTED--> the machine may forget it
+ *      reported --PROPOSAL_RUNS--> in the registry --EFFECT_RUNS_NOTED--> the machine may forget it
  *
  * One command is in flight at a time. The next one has what was reported meanwhile.
  *

@@ -3,6 +3,7 @@
 
 #include "fleetd/scheduler/jobs/timer_jobs.h"
 
+#include "base/alloc.h"
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/jobs/runs.h"
 #include "protocol/limits.h"
@@ -35,47 +36,69 @@ static bool is_any_marked(const struct scheduler *scheduler)
     return false;
 }
 
+static bool has_job(const Fleet__ChangeUnits *body, const struct registry_unit *job)
+{
+    for (size_t i = 0; i < body->n_changes; i++)
+        if (streq(body->changes[i]->name, job->name))
+            return true;
+    return false;
+}
+
+static void add_job(Fleet__ChangeUnits *body, const struct registry_unit *job, Fleet__DesiredState desired,
+                    const char *reason)
+{
+    Fleet__UnitChange *change = NEW0(Fleet__UnitChange);
+
+    fleet__unit_change__init(change);
+    change->name = xstrdup(job->name);
+    change->desired = desired;
+    change->if_generation = job->generation;
+    change->reason = xstrdup(reason);
+    PROPOSAL_APPEND(body, changes) = change;
+}
+
 void scheduler_review_timer_jobs(struct scheduler *scheduler, struct effects *out)
 {
-    struct effect effect = {.kind = EFFECT_TIMER_JOBS, .term = scheduler->term};
+    Fleet__ChangeUnits body = FLEET__CHANGE_UNITS__INIT;
+    Fleet__Command *command;
     size_t count;
     const struct registry_unit *const *units;
 
-    if (scheduler->timer_jobs_in_flight || registry_level(scheduler->registry) < FEATURE_LEVEL_JOBS ||
-        scheduler->now_ms < scheduler->timer_jobs_due_ms ||
-        (scheduler->timer_jobs_due_ms == 0 && !is_any_marked(scheduler)))
+    if (scheduler->now_ms < proposal_next_ms(&scheduler->proposals[PROPOSAL_TIMER_JOBS]) ||
+        registry_level(scheduler->registry) < FEATURE_LEVEL_JOBS ||
+        (!scheduler->timer_jobs_due && !is_any_marked(scheduler)))
         return;
-    scheduler->timer_jobs_due_ms = 0;
+    scheduler->timer_jobs_due = false;
     units = registry_units(scheduler->registry, &count);
-    for (size_t i = 0; i < count && effect.names.count + effect.removed.count < CHANGES_PER_COMMAND_MAX;
-         i++) {
+    for (size_t i = 0; i < count && body.n_changes < CHANGES_PER_COMMAND_MAX; i++) {
         const struct requirements *timer = units[i]->requirements;
         const struct registry_unit *job =
             timer->timer_starts != NULL && !timer->global && units[i]->desired == UNIT_STATE_LAUNCHED
                 ? registry_unit(scheduler->registry, timer->timer_starts)
                 : NULL;
 
-        if (job == NULL || strlist_has(&effect.names, job->name) || strlist_has(&effect.removed, job->name))
+        if (job == NULL || has_job(&body, job))
             continue;
         if (must_load(job))
-            strlist_add(&effect.names, job->name);
+            add_job(&body, job, FLEET__DESIRED_STATE__DESIRED_LOADED, "its timer starts it");
         else if (timer->timer_persists && must_start(scheduler, job))
-            strlist_add(&effect.removed, job->name);
+            add_job(&body, job, FLEET__DESIRED_STATE__DESIRED_LAUNCHED,
+                    "its machine went down during the run");
     }
-    if (effect.names.count + effect.removed.count == 0)
+    if (body.n_changes == 0)
         return;
-    scheduler->timer_jobs_in_flight = true;
-    *effects_add(out, EFFECT_TIMER_JOBS) = effect;
+    command = scheduler_propose(scheduler, PROPOSAL_TIMER_JOBS, out);
+    command->body_case = FLEET__COMMAND__BODY_CHANGE_UNITS;
+    command->change_units = xmemdup(&body, sizeof body);
 }
 
-void scheduler_end_timer_jobs(struct scheduler *scheduler, bool applied)
+void scheduler_end_timer_jobs(struct scheduler *scheduler, bool applied, struct effects *out)
 {
-    scheduler->timer_jobs_in_flight = false;
-    scheduler->timer_jobs_due_ms = applied ? scheduler->now_ms : scheduler->now_ms + SCHEDULER_RETRY_MS;
+    scheduler->timer_jobs_due = true; /* Marks were ignored while the command was in flight. */
 }
 
 uint64_t scheduler_timer_jobs_deadline_ms(const struct scheduler *scheduler)
 {
-    return scheduler->timer_jobs_due_ms > 0 && !scheduler->timer_jobs_in_flight ? scheduler->timer_jobs_due_ms
-                                                                                : UINT64_MAX;
+    return scheduler->timer_jobs_due ? proposal_next_ms(&scheduler->proposals[PROPOSAL_TIMER_JOBS])
+                                     : UINT64_MAX;
 }

@@ -8,8 +8,8 @@
 
 #include "fleetd/scheduler/state.h"
 
-/* Adds an EFFECT_TIMER_JOBS if any of the marked units needs that. Called at the end of the turn. */
+/* Proposes a command if any of the marked units needs that. Called at the end of the turn. */
 void scheduler_review_timer_jobs(struct scheduler *scheduler, struct effects *out);
-/* The outcome of the last EFFECT_TIMER_JOBS is known. */
-void scheduler_end_timer_jobs(struct scheduler *scheduler, bool applied);
+/* The outcome of the command is known. */
+void scheduler_end_timer_jobs(struct scheduler *scheduler, bool applied, struct effects *out);
 uint64_t scheduler_timer_jobs_deadline_ms(const struct scheduler *scheduler); /* When to call it again. */

@@ -57,13 +57,17 @@ static void remove_open(struct scheduler *scheduler, struct open_timer *open)
     free(open);
 }
 
-void scheduler_add_timers(struct scheduler *scheduler, struct effect *effect)
+void scheduler_add_timers(struct scheduler *scheduler, Fleet__RecordRuns *body)
 {
     for (const struct open_timer *open = scheduler->open_timers;
-         open != NULL && effect->timer_count < TIMERS_PER_COMMAND_MAX; open = open->hh.next) {
-        GROW(effect->timers, effect->timer_capacity, effect->timer_count + 1);
-        effect->timers[effect->timer_count++] =
-            (struct timer_run){.unit = xstrdup(open->unit), .run = open->run};
+         open != NULL && body->n_timers < TIMERS_PER_COMMAND_MAX; open = open->hh.next) {
+        Fleet__TimerRun *run = NEW0(Fleet__TimerRun);
+
+        fleet__timer_run__init(run);
+        run->unit = xstrdup(open->unit);
+        run->planned_wall_ms = open->run.planned_wall_ms;
+        run->triggered_wall_ms = open->run.triggered_wall_ms;
+        PROPOSAL_APPEND(body, timers) = run;
     }
 }
 

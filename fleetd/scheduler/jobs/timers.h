@@ -9,7 +9,7 @@
 void scheduler_take_timer(struct scheduler *scheduler, const Fleet__UnitReport *message);
 
 /* Adds what the registry does not have to the command. */
-void scheduler_add_timers(struct scheduler *scheduler, struct effect *effect);
+void scheduler_add_timers(struct scheduler *scheduler, Fleet__RecordRuns *body);
 void scheduler_end_timers(struct scheduler *scheduler); /* Forgets what the registry has. */
 void scheduler_forget_timers(struct scheduler *scheduler);
 

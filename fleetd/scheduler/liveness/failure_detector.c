@@ -395,21 +395,35 @@ static uint64_t next_proposal_ms(const struct host *host)
     return host->proposed == host->state ? host->proposed_ms + PROPOSAL_RETRY_MS : 0;
 }
 
+static Fleet__MachineChange *verdict_new(const struct scheduler *scheduler, const struct host *host)
+{
+    Fleet__MachineChange *change = NEW0(Fleet__MachineChange);
+
+    fleet__machine_change__init(change);
+    change->machine_id = xstrdup(host->id);
+    change->verdict =
+        host->state == MACHINE_LOST ? FLEET__VERDICT__VERDICT_LOST : FLEET__VERDICT__VERDICT_BACK;
+    change->unlisted = host->state == MACHINE_READY && may_note_unlisted(scheduler, host);
+    return change;
+}
+
 void scheduler_propose_lost(struct scheduler *scheduler, struct effects *out)
 {
-    struct effect effect = {.kind = EFFECT_MARK_LOST, .term = scheduler->term};
+    Fleet__ChangeMachines body = FLEET__CHANGE_MACHINES__INIT;
+    Fleet__Command *command;
 
     for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
         if (!needs_proposal(scheduler, host) || scheduler->now_ms < next_proposal_ms(host))
             continue;
         host->proposed = host->state;
         host->proposed_ms = scheduler->now_ms;
-        strlist_add(host->state == MACHINE_LOST ? &effect.names : &effect.removed, host->id);
-        if (host->state == MACHINE_READY && may_note_unlisted(scheduler, host))
-            strlist_add(&effect.unlisted, host->id);
+        PROPOSAL_APPEND(&body, changes) = verdict_new(scheduler, host);
     }
-    if (effect.names.count + effect.removed.count > 0)
-        *effects_add(out, EFFECT_MARK_LOST) = effect;
+    if (body.n_changes == 0)
+        return;
+    command = scheduler_propose(scheduler, PROPOSAL_MACHINES, out);
+    command->body_case = FLEET__COMMAND__BODY_CHANGE_MACHINES;
+    command->change_machines = xmemdup(&body, sizeof body);
 }
 
 /* ---- time ---- */

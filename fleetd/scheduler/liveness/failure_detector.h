@@ -19,7 +19,7 @@ uint64_t scheduler_detector_late_ms(const struct scheduler *scheduler, uint64_t 
  * of the machines may be waiting. */
 void scheduler_detect_given_up(struct scheduler *scheduler, struct effects *out);
 
-/* Adds an EFFECT_MARK_LOST for machines that are lost, or back, if the registry does not know it yet. */
+/* Proposes a command for machines that are lost, or back, if the registry does not know it yet. */
 void scheduler_propose_lost(struct scheduler *scheduler, struct effects *out);
 
 /* This host stood still for 'ms', and could not hear anybody: that time does not count as silence of the

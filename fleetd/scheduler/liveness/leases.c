@@ -3,6 +3,8 @@
 
 #include "fleetd/scheduler/liveness/leases.h"
 
+#include "base/alloc.h"
+
 /* The lease length that this leader wants. The rest of the ttl covers the heartbeat's way and clocks that run
  * at different speeds. */
 static uint64_t wanted_ms(const struct scheduler *scheduler)
@@ -98,8 +100,6 @@ void scheduler_lease_lead(struct scheduler *scheduler)
 {
     uint64_t known_ms = registry_lease_ms(scheduler->registry);
 
-    scheduler->lease_in_flight = false;
-    scheduler->lease_due_ms = scheduler->now_ms;
     scheduler->longer_until_ms = scheduler->now_ms + scheduler_other_clock_ms(known_ms);
     for (struct host *host = scheduler->hosts; host != NULL && known_ms > 0; host = host->hh.next)
         host->lease_until_ms = scheduler->longer_until_ms;
@@ -109,9 +109,9 @@ void scheduler_lease_lead(struct scheduler *scheduler)
 uint64_t scheduler_lease_deadline_ms(const struct scheduler *scheduler)
 {
     uint64_t known_ms = registry_lease_ms(scheduler->registry);
-    uint64_t due_ms = scheduler->lease_due_ms;
+    uint64_t due_ms = proposal_next_ms(&scheduler->proposals[PROPOSAL_LEASE]);
 
-    if (!scheduler->lease_wanted || scheduler->lease_in_flight || known_ms == wanted_ms(scheduler))
+    if (!scheduler->lease_wanted || known_ms == wanted_ms(scheduler))
         return UINT64_MAX;
     if (known_ms > wanted_ms(scheduler) && scheduler->longer_until_ms > due_ms)
         due_ms = scheduler->longer_until_ms;
@@ -120,22 +120,13 @@ uint64_t scheduler_lease_deadline_ms(const struct scheduler *scheduler)
 
 void scheduler_lease_propose(struct scheduler *scheduler, struct effects *out)
 {
-    struct effect *effect;
+    Fleet__SetLease body = FLEET__SET_LEASE__INIT;
+    Fleet__Command *command;
 
     if (scheduler_lease_deadline_ms(scheduler) > scheduler->now_ms)
         return;
-    scheduler->lease_in_flight = true;
-    effect = effects_add(out, EFFECT_LEASE);
-    effect->term = scheduler->term;
-    effect->lease_ms = wanted_ms(scheduler);
-}
-
-void scheduler_lease_done(struct scheduler *scheduler, uint64_t term, bool applied, uint64_t now_ms,
-                          struct effects *out)
-{
-    if (!scheduler->leads || term != scheduler->term)
-        return; /* The command was proposed in an earlier term. */
-    scheduler->lease_in_flight = false;
-    if (!applied)
-        scheduler->lease_due_ms = now_ms + SCHEDULER_RETRY_MS;
+    body.lease_ms = wanted_ms(scheduler);
+    command = scheduler_propose(scheduler, PROPOSAL_LEASE, out);
+    command->body_case = FLEET__COMMAND__BODY_SET_LEASE;
+    command->set_lease = xmemdup(&body, sizeof body);
 }

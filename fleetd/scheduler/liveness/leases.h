@@ -29,6 +29,6 @@ uint64_t scheduler_lease_awaited_ms(const struct scheduler *scheduler);
 void scheduler_lease_lead(struct scheduler *scheduler);
 /* Checks whether any unit needs leases, after the registry's units have changed. */
 void scheduler_lease_check_units(struct scheduler *scheduler);
-/* Adds an EFFECT_LEASE if the registry must learn another lease length. */
+/* Proposes a command if the registry must learn another lease length. */
 void scheduler_lease_propose(struct scheduler *scheduler, struct effects *out);
 uint64_t scheduler_lease_deadline_ms(const struct scheduler *scheduler); /* When to call it again. */

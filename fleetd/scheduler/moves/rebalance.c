@@ -98,7 +98,7 @@ char *scheduler_move_obstacle(const struct scheduler *scheduler)
         text = unit_obstacle(scheduler);
     if (text == NULL)
         text = own_obstacle(scheduler);
-    if (text == NULL && scheduler->schedule_in_flight)
+    if (text == NULL && scheduler->proposals[PROPOSAL_SCHEDULE].in_flight)
         text = xstrdup("another decision is being stored");
     return text;
 }

@@ -137,7 +137,7 @@ static bool has_units(const struct scheduler *scheduler, const struct host *host
 static bool is_done(const struct scheduler *scheduler, const struct host *host)
 {
     /* The command in flight may still place units on this host. */
-    if (any_is_moving(scheduler, host) || scheduler->schedule_in_flight)
+    if (any_is_moving(scheduler, host) || scheduler->proposals[PROPOSAL_SCHEDULE].in_flight)
         return false;
     if (scheduler->placing_off || scheduler->shutdown_brake || !has_units(scheduler, host))
         return true;

@@ -3,7 +3,6 @@
 
 #include "fleetd/scheduler/placement/decide.h"
 
-#include <stdio.h>
 #include <string.h>
 #include <syslog.h>
 
@@ -29,33 +28,39 @@
  * framing. */
 #define PLACEMENT_BYTES (2 * MACHINE_ID_SIZE + 32)
 
-/* Returns false if the command is full. The rest is decided when its outcome is known. */
-static bool add_placement(struct scheduler *scheduler, struct effect *schedule,
-                          const struct registry_unit *unit, const char *to, const char *reason, bool handover)
+/* A command that is being built. */
+struct schedule {
+    Fleet__Schedule body;
+    size_t bytes; /* Its estimated size. */
+};
+
+/* Returns NULL if the command is full. The rest is decided when its outcome is known. */
+static Fleet__Placement *add_placement(struct scheduler *scheduler, struct schedule *schedule,
+                                       const struct registry_unit *unit, const char *to, const char *reason,
+                                       bool handover)
 {
-    struct scheduler_placement *placement;
+    const bool stays = to != NULL && streq(unit->target, to);
+    Fleet__Placement *placement;
 
     schedule->bytes += PLACEMENT_BYTES + strlen(unit->name) + strlen(reason);
-    if (schedule->bytes > SCHEDULE_BYTES && schedule->placement_count > 0) {
+    if (schedule->bytes > SCHEDULE_BYTES && schedule->body.n_placements > 0) {
         scheduler->plan_wanted = true;
-        return false;
+        return NULL;
     }
-    GROW(schedule->placements, schedule->placement_capacity, schedule->placement_count + 1);
-    placement = &schedule->placements[schedule->placement_count++];
-    *placement = (struct scheduler_placement){
-        .unit = xstrdup(unit->name),
-        .reason = xstrdup(reason),
-        .generation = unit->generation,
-        .former_gone = scheduler_previous_are_forgettable(scheduler, unit),
-        .handover = handover,
-        .leased = to != NULL && streq(unit->target, to) && scheduler_becomes_leased(scheduler, unit),
-        .interrupts =
-            (to == NULL || !streq(unit->target, to)) &&
-            (scheduler_interrupts(scheduler, unit) || scheduler_timer_is_interrupted(scheduler, unit)),
-    };
-    memcpy(placement->from, unit->target, sizeof placement->from);
-    snprintf(placement->to, sizeof placement->to, "%s", to != NULL ? to : "");
-    return true;
+    placement = NEW0(Fleet__Placement);
+    fleet__placement__init(placement);
+    placement->unit = xstrdup(unit->name);
+    placement->from = xstrdup(unit->target);
+    placement->to = xstrdup(to != NULL ? to : "");
+    placement->reason = xstrdup(reason);
+    placement->if_generation = unit->generation;
+    placement->former_gone = scheduler_previous_are_forgettable(scheduler, unit);
+    placement->handover = handover;
+    placement->leased = stays && scheduler_becomes_leased(scheduler, unit);
+    placement->interrupts =
+        !stays && (scheduler_interrupts(scheduler, unit) || scheduler_timer_is_interrupted(scheduler, unit));
+    PROPOSAL_APPEND(&schedule->body, placements) = placement;
+    return placement;
 }
 
 /* During a handover, a unit may be placed anew. The machine that runs it goes on until the next one has it.
@@ -67,7 +72,7 @@ static bool continues_handover(const struct scheduler *scheduler, const struct r
 
 /* Adds the changes of the plan or, if there are none, the planned moves: those assume that the plan was
  * carried out. A plan names each unit once. */
-static bool add_moves(struct scheduler *scheduler, struct effect *schedule)
+static bool add_moves(struct scheduler *scheduler, struct schedule *schedule)
 {
     const struct plan *plan = scheduler_plan(scheduler);
     const struct drain *drain;
@@ -95,12 +100,12 @@ static bool add_moves(struct scheduler *scheduler, struct effect *schedule)
 }
 
 /* Adds the move that the leader makes by itself, if there is nothing else to decide. */
-static void add_own_move(struct scheduler *scheduler, struct effect *schedule)
+static void add_own_move(struct scheduler *scheduler, struct schedule *schedule)
 {
     struct scheduler_move move;
     char *reason;
 
-    if (schedule->placement_count > 0 || !scheduler_take_own_move(scheduler, &move))
+    if (schedule->body.n_placements > 0 || !scheduler_take_own_move(scheduler, &move))
         return;
     reason = scheduler_move_reason(&move);
     add_placement(scheduler, schedule, registry_unit(scheduler->registry, move.unit), move.to, reason,
@@ -121,7 +126,7 @@ bool scheduler_needs_update(const struct scheduler *scheduler, const struct regi
 
 /* Adds what other schedulers ask for. Planned moves were decided without that, so it waits for the next
  * command if this one has any. */
-static bool add_external(struct scheduler *scheduler, struct effect *schedule)
+static bool add_external(struct scheduler *scheduler, struct schedule *schedule)
 {
     struct decision *decision;
     struct external_placement next;
@@ -129,7 +134,7 @@ static bool add_external(struct scheduler *scheduler, struct effect *schedule)
 
     if (scheduler->external == NULL)
         return true;
-    if (schedule->placement_count > scheduler_plan(scheduler)->change_count) {
+    if (schedule->body.n_placements > scheduler_plan(scheduler)->change_count) {
         scheduler->plan_wanted = true;
         return true;
     }
@@ -139,17 +144,17 @@ static bool add_external(struct scheduler *scheduler, struct effect *schedule)
             continues_handover(scheduler, next.unit) || (scheduler_may_hand_over(scheduler, next.unit) &&
                                                          !scheduler_is_being_changed(scheduler, next.unit));
 
-        has_room =
-            add_placement(scheduler, schedule, next.unit, next.to, next.reason, handover && next.to != NULL);
+        has_room = add_placement(scheduler, schedule, next.unit, next.to, next.reason,
+                                 handover && next.to != NULL) != NULL;
     }
     scheduler_free_decision(decision);
     return has_room;
 }
 
-static bool is_moved(const struct effect *schedule, size_t moves, const char *unit)
+static bool is_moved(const struct schedule *schedule, size_t moves, const char *unit)
 {
     for (size_t i = 0; i < moves; i++)
-        if (streq(schedule->placements[i].unit, unit))
+        if (streq(schedule->body.placements[i]->unit, unit))
             return true;
     return false;
 }
@@ -157,21 +162,23 @@ static bool is_moved(const struct effect *schedule, size_t moves, const char *un
 /* Adds the updates about units that the command does not move, and the jobs that are tried again where they
  * are.
  */
-static void add_updates(struct scheduler *scheduler, struct effect *schedule)
+static void add_updates(struct scheduler *scheduler, struct schedule *schedule)
 {
-    size_t count, moves = schedule->placement_count;
+    size_t count, moves = schedule->body.n_placements;
     const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
 
     for (size_t i = 0; i < count; i++) {
         _cleanup_(freep) char *again = scheduler_try_reason(scheduler, units[i]);
+        Fleet__Placement *placement;
 
         if ((again == NULL && !scheduler_needs_update(scheduler, units[i])) ||
             is_moved(schedule, moves, units[i]->name))
             continue;
-        if (!add_placement(scheduler, schedule, units[i], units[i]->target,
-                           again != NULL ? again : units[i]->reason, false))
+        placement = add_placement(scheduler, schedule, units[i], units[i]->target,
+                                  again != NULL ? again : units[i]->reason, false);
+        if (placement == NULL)
             return;
-        schedule->placements[schedule->placement_count - 1].again = again != NULL;
+        placement->again = again != NULL;
     }
 }
 
@@ -180,38 +187,39 @@ static void note_placement(struct scheduler *scheduler, const char *unit, const 
                            const char *reason)
 {
     const struct registry_machine *machine = registry_machine(scheduler->registry, to);
+    struct effects *log = &scheduler->proposals[PROPOSAL_SCHEDULE].log;
 
     if (streq(from, to))
         return; /* Only flags in the registry change. */
     if (machine != NULL)
-        effects_add_log(&scheduler->news, NEWS_PLACED, LOG_INFO, to, unit, reason, "%s goes to %s: %s", unit,
+        effects_add_log(log, NEWS_PLACED, LOG_INFO, to, unit, reason, "%s goes to %s: %s", unit,
                         machine->hostname, reason);
     else
-        effects_add_log(&scheduler->news, NEWS_UNPLACED, LOG_WARNING, from, unit, reason,
-                        "%s loses its place: %s", unit, reason);
+        effects_add_log(log, NEWS_UNPLACED, LOG_WARNING, from, unit, reason, "%s loses its place: %s", unit,
+                        reason);
 }
 
 void scheduler_decide(struct scheduler *scheduler, struct effects *out)
 {
-    struct effect schedule = {.kind = EFFECT_SCHEDULE, .term = scheduler->term};
+    struct schedule schedule = {.body = FLEET__SCHEDULE__INIT};
+    Fleet__Command *command;
 
     scheduler_mark_rechecked(scheduler);
     if (add_moves(scheduler, &schedule) && add_external(scheduler, &schedule)) {
         add_own_move(scheduler, &schedule);
         add_updates(scheduler, &schedule);
     }
-    if (schedule.placement_count == 0)
+    if (schedule.body.n_placements == 0)
         return;
-    scheduler->schedule_in_flight = true;
-    *effects_add(out, EFFECT_SCHEDULE) = schedule;
-    for (size_t i = 0; i < schedule.placement_count; i++)
-        note_placement(scheduler, schedule.placements[i].unit, schedule.placements[i].from,
-                       schedule.placements[i].to, schedule.placements[i].reason);
+    command = scheduler_propose(scheduler, PROPOSAL_SCHEDULE, out);
+    command->body_case = FLEET__COMMAND__BODY_SCHEDULE;
+    command->schedule = xmemdup(&schedule.body, sizeof schedule.body);
+    scheduler_schedule_begins(scheduler, command->schedule);
 }
 
 void scheduler_schedule_begins(struct scheduler *scheduler, const Fleet__Schedule *schedule)
 {
-    scheduler->schedule_in_flight = true;
+    scheduler->proposals[PROPOSAL_SCHEDULE].in_flight = true;
     for (size_t i = 0; i < schedule->n_placements; i++)
         note_placement(scheduler, schedule->placements[i]->unit, schedule->placements[i]->from,
                        schedule->placements[i]->to, schedule->placements[i]->reason);
@@ -224,15 +232,16 @@ static bool was_applied(const struct scheduler *scheduler, const struct effect *
     return unit != NULL && streq(unit->target, news->news == NEWS_PLACED ? news->machine_id : "");
 }
 
-void scheduler_decision_done(struct scheduler *scheduler, struct effects *out)
+void scheduler_end_decision(struct scheduler *scheduler, bool applied, struct effects *out)
 {
-    scheduler->schedule_in_flight = false;
+    struct effects *log = &scheduler->proposals[PROPOSAL_SCHEDULE].log;
+
     scheduler_end_external(scheduler);
-    for (size_t i = 0; i < scheduler->news.count; i++) {
-        if (!was_applied(scheduler, &scheduler->news.items[i]))
-            continue;
-        *effects_add(out, EFFECT_LOG) = scheduler->news.items[i];
-        scheduler->news.items[i] = (struct effect){0}; /* Its texts are owned by 'out' now. */
-    }
-    effects_done(&scheduler->news);
+    /* The registry applies or refuses each placement by itself, so 'applied' does not tell. */
+    for (size_t i = 0; i < log->count; i++)
+        if (was_applied(scheduler, &log->items[i]))
+            effects_move(out, &log->items[i]);
+    effects_done(log);
+    if (!applied)
+        scheduler->plan_wanted = true;
 }

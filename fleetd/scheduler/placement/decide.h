@@ -11,9 +11,9 @@
 /* Whether the registry needs such an update for the unit. */
 bool scheduler_needs_update(const struct scheduler *scheduler, const struct registry_unit *unit);
 
-/* Adds an EFFECT_SCHEDULE if there is anything to change. Sets plan_wanted if one command could not hold all
+/* Proposes a command if there is anything to change. Sets plan_wanted if one command could not hold all
  * of it. */
 void scheduler_decide(struct scheduler *scheduler, struct effects *out);
 
-/* The command's outcome is known: adds an EFFECT_LOG for each of its placements that the registry has now. */
-void scheduler_decision_done(struct scheduler *scheduler, struct effects *out);
+/* The command's outcome is known: logs those of its placements that the registry has now. */
+void scheduler_end_decision(struct scheduler *scheduler, bool applied, struct effects *out);

@@ -107,14 +107,18 @@ void scheduler_forget_rollouts(struct scheduler *scheduler)
         remove_view(scheduler, scheduler->rollouts);
     while (scheduler->watches != NULL)
         instance_watch_remove(scheduler, scheduler->watches);
-    effects_done(&scheduler->rollout_news);
     strlist_done(&scheduler->unproven);
     scheduler->has_proven = false;
-    scheduler->rollouts_in_flight = false;
     scheduler->rollouts_due_ms = UINT64_MAX;
 }
 
 /* ---- steps ---- */
+
+/* A command that is being built. */
+struct steps {
+    Fleet__ChangeRollouts body;
+    size_t bytes; /* Its estimated size. */
+};
 
 static void note_numbers(struct review *r)
 {
@@ -140,27 +144,32 @@ static void note_numbers(struct review *r)
     view->good = good;
 }
 
-static struct scheduler_rollout *add_step_of(const struct registry_unit *unit,
-                                             const struct registry_revision *rollout, struct effect *effect,
-                                             Fleet__RolloutStep step, const char *reason)
+static Fleet__RolloutChange *add_step_of(const struct registry_unit *unit,
+                                         const struct registry_revision *rollout, struct steps *steps,
+                                         Fleet__RolloutStep step, const char *reason)
 {
-    GROW(effect->rollouts, effect->rollout_capacity, effect->rollout_count + 1);
-    effect->rollouts[effect->rollout_count] = (struct scheduler_rollout){
-        .unit = xstrdup(unit->name), .reason = xstrdup(reason), .revision = rollout->number, .step = step};
-    effect->bytes += STEP_BYTES + strlen(unit->name) + strlen(reason);
-    return &effect->rollouts[effect->rollout_count++];
+    Fleet__RolloutChange *change = NEW0(Fleet__RolloutChange);
+
+    fleet__rollout_change__init(change);
+    change->unit = xstrdup(unit->name);
+    change->revision = rollout->number;
+    change->step = step;
+    change->reason = xstrdup(reason);
+    steps->bytes += STEP_BYTES + strlen(unit->name) + strlen(reason);
+    PROPOSAL_APPEND(&steps->body, changes) = change;
+    return change;
 }
 
-static struct scheduler_rollout *add_step(const struct review *r, struct effect *effect,
-                                          Fleet__RolloutStep step, const char *reason)
+static Fleet__RolloutChange *add_step(const struct review *r, struct steps *steps, Fleet__RolloutStep step,
+                                      const char *reason)
 {
-    return add_step_of(r->unit, r->rollout, effect, step, reason);
+    return add_step_of(r->unit, r->rollout, steps, step, reason);
 }
 
-static void add_instance(struct scheduler_rollout *step, const char *name, struct effect *effect)
+static void add_instance(Fleet__RolloutChange *step, const char *name, struct steps *steps)
 {
-    strlist_add(&step->instances, name);
-    effect->bytes += strlen(name) + 3;
+    PROPOSAL_APPEND(step, instances) = xstrdup(name);
+    steps->bytes += strlen(name) + 3;
 }
 
 /* Whether the instance can run elsewhere with the new content before it stops. Not if the content is the same
@@ -186,10 +195,10 @@ static bool starts_first(const struct review *r, const struct rollout_instance *
            !requirements_only_differ(before, after);
 }
 
-static void add_updates(const struct review *r, const struct rollout_step *step, struct effect *effect)
+static void add_updates(const struct review *r, const struct rollout_step *step, struct steps *steps)
 {
     for (int first = 0; first <= 1; first++) {
-        struct scheduler_rollout *change = NULL;
+        Fleet__RolloutChange *change = NULL;
 
         for (size_t i = 0; i < step->update_count; i++) {
             const struct rollout_instance *instance = &r->instances[step->update[i]];
@@ -197,9 +206,9 @@ static void add_updates(const struct review *r, const struct rollout_step *step,
             if (starts_first(r, instance) != (first == 1))
                 continue;
             if (change == NULL)
-                change = add_step(r, effect, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_UPDATE, "");
+                change = add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_UPDATE, "");
             change->start_first = first == 1;
-            add_instance(change, instance->target, effect);
+            add_instance(change, instance->target, steps);
             if (!r->unit->requirements->global)
                 scheduler_note_update(r->scheduler, registry_unit(r->scheduler->registry, instance->target),
                                       r->rollout);
@@ -209,7 +218,7 @@ static void add_updates(const struct review *r, const struct rollout_step *step,
 
 /* Updates the units that come with those of the step (MachineOf=), so that their machine changes all of them
  * at once: systemd restarts no socket while its old service runs. */
-static void add_followers(const struct review *r, const struct rollout_step *step, struct effect *effect)
+static void add_followers(const struct review *r, const struct rollout_step *step, struct steps *steps)
 {
     for (size_t i = 0; i < step->update_count && !r->unit->requirements->global; i++) {
         const struct registry_unit *unit = registry_unit(r->scheduler->registry,
@@ -219,8 +228,8 @@ static void add_followers(const struct review *r, const struct rollout_step *ste
         size_t next = 0;
 
         while ((follower = scheduler_tied_follower(r->scheduler, unit, &next, &root, &rollout)) != NULL) {
-            add_instance(add_step_of(root, rollout, effect, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_UPDATE, ""),
-                         follower->name, effect);
+            add_instance(add_step_of(root, rollout, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_UPDATE, ""),
+                         follower->name, steps);
             scheduler_note_update(r->scheduler, follower, rollout);
         }
     }
@@ -235,24 +244,24 @@ add_news(const struct review *r, int priority, const char *reason, const char *f
     va_start(ap, format);
     text = xvasprintf(format, ap);
     va_end(ap);
-    effects_add_log(&r->scheduler->rollout_news, NEWS_ROLLOUT, priority, "", r->unit->name, reason,
-                    "%s: revision %u %s%s%s", r->unit->name, r->rollout->number, text,
+    effects_add_log(&r->scheduler->proposals[PROPOSAL_ROLLOUTS].log, NEWS_ROLLOUT, priority, "",
+                    r->unit->name, reason, "%s: revision %u %s%s%s", r->unit->name, r->rollout->number, text,
                     reason[0] != '\0' ? ": " : "", reason);
 }
 
 /* Names the instances that have failed with the new content. */
-static void add_failed(const struct review *r, struct scheduler_rollout *step)
+static void add_failed(const struct review *r, Fleet__RolloutChange *step)
 {
     if (registry_level(r->scheduler->registry) < FEATURE_LEVEL_NOTES)
         return;
-    for (size_t i = 0; i < r->count && step->failed.count < ROLLOUT_FAILED_MAX; i++)
+    for (size_t i = 0; i < r->count && step->n_failed < ROLLOUT_FAILED_MAX; i++)
         if (!r->instances[i].outdated && r->instances[i].state == INSTANCE_FAILED)
-            strlist_add(&step->failed, r->instances[i].target);
+            PROPOSAL_APPEND(step, failed) = xstrdup(r->instances[i].target);
 }
 
-static void pause_rollout(const struct review *r, struct effect *effect, const char *reason)
+static void pause_rollout(const struct review *r, struct steps *steps, const char *reason)
 {
-    add_failed(r, add_step(r, effect, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE, reason));
+    add_failed(r, add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE, reason));
     add_news(r, LOG_WARNING, reason, "is not rolled out further");
 }
 
@@ -285,28 +294,28 @@ static char *with_missed(const struct review *r, const char *reason)
     return strbuf_take(&text);
 }
 
-static void carry_out(const struct review *r, const struct rollout_step *step, struct effect *effect)
+static void carry_out(const struct review *r, const struct rollout_step *step, struct steps *steps)
 {
     const struct registry_revision *before = registry_revision_before(r->unit);
     _cleanup_(freep) char *missed = NULL;
-    struct scheduler_rollout *end;
+    Fleet__RolloutChange *end;
 
     switch (step->verdict) {
     case ROLLOUT_WAITS: break;
     case ROLLOUT_UPDATES:
-        add_updates(r, step, effect);
-        add_followers(r, step, effect);
+        add_updates(r, step, steps);
+        add_followers(r, step, steps);
         break;
     case ROLLOUT_ENDS:
         missed = with_missed(r, step->reason);
-        end = add_step(r, effect, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_DONE, missed);
+        end = add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_DONE, missed);
         end->healthy = step->healthy && registry_wanted_state(r->unit) == UNIT_STATE_LAUNCHED;
         /* A machine gets the content of a global unit in any case when it answers. */
         end->unfinished = step->unfinished && !r->unit->requirements->global;
         add_failed(r, end);
         add_news(r, LOG_INFO, missed, "is rolled out");
         break;
-    case ROLLOUT_PAUSES: pause_rollout(r, effect, step->reason); break;
+    case ROLLOUT_PAUSES: pause_rollout(r, steps, step->reason); break;
     case ROLLOUT_GOES_BACK:
         if (before == NULL || restarts_healthy(r)) {
             _cleanup_(freep) char *reason =
@@ -314,17 +323,17 @@ static void carry_out(const struct review *r, const struct rollout_step *step, s
                           before == NULL ? "no earlier content was healthy, so there is none to go back to"
                                          : "this is a restart, and the content was healthy before: it stays");
 
-            pause_rollout(r, effect, reason);
+            pause_rollout(r, steps, reason);
             break;
         }
-        add_failed(r, add_step(r, effect, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK, step->reason));
+        add_failed(r, add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK, step->reason));
         add_news(r, LOG_WARNING, step->reason, "is taken back, to that of revision %u", before->number);
         break;
     }
 }
 
 /* Pauses a rollout that waits for too long. */
-static void check_stall(const struct review *r, struct effect *effect)
+static void check_stall(const struct review *r, struct steps *steps)
 {
     uint64_t stalled_ms;
 
@@ -332,9 +341,9 @@ static void check_stall(const struct review *r, struct effect *effect)
         _cleanup_(freep) char *time = duration_format(stalled_ms),
                               *reason = xasprintf("nothing has changed for %s; %s", time, r->view->waits_for);
 
-        pause_rollout(r, effect, reason);
+        pause_rollout(r, steps, reason);
     } else if (rollout_needs_note(r, &stalled_ms)) {
-        struct scheduler_rollout *note = add_step(r, effect, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_NOTE, "");
+        Fleet__RolloutChange *note = add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_NOTE, "");
 
         note->stalled_ms = stalled_ms;
         note->good = (unsigned)r->view->best;
@@ -390,7 +399,7 @@ static const struct registry_event *find_stop(const struct review *r)
     return found;
 }
 
-static void decide(const struct review *r, struct effect *effect)
+static void decide(const struct review *r, struct steps *steps)
 {
     const struct registry_event *stop = find_stop(r);
     struct rollout_step step;
@@ -400,7 +409,7 @@ static void decide(const struct review *r, struct effect *effect)
             xasprintf("%s has %s it", stop->user[0] != '\0' ? stop->user : "somebody",
                       stop->kind == EVENT_STOPPED ? "stopped" : "unloaded");
 
-        pause_rollout(r, effect, reason);
+        pause_rollout(r, steps, reason);
         return;
     }
     rollout_step_decide(
@@ -411,19 +420,19 @@ static void decide(const struct review *r, struct effect *effect)
                                 .resumed = r->rollout->resumed,
                                 .alone = r->view->policy.start_first && conflict_among_themselves(r)},
         &step);
-    rollout_check_room(r, effect->rollout_count == 0, &step);
+    rollout_check_room(r, steps->body.n_changes == 0, &step);
     free(r->view->waits_for);
     r->view->waits_for = xstrdup(step.verdict == ROLLOUT_WAITS ? step.reason : "");
     if (step.verdict == ROLLOUT_WAITS)
-        check_stall(r, effect);
+        check_stall(r, steps);
     else if (!gathers(r, &step))
-        carry_out(r, &step, effect);
+        carry_out(r, &step, steps);
     rollout_step_done(&step);
 }
 
 /* Updates the instances that were left out, as their machines answer. What becomes of them does not change
  * how the rollout has ended. */
-static void finish_later(const struct review *r, struct effect *effect)
+static void finish_later(const struct review *r, struct steps *steps)
 {
     struct update_policy policy = r->view->policy;
     struct rollout_step step;
@@ -433,27 +442,27 @@ static void finish_later(const struct review *r, struct effect *effect)
         &(struct rollout_facts){
             .instances = r->instances, .count = r->count, .policy = &policy, .resumed = true, .alone = true},
         &step);
-    rollout_check_room(r, effect->rollout_count == 0, &step);
+    rollout_check_room(r, steps->body.n_changes == 0, &step);
     if (step.verdict == ROLLOUT_UPDATES)
-        add_updates(r, &step, effect);
+        add_updates(r, &step, steps);
     else if (step.verdict == ROLLOUT_ENDS && !step.unfinished)
-        add_step(r, effect, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_DONE, "")->healthy = step.healthy;
+        add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_DONE, "")->healthy = step.healthy;
     rollout_step_done(&step);
 }
 
-static void take_step(struct review *r, struct effect *effect)
+static void take_step(struct review *r, struct steps *steps)
 {
-    const bool may_step = !r->scheduler->rollouts_in_flight && effect->bytes < STEPS_BYTES;
+    const bool may_step = !r->scheduler->proposals[PROPOSAL_ROLLOUTS].in_flight && steps->bytes < STEPS_BYTES;
 
     note_numbers(r);
     if (r->rollout->state == ROLLOUT_RUNNING && may_step)
-        decide(r, effect);
+        decide(r, steps);
     else if (r->rollout->unfinished && may_step)
-        finish_later(r, effect);
+        finish_later(r, steps);
 }
 
 /* Observes all instances before the first decision, which may depend on those of another rollout. */
-static void review_all(struct scheduler *scheduler, struct effect *effect)
+static void review_all(struct scheduler *scheduler, struct steps *steps)
 {
     struct review *reviews = NULL;
     struct strlist unproven = scheduler->unproven;
@@ -476,7 +485,7 @@ static void review_all(struct scheduler *scheduler, struct effect *effect)
     for (size_t i = 0; i < count; i++) {
         if (count > 1)
             review_ties(&reviews[i]);
-        take_step(&reviews[i], effect);
+        take_step(&reviews[i], steps);
         review_done(&reviews[i]);
     }
     for (size_t i = 0; i < unproven.count; i++)
@@ -488,7 +497,8 @@ static void review_all(struct scheduler *scheduler, struct effect *effect)
 
 void scheduler_drive_rollouts(struct scheduler *scheduler, struct effects *out)
 {
-    struct effect effect = {.kind = EFFECT_ROLLOUTS, .term = scheduler->term};
+    struct steps steps = {.body = FLEET__CHANGE_ROLLOUTS__INIT};
+    Fleet__Command *command;
 
     if (scheduler->marks == NULL && scheduler->now_ms < scheduler->rollouts_due_ms)
         return;
@@ -502,23 +512,18 @@ void scheduler_drive_rollouts(struct scheduler *scheduler, struct effects *out)
         if (watch != NULL)
             watch->stale = true;
     }
-    review_all(scheduler, &effect);
+    review_all(scheduler, &steps);
     sweep(scheduler);
-    if (effect.rollout_count == 0)
+    if (steps.body.n_changes == 0)
         return;
-    scheduler->rollouts_in_flight = true;
-    *effects_add(out, EFFECT_ROLLOUTS) = effect;
+    command = scheduler_propose(scheduler, PROPOSAL_ROLLOUTS, out);
+    command->body_case = FLEET__COMMAND__BODY_CHANGE_ROLLOUTS;
+    command->change_rollouts = xmemdup(&steps.body, sizeof steps.body);
 }
 
 void scheduler_end_rollout_steps(struct scheduler *scheduler, bool applied, struct effects *out)
 {
-    scheduler->rollouts_in_flight = false;
     scheduler->rollouts_due_ms = scheduler->now_ms + (applied ? 0 : SCHEDULER_RETRY_MS);
-    for (size_t i = 0; i < scheduler->rollout_news.count && applied; i++) {
-        *effects_add(out, EFFECT_LOG) = scheduler->rollout_news.items[i];
-        scheduler->rollout_news.items[i] = (struct effect){0}; /* Its texts are owned by 'out' now. */
-    }
-    effects_done(&scheduler->rollout_news);
 }
 
 /* ---- questions ---- */

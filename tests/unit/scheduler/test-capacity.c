@@ -36,7 +36,7 @@ static void says(struct world *w, const char *name, uint64_t memory_mib, uint64_
     capacity.other_cpu = 30;
     scheduler_set_capacity(w->scheduler, machine_of(w, name)->id, &capacity, w->now_ms, &effects);
     for (size_t i = 0; i < effects.count; i++)
-        assert_int_not_equal(effects.items[i].kind, EFFECT_SCHEDULE); /* Nothing can be placed. */
+        assert_int_not_equal(effects.items[i].kind, EFFECT_PROPOSE); /* Nothing can be placed. */
     effects_done(&effects);
 }
 

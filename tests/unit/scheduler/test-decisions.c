@@ -93,7 +93,7 @@ static void test_a_decision_of_an_older_term(void **state)
     opens_session(&w, "b");
     opens_session(&w, "c");
     assert_non_null(w.held);
-    scheduler_schedule_done(w.scheduler, older, false, w.now_ms, &effects);
+    scheduler_proposal_done(w.scheduler, PROPOSAL_SCHEDULE, older, false, w.now_ms, &effects);
     assert_int_equal(effects.count, 0);
     advance(&w, TTL_MS); /* advance() asserts that there is no second decision. */
     held_schedule_ends(&w, true);

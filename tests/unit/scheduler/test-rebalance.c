@@ -192,10 +192,11 @@ static void test_one_decision_at_a_time(void **state)
     user_starts(&w, "new.service");
     assert_string_equal(placed_on(&w, "new.service"), "");
     applies(&w, &command);
-    scheduler_schedule_done(w.scheduler, w.term, true, w.now_ms, &effects);
+    scheduler_proposal_done(w.scheduler, PROPOSAL_SCHEDULE, w.term, true, w.now_ms, &effects);
     assert_int_equal(effects.items[0].kind, EFFECT_LOG);
     assert_string_equal(effects.items[0].text, "u1.service goes to host-b: a user");
-    assert_int_equal(effects.items[1].kind, EFFECT_SCHEDULE); /* Now new.service gets its place. */
+    assert_int_equal(effects.items[1].kind, EFFECT_PROPOSE); /* Now new.service gets its place. */
+    assert_int_equal(effects.items[1].proposal, PROPOSAL_SCHEDULE);
     effects_done(&effects);
     world_done(&w);
 }

@@ -21,6 +21,22 @@
 #include "fleetd/scheduler/state.h"
 #include "protocol/decode.h"
 
+static void write_proposal(struct world *w, const struct effect *effect)
+{
+    const Fleet__Command *command = effect->command;
+
+    fprintf(w->transcript, "proposal %d", (int)effect->proposal);
+    for (size_t i = 0; effect->proposal == PROPOSAL_SCHEDULE && i < command->schedule->n_placements; i++) {
+        const Fleet__Placement *placement = command->schedule->placements[i];
+
+        fprintf(w->transcript, " %s:%.4s>%.4s(%s)", placement->unit, placement->from, placement->to,
+                placement->reason);
+    }
+    for (size_t i = 0; effect->proposal == PROPOSAL_MACHINES && i < command->change_machines->n_changes; i++)
+        fprintf(w->transcript, " %.4s:%d", command->change_machines->changes[i]->machine_id,
+                (int)command->change_machines->changes[i]->verdict);
+}
+
 static void write_effect(struct world *w, const struct effect *effect)
 {
     if (w->transcript == NULL)
@@ -31,9 +47,8 @@ static void write_effect(struct world *w, const struct effect *effect)
         fprintf(w->transcript, " +%s", effect->names.items[i]);
     for (size_t i = 0; i < effect->removed.count; i++)
         fprintf(w->transcript, " -%s", effect->removed.items[i]);
-    for (size_t i = 0; i < effect->placement_count; i++)
-        fprintf(w->transcript, " %s:%.4s>%.4s(%s)", effect->placements[i].unit, effect->placements[i].from,
-                effect->placements[i].to, effect->placements[i].reason);
+    if (effect->kind == EFFECT_PROPOSE)
+        write_proposal(w, effect);
     fprintf(w->transcript, "\n");
 }
 
@@ -224,35 +239,6 @@ void applies(struct world *w, Fleet__Command *command)
     carry_out(w, &effects);
 }
 
-static void apply_schedule(struct world *w, const struct effect *effect)
-{
-    Fleet__Command command = FLEET__COMMAND__INIT;
-    Fleet__Schedule schedule = FLEET__SCHEDULE__INIT;
-    size_t count = effect->placement_count;
-    _cleanup_(freep) Fleet__Placement *items = xcalloc(count, sizeof *items);
-    _cleanup_(freep) Fleet__Placement **list = xcalloc(count, sizeof *list);
-
-    for (size_t i = 0; i < count; i++) {
-        fleet__placement__init(&items[i]);
-        items[i].unit = effect->placements[i].unit;
-        items[i].from = effect->placements[i].from;
-        items[i].to = effect->placements[i].to;
-        items[i].reason = effect->placements[i].reason;
-        items[i].if_generation = effect->placements[i].generation;
-        items[i].former_gone = effect->placements[i].former_gone;
-        items[i].handover = effect->placements[i].handover;
-        items[i].leased = effect->placements[i].leased;
-        items[i].interrupts = effect->placements[i].interrupts;
-        items[i].again = effect->placements[i].again;
-        list[i] = &items[i];
-    }
-    schedule.placements = list;
-    schedule.n_placements = count;
-    command.body_case = FLEET__COMMAND__BODY_SCHEDULE;
-    command.schedule = &schedule;
-    applies(w, &command);
-}
-
 void change_machine(struct world *w, Fleet__MachineChange *change)
 {
     Fleet__ChangeMachines body = FLEET__CHANGE_MACHINES__INIT;
@@ -265,135 +251,85 @@ void change_machine(struct world *w, Fleet__MachineChange *change)
     applies(w, &command);
 }
 
-static void apply_verdicts(struct world *w, const struct strlist *ids, Fleet__Verdict verdict,
-                           const struct strlist *unlisted)
-{
-    for (size_t i = 0; i < ids->count; i++) {
-        Fleet__MachineChange change = FLEET__MACHINE_CHANGE__INIT;
-
-        change.machine_id = ids->items[i];
-        change.verdict = verdict;
-        change.unlisted = strlist_has(unlisted, ids->items[i]);
-        change_machine(w, &change);
-    }
-}
-
-static void do_verdict(struct world *w, const struct effect *effect)
-{
-    w->marks++;
-    assert_int_equal(effect->term, w->term);
-    if (w->refuse_marks)
-        return;
-    apply_verdicts(w, &effect->names, FLEET__VERDICT__VERDICT_LOST, &effect->unlisted);
-    apply_verdicts(w, &effect->removed, FLEET__VERDICT__VERDICT_BACK, &effect->unlisted);
-}
-
-static void do_lease(struct world *w, const struct effect *effect)
-{
-    Fleet__Command command = FLEET__COMMAND__INIT;
-    Fleet__SetLease body = FLEET__SET_LEASE__INIT;
-    struct effects effects = {0};
-    bool applied = !w->refuse_lease;
-
-    w->leases++;
-    assert_int_equal(effect->term, w->term);
-    body.lease_ms = effect->lease_ms;
-    command.body_case = FLEET__COMMAND__BODY_SET_LEASE;
-    command.set_lease = &body;
-    if (applied)
-        applies(w, &command);
-    w->refuse_lease = false;
-    scheduler_lease_done(w->scheduler, effect->term, applied, w->now_ms, &effects);
-    carry_out(w, &effects);
-}
-
-static void do_addresses(struct world *w, const struct effect *effect)
-{
-    Fleet__Command command = FLEET__COMMAND__INIT;
-    Fleet__AssignAddresses body = FLEET__ASSIGN_ADDRESSES__INIT;
-    Fleet__ServiceAddress address = FLEET__SERVICE_ADDRESS__INIT, *list[] = {&address};
-    struct effects effects = {0};
-
-    assert_int_equal(effect->term, w->term);
-    assert_int_equal(effect->names.count, effect->addresses.count);
-    body.addresses = list;
-    body.n_addresses = 1;
-    command.body_case = FLEET__COMMAND__BODY_ASSIGN_ADDRESSES;
-    command.assign_addresses = &body;
-    for (size_t i = 0; i < effect->names.count; i++) {
-        address.service = effect->names.items[i];
-        address.address = effect->addresses.items[i];
-        applies(w, &command);
-    }
-    scheduler_addresses_done(w->scheduler, effect->term, true, w->now_ms, &effects);
-    carry_out(w, &effects);
-}
-
-static void do_timer_jobs(struct world *w, const struct effect *effect)
-{
-    struct effects effects = {0};
-
-    for (size_t i = 0; i < effect->names.count; i++)
-        user_loads(w, effect->names.items[i]);
-    for (size_t i = 0; i < effect->removed.count; i++)
-        user_starts(w, effect->removed.items[i]);
-    scheduler_timer_jobs_done(w->scheduler, effect->term, true, w->now_ms, &effects);
-    carry_out(w, &effects);
-}
-
-static void schedule_ends(struct world *w, const struct effect *effect, bool applied)
-{
-    struct effects effects = {0};
-
-    if (applied)
-        apply_schedule(w, effect);
-    scheduler_schedule_done(w->scheduler, effect->term, applied, w->now_ms, &effects);
-    carry_out(w, &effects);
-}
-
 /* The law of shutdowns: no unit moves to a machine that has announced its shutdown. */
-static void check_shutdowns(struct world *w, const struct effect *effect)
+static void check_shutdowns(struct world *w, const Fleet__Placement *placement)
 {
-    for (size_t i = 0; i < effect->placement_count; i++)
-        for (size_t j = 0; j < MACHINES_ALL; j++) {
-            const struct machine *m = &w->machines[j];
-            const struct scheduler_placement *placement = &effect->placements[i];
+    for (size_t i = 0; i < MACHINES_ALL; i++) {
+        const struct machine *m = &w->machines[i];
 
-            if (m->session != 0 && m->called_term == w->term && m->shuts_down &&
-                streq(placement->to, m->id) && !streq(placement->from, m->id))
-                fail_msg("%llu: %s goes to %.1s, which is being shut down", (unsigned long long)w->now_ms,
-                         placement->unit, m->id);
-        }
-}
-
-static void do_schedule(struct world *w, struct effect *effect)
-{
-    check_shutdowns(w, effect);
-    w->schedules++;
-    w->placements += (unsigned)effect->placement_count;
-    for (size_t i = 0; i < effect->placement_count; i++)
-        w->moves += !streq(effect->placements[i].from, effect->placements[i].to);
-    assert_int_equal(effect->term, w->term);
-    if (w->hold) {
-        assert_null(w->held); /* There is one decision at a time. */
-        w->held = xmemdup(effect, sizeof *effect);
-        *effect = (struct effect){.kind = EFFECT_LOG};
-    } else if (w->refuse > 0) {
-        w->refuse--;
-        schedule_ends(w, effect, false);
-    } else {
-        schedule_ends(w, effect, true);
+        if (m->session != 0 && m->called_term == w->term && m->shuts_down && streq(placement->to, m->id) &&
+            !streq(placement->from, m->id))
+            fail_msg("%llu: %s goes to %.1s, which is being shut down", (unsigned long long)w->now_ms,
+                     placement->unit, m->id);
     }
 }
 
-void held_schedule_ends(struct world *w, bool applied)
+static void count_schedule(struct world *w, const Fleet__Schedule *schedule)
 {
-    struct effect *effect = TAKE_PTR(w->held);
+    w->schedules++;
+    w->placements += (unsigned)schedule->n_placements;
+    for (size_t i = 0; i < schedule->n_placements; i++) {
+        check_shutdowns(w, schedule->placements[i]);
+        w->moves += !streq(schedule->placements[i]->from, schedule->placements[i]->to);
+    }
+}
 
-    assert_non_null(effect);
-    w->hold = false;
-    schedule_ends(w, effect, applied);
-    effect_free(effect);
+static void proposal_ends(struct world *w, const struct effect *effect, bool applied)
+{
+    struct effects effects = {0};
+
+    if (applied)
+        applies(w, effect->command);
+    if (effect->proposal == PROPOSAL_MACHINES)
+        return;
+    scheduler_proposal_done(w->scheduler, effect->proposal, effect->command->if_term, applied, w->now_ms,
+                            &effects);
+    carry_out(w, &effects);
+}
+
+static void hold_proposal(struct effect **held, struct effect *effect)
+{
+    assert_null(*held); /* One command of a kind is in flight at a time. */
+    *held = xmemdup(effect, sizeof *effect);
+    *effect = (struct effect){.kind = EFFECT_LOG};
+}
+
+static void do_propose(struct world *w, struct effect *effect)
+{
+    struct effect **held = NULL;
+    bool applied = true;
+
+    assert_int_equal(effect->command->if_term, w->term);
+    switch (effect->proposal) {
+    case PROPOSAL_SCHEDULE:
+        count_schedule(w, effect->command->schedule);
+        if (w->hold) {
+            held = &w->held;
+        } else if (w->refuse > 0) {
+            w->refuse--;
+            applied = false;
+        }
+        break;
+    case PROPOSAL_RUNS:
+        w->records++;
+        held = w->hold_runs ? &w->held_runs : NULL;
+        break;
+    case PROPOSAL_LEASE:
+        w->leases++;
+        applied = !w->refuse_lease;
+        w->refuse_lease = false;
+        break;
+    case PROPOSAL_MACHINES:
+        w->marks++;
+        applied = !w->refuse_marks;
+        break;
+    case PROPOSAL_ROLLOUTS: w->rollout_steps++; break;
+    default: break;
+    }
+    if (held != NULL)
+        hold_proposal(held, effect);
+    else
+        proposal_ends(w, effect, applied);
 }
 
 void effect_free(struct effect *effect)
@@ -404,82 +340,26 @@ void effect_free(struct effect *effect)
         effects_done(&one); /* This also frees 'effect'. */
 }
 
-/* ---- the others ---- */
-
-static void do_rollouts(struct world *w, const struct effect *effect)
+static void held_proposal_ends(struct world *w, struct effect *effect, bool applied)
 {
-    const size_t count = effect->rollout_count;
-    _cleanup_(freep) Fleet__RolloutChange *changes = xcalloc(count, sizeof *changes);
-    _cleanup_(freep) Fleet__RolloutChange **list = xcalloc(count, sizeof *list);
-    Fleet__ChangeRollouts body = FLEET__CHANGE_ROLLOUTS__INIT;
-    Fleet__Command command = FLEET__COMMAND__INIT;
-    struct effects effects = {0};
-
-    w->rollout_steps++;
-    assert_int_equal(effect->term, w->term);
-    for (size_t i = 0; i < count; i++) {
-        fleet__rollout_change__init(&changes[i]);
-        changes[i].unit = effect->rollouts[i].unit;
-        changes[i].revision = effect->rollouts[i].revision;
-        changes[i].step = effect->rollouts[i].step;
-        changes[i].reason = effect->rollouts[i].reason;
-        changes[i].healthy = effect->rollouts[i].healthy;
-        changes[i].unfinished = effect->rollouts[i].unfinished;
-        changes[i].failed = effect->rollouts[i].failed.items;
-        changes[i].n_failed = effect->rollouts[i].failed.count;
-        changes[i].stalled_ms = effect->rollouts[i].stalled_ms;
-        changes[i].good = effect->rollouts[i].good;
-        changes[i].start_first = effect->rollouts[i].start_first;
-        changes[i].instances = effect->rollouts[i].instances.items;
-        changes[i].n_instances = effect->rollouts[i].instances.count;
-        list[i] = &changes[i];
-    }
-    body.changes = list;
-    body.n_changes = count;
-    command.body_case = FLEET__COMMAND__BODY_CHANGE_ROLLOUTS;
-    command.change_rollouts = &body;
-    applies(w, &command);
-    scheduler_rollouts_done(w->scheduler, effect->term, true, w->now_ms, &effects);
-    carry_out(w, &effects);
+    assert_non_null(effect);
+    proposal_ends(w, effect, applied);
+    effect_free(effect);
 }
 
-static void record(Fleet__Command *command, void *data)
+void held_schedule_ends(struct world *w, bool applied)
 {
-    applies(data, command);
-}
-
-static void runs_end(struct world *w, const struct effect *effect, bool applied)
-{
-    struct effects effects = {0};
-
-    if (applied)
-        effect_record_runs(effect, record, w);
-    scheduler_runs_done(w->scheduler, effect->term, applied, w->now_ms, &effects);
-    carry_out(w, &effects);
-}
-
-static void do_runs(struct world *w, struct effect *effect)
-{
-    w->records++;
-    assert_int_equal(effect->term, w->term);
-    if (!w->hold_runs) {
-        runs_end(w, effect, true);
-        return;
-    }
-    assert_null(w->held_runs); /* There is one command at a time. */
-    w->held_runs = xmemdup(effect, sizeof *effect);
-    *effect = (struct effect){.kind = EFFECT_LOG};
+    w->hold = false;
+    held_proposal_ends(w, TAKE_PTR(w->held), applied);
 }
 
 void held_runs_end(struct world *w, bool applied)
 {
-    struct effect *effect = TAKE_PTR(w->held_runs);
-
-    assert_non_null(effect);
     w->hold_runs = false;
-    runs_end(w, effect, applied);
-    effect_free(effect);
+    held_proposal_ends(w, TAKE_PTR(w->held_runs), applied);
 }
+
+/* ---- the others ---- */
 
 /* The laws of loss: a machine is lost only if it was silent for a ttl, and its kernel has not answered for
  * that long; or a person has confirmed the loss. */
@@ -618,30 +498,11 @@ void carry_out(struct world *w, struct effects *effects)
         case EFFECT_LOG: w->logs++; break;
         case EFFECT_ANSWER: strlist_copy(&w->answer, &effect->names); break;
         case EFFECT_RUNS_NOTED: w->noted += (unsigned)effect->invocation_count; break;
-        case EFFECT_RUNS:
-        case EFFECT_ADDRESSES:
-        case EFFECT_TIMER_JOBS:
-        case EFFECT_LEASE:
-        case EFFECT_ROLLOUTS:
-        case EFFECT_SCHEDULE:
-        case EFFECT_MARK_LOST: break;
+        case EFFECT_PROPOSE: break;
         }
     }
-    for (size_t i = 0; i < effects->count; i++) {
-        if (effects->items[i].kind == EFFECT_MARK_LOST)
-            do_verdict(w, &effects->items[i]);
-        else if (effects->items[i].kind == EFFECT_SCHEDULE)
-            do_schedule(w, &effects->items[i]);
-        else if (effects->items[i].kind == EFFECT_LEASE)
-            do_lease(w, &effects->items[i]);
-        else if (effects->items[i].kind == EFFECT_ROLLOUTS)
-            do_rollouts(w, &effects->items[i]);
-        else if (effects->items[i].kind == EFFECT_RUNS)
-            do_runs(w, &effects->items[i]);
-        else if (effects->items[i].kind == EFFECT_ADDRESSES)
-            do_addresses(w, &effects->items[i]);
-        else if (effects->items[i].kind == EFFECT_TIMER_JOBS)
-            do_timer_jobs(w, &effects->items[i]);
-    }
+    for (size_t i = 0; i < effects->count; i++)
+        if (effects->items[i].kind == EFFECT_PROPOSE)
+            do_propose(w, &effects->items[i]);
     effects_done(effects);
 }

@@ -90,7 +90,7 @@ struct world {
     struct effect *held_runs;
     uint64_t runs;     /* That have ended on any machine. */
     bool refuse_lease; /* The next SetLease command is refused. */
-    bool refuse_marks; /* EFFECT_MARK_LOST has no effect on the registry. */
+    bool refuse_marks; /* PROPOSAL_MACHINES has no effect on the registry. */
     unsigned rollout_steps, schedules, shares, drops, logs, placements, moves, marks, leases, records,
         noted;              /* Effects since world_forget(). */
     struct strlist settled; /* Names in EFFECT_SETTLED since world_forget(). */
