@@ -225,6 +225,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/jobs/jobs.c fleetd/scheduler/jobs/jobs.h \
 	fleetd/scheduler/jobs/moves.c fleetd/scheduler/jobs/moves.h \
 	fleetd/scheduler/jobs/runs.c fleetd/scheduler/jobs/runs.h \
+	fleetd/scheduler/jobs/state.h \
 	fleetd/scheduler/jobs/text.c fleetd/scheduler/jobs/text.h \
 	fleetd/scheduler/jobs/timer_jobs.c fleetd/scheduler/jobs/timer_jobs.h \
 	fleetd/scheduler/jobs/timers.c fleetd/scheduler/jobs/timers.h \
@@ -254,6 +255,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/rollouts/instances.c fleetd/scheduler/rollouts/instances.h \
 	fleetd/scheduler/rollouts/rollouts.c fleetd/scheduler/rollouts/rollouts.h \
 	fleetd/scheduler/rollouts/room.c fleetd/scheduler/rollouts/room.h \
+	fleetd/scheduler/rollouts/state.h \
 	fleetd/scheduler/rollouts/step.c fleetd/scheduler/rollouts/step.h \
 	fleetd/scheduler/rollouts/tied_updates.c fleetd/scheduler/rollouts/tied_updates.h
 

@@ -13,6 +13,7 @@
 #include "fleetd/scheduler/discovery/services.h"
 #include "fleetd/scheduler/jobs/moves.h"
 #include "fleetd/scheduler/jobs/runs.h"
+#include "fleetd/scheduler/jobs/state.h"
 #include "fleetd/scheduler/jobs/timer_jobs.h"
 #include "fleetd/scheduler/jobs/timers.h"
 #include "fleetd/scheduler/jobs/tries.h"
@@ -23,6 +24,7 @@
 #include "fleetd/scheduler/placement/decide.h"
 #include "fleetd/scheduler/placement/external.h"
 #include "fleetd/scheduler/rollouts/rollouts.h"
+#include "fleetd/scheduler/rollouts/state.h"
 #include "fleetd/scheduler/state.h"
 #include "fleetd/scheduler/templates.h"
 #include "fleetd/scheduler/turn.h"
@@ -33,9 +35,12 @@ struct scheduler *scheduler_new(const struct registry *registry, uint64_t ttl_ms
 
     scheduler->registry = registry;
     scheduler->ttl_ms = ttl_ms;
+    scheduler->rollouts = NEW0(struct rollouts);
+    scheduler->jobs = NEW0(struct jobs);
+    scheduler->leases = NEW0(struct leases);
     scheduler->services = NEW0(struct services);
     scheduler->failures_due_ms = UINT64_MAX;
-    scheduler->updates_due_ms = scheduler->rollouts_due_ms = scheduler->own_move_ms = UINT64_MAX;
+    scheduler->updates_due_ms = scheduler->rollouts->due_ms = scheduler->own_move_ms = UINT64_MAX;
     scheduler->handovers_due_ms = UINT64_MAX;
     return scheduler;
 }
@@ -45,7 +50,7 @@ void scheduler_step_down(struct scheduler *scheduler)
     scheduler->leads = false;
     for (size_t i = 0; i < PROPOSAL_KINDS; i++)
         proposal_reset(&scheduler->proposals[i]);
-    scheduler->timer_jobs_due = false;
+    scheduler->jobs->timer_jobs_due = false;
     scheduler->plan_wanted = false;
     scheduler->updates_due_ms = UINT64_MAX;
     scheduler->braking = scheduler->shutdown_brake = false;
@@ -70,6 +75,9 @@ void scheduler_free(struct scheduler *scheduler)
     if (scheduler == NULL)
         return;
     scheduler_step_down(scheduler);
+    free(scheduler->rollouts);
+    free(scheduler->jobs);
+    free(scheduler->leases);
     free(scheduler->services);
     free(scheduler);
 }
@@ -80,7 +88,8 @@ void scheduler_set_ttl(struct scheduler *scheduler, uint64_t ttl_ms, uint64_t no
         return;
     scheduler->ttl_ms = ttl_ms;
     scheduler->now_ms = now_ms;
-    scheduler->longer_until_ms = now_ms + scheduler_other_clock_ms(registry_lease_ms(scheduler->registry));
+    scheduler->leases->longer_until_ms =
+        now_ms + scheduler_other_clock_ms(registry_lease_ms(scheduler->registry));
     for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
         host->heard_ms = now_ms;
 }

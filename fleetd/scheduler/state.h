@@ -55,8 +55,9 @@ struct scheduler {
     const struct registry *registry;
     uint64_t ttl_ms;
     bool leads;
-    bool placing_off; /* scheduler_set_placing(false) holds. */
-    uint64_t now_ms;  /* The time of the latest input. */
+    bool placing_off;       /* scheduler_set_placing(false) holds. */
+    uint64_t now_ms;        /* The time of the latest input. */
+    int64_t wall_offset_ms; /* This host's wall clock, less its monotonic one. */
     uint64_t term;
     struct proposal proposals[PROPOSAL_KINDS];
 
@@ -76,35 +77,20 @@ struct scheduler {
     uint64_t gather_until_ms; /* Until then, units are placed only if every machine has called. */
     uint64_t updates_due_ms;  /* When the registry gets the collected updates; UINT64_MAX: there are none. */
     struct external_request *external; /* What other schedulers ask for, the oldest first. */
-
-    struct instance_watch *watches; /* The instances of all rollouts, by name. */
-    struct rollout_view *rollouts;
-    /* Instances of rollouts that have started on a new machine, and must run there for UpdateWatchSec= before
-     * the old one lets go of them; and whether one of them has left the list. */
-    struct strlist unproven;
-    bool has_proven;
-    uint64_t handovers_due_ms; /* When the handovers must be reviewed. */
-    uint64_t rollouts_due_ms;  /* When the rollouts must be reviewed. */
+    uint64_t handovers_due_ms;         /* When the handovers must be reviewed. */
 
     struct failing_unit *failing; /* In the order of their first failure. */
     size_t avoided_count;         /* All pairs of a unit and a machine that the unit avoids. */
     uint64_t failures_due_ms;     /* When the failures must be reviewed. */
 
-    struct services *services;  /* Who announces, needs and watches which name (discovery/index.h). */
-    struct open_run *open_runs; /* The ended runs that the registry does not have yet (runs.h). */
-    struct open_unit *open_units;
-    bool timer_jobs_due;   /* All jobs of timers must be reviewed, not only the marked ones (timer_jobs.h). */
-    size_t proposed_runs;  /* Those of 'open_runs' that are in the command in flight. */
-    struct job_try *tries; /* Jobs that wait for another try (jobs.h). */
-    int64_t wall_offset_ms;         /* This host's wall clock, less its monotonic one. */
-    struct open_timer *open_timers; /* Runs of timers that the registry does not have yet (timers.h). */
-
     uint64_t own_move_ms; /* When the leader may move a unit by itself (rebalance.h); UINT64_MAX: never. */
     struct strlist own_moves;  /* The units that it has moved so, the last one at the end. */
     uint64_t own_moves_due_ms; /* When this list is forgotten. */
 
-    bool lease_wanted;        /* Some active unit has OnDisconnect=stop. */
-    uint64_t longer_until_ms; /* Leases of the length that the registry names may hold until then. */
+    struct rollouts *rollouts; /* rollouts/state.h */
+    struct jobs *jobs;         /* jobs/state.h */
+    struct leases *leases;     /* liveness/leases.h */
+    struct services *services; /* discovery/index.h */
 };
 
 /* What this host's clock counts at most while another host's clock counts 'ms': the clocks of two hosts

@@ -26,6 +26,7 @@
 #include "fleetd/scheduler/moves/start_result.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/rollouts/global_units.h"
+#include "fleetd/scheduler/rollouts/state.h"
 #include "fleetd/scheduler/separated_units.h"
 
 static void set_outcome(struct scheduler_status *status, enum unit_outcome outcome, char *reason)
@@ -336,7 +337,7 @@ static void status_settled(struct scheduler_status *status, const struct schedul
                               scheduler_hostname(scheduler, move->to)));
     else if (old != NULL)
         set_outcome(status, OUTCOME_WAITING,
-                    xasprintf(strlist_has(&scheduler->unproven, unit->name)
+                    xasprintf(strlist_has(&scheduler->rollouts->unproven, unit->name)
                                   ? "%s runs it on until it has run for UpdateWatchSec= on its new machine"
                                   : "%s still stops it",
                               scheduler_hostname(scheduler, old->id)));

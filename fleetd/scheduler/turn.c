@@ -19,6 +19,7 @@
 #include "fleetd/scheduler/placement/decide.h"
 #include "fleetd/scheduler/placement/external.h"
 #include "fleetd/scheduler/rollouts/rollouts.h"
+#include "fleetd/scheduler/rollouts/state.h"
 
 /* If no input came for longer than this, this host stood still, not the others: a tick is due half a ttl
  * after the latest input at the latest. */
@@ -162,7 +163,7 @@ uint64_t scheduler_deadline_ms(const struct scheduler *scheduler)
 
     if (!scheduler->leads)
         return UINT64_MAX;
-    if (scheduler->has_proven)
+    if (scheduler->rollouts->has_proven)
         return scheduler->now_ms;
     deadline_ms = scheduler_detector_deadline_ms(scheduler);
     deadline_ms = earlier_ms(deadline_ms, scheduler_shutdown_deadline_ms(scheduler));
@@ -171,7 +172,7 @@ uint64_t scheduler_deadline_ms(const struct scheduler *scheduler)
     deadline_ms = earlier_ms(deadline_ms, scheduler_tries_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_runs_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler->updates_due_ms);
-    deadline_ms = earlier_ms(deadline_ms, scheduler->rollouts_due_ms);
+    deadline_ms = earlier_ms(deadline_ms, scheduler->rollouts->due_ms);
     deadline_ms = earlier_ms(deadline_ms, scheduler->handovers_due_ms);
     deadline_ms = earlier_ms(deadline_ms, scheduler_timer_jobs_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_services_deadline_ms(scheduler));

@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/hex.h"
 #include "fleetd/scheduler/jobs/jobs.h"
+#include "fleetd/scheduler/jobs/state.h"
 #include "fleetd/scheduler/jobs/timers.h"
 #include "protocol/limits.h"
 
@@ -40,7 +41,7 @@ static struct open_unit *find_unit(const struct scheduler *scheduler, const char
 {
     struct open_unit *unit;
 
-    HASH_FIND_STR(scheduler->open_units, name, unit);
+    HASH_FIND_STR(scheduler->jobs->open_units, name, unit);
     return unit;
 }
 
@@ -51,7 +52,7 @@ static void count_run(struct scheduler *scheduler, const char *name)
     if (unit == NULL) {
         unit = NEW0(struct open_unit);
         unit->name = xstrdup(name);
-        HASH_ADD_KEYPTR(hh, scheduler->open_units, unit->name, strlen(unit->name), unit);
+        HASH_ADD_KEYPTR(hh, scheduler->jobs->open_units, unit->name, strlen(unit->name), unit);
     }
     unit->count++;
 }
@@ -64,12 +65,12 @@ static void remove_run(struct scheduler *scheduler, struct open_run *run)
     if (host != NULL && host->open_run_count > 0)
         host->open_run_count--;
     if (--unit->count == 0) {
-        HASH_DEL(scheduler->open_units, unit);
+        HASH_DEL(scheduler->jobs->open_units, unit);
         free(unit->name);
         free(unit);
     }
-    scheduler->proposed_runs -= run->in_flight;
-    HASH_DEL(scheduler->open_runs, run);
+    scheduler->jobs->proposed_runs -= run->in_flight;
+    HASH_DEL(scheduler->jobs->open_runs, run);
     ended_run_done(&run->what);
     free(run->key);
     free(run);
@@ -93,7 +94,7 @@ static void add_run(struct scheduler *scheduler, struct host *host, const char *
     _cleanup_(freep) char *key = key_of(host->id, unit, run);
     struct open_run *open;
 
-    HASH_FIND_STR(scheduler->open_runs, key, open);
+    HASH_FIND_STR(scheduler->jobs->open_runs, key, open);
     if (open != NULL || host->open_run_count >= RUNS_OPEN_MAX)
         return;
     open = NEW0(struct open_run);
@@ -104,24 +105,24 @@ static void add_run(struct scheduler *scheduler, struct host *host, const char *
     open->what.run.reason = xstrndup(run->reason, strnlen(run->reason, RUN_REASON_MAX));
     host->open_run_count++;
     count_run(scheduler, unit);
-    HASH_ADD_KEYPTR(hh, scheduler->open_runs, open->key, strlen(open->key), open);
+    HASH_ADD_KEYPTR(hh, scheduler->jobs->open_runs, open->key, strlen(open->key), open);
     scheduler_mark(scheduler, unit);
 }
 
 bool scheduler_awaits_runs(const struct scheduler *scheduler)
 {
-    return HASH_COUNT(scheduler->open_runs) > scheduler->proposed_runs;
+    return HASH_COUNT(scheduler->jobs->open_runs) > scheduler->jobs->proposed_runs;
 }
 
 bool scheduler_has_open_run(const struct scheduler *scheduler, const char *unit)
 {
-    return scheduler->open_units != NULL && find_unit(scheduler, unit) != NULL;
+    return scheduler->jobs->open_units != NULL && find_unit(scheduler, unit) != NULL;
 }
 
 void scheduler_forget_runs(struct scheduler *scheduler)
 {
-    while (scheduler->open_runs != NULL)
-        remove_run(scheduler, scheduler->open_runs);
+    while (scheduler->jobs->open_runs != NULL)
+        remove_run(scheduler, scheduler->jobs->open_runs);
 }
 
 /* ---- what machines report ---- */
@@ -387,7 +388,7 @@ void scheduler_propose_runs(struct scheduler *scheduler, struct effects *out)
 
     if (scheduler->now_ms < proposal_next_ms(&scheduler->proposals[PROPOSAL_RUNS]))
         return;
-    for (struct open_run *run = scheduler->open_runs; run != NULL; run = run->hh.next) {
+    for (struct open_run *run = scheduler->jobs->open_runs; run != NULL; run = run->hh.next) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, run->what.unit);
 
         /* The outcome of each run decides what the next one means. */
@@ -398,7 +399,7 @@ void scheduler_propose_runs(struct scheduler *scheduler, struct effects *out)
             break;
         PROPOSAL_APPEND(&body, runs) = run_message_new(&run->what, is_final(scheduler, unit, &run->what.run));
         run->in_flight = true;
-        scheduler->proposed_runs++;
+        scheduler->jobs->proposed_runs++;
     }
     scheduler_add_timers(scheduler, &body);
     if (body.n_runs + body.n_timers == 0)
@@ -412,11 +413,11 @@ void scheduler_end_runs(struct scheduler *scheduler, bool applied, struct effect
 {
     struct open_run *run, *next;
 
-    HASH_ITER (hh, scheduler->open_runs, run, next) {
+    HASH_ITER (hh, scheduler->jobs->open_runs, run, next) {
         if (!run->in_flight)
             continue;
         run->in_flight = false;
-        scheduler->proposed_runs--;
+        scheduler->jobs->proposed_runs--;
         if (!applied)
             continue;
         scheduler_mark(scheduler, run->what.unit);
@@ -432,7 +433,7 @@ void scheduler_end_runs(struct scheduler *scheduler, bool applied, struct effect
 
 uint64_t scheduler_runs_deadline_ms(const struct scheduler *scheduler)
 {
-    const bool any = scheduler->open_runs != NULL || scheduler->open_timers != NULL;
+    const bool any = scheduler->jobs->open_runs != NULL || scheduler->jobs->open_timers != NULL;
 
     return any ? proposal_next_ms(&scheduler->proposals[PROPOSAL_RUNS]) : UINT64_MAX;
 }

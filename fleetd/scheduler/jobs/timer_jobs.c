@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/jobs/runs.h"
+#include "fleetd/scheduler/jobs/state.h"
 #include "protocol/limits.h"
 
 /* Whether a user has started the job, and it has finished. */
@@ -66,9 +67,9 @@ void scheduler_review_timer_jobs(struct scheduler *scheduler, struct effects *ou
 
     if (scheduler->now_ms < proposal_next_ms(&scheduler->proposals[PROPOSAL_TIMER_JOBS]) ||
         registry_level(scheduler->registry) < FEATURE_LEVEL_JOBS ||
-        (!scheduler->timer_jobs_due && !is_any_marked(scheduler)))
+        (!scheduler->jobs->timer_jobs_due && !is_any_marked(scheduler)))
         return;
-    scheduler->timer_jobs_due = false;
+    scheduler->jobs->timer_jobs_due = false;
     units = registry_units(scheduler->registry, &count);
     for (size_t i = 0; i < count && body.n_changes < CHANGES_PER_COMMAND_MAX; i++) {
         const struct requirements *timer = units[i]->requirements;
@@ -94,11 +95,11 @@ void scheduler_review_timer_jobs(struct scheduler *scheduler, struct effects *ou
 
 void scheduler_end_timer_jobs(struct scheduler *scheduler, bool applied, struct effects *out)
 {
-    scheduler->timer_jobs_due = true; /* Marks were ignored while the command was in flight. */
+    scheduler->jobs->timer_jobs_due = true; /* Marks were ignored while the command was in flight. */
 }
 
 uint64_t scheduler_timer_jobs_deadline_ms(const struct scheduler *scheduler)
 {
-    return scheduler->timer_jobs_due ? proposal_next_ms(&scheduler->proposals[PROPOSAL_TIMER_JOBS])
-                                     : UINT64_MAX;
+    return scheduler->jobs->timer_jobs_due ? proposal_next_ms(&scheduler->proposals[PROPOSAL_TIMER_JOBS])
+                                           : UINT64_MAX;
 }

@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "base/times.h"
+#include "fleetd/scheduler/jobs/state.h"
 
 /* The rest comes with the next command. */
 #define TIMERS_PER_COMMAND_MAX 1000u
@@ -24,7 +25,7 @@ static struct open_timer *find_open(const struct scheduler *scheduler, const cha
 {
     struct open_timer *open;
 
-    HASH_FIND_STR(scheduler->open_timers, unit, open);
+    HASH_FIND_STR(scheduler->jobs->open_timers, unit, open);
     return open;
 }
 
@@ -44,7 +45,7 @@ void scheduler_take_timer(struct scheduler *scheduler, const Fleet__UnitReport *
     if (open == NULL) {
         open = NEW0(struct open_timer);
         open->unit = xstrdup(unit->name);
-        HASH_ADD_KEYPTR(hh, scheduler->open_timers, open->unit, strlen(open->unit), open);
+        HASH_ADD_KEYPTR(hh, scheduler->jobs->open_timers, open->unit, strlen(open->unit), open);
     }
     if (run.planned_wall_ms > open->run.planned_wall_ms)
         open->run = run;
@@ -52,14 +53,14 @@ void scheduler_take_timer(struct scheduler *scheduler, const Fleet__UnitReport *
 
 static void remove_open(struct scheduler *scheduler, struct open_timer *open)
 {
-    HASH_DEL(scheduler->open_timers, open);
+    HASH_DEL(scheduler->jobs->open_timers, open);
     free(open->unit);
     free(open);
 }
 
 void scheduler_add_timers(struct scheduler *scheduler, Fleet__RecordRuns *body)
 {
-    for (const struct open_timer *open = scheduler->open_timers;
+    for (const struct open_timer *open = scheduler->jobs->open_timers;
          open != NULL && body->n_timers < TIMERS_PER_COMMAND_MAX; open = open->hh.next) {
         Fleet__TimerRun *run = NEW0(Fleet__TimerRun);
 
@@ -75,7 +76,7 @@ void scheduler_end_timers(struct scheduler *scheduler)
 {
     struct open_timer *open, *next;
 
-    HASH_ITER (hh, scheduler->open_timers, open, next) {
+    HASH_ITER (hh, scheduler->jobs->open_timers, open, next) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, open->unit);
 
         if (unit == NULL || !registry_timer_is_new(&unit->runs, &open->run))
@@ -85,8 +86,8 @@ void scheduler_end_timers(struct scheduler *scheduler)
 
 void scheduler_forget_timers(struct scheduler *scheduler)
 {
-    while (scheduler->open_timers != NULL)
-        remove_open(scheduler, scheduler->open_timers);
+    while (scheduler->jobs->open_timers != NULL)
+        remove_open(scheduler, scheduler->jobs->open_timers);
 }
 
 struct registry_timer scheduler_timer_run(const struct scheduler *scheduler, const struct registry_unit *unit)

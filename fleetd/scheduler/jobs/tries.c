@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/jobs/runs.h"
+#include "fleetd/scheduler/jobs/state.h"
 #include "fleetd/scheduler/moves/failure_limit.h"
 
 /* A job that is down on its machine, and is to be started again. */
@@ -27,13 +28,13 @@ static struct job_try *find_try(const struct scheduler *scheduler, const char *u
 {
     struct job_try *next;
 
-    HASH_FIND_STR(scheduler->tries, unit, next);
+    HASH_FIND_STR(scheduler->jobs->tries, unit, next);
     return next;
 }
 
 static void forget_try(struct scheduler *scheduler, struct job_try *next)
 {
-    HASH_DEL(scheduler->tries, next);
+    HASH_DEL(scheduler->jobs->tries, next);
     free(next->unit);
     free(next);
 }
@@ -78,7 +79,7 @@ static void add_try(struct scheduler *scheduler, const struct registry_unit *uni
     if (next == NULL) {
         next = NEW0(struct job_try);
         next->unit = xstrdup(unit->name);
-        HASH_ADD_KEYPTR(hh, scheduler->tries, next->unit, strlen(next->unit), next);
+        HASH_ADD_KEYPTR(hh, scheduler->jobs->tries, next->unit, strlen(next->unit), next);
     }
     next->generation = unit->generation;
     next->due = false;
@@ -141,7 +142,7 @@ void scheduler_review_tries(struct scheduler *scheduler, struct effects *out)
             scheduler_avoid_unable(scheduler, unit, "could not start",
                                    scheduler_report(scheduler, unit->target, unit->name)->error, out);
     }
-    HASH_ITER (hh, scheduler->tries, next, after) {
+    HASH_ITER (hh, scheduler->jobs->tries, next, after) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, next->unit);
 
         if (!needs_try(scheduler, unit) || next->generation != unit->generation) {
@@ -186,15 +187,15 @@ char *scheduler_try_reason(const struct scheduler *scheduler, const struct regis
 
 void scheduler_forget_tries(struct scheduler *scheduler)
 {
-    while (scheduler->tries != NULL)
-        forget_try(scheduler, scheduler->tries);
+    while (scheduler->jobs->tries != NULL)
+        forget_try(scheduler, scheduler->jobs->tries);
 }
 
 uint64_t scheduler_tries_deadline_ms(const struct scheduler *scheduler)
 {
     uint64_t deadline_ms = UINT64_MAX;
 
-    for (const struct job_try *next = scheduler->tries; next != NULL; next = next->hh.next)
+    for (const struct job_try *next = scheduler->jobs->tries; next != NULL; next = next->hh.next)
         if (!next->due)
             deadline_ms = earlier_ms(deadline_ms, next->due_ms);
     return deadline_ms;

@@ -91,18 +91,19 @@ void scheduler_lease_check_units(struct scheduler *scheduler)
     size_t count;
     const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
 
-    scheduler->lease_wanted = false;
-    for (size_t i = 0; i < count && !scheduler->lease_wanted; i++)
-        scheduler->lease_wanted = scheduler_needs_lease(units[i]) && units[i]->desired != UNIT_STATE_INACTIVE;
+    scheduler->leases->wanted = false;
+    for (size_t i = 0; i < count && !scheduler->leases->wanted; i++)
+        scheduler->leases->wanted =
+            scheduler_needs_lease(units[i]) && units[i]->desired != UNIT_STATE_INACTIVE;
 }
 
 void scheduler_lease_lead(struct scheduler *scheduler)
 {
     uint64_t known_ms = registry_lease_ms(scheduler->registry);
 
-    scheduler->longer_until_ms = scheduler->now_ms + scheduler_other_clock_ms(known_ms);
+    scheduler->leases->longer_until_ms = scheduler->now_ms + scheduler_other_clock_ms(known_ms);
     for (struct host *host = scheduler->hosts; host != NULL && known_ms > 0; host = host->hh.next)
-        host->lease_until_ms = scheduler->longer_until_ms;
+        host->lease_until_ms = scheduler->leases->longer_until_ms;
     scheduler_lease_check_units(scheduler);
 }
 
@@ -111,10 +112,10 @@ uint64_t scheduler_lease_deadline_ms(const struct scheduler *scheduler)
     uint64_t known_ms = registry_lease_ms(scheduler->registry);
     uint64_t due_ms = proposal_next_ms(&scheduler->proposals[PROPOSAL_LEASE]);
 
-    if (!scheduler->lease_wanted || known_ms == wanted_ms(scheduler))
+    if (!scheduler->leases->wanted || known_ms == wanted_ms(scheduler))
         return UINT64_MAX;
-    if (known_ms > wanted_ms(scheduler) && scheduler->longer_until_ms > due_ms)
-        due_ms = scheduler->longer_until_ms;
+    if (known_ms > wanted_ms(scheduler) && scheduler->leases->longer_until_ms > due_ms)
+        due_ms = scheduler->leases->longer_until_ms;
     return due_ms;
 }
 

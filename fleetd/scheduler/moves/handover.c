@@ -6,6 +6,7 @@
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/moves/failure_limit.h"
 #include "fleetd/scheduler/moves/start_result.h"
+#include "fleetd/scheduler/rollouts/state.h"
 
 bool scheduler_conflicts_with_itself(const struct registry_unit *unit)
 {
@@ -97,7 +98,7 @@ bool scheduler_handover_is_done(const struct scheduler *borrowed, const struct r
     if (fate == FATE_DOWN && must_avoid(scheduler, unit, host))
         due_ms = scheduler->now_ms;
     scheduler->handovers_due_ms = earlier_ms(scheduler->handovers_due_ms, due_ms);
-    return fate == FATE_GOOD && !strlist_has(&scheduler->unproven, unit->name);
+    return fate == FATE_GOOD && !strlist_has(&scheduler->rollouts->unproven, unit->name);
 }
 
 bool scheduler_cannot_take_over(const struct scheduler *scheduler, const struct registry_unit *unit)
@@ -117,10 +118,10 @@ void scheduler_review_handovers(struct scheduler *scheduler)
 
     if (is_due)
         scheduler->handovers_due_ms = UINT64_MAX;
-    for (size_t i = 0; i < count && (scheduler->has_proven || is_due); i++)
+    for (size_t i = 0; i < count && (scheduler->rollouts->has_proven || is_due); i++)
         if (units[i]->handover)
             scheduler_mark(scheduler, units[i]->name);
-    scheduler->has_proven = false;
+    scheduler->rollouts->has_proven = false;
 }
 
 bool scheduler_hands_over(const struct scheduler *scheduler, const struct host *host,

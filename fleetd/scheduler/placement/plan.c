@@ -18,7 +18,7 @@
 #include "fleetd/scheduler/moves/handover.h"
 #include "fleetd/scheduler/placement/machine_facts.h"
 #include "fleetd/scheduler/placement/recheck.h"
-#include "fleetd/scheduler/rollouts/instance_watch.h"
+#include "fleetd/scheduler/rollouts/state.h"
 
 static const char *unavailable_text(const struct scheduler *scheduler, const struct registry_machine *machine,
                                     enum machine_state state)

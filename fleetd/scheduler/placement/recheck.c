@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "fleetd/scheduler/rollouts/instance_watch.h"
+#include "fleetd/scheduler/rollouts/state.h"
 
 void scheduler_note_update(struct scheduler *scheduler, const struct registry_unit *instance,
                            const struct registry_revision *rollout)
@@ -39,7 +39,8 @@ struct plan_recheck scheduler_recheck(const struct scheduler *scheduler, const s
 
 void scheduler_mark_rechecked(struct scheduler *scheduler)
 {
-    for (const struct instance_watch *watch = scheduler->watches; watch != NULL; watch = watch->hh.next)
+    for (const struct instance_watch *watch = scheduler->rollouts->watches; watch != NULL;
+         watch = watch->hh.next)
         if (plan_rechecks(watch->recheck) && !watch->placed)
             scheduler_mark(scheduler, watch->key);
 }

@@ -2,10 +2,11 @@
 #include <config.h>
 
 #include "fleetd/scheduler/rollouts/deadline.h"
+#include "fleetd/scheduler/rollouts/state.h"
 
 static void ask_again(const struct review *r, uint64_t due_ms)
 {
-    r->scheduler->rollouts_due_ms = earlier_ms(r->scheduler->rollouts_due_ms, due_ms);
+    r->scheduler->rollouts->due_ms = earlier_ms(r->scheduler->rollouts->due_ms, due_ms);
 }
 
 /* How long the rollout may get no further in all. */

@@ -12,6 +12,7 @@
 #include "fleetd/scheduler/liveness/holders.h"
 #include "fleetd/scheduler/moves/failure_limit.h"
 #include "fleetd/scheduler/moves/start_result.h"
+#include "fleetd/scheduler/rollouts/state.h"
 
 static char *key_of(const char *unit, const char *machine_id)
 {
@@ -24,7 +25,7 @@ const struct instance_watch *instance_watch_find(const struct scheduler *schedul
     _cleanup_(freep) char *key = key_of(unit, machine_id);
     struct instance_watch *watch;
 
-    HASH_FIND_STR(scheduler->watches, key, watch);
+    HASH_FIND_STR(scheduler->rollouts->watches, key, watch);
     return watch;
 }
 
@@ -40,13 +41,13 @@ struct instance_watch *instance_watch_get(struct scheduler *scheduler, const cha
     watch->why = xstrdup("");
     watch->state = INSTANCE_AWAY; /* Nothing is known of it yet. */
     watch->stale = true;
-    HASH_ADD_KEYPTR(hh, scheduler->watches, watch->key, strlen(watch->key), watch);
+    HASH_ADD_KEYPTR(hh, scheduler->rollouts->watches, watch->key, strlen(watch->key), watch);
     return watch;
 }
 
 void instance_watch_remove(struct scheduler *scheduler, struct instance_watch *watch)
 {
-    HASH_DEL(scheduler->watches, watch);
+    HASH_DEL(scheduler->rollouts->watches, watch);
     free(watch->key);
     free(watch->why);
     free(watch);

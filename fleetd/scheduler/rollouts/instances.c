@@ -9,6 +9,7 @@
 #include "base/times.h"
 #include "fleetd/scheduler/rollouts/global_units.h"
 #include "fleetd/scheduler/rollouts/instance_watch.h"
+#include "fleetd/scheduler/rollouts/state.h"
 #include "fleetd/scheduler/rollouts/tied_updates.h"
 
 static struct instance_watch *observe(struct review *r, const struct instance *instance,
@@ -19,7 +20,7 @@ static struct instance_watch *observe(struct review *r, const struct instance *i
     watch->wanted = true;
     if (changed || watch->stale || watch->since != r->rollout->since || r->scheduler->now_ms >= watch->due_ms)
         instance_watch_update(r->scheduler, r->rollout, r->view->policy.watch_ms, instance, watch);
-    r->scheduler->rollouts_due_ms = earlier_ms(r->scheduler->rollouts_due_ms, watch->due_ms);
+    r->scheduler->rollouts->due_ms = earlier_ms(r->scheduler->rollouts->due_ms, watch->due_ms);
     return watch;
 }
 
@@ -69,7 +70,7 @@ static void add_unit(struct review *r, const struct registry_unit *unit)
     struct rollout_instance *added = add_instance(r, watch);
 
     if (unit->handover && r->view->policy.start_first && !instance.outdated && watch->state != INSTANCE_GOOD)
-        strlist_add(&r->scheduler->unproven, unit->name);
+        strlist_add(&r->scheduler->rollouts->unproven, unit->name);
     added->name = added->target = unit->name;
     added->outdated = instance.outdated || wants_another_try(r, watch, unit->generation);
     added->foreign =

@@ -17,6 +17,7 @@
 #include "fleetd/scheduler/rollouts/instance_watch.h"
 #include "fleetd/scheduler/rollouts/instances.h"
 #include "fleetd/scheduler/rollouts/room.h"
+#include "fleetd/scheduler/rollouts/state.h"
 #include "fleetd/scheduler/rollouts/tied_updates.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/replicas.h"
@@ -33,7 +34,7 @@ static struct rollout_view *find_view(const struct scheduler *scheduler, const c
 {
     struct rollout_view *view;
 
-    HASH_FIND_STR(scheduler->rollouts, unit, view);
+    HASH_FIND_STR(scheduler->rollouts->views, unit, view);
     return view;
 }
 
@@ -53,7 +54,7 @@ static struct update_policy read_policy(const struct registry_content *content)
 
 static void remove_view(struct scheduler *scheduler, struct rollout_view *view)
 {
-    HASH_DEL(scheduler->rollouts, view);
+    HASH_DEL(scheduler->rollouts->views, view);
     free(view->waits_for);
     free(view->unit);
     free(view);
@@ -77,7 +78,7 @@ static struct rollout_view *get_view(struct scheduler *scheduler, const struct r
     view->changed_ms = scheduler->now_ms;
     view->before_ms = rollout->stalled_ms;
     view->waits_for = xstrdup("");
-    HASH_ADD_KEYPTR(hh, scheduler->rollouts, view->unit, strlen(view->unit), view);
+    HASH_ADD_KEYPTR(hh, scheduler->rollouts->views, view->unit, strlen(view->unit), view);
     return view;
 }
 
@@ -87,13 +88,13 @@ static void sweep(struct scheduler *scheduler)
     struct rollout_view *view, *next_view;
     struct instance_watch *watch, *next;
 
-    HASH_ITER (hh, scheduler->rollouts, view, next_view) {
+    HASH_ITER (hh, scheduler->rollouts->views, view, next_view) {
         if (!view->wanted)
             remove_view(scheduler, view);
         else
             view->wanted = false;
     }
-    HASH_ITER (hh, scheduler->watches, watch, next) {
+    HASH_ITER (hh, scheduler->rollouts->watches, watch, next) {
         if (!watch->wanted)
             instance_watch_remove(scheduler, watch);
         else
@@ -103,13 +104,13 @@ static void sweep(struct scheduler *scheduler)
 
 void scheduler_forget_rollouts(struct scheduler *scheduler)
 {
-    while (scheduler->rollouts != NULL)
-        remove_view(scheduler, scheduler->rollouts);
-    while (scheduler->watches != NULL)
-        instance_watch_remove(scheduler, scheduler->watches);
-    strlist_done(&scheduler->unproven);
-    scheduler->has_proven = false;
-    scheduler->rollouts_due_ms = UINT64_MAX;
+    while (scheduler->rollouts->views != NULL)
+        remove_view(scheduler, scheduler->rollouts->views);
+    while (scheduler->rollouts->watches != NULL)
+        instance_watch_remove(scheduler, scheduler->rollouts->watches);
+    strlist_done(&scheduler->rollouts->unproven);
+    scheduler->rollouts->has_proven = false;
+    scheduler->rollouts->due_ms = UINT64_MAX;
 }
 
 /* ---- steps ---- */
@@ -367,8 +368,8 @@ static bool gathers(const struct review *r, const struct rollout_step *step)
         view->ready_ms = 0;
         return false;
     }
-    r->scheduler->rollouts_due_ms =
-        earlier_ms(r->scheduler->rollouts_due_ms, view->ready_ms + ROLLOUT_GATHER_MS);
+    r->scheduler->rollouts->due_ms =
+        earlier_ms(r->scheduler->rollouts->due_ms, view->ready_ms + ROLLOUT_GATHER_MS);
     return true;
 }
 
@@ -465,10 +466,10 @@ static void take_step(struct review *r, struct steps *steps)
 static void review_all(struct scheduler *scheduler, struct steps *steps)
 {
     struct review *reviews = NULL;
-    struct strlist unproven = scheduler->unproven;
+    struct strlist unproven = scheduler->rollouts->unproven;
     size_t count = 0, capacity = 0;
 
-    scheduler->unproven = (struct strlist){0};
+    scheduler->rollouts->unproven = (struct strlist){0};
 
     for (const struct registry_unit *unit = registry_first_rollout(scheduler->registry); unit != NULL;
          unit = registry_next_rollout(unit)) {
@@ -489,8 +490,8 @@ static void review_all(struct scheduler *scheduler, struct steps *steps)
         review_done(&reviews[i]);
     }
     for (size_t i = 0; i < unproven.count; i++)
-        scheduler->has_proven =
-            scheduler->has_proven || !strlist_has(&scheduler->unproven, unproven.items[i]);
+        scheduler->rollouts->has_proven = scheduler->rollouts->has_proven ||
+                                          !strlist_has(&scheduler->rollouts->unproven, unproven.items[i]);
     strlist_done(&unproven);
     free(reviews);
 }
@@ -500,10 +501,10 @@ void scheduler_drive_rollouts(struct scheduler *scheduler, struct effects *out)
     struct steps steps = {.body = FLEET__CHANGE_ROLLOUTS__INIT};
     Fleet__Command *command;
 
-    if (scheduler->marks == NULL && scheduler->now_ms < scheduler->rollouts_due_ms)
+    if (scheduler->marks == NULL && scheduler->now_ms < scheduler->rollouts->due_ms)
         return;
-    scheduler->rollouts_due_ms = UINT64_MAX;
-    if ((registry_first_rollout(scheduler->registry) == NULL && scheduler->rollouts == NULL) ||
+    scheduler->rollouts->due_ms = UINT64_MAX;
+    if ((registry_first_rollout(scheduler->registry) == NULL && scheduler->rollouts->views == NULL) ||
         scheduler->placing_off)
         return;
     for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next) {
@@ -523,7 +524,7 @@ void scheduler_drive_rollouts(struct scheduler *scheduler, struct effects *out)
 
 void scheduler_end_rollout_steps(struct scheduler *scheduler, bool applied, struct effects *out)
 {
-    scheduler->rollouts_due_ms = scheduler->now_ms + (applied ? 0 : SCHEDULER_RETRY_MS);
+    scheduler->rollouts->due_ms = scheduler->now_ms + (applied ? 0 : SCHEDULER_RETRY_MS);
 }
 
 /* ---- questions ---- */
