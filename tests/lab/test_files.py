@@ -210,7 +210,7 @@ def test_the_manuals_sidekick(cluster: Cluster) -> None:
     """It comes back with its service."""
     one = cluster.hosts[0]
     manual = (TOP / "man/fleet.unit.5").read_text()
-    example = re.search(r"^# web\\-announce@\.service\n(.*?)^\.RE", manual, re.M | re.S)
+    example = re.search(r"^# web\\-announce@\.service\n(.*?)^\.EE", manual, re.M | re.S)
     assert example
     sidekick = example[1].replace("\\-", "-").replace("/usr/bin/announce %i", "/bin/sleep infinity")
     write(cluster, {"web@.service": SLEEP + "Restart=always\nRestartSec=200ms\n", "web-announce@.service": sidekick})
