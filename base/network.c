@@ -89,6 +89,32 @@ bool network_is_private(const struct network *network)
     return false;
 }
 
+enum address_scope network_address_scope(const char *address)
+{
+    /* RFC 6890. The first match counts. */
+    static const struct {
+        struct network range;
+        enum address_scope scope;
+    } ranges[] = {
+        {{AF_INET, 8, {127}}, ADDRESS_LOOPBACK},
+        {{AF_INET, 8, {0}}, ADDRESS_NO_HOST},
+        {{AF_INET, 16, {169, 254}}, ADDRESS_NO_HOST},
+        {{AF_INET, 4, {224}}, ADDRESS_NO_HOST},
+        {{AF_INET, 32, {255, 255, 255, 255}}, ADDRESS_NO_HOST},
+        {{AF_INET, 0, {0}}, ADDRESS_HOST},
+        {{AF_INET6, 128, {[15] = 1}}, ADDRESS_LOOPBACK},
+        {{AF_INET6, 80, {0}}, ADDRESS_NO_HOST},
+        {{AF_INET6, 10, {0xfe, 0x80}}, ADDRESS_NO_HOST},
+        {{AF_INET6, 8, {0xff}}, ADDRESS_NO_HOST},
+        {{AF_INET6, 0, {0}}, ADDRESS_HOST},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(ranges); i++)
+        if (network_has(&ranges[i].range, address))
+            return ranges[i].scope;
+    return ADDRESS_NO_HOST;
+}
+
 uint32_t network_size(const struct network *network)
 {
     const unsigned free_bits = network->family != 0 ? bits_of(network->family) - network->prefix : 0;

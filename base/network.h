@@ -29,6 +29,13 @@ char *network_find(const struct network *network, const char *address, const cha
 /* Whether the network is within a range that the Internet does not route. */
 bool network_is_private(const struct network *network);
 
+enum address_scope {
+    ADDRESS_HOST,     /* It leads to the same host from everywhere. */
+    ADDRESS_LOOPBACK, /* It leads to the host that uses it. */
+    ADDRESS_NO_HOST,  /* Unspecified, link-local, multicast, broadcast, IPv4 within IPv6, or no IP address. */
+};
+enum address_scope network_address_scope(const char *address);
+
 /* How many addresses it has; UINT32_MAX: that many or more. */
 uint32_t network_size(const struct network *network);
 

@@ -10,6 +10,7 @@ fleetd_leader_libleader_a_SOURCES = \
 	fleetd/leader/effects.c fleetd/leader/effects.h \
 	fleetd/leader/feature_level.c fleetd/leader/feature_level.h \
 	fleetd/leader/host_clocks.c fleetd/leader/host_clocks.h \
+	fleetd/leader/host_names.c fleetd/leader/host_names.h \
 	fleetd/leader/host_queries.c fleetd/leader/host_queries.h \
 	fleetd/leader/join_requests.c fleetd/leader/join_requests.h \
 	fleetd/leader/join_server.c fleetd/leader/join_server.h \

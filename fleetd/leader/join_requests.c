@@ -19,6 +19,7 @@
 #include "fleetd/journal/message_ids.h"
 #include "fleetd/leader/admission.h"
 #include "fleetd/leader/commands.h"
+#include "fleetd/leader/host_names.h"
 #include "fleetd/leader/state.h"
 #include "fleetd/security/authority.h"
 #include "protocol/limits.h"
@@ -144,6 +145,18 @@ static int check_same_key(const struct registry *registry, const Fleet__Register
     return r;
 }
 
+/* The certificate has the name that the machine gets. */
+static int certify(const struct registry *registry, const Fleet__JoinRequest *request, uint64_t now_wall_ms,
+                   struct pki_blob *ret, struct err *err)
+{
+    Fleet__RegisterMachine named = *request->machine;
+    const struct registry_machine *owner;
+    _cleanup_(freep) char *name = host_name_grant(registry, request->machine, &owner);
+
+    named.hostname = name;
+    return authority_certify(registry, &named, &request->certificate_request, now_wall_ms, ret, err);
+}
+
 static int check(struct leader *leader, const Fleet__JoinRequest *request, struct join_server_pass *ret,
                  struct err *err)
 {
@@ -167,8 +180,7 @@ static int check(struct leader *leader, const Fleet__JoinRequest *request, struc
     if (r >= 0)
         r = check_is_free(leader, request->machine, err);
     if (r >= 0 && registry_is_secure(registry))
-        r = authority_certify(registry, request->machine, &request->certificate_request, now,
-                              &ret->certificate, err);
+        r = certify(registry, request, now, &ret->certificate, err);
     if (r >= 0 && ret->certificate.size > 0)
         r = check_same_key(registry, request->machine, &ret->certificate, err);
     if (r < 0)
@@ -249,6 +261,8 @@ static void join_server_admit(const Fleet__RegisterMachine *machine, const struc
     struct admission *admission = NEW0(struct admission);
     Fleet__RegisterMachine joining = *machine;
     struct issued_credentials known;
+    const struct registry_machine *owner;
+    _cleanup_(freep) char *name = host_name_grant(store_registry(leader->store), machine, &owner);
     _cleanup_(freep) char *field = xasprintf("FLEET_MACHINE=%s", machine->machine_id);
 
     admission->leader = leader;
@@ -256,8 +270,9 @@ static void join_server_admit(const Fleet__RegisterMachine *machine, const struc
     admission->done = done;
     admission->data = done_data;
     log_message(LOG_NOTICE, log_fields(MESSAGE_MACHINE_JOINS, field), "Machine %s (%s) joins from %s%s%s",
-                machine->machine_id, machine->hostname, machine->cluster_address,
+                machine->machine_id, name, machine->cluster_address,
                 pass->token_id[0] != '\0' ? ", with token " : "", pass->token_id);
+    joining.hostname = name;
     joining.joins = true;
     joining.join_token = (char *)pass->token_id;
     fill_credentials(leader, pass, &joining, &known);

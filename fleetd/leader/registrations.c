@@ -8,10 +8,13 @@
 #include <uthash.h>
 
 #include "base/alloc.h"
+#include "base/cleanup.h"
 #include "base/log.h"
 #include "fleetd/leader/admission.h"
 #include "fleetd/leader/commands.h"
+#include "fleetd/leader/host_names.h"
 #include "fleetd/leader/state.h"
+#include "fleetd/scheduler/discovery/records.h"
 #include "protocol/decode.h"
 
 struct registration {
@@ -78,6 +81,28 @@ static bool machine_equals(const struct registry_machine *known, const Fleet__Re
 static void on_applied(enum store_outcome outcome, const struct registry_result *result, const char *reason,
                        void *data);
 
+/* Returns the host name that the machine gets. The caller owns it. */
+static char *grant_name(struct leader *leader, const Fleet__RegisterMachine *machine)
+{
+    const struct registry_machine *owner;
+    char *name = host_name_grant(store_registry(leader->store), machine, &owner);
+    _cleanup_(freep) char *refusal = owner != NULL ? host_name_refusal(machine, name, owner) : NULL;
+
+    if (refusal != NULL)
+        admission_log(leader, NULL, "%s", refusal);
+    return name;
+}
+
+static void log_unusable_address(struct leader *leader, const struct registry_machine *known)
+{
+    if (known != NULL && known->public_ip[0] != '\0' &&
+        service_machine_address(store_registry(leader->store), known)[0] == '\0')
+        admission_log(leader, NULL,
+                      "Machine %s (%s) has no address in DNS records: other hosts cannot reach it at %s. Set "
+                      "public_ip in its fleet.conf",
+                      known->id, known->hostname, known->public_ip);
+}
+
 /* Proposes a member's new registration, unless nothing is new. A member may change what it is like, but not
  * its identity. */
 static bool propose_machine(struct registration *registration, const Fleet__RegisterMachine *machine)
@@ -88,9 +113,11 @@ static bool propose_machine(struct registration *registration, const Fleet__Regi
     const struct pki_info *shown = downlink_peer_info(leader->downlink, machine->machine_id);
     Fleet__RegisterMachine update = *machine;
     bool cleaned = admission_clean_machine(&update);
+    _cleanup_(freep) char *name = grant_name(leader, &update);
     struct err err = {0};
     int r;
 
+    update.hostname = name;
     update.key = (ProtobufCBinaryData){0};
     if (shown != NULL) /* The key that the session has proved. */
         update.key = (ProtobufCBinaryData){.len = sizeof shown->key_id, .data = (uint8_t *)shown->key_id};
@@ -169,6 +196,10 @@ static void on_applied(enum store_outcome outcome, const struct registry_result 
     else if (result->status < 0)
         admission_log(registration->leader, NULL, "What machine %s says of itself was refused: %s",
                       registration->machine_id, result->text);
+    else if (proposed != NULL)
+        log_unusable_address(
+            registration->leader,
+            registry_machine(store_registry(registration->leader->store), registration->machine_id));
     if (registration->stopping && outcome == STORE_APPLIED)
         answer_goodbye(registration);
     registration->stopping = false;

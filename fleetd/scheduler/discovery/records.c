@@ -8,6 +8,8 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/hostname.h"
+#include "base/network.h"
 #include "base/numbering.h"
 #include "raftstore/registry/addresses.h"
 #include "units/name.h"
@@ -223,16 +225,52 @@ static void fill_announced(const struct scheduler *scheduler, const struct servi
 
 /* ---- the record ---- */
 
-static Fleet__ServiceInstance *new_instance(const struct registry_machine *machine)
+/* Whether all other machines run on this machine's host, as in a cluster of one. */
+static bool others_are_on_loopback(const struct registry *registry, const struct registry_machine *machine)
 {
+    size_t count;
+    const struct registry_machine *const *machines = registry_machines(registry, &count);
+
+    for (size_t i = 0; i < count; i++) {
+        _cleanup_(freep) char *host = hostname_of_address(machines[i]->cluster_address);
+
+        if (machines[i] != machine && !streq(host, "localhost") &&
+            network_address_scope(host) != ADDRESS_LOOPBACK)
+            return false;
+    }
+    return true;
+}
+
+static bool is_service_address(const struct registry *registry, const char *address)
+{
+    const char *text = registry_setting(registry, "service_network");
+    struct network network;
+
+    return text != NULL && network_parse(text, &network, NULL) == 0 && network_has(&network, address);
+}
+
+const char *service_machine_address(const struct registry *registry, const struct registry_machine *machine)
+{
+    const enum address_scope scope = network_address_scope(machine->public_ip);
+
+    if (scope == ADDRESS_NO_HOST || is_service_address(registry, machine->public_ip) ||
+        (scope == ADDRESS_LOOPBACK && !others_are_on_loopback(registry, machine)))
+        return "";
+    return machine->public_ip;
+}
+
+static Fleet__ServiceInstance *new_instance(const struct registry *registry,
+                                            const struct registry_machine *machine)
+{
+    const char *address = service_machine_address(registry, machine);
     Fleet__ServiceInstance *instance = NEW0(Fleet__ServiceInstance);
 
     fleet__service_instance__init(instance);
     instance->machine_id = xstrdup(machine->id);
     instance->hostname = xstrdup(machine->hostname);
-    if (machine->public_ip[0] != '\0') {
+    if (address[0] != '\0') {
         instance->addresses = xcalloc(1, sizeof *instance->addresses);
-        instance->addresses[instance->n_addresses++] = xstrdup(machine->public_ip);
+        instance->addresses[instance->n_addresses++] = xstrdup(address);
     }
     return instance;
 }
@@ -255,7 +293,8 @@ static void add_ports(Fleet__ServiceInstance *instance, const char *service,
 static Fleet__ServiceInstance *new_unit_instance(const struct scheduler *scheduler, const char *service,
                                                  const struct place *place)
 {
-    Fleet__ServiceInstance *instance = new_instance(registry_machine(scheduler->registry, place->host->id));
+    Fleet__ServiceInstance *instance =
+        new_instance(scheduler->registry, registry_machine(scheduler->registry, place->host->id));
     struct unit_name_parts parts;
 
     instance->unit = xstrdup(place->unit->name);
@@ -314,20 +353,27 @@ char *service_machine_name(const struct registry_machine *machine)
     return name;
 }
 
+/* Host names may differ only in their domain. Then the name belongs to the machine that joined first. */
 static void fill_machine(const struct scheduler *scheduler, Fleet__ServiceRecord *record)
 {
-    const struct services *services = scheduler->services;
-    size_t count = 0;
+    const struct registry_machine *first = NULL;
 
-    record->instances = xcalloc(HASH_COUNT(services->machines), sizeof *record->instances);
-    for (const struct service_machine *known = services->machines; known != NULL; known = known->hh.next) {
+    for (const struct service_machine *known = scheduler->services->machines; known != NULL;
+         known = known->hh.next) {
         const struct registry_machine *machine = registry_machine(scheduler->registry, known->id);
 
-        if (known->name != NULL && streq(known->name, record->name) && machine != NULL && machine->registered)
-            record->instances[count++] = new_instance(machine);
+        if (known->name == NULL || !streq(known->name, record->name) || machine == NULL ||
+            !machine->registered)
+            continue;
+        if (first == NULL || first->awaited ||
+            (!machine->awaited && machine->joined_wall_ms < first->joined_wall_ms))
+            first = machine;
     }
-    record->n_instances = count;
-    record->exists = count > 0;
+    record->exists = first != NULL;
+    if (first == NULL)
+        return;
+    record->instances = xcalloc(1, sizeof *record->instances);
+    record->instances[record->n_instances++] = new_instance(scheduler->registry, first);
 }
 
 const struct service *service_behind(const struct scheduler *scheduler, const char *name)

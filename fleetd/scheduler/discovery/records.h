@@ -25,3 +25,7 @@ bool service_is_unknown(const struct scheduler *scheduler, const struct service 
 
 /* "node3.machine"; NULL: the machine has no host name. The caller owns it. */
 char *service_machine_name(const struct registry_machine *machine);
+
+/* The machine's address in records; "": none. A machine chooses its own address, so it must not lead clients
+ * to their own host, to their link, or to another service. */
+const char *service_machine_address(const struct registry *registry, const struct registry_machine *machine);

@@ -93,7 +93,8 @@ static void mark_name(struct scheduler *scheduler, const char *name)
 static void note_machine(struct scheduler *scheduler, const char *id, const struct registry_machine *machine)
 {
     const bool exists = machine != NULL;
-    _cleanup_(freep) char *facts = exists ? xasprintf("%s %s %d", machine->hostname, machine->public_ip,
+    _cleanup_(freep) char *facts = exists ? xasprintf("%s %s %d", machine->hostname,
+                                                      service_machine_address(scheduler->registry, machine),
                                                       machine->availability == MACHINE_DRAINING)
                                           : xstrdup("");
     struct service_machine *known;

@@ -17,6 +17,7 @@
 #include "base/log.h"
 #include "fleetd/leader/admission.h"
 #include "fleetd/leader/commands.h"
+#include "fleetd/leader/host_names.h"
 #include "fleetd/leader/state.h"
 
 #define A     "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
@@ -205,6 +206,34 @@ static void test_the_last_word_counts(void **state)
     assert_int_equal(w.proposed, 3);
 }
 
+static void test_a_host_name_stays_with_its_machine(void **state)
+{
+    static const char *const taken[] = {"one.example", "ONE.example", "one", "one.other", "aaaaaaaa", A};
+    Fleet__RegisterMachine new = FLEET__REGISTER_MACHINE__INIT;
+    const struct registry_machine *owner;
+    _cleanup_(freep) char *name = NULL;
+
+    says(A, "one.example");
+    says(B, "two");
+    applies();
+    applies();
+    for (size_t i = 0; i < ARRAY_SIZE(taken); i++) {
+        says(B, taken[i]);
+        assert_int_equal(w.queued, 0);
+    }
+    new.machine_id = (char *)"cccccccccccccccccccccccccccccccc";
+    new.hostname = (char *)"one.example";
+    name = host_name_grant(w.registry, &new, &owner);
+    assert_string_equal(name, "one-cccccccc");
+    assert_ptr_equal(owner, known(A));
+
+    says(A, "three");
+    applies();
+    says(B, "one.example");
+    applies();
+    assert_string_equal(known(B)->hostname, "one.example");
+}
+
 static void test_a_goodbye_is_noted_once(void **state)
 {
     for (unsigned i = 0; i < TIMES; i++)
@@ -272,6 +301,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_the_last_word_counts, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_host_name_stays_with_its_machine, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_goodbye_is_noted_once, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_goodbye_waits_for_the_rest, setup, teardown),
         cmocka_unit_test_setup_teardown(test_what_was_refused_is_noted_later, setup, teardown),

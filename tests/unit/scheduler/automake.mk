@@ -14,6 +14,7 @@ UNIT_TESTS += \
 	tests/unit/scheduler/test-moving \
 	tests/unit/scheduler/test-queue \
 	tests/unit/scheduler/test-rebalance \
+	tests/unit/scheduler/test-records \
 	tests/unit/scheduler/test-rollout-rules \
 	tests/unit/scheduler/test-rollout-step \
 	tests/unit/scheduler/test-rollouts \
