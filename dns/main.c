@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fleet-dns answers DNS queries for the names of services (docs/guide/service-discovery.md). It runs beside
+/* fleet-dns answers DNS queries for the names of services (docs/design/discovery.md). It runs beside
  * fleetd, without privileges, and goes on while fleetd is restarted. It keeps no data on a disk. */
 #include <config.h>
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* This host's part in the cluster: the port for other hosts, and its copy of the cluster's data, if it keeps
- * one. It also keeps data of different histories apart (docs/guide/recovery.md). */
+ * one. It also keeps data of different histories apart (docs/design/consensus.md §10). */
 #pragma once
 
 #include <stdbool.h>

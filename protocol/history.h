@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The history of a cluster's data. A cluster begins with none. Each time its data are rebuilt from one host's
- * copy (docs/guide/recovery.md), a new history begins. Data of two histories must never mix. */
+ * copy (docs/design/consensus.md §10), a new history begins. Data of two histories must never mix. */
 #pragma once
 
 #include <stdbool.h>

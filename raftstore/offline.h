@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Works on a store's data directory while no fleetd uses it: reads everything in the log, or writes a new log
- * that begins a new history with this host as the only server (docs/guide/recovery.md).
+ * that begins a new history with this host as the only server (docs/design/consensus.md §10).
  *
  * The new log replaces the old one in four steps. After a power cut, everything is valid again:
  *

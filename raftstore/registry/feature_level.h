@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The feature level says what all hosts of a cluster understand, so that two versions can work in one cluster
- * during an upgrade (docs/guide/upgrade.md). Pure.
+ * during an upgrade (docs/design/consensus.md §11). Pure.
  *
  * Replicas of different versions must reach the same registry. So a version adds a level if it adds a
  * command, adds a field that changes a command's effect, or changes the meaning of an existing one. Each host

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Makes a registry the beginning of a new history: after the loss of a majority, or from a backup
- * (docs/guide/recovery.md). */
+ * (docs/design/consensus.md §10). */
 #include <config.h>
 
 #include <stdlib.h>

@@ -289,7 +289,7 @@ void registry_snapshot_free(struct registry *registry, struct registry_snapshot 
  * version wrote it in an unknown format. Both come with a text, and leave the registry unchanged. */
 int registry_restore(struct registry *registry, const void *bytes, size_t size, struct err *err);
 
-/* ---- new_history.c: data that begin a new history (docs/guide/recovery.md) ---- */
+/* ---- new_history.c: data that begin a new history (docs/design/consensus.md §10) ---- */
 
 /* The registry's version grows by this much when a new history begins. The lost part of the old history
  * cannot have used up as many versions, so no generation and no fencing token is ever given twice. */

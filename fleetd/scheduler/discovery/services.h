@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The names of services (docs/guide/service-discovery.md): which active instances each one has, and which
+/* The names of services (docs/design/discovery.md): which active instances each one has, and which
  * machines get to know it.
  *
  * An instance is listed while systemd reports it as active. While it is about to leave its machine, it is

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The names of services on this host (docs/guide/service-discovery.md): passes on to the leader which names
+/* The names of services on this host (docs/design/discovery.md): passes on to the leader which names
  * the clients of /run/fleet/names.sock watch, and to them the records that come back. It keeps the records,
  * so that a client that returns gets them at once, also while there is no leader. With each new session the
  * leader is told all names again. */
