@@ -137,6 +137,13 @@ const json_t *ctl_machine(struct ctl *ctl, const char *machine_id)
     return json_object_get(ctl->machines, machine_id);
 }
 
+const char *ctl_hostname(struct ctl *ctl, const char *machine_id)
+{
+    const char *hostname = ctl_api_text(ctl_machine(ctl, machine_id), "hostname");
+
+    return hostname[0] != '\0' ? hostname : machine_id;
+}
+
 void ctl_note_left_out(const json_t *answer)
 {
     const json_int_t count = json_integer_value(json_object_get(answer, "machinesLeftOut"));

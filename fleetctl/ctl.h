@@ -48,6 +48,9 @@ char *ctl_legend(const struct ctl *ctl, const char *machine_id, const char *ip);
 /* Returns the machine with this id, as in GET /machines, or NULL. The first call reads all machines. */
 const json_t *ctl_machine(struct ctl *ctl, const char *machine_id);
 
+/* Returns the machine's host name, or 'machine_id' if it is not known. Borrowed. */
+const char *ctl_hostname(struct ctl *ctl, const char *machine_id);
+
 /* Prints how many machines with a unit were not asked, if the API's 'answer' has their number. */
 void ctl_note_left_out(const json_t *answer);
 

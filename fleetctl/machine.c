@@ -28,7 +28,7 @@ int machine_find(const json_t *machines, const char *word, const json_t **ret, s
     if (is_count + begins_count == 0)
         return err_set(err, -ENOENT, "there is no machine \"%s\" (fleetctl list-machines)", word);
     if (is_count > 1 || (is_count == 0 && begins_count > 1))
-        return err_set(err, -EEXIST, "\"%s\" is more than one machine", word);
+        return err_set(err, -EEXIST, "\"%s\" matches more than one machine", word);
     *ret = is_count == 1 ? is : begins;
     return 0;
 }

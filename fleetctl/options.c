@@ -653,6 +653,20 @@ void ctl_options_print_help(uint64_t bits)
     }
 }
 
+void ctl_options_repeat(const struct ctl_options *o, struct strlist *words)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        const void *field = (const char *)o + rows[i].offset;
+
+        if (!o->given[i] || field == &o->dry_run || field == &o->if_unchanged)
+            continue;
+        if (rows[i].kind == TEXT)
+            strlist_take(words, xasprintf("--%s=%s", rows[i].name, *(char *const *)field));
+        else if (rows[i].kind == BOOL && *(const bool *)field)
+            strlist_take(words, xasprintf("--%s", rows[i].name));
+    }
+}
+
 const char *ctl_options_wrong(const struct ctl_options *o, uint64_t allowed)
 {
     static_assert(ARRAY_SIZE(rows) <= OPTIONS_ROWS_MAX, "a place for each");

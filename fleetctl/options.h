@@ -156,3 +156,7 @@ void ctl_options_print_help(uint64_t bits);
 
 /* Returns the first option on the command line that is not in the set 'allowed', or NULL. */
 const char *ctl_options_wrong(const struct ctl_options *o, uint64_t allowed);
+
+/* Adds the switches and text options of the command line to 'words', for the command that follows a dry run:
+ * without --dry-run and --if-unchanged. */
+void ctl_options_repeat(const struct ctl_options *o, struct strlist *words);

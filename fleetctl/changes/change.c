@@ -52,8 +52,8 @@ static int post_all(struct ctl_api *api, struct change_request *c, bool dry, str
         count = chunk_size(c->units, start);
         r = post_chunk(api, c, start, count, dry, err);
         if (r < 0 && start > 0 && !dry)
-            return err_prefix(err, r, "the first %zu of %zu units are done, the others %s", start, total,
-                              ctl_api_is_unanswered(r) ? "perhaps" : "are not");
+            return err_prefix(err, r, "the first %zu of %zu units were changed, the others %s", start, total,
+                              ctl_api_is_unanswered(r) ? "may have been" : "were not");
         if (r < 0)
             return r;
     }
@@ -126,8 +126,8 @@ int change_guard_check(const struct change_guard *guard, const char *name, struc
     if (!guard->uncertain)
         return 0;
     return err_set(err, -ESTALE,
-                   "outcome unknown: the leader did not answer, and unit %s has changed since; look before "
-                   "you repeat the command (fleetctl history %s)",
+                   "outcome unknown: the leader did not respond, and unit %s has changed since; check its "
+                   "state before you repeat the command (fleetctl history %s)",
                    name, name);
 }
 

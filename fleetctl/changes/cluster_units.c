@@ -226,7 +226,7 @@ int cluster_units_expand_templates(struct cluster_units *s, struct strlist *name
         if (r == 0 && json_object_get(unit, "replicas") != NULL) {
             cluster_units_add_replicas(unit, &expanded);
             if (json_array_size(json_object_get(unit, "replicaUnits")) == 0)
-                print_error("%s has no replicas now", names->items[i]);
+                print_error("%s currently has no replicas", names->items[i]);
         } else if (!strlist_has(&expanded, names->items[i]))
             strlist_add(&expanded, names->items[i]);
     }

@@ -77,7 +77,7 @@ int local_file_check(const struct local_file *s, const char *name, struct err *e
         return err_set(err, -EINVAL, "%s", note);
     }
     if (file->count == 0)
-        return err_set(err, -EINVAL, "there is no option in it: this is no unit file");
+        return err_set(err, -EINVAL, "not a unit file: it has no options");
     r = unit_file_check(file, err);
     if (r == 0)
         r = check_utf8(file, err);
@@ -148,6 +148,6 @@ char *local_file_misnamed(const char *path)
 
     if (size == strlen(path) || stat(file, &st) < 0 || !S_ISREG(st.st_mode))
         return xstrdup("");
-    return xasprintf(": %s is there, but the name of a unit's file ends in .service, .timer or another type",
+    return xasprintf(": %s exists, but a unit file's name must end in .service, .timer or another unit type",
                      file);
 }

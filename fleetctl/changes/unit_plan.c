@@ -262,8 +262,8 @@ static void note_paused_rollout(struct unit_plan *c, const char *name, const jso
         ctl_api_get(c->ctl->api, "rollouts", name, &rollout, NULL) >= 0 &&
         streq(ctl_api_text(rollout, "state"), "paused"))
         say(&c->notes,
-            "WARNING: the rollout of unit %s is paused, so its replicas keep the content that they have "
-            "(to go on: fleetctl resume %s)",
+            "WARNING: the rollout of unit %s is paused, so its replicas keep their current revision (to "
+            "continue: fleetctl resume %s)",
             name, name);
 }
 

@@ -41,7 +41,7 @@ int unit_questions_send(struct ctl *ctl, const char *path, json_t *body, const s
     r = ctl_api_call(ctl->api, "POST", path, body, extra_ms, &reply, &why);
     if (!unit_questions_has_path(r, &why))
         return err_set(err, -ENOTSUP,
-                       "the fleetd that was asked, or the one that leads, is too old for this: upgrade it");
+                       "fleetd on this machine or on the leader is too old for this command; upgrade it");
     if (r < 0)
         return err_set(err, r, "%s", err_text(&why, r));
     json_array_foreach (json_object_get(reply, "units"), i, item)
@@ -50,7 +50,7 @@ int unit_questions_send(struct ctl *ctl, const char *path, json_t *body, const s
         json_object_set_new(answers, json_string_value(item) != NULL ? json_string_value(item) : "",
                             json_null());
     if (json_object_get(answers, names->items[start]) == NULL)
-        return err_set(err, -EBADMSG, "fleetd's answer to POST /fleet/v1/%s says nothing about unit %s", path,
+        return err_set(err, -EBADMSG, "fleetd's response to POST /fleet/v1/%s lacks unit %s", path,
                        names->items[start]);
     return 0;
 }
@@ -62,7 +62,7 @@ int unit_questions_check_answer(const char *name, const json_t *answer)
         return CTL_EXIT_NO_UNIT;
     }
     if (json_array_size(json_object_get(answer, "machines")) == 0) {
-        print_error("Unit %s is on no machine", name);
+        print_error("Unit %s is not on any machine", name);
         return CTL_EXIT_FAILED;
     }
     return CTL_EXIT_DONE;

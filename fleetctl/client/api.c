@@ -81,8 +81,7 @@ int ctl_api_new(const struct ctl_options *o, struct ctl_api **ret, struct err *e
     api->interrupt_fd = -1;
     api->certificates = (struct certificates){.fds = {-1, -1, -1}};
     if (!streq(o->driver, OPTIONS_DRIVER))
-        return err_set(err, -EINVAL, "unrecognized driver \"%s\" (there is API only, the default)",
-                       o->driver);
+        return err_set(err, -EINVAL, "unrecognized driver \"%s\" (the only driver is API)", o->driver);
     r = endpoint_parse(o->endpoint, &api->endpoint, err);
     if (r == 0 && api->endpoint.tls)
         r = certificates_load(o, &api->certificates, err);
@@ -153,17 +152,16 @@ static char *who_may(const char *socket)
     const struct group *group = stat(socket, &st) == 0 && st.st_gid != 0 ? getgrgid(st.st_gid) : NULL;
 
     if (group == NULL)
-        return xstrdup(
-            "Only root and the group of the socket may use it. It has none yet: run systemd-sysusers, "
-            "and then systemctl reload fleetd");
-    return xasprintf("Only root and the group of the socket may use it: usermod -aG %s USER", group->gr_name);
+        return xstrdup("Only root and the socket's group may use it, and the group does not exist yet: run "
+                       "systemd-sysusers, then systemctl reload fleetd");
+    return xasprintf("Only root and the socket's group may use it: usermod -aG %s USER", group->gr_name);
 }
 
 static int no_connection(struct ctl_api *api, struct err *err)
 {
     _cleanup_(freep) char *who = NULL;
     const char *advice = api->endpoint.socket != NULL ? "Is fleetd running? (systemctl status fleetd)"
-                                                      : "Is fleetd running there, and its api_listen set?";
+                                                      : "Is fleetd running there, and is api_listen set?";
     const char *why = api->error[0] != '\0' ? api->error : "no connection";
     long code = 0;
 
@@ -184,7 +182,7 @@ static int broken_connection(struct ctl_api *api, CURLcode code, const char *unk
         return err_set(err, -ENOTCONN, "cannot reach fleetd at %s: %s%s", api->endpoint.where, why, unknown);
     if (why == NULL)
         why = api->error[0] != '\0' ? api->error : curl_easy_strerror(code);
-    return err_set(err, -ENOTCONN, "the connection to fleetd at %s broke before there was an answer (%s)%s",
+    return err_set(err, -ENOTCONN, "the connection to fleetd at %s was lost before a response arrived (%s)%s",
                    api->endpoint.where, why, unknown);
 }
 
@@ -195,13 +193,12 @@ static int not_trusted(struct ctl_api *api, struct err *err)
     const struct certificates *certificates = &api->certificates;
 
     if (certificates->authorities != NULL && !given(api->options->ca_file))
-        return err_set(
-            err, -ENOTCONN,
-            "the certificate of %s is not to be trusted by the authorities in %s: %s. Is it a host "
-            "of another cluster, or known to its cluster by another name?",
-            api->endpoint.where, certificates->file, api->error);
+        return err_set(err, -ENOTCONN,
+                       "the certificate of %s cannot be verified with the CA certificates in %s: %s. Does "
+                       "the machine belong to another cluster, or have another name in its cluster?",
+                       api->endpoint.where, certificates->file, api->error);
     return err_set(err, -ENOTCONN,
-                   "the certificate of %s is not to be trusted: %s (--ca-file says who signs it)",
+                   "the certificate of %s cannot be verified: %s (pass its CA certificate with --ca-file)",
                    api->endpoint.where, api->error);
 }
 
@@ -213,14 +210,13 @@ static int turned_away(struct ctl_api *api, struct err *err)
 
     if (certificates->file == NULL)
         return err_set(err, -ENOTCONN,
-                       "fleetd at %s has ended the connection (%s): it wants to see a client's certificate. "
-                       "--cert-file names one; an administrator makes one by \"fleetctl client-cert\"",
+                       "fleetd at %s closed the connection (%s): it requires a client certificate. Pass one "
+                       "with --cert-file; an administrator creates it with \"fleetctl client-cert\"",
                        api->endpoint.where, api->error);
-    return err_set(
-        err, -ENOTCONN,
-        "fleetd at %s has ended the connection (%s): it does not take the certificate in %s. Is it of "
-        "another cluster? Its journal says why",
-        api->endpoint.where, api->error, certificates->file);
+    return err_set(err, -ENOTCONN,
+                   "fleetd at %s closed the connection (%s): it rejected the certificate in %s. Is the "
+                   "certificate from another cluster? The journal of fleetd has the reason",
+                   api->endpoint.where, api->error, certificates->file);
 }
 
 /* Whether the server has closed the connection during the handshake, because of the client's certificate. */
@@ -243,7 +239,7 @@ static int transport_error(struct ctl_api *api, CURLcode code, const char *metho
                               : "; the outcome is unknown, and it is safe to repeat the command";
 
     if (api->reply_too_large)
-        return err_set(err, -EBADMSG, "the answer of fleetd at %s is larger than %d MiB", where,
+        return err_set(err, -EBADMSG, "the response from fleetd at %s is larger than %d MiB", where,
                        API_REPLY_MAX / 1024 / 1024);
     switch (code) {
     case CURLE_COULDNT_CONNECT:
@@ -255,19 +251,19 @@ static int transport_error(struct ctl_api *api, CURLcode code, const char *metho
     case CURLE_SSL_CONNECT_ERROR:
         if (code == CURLE_SSL_CONNECT_ERROR && was_closed(api) && api->tunnel == NULL)
             return turned_away(api, err);
-        return err_set(err, -ENOTCONN, "no TLS with %s: %s", where, api->error);
+        return err_set(err, -ENOTCONN, "cannot establish TLS with %s: %s", where, api->error);
     case CURLE_RECV_ERROR:
     case CURLE_SEND_ERROR:
         if (api->endpoint.tls && !api->answered && api->tunnel == NULL)
             return turned_away(api, err);
         return broken_connection(api, code, unknown, err);
     case CURLE_OPERATION_TIMEDOUT:
-        return err_set(err, -ETIMEDOUT, "no answer from fleetd at %s within %.1f s%s", where,
+        return err_set(err, -ETIMEDOUT, "no response from fleetd at %s within %.1f s%s", where,
                        (double)timeout_ms / 1000, unknown);
     case CURLE_WEIRD_SERVER_REPLY:
     case CURLE_UNSUPPORTED_PROTOCOL:
     case CURLE_HTTP2:
-        return err_set(err, -EBADMSG, "what answers at %s does not speak HTTP: %s", where, api->error);
+        return err_set(err, -EBADMSG, "the server at %s does not speak HTTP: %s", where, api->error);
     default: return broken_connection(api, code, unknown, err);
     }
 }
@@ -294,15 +290,15 @@ static int status_error(struct ctl_api *api, long status, const json_t *reply, c
     const char *message = ctl_api_text(json_object_get(reply, "error"), "message");
 
     if (status == 405 && streq(method, "POST") && streq(path, "units"))
-        return err_set(
-            err, status_errno(status),
-            "the server at %s is that of the first fleet, where this fleetctl can only read: change"
-            " units there with the fleetctl of that version",
-            api->endpoint.where);
+        return err_set(err, status_errno(status),
+                       "the server at %s runs the first fleet (coreos/fleet), from which this fleetctl can "
+                       "only read: use that version's fleetctl to change units",
+                       api->endpoint.where);
     if (message[0] != '\0')
         return err_set(err, status_errno(status), "%s", message);
-    return err_set(err, status_errno(status), "fleetd at %s answered %s /" API_PREFIX "%s with status %ld",
-                   api->endpoint.where, method, path, status);
+    return err_set(err, status_errno(status),
+                   "fleetd at %s responded to %s /" API_PREFIX "%s with status %ld", api->endpoint.where,
+                   method, path, status);
 }
 
 /* ---- calls ---- */
@@ -414,7 +410,7 @@ static int take_reply(struct ctl_api *api, const char *method, const char *path,
         return status_error(api, status, reply, method, path, err);
     if (api->reply.size > 0 && !json_is_object(reply))
         return err_set(err, -EBADMSG,
-                       "the answer of fleetd at %s to %s /" API_PREFIX "%s is not a JSON object",
+                       "the response from fleetd at %s to %s /" API_PREFIX "%s is not a JSON object",
                        api->endpoint.where, method, path);
     if (ret != NULL)
         *ret = TAKE_PTR(reply);

@@ -58,7 +58,7 @@ static int read_text(const char *path, struct file *ret, struct err *err)
     if (n < 0)
         return err_set(err, -EINVAL, "%s: %s", path, strerror(errno));
     return ret->text.size > PKI_PEM_MAX
-               ? err_set(err, -EINVAL, "%s: it is larger than %u bytes", path, PKI_PEM_MAX)
+               ? err_set(err, -EINVAL, "%s is larger than %u bytes", path, PKI_PEM_MAX)
                : 0;
 }
 
@@ -119,7 +119,7 @@ static char *moment(uint64_t ms)
     char text[64];
 
     if (localtime_r(&seconds, &tm) == NULL || strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S", &tm) == 0)
-        return xstrdup("a time that nobody can write");
+        return xstrdup("an unknown time");
     return xstrdup(text);
 }
 
@@ -129,16 +129,16 @@ static int check_own(const char *path, const struct pki_info *info, struct err *
 
     if (info->name.kind == PKI_MACHINE)
         return err_set(err, -EINVAL,
-                       "%s is the certificate of a host (machine %s), which has no say in the API: use a "
-                       "client's (fleetctl client-cert makes one)",
+                       "%s is the certificate of a machine (%s), which the API does not accept: use a client "
+                       "certificate (see fleetctl client-cert)",
                        path, info->name.id);
     if (info->name.kind != PKI_CLIENT)
-        return err_set(err, -EINVAL, "%s does not begin with the certificate of a client", path);
+        return err_set(err, -EINVAL, "%s does not begin with a client certificate", path);
     if (wall_ms() >= info->not_after_ms)
-        return err_set(err, -EINVAL,
-                       "the certificate of client %s in %s has ended at %s: have a new one made (fleetctl "
-                       "client-cert)",
-                       info->name.id, path, ended);
+        return err_set(
+            err, -EINVAL,
+            "the certificate of client %s in %s expired at %s: create a new one with fleetctl client-cert",
+            info->name.id, path, ended);
     return 0;
 }
 
@@ -148,7 +148,7 @@ static int pick_key(const char *path, const struct file *file, const struct pki_
 {
     _cleanup_(pki_key_freep) struct pki_key *key = NULL;
     int r = holds_key(file) ? pki_key_from_pem(file->text.data, file->text.size, &key, err)
-                            : err_set(err, -EINVAL, "there is none");
+                            : err_set(err, -EINVAL, "no key found");
 
     if (r >= 0)
         r = pki_key_fits(key, certificate->data, certificate->size, err);
@@ -166,14 +166,14 @@ static int check_cluster(const char *path, const struct pki_blob *certificate, c
         return 0;
     return err_set(
         err, -EINVAL,
-        "the certificate in %s is not signed by an authority in %s: are they of different clusters?", path,
+        "the certificate in %s is not signed by a CA in %s: are the files from different clusters?", path,
         roots_path);
 }
 
 static void warn_readable(const char *path, const struct file *key)
 {
     if ((key->mode & 077) != 0)
-        print_error("WARNING: the private key in %s can be read by others (chmod 600 %s)", path, path);
+        print_error("WARNING: the private key in %s is readable by other users (chmod 600 %s)", path, path);
 }
 
 /* ---- loading ---- */
@@ -183,7 +183,7 @@ static int use_others(const struct ctl_options *o, const char *key_path, const s
                       struct certificates *ret, struct err *err)
 {
     if (!given(o->key_file) && !holds_key(key))
-        return err_set(err, -EINVAL, "%s holds no private key: --key-file must be given too", ret->file);
+        return err_set(err, -EINVAL, "%s has no private key: pass one with --key-file", ret->file);
     ret->certificate = xstrdup(ret->file);
     ret->key = xstrdup(key_path);
     return 0;

@@ -63,7 +63,7 @@ static int parse_unix(const char *scheme, const char *rest, struct endpoint *e, 
         return err_set(err, -EINVAL, "\"%s:%s\" has no path", scheme, rest);
     e->socket = unescape(path);
     if (e->socket == NULL)
-        return err_set(err, -EINVAL, "\"%s\" has a '%%' that is no escape", path);
+        return err_set(err, -EINVAL, "\"%s\" has an invalid '%%' escape", path);
     e->base = xstrdup("http://domain-sock/"); /* The first fleet's client sends this Host. */
     e->where = xstrdup(e->socket);
     return 0;
@@ -108,10 +108,10 @@ static int parse_http(const char *scheme, const char *rest, struct endpoint *e, 
     rest += 2;
     e->host_port = parse_authority(rest, size, e->tls ? "443" : "80");
     if (e->host_port == NULL)
-        return err_set(err, -EINVAL, "\"%.*s\" is no host, or host:port", (int)size, rest);
+        return err_set(err, -EINVAL, "\"%.*s\" is not a valid host or host:port", (int)size, rest);
     path = rest + size;
     if (strpbrk(path, "?#") != NULL)
-        return err_set(err, -EINVAL, "\"%s://%s\": a base path has no '?' or '#'", scheme, rest);
+        return err_set(err, -EINVAL, "\"%s://%s\": a base path must not contain '?' or '#'", scheme, rest);
     e->base = xasprintf("%s://%s%s%s", scheme, e->host_port, path, str_has_suffix(path, "/") ? "" : "/");
     e->where = xasprintf("%s://%s", scheme, rest);
     return 0;
@@ -128,13 +128,12 @@ int endpoint_parse(const char *text, struct endpoint *ret, struct err *err)
     size = strcspn(first, ":/");
     if (first[size] == ':' && first[size + 1] != '/')
         return err_set(err, -EINVAL,
-                       "first path segment in URL cannot contain colon: \"%s\" (write for example http://%s)",
+                       "first path segment in URL cannot contain colon: \"%s\" (for example, http://%s)",
                        first, first);
     if (first[size] != ':' || size == 0)
         return err_set(
             err, -EINVAL,
-            "URL scheme undefined: \"%s\" (write for example unix:///run/fleet.sock or http://host:49153)",
-            first);
+            "URL scheme undefined: \"%s\" (for example, unix:///run/fleet.sock or http://host:49153)", first);
     scheme = xstrndup(first, size);
     for (char *p = scheme; *p != '\0'; p++)
         *p = (char)tolower((unsigned char)*p);
@@ -142,6 +141,6 @@ int endpoint_parse(const char *text, struct endpoint *ret, struct err *err)
         return parse_unix(scheme, first + size + 1, ret, err);
     if (streq(scheme, "http") || streq(scheme, "https"))
         return parse_http(scheme, first + size + 1, ret, err);
-    return err_set(err, -EINVAL, "URL scheme \"%s\" is not supported (unix, file, http and https are)",
+    return err_set(err, -EINVAL, "URL scheme \"%s\" is not supported (use unix, file, http or https)",
                    scheme);
 }

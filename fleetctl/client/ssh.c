@@ -50,7 +50,7 @@ static int check_user(const char *user, struct err *err)
 {
     if (user[0] != '\0' && user[0] != '-' && user[strspn(user, ALNUM "._-+@\\")] == '\0')
         return 0;
-    return err_set(err, -EINVAL, "\"%s\" is no user name for ssh", user);
+    return err_set(err, -EINVAL, "\"%s\" is not a valid ssh user name", user);
 }
 
 static bool is_port(const char *text)
@@ -111,7 +111,7 @@ static int add_known_hosts(const char *path, struct strlist *argv, struct err *e
     /* ssh splits the value at spaces outside of quotes, and replaces ${VARIABLE} everywhere. */
     for (const char *p = path; *p != '\0'; p++)
         if ((unsigned char)*p < 0x20 || strchr("\"\\$", *p) != NULL)
-            return err_set(err, -EINVAL, "--known-hosts-file: ssh cannot be given the path \"%s\"", path);
+            return err_set(err, -EINVAL, "--known-hosts-file: ssh does not accept the path \"%s\"", path);
     option = xasprintf("UserKnownHostsFile=\"%s\"", doubled);
     add_option(argv, option);
     return 0;
@@ -148,7 +148,7 @@ int ssh_add_words(const struct ctl_options *o, const char *const *extra, const c
     if (r < 0)
         return r;
     if (!split_host(rest, &host, &port))
-        return err_set(err, -EINVAL, "\"%s\" is no host, or host:port, for ssh", destination);
+        return err_set(err, -EINVAL, "\"%s\" is not a valid host or host:port for ssh", destination);
     strlist_add(argv, "ssh");
     r = add_settings(o, argv, err);
     if (r < 0)

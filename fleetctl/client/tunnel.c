@@ -139,16 +139,16 @@ static bool reap(pid_t pid, int *ret_status)
 static char *describe(const struct tunnel *t, int status)
 {
     if (WIFSIGNALED(status))
-        return xasprintf("ssh to %s was ended by signal %d", t->host, WTERMSIG(status));
+        return xasprintf("ssh to %s was killed by signal %d", t->host, WTERMSIG(status));
     if (WEXITSTATUS(status) == 0)
         return NULL;
     if (WEXITSTATUS(status) == SSH_FAILED)
         return xasprintf("ssh to %s failed", t->host);
     if (t->forwards && WEXITSTATUS(status) == NO_SUCH_FILE)
-        return xasprintf("there is no fleetctl on %s", t->host);
+        return xasprintf("fleetctl is not installed on %s", t->host);
     if (t->forwards)
         return xasprintf("fleetctl fd-forward on %s failed", t->host);
-    return xasprintf("ssh to %s ended with exit status %d", t->host, WEXITSTATUS(status));
+    return xasprintf("ssh to %s exited with status %d", t->host, WEXITSTATUS(status));
 }
 
 /* Its connection is closed, so it has read the end of its input. */

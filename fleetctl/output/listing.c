@@ -44,7 +44,7 @@ static void refuse_field(const struct listing *l, const char *name, size_t size)
 
     for (size_t i = 0; i < l->field_count; i++)
         strbuf_addf(&names, "%s%s", i > 0 ? ", " : "", l->fields[i].name);
-    print_error("Invalid key in output format: \"%.*s\" (there are %s)", (int)size, name, names.text);
+    print_error("Invalid key in output format: \"%.*s\" (valid keys: %s)", (int)size, name, names.text);
 }
 
 int listing_check(const struct ctl *ctl, const struct listing *l)

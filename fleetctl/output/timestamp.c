@@ -21,7 +21,7 @@ static int refuse(const char *text, struct err *err)
 {
     return err_set(
         err, -EINVAL,
-        "\"%s\" is no time (write for example -1h, \"5min ago\", yesterday, 14:10 or \"2026-11-26 14:10\")",
+        "\"%s\" is not a valid time (examples: -1h, \"5min ago\", yesterday, 14:10 or \"2026-11-26 14:10\")",
         text);
 }
 

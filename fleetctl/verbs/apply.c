@@ -10,6 +10,7 @@
 #include "fleetctl/changes/apply_files.h"
 #include "fleetctl/changes/change.h"
 #include "fleetctl/changes/cluster_units.h"
+#include "fleetctl/client/ssh.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/wait/rollout.h"
@@ -29,9 +30,9 @@ static int check_level(struct ctl *ctl, struct err *err)
         return r;
     if (json_integer_value(json_object_get(level, "level")) >= LEVEL_ROLLOUTS)
         return 0;
-    return err_set(err, -EPROTO,
-                   "this waits until all hosts of the cluster run fleet 2.4.0 or newer (fleetctl "
-                   "list-machines says which do not)");
+    return err_set(
+        err, -EPROTO,
+        "apply requires fleet 2.4.0 or newer on all machines (fleetctl list-machines shows the older ones)");
 }
 
 /* The state of a new unit. What a timer or a path unit starts is not started by "apply"; a template without
@@ -88,7 +89,7 @@ static int make_more(const struct ctl_options *o, json_t *more)
     errno = 0;
     index = strtoull(o->if_unchanged, &end, 10);
     if (o->if_unchanged[0] < '0' || o->if_unchanged[0] > '9' || *end != '\0' || errno != 0) {
-        print_error("fleetctl apply: --if-unchanged: \"%s\" is not the number that --dry-run has printed",
+        print_error("fleetctl apply: --if-unchanged: \"%s\" is not an index printed by --dry-run",
                     o->if_unchanged);
         return -EINVAL;
     }
@@ -119,6 +120,29 @@ static void print_replicas(const json_t *unit)
                    ctl_api_text(unit, "name"), kept, file);
 }
 
+/* Prints the command that applies the plan, and fails if the units have changed since. */
+static void print_command(const struct ctl *ctl, const struct strlist *args, json_int_t version)
+{
+    _cleanup_(strlist_done) struct strlist words = {0};
+    _cleanup_(strbuf_done) struct strbuf line = {0};
+    bool needs_dashes = false;
+
+    ctl_options_repeat(&ctl->options, &words);
+    for (size_t i = 0; i < args->count; i++)
+        needs_dashes |= args->items[i][0] == '-';
+    if (needs_dashes)
+        strlist_add(&words, "--");
+    for (size_t i = 0; i < args->count; i++)
+        strlist_add(&words, args->items[i]);
+    for (size_t i = 0; i < words.count; i++) {
+        _cleanup_(freep) char *quoted = ssh_quote(words.items[i]);
+
+        strbuf_addf(&line, " %s", quoted);
+    }
+    print_line("To apply exactly this plan: fleetctl apply --if-unchanged=%" JSON_INTEGER_FORMAT "%s",
+               version, line.text);
+}
+
 static void print_plan(const struct change_request *c)
 {
     const json_t *unit;
@@ -128,12 +152,11 @@ static void print_plan(const struct change_request *c)
         const char *action = ctl_api_text(unit, "action");
 
         print_line("Unit %s would be %s", ctl_api_text(unit, "name"),
-                   is_destroyed(unit)           ? "destroyed: its folder has it no more"
+                   is_destroyed(unit)           ? "destroyed: its file was removed"
                    : streq(action, "unchanged") ? "left unchanged"
                                                 : action);
         print_replicas(unit);
     }
-    print_line("To do just this: fleetctl apply --if-unchanged=%" JSON_INTEGER_FORMAT " ...", c->version);
 }
 
 /* Each request prunes what it does not name: with two, each would destroy the units of the other. */
@@ -142,7 +165,7 @@ static int check_prune(const struct ctl *ctl, const json_t *changes, struct err 
     if (!ctl->options.prune || change_fits(changes))
         return 0;
     return err_set(err, -EINVAL,
-                   "--prune works with up to %d unit files of together %d KB: leave it out, and destroy old "
+                   "--prune supports at most %d unit files with a total of %d KB: omit it, and destroy old "
                    "units by name",
                    CHANGE_UNITS_MAX, CHANGE_BYTES_MAX / 1024);
 }
@@ -159,7 +182,7 @@ static int announce_pruned(struct ctl *ctl, const struct change_request *c, json
     r = change_send(ctl->api, &dry, err);
     json_array_foreach (replies, i, unit)
         if (is_destroyed(unit)) {
-            print_line("Unit %s is destroyed: its folder has it no more", ctl_api_text(unit, "name"));
+            print_line("Pruning unit %s: its file is no longer in the directory", ctl_api_text(unit, "name"));
             json_array_append(pruned, unit);
         }
     fflush(stdout);
@@ -172,12 +195,12 @@ static void print_loaded(const struct apply_files *files, const char *name, bool
     const char *trigger = apply_files_trigger(files, name);
 
     if (trigger != NULL)
-        print_line("Unit %s is %s: %s starts it", name, unchanged ? "unchanged" : "stored, and not started",
+        print_line("Unit %s is %s: %s starts it", name, unchanged ? "unchanged" : "stored but not started",
                    trigger);
     else
         print_line("Unit %s is %s", name,
-                   unchanged ? "unchanged, and stays stopped (fleetctl start starts it)"
-                             : "stored, and not started");
+                   unchanged ? "unchanged and stays stopped (to start it: fleetctl start)"
+                             : "stored but not started");
 }
 
 /* Returns false if the unit has failed: a repeated command must not succeed where the first one did not. */
@@ -188,7 +211,7 @@ static bool print_unchanged(const json_t *unit)
     print_line("Unit %s is unchanged", name);
     fflush(stdout);
     if (failure[0] != '\0')
-        print_error("Unit %s (to try again: fleetctl start %s)", failure, name);
+        print_error("Unit %s (to retry: fleetctl start %s)", failure, name);
     else if (ctl_api_text(unit, "waiting")[0] != '\0')
         print_error("Unit %s", ctl_api_text(unit, "waiting"));
     return failure[0] == '\0';
@@ -236,7 +259,7 @@ static void print_revisions(const json_t *revisions)
 
     json_object_foreach ((json_t *)revisions, name, revision)
         print_line("Unit %s gets revision %" JSON_INTEGER_FORMAT
-                   " (fleetctl list-rollouts shows how far it is)",
+                   " (fleetctl list-rollouts shows the progress)",
                    name, json_integer_value(revision));
 }
 
@@ -273,7 +296,7 @@ static int follow(struct ctl *ctl, const struct apply_files *files, const json_t
     }
     if (code == CTL_EXIT_INTERRUPTED)
         return code;
-    later = rollout_wait(ctl, revisions);
+    later = rollout_wait(ctl, ROLLOUT_KIND_UPDATE, revisions);
     return rollout_worse_status(code, later);
 }
 
@@ -308,5 +331,6 @@ int verb_apply(struct ctl *ctl, const struct strlist *args)
     if (!c.dry_run)
         return follow(ctl, &files, replies);
     print_plan(&c);
+    print_command(ctl, args, c.version);
     return CTL_EXIT_DONE;
 }

@@ -55,9 +55,9 @@ static int read_header(const json_t *answer, struct backup_header *ret, struct e
               read_text(answer, "version", header.version) && read_text(answer, "host", header.host);
 
     if (!ok || header.size == 0)
-        return err_set(err, -EBADMSG, "the answer of fleetd makes no sense");
+        return err_set(err, -EBADMSG, "fleetd's response is invalid");
     if (header.size > BACKUP_SIZE_MAX)
-        return err_set(err, -EFBIG, "the cluster's data are %" PRIu64 " bytes, the limit is %" PRIu64,
+        return err_set(err, -EFBIG, "the cluster's data has %" PRIu64 " bytes, the limit is %" PRIu64,
                        header.size, BACKUP_SIZE_MAX);
     *ret = header;
     return 0;
@@ -91,10 +91,10 @@ static int fetch_piece(struct ctl *ctl, const char *id, uint64_t offset, struct 
     text = answer != NULL ? ctl_api_text(answer, "data") : "";
     bytes = xmalloc(BASE64_DECODE_LENGTH(strlen(text)) + 1);
     if (decode(text, bytes, &size) < 0 || size == 0 || count_of(answer, "offset") != offset)
-        return err_set(err, -EBADMSG, "the answer of fleetd makes no sense");
+        return err_set(err, -EBADMSG, "fleetd's response is invalid");
     r = backup_add(writer, bytes, size);
     if (r == -EFBIG)
-        return err_set(err, -EBADMSG, "fleetd sends more than it has said");
+        return err_set(err, -EBADMSG, "fleetd sent more data than it announced");
     if (r < 0)
         return err_set(err, r == -ENOENT ? -EIO : r, "cannot write: %s", strerror(-r));
     *ret_size = size;
@@ -110,7 +110,7 @@ static int fetch(struct ctl *ctl, int fd, struct backup_header *ret, struct err 
     int r = ctl_api_call(ctl->api, "GET", "backup", NULL, 0, &answer, err);
 
     if (r == -ENOENT)
-        return err_set(err, -ENOTSUP, "the leader's fleetd is too old to make a backup: upgrade it");
+        return err_set(err, -ENOTSUP, "the leader's fleetd is too old to make a backup; upgrade it");
     if (r >= 0)
         r = read_header(answer, ret, err);
     if (r < 0)
@@ -154,7 +154,7 @@ static int check_target(const char *path, struct err *err)
     struct stat st;
 
     if (stat(path, &st) == 0 && !S_ISREG(st.st_mode))
-        return err_set(err, -EINVAL, "%s is no file; - is standard output", path);
+        return err_set(err, -EINVAL, "%s is not a regular file (use - for standard output)", path);
     return 0;
 }
 
@@ -237,7 +237,7 @@ static int verify(const char *path)
 
     if (r < 0)
         return ctl_fail(&err, r, NULL);
-    print_header(stdout, "is whole", path, &header);
+    print_header(stdout, "is valid", path, &header);
     return CTL_EXIT_DONE;
 }
 
@@ -252,7 +252,7 @@ int verb_backup(struct ctl *ctl, const struct strlist *args)
     if (ctl->options.verify)
         return verify(path);
     if (to_stdout && isatty(STDOUT_FILENO)) {
-        print_error("fleetctl backup: a backup is no text: redirect standard output");
+        print_error("fleetctl backup: refusing to write binary data to a terminal: redirect standard output");
         return CTL_EXIT_USAGE;
     }
     r = to_stdout ? fetch(ctl, STDOUT_FILENO, &header, &err) : write_file(ctl, path, &header, &err);

@@ -61,7 +61,7 @@ int verb_list_client_certs(struct ctl *ctl, const struct strlist *args)
         return r;
     r = ctl_read_all(ctl, "client-certificates", "certificates", true, &list, &err);
     if (r < 0)
-        return ctl_fail(&err, r, "Error retrieving the clients' certificates");
+        return ctl_fail(&err, r, "Error retrieving client certificates");
     return listing_print(ctl, &certificates, list);
 }
 
@@ -110,7 +110,7 @@ static int target_open(const struct ctl_options *o, const char *name, struct tar
     ret->path = o->file != NULL ? xstrdup(o->file) : xasprintf("%s.pem", name);
     ret->fd = open(ret->path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (ret->fd < 0)
-        return err_set(err, -errno, "cannot make the file %s: %s", ret->path, strerror(errno));
+        return err_set(err, -errno, "cannot create the file %s: %s", ret->path, strerror(errno));
     return 0;
 }
 
@@ -141,8 +141,8 @@ static int target_write(struct target *target, const struct pki_blob *key, const
         r = -errno;
     if (r < 0)
         return err_set(err, r,
-                       "cannot write %s: %s. A certificate was issued that nobody has the key of: fleetctl "
-                       "revoke-client-cert %s",
+                       "cannot write %s: %s. The certificate was issued, but its key is lost; revoke it: "
+                       "fleetctl revoke-client-cert %s",
                        target->path != NULL ? target->path : "to standard output", strerror(-r),
                        ctl_api_text(reply, "serial"));
     target->written = true;
@@ -170,13 +170,13 @@ static int ask(struct ctl *ctl, const char *name, const struct pki_blob *request
     int r;
 
     if (body == NULL)
-        return err_set(err, -EINVAL, "what is given is not UTF-8");
+        return err_set(err, -EINVAL, "an argument is not valid UTF-8");
     if (ctl->options.ttl != NULL)
         json_object_set_new(body, "ttl", json_string(ctl->options.ttl));
     r = ctl_api_call(ctl->api, "POST", "client-certificates", body, 0, ret, err);
     if (r >= 0 &&
         (ctl_api_text(*ret, "certificate")[0] == '\0' || ctl_api_text(*ret, "authorities")[0] == '\0'))
-        return err_set(err, -EBADMSG, "fleetd's answer holds no certificate");
+        return err_set(err, -EBADMSG, "fleetd's response has no certificate");
     return r;
 }
 
@@ -184,10 +184,10 @@ static void say(const struct target *target, const json_t *reply)
 {
     _cleanup_(freep) char *expires = listing_moment(reply, "expires");
 
-    print_error(
-        "Client %s is %s until %s. On its computer: fleetctl --endpoint https://HOST:49153 --cert-file %s",
-        ctl_api_text(reply, "name"), ctl_api_text(reply, "role"), expires,
-        target->path != NULL ? target->path : "FILE");
+    print_error("Client %s has the role %s until %s. On the client, run: fleetctl --endpoint "
+                "https://HOST:49153 --cert-file %s",
+                ctl_api_text(reply, "name"), ctl_api_text(reply, "role"), expires,
+                target->path != NULL ? target->path : "FILE");
 }
 
 int verb_client_cert(struct ctl *ctl, const struct strlist *args)
@@ -201,7 +201,7 @@ int verb_client_cert(struct ctl *ctl, const struct strlist *args)
     int r;
 
     if (ctl->options.role == NULL || pki_role_parse(ctl->options.role, &role) < 0 || role == PKI_ROLE_NONE) {
-        print_error("fleetctl client-cert: --role is admin, operator or viewer");
+        print_error("fleetctl client-cert: --role must be admin, operator or viewer");
         return CTL_EXIT_USAGE;
     }
     r = pki_client_name_check(name, &err);
@@ -217,7 +217,7 @@ int verb_client_cert(struct ctl *ctl, const struct strlist *args)
     if (r >= 0)
         r = target_write(&target, &key, reply, &err);
     if (r < 0)
-        return ctl_fail(&err, r, "Error making a certificate for %s", name);
+        return ctl_fail(&err, r, "Error creating a certificate for %s", name);
     say(&target, reply);
     return CTL_EXIT_DONE;
 }

@@ -32,7 +32,7 @@ static char *place_text(struct ctl *ctl, const json_t *answer)
     json_array_foreach (json_object_get(answer, "machines"), i, machine)
         if (is_wanted(answer, machine))
             return xstrdup("global");
-    return xstrdup("on no machine");
+    return xstrdup("not on any machine");
 }
 
 static bool any_has(const json_t *machines, const char *key)

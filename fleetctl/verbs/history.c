@@ -141,7 +141,7 @@ static void note_template(struct ctl *ctl, const char *name)
         return;
     cluster_units_add_replicas(unit, &replicas);
     if (strlist_has(&replicas, name))
-        print_error("%s is a replica, and gets its content from %s: fleetctl history %s", name, template,
+        print_error("%s is a replica of %s; for its revisions, see: fleetctl history %s", name, template,
                     template);
 }
 

@@ -78,8 +78,8 @@ static int revoke_token(struct ctl *ctl, const char *id)
     /* The argument is a whole token. It would appear in the hosts' journals, and might still let hosts
      * join. */
     if (str_has_prefix(id, JOIN_TOKEN_PREFIX)) {
-        print_error("fleetctl join-token: --revoke takes a token's id, not the token, which is a secret: "
-                    "\"fleetctl join-token --list\" has the ids");
+        print_error("fleetctl join-token: --revoke takes a token's ID, not the secret token: \"fleetctl "
+                    "join-token --list\" shows the IDs");
         return CTL_EXIT_USAGE;
     }
     r = ctl_api_call(ctl->api, "DELETE", path, NULL, 0, NULL, &err);
@@ -103,9 +103,9 @@ static int make_token(struct ctl *ctl)
         json_object_set_new(body, "uses", json_integer(ctl->options.uses));
     r = ctl_api_call(ctl->api, "POST", "join-tokens", body, 0, &reply, &err);
     if (r < 0)
-        return ctl_fail(&err, r, "Error making a join token");
+        return ctl_fail(&err, r, "Error creating a join token");
     if (ctl_api_text(reply, "token")[0] == '\0') {
-        print_error("Error making a join token: fleetd's answer holds none");
+        print_error("Error creating a join token: fleetd's response has no token");
         return CTL_EXIT_FAILED;
     }
     print_line("%s", ctl_api_text(reply, "token")); /* Only the token, for a file or a pipe. */
@@ -113,8 +113,8 @@ static int make_token(struct ctl *ctl)
         _cleanup_(freep) char *expires = listing_moment(reply, "expires");
 
         fflush(stdout);
-        print_error("Anyone who has it can add hosts to the cluster until %s. On each: fleetctl join ADDRESS "
-                    "--token-file FILE",
+        print_error("Anyone with this token can add hosts to the cluster until %s. On each host, run: "
+                    "fleetctl join ADDRESS --token-file FILE",
                     expires);
     }
     return CTL_EXIT_DONE;
@@ -126,11 +126,12 @@ int verb_join_token(struct ctl *ctl, const struct strlist *args)
     bool makes = o->ttl != NULL || o->uses != 0;
 
     if ((o->list && o->revoke != NULL) || (makes && (o->list || o->revoke != NULL))) {
-        print_error("fleetctl join-token: --list and --revoke stand alone");
+        print_error(
+            "fleetctl join-token: --list and --revoke cannot be combined with each other, --ttl or --uses");
         return CTL_EXIT_USAGE;
     }
     if (o->uses < 0) {
-        print_error("fleetctl join-token: --uses: 1 or more");
+        print_error("fleetctl join-token: --uses must be at least 1");
         return CTL_EXIT_USAGE;
     }
     if (o->list)

@@ -44,14 +44,13 @@ int verb_init(struct ctl *ctl, const struct strlist *args)
         json_object_set_new(body, "voters", json_integer(ctl->options.voters));
     r = ctl_api_call(ctl->api, "POST", "init", body, DEADLINE_MS + GRACE_MS, &reply, &err);
     if (r < 0)
-        return ctl_fail(&err, r, "Error starting a cluster");
+        return ctl_fail(&err, r, "Error creating a cluster");
     print_line("Started cluster %s; this host (%s) is its first machine",
                short_of(ctl, ctl_api_text(reply, "cluster"), shortened), ctl_api_text(reply, "machineID"));
     if (isatty(STDERR_FILENO))
-        print_error(
-            "To let others in: \"fleetctl join-token\" here prints a token. On each of them, with the "
-            "token in a file:\n  fleetctl join %s --token-file FILE",
-            *ctl_api_text(reply, "address") != '\0' ? ctl_api_text(reply, "address") : "THIS-HOST");
+        print_error("To add hosts, run \"fleetctl join-token\" here, copy the token to a file on each host, "
+                    "and run there:\n  fleetctl join %s --token-file FILE",
+                    *ctl_api_text(reply, "address") != '\0' ? ctl_api_text(reply, "address") : "THIS-HOST");
     return CTL_EXIT_DONE;
 }
 
@@ -106,8 +105,8 @@ int verb_join(struct ctl *ctl, const struct strlist *args)
     int r;
 
     if (is_token_shown(ctl, args)) {
-        print_error("fleetctl join: --token-file wants a file, not the token: everybody on this computer can "
-                    "read the command line");
+        print_error("fleetctl join: --token-file takes a file name, not the token: all users of this host "
+                    "can read the command line");
         return CTL_EXIT_USAGE;
     }
     if (ctl->options.token_file != NULL) {
@@ -122,7 +121,7 @@ int verb_join(struct ctl *ctl, const struct strlist *args)
     }
     json_object_set(body, "addresses", addresses);
     if (token[0] != '\0' && json_object_set_new(body, "token", json_string(token)) < 0) {
-        print_error("Error joining: the token is not even text");
+        print_error("Error joining: the token is not valid UTF-8");
         return CTL_EXIT_FAILED;
     }
     explicit_bzero(token, sizeof token);
@@ -131,7 +130,7 @@ int verb_join(struct ctl *ctl, const struct strlist *args)
     if (r < 0)
         return ctl_fail(&err, r, "Error joining");
     machines = json_integer_value(json_object_get(reply, "machines"));
-    print_line("Joined cluster %s as machine %s; it has %d machine%s now",
+    print_line("Joined cluster %s as machine %s; the cluster now has %d machine%s",
                short_of(ctl, ctl_api_text(reply, "cluster"), shortened), ctl_api_text(reply, "machineID"),
                (int)machines, machines == 1 ? "" : "s");
     fflush(stdout);

@@ -88,8 +88,7 @@ static int call(struct journal *j, size_t lines, uint64_t wait_ms, json_t **ret,
     if (!unit_questions_has_path(r, err))
         return err_set(
             err, -ENOTSUP,
-            "the fleetd that was asked, or the one that leads, is too old to search journals, or to read "
-            "several: upgrade it");
+            "fleetd on this machine or on the leader is too old to search or merge journals; upgrade it");
     return r;
 }
 
@@ -120,9 +119,9 @@ static void note_searched(const json_t *machine)
     _cleanup_(freep) char *text = moment_text(json_integer_value(json_object_get(machine, "searchedFrom")));
 
     if (text[0] != '\0')
-        print_error("Machine %s (%.8s): only what it has written since %s was searched; --since searches all "
-                    "from then on",
-                    ctl_api_text(machine, "hostname"), ctl_api_text(machine, "machineID"), text);
+        print_error(
+            "Machine %s (%.8s): only entries since %s were searched; use --since to search further back",
+            ctl_api_text(machine, "hostname"), ctl_api_text(machine, "machineID"), text);
 }
 
 /* Prints once for each machine why it does not answer, and which part of its journal it had no time to
@@ -158,8 +157,7 @@ static int read_round(struct journal *j, size_t lines, uint64_t wait_ms, struct 
     if (r < 0)
         return r;
     if (j->ctl->options.past_run != 0 && json_object_get(reply, "run") == NULL)
-        return err_set(err, -ENOTSUP,
-                       "the fleetd that leads is too old to tell the runs of jobs apart: upgrade it");
+        return err_set(err, -ENOTSUP, "the leader's fleetd is too old for --run; upgrade it");
     if (j->cursor[0] == '\0') /* In the first answer. */
         ctl_note_left_out(reply);
     note_machines(j, reply);
@@ -231,7 +229,7 @@ static bool is_borne(int r, const struct err *err, uint64_t *trouble_ms)
         return false;
     if (*trouble_ms == 0) {
         *trouble_ms = now_ms();
-        print_error("%s (trying again for %d s)", err_text(err, r), TROUBLE_MS / 1000);
+        print_error("%s (retrying for %d s)", err_text(err, r), TROUBLE_MS / 1000);
     }
     if (now_ms() - *trouble_ms >= TROUBLE_MS)
         return false;
@@ -330,7 +328,7 @@ static int find_units(struct journal *j, const struct strlist *args)
     for (size_t i = 0; i < j->ctl->options.units.count; i++)
         strlist_add(&words, j->ctl->options.units.items[i]);
     if (words.count == 0) {
-        print_error("One unit file must be provided. (usage: fleetctl journal [OPTION...] UNIT|PATTERN...)");
+        print_error("Name a unit, or '*' for all (usage: fleetctl journal [OPTION...] UNIT|PATTERN...)");
         return CTL_EXIT_USAGE;
     }
     r = cluster_units_init(&stored, j->ctl, words.count, &err);
@@ -348,7 +346,7 @@ static int find_units(struct journal *j, const struct strlist *args)
     if (r < 0)
         return ctl_fail(&err, r, "Error retrieving unit %s", words.items[0]);
     if (j->units.count > API_UNITS_ASKED_MAX) {
-        print_error("These are %zu units: the journals of at most %u are read together", j->units.count,
+        print_error("Too many units (%zu): at most %u journals can be read together", j->units.count,
                     API_UNITS_ASKED_MAX);
         return CTL_EXIT_FAILED;
     }
@@ -372,11 +370,10 @@ static int parse_priorities(const char *text, unsigned *ret, struct err *err)
                 (words[i][0] == (char)('0' + ends[i]) && words[i][1] == '\0'))
                 break;
         if (ends[i] == ARRAY_SIZE(names))
-            return err_set(
-                err, -EINVAL,
-                "--priority: \"%s\" is none of emerg, alert, crit, err, warning, notice, info, debug, nor 0 "
-                "to 7, nor a range of them (err..info)",
-                text);
+            return err_set(err, -EINVAL,
+                           "--priority: \"%s\" is not a priority (use emerg, alert, crit, err, warning, "
+                           "notice, info, debug, 0 to 7, or a range such as err..info)",
+                           text);
     }
     low = ends[0] < ends[1] ? ends[0] : ends[1];
     *ret = 0;
@@ -410,7 +407,7 @@ static int read_search(struct journal *j, bool all, struct err *err)
         o->priority == NULL && o->past_run == 0)
         return 0;
     if (o->past_run != 0 && j->units.count > 1)
-        return err_set(err, -EINVAL, "--run is about one unit, but these are %zu", j->units.count);
+        return err_set(err, -EINVAL, "--run needs exactly one unit, but %zu are selected", j->units.count);
     j->search = json_pack("{s:[]}", "units");
     for (size_t i = 0; i < j->units.count; i++)
         json_array_append_new(json_object_get(j->search, "units"), json_string(j->units.items[i]));
@@ -464,7 +461,7 @@ int verb_journal(struct ctl *ctl, const struct strlist *args)
         return CTL_EXIT_USAGE;
     }
     if (o->past_run == 0 && (o->used & OPTION_PAST_RUN) != 0) {
-        print_error("--run=0: runs are counted from 1; -1 is the last one");
+        print_error("--run=0: run numbers start at 1; -1 is the latest run");
         return CTL_EXIT_USAGE;
     }
     code = find_units(&j, args);
@@ -478,10 +475,9 @@ int verb_journal(struct ctl *ctl, const struct strlist *args)
     }
     r = all ? read_all(&j, &err) : read_last(&j, lines, &err);
     if (r == 0 && j.machines == 0 && o->machine != NULL) {
-        print_error(
-            "%s does not have unit %s. What units wrote before they left a machine is for operators, and "
-            "needs a leader of version 2.2.0",
-            o->machine, j.units.items[0]);
+        print_error("%s does not have unit %s. Reading the journal of a unit that has left a machine "
+                    "requires the operator role and a leader with fleet 2.2.0 or newer",
+                    o->machine, j.units.items[0]);
         return CTL_EXIT_FAILED;
     }
     if (r == 0 && j.machines == 0) {

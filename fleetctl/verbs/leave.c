@@ -43,9 +43,8 @@ static int check_others(struct ctl *ctl)
         return ctl_fail(&err, r, "Error leaving the cluster");
     if (json_array_size(list) > 1)
         return CTL_EXIT_DONE;
-    print_error(
-        "This host is the only machine of its cluster, and keeps all of its data: nothing would be left "
-        "of it. To give it up for good, stop fleetd and remove /var/lib/fleet");
+    print_error("This host is the only machine of its cluster, and has the only copy of its data. To delete "
+                "the cluster permanently, stop fleetd and remove /var/lib/fleet");
     return CTL_EXIT_FAILED;
 }
 
@@ -90,7 +89,8 @@ static int remove_host(struct ctl *ctl, const char *machine)
         if (now_ms() >= deadline && outcome < 0)
             return ctl_fail(&unanswered, outcome, "Error leaving the cluster");
         if (now_ms() >= deadline) {
-            print_error("The host was removed, but is not done with it yet: see systemctl status fleetd");
+            print_error(
+                "The machine was removed, but its cleanup has not finished: see systemctl status fleetd");
             return CTL_EXIT_FAILED;
         }
         nanosleep(&pause, NULL);
@@ -114,9 +114,8 @@ int verb_leave(struct ctl *ctl, const struct strlist *args)
         return code;
     code = drain(ctl, machine);
     if (code != CTL_EXIT_DONE && !ctl->options.force) {
-        print_error(
-            "This host stays in the cluster, and gets no new units (fleetctl undrain); fleetctl leave "
-            "--force leaves nevertheless");
+        print_error("This machine stays in the cluster, but accepts no new units until \"fleetctl undrain\". "
+                    "To leave anyway, use \"fleetctl leave --force\"");
         return code;
     }
     code = members_retire(ctl, machine, true, RETIRE_MS);
@@ -126,6 +125,6 @@ int verb_leave(struct ctl *ctl, const struct strlist *args)
     }
     code = remove_host(ctl, machine);
     if (code == CTL_EXIT_DONE)
-        printf("This host belongs to no cluster any more\n");
+        printf("This host has left the cluster\n");
     return code;
 }

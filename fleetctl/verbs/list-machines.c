@@ -130,9 +130,8 @@ static void say_missing(const json_t *list)
         missing += streq(ctl_api_text(machine, "state"), "missing");
     if (missing > 0)
         print_error(
-            "WARNING: %zu of %zu machines are missing, all at once: their units are not started elsewhere "
-            "until enough of them are back, or you say that they will not be (fleetctl confirm-lost "
-            "MACHINE...)",
+            "WARNING: %zu of %zu machines became unreachable together: their units are not rescheduled until "
+            "enough of them return, or you mark them as lost (fleetctl confirm-lost MACHINE...)",
             missing, json_array_size(list));
 }
 
@@ -144,9 +143,8 @@ static void say_hung(const json_t *list)
 
     json_array_foreach (list, i, machine)
         if (streq(ctl_api_text(machine, "state"), "hung"))
-            print_error("fleetd does not answer on %s, though the machine does: its units run on, and are "
-                        "not started "
-                        "elsewhere until the machine goes down (see there: systemctl status fleetd)",
+            print_error("fleetd does not respond on %s, but the host is up: its units keep running, and are "
+                        "not rescheduled unless the host goes down (run there: systemctl status fleetd)",
                         ctl_api_text(machine, "hostname"));
 }
 
@@ -174,8 +172,9 @@ static void say_waiting(struct ctl *ctl, const json_t *list)
     if (count == 0 || ctl_read(ctl, "level", &level, &err) < 0) /* The leader may have the old version. */
         return;
     json_array_foreach (json_object_get(level, "waits"), i, row)
-        print_error("What came with fleet %s waits until %s %s upgraded: %s", ctl_api_text(row, "version"),
-                    behind.text, count == 1 ? "is" : "are", ctl_api_text(row, "features"));
+        print_error("The features of fleet %s are unavailable until %s %s upgraded: %s",
+                    ctl_api_text(row, "version"), behind.text, count == 1 ? "is" : "are",
+                    ctl_api_text(row, "features"));
 }
 
 /* Removes lost machines from the list, and prints a message about them instead. Scripts take every line
@@ -193,8 +192,9 @@ static void take_out_lost(struct ctl *ctl, json_t *list)
         if (!streq(ctl_api_text(machine, "state"), "lost") &&
             !streq(ctl_api_text(machine, "state"), "missing"))
             continue;
-        print_error("Machine %s (%s) is %s and not listed; --fields=machine,hostname,state shows all", legend,
-                    ctl_api_text(machine, "hostname"), ctl_api_text(machine, "state"));
+        print_error(
+            "Machine %s (%s) is %s and not listed; --fields=machine,hostname,state lists all machines",
+            legend, ctl_api_text(machine, "hostname"), ctl_api_text(machine, "state"));
         json_array_remove(list, i);
     }
 }

@@ -185,7 +185,7 @@ int verb_list_runs(struct ctl *ctl, const struct strlist *args)
         return r;
     r = ctl_read_all(ctl, path, "runs", true, &all, &err);
     if (r < 0)
-        return ctl_fail(&err, r, "Error retrieving the runs of jobs");
+        return ctl_fail(&err, r, "Error retrieving job runs");
     chosen = choose(ctl, args, all);
     return listing_print(ctl, &runs, chosen);
 }

@@ -58,7 +58,7 @@ static void say_silent(struct ctl *ctl, const json_t *states)
             strlist_has(&said, id))
             continue;
         strlist_add(&said, id);
-        print_error("WARNING: %s is %s: its units are listed as it said last",
+        print_error("WARNING: %s is %s: its units are shown as last reported",
                     ctl_api_text(machine, "hostname"), state);
     }
 }

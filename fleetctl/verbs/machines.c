@@ -82,7 +82,7 @@ int verb_cordon(struct ctl *ctl, const struct strlist *args)
 
 int verb_uncordon(struct ctl *ctl, const struct strlist *args)
 {
-    const int code = change(ctl, args, "active", "takes new units");
+    const int code = change(ctl, args, "active", "accepts new units");
 
     if (code == CTL_EXIT_DONE)
         rebalance_hint(ctl);
@@ -130,7 +130,7 @@ int verb_confirm_lost(struct ctl *ctl, const struct strlist *args)
     r = ctl_api_call(ctl->api, "POST", "confirm-lost", body, 0, NULL, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error confirming that machines are lost");
-    say_each(ctl, ids, "is lost: its units are placed on others");
+    say_each(ctl, ids, "is marked as lost: its units are rescheduled");
     return CTL_EXIT_DONE;
 }
 

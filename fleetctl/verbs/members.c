@@ -107,17 +107,14 @@ static void explain_data(bool promoted_only)
 {
     if (!isatty(STDOUT_FILENO))
         return;
-    print_error(
-        "Voters and standbys keep the cluster's data, and with it the private key of its authority: root "
-        "there can do everything in the cluster.");
+    print_error("Voters and standbys store the cluster's data, including the private key of its certificate "
+                "authority: root on these machines has full control of the cluster.");
     if (!promoted_only)
-        print_error(
-            "Any other host may be chosen to replace one, until the setting host_role is less than admin "
-            "and all hosts have fleet 2.2.0 or newer.");
+        print_error("Any other machine may be chosen as a replacement, unless the setting host_role is lower "
+                    "than admin and all machines run fleet 2.2.0 or newer.");
     else
-        print_error(
-            "Another host may only be chosen after \"fleetctl promote\" has trusted it, since root of an "
-            "ordinary host does not administer the cluster (the setting host_role).");
+        print_error("Other machines are chosen only after \"fleetctl promote\", because the setting "
+                    "host_role does not make root on them a cluster administrator.");
 }
 
 int verb_list_members(struct ctl *ctl, const struct strlist *args)
@@ -206,7 +203,7 @@ static int wait_until(struct ctl *ctl, const struct goal *goal, uint64_t wait_ms
         int r = ctl_api_call(ctl->api, "GET", "members", NULL, 0, &reply, &err);
 
         if (r < 0 && (!may_pass(r) || now_ms() - begin_ms >= wait_ms))
-            return ctl_fail(&err, r, "Error looking at the members");
+            return ctl_fail(&err, r, "Error retrieving list of members");
         if (r < 0)
             continue;
         json_decref(*ret);
@@ -215,7 +212,7 @@ static int wait_until(struct ctl *ctl, const struct goal *goal, uint64_t wait_ms
             return CTL_EXIT_DONE;
         doing = ctl_api_text(reply, "doing");
         if (now_ms() - begin_ms >= wait_ms) {
-            print_error("timed out waiting for it%s%s (it goes on: fleetctl list-members)",
+            print_error("timed out waiting for the change%s%s (it continues; see fleetctl list-members)",
                         doing[0] != '\0' ? ": " : "", doing);
             return CTL_EXIT_FAILED;
         }
@@ -239,7 +236,7 @@ int members_retire(struct ctl *ctl, const char *machine_id, bool leaves, uint64_
     int r = ctl_api_call(ctl->api, "POST", "members", body, 0, NULL, &err);
 
     if (r < 0)
-        return ctl_fail(&err, r, "Error taking the machine out of the consensus");
+        return ctl_fail(&err, r, "Error removing the machine from the voters");
     return leaves ? wait_until(ctl, &goal, wait_ms, &reply) : CTL_EXIT_DONE;
 }
 
@@ -275,9 +272,9 @@ static int set_preference(struct ctl *ctl, const struct strlist *args, const cha
     body = json_pack("{s:O, s:s}", "machines", ids, "preference", preference);
     r = ctl_api_call(ctl->api, "POST", "members", body, 0, NULL, &err);
     if (r < 0)
-        return ctl_fail(&err, r, "Error changing who votes");
+        return ctl_fail(&err, r, "Error changing the voters");
     if (ctl->options.automatic)
-        what = "votes or does not vote as the cluster needs it";
+        what = "gets its role automatically";
     else if (!ctl->options.no_block)
         code = wait_until(ctl, &goal,
                           ctl->options.deadline_ms > 0 ? ctl->options.deadline_ms : WAIT_DEFAULT_MS, &reply);
@@ -288,13 +285,14 @@ static int set_preference(struct ctl *ctl, const struct strlist *args, const cha
 
 int verb_promote(struct ctl *ctl, const struct strlist *args)
 {
-    return set_preference(ctl, args, "voter", "voter", ctl->options.no_block ? "is to vote" : "votes");
+    return set_preference(ctl, args, "voter", "voter",
+                          ctl->options.no_block ? "will become a voter" : "is a voter");
 }
 
 int verb_demote(struct ctl *ctl, const struct strlist *args)
 {
     return set_preference(ctl, args, "never", "host",
-                          ctl->options.no_block ? "is not to vote" : "does not vote");
+                          ctl->options.no_block ? "will become a non-voter" : "is a non-voter");
 }
 
 /* ---- transfer-leadership ---- */
@@ -317,12 +315,12 @@ static int finish_transfer(struct ctl *ctl, const char *from, const char *to)
     int code;
 
     if (ctl->options.no_block)
-        return say_leader(ctl, from, "hands leadership over");
+        return say_leader(ctl, from, "is transferring the leadership");
     code = wait_until(ctl, &goal, wait_ms, &reply);
     leader = leader_of(json_object_get(reply, "members"));
     if (code != CTL_EXIT_DONE)
         return code;
-    say_leader(ctl, leader, "leads now");
+    say_leader(ctl, leader, "is now the leader");
     return to == NULL || streq(to, leader) ? CTL_EXIT_DONE : CTL_EXIT_FAILED;
 }
 
@@ -341,7 +339,7 @@ int verb_transfer_leadership(struct ctl *ctl, const struct strlist *args)
         return ctl_fail(&err, r, "Error retrieving list of members");
     from = leader_of(json_object_get(reply, "members"));
     if (to != NULL && streq(from, to))
-        return say_leader(ctl, to, "leads already");
+        return say_leader(ctl, to, "is already the leader");
     body = json_pack("{s:s, s:s*}", "from", from, "to", to);
     r = ctl_api_call(ctl->api, "POST", "leadership", body, 0, NULL, &err);
     if (r < 0)

@@ -30,9 +30,10 @@ static int check_answer(struct ctl *ctl, const char *name, const json_t *answer,
 
         if (error[0] == '\0')
             continue;
-        print_error("Unit %s: no %s on %s (%s): %s", name, order, ctl_api_text(machine, "hostname"), legend,
-                    streq(error, UNIT_QUESTIONS_TOO_OLD) ? "its fleetd is too old for that, upgrade it"
-                                                         : error);
+        print_error(
+            "Unit %s: %s failed on %s (%s): %s", name, order, ctl_api_text(machine, "hostname"), legend,
+            streq(error, UNIT_QUESTIONS_TOO_OLD) ? "its fleetd is too old for this command; upgrade it"
+                                                 : error);
         code = CTL_EXIT_FAILED;
     }
     return code;
@@ -80,7 +81,7 @@ static int give_order(struct ctl *ctl, const struct strlist *args, json_t *body)
                                     answers, &err);
 
         if (r < 0)
-            return ctl_fail(&err, r, "Error with the %s of units", order);
+            return ctl_fail(&err, r, "Error running %s on units", order);
         code = check_answer(ctl, names.items[i], json_object_get(answers, names.items[i]), order);
         worst = code > worst ? code : worst;
     }
@@ -137,11 +138,11 @@ int verb_kill(struct ctl *ctl, const struct strlist *args)
         json_pack("{s:s, s:i, s:s}", "order", "kill", "signal", number, "whom", whom);
 
     if (number == 0) {
-        print_error("--signal: \"%s\" is no signal (write for example HUP, SIGUSR1 or 9)", text);
+        print_error("--signal: \"%s\" is not a signal (examples: HUP, SIGUSR1 or 9)", text);
         return CTL_EXIT_USAGE;
     }
     if (!streq(whom, "main") && !streq(whom, "control") && !streq(whom, "all")) {
-        print_error("--kill-whom: \"%s\" is none of main, control, all", whom);
+        print_error("--kill-whom: \"%s\" is not main, control or all", whom);
         return CTL_EXIT_USAGE;
     }
     return give_order(ctl, args, body);

@@ -11,6 +11,7 @@
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/wait/unit_report.h"
+#include "units/name.h"
 
 #define ROWS_MAX 10 /* For one list. */
 
@@ -18,6 +19,9 @@ struct overview {
     json_t *machines, *units, *states, *members; /* Answers of the API; 'members' is a whole answer. */
     struct strlist failed, moving;               /* Failed units, and units that are starting or stopping. */
     struct strlist troubles;                     /* Problems, for the first line. */
+    struct strlist unreachable;                  /* The host names that 'troubles' has already. */
+    json_t *by_name;                             /* Name -> the item of 'units'. */
+    bool stale;                                  /* There is no leader. */
 };
 
 static void overview_done(struct overview *o)
@@ -29,6 +33,8 @@ static void overview_done(struct overview *o)
     strlist_done(&o->failed);
     strlist_done(&o->moving);
     strlist_done(&o->troubles);
+    strlist_done(&o->unreachable);
+    json_decref(o->by_name);
 }
 
 /* Returns "host1, host2 and 3 more". */
@@ -53,69 +59,118 @@ static void print_rows(const char *label, const struct strlist *rows)
 
 /* ---- machines, voters ---- */
 
-/* Adds ", 2 lost (host2, host3)" for the machines with this word at 'key'. */
-static size_t add_machines(const struct overview *o, const char *key, const char *word, struct strbuf *line)
+/* Whether the machine has or runs a unit that a drain moves. */
+static bool has_movable_units(const struct overview *o, const char *machine_id)
 {
-    _cleanup_(strlist_done) struct strlist names = {0};
-    _cleanup_(freep) char *joined = NULL;
-    const json_t *machine;
+    const json_t *item;
     size_t i;
 
-    json_array_foreach (o->machines, i, machine)
-        if (streq(ctl_api_text(machine, key), word))
-            strlist_add(&names, ctl_api_text(machine, "hostname"));
-    if (names.count == 0)
-        return 0;
-    joined = join(&names);
-    strbuf_addf(line, ", %zu %s (%s)", names.count, word, joined);
-    return names.count;
+    json_array_foreach (o->units, i, item)
+        if (streq(ctl_api_text(item, "machineID"), machine_id) &&
+            !streq(ctl_api_text(item, "desiredState"), "inactive"))
+            return true;
+    json_array_foreach (o->states, i, item)
+        if (streq(ctl_api_text(item, "machineID"), machine_id) &&
+            streq(ctl_api_text(item, "systemdActiveState"), "active") &&
+            !cluster_units_is_global(json_object_get(o->by_name, ctl_api_text(item, "name"))))
+            return true;
+    return false;
 }
 
+/* Whether 'word' is the machine's state or availability. The API has no word for a finished drain. */
+static bool machine_is(const struct overview *o, const json_t *machine, const char *word)
+{
+    const char *availability = ctl_api_text(machine, "availability");
+
+    if (streq(availability, "draining") && (streq(word, "draining") || streq(word, "drained")))
+        return has_movable_units(o, ctl_api_text(machine, "id")) == streq(word, "draining");
+    return streq(ctl_api_text(machine, "state"), word) || streq(availability, word);
+}
+
+/* Adds "host2 is lost" or "host2, host3 are lost" to the first line. */
+static void add_trouble(struct overview *o, const struct strlist *names, const char *one, const char *several)
+{
+    _cleanup_(freep) char *joined = join(names);
+
+    if (names->count > 0)
+        strlist_take(&o->troubles, xasprintf("%s %s", joined, names->count == 1 ? one : several));
+    for (size_t i = 0; i < names->count; i++)
+        strlist_add(&o->unreachable, names->items[i]);
+}
+
+/* Returns "5, 2 lost (host2, host3), 1 drained (host4)". */
 static char *machines_text(struct overview *o)
 {
-    static const char *const bad[] = {"lost", "missing", "hung", "suspected", "stopped", "joining"};
-    static const char *const held[] = {"cordoned", "draining"};
+    static const struct {
+        const char *word, *one, *several; /* Without 'one', the cluster is not degraded. */
+    } kinds[] = {
+        {"lost", "is lost", "are lost"},
+        {"missing", "is missing", "are missing"},
+        {"hung", "does not answer", "do not answer"},
+        {"suspected", "does not answer", "do not answer"},
+        {.word = "stopped"},
+        {.word = "joining"},
+        {.word = "cordoned"},
+        {.word = "draining"},
+        {.word = "drained"},
+    };
     struct strbuf line = {0};
 
     strbuf_addf(&line, "%zu", json_array_size(o->machines));
-    for (size_t i = 0; i < ARRAY_SIZE(bad); i++)
-        if (add_machines(o, "state", bad[i], &line) > 0 && i < 4)
-            strlist_take(&o->troubles, xasprintf("machines are %s", bad[i]));
-    for (size_t i = 0; i < ARRAY_SIZE(held); i++)
-        add_machines(o, "availability", held[i], &line);
+    for (size_t k = 0; k < ARRAY_SIZE(kinds); k++) {
+        _cleanup_(strlist_done) struct strlist names = {0};
+        _cleanup_(freep) char *joined = NULL;
+        const json_t *machine;
+        size_t i;
+
+        json_array_foreach (o->machines, i, machine)
+            if (machine_is(o, machine, kinds[k].word))
+                strlist_add(&names, ctl_api_text(machine, "hostname"));
+        if (names.count == 0)
+            continue;
+        joined = join(&names);
+        strbuf_addf(&line, ", %zu %s (%s)", names.count, kinds[k].word, joined);
+        if (kinds[k].one != NULL)
+            add_trouble(o, &names, kinds[k].one, kinds[k].several);
+    }
     return strbuf_take(&line);
 }
 
+/* Returns "3 (survives the loss of 1), leader: host1". Unreachable voters count as lost already. */
 static char *voters_text(struct overview *o)
 {
-    _cleanup_(strlist_done) struct strlist silent = {0};
+    _cleanup_(strlist_done) struct strlist silent = {0}, unnamed = {0};
     _cleanup_(freep) char *joined = NULL;
-    const char *leader = "";
-    const json_int_t wanted = json_integer_value(json_object_get(o->members, "voters"));
+    const char *leader = "none";
     struct strbuf line = {0};
     const json_t *member;
-    size_t i, count = 0;
+    size_t i, count = 0, quorum;
 
     json_array_foreach (json_object_get(o->members, "members"), i, member) {
-        const char *state = ctl_api_text(member, "state");
+        const char *state = ctl_api_text(member, "state"), *hostname = ctl_api_text(member, "hostname");
 
         if (json_is_true(json_object_get(member, "leader")))
-            leader = ctl_api_text(member, "hostname");
+            leader = hostname;
         if (!streq(ctl_api_text(member, "role"), "voter"))
             continue;
         count++;
-        if (state[0] != '\0' && !streq(state, "ready"))
-            strlist_add(&silent, ctl_api_text(member, "hostname"));
+        if (state[0] == '\0' || streq(state, "ready"))
+            continue;
+        strlist_add(&silent, hostname);
+        if (!strlist_has(&o->unreachable, hostname))
+            strlist_add(&unnamed, hostname);
     }
+    quorum = count / 2 + 1;
     strbuf_addf(&line, "%zu", count);
-    if (wanted > (json_int_t)count)
-        strbuf_addf(&line, " (%lld are wanted)", (long long)wanted);
-    strbuf_addf(&line, leader[0] != '\0' ? ", %s leads" : ", none leads", leader);
-    if (silent.count > 0) {
-        joined = join(&silent);
-        strbuf_addf(&line, ", not heard: %s", joined);
-        strlist_add(&o->troubles, "voters are not heard");
-    }
+    if (!o->stale && count - silent.count > quorum)
+        strbuf_addf(&line, " (survives the loss of %zu)", count - silent.count - quorum);
+    else if (!o->stale)
+        strbuf_add(&line, " (cannot survive the loss of a voter)");
+    strbuf_addf(&line, ", leader: %s", leader);
+    joined = join(&silent);
+    if (silent.count > 0)
+        strbuf_addf(&line, ", unreachable: %s", joined);
+    add_trouble(o, &unnamed, "does not answer", "do not answer");
     return strbuf_take(&line);
 }
 
@@ -164,8 +219,8 @@ static void add_failed_jobs(struct overview *o)
 
     json_array_foreach (o->units, i, unit)
         if (unit_report_is_failed_job(unit))
-            strlist_take(&o->failed, xasprintf("%s has ended: %s", ctl_api_text(unit, "name"),
-                                               ctl_api_text(unit, "reason")));
+            strlist_take(&o->failed,
+                         xasprintf("%s: %s", ctl_api_text(unit, "name"), ctl_api_text(unit, "reason")));
 }
 
 /* Finds the units that should be on a machine, but have none. */
@@ -181,35 +236,104 @@ static void find_waiting(const struct overview *o, struct strlist *waiting)
             json_object_get(unit, "replicas") == NULL && /* Its replicas are on machines. */
             ctl_api_text(unit, "machineID")[0] == '\0' && !cluster_units_is_global(unit))
             strlist_take(waiting,
-                         xasprintf("%s is on no machine%s%s", name, reason[0] != '\0' ? ": " : "", reason));
+                         xasprintf("%s has no machine%s%s", name, reason[0] != '\0' ? ": " : "", reason));
     }
+}
+
+/* What a unit does, in the order of the line "Units:". */
+enum activity {
+    ACTIVITY_RUNNING,
+    ACTIVITY_STARTING,
+    ACTIVITY_WAITING,
+    ACTIVITY_FAILED,
+    ACTIVITY_FINISHED,
+    ACTIVITY_STOPPED,
+    ACTIVITY_INACTIVE,
+    ACTIVITY_COUNT
+};
+
+static enum activity reported_activity(const json_t *state)
+{
+    const char *active = ctl_api_text(state, "systemdActiveState");
+
+    if (unit_report_has_failed(state))
+        return ACTIVITY_FAILED;
+    if (streq(active, "active") || streq(active, "reloading") || streq(active, "deactivating"))
+        return ACTIVITY_RUNNING;
+    if (streq(active, "activating"))
+        return ACTIVITY_STARTING;
+    return streq(ctl_api_text(state, "result"), "done") ? ACTIVITY_FINISHED : ACTIVITY_WAITING;
+}
+
+/* Returns name -> enum activity. A failure on one machine counts; otherwise the most active machine does. The
+ * reports of lost and missing machines are outdated. */
+static json_t *collect_activities(const struct overview *o)
+{
+    _cleanup_(json_decrefp) json_t *gone = json_object();
+    json_t *activities = json_object();
+    const json_t *item;
+    size_t i;
+
+    json_array_foreach (o->machines, i, item)
+        if (machine_is(o, item, "lost") || machine_is(o, item, "missing"))
+            json_object_set_new(gone, ctl_api_text(item, "id"), json_true());
+    json_array_foreach (o->states, i, item) {
+        const json_t *old = json_object_get(activities, ctl_api_text(item, "name"));
+        const enum activity now = reported_activity(item), before = (enum activity)json_integer_value(old);
+
+        if (json_object_get(gone, ctl_api_text(item, "machineID")) == NULL &&
+            (old == NULL || now == ACTIVITY_FAILED || (before != ACTIVITY_FAILED && now < before)))
+            json_object_set_new(activities, ctl_api_text(item, "name"), json_integer(now));
+    }
+    return activities;
+}
+
+static enum activity activity_of(const json_t *unit, const json_t *activities)
+{
+    const json_t *known = json_object_get(activities, ctl_api_text(unit, "name"));
+    const enum activity reported =
+        known != NULL ? (enum activity)json_integer_value(known) : ACTIVITY_WAITING;
+    const char *desired = ctl_api_text(unit, "desiredState");
+
+    if (ctl_api_text(unit, "result")[0] != '\0')
+        return unit_report_is_failed_job(unit) ? ACTIVITY_FAILED : ACTIVITY_FINISHED;
+    if (streq(desired, "launched") || (reported != ACTIVITY_WAITING && reported != ACTIVITY_FINISHED))
+        return reported;
+    return streq(desired, "loaded") ? ACTIVITY_STOPPED : ACTIVITY_INACTIVE;
+}
+
+/* Returns "6 running, 3 waiting". Templates run nowhere, and are not counted. */
+static char *units_text(const struct overview *o)
+{
+    static const char *const words[ACTIVITY_COUNT] = {"running",  "starting", "waiting", "failed",
+                                                      "finished", "stopped",  "inactive"};
+    _cleanup_(json_decrefp) json_t *activities = collect_activities(o);
+    size_t i, counts[ACTIVITY_COUNT] = {0};
+    struct strbuf line = {0};
+    const json_t *unit;
+
+    json_array_foreach (o->units, i, unit)
+        if (!unit_name_is_template(ctl_api_text(unit, "name")))
+            counts[activity_of(unit, activities)]++;
+    for (i = 0; i < ACTIVITY_COUNT; i++)
+        if (counts[i] > 0)
+            strbuf_addf(&line, "%s%zu %s", line.size > 0 ? ", " : "", counts[i], words[i]);
+    return line.size > 0 ? strbuf_take(&line) : xstrdup("none");
 }
 
 static void print_units(struct overview *o)
 {
     _cleanup_(strlist_done) struct strlist waiting = {0};
-    static const char *const words[] = {"launched", "loaded", "inactive"};
+    _cleanup_(freep) char *units = units_text(o);
     const char *doing = ctl_api_text(o->members, "doing");
-    const json_t *unit;
-    size_t i;
 
-    add_failed_jobs(o);
     find_waiting(o, &waiting);
-    printf("      Units: %zu", json_array_size(o->units));
-    for (size_t w = 0; w < ARRAY_SIZE(words); w++) {
-        size_t count = 0;
-
-        json_array_foreach (o->units, i, unit)
-            count += streq(ctl_api_text(unit, "desiredState"), words[w]);
-        if (count > 0)
-            printf(", %zu %s", count, words[w]);
-    }
-    putchar('\n');
+    print_line("      Units: %s", units);
     print_rows("Failed", &o->failed);
     print_rows("Waiting", &waiting);
     if (doing[0] != '\0')
         strlist_take(&o->moving, xasprintf("voters: %s", doing));
-    print_rows("Under way", &o->moving);
+    print_rows("In progress", &o->moving);
 }
 
 /* ---- rollouts ---- */
@@ -255,6 +379,8 @@ int overview_print(struct ctl *ctl)
 {
     _cleanup_(overview_done) struct overview o = {0};
     _cleanup_(freep) char *machines = NULL, *voters = NULL, *troubles = NULL;
+    const json_t *unit;
+    size_t i;
     struct err err = {0};
     int r = ctl_read_all(ctl, "machines?lost=yes", "machines", true, &o.machines, &err);
 
@@ -265,10 +391,15 @@ int overview_print(struct ctl *ctl)
     if (r == 0)
         r = ctl_read(ctl, "members", &o.members, &err);
     if (r < 0)
-        return ctl_fail(&err, r, "Error retrieving the state of the cluster");
+        return ctl_fail(&err, r, "Error retrieving the cluster status");
+    o.stale = ctl->stale;
+    o.by_name = json_object();
+    json_array_foreach (o.units, i, unit)
+        json_object_set(o.by_name, ctl_api_text(unit, "name"), (json_t *)unit);
     machines = machines_text(&o);
     voters = voters_text(&o);
     sort_states(&o);
+    add_failed_jobs(&o);
     if (ctl->stale)
         strlist_add(&o.troubles, "no leader");
     if (o.failed.count > 0)

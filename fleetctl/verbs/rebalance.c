@@ -31,10 +31,7 @@ struct rebalancing {
 
 static const char *name_of(struct ctl *ctl, const json_t *move, const char *key)
 {
-    const char *id = ctl_api_text(move, key);
-    const char *hostname = ctl_api_text(ctl_machine(ctl, id), "hostname");
-
-    return hostname[0] != '\0' ? hostname : id;
+    return ctl_hostname(ctl, ctl_api_text(move, key));
 }
 
 /* "web.service moves from node1 to node2: other units: 3 on node1, 0 on node2" */
@@ -56,7 +53,7 @@ static void say_end(struct ctl *ctl, const json_t *moves, const char *moved, con
     if (ctl->options.output != OUTPUT_TEXT)
         listing_print_json(ctl, moves);
     else if (count == 0)
-        print_line("No unit %s: that would not make the cluster more even", moved);
+        print_line("No unit %s: no move would improve the balance", moved);
     else
         print_line("%s%zu unit%s %s", more, count, count > 1 ? "s" : "", moved);
 }
@@ -70,9 +67,9 @@ static int read_plan(struct ctl *ctl, size_t max, json_t **ret, struct err *err)
     int r = ctl_api_call(ctl->api, "GET", path, NULL, 0, ret, err);
 
     if (r == -ENOENT)
-        return err_set(err, r, "the fleetd that leads is too old for that: upgrade it");
+        return err_set(err, r, "the leader's fleetd is too old for this command; upgrade it");
     if (r == 0 && !json_is_array(json_object_get(*ret, "moves")))
-        return err_set(err, -EBADMSG, "fleetd answered GET /fleet/v1/%s without moves", path);
+        return err_set(err, -EBADMSG, "fleetd's response to GET /fleet/v1/%s has no moves", path);
     return r;
 }
 
@@ -228,7 +225,7 @@ int verb_rebalance(struct ctl *ctl, const struct strlist *args)
 
     if (ctl->options.max_moves < 0 ||
         ((ctl->options.used & OPTION_MAX_MOVES) != 0 && ctl->options.max_moves == 0)) {
-        print_error("fleetctl rebalance: --max-moves: a number from 1");
+        print_error("fleetctl rebalance: --max-moves must be at least 1");
         return CTL_EXIT_USAGE;
     }
     if (ctl->options.dry_run)
@@ -238,7 +235,7 @@ int verb_rebalance(struct ctl *ctl, const struct strlist *args)
     code = move_all(&b);
     interrupt_end(&b.interrupt, ctl->api);
     if (code != CTL_EXIT_DONE)
-        print_error("No further unit is moved.");
+        print_error("No more units will be moved.");
     if (code == CTL_EXIT_DONE || json_array_size(b.made) > 0 || ctl->options.output != OUTPUT_TEXT)
         say_end(ctl, b.made, "moved", "");
     json_decref(b.made);

@@ -75,20 +75,20 @@ static const struct {
     const char *text, *key;
 } source_texts[] = {
     [NAME_SOURCE_MODULE] = {"the NSS module libnss_fleet (" NSSWITCH ")", "nss"},
-    [NAME_SOURCE_RESOLVED] = {"systemd-resolved, which asks fleet-dns (interface fleet0)", "resolved"},
-    [NAME_SOURCE_OTHER] = {"a DNS server that was set up for it", "dns"},
+    [NAME_SOURCE_RESOLVED] = {"systemd-resolved, which queries fleet-dns (interface fleet0)", "resolved"},
+    [NAME_SOURCE_OTHER] = {"a DNS server that is configured for it", "dns"},
 };
 
 /* Why programs do not find a name that fleet-dns knows. */
 static const char *what_is_missing(enum name_source source)
 {
     if (source == NAME_SOURCE_MODULE)
-        return "libnss_fleet.so.2 is not installed where the C library looks for it (ldconfig -p)";
+        return "libnss_fleet.so.2 is not in the library search path (ldconfig -p)";
     if (source == NAME_SOURCE_RESOLVED)
-        return "they do not ask systemd-resolved: /etc/resolv.conf must be a link to "
+        return "they do not use systemd-resolved: /etc/resolv.conf must be a link to "
                "/run/systemd/resolve/stub-resolv.conf";
-    return access(RESOLVED, F_OK) == 0 ? "systemd-resolved runs, and was not told of fleet-dns: systemctl "
-                                         "start fleet-resolver.service"
+    return access(RESOLVED, F_OK) == 0 ? "systemd-resolved is running, but is not configured for fleet-dns: "
+                                         "systemctl start fleet-resolver.service"
                                        : "this host needs " MODULE_NEEDED;
 }
 
@@ -100,11 +100,11 @@ static int refuse_empty(const char *name, const struct names_conf *conf, struct 
     const size_t size = strlen(name) - strlen(conf->domain), first = strcspn(name, ".");
 
     if (*name == '_')
-        return err_set(err, -ENODATA, "%s: no active instance of this service has such a port", name);
+        return err_set(err, -ENODATA, "%s: no active instance of this service has this port", name);
     if (first + 1 < size && !str_has_prefix(name, "all.") && !str_has_prefix(name, "nearest."))
-        return err_set(err, -ENODATA, "%s: this service has no active instance %.*s now", name, (int)first,
-                       name);
-    return err_set(err, -ENODATA, "%s exists, and has no active instance now", name);
+        return err_set(err, -ENODATA, "%s: this service currently has no active instance %.*s", name,
+                       (int)first, name);
+    return err_set(err, -ENODATA, "%s exists, but has no active instance", name);
 }
 
 /* "web" for "web.service", "1.web" for "web@1". NULL: the word does not look like a unit's name. */
@@ -132,7 +132,7 @@ static int refuse_unknown(const char *name, const struct names_conf *conf, struc
         return err_set(err, -ENOENT, "%s does not exist: %s is the name of a unit (did you mean %s?)", name,
                        word, meant);
     return err_set(err, -ENOENT,
-                   "%s does not exist: no unit with Announce= has this name, and no port there has it", name);
+                   "%s does not exist: no unit announces a service or port with this name (Announce=)", name);
 }
 
 static int refuse(const char *name, const struct names_conf *conf, int r, struct err *err)
@@ -141,14 +141,13 @@ static int refuse(const char *name, const struct names_conf *conf, int r, struct
     case -ENOENT: return refuse_unknown(name, conf, err);
     case -ENODATA: return refuse_empty(name, conf, err);
     case -EAGAIN:
-        return err_set(err, r, "fleet-dns does not know %s, because fleetd or the leader does not answer it",
+        return err_set(err, r, "fleet-dns cannot resolve %s, because fleetd or the leader does not respond",
                        name);
     case -ECONNREFUSED:
         if (*conf->listen == '\0')
-            return err_set(err, r,
-                           "fleet-dns is switched off on this host: dns_listen in fleet.conf is empty");
-        return err_set(err, r, "fleet-dns does not run on this host: systemctl start fleet-dns.service");
-    default: return err_set(err, r, "fleet-dns does not answer at %s: %s", conf->listen, strerror(-r));
+            return err_set(err, r, "fleet-dns is disabled on this host: dns_listen in fleet.conf is empty");
+        return err_set(err, r, "fleet-dns is not running on this host: systemctl start fleet-dns.service");
+    default: return err_set(err, r, "fleet-dns does not respond at %s: %s", conf->listen, strerror(-r));
     }
 }
 
@@ -206,7 +205,7 @@ static void print_answer(struct ctl *ctl, const char *name, json_t *addresses, e
     for (size_t i = 0; i < json_array_size(addresses); i++)
         print_line("%s %s", name, json_string_value(json_array_get(addresses, i)));
     if (works)
-        print_line("Programs of this host find it by %s.", source_texts[source].text);
+        print_line("Programs on this host resolve it through %s.", source_texts[source].text);
 }
 
 int verb_resolve(struct ctl *ctl, const struct strlist *args)
@@ -231,7 +230,7 @@ int verb_resolve(struct ctl *ctl, const struct strlist *args)
     r = ask_host(name);
     print_answer(ctl, name, found, source, r == 0);
     if (r != 0)
-        print_error("Programs of this host do not find %s (%s): %s", name,
-                    r == EAI_INPROGRESS ? "no answer in time" : gai_strerror(r), what_is_missing(source));
+        print_error("Programs on this host cannot resolve %s (%s): %s", name,
+                    r == EAI_INPROGRESS ? "timed out" : gai_strerror(r), what_is_missing(source));
     return r == 0 ? CTL_EXIT_DONE : CTL_EXIT_FAILED;
 }

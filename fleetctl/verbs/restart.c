@@ -96,8 +96,8 @@ static void compare_file(struct restart *m, const char *path, const json_t *unit
     if (source == NULL || streq(source->hash, hash) || strlist_has(&m->changed, source->path))
         return;
     strlist_add(&m->changed, source->path);
-    strlist_take(&m->notes, xasprintf("WARNING: Unit %s in registry differs from local unit file %s, and is "
-                                      "restarted as it is. \"fleetctl start --replace\" takes the file.",
+    strlist_take(&m->notes, xasprintf("WARNING: Unit %s in registry differs from local unit file %s. The "
+                                      "stored version is restarted; use \"fleetctl apply\" to update it.",
                                       name, source->path));
 }
 
@@ -119,9 +119,8 @@ static int plan_unit(struct restart *m, struct cluster_units *stored, const char
         strlist_take(&m->notes, xasprintf("Job %s has ended (%s): \"fleetctl start %s\" runs it again", name,
                                           ctl_api_text(unit, "result"), name));
     } else if (!strlist_has(&m->matched, name)) { /* A pattern matches only units that can be restarted. */
-        strlist_take(
-            &m->notes,
-            xasprintf("Unable to restart unit %s in state inactive (fleetctl start starts it)", name));
+        strlist_take(&m->notes,
+                     xasprintf("Unable to restart unit %s in state inactive (use fleetctl start)", name));
     }
     return 0;
 }
@@ -215,8 +214,7 @@ static int check_taken(const struct restart *m, const json_t *generations, struc
     json_object_foreach (m->before, name, before) {
         if (json_integer_value(json_object_get(generations, name)) <= json_integer_value(before))
             return err_set(err, -ENOTSUP,
-                           "unit %s was not restarted: the fleetd that leads is too old for that, upgrade it",
-                           name);
+                           "unit %s was not restarted: the leader's fleetd is too old; upgrade it", name);
     }
     return 0;
 }
@@ -236,8 +234,8 @@ static void say_paused(const struct restart *m)
     json_t *revision;
 
     json_object_foreach (m->paused, name, revision) {
-        print_error("The rollout of unit %s stays paused, at revision %" JSON_INTEGER_FORMAT
-                    " (then: fleetctl resume %s)",
+        print_error("The rollout of unit %s stays paused at revision %" JSON_INTEGER_FORMAT
+                    " (to continue: fleetctl resume %s)",
                     name, json_integer_value(revision), name);
     }
 }
@@ -267,7 +265,7 @@ static int follow(struct restart *m, const json_t *generations)
     strlist_done(&at_once);
     if (code == CTL_EXIT_INTERRUPTED)
         return code;
-    later = rollout_wait(m->ctl, m->revisions);
+    later = rollout_wait(m->ctl, ROLLOUT_KIND_RESTART, m->revisions);
     code = later > code ? later : code;
     return code != CTL_EXIT_DONE ? code : m->code;
 }

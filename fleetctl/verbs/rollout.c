@@ -51,7 +51,7 @@ static void add_choice(struct ctl *ctl, char *arg, enum step step, const json_t 
         _cleanup_(freep) char *text = cluster_units_choice_text(ctl, arg);
 
         print_error("No unit that matches %s has a rollout to %s", text,
-                    step == ROLLBACK ? "take back" : step_words[step]);
+                    step == ROLLBACK ? "roll back" : step_words[step]);
     }
 }
 
@@ -112,7 +112,7 @@ static int read_revisions(struct ctl *ctl, const struct strlist *names, json_t *
         const int r = ctl_api_get(ctl->api, "rollouts", names->items[i], &rollout, &err);
 
         if (r < 0)
-            return ctl_fail(&err, r, "Error reading how far the rollout of %s is", names->items[i]);
+            return ctl_fail(&err, r, "Error retrieving the rollout of %s", names->items[i]);
         json_object_set(ret, names->items[i], json_object_get(rollout, "revision"));
     }
     return CTL_EXIT_DONE;
@@ -130,7 +130,9 @@ static int change_and_follow(struct ctl *ctl, const struct strlist *args, enum s
     if (code != CTL_EXIT_DONE || ctl->options.no_block)
         return code;
     code = read_revisions(ctl, &names, goals);
-    return code == CTL_EXIT_DONE ? rollout_wait(ctl, goals) : code;
+    if (code != CTL_EXIT_DONE)
+        return code;
+    return rollout_wait(ctl, step == ROLLBACK ? ROLLOUT_KIND_ROLLBACK : ROLLOUT_KIND_UPDATE, goals);
 }
 
 int verb_pause(struct ctl *ctl, const struct strlist *args)
@@ -153,7 +155,7 @@ int verb_resume(struct ctl *ctl, const struct strlist *args)
 int verb_rollback(struct ctl *ctl, const struct strlist *args)
 {
     if (ctl->options.to < 0) {
-        print_error("fleetctl rollback: --to: a revision, as \"fleetctl history\" lists them");
+        print_error("fleetctl rollback: --to must be a revision number (see fleetctl history)");
         return CTL_EXIT_USAGE;
     }
     return change_and_follow(ctl, args, ROLLBACK);

@@ -22,8 +22,8 @@
 static const char *word_of(const char *stage)
 {
     if (streq(stage, "spreading"))
-        return "until all machines trust the new authority";
-    return "until all machines have certificates of the new authority";
+        return "until all machines trust the new CA";
+    return "until all machines have certificates from the new CA";
 }
 
 static char *awaited(struct ctl *ctl, const json_t *authority)
@@ -59,14 +59,14 @@ static void print_status(struct ctl *ctl, const json_t *authority)
     _cleanup_(freep) char *machines = awaited(ctl, authority), *until = date_of(authority, "expires"),
                           *since = date_of(authority, "since");
 
-    print_line("Authority: %.*s, until %s", ctl->options.full ? 64 : 16,
+    print_line("Authority: %.*s, valid until %s", ctl->options.full ? 64 : 16,
                ctl_api_text(authority, "fingerprint"), until);
     if (streq(stage, "steady")) {
-        printf("Rotation: none under way\n");
+        printf("Rotation: none in progress\n");
         return;
     }
-    print_line("Rotation: waits %s, since %s", word_of(stage), since);
-    print_line("Waits for: %s", machines[0] != '\0' ? machines : "the next step");
+    print_line("Rotation: waiting %s, since %s", word_of(stage), since);
+    print_line("Waiting for: %s", machines[0] != '\0' ? machines : "the next step");
 }
 
 static int read_authority(struct ctl *ctl, json_t **ret)
@@ -74,7 +74,7 @@ static int read_authority(struct ctl *ctl, json_t **ret)
     struct err err = {0};
     int r = ctl_read(ctl, "authority", ret, &err);
 
-    return r < 0 ? ctl_fail(&err, r, "Error retrieving the cluster's authority") : CTL_EXIT_DONE;
+    return r < 0 ? ctl_fail(&err, r, "Error retrieving the certificate authority") : CTL_EXIT_DONE;
 }
 
 static int show(struct ctl *ctl)
@@ -98,8 +98,8 @@ static int act(struct ctl *ctl, const char *action, json_t **ret)
     int r = ctl_api_call(ctl->api, "POST", "authority", body, 0, ret, &err);
 
     if (r >= 0 && *ret == NULL)
-        r = err_set(&err, -EBADMSG, "fleetd's answer holds nothing");
-    return r < 0 ? ctl_fail(&err, r, "Error rotating the authority") : CTL_EXIT_DONE;
+        r = err_set(&err, -EBADMSG, "fleetd's response is empty");
+    return r < 0 ? ctl_fail(&err, r, "Error rotating the certificate authority") : CTL_EXIT_DONE;
 }
 
 static void pause_ms(unsigned ms)
@@ -132,8 +132,7 @@ static int follow(struct ctl *ctl, json_t *authority)
             }
         }
         if (now_ms() >= deadline) {
-            print_error(
-                "The rotation goes on by itself; fleetctl rotate-authority --status shows how far it is");
+            print_error("The rotation continues: \"fleetctl rotate-authority --status\" shows its progress");
             return CTL_EXIT_FAILED;
         }
         pause_ms(LOOK_MS);
@@ -144,7 +143,7 @@ static int follow(struct ctl *ctl, json_t *authority)
         json_decref(now);
         now = fresh;
     }
-    print_line("The authority is %.16s now", ctl_api_text(now, "fingerprint"));
+    print_line("The certificate authority is now %.16s", ctl_api_text(now, "fingerprint"));
     return CTL_EXIT_DONE;
 }
 
@@ -155,7 +154,7 @@ int verb_rotate_authority(struct ctl *ctl, const struct strlist *args)
     int code;
 
     if (o->show_status + o->cancel + o->force > 1) {
-        print_error("fleetctl rotate-authority: --status, --cancel and --force stand alone");
+        print_error("fleetctl rotate-authority: --status, --cancel and --force cannot be combined");
         return CTL_EXIT_USAGE;
     }
     if (o->show_status)
@@ -164,7 +163,7 @@ int verb_rotate_authority(struct ctl *ctl, const struct strlist *args)
     if (code != CTL_EXIT_DONE)
         return code;
     if (o->cancel) {
-        printf("The authority stays as it is\n");
+        printf("The certificate authority is unchanged\n");
         return CTL_EXIT_DONE;
     }
     if (o->no_block) {

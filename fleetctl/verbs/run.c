@@ -56,7 +56,7 @@ static int check_options(const struct ctl_options *o, size_t word_count)
     const bool times = run->times != -1, parallel = run->parallel != -1;
 
     if (o->units.count > 1)
-        return refuse("--unit can be given once");
+        return refuse("--unit can be given only once");
     if (word_count == 0 && (!run->wait || o->units.count == 0))
         return refuse("No command given (usage: fleetctl run [OPTION...] COMMAND [ARGUMENT...])");
     if (run->wait && o->no_block)
@@ -66,7 +66,7 @@ static int check_options(const struct ctl_options *o, size_t word_count)
         return CTL_EXIT_USAGE;
     }
     if (parallel && (!times || run->parallel < 1))
-        return refuse(times ? "--parallel is at least 1" : "--parallel needs --times");
+        return refuse(times ? "--parallel must be at least 1" : "--parallel needs --times");
     return CTL_EXIT_DONE;
 }
 
@@ -92,7 +92,7 @@ static int choose_names(struct run *run, struct err *err)
     int r;
 
     if (getrandom(&random, sizeof random, 0) != sizeof random)
-        return err_set(err, -errno, "there are no random numbers: %s", strerror(errno));
+        return err_set(err, -errno, "cannot get random numbers: %s", strerror(errno));
     stem =
         given == NULL
             ? xasprintf("run-%08x", random)
@@ -200,7 +200,7 @@ static int find_earlier(struct run *run, struct err *err)
         return err_prefix(err, r, "%s", given);
     run->label = xstrdup(stored_option(unit, "SyslogIdentifier"));
     if (run->label[0] == '\0')
-        return err_set(err, -EINVAL, "%s was not made by \"fleetctl run\"", run->unit);
+        return err_set(err, -EINVAL, "%s was not created by \"fleetctl run\"", run->unit);
     add_jobs(run, atoi(stored_option(unit, "Replicas")));
     run->ctl->options.run.keep =
         run->ctl->options.run.keep || stored_option(unit, "RemoveAfterSec")[0] == '\0';
@@ -268,7 +268,7 @@ static int say_begun(const struct run *run, const json_t *generations)
         return CTL_EXIT_DONE; /* It is stored, and will run. */
     unit = json_array_get(json_object_get(reply, "units"), 0);
     if (unit != NULL && ctl_api_text(unit, "machineID")[0] == '\0')
-        print_error("It waits for a machine: %s", ctl_api_text(unit, "reason"));
+        print_error("Waiting for a machine: %s", ctl_api_text(unit, "reason"));
     return CTL_EXIT_DONE;
 }
 

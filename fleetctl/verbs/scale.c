@@ -39,7 +39,7 @@ static void scaling_done(struct scaling *s)
 static int add_goal(struct scaling *s, const char *name, json_int_t count, struct err *err)
 {
     if (!unit_name_is_template(name))
-        return err_set(err, -EINVAL, "%s is no template: only templates (NAME@) have replicas", name);
+        return err_set(err, -EINVAL, "%s is not a template: only templates (NAME@) have replicas", name);
     if (strlist_has(&s->templates, name))
         return err_set(err, -EINVAL, "%s is given twice", name);
     strlist_add(&s->templates, name);
@@ -113,7 +113,7 @@ static int list_replicas(struct scaling *s, struct strlist *replicas, bool is_do
                        json_object_get(json_array_get(s->changes, i), "replicas")))
             cluster_units_add_replicas(unit, &s->unchanged);
         if (r == 0 && is_done && streq(ctl_api_text(unit, "desiredState"), "inactive"))
-            print_line("%s is not started: it will have %" JSON_INTEGER_FORMAT " replicas", name,
+            print_line("%s is inactive: when started, it will have %" JSON_INTEGER_FORMAT " replicas", name,
                        json_integer_value(json_object_get(unit, "replicas")));
     }
     return r;

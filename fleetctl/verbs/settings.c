@@ -37,7 +37,7 @@ static const struct listing settings = {fields, ARRAY_SIZE(fields), "name,value,
 static int fail(struct err *err, int code, const char *what)
 {
     if (code == -ENOENT)
-        err_set(err, code, "the fleetd that leads has no settings yet: upgrade it");
+        err_set(err, code, "the leader's fleetd is too old for cluster settings; upgrade it");
     return ctl_fail(err, code, "%s", what);
 }
 
@@ -63,7 +63,7 @@ static int read_assignment(const char *arg, json_t *values)
     json_t *value;
 
     if (name == NULL || name[0] == '\0') {
-        print_error("\"%s\" is no NAME=VALUE", arg);
+        print_error("\"%s\" is not NAME=VALUE", arg);
         return CTL_EXIT_USAGE;
     }
     if (json_object_get(values, name) != NULL) {
@@ -72,7 +72,7 @@ static int read_assignment(const char *arg, json_t *values)
     }
     value = equals[1] == '\0' ? json_null() : json_string(equals + 1);
     if (value == NULL || json_object_set_new(values, name, value) < 0) {
-        print_error("A setting that is not UTF-8 is given");
+        print_error("A setting is not valid UTF-8");
         return CTL_EXIT_USAGE;
     }
     return CTL_EXIT_DONE;
@@ -98,8 +98,8 @@ static void warn_of_public_network(const char *text)
     struct network network;
 
     if (network_parse(text, &network, NULL) == 0 && !network_is_private(&network))
-        print_error("WARNING: %s is not a private network, and the hosts no longer reach others who use it; "
-                    "unless it is yours, choose one such as 10.96.0.0/16 or fd00:96::/112",
+        print_error("WARNING: %s is not a private network, so the machines can no longer reach public hosts "
+                    "in it; unless you own it, choose a network such as 10.96.0.0/16 or fd00:96::/112",
                     text);
 }
 

@@ -81,10 +81,10 @@ static int machine_of_unit(struct ctl *ctl, const char *name, const json_t *unit
     const char *id = ctl_api_text(unit, "machineID"), *reason = ctl_api_text(unit, "reason");
 
     if (cluster_units_is_global(unit))
-        return refuse(CTL_EXIT_FAILED, "global units unsupported (--machine says which of its machines)");
+        return refuse(CTL_EXIT_FAILED, "global units unsupported (select a machine with --machine)");
     if (id[0] == '\0')
-        return refuse(CTL_EXIT_FAILED, "unit %s is on no machine%s%s", name, reason[0] != '\0' ? ": " : "",
-                      reason);
+        return refuse(CTL_EXIT_FAILED, "unit %s is not on any machine%s%s", name,
+                      reason[0] != '\0' ? ": " : "", reason);
     *ret = json_incref((json_t *)ctl_machine(ctl, id));
     return *ret != NULL ? CTL_EXIT_DONE
                         : refuse(CTL_EXIT_FAILED, "machine %s of unit %s is not known", id, name);
@@ -102,7 +102,7 @@ static int find_either(struct ctl *ctl, const char *word, json_t **ret)
     if (code != CTL_EXIT_DONE)
         return code;
     if (machine != NULL && unit != NULL)
-        return refuse(CTL_EXIT_FAILED, "%s is both a machine and a unit; say --machine=%s or --unit=%s", word,
+        return refuse(CTL_EXIT_FAILED, "%s is both a machine and a unit; use --machine=%s or --unit=%s", word,
                       word, word);
     if (unit != NULL)
         return machine_of_unit(ctl, name, unit, ret);
@@ -247,9 +247,8 @@ int verb_ssh(struct ctl *ctl, const struct strlist *args)
     /* ssh would read a user and a port from it, and gives it to the shell of a ProxyCommand
      * (ssh_config(5)). */
     if (!hostname_or_address(ctl_api_text(machine, "primaryIP"))) {
-        print_error(
-            "Failed building SSH client: \"%s\", the address that the machine says it has, is no host",
-            ctl_api_text(machine, "primaryIP"));
+        print_error("Failed building SSH client: the machine's reported address \"%s\" is not a valid host",
+                    ctl_api_text(machine, "primaryIP"));
         return CTL_EXIT_FAILED;
     }
     return run_there(ctl, ctl_api_text(machine, "primaryIP"), command);

@@ -446,7 +446,7 @@ int verb_status(struct ctl *ctl, const struct strlist *args)
     if (args->count == 0 && ctl->options.output == OUTPUT_TEXT)
         return overview_print(ctl);
     if (args->count == 0)
-        print_error("No units given: how the cluster is, is told as text only");
+        print_error("The cluster's status has no JSON form: name a unit, or omit --output");
     code = resolve(ctl, args, &names);
     for (size_t i = 0; i < names.count; i++) {
         int r;

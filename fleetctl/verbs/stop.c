@@ -158,7 +158,7 @@ static int plan_unit(struct removal *m, struct cluster_units *stored, const char
     else if (m->what == WAIT_DESTROY && ctl_api_text(unit, "replicaOf")[0] != '\0' &&
              !strlist_has(&m->named, ctl_api_text(unit, "replicaOf")))
         refuse(m, CTL_EXIT_FAILED, "Unable to destroy unit ", name,
-               ", a replica: its template would create it again (fleetctl scale changes their number)");
+               ": it is a replica, and its template would recreate it (use fleetctl scale)");
     else if (m->what != WAIT_STOP || !streq(ctl_api_text(unit, "desiredState"), "inactive"))
         plan_change(m, unit);
     else if (!strlist_has(&m->matched, name)) /* A pattern matches only units that can be stopped. */

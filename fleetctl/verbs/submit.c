@@ -108,7 +108,7 @@ static bool is_left_out(const char *arg, const json_t *unit)
         (has_replicas && !streq(ctl_api_text(unit, "desiredState"), "inactive")))
         return false;
     if (has_replicas)
-        print_error("Template %s is left out, because it is not started: only its name starts it", name);
+        print_error("Skipping template %s: it is inactive, and must be started by name", name);
     return true;
 }
 

@@ -42,7 +42,7 @@ static int print_once(struct ctl *ctl, const struct strlist *args)
     int r = read_machines(ctl, &machines, &err);
 
     if (r < 0)
-        return ctl_fail(&err, r, "Unable to ask the machines");
+        return ctl_fail(&err, r, "Unable to query the machines");
     rows = top_rows(machines, args, (struct top_order){TOP_CPU, false});
     if (ctl->options.output != OUTPUT_TEXT) {
         listing_print_json(ctl, rows);
@@ -171,11 +171,11 @@ static int show_live(struct ctl *ctl, const struct strlist *args)
             putchar('\n');
         terminal_end();
     } else {
-        r = err_set(&live.err, fd, "the terminal cannot be read");
+        r = err_set(&live.err, fd, "cannot read from the terminal");
     }
     interrupt_end(&interrupt, ctl->api);
     json_decref(live.machines);
-    return r < 0 ? ctl_fail(&live.err, r, "Unable to ask the machines") : r;
+    return r < 0 ? ctl_fail(&live.err, r, "Unable to query the machines") : r;
 }
 
 int verb_top(struct ctl *ctl, const struct strlist *args)

@@ -22,9 +22,10 @@
 
 struct follower {
     struct ctl *ctl;
+    enum rollout_kind kind;
     json_t *goals;       /* Name -> the revision to wait for. */
     json_t *said;        /* Name -> the last line about its progress. */
-    json_t *taken_back;  /* Name -> what became of the revision that was waited for at first. */
+    json_t *taken_back;  /* Name -> "revision 3 failed; rolled back to revision 2". */
     struct strlist told; /* "INSTANCE MACHINE" of each failure about which more was said. */
     uint64_t trouble_ms; /* There is no answer since then; 0: there is one. */
     int code;
@@ -52,10 +53,15 @@ static void finish(struct follower *f, const char *name, int code)
 
 static void say_progress(struct follower *f, const char *name, const json_t *rollout)
 {
+    static const char *const done[] = {[ROLLOUT_KIND_UPDATE] = "updated and healthy",
+                                       [ROLLOUT_KIND_RESTART] = "restarted",
+                                       [ROLLOUT_KIND_ROLLBACK] = "rolled back"};
+    const enum rollout_kind kind =
+        json_object_get(f->taken_back, name) != NULL ? ROLLOUT_KIND_ROLLBACK : f->kind;
     const char *waits = ctl_api_text(rollout, "waitsFor");
     _cleanup_(freep) char *line =
-        xasprintf("%s: %" JSON_INTEGER_FORMAT " of %" JSON_INTEGER_FORMAT " healthy with the new content%s%s",
-                  name, number(rollout, "healthyInstances"), number(rollout, "instances"),
+        xasprintf("%s: %" JSON_INTEGER_FORMAT " of %" JSON_INTEGER_FORMAT " %s%s%s", name,
+                  number(rollout, "healthyInstances"), number(rollout, "instances"), done[kind],
                   waits[0] != '\0' ? "; " : "", waits);
 
     if (!json_is_integer(json_object_get(rollout, "instances")) ||
@@ -96,8 +102,8 @@ static void print_journal(struct ctl *ctl, const char *unit, const char *machine
     const struct strlist list = {.items = &name, .count = 1};
     const bool global = machine_id[0] != '\0';
 
-    print_line("The last journal entries of %s%s%s:", unit, global ? " on " : "",
-               global ? ctl_api_text(ctl_machine(ctl, machine_id), "hostname") : "");
+    print_line("Last journal entries of %s%s%s:", unit, global ? " on " : "",
+               global ? ctl_hostname(ctl, machine_id) : "");
     ctl->options.lines = LINES;
     ctl->options.machine = global ? (char *)machine_id : NULL;
     verb_journal(ctl, &list);
@@ -172,6 +178,22 @@ static json_t *find_homeless(const json_t *rollout)
     return names;
 }
 
+/* For a unit that has never been healthy. */
+static void say_failed_start(struct ctl *ctl, const json_t *rollout)
+{
+    const json_t *instance;
+    size_t i, count = 0;
+
+    json_array_foreach (json_object_get(rollout, "units"), i, instance) {
+        const char *machine_id = ctl_api_text(instance, "machineID");
+
+        if (streq(ctl_api_text(instance, "state"), "failed") && machine_id[0] != '\0' &&
+            count++ < OUTCOME_NOTES_MAX)
+            print_error("Unit %s failed to start on %s", ctl_api_text(instance, "name"),
+                        ctl_hostname(ctl, machine_id));
+    }
+}
+
 static void end_paused(struct follower *f, const char *name, const json_t *rollout)
 {
     const char *reason = ctl_api_text(rollout, "reason");
@@ -181,8 +203,10 @@ static void end_paused(struct follower *f, const char *name, const json_t *rollo
     if (!may_go_back && say_unplaced(f->ctl, homeless) > 0)
         return; /* A new unit starts as soon as it fits. */
     tell_failed(f, rollout);
-    print_error("Unit %s is not updated further: %s (then: fleetctl resume %s%s%s)", name, reason, name,
-                may_go_back ? ", or rollback " : "", may_go_back ? name : "");
+    if (!may_go_back)
+        say_failed_start(f->ctl, rollout);
+    print_error("Rollout of %s paused: %s (to continue: fleetctl resume %s%s%s)", name, reason, name,
+                may_go_back ? "; to undo: fleetctl rollback " : "", may_go_back ? name : "");
 }
 
 /* For a rollout that has ended and is not healthy: names the instances that keep their old content because
@@ -209,11 +233,57 @@ static bool say_unreachable(const json_t *rollout)
     return found && !failed;
 }
 
+/* Returns "revision 2", or "an earlier revision" for 0. The caller owns it. */
+static char *revision_text(json_int_t revision)
+{
+    return revision > 0 ? xasprintf("revision %" JSON_INTEGER_FORMAT, revision)
+                        : xstrdup("an earlier revision");
+}
+
+/* The latest earlier revision with the unit file that a rollback has restored; 0: it is not known. */
+static json_int_t find_restored(struct ctl *ctl, const char *name, const json_t *rollout)
+{
+    _cleanup_(json_decrefp) json_t *history = NULL;
+    const char *hash = ctl_api_text(rollout, "hash");
+    const json_t *revision;
+    json_int_t found = 0;
+    size_t i;
+
+    if (ctl->options.to > 0)
+        return ctl->options.to;
+    if (ctl_api_get(ctl->api, "history", name, &history, NULL) < 0)
+        return 0;
+    json_array_foreach (json_object_get(history, "revisions"), i, revision)
+        if (number(revision, "revision") < number(rollout, "revision") &&
+            streq(ctl_api_text(revision, "hash"), hash))
+            found = number(revision, "revision");
+    return found;
+}
+
+static void say_ended(struct follower *f, const char *name, const json_t *rollout)
+{
+    const char *reason = ctl_api_text(rollout, "reason"), *separator = reason[0] != '\0' ? "; " : "",
+               *taken_back = ctl_api_text(f->taken_back, name);
+    const json_int_t revision = number(rollout, "revision");
+
+    if (taken_back[0] != '\0') {
+        print_error("Unit %s: %s (now %" JSON_INTEGER_FORMAT ")%s%s", name, taken_back, revision, separator,
+                    reason);
+    } else if (f->kind == ROLLOUT_KIND_ROLLBACK) {
+        _cleanup_(freep) char *restored = revision_text(find_restored(f->ctl, name, rollout));
+
+        print_line("Rolled back %s to %s (now %" JSON_INTEGER_FORMAT ")%s%s", name, restored, revision,
+                   separator, reason);
+    } else {
+        print_line("Unit %s is %s (revision %" JSON_INTEGER_FORMAT ")%s%s", name,
+                   f->kind == ROLLOUT_KIND_RESTART ? "restarted" : "rolled out", revision, separator, reason);
+    }
+}
+
 static void end_rollout(struct follower *f, const char *name, const json_t *rollout)
 {
-    const char *reason = ctl_api_text(rollout, "reason"), *taken_back = ctl_api_text(f->taken_back, name);
-    const json_int_t revision = number(rollout, "revision");
-    const bool healthy = reason[0] == '\0' || json_is_true(json_object_get(rollout, "healthy"));
+    const bool healthy =
+        ctl_api_text(rollout, "reason")[0] == '\0' || json_is_true(json_object_get(rollout, "healthy"));
 
     if (streq(ctl_api_text(rollout, "state"), "paused")) {
         end_paused(f, name, rollout);
@@ -221,33 +291,28 @@ static void end_rollout(struct follower *f, const char *name, const json_t *roll
         return;
     }
     tell_failed(f, rollout);
-    if (taken_back[0] != '\0')
-        print_error("Unit %s: %s is back (revision %" JSON_INTEGER_FORMAT ")%s%s", name, taken_back, revision,
-                    reason[0] != '\0' ? "; " : "", reason);
-    else
-        print_line("Unit %s is rolled out (revision %" JSON_INTEGER_FORMAT ")%s%s", name, revision,
-                   reason[0] != '\0' ? "; " : "", reason);
+    say_ended(f, name, rollout);
     if (healthy)
         finish(f, name, CTL_EXIT_DONE);
     else
         finish(f, name, say_unreachable(rollout) ? CTL_EXIT_UNKNOWN : CTL_EXIT_FAILED);
 }
 
-/* An earlier content comes back. 'newest' brings it. */
+/* Follows the automatic rollback, which is the revision 'newest'. */
 static void follow_back(struct follower *f, const char *name, const json_t *history, const json_t *failed,
                         const json_t *newest)
 {
     const json_int_t goal = number(failed, "revision"),
                      to = find_healthy(history, goal, ctl_api_text(newest, "hash"), true);
     const char *reason = ctl_api_text(failed, "reason");
-    _cleanup_(freep) char *content = to > 0 ? xasprintf("the content of revision %" JSON_INTEGER_FORMAT, to)
-                                            : xstrdup("an earlier content");
+    _cleanup_(freep) char *restored = revision_text(to);
 
-    print_error("Unit %s: revision %" JSON_INTEGER_FORMAT " failed, %s comes back: %s", name, goal, content,
-                reason);
+    print_error("Unit %s: revision %" JSON_INTEGER_FORMAT " failed; rolling back to %s: %s", name, goal,
+                restored, reason);
     tell_failed(f, failed);
-    json_object_set_new(f->taken_back, name,
-                        json_sprintf("revision %" JSON_INTEGER_FORMAT " failed, and %s", goal, content));
+    json_object_set_new(
+        f->taken_back, name,
+        json_sprintf("revision %" JSON_INTEGER_FORMAT " failed; rolled back to %s", goal, restored));
     json_object_set(f->goals, name, json_object_get(newest, "revision"));
     f->code = CTL_EXIT_FAILED;
 }
@@ -269,7 +334,7 @@ static int explain_newer(struct follower *f, const char *name, const json_t *new
         follow_back(f, name, history, revision, newest);
         return 0;
     }
-    print_error("Unit %s got other content meanwhile (revision %" JSON_INTEGER_FORMAT "%s%s)", name,
+    print_error("Unit %s was changed by another request (revision %" JSON_INTEGER_FORMAT "%s%s)", name,
                 number(newest, "revision"), ctl_api_text(newest, "user")[0] != '\0' ? ", by " : "",
                 ctl_api_text(newest, "user"));
     finish(f, name, CTL_EXIT_FAILED);
@@ -282,7 +347,7 @@ static int check_unit(struct follower *f, const char *name, struct err *err)
     int r = ctl_api_get(f->ctl->api, "rollouts", name, &rollout, err);
 
     if (r == -ENOENT) {
-        print_error("Unit %s was destroyed meanwhile", name);
+        print_error("Unit %s was destroyed during the rollout", name);
         finish(f, name, CTL_EXIT_FAILED);
         return 0;
     }
@@ -340,9 +405,8 @@ static int bear_trouble(struct follower *f, int r)
 
 static void say_rest(void)
 {
-    print_error(
-        "The rollout itself goes on: \"fleetctl list-rollouts\" shows how far it is, \"fleetctl pause\" "
-        "halts it.");
+    print_error("The rollout continues: \"fleetctl list-rollouts\" shows its progress, and \"fleetctl "
+                "pause\" pauses it.");
 }
 
 static int follow(struct follower *f, uint64_t deadline_ms)
@@ -374,9 +438,10 @@ static int follow(struct follower *f, uint64_t deadline_ms)
     return f->code;
 }
 
-int rollout_wait(struct ctl *ctl, const json_t *revisions)
+int rollout_wait(struct ctl *ctl, enum rollout_kind kind, const json_t *revisions)
 {
     struct follower f = {.ctl = ctl,
+                         .kind = kind,
                          .goals = json_copy((json_t *)revisions),
                          .said = json_object(),
                          .taken_back = json_object()};

@@ -6,9 +6,12 @@
 
 #include "fleetctl/ctl.h"
 
+/* The command that has begun the rollouts. It chooses the words for their progress and their end. */
+enum rollout_kind { ROLLOUT_KIND_UPDATE, ROLLOUT_KIND_RESTART, ROLLOUT_KIND_ROLLBACK };
+
 /* 'revisions' is name -> the number of the revision to wait for. Returns an enum ctl_exit: CTL_EXIT_DONE if
  * all instances of all units are healthy with it. */
-int rollout_wait(struct ctl *ctl, const json_t *revisions);
+int rollout_wait(struct ctl *ctl, enum rollout_kind kind, const json_t *revisions);
 
 /* Combines two exit statuses. The higher one counts, but a silent machine does not hide a failure. */
 int rollout_worse_status(int a, int b);

@@ -35,12 +35,12 @@ static bool ends_what_runs(const struct outcome_goal *aim)
            aim->what == WAIT_RESTART;
 }
 
-static bool is_away(const json_t *away, const char *machine_id)
+static bool has_left(const json_t *leaving, const char *machine_id)
 {
     const json_t *id;
     size_t i;
 
-    json_array_foreach (away, i, id)
+    json_array_foreach (leaving, i, id)
         if (streq(json_string_value(id), machine_id))
             return false;
     return true;
@@ -93,7 +93,7 @@ static bool is_good(const struct outcome_goal *aim, const json_t *unit)
     case WAIT_DESTROY: return streq(state, "gone");
     case WAIT_ELSEWHERE:
         return is_over(unit) ||
-               (is_away(aim->away, ctl_api_text(unit, "machineID")) && !streq(state, "failed"));
+               (has_left(aim->leaving, ctl_api_text(unit, "machineID")) && !streq(state, "failed"));
     }
     return false;
 }
@@ -164,6 +164,15 @@ static void say_each(const json_t *unit, const char *key, const char *before, co
     }
 }
 
+/* Scripts get the first fleet's line, "Unit NAME loaded on MACHINE" (tests/COMPATIBILITY.md §1.6.1). */
+static void say_stopped_on_terminal(const struct outcome_goal *aim, const json_t *unit, const char *legend)
+{
+    const char *machine_id = ctl_api_text(unit, "machineID"),
+               *where = machine_id[0] != '\0' ? ctl_hostname(aim->ctl, machine_id) : legend;
+
+    print_line("Stopped %s%s%s", ctl_api_text(unit, "name"), where[0] != '\0' ? " on " : "", where);
+}
+
 static void say_good(const struct outcome_goal *aim, const json_t *unit)
 {
     const char *name = ctl_api_text(unit, "name"), *word = outcome_wanted(aim->what);
@@ -177,12 +186,14 @@ static void say_good(const struct outcome_goal *aim, const json_t *unit)
         word = "finished";
     if (aim->what == WAIT_ELSEWHERE)
         word = ctl_api_text(unit, "state");
-    print_line("Unit %s %s%s%s", name, word, legend[0] != '\0' ? " on " : "", legend);
+    if (aim->what == WAIT_STOP && output_is_seen_together())
+        say_stopped_on_terminal(aim, unit, legend);
+    else
+        print_line("Unit %s %s%s%s", name, word, legend[0] != '\0' ? " on " : "", legend);
     if (aim->what == WAIT_STOP && is_up(unit))
-        print_error(
-            "Unit %s was stopped, and is %s again: a timer, a socket or another unit there has started "
-            "it anew",
-            name, ctl_api_text(unit, "activeState"));
+        print_error("Unit %s was stopped, but is %s again: a timer, a socket or another unit on its machine "
+                    "started it",
+                    name, ctl_api_text(unit, "activeState"));
 }
 
 static void say_bad(const struct outcome_goal *aim, const json_t *unit)
@@ -197,7 +208,7 @@ static void say_bad(const struct outcome_goal *aim, const json_t *unit)
         return;
     }
     if (aim->what == WAIT_ELSEWHERE && streq(state, "failed") &&
-        !is_away(aim->away, ctl_api_text(unit, "machineID")))
+        !has_left(aim->leaving, ctl_api_text(unit, "machineID")))
         print_error("Unit %s stays on %s: it fits on no other machine (fleetctl explain %s)%s%s", name,
                     legend, name, reason[0] != '\0' ? "; " : "", reason);
     else if (streq(state, "failed") && strstr(reason, "(see: ") != NULL)
@@ -208,7 +219,7 @@ static void say_bad(const struct outcome_goal *aim, const json_t *unit)
     else if (aim->what == WAIT_ELSEWHERE)
         print_error("Unit %s stays on %s: %s", name, legend, reason);
     else
-        print_error("Unit %s is %s, not %s: somebody changed it meanwhile%s%s", name, state,
+        print_error("Unit %s is %s, not %s: another request changed it%s%s", name, state,
                     outcome_wanted(aim->what), colon, reason);
     say_machines(unit);
 }
@@ -217,14 +228,13 @@ static void say_bad(const struct outcome_goal *aim, const json_t *unit)
 static int say_known(const struct outcome_goal *aim, const json_t *unit, bool *ret_arrived)
 {
     if (is_ignored(aim, unit)) {
-        print_error(
-            "Unit %s runs on: systemd has started it for another unit, and the fleetd that leads is too "
-            "old to stop it",
-            ctl_api_text(unit, "name"));
+        print_error("Unit %s is still running: systemd started it for another unit, and the leader's fleetd "
+                    "is too old to stop it",
+                    ctl_api_text(unit, "name"));
         return CTL_EXIT_FAILED;
     }
     if (is_removed_replica(aim, unit)) {
-        print_error("Unit %s was removed meanwhile", ctl_api_text(unit, "name"));
+        print_error("Unit %s was removed during the restart", ctl_api_text(unit, "name"));
         return CTL_EXIT_DONE;
     }
     if (!is_good(aim, unit)) {

@@ -15,7 +15,7 @@ struct outcome_goal {
     struct ctl *ctl;
     enum wait_for what;
     const json_t *generations; /* Name -> the generation of the change. */
-    const json_t *away;        /* For WAIT_ELSEWHERE: the machines that the units should leave. */
+    const json_t *leaving;     /* For WAIT_ELSEWHERE: the machines that the units should leave. */
     bool quiet;                /* Successes are not reported. */
 };
 

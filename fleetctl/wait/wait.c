@@ -78,6 +78,23 @@ static void compact(struct strlist *l)
 
 /* ---- what is still missing ---- */
 
+/* The reason of a start or a move says what happens ("starting on node1"); that of a stop may not. */
+static void say_progress(enum wait_for what, const char *name, const char *reason)
+{
+    static const char *const doing[] = {
+        [WAIT_START] = "Starting",   [WAIT_LOAD] = "Loading",       [WAIT_STOP] = "Stopping",
+        [WAIT_UNLOAD] = "Unloading", [WAIT_DESTROY] = "Destroying", [WAIT_RESTART] = "Restarting",
+        [WAIT_ELSEWHERE] = "Moving",
+    };
+
+    if (reason[0] == '\0')
+        print_error("%s %s", doing[what], name);
+    else if (what == WAIT_STOP || what == WAIT_UNLOAD || what == WAIT_DESTROY)
+        print_error("%s %s: %s", doing[what], name, reason);
+    else
+        print_error("%s: %s", name, reason);
+}
+
 /* Prints the units that it waits for and whose reason is new, up to a few. */
 static void say_waiting(struct waiter *w, json_t *reasons)
 {
@@ -96,11 +113,10 @@ static void say_waiting(struct waiter *w, json_t *reasons)
             continue;
         }
         told++;
-        print_error("Waiting for %s to be %s%s%s", name, outcome_wanted(w->aim.what),
-                    json_string_length(reason) > 0 ? ": " : "", json_string_value(reason));
+        say_progress(w->aim.what, name, ctl_api_text(reasons, name));
     }
     if (more > 0)
-        print_error("... and for %zu more units", more);
+        print_error("... and %zu more units", more);
 }
 
 /* Whether the unit has settled. If another scheduler had its time to place the unit, it counts as unplaced.
@@ -194,8 +210,8 @@ static int bear_trouble(struct waiter *w, int r, const struct err *err)
         return r;
     if (w->trouble_ms == 0) {
         w->trouble_ms = now;
-        print_error("%s (the change itself is made; trying again for %d s to see what becomes of it)",
-                    err_text(err, r), TROUBLE_MS / 1000);
+        print_error("%s (the change is stored; retrying for %d s to get its result)", err_text(err, r),
+                    TROUBLE_MS / 1000);
     }
     if (now - w->trouble_ms >= TROUBLE_MS)
         return r;
@@ -233,7 +249,8 @@ static int wait_round(struct waiter *w, struct err *err)
 
 static void say_rest(const struct waiter *w)
 {
-    print_error("The change itself goes on: fleetctl list-units and list-unit-files show how far it is.");
+    print_error(
+        "The change continues: \"fleetctl list-units\" and \"fleetctl list-unit-files\" show its progress.");
 }
 
 static void say_timed_out(struct waiter *w)
@@ -270,7 +287,7 @@ static int wait_all(struct waiter *w)
         }
     }
     if (w->exit_code == CTL_EXIT_UNKNOWN)
-        print_error("The change is stored: a machine carries it out as soon as it is back.");
+        print_error("The change is stored, and takes effect when the machine is reachable again.");
     return w->exit_code;
 }
 
@@ -313,16 +330,17 @@ int wait_for_units(struct ctl *ctl, enum wait_for what, const struct strlist *na
         (struct waiter){.aim = {.ctl = ctl, .what = what, .generations = generations}, .done = done}, names);
 }
 
-int wait_until_elsewhere(struct ctl *ctl, const struct strlist *names, const json_t *away)
+int wait_until_elsewhere(struct ctl *ctl, const struct strlist *names, const json_t *leaving)
 {
-    return wait_for((struct waiter){.aim = {.ctl = ctl, .what = WAIT_ELSEWHERE, .away = away}}, names);
+    return wait_for((struct waiter){.aim = {.ctl = ctl, .what = WAIT_ELSEWHERE, .leaving = leaving}}, names);
 }
 
 int wait_until_moved(struct ctl *ctl, const char *unit, const char *from)
 {
-    _cleanup_(json_decrefp) json_t *away = json_pack("[s]", from);
+    _cleanup_(json_decrefp) json_t *leaving = json_pack("[s]", from);
     char *names[] = {(char *)unit};
 
-    return wait_for((struct waiter){.aim = {.ctl = ctl, .what = WAIT_ELSEWHERE, .away = away, .quiet = true}},
-                    &(struct strlist){.items = names, .count = 1});
+    return wait_for(
+        (struct waiter){.aim = {.ctl = ctl, .what = WAIT_ELSEWHERE, .leaving = leaving, .quiet = true}},
+        &(struct strlist){.items = names, .count = 1});
 }

@@ -28,9 +28,9 @@ enum wait_for {
 int wait_for_units(struct ctl *ctl, enum wait_for what, const struct strlist *names,
                    const json_t *generations, struct strlist *done);
 
-/* Waits until each unit has settled on a machine that is not in 'away' (ids). If a unit must stay, prints
+/* Waits until each unit has settled on a machine that is not in 'leaving' (ids). If a unit must stay, prints
  * the reason, and returns CTL_EXIT_FAILED. */
-int wait_until_elsewhere(struct ctl *ctl, const struct strlist *names, const json_t *away);
+int wait_until_elsewhere(struct ctl *ctl, const struct strlist *names, const json_t *leaving);
 
 /* The same for one unit that leaves the machine 'from'. Prints nothing if all goes well. */
 int wait_until_moved(struct ctl *ctl, const char *unit, const char *from);

@@ -122,7 +122,7 @@ def answer_issuing(b: Bench, ca: Authority, role: str = "operator", **more: str)
 def test_a_certificate_is_made(b: Bench) -> None:
     ca = Authority(b, "ca", CLUSTER)
     answer_issuing(b, ca)
-    said = "Client laptop is operator until 2023-11-14 23:13:20. On its computer: fleetctl --endpoint " \
+    said = "Client laptop has the role operator until 2023-11-14 23:13:20. On the client, run: fleetctl --endpoint " \
            "https://HOST:49153 --cert-file {}\n"
     old = os.umask(0)
     try:
@@ -145,25 +145,25 @@ def test_a_certificate_is_made(b: Bench) -> None:
 
 
 def test_nothing_is_left_of_one_that_is_not_made(b: Bench) -> None:
-    failed = "Error making a certificate for laptop: "
+    failed = "Error creating a certificate for laptop: "
     b.fake.on("POST", "/client-certificates", status=403, message="this needs the role admin, and uid 1000 is viewer")
     b.expect(["client-cert", "laptop", "--role=admin"], 1, "", failed + "this needs the role admin, and uid 1000 is viewer\n")
     assert not os.path.exists(os.path.join(b.folder, "laptop.pem"))
     b.fake.rules = []
     b.fake.on("POST", "/client-certificates", json=LISTED[0])
-    b.expect(["client-cert", "laptop", "--role=admin"], 1, "", failed + "fleetd's answer holds no certificate\n")
+    b.expect(["client-cert", "laptop", "--role=admin"], 1, "", failed + "fleetd's response has no certificate\n")
     assert not os.path.exists(os.path.join(b.folder, "laptop.pem"))
     # A file that is there is somebody's key.
     b.fake.log.clear()
     b.file("laptop.pem", "precious")
-    b.expect(["client-cert", "laptop", "--role=admin"], 1, "", failed + "cannot make the file laptop.pem: File exists\n")
+    b.expect(["client-cert", "laptop", "--role=admin"], 1, "", failed + "cannot create the file laptop.pem: File exists\n")
     b.expect(["client-cert", "laptop", "--role=admin", "--file=no/where"], 1, "",
-             failed + "cannot make the file no/where: No such file or directory\n")
+             failed + "cannot create the file no/where: No such file or directory\n")
     assert not b.fake.log and open(os.path.join(b.folder, "laptop.pem")).read() == "precious"
 
 
 def test_usage_of_client_cert(b: Bench) -> None:
-    role = "fleetctl client-cert: --role is admin, operator or viewer\n"
+    role = "fleetctl client-cert: --role must be admin, operator or viewer\n"
     b.expect(["client-cert"], 2, "", ["One name must be provided"])
     b.expect(["client-cert", "laptop"], 2, "", role)
     b.expect(["client-cert", "laptop", "--role=root"], 2, "", role)
@@ -207,14 +207,14 @@ def test_one_file_is_enough(b: Bench) -> None:
                   "--ca-file=" + ca.path("ca.pem"), "cat", "a"], 0, SERVICE, "")
         os.chmod(laptop, 0o644)
         b.expect([url, "--cert-file=" + laptop, "cat", "a"], 0, SERVICE,
-                 f"WARNING: the private key in {laptop} can be read by others (chmod 600 {laptop})\n")
+                 f"WARNING: the private key in {laptop} is readable by other users (chmod 600 {laptop})\n")
 
 
 def test_without_one(b: Bench) -> None:
     ca = Authority(b, "ca", CLUSTER)
     with OverTcp(b, ca.server(ca)) as over:
         b.expect([f"--endpoint=https://127.0.0.1:{over.port}", "--ca-file=" + ca.path("ca.pem"), "cat", "a"], 1, "",
-                 ["it wants to see a client's certificate", "fleetctl client-cert"], env={"HOME": "/nonexistent"})
+                 ["it requires a client certificate", "fleetctl client-cert"], env={"HOME": "/nonexistent"})
     assert not b.fake.log
 
 
@@ -224,20 +224,20 @@ def test_files_that_do_not_fit(b: Bench) -> None:
     host = ca.make("host", "machine/" + "a" * 32, usage="serverAuth,clientAuth")
     cannot, url = "Unable to initialize client: ", "--endpoint=https://127.0.0.1:1"
     b.expect([url, "--cert-file=" + host, "cat", "a"], 1, "",
-             cannot + f"{host} is the certificate of a host (machine {'a' * 32}), which has no say in the API: use a client's "
-             "(fleetctl client-cert makes one)\n")
+             cannot + f"{host} is the certificate of a machine ({'a' * 32}), which the API does not accept: use a client certificate "
+             "(see fleetctl client-cert)\n")
     b.expect([url, "--cert-file=" + laptop, "--key-file=" + phone, "cat", "a"], 1, "", [cannot + "the private key in " + phone])
     b.expect([url, "--cert-file=" + ca.path("laptop.pem"), "cat", "a"], 1, "",
-             cannot + f"the private key in {ca.path('laptop.pem')}: there is none\n")
+             cannot + f"the private key in {ca.path('laptop.pem')}: no key found\n")
     mixed = other.write("mixed.pem", ca.read("laptop.key") + ca.read("laptop.pem") + other.read("ca.pem"), 0o600)
     b.expect([url, "--cert-file=" + mixed, "cat", "a"], 1, "",
-             cannot + f"the certificate in {mixed} is not signed by an authority in {mixed}: are they of different clusters?\n")
+             cannot + f"the certificate in {mixed} is not signed by a CA in {mixed}: are the files from different clusters?\n")
     b.expect([url, "--cert-file=" + ca.path("ca.pem"), "--key-file=" + ca.path("ca.key"), "cat", "a"], 1, "",
-             [cannot + f"{ca.path('ca.pem')} does not begin with the certificate of a client\n"])
+             [cannot + f"{ca.path('ca.pem')} does not begin with a client certificate\n"])
     b.expect([url, "--cert-file=nosuch", "cat", "a"], 1, "", cannot + "--cert-file: nosuch: No such file or directory\n")
     b.expect([url, "--key-file=" + laptop, "cat", "a"], 1, "", cannot + "--key-file needs --cert-file\n")
     big = ca.write("big.pem", "x" * 70000)
-    b.expect([url, "--cert-file=" + big, "cat", "a"], 1, "", cannot + f"--cert-file: {big}: it is larger than 65536 bytes\n")
+    b.expect([url, "--cert-file=" + big, "cat", "a"], 1, "", cannot + f"--cert-file: {big} is larger than 65536 bytes\n")
 
 
 def test_one_that_has_ended(b: Bench) -> None:
@@ -246,8 +246,8 @@ def test_one_that_has_ended(b: Bench) -> None:
     time.sleep(1.1)
     err = b.expect(["--endpoint=https://127.0.0.1:1", "--cert-file=" + ended, "cat", "a"], 1, "", None)[2]
     day = time.strftime("%Y-%m-%d", time.gmtime(os.stat(ended).st_mtime))
-    assert err.startswith(f"Unable to initialize client: the certificate of client laptop in {ended} has ended at {day} "), err
-    assert err.endswith("have a new one made (fleetctl client-cert)\n"), err
+    assert err.startswith(f"Unable to initialize client: the certificate of client laptop in {ended} expired at {day} "), err
+    assert err.endswith("create a new one with fleetctl client-cert\n"), err
 
 
 def test_hosts_that_are_not_to_be_trusted(b: Bench) -> None:
@@ -260,8 +260,8 @@ def test_hosts_that_are_not_to_be_trusted(b: Bench) -> None:
         with OverTcp(b, context) as over:
             for host in ("127.0.0.1", "localhost"):
                 b.expect([f"--endpoint=https://{host}:{over.port}", "--cert-file=" + laptop, "cat", "a"], 1, "",
-                         [f"the certificate of https://{host}:{over.port} is not to be trusted by the authorities in {laptop}: ",
-                          "Is it a host of another cluster, or known to its cluster by another name?"])
+                         [f"the certificate of https://{host}:{over.port} cannot be verified with the CA certificates in {laptop}: ",
+                          "Does the machine belong to another cluster, or have another name in its cluster?"])
     assert not b.fake.log
 
 
@@ -270,7 +270,7 @@ def test_a_host_that_does_not_take_ours(b: Bench) -> None:
     laptop = ca.make("laptop", "client/laptop/admin")
     with OverTcp(b, ca.server(other)) as over:
         b.expect([f"--endpoint=https://127.0.0.1:{over.port}", "--cert-file=" + laptop, "cat", "a"], 1, "",
-                 [f"it does not take the certificate in {laptop}. Is it of another cluster? Its journal says why"])
+                 [f"it rejected the certificate in {laptop}. Is the certificate from another cluster? The journal of fleetd has the reason"])
     b.fake.on("GET", "/units/a.service", status=403, message="the certificate 77 of client laptop was revoked")
     with OverTcp(b, ca.server(ca)) as over:
         b.expect([f"--endpoint=https://127.0.0.1:{over.port}", "--cert-file=" + laptop, "cat", "a"], 1, "",

@@ -71,7 +71,7 @@ def test_a_broken_file_stops_all(b: Bench) -> None:
     b.expect(["start", "a", "broken", "torn", "empty"], 1, "", "".join([
         "Error creating units: failed getting Unit(broken.service) from file: line 3: unexpected newline encountered while parsing option name\n",
         "Error creating units: torn.service: MachineID cannot be used with Global\n",
-        "Error creating units: empty.service: there is no option in it: this is no unit file\n"]))
+        "Error creating units: empty.service: not a unit file: it has no options\n"]))
     assert b.fake.log == []
 
 
@@ -199,7 +199,7 @@ def test_instances(b: Bench) -> None:
 def test_scale_refuses(b: Bench) -> None:
     for word, why in (("web@", '"web@" is not NAME@=NUMBER, such as web@=5'), ("web@=-1", '"web@=-1" is not NAME@=NUMBER, such as web@=5'),
                       ("web@=3x", '"web@=3x" is not NAME@=NUMBER, such as web@=5'),
-                      ("web=3", "web.service is no template: only templates (NAME@) have replicas")):
+                      ("web=3", "web.service is not a template: only templates (NAME@) have replicas")):
         b.expect(["scale", word], 1, "", f"Error scaling units: {why}\n")
     b.expect(["scale", "web@=3", "web@.service=4"], 1, "", "Error scaling units: web@.service is given twice\n")
     assert b.fake.log == []
@@ -286,7 +286,7 @@ def test_a_further_try_does_not_undo_a_later_change(b: Bench) -> None:
         b.fake.on("GET", "/units/a.service", json=dict(b.fake.units["a.service"]), times=1)
         b.fake.on("POST", "/units", status=504, message="outcome unknown", times=1)
         b.fake.units["a.service"]["generation"] += 2
-        b.expect([*command, "a"], 1, "", ["unit a.service has changed since; look before you repeat the command"])
+        b.expect([*command, "a"], 1, "", ["unit a.service has changed since; check its state before you repeat the command"])
         assert len(b.posted()) == 1, (command, b.posted())
 
 
@@ -326,7 +326,7 @@ def test_a_later_request_without_an_answer(b: Bench) -> None:
     for _ in range(3):  # Both are tried, and the first is done.
         b.fake.on("POST", "/units", json={"units": []}, times=1)
     b.fake.on("POST", "/units", status=504, message="outcome unknown: the leader was lost")
-    b.expect(["restart", *names], 1, "", "Error restarting units: the first 1000 of 1001 units are done, the others perhaps: "
+    b.expect(["restart", *names], 1, "", "Error restarting units: the first 1000 of 1001 units were changed, the others may have been: "
              "outcome unknown: the leader was lost\n")
 
 
@@ -360,7 +360,7 @@ def test_restart(b: Bench) -> None:
              f"Unit a.service launched on {LEGEND}\nUnit b.service launched on {LEGEND}\n"
              "Unit g.service launched on 2/2 machines\n",
              "Unit(b.service) already loaded, starting.\nUnit nosuch.service not found\n"
-             "Unable to restart unit idle.service in state inactive (fleetctl start starts it)\n"
+             "Unable to restart unit idle.service in state inactive (use fleetctl start)\n"
              "Unit(a.service) was restarted.\nUnit(g.service) was restarted.\n")
     assert b.posted() == [{"units": [{"name": f"{n}.service", "restart": True} for n in "abg"]}], b.posted()
     # It waits for this restart, not for what was before.
@@ -371,7 +371,7 @@ def test_restart(b: Bench) -> None:
 
 def test_restart_of_what_is_inactive_is_no_failure(b: Bench) -> None:
     b.fake.add("idle.service", SERVICE)
-    b.expect(["restart", "idle"], 0, "", "Unable to restart unit idle.service in state inactive (fleetctl start starts it)\n")
+    b.expect(["restart", "idle"], 0, "", "Unable to restart unit idle.service in state inactive (use fleetctl start)\n")
     b.expect(["restart", "idl*", "x*"], 0, "", "No unit matches x*\n")
     assert b.posted() == [] and b.fake.requests("POST", "/wait") == []
 
@@ -440,8 +440,8 @@ def test_restart_of_many_does_none_twice(b: Bench) -> None:
 def test_restart_by_a_leader_that_cannot(b: Bench) -> None:
     b.fake.add("a.service", SERVICE, "launched")
     b.fake.on("POST", "/units", json={"version": 9, "units": [{"name": "a.service", "generation": 1}]})
-    b.expect(["restart", "a"], 1, "", "Error restarting units: unit a.service was not restarted: the fleetd that leads is "
-             "too old for that, upgrade it\n")
+    b.expect(["restart", "a"], 1, "", "Error restarting units: unit a.service was not restarted: the leader's fleetd is "
+             "too old; upgrade it\n")
 
 
 # --- status, journal ---
@@ -575,7 +575,7 @@ def test_journal_in_several_answers(b: Bench) -> None:
 
 def test_journal_of_nothing(b: Bench) -> None:
     b.fake.add("a.service", SERVICE, "launched")
-    b.expect(["journal"], 2, "", ["One unit file must be provided."])
+    b.expect(["journal"], 2, "", ["Name a unit, or '*' for all"])
     b.expect(["journal", "nosuch"], 4, "", "Unit nosuch.service does not exist.\n")
     b.expect(["journal", "a"], 1, "", "Unit a.service does not appear to be running.\n")
     b.expect(["journal", "-n", "-1", "a"], 2, "", "--lines must not be negative\n")
@@ -601,7 +601,7 @@ def test_journal_follows(b: Bench) -> None:
     assert p.poll() is None
     p.send_signal(signal.SIGINT)
     _, err = p.communicate(timeout=20)
-    assert p.returncode == -signal.SIGINT and "no leader: none (trying again for 30 s)" in err, (p.returncode, err)
+    assert p.returncode == -signal.SIGINT and "no leader: none (retrying for 30 s)" in err, (p.returncode, err)
     queries = [e[2] for e in b.fake.requests("GET", "/journal/a.service")]
     assert queries[0]["waitMs"] == "0" and int(queries[1]["waitMs"]) > 1000 and queries[1]["cursor"] == "c1", queries
     assert len(queries) < 12, "it asks again and again"
@@ -621,7 +621,7 @@ def test_journal_follows_through_trouble(b: Bench) -> None:
         "entries": [entry(3, "3") | {"_MACHINE_ID": behind["machineID"]}, entry(9, "9")], "cursor": "c3"}, times=1)
     b.fake.on("POST", "/journals", status=404, message="unit a.service does not exist")
     b.expect(["journal", "-f", "-n", "all", "-o", "cat", "a"], 1, "1\n2\n3\n9\n",
-             ["no leader: none (trying again for 30 s)", "unit a.service does not exist"])
+             ["no leader: none (retrying for 30 s)", "unit a.service does not exist"])
     assert [e[3]["cursor"] for e in b.fake.requests("POST", "/journals")] == ["", "c1", "c1", "c2", "c3"]
 
 
@@ -658,7 +658,7 @@ def test_another_scheduler_places_it(b: Bench) -> None:
              "reason": "its scheduler, packer, has not placed it"}
     b.fake.fates["x.service"] = waits
     began = time.monotonic()
-    b.expect(["start", "x"], 1, "", "Waiting for x.service to be launched: its scheduler, packer, has not placed it\n"
+    b.expect(["start", "x"], 1, "", "x.service: its scheduler, packer, has not placed it\n"
              "Unit x.service has no machine yet: its scheduler, packer, has not placed it\n")
     start_s = time.monotonic() - began
     b.expect(["stop", "x"], 0, "Unit x.service loaded\n", "Successfully stopped units [x.service].\n")
@@ -683,7 +683,7 @@ def test_global(b: Bench) -> None:
 def test_somebody_else_destroyed_it(b: Bench) -> None:
     b.file("x.service", SERVICE)
     b.fake.fates["x.service"] = {"state": "gone", "machineID": ""}
-    b.expect(["start", "x"], 1, "", "Unit x.service is gone, not launched: somebody changed it meanwhile\n")
+    b.expect(["start", "x"], 1, "", "Unit x.service is gone, not launched: another request changed it\n")
 
 
 def test_deadline_says_why(b: Bench) -> None:
@@ -691,9 +691,9 @@ def test_deadline_says_why(b: Bench) -> None:
     b.fake.fates["x.service"] = {"settled": False, "state": "waiting", "reason": "node1 is starting it"}
     begin = time.monotonic()
     b.expect(["start", "--block-attempts=2", "x"], 1, "", "".join([
-        "Waiting for x.service to be launched: node1 is starting it\n",
+        "x.service: node1 is starting it\n",
         "timed out waiting for unit x.service to report state launched: node1 is starting it\n",
-        "The change itself goes on: fleetctl list-units and list-unit-files show how far it is.\n"]))
+        "The change continues: \"fleetctl list-units\" and \"fleetctl list-unit-files\" show its progress.\n"]))
     assert 3.5 < time.monotonic() - begin < STUCK_S
 
 
@@ -707,7 +707,7 @@ def test_interrupt_stops_waiting_only(b: Bench) -> None:
     p.send_signal(signal.SIGINT)
     out, err = p.communicate(timeout=STUCK_S)
     assert p.returncode == 130 and out == "", (p.returncode, out, err)
-    assert err.startswith("Interrupted: no longer waiting for 1 unit (x.service).\nThe change itself goes on"), err
+    assert err.startswith("Interrupted: no longer waiting for 1 unit (x.service).\nThe change continues"), err
 
 
 def test_leader_lost_while_waiting(b: Bench) -> None:
@@ -715,7 +715,7 @@ def test_leader_lost_while_waiting(b: Bench) -> None:
     b.fake.on("POST", "/wait", status=503, message="no leader: 1 of 3 voters", times=2)
     b.fake.on("POST", "/wait", close=True, times=1)
     b.expect(["start", "x"], 0, f"Unit x.service launched on {LEGEND}\n",
-             "no leader: 1 of 3 voters (the change itself is made; trying again for 30 s to see what becomes of it)\n")
+             "no leader: 1 of 3 voters (the change is stored; retrying for 30 s to get its result)\n")
 
 
 def test_wait_refused(b: Bench) -> None:
@@ -764,9 +764,9 @@ def test_stop_of_what_is_only_loaded(b: Bench) -> None:
     b.expect(["stop", "x"], 0, f"Unit x.service loaded on {LEGEND}\n", "Successfully stopped units [x.service].\n")
     assert b.posted()[-1]["units"] == [{"name": "x.service", "desiredState": "loaded", "stop": True}]
     b.fake.fates["x.service"] = {"activeState": "activating"}
-    b.expect(["stop", "x"], 0, f"Unit x.service loaded on {LEGEND}\n", ["Unit x.service was stopped, and is activating again: "])
+    b.expect(["stop", "x"], 0, f"Unit x.service loaded on {LEGEND}\n", ["Unit x.service was stopped, but is activating again: "])
     b.fake.old = True
-    b.expect(["stop", "x"], 1, "", ["Unit x.service runs on: ", "the fleetd that leads is too old to stop it"])
+    b.expect(["stop", "x"], 1, "", ["Unit x.service is still running: ", "the leader's fleetd is too old to stop it"])
     b.fake.fates["x.service"] = {"activeState": "inactive"}
     b.expect(["stop", "x"], 0, f"Unit x.service loaded on {LEGEND}\n", "Successfully stopped units [x.service].\n")
 
@@ -779,7 +779,7 @@ def unheard(state: str, text: str) -> Json:
 def test_a_machine_that_is_not_heard(b: Bench) -> None:
     """It is unknown whether the unit has stopped there: this is neither a success nor a failure."""
     lost = "node2 (bbbbbbbb) is lost: x.service may run there until it is back\n"
-    stored = "The change is stored: a machine carries it out as soon as it is back.\n"
+    stored = "The change is stored, and takes effect when the machine is reachable again.\n"
     for verb, state in (("stop", "unplaced"), ("unload", "inactive"), ("destroy", "gone")):
         b.fake.add("x.service", SERVICE, "launched")
         b.fake.fates["x.service"] = {"state": state, "machineID": "", **unheard("lost", "is lost")}
@@ -852,14 +852,14 @@ def test_a_lost_machine_is_told_to_the_person(b: Bench) -> None:
     b.fake.machines = [dict(machine) for machine in b.fake.machines]
     b.fake.machines[1]["state"] = "lost"
     b.expect(["list-machines", "--no-legend", "--fields=ip"], 0, "10.0.0.1\n",
-             "Machine bbbbbbbb... (node2) is lost and not listed; --fields=machine,hostname,state shows all\n")
+             "Machine bbbbbbbb... (node2) is lost and not listed; --fields=machine,hostname,state lists all machines\n")
     b.expect(["list-machines", "--no-legend", "--fields=hostname,state"], 0, "node1\tready\nnode2\tlost\n", "")
     assert '"state":"lost"' in b.run("list-machines", "--output=json")[1]
 
 
 def test_what_waits_for_an_upgrade_is_told(b: Bench) -> None:
     b.fake.machines = [dict(machine, featureLevel=level) for machine, level in zip(b.fake.machines, (0, 1))]
-    told = "What came with fleet 2.1.0 waits until node1 (2.0.0) is upgraded: this and that\n"
+    told = "The features of fleet 2.1.0 are unavailable until node1 (2.0.0) is upgraded: this and that\n"
     b.expect(["list-machines", "--no-legend", "--fields=hostname,version,level"], 0, "node1\t2.0.0\t0\nnode2\t-\t1\n", told)
     assert [row["level"] for row in json.loads(b.run("list-machines", "--output=json")[1])] == [0, 1]
     b.fake.machines = [dict(machine, featureLevel=1) for machine in b.fake.machines]
@@ -868,8 +868,8 @@ def test_what_waits_for_an_upgrade_is_told(b: Bench) -> None:
 
 def test_missing_machines_are_told_in_any_form(b: Bench) -> None:
     b.fake.machines = [dict(machine, state="missing") for machine in b.fake.machines]
-    warning = ("WARNING: 2 of 2 machines are missing, all at once: their units are not started elsewhere until enough of "
-               "them are back, or you say that they will not be (fleetctl confirm-lost MACHINE...)\n")
+    warning = ("WARNING: 2 of 2 machines became unreachable together: their units are not rescheduled until enough of "
+               "them return, or you mark them as lost (fleetctl confirm-lost MACHINE...)\n")
     b.expect(["list-machines", "--no-legend", "--fields=hostname,state"], 0, "node1\tmissing\nnode2\tmissing\n", warning)
     b.expect(["list-machines", "--output=json"], 0, ['"state":"missing"'], warning)
     b.expect(["list-machines", "--no-legend"], 0, "", [warning, "Machine bbbbbbbb... (node2) is missing and not listed"])
@@ -879,7 +879,7 @@ def test_what_a_silent_machine_said_last_is_listed_with_a_warning(b: Bench) -> N
     b.fake.machines = [dict(b.fake.machines[0]), dict(b.fake.machines[1], state="missing")]
     b.fake.states = [{"name": f"{n}.service", "machineID": machine["id"], "systemdActiveState": "active"}
                      for n in (1, 2) for machine in b.fake.machines]
-    b.expect(["list-units", "--fields=unit,machine"], 0, None, "WARNING: node2 is missing: its units are listed as it said last\n")
+    b.expect(["list-units", "--fields=unit,machine"], 0, None, "WARNING: node2 is missing: its units are shown as last reported\n")
     b.expect(["list-units", "--fields=unit"], 0, None, "")
     b.expect(["list-units", "--state=failed"], 0, None, "")
 
@@ -888,8 +888,8 @@ def test_a_machine_whose_fleetd_does_not_answer_is_listed_and_told(b: Bench) -> 
     b.fake.machines = [dict(machine) for machine in b.fake.machines]
     b.fake.machines[1]["state"] = "hung"
     b.expect(["list-machines", "--no-legend", "--fields=hostname"], 0, "node1\nnode2\n",
-             "fleetd does not answer on node2, though the machine does: its units run on, and are not started elsewhere until "
-             "the machine goes down (see there: systemctl status fleetd)\n")
+             "fleetd does not respond on node2, but the host is up: its units keep running, and are not rescheduled unless "
+             "the host goes down (run there: systemctl status fleetd)\n")
 
 
 # --- machines ---
@@ -903,7 +903,7 @@ def test_machines_are_named_by_id_prefix_and_host_name(b: Bench) -> None:
         b.expect([verb, "node1", "bbbb", ids[1]], 0, [f"Machine {LEGEND} ", "Machine bbbbbbbb... "], "")
         assert b.fake.requests("POST", path)[-1][3] == {"machines": ids, "availability": availability}
     b.fake.on("POST", "/confirm-lost", status=204)
-    b.expect(["confirm-lost", "--full", "node2"], 0, f"Machine {ids[1]} is lost: its units are placed on others\n", "")
+    b.expect(["confirm-lost", "--full", "node2"], 0, f"Machine {ids[1]} is marked as lost: its units are rescheduled\n", "")
     assert b.fake.requests("POST", "/confirm-lost")[-1][3] == {"machines": [ids[1]]}
 
 
@@ -913,7 +913,7 @@ def test_a_machine_that_is_not_there_changes_nothing(b: Bench) -> None:
         b.expect([verb, ""], 4, "", 'there is no machine "" (fleetctl list-machines)\n')
         b.expect([verb], 2, "", ["No machines given"])
     b.fake.machines = [dict(machine, hostname="same") for machine in b.fake.machines]
-    b.expect(["drain", "same"], 1, "", '"same" is more than one machine\n')
+    b.expect(["drain", "same"], 1, "", '"same" matches more than one machine\n')
     assert not b.fake.requests("POST", "/availability") and not b.fake.requests("POST", "/confirm-lost")
 
 
@@ -944,7 +944,7 @@ def test_backup_is_fetched_in_pieces(b: Bench) -> None:
     assert tail == b"0123456789sha256: " + hashlib.sha256(content[:-73]).hexdigest().encode() + b"\n"
     assert os.listdir(b.folder).count("cluster.backup") == len([n for n in os.listdir(b.folder) if n.startswith("cluster")]) == 1
 
-    b.expect(["backup", "--verify", path], 0, f"{path} is whole: {says}", "")
+    b.expect(["backup", "--verify", path], 0, f"{path} is valid: {says}", "")
     open(path, "wb").write(content[:-80] + b"X" + content[-79:])
     b.expect(["backup", "--verify", path], 1, "", f"{path} is damaged: its checksum does not match\n")
     open(path, "wb").write(content[:-1])
@@ -967,7 +967,7 @@ def test_backup_begins_anew_with_another_leader(b: Bench) -> None:
     b.fake.on("GET", "/backup/0123456789abcdef", status=404, message="there is no such backup (any more)", times=1)
     b.fake.on("GET", "/backup/0123456789abcdef", json=backup_piece(0, b"0123456789"))
     b.expect(["backup", path], 0, [" written: 3 units"], "")
-    b.expect(["backup", "--verify", path], 0, [" is whole: "], "")
+    b.expect(["backup", "--verify", path], 0, [" is valid: "], "")
 
 
 def test_backup_that_fails_leaves_the_old_one(b: Bench) -> None:
@@ -987,7 +987,7 @@ def test_backup_that_fails_leaves_the_old_one(b: Bench) -> None:
         b.fake.on("GET", "/backup", json=BACKUP, times=1)
         b.fake.on("GET", "/backup/0123456789abcdef", json=piece, times=1)
         b.expect(["backup", path], 1, "", [f"Error making a backup in {path}: "])
-    b.expect(["backup", b.folder], 1, "", f"Error making a backup in {b.folder}: {b.folder} is no file; - is standard output\n")
+    b.expect(["backup", b.folder], 1, "", f"Error making a backup in {b.folder}: {b.folder} is not a regular file (use - for standard output)\n")
     b.expect(["backup", "/nowhere/at/all"], 1, "", ["No such file or directory"])
     b.expect(["backup"], 2, "", ["One file must be provided"])
     assert open(path).read() == "the old one"
@@ -1035,26 +1035,26 @@ def test_votes_are_wished_and_waited_for(b: Bench) -> None:
     b.fake.on("GET", "/members", times=2, json=members(0, "voter", "standby"))
     b.fake.on("GET", "/members", times=1, status=503, message="no leader: x")
     b.fake.on("GET", "/members", json=members(0, "voter", "voter"))
-    b.expect(["promote", "node2", "bbbb"], 0, "Machine bbbbbbbb... votes\n", "")
+    b.expect(["promote", "node2", "bbbb"], 0, "Machine bbbbbbbb... is a voter\n", "")
     assert b.fake.requests("POST", "/members")[-1][3] == {"machines": [ids[1]], "preference": "voter"}
     assert len(b.fake.requests("GET", "/members")) == 4
     b.fake.rules.pop()
     b.fake.on("GET", "/members", json=members(1, "host", "voter", doing="x keeps its vote for now"))
-    b.expect(["demote", "node1"], 0, f"Machine {LEGEND} does not vote\n", "")
+    b.expect(["demote", "node1"], 0, f"Machine {LEGEND} is a non-voter\n", "")
     assert b.fake.requests("POST", "/members")[-1][3] == {"machines": [ids[0]], "preference": "never"}
     b.expect(["demote", "--deadline=300ms", "node2"], 1, "",
-             "timed out waiting for it: x keeps its vote for now (it goes on: fleetctl list-members)\n")
+             "timed out waiting for the change: x keeps its vote for now (it continues; see fleetctl list-members)\n")
     asked = len(b.fake.requests("GET", "/members"))
-    b.expect(["promote", "--no-block", "node1"], 0, f"Machine {LEGEND} is to vote\n", "")
+    b.expect(["promote", "--no-block", "node1"], 0, f"Machine {LEGEND} will become a voter\n", "")
     b.expect(["demote", "--automatic", "node1"], 0,
-             f"Machine {LEGEND} votes or does not vote as the cluster needs it\n", "")
+             f"Machine {LEGEND} gets its role automatically\n", "")
     assert b.fake.requests("POST", "/members")[-1][3] == {"machines": [ids[0]], "preference": "automatic"}
     assert len(b.fake.requests("GET", "/members")) == asked
 
 
 def test_a_wish_that_is_refused(b: Bench) -> None:
     b.fake.on("POST", "/members", status=409, message="that would leave 1 voter of 3")
-    b.expect(["demote", "node1"], 1, "", "Error changing who votes: that would leave 1 voter of 3\n")
+    b.expect(["demote", "node1"], 1, "", "Error changing the voters: that would leave 1 voter of 3\n")
     for verb in ("promote", "demote"):
         b.expect([verb, "node1", "node7"], 4, "", 'there is no machine "node7" (fleetctl list-machines)\n')
         b.expect([verb], 2, "", ["No machines given"])
@@ -1067,14 +1067,14 @@ def test_leadership_is_transferred(b: Bench) -> None:
     b.fake.on("GET", "/members", times=2, json=members(0, "voter", "voter"))
     b.fake.on("GET", "/members", times=1, json=members(None, "voter", "voter"))
     b.fake.on("GET", "/members", json=members(1, "voter", "voter"))
-    b.expect(["transfer-leadership", "node2"], 0, "Machine bbbbbbbb... leads now\n", "")
+    b.expect(["transfer-leadership", "node2"], 0, "Machine bbbbbbbb... is now the leader\n", "")
     assert b.fake.requests("POST", "/leadership")[-1][3] == {"from": ids[0], "to": ids[1]}
-    b.expect(["transfer-leadership", "node2"], 0, "Machine bbbbbbbb... leads already\n", "")
+    b.expect(["transfer-leadership", "node2"], 0, "Machine bbbbbbbb... is already the leader\n", "")
     assert len(b.fake.requests("POST", "/leadership")) == 1
     b.expect(["transfer-leadership", "--deadline=300ms"], 1, "",
-             "timed out waiting for it (it goes on: fleetctl list-members)\n")
+             "timed out waiting for the change (it continues; see fleetctl list-members)\n")
     assert b.fake.requests("POST", "/leadership")[-1][3] == {"from": ids[1]}
-    b.expect(["transfer-leadership", "node1", "--no-block"], 0, "Machine bbbbbbbb... hands leadership over\n", "")
+    b.expect(["transfer-leadership", "node1", "--no-block"], 0, "Machine bbbbbbbb... is transferring the leadership\n", "")
     b.expect(["transfer-leadership", "node7"], 4, "", 'there is no machine "node7" (fleetctl list-machines)\n')
     b.expect(["transfer-leadership", "node1", "node2"], 2, "", None)
     b.fake.rules = [rule for rule in b.fake.rules if rule["path"] != "/leadership"]
@@ -1096,7 +1096,7 @@ def test_list_services(b: Bench) -> None:
     b.expect(["list-services", "--no-legend", "--fields=dns,units", "w*"], 0, "web.fleet.internal\tweb.service\n", "")
     b.fake.on("GET", "/services", json={"services": [service("web", [http], "10.0.0.1") | {"address": "10.96.0.7"},
                                                      service("late", [http])]})
-    b.expect(["list-services", "late", "--no-legend"], 0, "late\t-\thttp:80\t0\t-\tlate.service\n", ["service_network is used up"])
+    b.expect(["list-services", "late", "--no-legend"], 0, "late\t-\thttp:80\t0\t-\tlate.service\n", ["service_network is exhausted"])
     b.expect(["list-services", "web"], 0, "SERVICE\tADDRESS\t\tPORTS\tACTIVE\tADDRESSES\tUNITS\n"
              "web\t10.96.0.7\thttp:80\t1\t10.0.0.1\tweb.service\n", "")
 
@@ -1137,7 +1137,7 @@ def test_list_fields_are_checked_first(b: Bench) -> None:
     for fields, wrong in (("unit,Machine", "Machine"), ("unit,,sub", ""), ("unit,", "")):
         b.expect(["list-units", "--fields", fields], 2, "",
                  f'Invalid key in output format: "{wrong}" '
-                 "(there are unit, load, active, sub, machine, hash, result, error, labels)\n")
+                 "(valid keys: unit, load, active, sub, machine, hash, result, error, labels)\n")
     assert b.fake.log == []
 
 
@@ -1224,8 +1224,8 @@ def test_who_may_get_a_copy_of_the_data(b: Bench) -> None:
     listed = {"members": [{**member, "hostname": "n1", "role": "standby"}, {**member, "hostname": "n2"},
                           {**member, "hostname": "n3", "untrusted": True}, {**member, "hostname": "n4", "preference": "never"}]}
     cases: list[tuple[Json, str]] = [
-        ({}, "until the setting host_role is less than admin and all hosts have fleet 2.2.0"),
-        ({"trusted": "promoted"}, 'only be chosen after "fleetctl promote"')]
+        ({}, "unless the setting host_role is lower than admin and all machines run fleet 2.2.0"),
+        ({"trusted": "promoted"}, 'chosen only after "fleetctl promote"')]
     for trusted, words in cases:
         b.clean()
         b.fake.on("GET", "/members", json={**listed, **trusted})
@@ -1238,7 +1238,7 @@ def test_who_may_get_a_copy_of_the_data(b: Bench) -> None:
         finally:
             os.close(terminal)
             os.close(main)
-        assert ctl.returncode == 0 and "private key of its authority" in said and words in said, said
+        assert ctl.returncode == 0 and "private key of its certificate authority" in said and words in said, said
 
 
 # --- settings ---
@@ -1251,7 +1251,7 @@ def test_settings_are_listed(b: Bench) -> None:
              "failure_limit_burst\t0 to 32\nvoters\t1, 3, 5 or 7\n", "")
     assert json.loads(b.run("list-settings", "-o", "json")[1])[1] == fake_fleetd.SETTINGS[1]
     b.expect(["list-settings", "--fields=unit"], 2, "",
-             'Invalid key in output format: "unit" (there are name, value, default, limits, meaning)\n')
+             'Invalid key in output format: "unit" (valid keys: name, value, default, limits, meaning)\n')
     b.expect(["list-settings", "voters"], 2, "", None)
     b.fake.on("GET", "/settings", stale=False, status=503, message="no leader: x")
     b.expect(["list-settings", "--no-legend", "--fields=value"], 0, "0\n5\n", ["WARNING: no leader: x"])
@@ -1275,11 +1275,11 @@ def test_a_public_service_network_gets_a_warning(b: Bench) -> None:
 
 
 def test_set_that_is_refused(b: Bench) -> None:
-    for args, err in ((["set"], "No settings given"), (["set", "voters"], '"voters" is no NAME=VALUE\n'),
-                      (["set", "voters=3", "=3"], '"=3" is no NAME=VALUE\n'), (["set", ""], '"" is no NAME=VALUE\n'),
+    for args, err in ((["set"], "No settings given"), (["set", "voters"], '"voters" is not NAME=VALUE\n'),
+                      (["set", "voters=3", "=3"], '"=3" is not NAME=VALUE\n'), (["set", ""], '"" is not NAME=VALUE\n'),
                       (["set", "voters=3", "voters="], "voters is given twice\n")):
         b.expect(args, 2, "", [err])
-    b.expect(["set", b"voters=\xff"], 2, "", "A setting that is not UTF-8 is given\n")
+    b.expect(["set", b"voters=\xff"], 2, "", "A setting is not valid UTF-8\n")
     assert not b.fake.log
     b.expect(["set", "votes=3"], 1, "", 'Error changing the cluster\'s settings: there is no setting "votes"\n')
     b.fake.on("PATCH", "/settings", status=503, message="no leader: x", times=1)
@@ -1289,7 +1289,7 @@ def test_set_that_is_refused(b: Bench) -> None:
 def test_settings_of_an_old_cluster(b: Bench) -> None:
     b.fake.on("PATCH", "/settings", status=404, message="")
     b.fake.on("GET", "/settings", status=404, message="")
-    said = "the fleetd that leads has no settings yet: upgrade it\n"
+    said = "the leader's fleetd is too old for cluster settings; upgrade it\n"
     b.expect(["set", "voters=3"], 1, "", "Error changing the cluster's settings: " + said)
     b.expect(["list-settings"], 1, "", "Error retrieving the cluster's settings: " + said)
 
@@ -1310,16 +1310,16 @@ def test_nobody_there(b: Bench) -> None:
 def test_errors_of_the_server(b: Bench) -> None:
     answers: list[tuple[Json, str]] = [
         (dict(status=400, message="bad\nthing\x1b[1m"), "bad thing [1m\n"),
-        (dict(status=500, message=""), "answered GET /fleet/v1/units/a.service with status 500\n"),
+        (dict(status=500, message=""), "responded to GET /fleet/v1/units/a.service with status 500\n"),
         (dict(status=500, raw=b"<html>no"), "with status 500\n"),
         (dict(status=200, raw=b"{\"name\": "), "is not a JSON object\n"),
         (dict(status=200, raw=b"[1]"), "is not a JSON object\n"),
         (dict(status=200, raw=b"\xff\xfe"), "is not a JSON object\n"),
         (dict(status=200), "sent an empty response to GET /fleet/v1/units/a.service\n"),
         (dict(status=301), "with status 301\n"),
-        (dict(close=True), "broke before there was an answer"),
+        (dict(close=True), "was lost before a response arrived"),
         (dict(close=True, raw=b"garbage\r\n\r\n"), "does not speak HTTP"),
-        (dict(close=True, raw=b"HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n{"), "broke before")]
+        (dict(close=True, raw=b"HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n{"), "was lost before")]
     for what, text in answers:
         b.fake.rules = []
         b.fake.on("GET", "/units/a.service", **what)
@@ -1345,7 +1345,7 @@ def test_odd_answers_are_survived(b: Bench) -> None:
 def test_slow_server(b: Bench) -> None:
     b.fake.on("GET", "/units/a.service", sleep=20, status=500)
     begin = time.monotonic()
-    b.expect(["--request-timeout=0.5", "cat", "a"], 1, "", ["no answer from fleetd at", "within 0.5 s"])
+    b.expect(["--request-timeout=0.5", "cat", "a"], 1, "", ["no response from fleetd at", "within 0.5 s"])
     assert time.monotonic() - begin < STUCK_S
     b.file("n.service", SERVICE)
     b.fake.on("POST", "/units", sleep=20, status=500)

@@ -130,13 +130,13 @@ def test_a_unit_that_could_not_be_started_has_failed(b: Bench) -> None:
 def test_a_server_of_the_first_fleet_is_only_read(b: Bench) -> None:
     b.file("a.service", SERVICE)
     b.fake.on("POST", "/units", status=405, message="only GET supported against this resource")
-    b.expect(["submit", "a"], 1, "", ["that of the first fleet, where this fleetctl can only read"])
+    b.expect(["submit", "a"], 1, "", ["the first fleet (coreos/fleet), from which this fleetctl can only read"])
 
 
 def test_a_file_with_another_ending(b: Bench) -> None:
     b.file("job.unit", SERVICE)
-    b.expect(["verify", "job.unit"], 1, "", ["job.unit is there, but the name of a unit's file ends in .service"])
-    b.expect(["start", "job.unit"], 4, "", ["job.unit is there, but the name of a unit's file ends in .service"])
+    b.expect(["verify", "job.unit"], 1, "", ["job.unit exists, but a unit file's name must end in .service"])
+    b.expect(["start", "job.unit"], 4, "", ["job.unit exists, but a unit file's name must end in .service"])
 
 
 def test_restart_says_that_a_file_has_changed(b: Bench) -> None:
@@ -146,7 +146,7 @@ def test_restart_says_that_a_file_has_changed(b: Bench) -> None:
         b.file(name, SERVICE.replace("inf", "9"))
     b.file("same.service", SERVICE)
     _, _, err = b.expect(["restart", "a", "w@*", "same"], 0, None, None)
-    assert re.findall("differs from local unit file ([^ ,]+)", err) == ["a.service", "w@.service"], err
+    assert re.findall("differs from local unit file ([^ ]+)[.] ", err) == ["a.service", "w@.service"], err
 
 
 def test_start_has_a_deadline(b: Bench) -> None:
@@ -172,8 +172,8 @@ def test_journal_searches_on_the_hosts(b: Bench) -> None:
     asked = b.fake.requests("POST", "/journals")[2][3]
     assert asked["lines"] == 1000 and asked["priorities"] == 0b111000
     b.expect(["journal", "-xeu", "a", "-p", "0", "-o", "cat"], 0, "found\n", "")
-    b.expect(["journal", "a", "--since", "soon"], 2, "", ['--since: "soon" is no time'])
-    b.expect(["journal", "a", "-p", "bad"], 2, "", ['--priority: "bad" is none of emerg'])
+    b.expect(["journal", "a", "--since", "soon"], 2, "", ['--since: "soon" is not a valid time'])
+    b.expect(["journal", "a", "-p", "bad"], 2, "", ['--priority: "bad" is not a priority'])
 
 
 def test_journal_of_several_units(b: Bench) -> None:
@@ -198,12 +198,12 @@ def test_a_whole_journal_comes_by_time(b: Bench) -> None:
 
 def test_journal_says_what_was_not_searched(b: Bench) -> None:
     b.fake.add("a.service", SERVICE, "launched")
-    b.expect(["journal", "a", "-g", "x"], 1, "", ["is too old to search journals"])  # The pretended leader is.
+    b.expect(["journal", "a", "-g", "x"], 1, "", ["is too old to search or merge journals"])  # The pretended leader is.
     b.fake.on("POST", "/journals", json={"machines": [
         {**ONE, "searchedFrom": 1000000000000000}, {**TWO, "error": "its fleetd is too old for this question"}]})
     b.expect(["journal", "a", "-g", "x"], 1, "", [
         "Machine node2 (bbbbbbbb): its fleetd is too old for this question\n",
-        "Machine node1 (aaaaaaaa): only what it has written since Sun 2001-09-09 01:46:40 UTC was searched", "-- No entries --\n"])
+        "Machine node1 (aaaaaaaa): only entries since Sun 2001-09-09 01:46:40 UTC were searched", "-- No entries --\n"])
 
 
 def test_journal_without_entries_says_so(b: Bench) -> None:
@@ -230,25 +230,25 @@ def test_reload_and_kill(b: Bench) -> None:
         ("try-restart", ["a.service"]), ("reset-failed", ["a.service", "b.service"])], asked
     assert (asked[1]["signal"], asked[1]["whom"], asked[2]["signal"], asked[2]["whom"]) == (1, "main", 15, "all")
     assert asked[0]["waitMs"] > 0 and asked[3]["waitMs"] == 0
-    b.expect(["kill", "-s", "LOUD", "a"], 2, "", ['"LOUD" is no signal'])
+    b.expect(["kill", "-s", "LOUD", "a"], 2, "", ['"LOUD" is not a signal'])
 
 
 def test_an_order_that_fails(b: Bench) -> None:
     b.fake.add("a.service", SERVICE, "launched")
-    b.expect(["reload", "a"], 1, "", ["too old for this: upgrade it"])  # The pretended leader is.
+    b.expect(["reload", "a"], 1, "", ["too old for this command; upgrade it"])  # The pretended leader is.
     b.expect(["reload", "nosuch"], 4, "", "Unit nosuch.service not found\n")
     b.fake.on("POST", "/orders", times=1, call=answer_units([]))
-    b.expect(["reload", "a"], 1, "", "Unit a.service is on no machine\n")
+    b.expect(["reload", "a"], 1, "", "Unit a.service is not on any machine\n")
     b.fake.on("POST", "/orders", times=1, call=answer_units(
         [ONE, {**TWO, "error": "its fleetd is too old for this question"}]))
-    b.expect(["reload", "a"], 1, "", "Unit a.service: no reload on node2 (bbbbbbbb...): its fleetd is too old for that, upgrade it\n")
+    b.expect(["reload", "a"], 1, "", "Unit a.service: reload failed on node2 (bbbbbbbb...): its fleetd is too old for this command; upgrade it\n")
 
 
 def test_an_order_is_not_sent_twice(b: Bench) -> None:
     """libcurl sends a request again if a connection that it has kept ends without an answer."""
     b.fake.add("a.service", SERVICE, "launched")
     b.fake.on("POST", "/orders", close=True)
-    b.expect(["kill", "a"], 1, "", ["Error with the kill of units: "])
+    b.expect(["kill", "a"], 1, "", ["Error running kill on units: "])
     assert len(b.fake.requests("POST", "/orders")) == 1
 
 
@@ -317,13 +317,29 @@ def test_status_of_the_cluster(b: Bench) -> None:
     b.fake.states = [{"name": "a.service", "machineID": "a" * 32, "systemdActiveState": "failed"},
                      {"name": "c.service", "machineID": "c" * 32, "systemdActiveState": "activating"}]
     b.expect(["status"], 0, """× cluster
-      State: degraded (machines are lost, voters are not heard, units have failed)
-   Machines: 3, 1 lost (node2), 1 draining (node3)
-     Voters: 2 (3 are wanted), node1 leads, not heard: node2
-      Units: 2, 2 launched
+      State: degraded (node2 is lost, units have failed)
+   Machines: 3, 1 lost (node2), 1 drained (node3)
+     Voters: 2 (cannot survive the loss of a voter), leader: node1, unreachable: node2
+      Units: 1 waiting, 1 failed
      Failed: a.service on node1
-    Waiting: big.service is on no machine: fits nowhere
-  Under way: c.service is activating on node3
+    Waiting: big.service has no machine: fits nowhere
+In progress: c.service is activating on node3
              voters: node2 is replaced
 """, "")
-    b.expect(["status", "-o", "json"], 0, "[]\n", "No units given: how the cluster is, is told as text only\n")
+    b.expect(["status", "-o", "json"], 0, "[]\n", "The cluster's status has no JSON form: name a unit, or omit --output\n")
+
+
+def test_status_of_the_cluster_counts_what_units_do(b: Bench) -> None:
+    ids = [letter * 32 for letter in "abc"]
+    b.fake.machines = [{"id": id_, "hostname": f"node{i}", "state": "ready", "availability": "draining" if i == 1 else "active"}
+                       for i, id_ in enumerate(ids, 1)]
+    b.fake.on("GET", "/members", json={"voters": 5, "members": [
+        {"machineID": id_, "hostname": f"node{i}", "role": "voter", "state": "ready", "leader": i == 1} for i, id_ in enumerate(ids, 1)]})
+    b.fake.add("web@.service", SERVICE)
+    b.fake.add("idle.service", SERVICE)
+    for name, desired, active in (("a", "launched", "active"), ("b", "launched", "activating"), ("c", "loaded", "inactive")):
+        b.fake.add(f"{name}.service", SERVICE, desired, machine=ids[0])
+        b.fake.states.append({"name": f"{name}.service", "machineID": ids[0], "systemdActiveState": active})
+    b.expect(["status"], 0, ["State: running\n", "Machines: 3, 1 draining (node1)\n",
+                             "Voters: 3 (survives the loss of 1), leader: node1\n",
+                             "Units: 1 running, 1 starting, 1 stopped, 1 inactive\n"], "")

@@ -44,7 +44,7 @@ def test_a_template_that_is_not_started_is_named(b: Bench) -> None:
     """As by a pattern, it is not started. But somebody who starts all units of a shop may miss it."""
     b.fake.add("web@.service", service("app=shop"))
     b.fake.units["web@.service"]["replicas"] = 2
-    left_out = "Template web@.service is left out, because it is not started: only its name starts it\n"
+    left_out = "Skipping template web@.service: it is inactive, and must be started by name\n"
     b.expect(["start", "--label=app=shop"], 4, "",
              f"{left_out}Error starting units: no stored unit matches --label=app=shop\n")
     b.fake.add("db.service", service("app=shop"), "loaded")

@@ -34,7 +34,7 @@ def test_init(b: Bench) -> None:
 
 def test_init_refused(b: Bench) -> None:
     b.fake.on("POST", "/init", status=409, message=f"this host is a member of cluster {CLUSTER} already")
-    b.expect(["init"], 1, "", f"Error starting a cluster: this host is a member of cluster {CLUSTER} already\n")
+    b.expect(["init"], 1, "", f"Error creating a cluster: this host is a member of cluster {CLUSTER} already\n")
     b.expect(["init", "x"], 2, "", None)
     b.expect(["init", "--voters=many"], 2, "", ['--voters: "many" is not a number'])
     b.expect(["start", "--voters=3", "x"], 2, "", "fleetctl start: there is no option --voters\n")
@@ -45,7 +45,7 @@ def test_init_refused(b: Bench) -> None:
 def test_join(b: Bench) -> None:
     b.file("token", TOKEN + "\n")
     b.fake.on("POST", "/join", json={"cluster": CLUSTER, "machineID": MACHINE, "machines": 3})
-    said = f"Joined cluster 01234567... as machine {MACHINE}; it has 3 machines now\n"
+    said = f"Joined cluster 01234567... as machine {MACHINE}; the cluster now has 3 machines\n"
     b.expect(["join", "10.0.0.1", "10.0.0.2:7000", "[fd77::1]", "[fd77::1]:7001", "node1", "--token-file", "token"], 0, said, "")
     b.expect(["join", "10.0.0.1", "--token-file=-", "--deadline=5s"], 0, said, "", stdin=f"{TOKEN}\r\n")
     b.expect(["join", "10.0.0.1"], 0, said, "")
@@ -64,11 +64,11 @@ def test_join_with_a_token_that_is_none(b: Bench) -> None:
     b.expect(["join", "h", "--token-file=-"], 1, "", cannot + "there is no token in standard input\n")
     b.expect(["join", "h", "--token-file=nowhere"], 1, "", cannot + "cannot read the token from nowhere: No such file or directory\n")
     b.expect(["join", "h", "--token-file=."], 1, "", cannot + "cannot read the token from .: Is a directory\n")
-    b.expect(["join", "h", "--token-file=binary"], 1, "", cannot + "the token is not even text\n")
+    b.expect(["join", "h", "--token-file=binary"], 1, "", cannot + "the token is not valid UTF-8\n")
     b.expect(["join", "--token-file=empty"], 2, "", ["No machine address given"])
-    b.expect(["join", "h", TOKEN], 2, "", ["--token-file wants a file, not the token"])
+    b.expect(["join", "h", TOKEN], 2, "", ["--token-file takes a file name, not the token"])
     code, out, err = b.run("join", "h", "--token-file", TOKEN)  # The whole computer could see it, and now the log, too.
-    assert (code, out) == (2, "") and "wants a file, not the token" in err and TOKEN not in err, err
+    assert (code, out) == (2, "") and "takes a file name, not the token" in err and TOKEN not in err, err
     assert not b.fake.log
 
 
@@ -84,7 +84,7 @@ def test_join_says_why_not(b: Bench) -> None:
 
 def test_join_is_patient(b: Bench) -> None:
     b.fake.on("POST", "/join", sleep=1.5, json={"cluster": CLUSTER, "machineID": MACHINE, "machines": 1})
-    b.expect(["--request-timeout=1", "join", "h"], 0, ["it has 1 machine now\n"], "")
+    b.expect(["--request-timeout=1", "join", "h"], 0, ["the cluster now has 1 machine\n"], "")
 
 
 # --- join-token ---
@@ -100,10 +100,10 @@ def test_join_token_is_printed_alone(b: Bench) -> None:
 
 def test_join_token_refused(b: Bench) -> None:
     b.fake.on("POST", "/join-tokens", status=400, message='ttl: "soon" is no duration')
-    b.expect(["join-token", "--ttl=soon"], 1, "", 'Error making a join token: ttl: "soon" is no duration\n')
+    b.expect(["join-token", "--ttl=soon"], 1, "", 'Error creating a join token: ttl: "soon" is no duration\n')
     b.fake.rules = []
     b.fake.on("POST", "/join-tokens", json={"id": "1111111111111111"})
-    b.expect(["join-token"], 1, "", "Error making a join token: fleetd's answer holds none\n")
+    b.expect(["join-token"], 1, "", "Error creating a join token: fleetd's response has no token\n")
     for args in (["--uses=-1"], ["--list", "--revoke=1"], ["--list", "--ttl=1h"], ["--revoke=1", "--uses=2"], ["x"]):
         b.expect(["join-token", *args], 2, "", None)
 
@@ -122,7 +122,7 @@ def test_join_tokens_are_listed(b: Bench) -> None:
 def test_join_token_is_revoked(b: Bench) -> None:
     b.fake.on("DELETE", "/join-tokens/1111111111111111", status=204)
     b.expect(["join-token", "--revoke=1111111111111111"], 0, "Join token 1111111111111111 revoked\n", "")
-    b.expect(["join-token", "--revoke=fleet1.c2VjcmV0"], 2, "", ["takes a token's id, not the token"])
+    b.expect(["join-token", "--revoke=fleet1.c2VjcmV0"], 2, "", ["takes a token's ID, not the secret token"])
     assert not any("fleet1" in str(request) for request in b.fake.log)
     b.fake.on("DELETE", "/join-tokens/x/y", status=404, message="join token x/y does not exist")
     b.expect(["join-token", "--revoke=x/y"], 1, "", "Error revoking the join token: join token x/y does not exist\n")
@@ -162,7 +162,7 @@ def test_rotation_is_followed_to_its_end(b: Bench) -> None:
     b.fake.on("GET", "/authority", json=dict(SPREADING, stage="reissuing", waiting=[]), times=1)
     b.fake.on("GET", "/authority", status=503, message="no leader: x", times=1)
     b.fake.on("GET", "/authority", json=AUTHORITY)
-    b.expect(["rotate-authority"], 0, "The authority is 1212121212121212 now\n", "WARNING: no leader: x\n")
+    b.expect(["rotate-authority"], 0, "The certificate authority is now 1212121212121212\n", "WARNING: no leader: x\n")
     assert bodies(b, "POST", "/authority") == [{"action": "rotate"}]
 
 
@@ -170,35 +170,35 @@ def test_rotation_says_for_whom_it_waits(b: Bench) -> None:
     b.fake.on("POST", "/authority", json=SPREADING)
     b.fake.on("GET", "/authority", json=SPREADING)
     b.expect(["rotate-authority", "--deadline=4s"], 1, "",
-             "Waiting until all machines trust the new authority: aaaaaaaa.../10.0.0.1 (node1, lost)\n"
-             "The rotation goes on by itself; fleetctl rotate-authority --status shows how far it is\n")
-    b.expect(["rotate-authority", "--no-block"], 0, ["Rotation: waits until all machines trust the new authority, since "], "")
+             "Waiting until all machines trust the new CA: aaaaaaaa.../10.0.0.1 (node1, lost)\n"
+             "The rotation continues: \"fleetctl rotate-authority --status\" shows its progress\n")
+    b.expect(["rotate-authority", "--no-block"], 0, ["Rotation: waiting until all machines trust the new CA, since "], "")
 
 
 def test_rotation_status(b: Bench) -> None:
     b.fake.on("GET", "/authority", json=SPREADING, times=1)
-    b.expect(["rotate-authority", "--status"], 0, "Authority: 1212121212121212, until 2023-11-14 22:13:20\n"
-             "Rotation: waits until all machines trust the new authority, since 2023-11-14 22:13:20\n"
-             "Waits for: aaaaaaaa.../10.0.0.1 (node1, lost)\n", "")
+    b.expect(["rotate-authority", "--status"], 0, "Authority: 1212121212121212, valid until 2023-11-14 22:13:20\n"
+             "Rotation: waiting until all machines trust the new CA, since 2023-11-14 22:13:20\n"
+             "Waiting for: aaaaaaaa.../10.0.0.1 (node1, lost)\n", "")
     b.fake.on("GET", "/authority", json=AUTHORITY)
-    b.expect(["rotate-authority", "--status", "--full"], 0, [f"Authority: {'12' * 32}, until ", "Rotation: none under way\n"], "")
+    b.expect(["rotate-authority", "--status", "--full"], 0, [f"Authority: {'12' * 32}, valid until ", "Rotation: none in progress\n"], "")
     assert json.loads(b.run("rotate-authority", "--status", "-o", "json")[1]) == AUTHORITY
     b.fake.rules = []
     b.fake.on("GET", "/authority", status=404, message="the cluster is insecure: it has no authority")
     b.expect(["rotate-authority", "--status"], 1, "",
-             "Error retrieving the cluster's authority: the cluster is insecure: it has no authority\n")
+             "Error retrieving the certificate authority: the cluster is insecure: it has no authority\n")
 
 
 def test_rotation_is_cancelled_or_forced(b: Bench) -> None:
     b.fake.on("POST", "/authority", json=AUTHORITY)
-    b.expect(["rotate-authority", "--cancel"], 0, "The authority stays as it is\n", "")
-    b.expect(["rotate-authority", "--force"], 0, "The authority is 1212121212121212 now\n", "")
+    b.expect(["rotate-authority", "--cancel"], 0, "The certificate authority is unchanged\n", "")
+    b.expect(["rotate-authority", "--force"], 0, "The certificate authority is now 1212121212121212\n", "")
     assert bodies(b, "POST", "/authority") == [{"action": "cancel"}, {"action": "force"}]
     for args in (["--cancel", "--force"], ["--status", "--cancel"], ["x"]):
         b.expect(["rotate-authority", *args], 2, "", None)
     b.fake.rules = []
     b.fake.on("POST", "/authority", status=409, message="the authority is being rotated already")
-    b.expect(["rotate-authority"], 1, "", "Error rotating the authority: the authority is being rotated already\n")
+    b.expect(["rotate-authority"], 1, "", "Error rotating the certificate authority: the authority is being rotated already\n")
 
 
 # --- leave ---
@@ -217,7 +217,7 @@ def leaving(b: Bench, roles: Sequence[str] = ("voter", "host")) -> None:
 def test_leave(b: Bench) -> None:
     leaving(b)
     b.fake.on("DELETE", f"/machines/{MACHINE}", status=204)
-    b.expect(["leave"], 0, "This host belongs to no cluster any more\n", "")
+    b.expect(["leave"], 0, "This host has left the cluster\n", "")
     assert bodies(b, "POST", "/availability") == [{"machines": [MACHINE], "availability": "draining"}]
     assert bodies(b, "POST", "/members") == [{"machines": [MACHINE], "leaving": True}]
     assert [entry[2] for entry in b.fake.requests("DELETE", f"/machines/{MACHINE}")] == [{"force": "yes"}]
@@ -228,7 +228,7 @@ def test_leave_without_an_answer(b: Bench) -> None:
     """fleetd learns that its host was removed, and restarts, before it has answered."""
     leaving(b)
     b.fake.on("DELETE", f"/machines/{MACHINE}", close=True)
-    b.expect(["leave"], 0, "This host belongs to no cluster any more\n", "")
+    b.expect(["leave"], 0, "This host has left the cluster\n", "")
 
 
 def test_leave_without_an_answer_that_was_not_heard(b: Bench) -> None:
@@ -244,7 +244,7 @@ def test_leave_waits_for_fleetd(b: Bench) -> None:
     b.fake.on("GET", "/status", close=True, times=2)
     leaving(b)
     b.fake.on("DELETE", f"/machines/{MACHINE}", status=204)
-    b.expect(["leave", "--deadline=300ms"], 1, "", "The host was removed, but is not done with it yet: see systemctl status "
+    b.expect(["leave", "--deadline=300ms"], 1, "", "The machine was removed, but its cleanup has not finished: see systemctl status "
              "fleetd\n")
 
 
@@ -269,6 +269,6 @@ def test_leave_that_cannot_give_up_its_vote(b: Bench) -> None:
     b.fake.rules = [rule for rule in b.fake.rules if (rule["method"], rule["path"]) != ("POST", "/members")]
     b.fake.on("POST", "/members", status=409, message="there would be too few voters", times=1)
     b.fake.on("POST", "/members", status=204)
-    b.expect(["leave"], 1, "", "Error taking the machine out of the consensus: there would be too few voters\n")
+    b.expect(["leave"], 1, "", "Error removing the machine from the voters: there would be too few voters\n")
     assert bodies(b, "POST", "/members")[-1] == {"machines": [MACHINE], "leaving": False}
     assert not [entry for entry in b.fake.log if entry[0] == "DELETE"]

@@ -46,8 +46,8 @@ def test_each_move_is_told_and_waited_for(b: Bench) -> None:
 
 def test_nothing_to_do(b: Bench) -> None:
     plans(b)
-    b.expect(["rebalance"], 0, "No unit moved: that would not make the cluster more even\n", "")
-    b.expect(["rebalance", "--dry-run"], 0, "No unit would move: that would not make the cluster more even\n", "")
+    b.expect(["rebalance"], 0, "No unit moved: no move would improve the balance\n", "")
+    b.expect(["rebalance", "--dry-run"], 0, "No unit would move: no move would improve the balance\n", "")
     b.expect(["rebalance", "-o", "json"], 0, "[]\n", "")
     assert not b.fake.requests("POST", "/rebalance")
 
@@ -68,7 +68,7 @@ def test_a_number_of_moves(b: Bench) -> None:
     out = b.expect(["rebalance", "--max-moves=2", "-o", "json"], 0, None, "")[1]
     assert json.loads(out) == moves[:2] and len(b.fake.requests("POST", "/rebalance")) == 2
     for wrong in ("0", "-1"):
-        b.expect(["rebalance", f"--max-moves={wrong}"], 2, "", "fleetctl rebalance: --max-moves: a number from 1\n")
+        b.expect(["rebalance", f"--max-moves={wrong}"], 2, "", "fleetctl rebalance: --max-moves must be at least 1\n")
 
 
 def test_a_move_that_fails_ends_it(b: Bench) -> None:
@@ -77,7 +77,7 @@ def test_a_move_that_fails_ends_it(b: Bench) -> None:
     b.expect(["rebalance"], 1, "a.service moves from node2 to node1: it has less to do\n"
              "b.service moves from node2 to node1: it has less to do\n1 unit moved\n",
              ["Unit b.service failed on aaaaaaaa.../10.0.0.1: node2 runs it on, for on node1 it failed: exit-code",
-              "No further unit is moved.\n"])
+              "No more units will be moved.\n"])
     assert len(b.fake.requests("POST", "/rebalance")) == 2
 
 
@@ -104,7 +104,7 @@ def test_a_moment_of_trouble(b: Bench) -> None:
 def test_an_obstacle_that_stays(b: Bench) -> None:
     plans(b, move("a.service"), obstacle="node3 does not answer")
     b.expect(["rebalance"], 1, "", "Waiting: node3 does not answer\nError moving units: node3 does not answer\n"
-             "No further unit is moved.\n")
+             "No more units will be moved.\n")
 
 
 def test_interrupted(b: Bench) -> None:
@@ -117,12 +117,12 @@ def test_interrupted(b: Bench) -> None:
     process.send_signal(signal.SIGINT)
     out, err = process.communicate(timeout=30)
     assert process.returncode == 130 and out == "a.service moves from node2 to node1: it has less to do\n", (out, err)
-    assert "no longer waiting for 1 unit (a.service)" in err and err.endswith("No further unit is moved.\n"), err
+    assert "no longer waiting for 1 unit (a.service)" in err and err.endswith("No more units will be moved.\n"), err
     assert len(b.fake.requests("POST", "/rebalance")) == 1
 
 
 def test_an_old_leader(b: Bench) -> None:
-    b.expect(["rebalance"], 1, "", ["the fleetd that leads is too old for that: upgrade it"])
+    b.expect(["rebalance"], 1, "", ["the leader's fleetd is too old for this command; upgrade it"])
 
 
 def test_undrain_mentions_it(b: Bench) -> None:
@@ -131,10 +131,10 @@ def test_undrain_mentions_it(b: Bench) -> None:
     plans(b, move("a.service"), move("b.service"), more=True, times=1)
     plans(b)
     for says in ("fleetctl rebalance would move 1 unit\n", "fleetctl rebalance would move at least 2 units\n", ""):
-        b.expect(["undrain", "node2"], 0, "Machine bbbbbbbb... takes new units\n", says)
+        b.expect(["undrain", "node2"], 0, "Machine bbbbbbbb... accepts new units\n", says)
 
 
 def test_join_mentions_it(b: Bench) -> None:
     b.fake.on("POST", "/join", json={"cluster": "c" * 32, "machineID": ONE, "machines": 3})
     plans(b, move("a.service"))
-    b.expect(["join", "node2"], 0, ["it has 3 machines now\n"], "fleetctl rebalance would move 1 unit\n")
+    b.expect(["join", "node2"], 0, ["the cluster now has 3 machines\n"], "fleetctl rebalance would move 1 unit\n")

@@ -106,7 +106,7 @@ def test_https(b: Bench) -> None:
     b.fake.add("a.service", SERVICE)
     with OverTcp(b, context) as over:
         url = f"--endpoint=https://127.0.0.1:{over.port}"
-        b.expect([url, "cat", "a"], 1, "", [f"the certificate of https://127.0.0.1:{over.port} is not to be trusted",
+        b.expect([url, "cat", "a"], 1, "", [f"the certificate of https://127.0.0.1:{over.port} cannot be verified",
                                             "--ca-file"])
         assert b.fake.log == []
         b.expect([url, "--ca-file=ca.pem", "cat", "a"], 0, SERVICE, "")
@@ -114,7 +114,7 @@ def test_https(b: Bench) -> None:
         b.expect([url, "--etcd-cafile=ca.pem", "cat", "a"], 0, SERVICE,
                  "WARNING: --etcd-cafile is deprecated, use --ca-file\n")
         b.expect([url.replace("127.0.0.1", "localhost"), "--ca-file=ca.pem", "cat", "a"], 1, "",
-                 ["is not to be trusted"])
+                 ["cannot be verified"])
     context.verify_mode = ssl.CERT_REQUIRED
     with OverTcp(b, context) as over:
         url = f"--endpoint=https://127.0.0.1:{over.port}"
@@ -125,7 +125,7 @@ def test_https(b: Bench) -> None:
     b.expect([url, "--ca-file=nosuch", "cat", "a"], 1, "",
              "Unable to initialize client: --ca-file: nosuch: No such file or directory\n")
     b.expect([url, "--cert-file=client.pem", "cat", "a"], 1, "",
-             "Unable to initialize client: client.pem holds no private key: --key-file must be given too\n")
+             "Unable to initialize client: client.pem has no private key: pass one with --key-file\n")
 
 
 # --- fd-forward ---
@@ -294,7 +294,7 @@ def test_tunnel_that_fails(b: Bench) -> None:
              "Failed dialing remote address: /nonexistent: No such file or directory\n"
              + where.replace(b.socket, "/nonexistent") + "fleetctl fd-forward on gate failed\n", env=ssh.env)
     os.unlink(os.path.join(b.folder, "bin", "fleetctl"))
-    b.expect(["--tunnel=gate", "cat", "a"], 1, "", [where + "there is no fleetctl on gate\n"],
+    b.expect(["--tunnel=gate", "cat", "a"], 1, "", [where + "fleetctl is not installed on gate\n"],
              env=ssh.env)
     os.unlink(os.path.join(b.folder, "bin", "ssh"))
     b.expect(["--tunnel=gate", "cat", "a"], 1, "",
@@ -357,18 +357,18 @@ def test_ssh_says_what_it_cannot(b: Bench) -> None:
              "Both machine and unit flags provided, please specify only one.\n"),
             (["ssh"], 2, "Unable to proceed: one machine or unit must be provided\n"),
             (["ssh", "nosuch"], 4, "Unable to proceed: could not find matching unit or machine\n"),
-            (["ssh", "node1"], 1, "Unable to proceed: node1 is both a machine and a unit; say --machine=node1 or "
+            (["ssh", "node1"], 1, "Unable to proceed: node1 is both a machine and a unit; use --machine=node1 or "
                                   "--unit=node1\n"),
             (["ssh", "--machine=nosuch"], 1, "Unable to proceed: machine does not exist\n"),
             (["ssh", "--machine="], 1, "Unable to proceed: machine does not exist\n"),
             (["ssh", "--unit=nosuch"], 4, "Unable to proceed: unit does not exist\n"),
-            (["ssh", "--unit=g"], 1, "Unable to proceed: global units unsupported (--machine says which of its "
-                                     "machines)\n"),
-            (["ssh", "nowhere"], 1, "Unable to proceed: unit nowhere.service is on no machine: none of 2 machines will "
+            (["ssh", "--unit=g"], 1, "Unable to proceed: global units unsupported (select a machine with "
+                                     "--machine)\n"),
+            (["ssh", "nowhere"], 1, "Unable to proceed: unit nowhere.service is not on any machine: none of 2 machines will "
                                     "do\n"),
             (["ssh", "--machine=node2"], 1, "Could not determine address of machine.\n"),
-            (["ssh", "--ssh-username=-x", "web", "true"], 1, "Failed building SSH client: \"-x\" is no user name for "
-                                                             "ssh\n")):
+            (["ssh", "--ssh-username=-x", "web", "true"], 1, "Failed building SSH client: \"-x\" is not a valid ssh user "
+                                                             "name\n")):
         b.expect(words, code, "", text, env=ssh.env)
     b.fake.machines = [dict(b.fake.machines[0], id=A[:8] + str(i) * 24) for i in range(2)]
     b.expect(["ssh", "aaaaaaaa", "true"], 1, "", "Unable to proceed: found more than one machine\n", env=ssh.env)
@@ -414,7 +414,7 @@ def test_ssh_options_never_come_from_the_command(b: Bench) -> None:
     b.run("ssh", "web", "--", "-oProxyCommand=touch " + mark, env=ssh.env)
     assert ssh.calls()[-1] == ["10.0.0.1", "--", "-oProxyCommand=touch " + mark]
     b.fake.machines = [dict(b.fake.machines[0], primaryIP="-oProxyCommand=touch " + mark)]
-    b.expect(["ssh", "web", "true"], 1, "", ["Failed building SSH client: ", "is no host"], env=ssh.env)
+    b.expect(["ssh", "web", "true"], 1, "", ["Failed building SSH client: ", "is not a valid host"], env=ssh.env)
     assert len(ssh.calls()) == 1 and not os.path.exists(mark)
 
 

@@ -49,14 +49,14 @@ def test_a_rollback_says_what_is_back(b: Bench) -> None:
     b.fake.on("GET", f"/history/{WEB}", json={"name": WEB, "revisions": history})
     b.fake.on("GET", f"/rollouts/{WEB}", times=1, json=history[3])
     b.fake.on("GET", f"/rollouts/{WEB}", json=rollout(WEB, 6, "done", hash="hash4"))
-    said = b.expect(["apply", WEB], 1, ["The last journal entries of web@1.service:\n", "no such file\n"],
-                    [f"Unit {WEB}: revision 5 failed, the content of revision 4 comes back: web@1.service: exit-code\n"])
-    assert said[2].endswith(f"Unit {WEB}: revision 5 failed, and the content of revision 4 is back (revision 6)\n"), said
+    said = b.expect(["apply", WEB], 1, ["Last journal entries of web@1.service:\n", "no such file\n"],
+                    [f"Unit {WEB}: revision 5 failed; rolling back to revision 4: web@1.service: exit-code\n"])
+    assert said[2].endswith(f"Unit {WEB}: revision 5 failed; rolled back to revision 4 (now 6)\n"), said
     assert "rolled out" not in said[1], said
 
 
 def test_a_silent_machine_hides_no_failure(b: Bench) -> None:
-    silent = {"name": "web@1.service", "updated": False, "state": "unheard", "reason": "fleetd does not answer on node1"}
+    silent = {"name": "web@1.service", "updated": False, "state": "unheard", "reason": "fleetd does not respond on node1"}
     b.file("db.service", SERVICE)
     for second, failure, code in (("healthy", "", 5), ("unplaced", "", 1), ("healthy", "db.service has failed", 1)):
         b.fake.reset()
@@ -67,7 +67,7 @@ def test_a_silent_machine_hides_no_failure(b: Bench) -> None:
         b.fake.on("GET", f"/rollouts/{WEB}", json=rollout(WEB, 2, "done", healthy=False, reason="updated when ...", units=[
             silent, {"name": "web@2.service", "updated": True, "state": second}]))
         b.expect(["apply", "db.service", WEB], code, None,
-                 ["Unit web@1.service is not updated yet: fleetd does not answer on node1\n"])
+                 ["Unit web@1.service is not updated yet: fleetd does not respond on node1\n"])
         b.expect(["apply", "--no-block", "db.service", WEB], 1 if failure else 0, None, None)
 
 
@@ -113,7 +113,7 @@ def test_a_global_unit_fails_on_a_machine(b: Bench) -> None:
     b.fake.on("GET", "/rollouts/agent.service", json=rollout(
         "agent.service", 2, "done", healthy=False, reason="failed: node1",
         failed=[{"name": "agent.service", "machineID": MACHINES[0]["id"]}]))
-    b.expect(["apply", "agent.service"], 1, ["The last journal entries of agent.service on node1:\n", "no disk\n"], "")
+    b.expect(["apply", "agent.service"], 1, ["Last journal entries of agent.service on node1:\n", "no disk\n"], "")
     assert b.fake.requests("GET", "/journal/agent.service")[0][2]["machineID"] == MACHINES[0]["id"]
 
 
@@ -122,15 +122,15 @@ def test_a_replica_that_is_gone(b: Bench) -> None:
     b.fake.on("GET", f"/history/{WEB}", json={"name": WEB, "revisions": [rollout(WEB, 1, "done")]})
     b.fake.on("GET", f"/rollouts/{WEB}", json=rollout(WEB, 2, "paused", reason="web@4.service: exit-code",
                                                             failed=failed("web@4.service")))
-    b.expect(["apply", WEB], 1, "", f"Unit {WEB} is not updated further: web@4.service: exit-code "
-             f"(then: fleetctl resume {WEB}, or rollback {WEB})\n")
+    b.expect(["apply", WEB], 1, "", f"Rollout of {WEB} paused: web@4.service: exit-code "
+             f"(to continue: fleetctl resume {WEB}; to undo: fleetctl rollback {WEB})\n")
 
 
 def test_a_replica_that_is_removed_during_a_restart(b: Bench) -> None:
     b.fake.add(WEB, SERVICE, "launched")
     b.fake.units[WEB].update(replicas=2, replicaUnits=["web@1.service", "web@2.service"])
     b.fake.add("web@1.service", SERVICE, "launched")
-    b.expect(["restart", "web@"], 0, ["Unit web@1.service launched"], ["Unit web@2.service was removed meanwhile\n"])
+    b.expect(["restart", "web@"], 0, ["Unit web@1.service launched"], ["Unit web@2.service was removed during the restart\n"])
     b.fake.fates["web@1.service"] = {"state": "gone"}
     b.expect(["restart", "web@1"], 1, "", ["Unit web@1.service is gone, not launched"])  # It was named.
 
@@ -156,7 +156,7 @@ def test_a_new_unit_that_fails(b: Bench) -> None:
     b.fake.on("GET", "/history/db.service", json={"name": "db.service", "revisions": [first]})
     b.fake.on("GET", "/rollouts/db.service", json=first)
     b.expect(["apply", "db.service"], 1, ["no such file\n"],
-             "Unit db.service is not updated further: db.service: exit-code (then: fleetctl resume db.service)\n")
+             "Rollout of db.service paused: db.service: exit-code (to continue: fleetctl resume db.service)\n")
 
 
 def test_the_text_of_a_reason_names_no_unit(b: Bench) -> None:
@@ -168,14 +168,14 @@ def test_the_text_of_a_reason_names_no_unit(b: Bench) -> None:
     b.fake.on("GET", "/history/db.service", json={"name": "db.service", "revisions": [paused]})
     b.fake.on("GET", "/rollouts/db.service", json=paused)
     b.expect(["apply", "db.service"], 1, "",
-             "Unit db.service is not updated further: db.service: wait for Anna (then: fleetctl resume db.service)\n")
+             "Rollout of db.service paused: db.service: wait for Anna (to continue: fleetctl resume db.service)\n")
 
 
 def test_a_restart_leaves_the_rollout_paused(b: Bench) -> None:
     b.fake.add("db.service", SERVICE, "launched")
     b.fake.on("POST", "/units", json={"version": 9, "units": [{"name": "db.service", "generation": 9, "pausedRevision": 2}]})
     b.expect(["restart", "--all-at-once", "db"], 0, None,
-             "The rollout of unit db.service stays paused, at revision 2 (then: fleetctl resume db.service)\n"
+             "The rollout of unit db.service stays paused at revision 2 (to continue: fleetctl resume db.service)\n"
              "Unit(db.service) was restarted.\n")
 
 
@@ -184,23 +184,23 @@ def test_a_new_leader_does_not_know_the_progress(b: Bench) -> None:
     b.fake.on("GET", f"/rollouts/{WEB}", times=1, json=rollout(WEB, 7, "running"))
     b.fake.on("GET", f"/rollouts/{WEB}", times=1, json=rollout(WEB, 7, "running", instances=3, updated=1, healthyInstances=1))
     b.fake.on("GET", f"/rollouts/{WEB}", json=rollout(WEB, 7, "done"))
-    b.expect(["apply", WEB], 0, f"Unit {WEB} is rolled out (revision 7)\n", f"{WEB}: 1 of 3 healthy with the new content\n")
+    b.expect(["apply", WEB], 0, f"Unit {WEB} is rolled out (revision 7)\n", f"{WEB}: 1 of 3 updated and healthy\n")
 
 
 def test_apply_without_waiting(b: Bench) -> None:
     applies(b, WEB, 7)
-    b.expect(["apply", "--no-block", WEB], 0, f"Unit {WEB} gets revision 7 (fleetctl list-rollouts shows how far it is)\n", "")
+    b.expect(["apply", "--no-block", WEB], 0, f"Unit {WEB} gets revision 7 (fleetctl list-rollouts shows the progress)\n", "")
 
 
 def test_what_a_timer_starts(b: Bench) -> None:
     b.file("job.timer", "[Timer]\nOnCalendar=yearly\n")
-    for action, says in (("unchanged", "unchanged: job.timer starts it"), ("created", "stored, and not started: job.timer starts it")):
+    for action, says in (("unchanged", "unchanged: job.timer starts it"), ("created", "stored but not started: job.timer starts it")):
         b.fake.reset()
         applies(b, "job.service", None, action, desiredState="loaded")
         b.expect(["apply", "job.service", "job.timer"], 0, f"Unit job.service is {says}\n", "")
     b.fake.reset()
     applies(b, "job.service", None, "unchanged", desiredState="loaded")
-    b.expect(["apply", "job.service"], 0, "Unit job.service is unchanged, and stays stopped (fleetctl start starts it)\n", "")
+    b.expect(["apply", "job.service"], 0, "Unit job.service is unchanged and stays stopped (to start it: fleetctl start)\n", "")
 
 
 def test_the_cluster_has_rollouts(b: Bench) -> None:
@@ -228,10 +228,32 @@ def test_replicas_and_their_template(b: Bench) -> None:
     b.fake.units[WEB].update(replicas=2, replicaUnits=["web@1.service", "web@2.service"])
     b.fake.on("GET", "/history/web@1.service", json={"name": "web@1.service"})
     b.expect(["history", "web@1"], 0, None,
-             f"web@1.service is a replica, and gets its content from {WEB}: fleetctl history {WEB}\n")
+             f"web@1.service is a replica of {WEB}; for its revisions, see: fleetctl history {WEB}\n")
     for name in b.fake.units[WEB]["replicaUnits"]:
         b.fake.on("GET", f"/explain/{name}", json={"name": name, "target": "a" * 32, "reason": "fewest units"})
     b.expect(["explain", "web@"], 0, ["web@1.service is on aaaaaaaa", "web@2.service is on aaaaaaaa"], "")
     b.fake.on("GET", f"/units/{WEB}", status=503, message="no leader: none")
     b.fake.on("GET", f"/explain/{WEB}", json={"name": WEB})
     b.expect(["explain", "web@"], 0, f"{WEB} is a template: only its instances are placed\n", "")
+
+
+def test_rollback_names_the_restored_revision(b: Bench) -> None:
+    history = [rollout(WEB, 1, "done"), rollout(WEB, 2, "done"), rollout(WEB, 3, "done"), rollout(WEB, 4, "done", hash="hash2")]
+    b.fake.on("POST", "/rollouts", status=204)
+    b.fake.on("GET", f"/history/{WEB}", json={"name": WEB, "revisions": history})
+    b.fake.on("GET", f"/rollouts/{WEB}", times=2, json=rollout(WEB, 4, "running", instances=4, healthyInstances=3))
+    b.fake.on("GET", f"/rollouts/{WEB}", json=history[3])
+    b.expect(["rollback", WEB], 0, f"Rolled back {WEB} to revision 2 (now 4)\n", f"{WEB}: 3 of 4 rolled back\n")
+
+
+def test_a_first_revision_that_fails_names_the_machine(b: Bench) -> None:
+    applies(b, "db.service", 1, "created")
+    b.fake.on("GET", "/rollouts/db.service", json=rollout("db.service", 1, "paused", reason="db.service: exit-code", units=[
+        {"name": "db.service", "state": "failed", **HERE}]))
+    b.expect(["apply", "db.service"], 1, "", ["Unit db.service failed to start on node1\n"])
+
+
+def test_a_dry_run_prints_the_whole_command(b: Bench) -> None:
+    applies(b, WEB, None)
+    b.expect(["apply", "--dry-run", "-m", "new port", "--all-at-once", WEB], 0,
+             [f"To apply exactly this plan: fleetctl apply --if-unchanged=9 --all-at-once '--message=new port' {WEB}\n"], "")

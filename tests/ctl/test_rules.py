@@ -76,9 +76,9 @@ RULES: list[tuple[str, list[str], int, Wanted, Wanted]] = [
     ("1.2 a switch's value with =", ["start", "--no-block=true", "new"], 0, "Triggered unit new.service start\n", ""),
     ("1.2 -- ends the options", ["cat", "--", "--x"], 4, "", "Unit --x.service not found\n"),
     ("1.2 no other driver", ["--driver=etcd", "list-units"], 1, "",
-     'Unable to initialize client: unrecognized driver "etcd" (there is API only, the default)\n'),
+     'Unable to initialize client: unrecognized driver "etcd" (the only driver is API)\n'),
     ("1.2 no other driver", ["--driver", "foo", "list-units"], 1, "",
-     'Unable to initialize client: unrecognized driver "foo" (there is API only, the default)\n'),
+     'Unable to initialize client: unrecognized driver "foo" (the only driver is API)\n'),
     ("1.2 driver API", ["--driver=API", "cat", "launched"], 0, SERVICE, ""),
     ("1.2 --experimental-api", ["--experimental-api=false", "cat", "launched"], 0, SERVICE, ""),
     ("1.2 --etcd-key-prefix", ["--etcd-key-prefix=/x/", "cat", "launched"], 0, SERVICE,
@@ -145,7 +145,7 @@ RULES: list[tuple[str, list[str], int, Wanted, Wanted]] = [
     ("1.5.4 unknown requirement", ["submit", "bogus"], 0, "Unit bogus.service inactive\n",
      'WARNING: Unit bogus.service: unrecognized requirement in [X-Fleet] section: "Bogus"\n'),
     ("1.5.5 an empty file", ["submit", "empty"], 1, "",
-     "Error creating units: empty.service: there is no option in it: this is no unit file\n"),
+     "Error creating units: empty.service: not a unit file: it has no options\n"),
     ("1.5.6 a global unit", ["submit", "g2"], 0, "Unit g2.service inactive\n", ""),
 
     # §1.6: changes.
@@ -177,7 +177,7 @@ RULES: list[tuple[str, list[str], int, Wanted, Wanted]] = [
     # §1.8: lists.
     ("1.8 no fields; exits 2 on purpose", ["list-units", "--fields="], 2, "", "Must define output format\n"),
     ("1.8 unknown field; exits 2 on purpose", ["list-units", "--fields=unit,Unit"], 2, "",
-     'Invalid key in output format: "Unit" (there are unit, load, active, sub, machine, hash, result, error, labels)\n'),
+     'Invalid key in output format: "Unit" (valid keys: unit, load, active, sub, machine, hash, result, error, labels)\n'),
     ("1.8 a field may repeat", ["list-unit-files", "--no-legend", "--fields=unit,unit", "g"], 0,
      "g.service\tg.service\n", ""),
     ("1.8 one column has no tabs", ["list-unit-files", "--fields=unit", "g"], 0, "UNIT\ng.service\n", ""),
@@ -221,7 +221,7 @@ RULES: list[tuple[str, list[str], int, Wanted, Wanted]] = [
 
     # Ours: verify.
     ("verify: several, all said", ["verify", "empty", "new.service", "dir"], 1, "",
-     "empty.service: there is no option in it: this is no unit file\ndir.service: Is a directory\n"),
+     "empty.service: not a unit file: it has no options\ndir.service: Is a directory\n"),
     ("verify: a warning only", ["verify", "bogus"], 0, "",
      'WARNING: bogus.service: unrecognized requirement in [X-Fleet] section: "Bogus"\n'),
     ("verify: no file", ["verify", "nosuch"], 1, "", "nosuch.service: No such file or directory\n"),

@@ -79,9 +79,9 @@ def test_the_journal_of_one_run(b: Bench) -> None:
     b.fake.on("POST", "/journals", times=1, status=404, message="unit a.service: of its runs, only the numbers 1 to 3 are known")
     b.expect(["journal", "a", "--run=9"], 1, "", ["only the numbers 1 to 3 are known\n"])
     b.fake.on("POST", "/journals", json={key: value for key, value in answer.items() if key != "run"})
-    b.expect(["journal", "a", "--run=-1"], 1, "", ["too old to tell the runs of jobs apart: upgrade it\n"])
-    b.expect(["journal", "a", "--run=0"], 2, "", ["runs are counted from 1; -1 is the last one\n"])
-    b.expect(["journal", "a", "b", "--run=1"], 2, "", ["--run is about one unit, but these are 2\n"])
+    b.expect(["journal", "a", "--run=-1"], 1, "", ["too old for --run; upgrade it\n"])
+    b.expect(["journal", "a", "--run=0"], 2, "", ["run numbers start at 1; -1 is the latest run\n"])
+    b.expect(["journal", "a", "b", "--run=1"], 2, "", ["--run needs exactly one unit, but 2 are selected\n"])
     b.fake.on("GET", "/history/gone.service", status=404, message="unit does not exist: it was destroyed at noon")
     b.expect(["journal", "gone", "--run=-1"], 4, "", "Unit gone.service does not exist: it was destroyed at noon\n")
 
@@ -113,7 +113,7 @@ def test_a_job_that_has_failed_for_good(b: Bench) -> None:
     b.expect(["list-unit-files", "--failed", "--no-legend", "--fields=unit"], 0, "b.service\nc.service\n", "")
     b.fake.on("GET", "/members", json={"members": [], "doing": ""})
     b.fake.on("GET", "/rollouts", json={})
-    b.expect(["status"], 0, ["b.service has ended: exit status 3", "c.service has ended"], None)
+    b.expect(["status"], 0, ["b.service: exit status 3", "c.service: exit status 3"], None)
 
 
 def test_verify_warns_of_clocks_and_timers(b: Bench) -> None:

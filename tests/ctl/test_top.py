@@ -65,7 +65,7 @@ def test_top_for_scripts(b: Bench) -> None:
 
 def test_top_says_why_there_is_nothing(b: Bench) -> None:
     b.fake.on("GET", "/usage", status=503, message="no leader: an election is under way")
-    b.expect(["top", "--once"], 1, "", ["Unable to ask the machines", "no leader"])
+    b.expect(["top", "--once"], 1, "", ["Unable to query the machines", "no leader"])
     b.expect(["top", "-n", "x"], 2, "", ["--iterations"])
 
 

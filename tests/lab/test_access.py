@@ -119,7 +119,7 @@ def test_certificates_that_are_not_taken(cluster: Cluster) -> None:
         assert_refused(remote(cluster, one, to, lost, "list-machines"), "of client lost was revoked")
 
     wait_until(lambda: remote(cluster, one, two, brief, "list-machines").stderr, 20, "the certificate to end",
-               accept=lambda text: "has ended at" in text)
+               accept=lambda text: "expired at" in text)
     pem = ["-s", "--max-time", "10", "--cacert", "/var/lib/fleet/tls/authority.crt"]
     url = f"https://{two.ip}:49153/fleet/v1/machines"
     curl = one.run(["curl", *pem, "--cert", brief, "--key", brief, url], check=False)
@@ -138,10 +138,10 @@ def test_certificates_that_are_not_taken(cluster: Cluster) -> None:
     assert forged.returncode != 0 and forged.stdout == "", forged
     assert_refused(cluster.ctl(one, endpoint(two), "--cert-file=/root/forged.pem", "--key-file=/root/forged.key",
                                "--ca-file=/var/lib/fleet/tls/authority.crt", "list-machines", check=False),
-                   "does not take the certificate in /root/forged.pem")
+                   "rejected the certificate in /root/forged.pem")
     # A client does not take a host of another cluster for its own, either.
     assert_refused(cluster.ctl(one, endpoint(two), "--cert-file=/root/forged.pem", "--key-file=/root/forged.key",
-                               "--ca-file=/root/forged-ca.pem", "list-machines", check=False), "is not to be trusted")
+                               "--ca-file=/root/forged-ca.pem", "list-machines", check=False), "cannot be verified")
     away = [entry["MESSAGE"] for entry in entries(two, "MESSAGE_ID=dfba668e3ffd4a76b7a66c4e8b1f8271")]
     assert len(away) >= 4 and all(f"A client at {one.ip}:" in line for line in away), away
     assert_done(remote(cluster, one, two, admin, "list-machines"))

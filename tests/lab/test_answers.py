@@ -51,13 +51,13 @@ STORED = {
 
 def unreachable(why: str) -> dict[str, Answer]:
     """The commands that only the unit's machine can answer."""
-    return {command: Answer(1, "", f"Unit {{unit}}: no {command} on {{name}} ({{legend}}): it does not answer: {why}")
+    return {command: Answer(1, "", f"Unit {{unit}}: {command} failed on {{name}} ({{legend}}): it does not answer: {why}")
             for command in ("reload", "try-restart", "kill", "reset-failed")} | {
                 "status": Answer(1, None, f"it does not answer: {why}"),
                 "show": Answer(1, "", f"Unit {{unit}} on {{name}}: it does not answer: {why}"),
                 "journal": Answer(1, "", f"Machine {{host}}: it does not answer: {why}"),
                 "top": Answer(0, None, f"it does not answer: {why}"),
-                "run": Answer(0, "", "It waits for a machine: "),
+                "run": Answer(0, "", "Waiting for a machine: "),
                 **STORED}
 
 
@@ -68,7 +68,7 @@ def silent(state: str, why: str) -> dict[str, Answer]:
             "rollback": late,
             "apply_unchanged": Answer(0, "Unit {unit} is unchanged\n", "Unit {unit} has not settled: "),
             "scale": Answer(5, "", "@1.service may run there until it is back\n", waits=True),
-            "list-units": Answer(0, None, f"WARNING: {{name}} is {state}: its units are listed as it said last\n"),
+            "list-units": Answer(0, None, f"WARNING: {{name}} is {state}: its units are shown as last reported\n"),
             **unreachable(f"{state}, nothing heard of it for ")}
 
 
@@ -152,7 +152,7 @@ ANSWERS: dict[str, dict[str, Answer]] = {
         "list-units": Answer(0, None, "\tactive\trunning\n"),
         "explain": Answer(0, None, "{unit} is on {legend}: MachineID={name}\n"),
         "apply": Answer(0, "Unit {unit} is rolled out (revision 2)\n"),
-        "rollback": Answer(0, "Unit {unit} is rolled out (revision 3)\n"),
+        "rollback": Answer(0, "Rolled back {unit} to revision 1 (now 3)\n"),
         "apply_unchanged": Answer(0, "Unit {unit} is unchanged\n"),
         "scale": Answer(0, "Destroyed scale-leaderless@1.service\n"),
         "run": Answer(0, "", "Running as unit: "),

@@ -99,7 +99,7 @@ def test_the_authority_is_rotated_under_load(cluster: Cluster) -> None:
     token = cluster.ctl(one, "join-token").stdout.strip()
     with undisturbed(cluster), load(two):
         begin = time.monotonic()
-        assert cluster.ctl(three, "rotate-authority").stdout.startswith("The authority is ")
+        assert cluster.ctl(three, "rotate-authority").stdout.startswith("The certificate authority is now ")
         print(f"       the authority was rotated in {time.monotonic() - begin:.2f} s")
         wait_until(lambda: [roots_of(host) for host in cluster.hosts], 10, "the old one to be forgotten",
                    accept=lambda roots: roots == [1, 1, 1])
@@ -109,7 +109,7 @@ def test_the_authority_is_rotated_under_load(cluster: Cluster) -> None:
     for host in cluster.hosts:
         host.systemctl("restart", "fleetd")
     cluster.wait_ready(3)
-    assert "none under way" in cluster.ctl(two, "rotate-authority", "--status").stdout
+    assert "none in progress" in cluster.ctl(two, "rotate-authority", "--status").stdout
     del token
 
 
@@ -187,20 +187,20 @@ def test_a_rotation_waits_for_who_is_away(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     four.systemctl("stop", "fleetd")
     waiting = cluster.ctl(one, "rotate-authority", "--deadline=4s", check=False)
-    assert waiting.returncode == 1 and "until all machines trust the new authority" in waiting.stderr, waiting
+    assert waiting.returncode == 1 and "until all machines trust the new CA" in waiting.stderr, waiting
     assert f"({four.name}, stopped)" in waiting.stderr, waiting
     assert "is being rotated already" in cluster.ctl(two, "rotate-authority", check=False).stderr
     assert [roots_of(host) for host in (one, two, three)] == [2, 2, 2]
     four.systemctl("start", "fleetd")
     wait_until(lambda: cluster.ctl(one, "rotate-authority", "--status").stdout, 20, "the rotation to end",
-               accept=lambda text: "none under way" in text)
+               accept=lambda text: "none in progress" in text)
     wait_until(lambda: [roots_of(host) for host in cluster.hosts], 10, "the old one to be forgotten everywhere",
                accept=lambda roots: roots == [1] * 4)
 
     # Cancelled before it issues, nothing is left of it.
     four.systemctl("stop", "fleetd")
     cluster.ctl(one, "rotate-authority", "--no-block")
-    assert "stays as it is" in cluster.ctl(two, "rotate-authority", "--cancel").stdout
+    assert "is unchanged" in cluster.ctl(two, "rotate-authority", "--cancel").stdout
     wait_until(lambda: [roots_of(host) for host in (one, two, three)], 10, "the new one to be forgotten",
                accept=lambda roots: roots == [1] * 3)
 

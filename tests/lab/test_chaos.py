@@ -249,7 +249,7 @@ def test_one_broken_unit_among_500(cluster: Cluster) -> None:
     print(f"       {MANY} units, one of them broken, took {patience.now() - begin:.1f} s")
     assert said.returncode == 1 and "many-77.service" in said.stderr, said
     assert not [line for line in said.stderr.splitlines()
-                if "many-" in line and "many-77." not in line and not line.startswith("Waiting for ")], said.stderr
+                if "many-" in line and "many-77." not in line and not line.startswith(("many-", "Starting "))], said.stderr
     running = wait_once_each(cluster.hosts, (f"many-{n}.service" for n in range(1, MANY + 1) if n != 77), 10)
     assert len(running) == MANY - 1
     assert [unit.active for unit in cluster.units(one) if unit.name == "many-77.service"] == ["failed"]

@@ -265,7 +265,7 @@ def test_restart_restarts_exactly_once(cluster: Cluster) -> None:
     cluster.ctl(one, "unload", "here")
     idle = cluster.ctl(one, "restart", "here", check=False)
     assert (idle.returncode, idle.stdout) == (0, "")
-    assert idle.stderr == "Unable to restart unit here.service in state inactive (fleetctl start starts it)\n"
+    assert idle.stderr == "Unable to restart unit here.service in state inactive (use fleetctl start)\n"
     assert cluster.ctl(one, "restart", "nosuch", check=False).returncode == 4
     cluster.ctl(one, "destroy", "here", "all")
 

@@ -35,7 +35,7 @@ def test_a_late_success_stops_the_second_copy(cluster: Cluster) -> None:
     cluster.wait_ready()
     asked = wait_until(lambda: cluster.ctl(one, "explain", "job.service").stdout, 20, "the job to be finished",
                        accept=lambda text: "it has succeeded" in text)
-    assert "is on no machine" in asked
+    assert "is not on any machine" in asked
     assert home.read("/root/job.runs") == "x\n"
 
 

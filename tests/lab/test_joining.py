@@ -388,7 +388,7 @@ def test_hosts_leave_until_one_is_left(cluster: Cluster) -> None:
     cluster.ctl(one, "start", *(f"/root/units/job@{i}.service" for i in range(4)))
     for leaver, left in ((three, 2), (one, 1)):
         cluster.configure(leaver, BY_HAND)
-        assert cluster.ctl(leaver, "leave", timeout=100).stdout.endswith("This host belongs to no cluster any more\n")
+        assert cluster.ctl(leaver, "leave", timeout=100).stdout.endswith("This host has left the cluster\n")
         assert cluster.status(leaver).startswith("waiting: this host belongs to no cluster")
         assert not leaver.run(["systemctl", "list-units", "--no-legend", "job@*"]).stdout
         assert len(cluster.machines(two)) == left

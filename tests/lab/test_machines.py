@@ -133,7 +133,7 @@ def test_half_of_the_hosts_lost_at_once(cluster: Cluster) -> None:
     assert_stays(lambda: lives(cluster.hosts, "job@*"), 3 * AGENT_TTL_S, "who runs what")
     assert lives(cluster.hosts, "job@*") == before
     said = cluster.ctl(asked, "list-machines").stderr
-    assert "3 of 6 machines are missing" in said and "confirm-lost" in said, said
+    assert "3 of 6 machines became unreachable" in said and "confirm-lost" in said, said
     # One is confirmed: its units start elsewhere, and no others do.
     dead = lost[0]
     dead.power_cut()

@@ -163,11 +163,11 @@ def test_a_host_says_what_is_missing(lab: Lab) -> None:
     assert json.loads(resolve("web", "-o", "json").stdout) == {
         "name": "web.fleet.internal", "addresses": ["10.1.0.1"], "source": "nss"}
     assert resolve("_http._tcp.web").stdout == "_http._tcp.web.fleet.internal 1.web.fleet.internal:8001\n"
-    assert "no unit with Announce= has this name" in resolve("nobody").stderr
+    assert "no unit announces a service or port with this name" in resolve("nobody").stderr
     for unit, meant in (("web.service", "web"), ("web@", "web"), ("web@1", "1.web"), ("web@1.service.fleet.internal", "1.web")):
         assert f"(did you mean {meant}?)" in resolve(unit).stderr, resolve(unit)
     assert "there is no such machine" in resolve("node9.machine").stderr
-    assert "has no active instance now" in resolve("idle").stderr
+    assert "has no active instance" in resolve("idle").stderr
     host.write("/etc/nsswitch.conf", "hosts: files dns\n")
     missing = resolve("web")
     assert missing.returncode == 1 and "fleet [!UNAVAIL=return]" in missing.stderr and "10.1.0.1" in missing.stdout, missing

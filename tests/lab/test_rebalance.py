@@ -56,7 +56,7 @@ def test_even_again_after_a_drain(cluster: Cluster) -> None:
     counts = visitor.finish()
     assert counts.get("failed", 0) == 0 and counts["up"] > 10, counts
     again = cluster.ctl(one, "rebalance")
-    assert again.stdout == "No unit moved: that would not make the cluster more even\n" and again.stderr == "", again
+    assert again.stdout == "No unit moved: no move would improve the balance\n" and again.stderr == "", again
 
 
 def test_a_move_that_fails_leaves_the_old_copy(cluster: Cluster) -> None:
@@ -68,7 +68,7 @@ def test_a_move_that_fails_leaves_the_old_copy(cluster: Cluster) -> None:
     failed = cluster.ctl(one, "rebalance", check=False)
     assert failed.returncode == 1 and "0 units" not in failed.stdout, failed
     assert " runs it on, for on node3 it failed" in failed.stderr, failed
-    assert failed.stderr.endswith("No further unit is moved.\n"), failed
+    assert failed.stderr.endswith("No more units will be moved.\n"), failed
     assert loads(cluster) == [3, 3, 0]
 
 

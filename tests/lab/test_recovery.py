@@ -107,7 +107,7 @@ def test_backup_of_10000_units_under_load_and_restored_elsewhere(cluster: Cluste
     load.wait(timeout=30)
     assert f"{UNITS} units" not in said and re.search(r"10\d\d\d units, 3 machines", said), said
     assert follower.run(["stat", "-c", "%a", "/root/fleet.backup"]).stdout.strip() == "600"
-    assert "is whole" in cluster.ctl(follower, "backup", "--verify", "/root/fleet.backup").stdout
+    assert "is valid" in cluster.ctl(follower, "backup", "--verify", "/root/fleet.backup").stdout
     size = (follower.root / "root/fleet.backup").stat().st_size
 
     # On a host of another cluster, which is there beside the old one.
@@ -139,7 +139,7 @@ def test_backup_of_10000_units_under_load_and_restored_elsewhere(cluster: Cluste
     assert not any("FLEET_TOKEN" in text for text in tokens)  # They have no lease.
     # And it grows like any other.
     again = new.run(["sh", "-c", "fleetctl backup - >/root/again && fleetctl backup --verify /root/again"], timeout=60)
-    assert "/root/again is whole" in again.stdout and "backup written" in again.stderr, again
+    assert "/root/again is valid" in again.stdout and "backup written" in again.stderr, again
 
 
 @lab_test(hosts=3, deadline_s=120, conf=CONF)

@@ -92,11 +92,11 @@ def test_the_template_remembers(cluster: Cluster) -> None:
     assert row[0].split() == ["web@.service", "launched", "2", "replicas"] and len(row) == 3, row
     for name in ("web@1", "web@[12]*"):
         refused = cluster.ctl(one, "destroy", name, check=False)
-        assert refused.returncode == 1 and "a replica: its template would create it again" in refused.stderr, refused
+        assert refused.returncode == 1 and "it is a replica, and its template would recreate it" in refused.stderr, refused
     before = lives(cluster.hosts, "web@*")
     write_service(one, "web@.service")  # The file has lost its line.
     cluster.ctl(one, "scale", "web@=0")
-    assert "has no replicas now" in cluster.ctl(one, "start", "web@").stderr
+    assert "currently has no replicas" in cluster.ctl(one, "start", "web@").stderr
     cluster.ctl(one, "scale", "web@=2")
     cluster.ctl(one, "start", "--replace", path)
     assert numbers(cluster) == ["1", "2"] and lives(cluster.hosts, "web@*").keys() == before.keys()

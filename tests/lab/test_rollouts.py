@@ -75,7 +75,7 @@ def test_new_content_reaches_all_replicas(cluster: Cluster) -> None:
     assert "a longer sleep" in history and "uid 0 on node1" in history, history
 
     back = cluster.ctl(one, "rollback", "web@")
-    assert "rolled out (revision 3)" in back.stdout, back
+    assert "to revision 1 (now 3)" in back.stdout, back
     assert programs(cluster) == {GOOD: 4}
     cluster.ctl(one, "destroy", "web@")
 
@@ -109,7 +109,7 @@ def test_a_failure_pauses(cluster: Cluster) -> None:
     before = lives(cluster.hosts, "web@*")
     write(cluster, {"Replicas": "4"}, BAD)
     failed = cluster.ctl(one, "apply", path, check=False)
-    assert failed.returncode == 1 and "is not updated further: web@" in failed.stderr, failed
+    assert failed.returncode == 1 and "Rollout of web@.service paused: web@" in failed.stderr, failed
     after = lives(cluster.hosts, "web@*")
     assert len(after) == 3 and all(after[unit] == before[unit] for unit in after), (before, after)
     assert newest(cluster)["state"] == "paused"
@@ -127,9 +127,9 @@ def test_a_failure_goes_back(cluster: Cluster) -> None:
     before = lives(cluster.hosts, "web@*")
     write(cluster, options, BAD)
     failed = cluster.ctl(one, "apply", path, check=False)
-    assert failed.returncode == 1 and "revision 2 failed, the content of revision 1 comes back: web@" in failed.stderr, failed
-    assert failed.stderr.endswith("revision 2 failed, and the content of revision 1 is back (revision 3)\n"), failed
-    assert "The last journal entries of web@" in failed.stdout, failed
+    assert failed.returncode == 1 and "revision 2 failed; rolling back to revision 1: web@" in failed.stderr, failed
+    assert failed.stderr.endswith("revision 2 failed; rolled back to revision 1 (now 3)\n"), failed
+    assert "Last journal entries of web@" in failed.stdout, failed
     after = lives(cluster.hosts, "web@*")
     assert programs(cluster) == {GOOD: 4}
     assert sum(after[unit] != before[unit] for unit in before) == 1, (before, after)
@@ -144,7 +144,7 @@ def test_failures_that_are_passed_over_are_told(cluster: Cluster) -> None:
     write(cluster, options, BAD)
     failed = cluster.ctl(one, "apply", path, check=False)
     assert failed.returncode == 1 and "rolled out (revision 2); failed: web@1.service" in failed.stdout, failed
-    assert "The last journal entries of web@3.service" in failed.stdout, failed
+    assert "Last journal entries of web@3.service" in failed.stdout, failed
     again = cluster.ctl(one, "apply", path, check=False)
     assert again.returncode == 1 and "web@1.service has failed" in again.stderr, again
     cluster.ctl(one, "destroy", "web@")
@@ -270,7 +270,7 @@ def test_a_single_unit_is_watched_too(cluster: Cluster) -> None:
     assert "rolled out" in cluster.ctl(one, "apply", path).stdout
     write(cluster, options, BAD, "db.service")
     failed = cluster.ctl(one, "apply", path, check=False)
-    assert failed.returncode == 1 and "the content of revision 1 comes back: db.service" in failed.stderr, failed
+    assert failed.returncode == 1 and "rolling back to revision 1: db.service" in failed.stderr, failed
     assert programs(cluster, "db.service") == {GOOD: 1}
     cluster.ctl(one, "stop", "db")
     assert "stays stopped" in cluster.ctl(one, "apply", write(cluster, options, GOOD, "db.service")).stdout
@@ -295,7 +295,7 @@ def test_a_restart_goes_step_by_step(cluster: Cluster) -> None:
     after = lives(cluster.hosts, "web@*")
     assert fewest >= 2 and all(after[unit] != before[unit] for unit in before), (fewest, before, after)
     done = cluster.ctl(one, "restart", "web@")
-    assert "rolled out" in done.stdout, done
+    assert "is restarted" in done.stdout, done
     cluster.ctl(one, "restart", "--all-at-once", "web@")
     cluster.ctl(one, "destroy", "web@")
 
@@ -309,7 +309,7 @@ def test_a_restart_by_pattern_or_label_goes_step_by_step(cluster: Cluster) -> No
         wait_until(lambda: cluster.ctl(one, "list-rollouts").stdout, 10, "a watched replica", accept=lambda text: "must run for" in text)
         after = lives(cluster.hosts, "web@*")
         assert sum(after.get(unit) != before[unit] for unit in before) == 1, (chosen, before, after)
-        assert "has a rollout to take back" in cluster.ctl(one, "rollback", "--label=app=shop").stderr
+        assert "has a rollout to roll back" in cluster.ctl(one, "rollback", "--label=app=shop").stderr
         cluster.ctl(one, "destroy", "web@")
 
 
@@ -323,7 +323,7 @@ def test_a_folder_is_applied(cluster: Cluster) -> None:
     one.write("/root/units/job.timer", "[Timer]\nOnCalendar=yearly\n")
     one.write("/root/units/README.md", "These are our units.\n")
     first = cluster.ctl(one, "apply", "/root/units")
-    assert "rolled out" in first.stdout and "job.service is stored, and not started" in first.stdout, first
+    assert "rolled out" in first.stdout and "job.service is stored but not started" in first.stdout, first
     assert not any(host.run(["test", "-e", "/run/job-was-here"], check=False).returncode == 0 for host in cluster.hosts)
     assert cluster.ctl(one, "is-active", "job.timer").returncode == 0
     before = lives(cluster.hosts, "*.service")
@@ -633,21 +633,21 @@ def test_a_global_unit_is_updated_host_by_host(cluster: Cluster) -> None:
     before = {host: host.main_pid("agent.service") for host in cluster.hosts}
     write(cluster, options, BAD, "agent.service")
     failed = cluster.ctl(one, "apply", path, check=False)
-    assert failed.returncode == 1 and "is not updated further: node" in failed.stderr, failed
+    assert failed.returncode == 1 and "paused: node" in failed.stderr, failed
     after = {host: host.main_pid("agent.service") for host in cluster.hosts}
     assert sorted(after[host] == before[host] for host in before) == [False, True, True], (before, after)
     kept = next(host for host in before if after[host] == before[host])
     kept.systemctl("restart", "fleetd")  # A host that joins, or whose daemon starts, gets no bad content.
     cluster.wait_ready()
     assert kept.main_pid("agent.service") == before[kept]
-    assert "rolled out" in cluster.ctl(one, "rollback", "agent").stdout
+    assert "Rolled back" in cluster.ctl(one, "rollback", "agent").stdout
     assert programs(cluster, "agent.service") == {GOOD: 3}
     assert kept.main_pid("agent.service") == before[kept]
     write(cluster, options, NEWER, "agent.service")
     cluster.ctl(one, "apply", path)
     assert programs(cluster, "agent.service") == {NEWER: 3}
     before = {host: host.main_pid("agent.service") for host in cluster.hosts}
-    assert "rolled out" in cluster.ctl(one, "restart", "agent").stdout
+    assert "is restarted" in cluster.ctl(one, "restart", "agent").stdout
     assert all(host.main_pid("agent.service") != pid for host, pid in before.items())
     cluster.ctl(one, "destroy", "agent")
 
@@ -670,7 +670,7 @@ def test_units_of_one_machine_are_updated_together(cluster: Cluster) -> None:
     assert {unit for unit in before if after.get(unit) != before[unit]} == {"web@1.service", "log@1.service"}, after
     write(cluster, companion, NEWER, "log@.service")
     paused = cluster.ctl(one, "apply", "/root/units", check=False)
-    assert "rolled out" in paused.stdout and "web@.service is not updated further" in paused.stderr, paused
+    assert "rolled out" in paused.stdout and "Rollout of web@.service paused" in paused.stderr, paused
     assert "rolled out" in cluster.ctl(one, "resume", "web@").stdout
     assert programs(cluster) == {NEWER: 3} and programs(cluster, "log@*") == {NEWER: 3}
     cluster.ctl(one, "destroy", "log@", "web@")

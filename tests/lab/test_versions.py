@@ -114,7 +114,7 @@ def test_what_is_new_waits_for_the_last_host(cluster: Cluster) -> None:
     cluster.configure(one, {"feature_level": None})
     one.systemctl("reload", "fleetd")
     told = wait_until(lambda: waits_for(cluster, two), 10, "two to say what waits", accept=bool)
-    assert f"What came with fleet 2.1.0 waits until {two.name} ({VERSION}) is upgraded: cluster settings" in told, told
+    assert f"The features of fleet 2.1.0 are unavailable until {two.name} ({VERSION}) is upgraded: cluster settings" in told, told
     refused = cluster.ctl(two, "set", "failure_limit_burst=3", check=False)
     assert refused.returncode == 1, refused
 
@@ -246,7 +246,7 @@ def test_a_loaded_unit_is_stopped_among_two_versions(lab: Lab) -> None:
     lead_from(cluster, two)
     assert "Unit idle.service loaded on " in cluster.ctl(one, "stop", "idle").stdout
     refused = cluster.ctl(one, "stop", "busy", check=False)
-    assert refused.returncode == 1 and "the fleetd that leads is too old to stop it" in refused.stderr, refused
+    assert refused.returncode == 1 and "the leader's fleetd is too old to stop it" in refused.stderr, refused
     lead_from(cluster, one)
     cluster.ctl(one, "stop", "busy")
     assert not two.is_active("busy")

@@ -461,7 +461,7 @@ static void test_moments(void **state)
 
         if (moment_parse(bad[i], NOW * 1000000, &usec, &err) != -EINVAL)
             fail_msg("\"%s\" is %llu", bad[i], (unsigned long long)usec);
-        assert_non_null(strstr(err.text, "is no time"));
+        assert_non_null(strstr(err.text, "is not a valid time"));
     }
     assert_int_equal(usec, 5250000);
     unsetenv("TZ");
@@ -493,20 +493,21 @@ static void test_endpoints(void **state)
         {"unix://var/run/x", NULL, NULL, NULL, "unable to connect to host \"var\" with scheme \"unix\""},
         {"file://var/run/x", NULL, NULL, NULL, "unable to connect to host \"var\" with scheme \"file\""},
         {"unix://", NULL, NULL, NULL, "\"unix://\" has no path"},
-        {"unix:///run/%zz", NULL, NULL, NULL, "\"/run/%zz\" has a '%' that is no escape"},
-        {"unix:///run/%", NULL, NULL, NULL, "\"/run/%\" has a '%' that is no escape"},
-        {"unix:///run/%2", NULL, NULL, NULL, "\"/run/%2\" has a '%' that is no escape"},
-        {"unix:///run/%00", NULL, NULL, NULL, "\"/run/%00\" has a '%' that is no escape"},
+        {"unix:///run/%zz", NULL, NULL, NULL, "\"/run/%zz\" has a '%' escape"},
+        {"unix:///run/%", NULL, NULL, NULL, "\"/run/%\" has a '%' escape"},
+        {"unix:///run/%2", NULL, NULL, NULL, "\"/run/%2\" has a '%' escape"},
+        {"unix:///run/%00", NULL, NULL, NULL, "\"/run/%00\" has a '%' escape"},
         {"http://", NULL, NULL, NULL, "\"http://\" has no host"},
         {"http:/path", NULL, NULL, NULL, "\"http:/path\" has no host"},
-        {"http://-oProxyCommand=x", NULL, NULL, NULL, "\"-oProxyCommand=x\" is no host, or host:port"},
-        {"http://a b", NULL, NULL, NULL, "\"a b\" is no host, or host:port"},
-        {"http://user@host", NULL, NULL, NULL, "\"user@host\" is no host, or host:port"},
-        {"http://host:65536", NULL, NULL, NULL, "\"host:65536\" is no host, or host:port"},
-        {"http://host:8x", NULL, NULL, NULL, "\"host:8x\" is no host, or host:port"},
-        {"http://[::1", NULL, NULL, NULL, "\"[::1\" is no host, or host:port"},
-        {"http://[x]", NULL, NULL, NULL, "\"[x]\" is no host, or host:port"},
-        {"http://host?x", NULL, NULL, NULL, "\"http://host?x\": a base path has no '?' or '#'"},
+        {"http://-oProxyCommand=x", NULL, NULL, NULL,
+         "\"-oProxyCommand=x\" is not a valid host or host:port"},
+        {"http://a b", NULL, NULL, NULL, "\"a b\" is not a valid host or host:port"},
+        {"http://user@host", NULL, NULL, NULL, "\"user@host\" is not a valid host or host:port"},
+        {"http://host:65536", NULL, NULL, NULL, "\"host:65536\" is not a valid host or host:port"},
+        {"http://host:8x", NULL, NULL, NULL, "\"host:8x\" is not a valid host or host:port"},
+        {"http://[::1", NULL, NULL, NULL, "\"[::1\" is not a valid host or host:port"},
+        {"http://[x]", NULL, NULL, NULL, "\"[x]\" is not a valid host or host:port"},
+        {"http://host?x", NULL, NULL, NULL, "\"http://host?x\": a base path must not contain '?' or '#'"},
         {"ftp://host", NULL, NULL, NULL, "URL scheme \"ftp\" is not supported"},
         {"u:///run/fleet.sock", NULL, NULL, NULL, "URL scheme \"u\" is not supported"},
     };
@@ -538,15 +539,16 @@ static void test_clients_that_cannot_be(void **state)
     static const struct {
         const char *line, *text;
     } cases[] = {
-        {"--driver=etcd", "unrecognized driver \"etcd\" (there is API only, the default)"},
-        {"--driver=foo", "unrecognized driver \"foo\" (there is API only, the default)"},
-        {"--driver=api", "unrecognized driver \"api\" (there is API only, the default)"},
+        {"--driver=etcd", "unrecognized driver \"etcd\" (the only driver is API)"},
+        {"--driver=foo", "unrecognized driver \"foo\" (the only driver is API)"},
+        {"--driver=api", "unrecognized driver \"api\" (the only driver is API)"},
         {"--endpoint=https://h --ca-file=/nonexistent", "--ca-file: /nonexistent: No such file or directory"},
         {"--endpoint=https://h --cert-file=/dev/null",
-         "/dev/null holds no private key: --key-file must be given too"},
+         "/dev/null has no private key: pass one with --key-file"},
         {"--endpoint=https://h --key-file=/dev/null", "--key-file needs --cert-file"},
-        {"--tunnel=-oProxyCommand=x", "--tunnel: \"-oProxyCommand=x\" is no host, or host:port, for ssh"},
-        {"--tunnel=h --ssh-username=-x", "--tunnel: \"-x\" is no user name for ssh"},
+        {"--tunnel=-oProxyCommand=x",
+         "--tunnel: \"-oProxyCommand=x\" is not a valid host or host:port for ssh"},
+        {"--tunnel=h --ssh-username=-x", "--tunnel: \"-x\" is not a valid ssh user name"},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {

@@ -80,7 +80,7 @@ static void test_destinations(void **state)
         if (cases[i].words != NULL)
             assert_string_equal(got, cases[i].words);
         else
-            assert_non_null(strstr(got, " for ssh"));
+            assert_non_null(strstr(got, " is not a valid "));
     }
 }
 
@@ -117,13 +117,13 @@ static void test_settings_that_are_refused(void **state)
         const struct ctl_options o = {.known_hosts_file = (char *)files[i]};
         _cleanup_(freep) char *got = words(&o, "host");
 
-        assert_non_null(strstr(got, "ssh cannot be given the path"));
+        assert_non_null(strstr(got, "ssh does not accept the path"));
     }
     for (size_t i = 0; i < ARRAY_SIZE(users); i++) {
         const struct ctl_options o = {.ssh_username = (char *)users[i]};
         _cleanup_(freep) char *got = words(&o, "host");
 
-        assert_non_null(strstr(got, "is no user name for ssh"));
+        assert_non_null(strstr(got, "is not a valid ssh user name"));
     }
 }
 
