@@ -83,7 +83,7 @@ ANSWERS: dict[str, dict[str, Answer]] = {
         "is-failed": Answer(5, "unknown\n", "{host} is lost: " + MAY_RUN),
         "start": Answer(1, "", "Unit {unit} fits on no machine: "),
         "load": Answer(1, "", "Unit {unit} fits on no machine: "),
-        "explain": Answer(0, None, "{unit} is on no machine: none of 5 machines will do (1 lost, 4 MachineID)\n"),
+        "explain": Answer(0, None, "{unit} is not on any machine: none of 5 machines will do (1 lost, 4 MachineID)\n"),
         "apply": Answer(1, "", "none of 5 machines will do (1 lost, 4 MachineID)\nTimed out", waits=True),
         "rollback": Answer(1, None, "without a machine: {unit}\n"),
         "apply_unchanged": Answer(1, None, "Unit {unit} has no machine: none of 5 machines will do (1 lost, 4 MachineID)"),
