@@ -41,7 +41,8 @@ void admission_log(struct leader *leader, const char *const *fields, const char 
     va_start(ap, format);
     text = xvasprintf(format, ap);
     va_end(ap);
-    left = left_out > 0 ? xasprintf(" (%" PRIu64 " more before it were not written)", left_out) : xstrdup("");
+    left =
+        left_out > 0 ? xasprintf(" (%" PRIu64 " earlier messages were suppressed)", left_out) : xstrdup("");
     log_message(LOG_WARNING, fields, "%s%s", text, left);
 }
 
@@ -89,11 +90,10 @@ void admission_log_cleaned(struct leader *leader, const Fleet__RegisterMachine *
 {
     _cleanup_(freep) char *field = xasprintf("FLEET_MACHINE=%s", machine->machine_id);
 
-    admission_log(
-        leader, log_fields(field),
-        "Machine %s has characters in its host name, address, version or metadata that do not belong "
-        "there: without them it is \"%s\" at \"%s\" (see THIS HOST in fleet.conf(5))",
-        machine->machine_id, machine->hostname, machine->public_ip);
+    admission_log(leader, log_fields(field),
+                  "Machine %s has invalid characters in its host name, address, version or metadata: it is "
+                  "registered as \"%s\" at \"%s\" (see THIS HOST in fleet.conf(5))",
+                  machine->machine_id, machine->hostname, machine->public_ip);
 }
 
 int admission_check_level(const struct leader *leader, const Fleet__RegisterMachine *machine, struct err *err)
@@ -103,8 +103,8 @@ int admission_check_level(const struct leader *leader, const Fleet__RegisterMach
     if (machine->level >= needed)
         return 0;
     return err_set(err, -EPROTO,
-                   "it says that it is fleet %.32s with feature level %u, and the cluster is at %u, which no "
-                   "host may fall behind: fleet %s or newer is needed there%s",
+                   "it runs fleet %.32s with feature level %u, but the cluster requires level %u: fleet %s "
+                   "or newer is needed there%s",
                    machine->version, machine->level, needed,
                    needed <= FEATURE_LEVEL ? level_row(needed)->version : PACKAGE_VERSION,
                    machine->level < FEATURE_LEVEL && streq(machine->version, PACKAGE_VERSION)
@@ -117,20 +117,19 @@ int admission_check_machine(const struct leader *leader, const Fleet__RegisterMa
 {
     if (strlen(machine->machine_id) != MACHINE_ID_SIZE - 1 ||
         strspn(machine->machine_id, "0123456789abcdef") != MACHINE_ID_SIZE - 1)
-        return err_set(err, -EINVAL, "\"%.40s\" is no machine id", machine->machine_id);
+        return err_set(err, -EINVAL, "\"%.40s\" is not a valid machine id", machine->machine_id);
     if (machine->server_id == 0 || strlen(machine->hostname) > LABEL_MAX ||
         strlen(machine->public_ip) > ADDRESS_MAX || strlen(machine->version) > LABEL_MAX ||
         config_check_address(machine->cluster_address, err) < 0)
-        return err_prefix(err, -EINVAL, "what the host says of itself makes no sense");
+        return err_prefix(err, -EINVAL, "the host's registration is invalid");
     if (machine->boot_id[0] != '\0' && (strlen(machine->boot_id) != IDENTITY_ID_SIZE - 1 ||
                                         strspn(machine->boot_id, "0123456789abcdef") != IDENTITY_ID_SIZE - 1))
-        return err_set(err, -EINVAL, "\"%.40s\" is no boot id", machine->boot_id);
+        return err_set(err, -EINVAL, "\"%.40s\" is not a valid boot id", machine->boot_id);
     if (machine->n_metadata > LABELS_PER_MACHINE_MAX)
         return err_set(err, -E2BIG, "it has %zu metadata keys, the limit is %u", machine->n_metadata,
                        LABELS_PER_MACHINE_MAX);
     if (machine->n_roots > ROOTS_MAX)
-        return err_set(err, -E2BIG, "it trusts %zu authorities, the limit is %u", machine->n_roots,
-                       ROOTS_MAX);
+        return err_set(err, -E2BIG, "it trusts %zu CAs, the limit is %u", machine->n_roots, ROOTS_MAX);
     for (size_t i = 0; i < machine->n_metadata; i++)
         if (strlen(machine->metadata[i]->key) > LABEL_MAX || strlen(machine->metadata[i]->value) > LABEL_MAX)
             return err_set(err, -E2BIG, "a metadata key or value is longer than %u bytes", LABEL_MAX);
@@ -151,15 +150,16 @@ int admission_check_alone(struct leader *leader, const struct registry_machine *
 
     if (silent_ms >= wanted_ms)
         return 0;
-    r = err_set(err, -EEXIST,
-                "machine id %s is in use by %s (%s), heard %.1f s ago: was its disk or its /etc/machine-id "
-                "copied? (see machine-id(5)) If it was rebooted, it is let in after %.1f s",
-                known->id, known->hostname, known->public_ip, (double)silent_ms / 1000,
-                (double)(wanted_ms - silent_ms) / 1000);
+    r = err_set(
+        err, -EEXIST,
+        "machine id %s is in use by %s (%s), last seen %.1f s ago: was its disk or its /etc/machine-id "
+        "copied? (see machine-id(5)) If it was rebooted, it is admitted after %.1f s",
+        known->id, known->hostname, known->public_ip, (double)silent_ms / 1000,
+        (double)(wanted_ms - silent_ms) / 1000);
     if (!streq(leader->clone, known->id) || now - leader->clone_ms >= REFUSED_LOG_MS) {
         snprintf(leader->clone, sizeof leader->clone, "%s", known->id);
         leader->clone_ms = now;
-        log_warn("A host is refused: %s", err_text(err, r));
+        log_warn("Refused a host: %s", err_text(err, r));
     }
     return r;
 }
@@ -177,11 +177,10 @@ int admission_check_leaving(const struct leader *leader, const Fleet__RegisterMa
 
     if (removed == NULL || removed->boot_id[0] == '\0' || admission_is_same_boot(removed, machine))
         return 0;
-    return err_set(
-        err, -EEXIST,
-        "machine %s (%s) was removed, and is awaited with what it still has to stop; this host was "
-        "booted since, or has a copy of its disk, and cannot speak for it",
-        machine->machine_id, removed->hostname);
+    return err_set(err, -EEXIST,
+                   "machine %s (%s) was removed and may still run units; this host has rebooted since then, "
+                   "or has a copy of its disk, so it cannot report on those units",
+                   machine->machine_id, removed->hostname);
 }
 
 bool admission_is_out(const struct leader *leader, const char *machine_id)
@@ -264,9 +263,9 @@ static int check_after_rotation(struct leader *leader, const struct conn *conn, 
         return 0;
     if (!conn_peer_trusted(conn) &&
         !peers_is_member(store_registry(leader->store), info->name.id, server_id, info->key_id))
-        return err_set(err, -EACCES,
-                       "its certificate is of an authority that is not trusted any more, and its key no "
-                       "member's");
+        return err_set(
+            err, -EACCES,
+            "its certificate is from a CA that is no longer trusted, and its key belongs to no member");
     return conn_peer_proof_ended(conn) ? leader_proof_check_server(conn, server_id, err, leader) : 0;
 }
 
@@ -297,9 +296,8 @@ static const char *why_not_open(const struct conn *conn, void *data)
     r = check_open(leader, conn, &err);
     if (r >= 0)
         return NULL;
-    log_warn("The connection with machine %s at %s is ended: %s", name->id, conn_peer(conn),
-             err_text(&err, r));
-    return "it would not be let in any more";
+    log_warn("Closing the connection to machine %s at %s: %s", name->id, conn_peer(conn), err_text(&err, r));
+    return "it is no longer admitted";
 }
 
 void admission_check_connections(struct leader *leader)
@@ -347,11 +345,10 @@ int admission_check_peer_key(const struct conn *conn, uint64_t server_id, struct
 
     if (name == NULL || leader->store == NULL || is_key_known(leader, conn, name->id, server_id))
         return 0;
-    return err_set(
-        err, -EACCES,
-        "what answers there as machine %s has another key than that machine: it is an old copy of its "
-        "disk, or somebody else who has its former key",
-        name->id);
+    return err_set(err, -EACCES,
+                   "the host that answers there as machine %s has another key than that machine: it is an "
+                   "old copy of its disk, or another host with its former key",
+                   name->id);
 }
 
 int admission_check_dialled_server(const struct conn *conn, uint64_t server_id, struct err *err, void *data)

@@ -72,7 +72,7 @@ static bool read_issuing_key(struct certifier *certifier)
         return true;
     r = pki_read(issuing->certificate, issuing->certificate_size, &info, &err);
     if (r < 0) {
-        log_error("The cluster's authority makes no sense: %s", err_text(&err, r));
+        log_error("Cannot read the cluster's CA certificate: %s", err_text(&err, r));
         return false;
     }
     memcpy(certifier->issuing, issuing->fingerprint, FINGERPRINT_SIZE);
@@ -200,9 +200,9 @@ void certifier_requested(struct certifier *certifier, const char *machine_id,
     if (r >= 0)
         r = pki_read(signature.data, signature.size, &info, &err);
     if (r >= 0 && !registry_key_fits(machine, machine->server_id, info.key_id, sizeof info.key_id))
-        r = err_set(&err, -EACCES, "it asks for one for another key than the one that it joined with");
+        r = err_set(&err, -EACCES, "the request is for another key than the one that it joined with");
     if (r < 0) {
-        admission_log(certifier->leader, NULL, "Machine %s gets no new certificate: %s", machine_id,
+        admission_log(certifier->leader, NULL, "Cannot renew the certificate of machine %s: %s", machine_id,
                       err_text(&err, r));
         certificate.error = (char *)err_text(&err, r);
         answer(certifier, machine_id, &certificate);
@@ -217,7 +217,7 @@ void certifier_requested(struct certifier *certifier, const char *machine_id,
     holder->not_after_ms = info.not_after_ms;
     holder->renew_sent_ms = 0;
     memcpy(holder->certified_by, info.issuer, FINGERPRINT_SIZE);
-    log_debug("Machine %s gets a new certificate", machine_id);
+    log_debug("Renewed the certificate of machine %s", machine_id);
     answer(certifier, machine_id, &certificate);
 }
 
@@ -232,7 +232,7 @@ static void on_stepped(enum store_outcome outcome, const struct registry_result 
         return;
     leader->certifier->stepping = false;
     if (outcome != STORE_APPLIED)
-        log_warn("A step of the rotation of the authority did not come through: %s; trying again", reason);
+        log_warn("A step of the CA rotation failed: %s; retrying", reason);
 }
 
 static void step(struct certifier *certifier, enum rotation_step next)
@@ -241,10 +241,9 @@ static void step(struct certifier *certifier, enum rotation_step next)
     Fleet__RotateAuthority rotate = FLEET__ROTATE_AUTHORITY__INIT;
     bool issues = next == ROTATION_STEP_ISSUE;
 
-    log_message(
-        LOG_NOTICE, log_fields(MESSAGE_ROTATION),
-        issues ? "All machines trust the new authority: from now on it issues certificates"
-               : "All machines have certificates of the new authority: the old one is not trusted any more");
+    log_message(LOG_NOTICE, log_fields(MESSAGE_ROTATION),
+                issues ? "All machines trust the new CA, which issues certificates from now on"
+                       : "All machines have certificates from the new CA; the old CA is no longer trusted");
     rotate.step =
         issues ? FLEET__ROTATION_STEP__ROTATION_STEP_ISSUE : FLEET__ROTATION_STEP__ROTATION_STEP_FINISH;
     command.if_term = store_term(certifier->leader->store);

@@ -13,7 +13,7 @@ void leader_log_outcome(enum store_outcome outcome, const struct registry_result
                         void *data)
 {
     if (outcome != STORE_APPLIED)
-        log_warn("A change of the registry did not come through: %s", reason);
+        log_warn("A change of the registry failed: %s", reason);
     else if (result->status < 0)
         log_warn("A change of the registry was refused: %s", result->text);
 }

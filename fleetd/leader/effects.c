@@ -325,7 +325,7 @@ void leader_carry_out(struct leader *leader, struct effects *effects)
             if (admission_is_out(leader, effect->machine_id))
                 downlink_dismiss(leader->downlink, effect->machine_id);
             downlink_drop(leader->downlink, effect->machine_id,
-                          "the host was silent for too long, or is no member");
+                          "the machine was silent for too long, or is not a member");
             break;
         case EFFECT_RUNS_NOTED: do_runs_noted(leader, effect); break;
         case EFFECT_SHUTDOWN_READY: do_shutdown_ready(leader, effect); break;

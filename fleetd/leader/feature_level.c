@@ -13,7 +13,7 @@ static void on_level_raised(enum store_outcome outcome, const struct registry_re
 
     leader->level_busy = false; /* If the command has failed, the next tick tries it again. */
     if (outcome != STORE_APPLIED)
-        log_warn("The feature level was not raised: %s. Trying again", reason);
+        log_warn("The feature level was not raised: %s; retrying", reason);
 }
 
 static unsigned lowest_level(const struct registry *registry)
@@ -37,8 +37,8 @@ void feature_level_step(struct leader *leader)
     if (level <= registry_level(registry) || leader->level_busy)
         return;
     log_message(LOG_NOTICE, log_fields(MESSAGE_FEATURE_LEVEL),
-                "All hosts have feature level %u (fleet %s or newer): the cluster has it from now on, and "
-                "older versions are not let in any more. New with it: %s",
+                "All machines support feature level %u (fleet %s or newer): the cluster now uses it and "
+                "refuses older versions. It adds: %s",
                 level, level_row(level)->version, level_row(level)->features);
     body.level = level;
     command.if_term = store_term(leader->store);

@@ -54,13 +54,12 @@ static void tell(const struct registry_machine *machine, int64_t ahead_ms)
     _cleanup_(freep) char *off = duration_format(off_ms - off_ms % 100);
 
     if (off_ms <= HOST_CLOCK_MS)
-        log_message(LOG_NOTICE, log_fields(field), "The clock of %s is right again", machine->hostname);
+        log_message(LOG_NOTICE, log_fields(field), "The clock of %s is correct again", machine->hostname);
     else
-        log_message(
-            LOG_WARNING, log_fields(field),
-            "The clock of %s is %s %s this host's, which leads: timers run by the clock of their host, so "
-            "both should be set by NTP",
-            machine->hostname, off, ahead_ms > 0 ? "ahead of" : "behind");
+        log_message(LOG_WARNING, log_fields(field),
+                    "The clock of %s is %s %s the leader's clock. Timers use the clock of their host: "
+                    "synchronize both hosts with NTP",
+                    machine->hostname, off, ahead_ms > 0 ? "ahead of" : "behind");
 }
 
 void host_clocks_compare(struct host_clocks *clocks, const struct registry_machine *machine, int64_t ahead_ms)

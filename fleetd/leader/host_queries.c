@@ -61,7 +61,7 @@ uint64_t host_queries_begin(struct host_queries *host_queries, void *session, Fl
     struct query *query;
 
     if (count_of(host_queries, session) >= HOST_QUESTIONS_MAX) {
-        err_set(err, -EBUSY, "it works on %u questions already: try again", HOST_QUESTIONS_MAX);
+        err_set(err, -EBUSY, "it is already handling %u queries: try again", HOST_QUESTIONS_MAX);
         return 0;
     }
     request->id = host_queries->last_id + 1;

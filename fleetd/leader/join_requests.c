@@ -36,7 +36,7 @@ static int check_secret(const struct registry *registry, const Fleet__JoinReques
     if (request->secret.len == 0)
         return err_set(err, -EACCES, "a join token is needed (fleetctl join-token, on a member)");
     if (request->secret.len != JOIN_TOKEN_SECRET_SIZE)
-        return err_set(err, -EINVAL, "the join token has a wrong length");
+        return err_set(err, -EINVAL, "the join token has the wrong length");
     join_token_id(request->secret.data, ret_id);
     join_token_digest(request->secret.data, digest);
     token = registry_join_token(registry, ret_id);
@@ -59,16 +59,15 @@ static int check_not_awaited(const struct leader *leader, const Fleet__RegisterM
 
     /* The scheduler starts in this turn of the loop, and has no machines yet. */
     if (!scheduler_leads(leader->scheduler))
-        return err_set(err, -EAGAIN, "this host has only begun to lead");
+        return err_set(err, -EAGAIN, "this host has just become the leader");
     if (removed == NULL || !scheduler_remembers_removed(leader->scheduler, machine->machine_id) ||
         admission_is_same_boot(removed, machine))
         return 0;
-    return err_set(
-        err, -EEXIST,
-        "machine %s (%s) was removed, and may still be stopping units of the cluster: a host with its "
-        "machine id is let in when it has stopped them, or was silent for agent_ttl and until its leases "
-        "have ended",
-        machine->machine_id, removed->hostname);
+    return err_set(err, -EEXIST,
+                   "machine %s (%s) was removed, and may still be stopping units of the cluster: a host with "
+                   "its machine id can join after it has stopped them, or after it has been silent for "
+                   "agent_ttl and its leases have ended",
+                   machine->machine_id, removed->hostname);
 }
 
 /* Server ids are never used twice. The Raft configuration may still contain the id of a machine that was
@@ -91,7 +90,8 @@ static int check_server_id_is_new(const struct leader *leader, const Fleet__Regi
         used = used || machines[i]->server_id == machine->server_id;
     for (size_t i = 0; i < count; i++)
         used = used || servers[i].id == machine->server_id;
-    return used ? err_set(err, -EINVAL, "server id %016" PRIx64 " is in use, or was: start fleetd anew there",
+    return used ? err_set(err, -EINVAL,
+                          "server id %016" PRIx64 " is or was in use: restart fleetd on that host",
                           machine->server_id)
                 : 0;
 }
@@ -166,7 +166,7 @@ static int check(struct leader *leader, const Fleet__JoinRequest *request, struc
     int r;
 
     if (!store_leads(leader->store))
-        return err_set(err, -EAGAIN, "this host does not lead any more");
+        return err_set(err, -EAGAIN, "this host is no longer the leader");
     /* This check comes first: a host without a token must learn nothing else. */
     if (registry_is_secure(registry)) {
         r = check_secret(registry, request, now, ret->token_id, err);

@@ -105,7 +105,7 @@ static void on_request(struct conn *conn, const uint8_t *bytes, size_t size, voi
     int r;
 
     if (request == NULL || request->machine == NULL || visitor->busy) {
-        conn_close(conn, "its request to join makes no sense");
+        conn_close(conn, "its join request is invalid");
     } else if ((r = join_server->callbacks.check(request, conn_peer(conn), &pass, &err, join_server->data)) <
                0) {
         refuse(visitor, r == -EAGAIN || r == -EEXIST, err_text(&err, r));
@@ -153,7 +153,7 @@ static void make_room(struct join_server *join_server)
         idle[count++] = visitor;
     }
     if (count > 0)
-        dismiss(idle[origin_of_crowd(origins, count)], "too many hosts join at this moment");
+        dismiss(idle[origin_of_crowd(origins, count)], "too many hosts are joining at the moment");
 }
 
 const struct conn_callbacks *join_server_accept(struct join_server *join_server, struct conn *conn,
@@ -181,7 +181,7 @@ void join_server_tick(struct join_server *join_server)
 
     DL_FOREACH (join_server->visitors, visitor)
         if (visitor->conn != NULL && !visitor->busy && now_ms() - visitor->since_ms > REQUEST_MS)
-            dismiss(visitor, "it has said nothing for too long");
+            dismiss(visitor, "it sent no join request in time");
 }
 
 void join_server_free(struct join_server *join_server)

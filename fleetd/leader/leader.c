@@ -124,13 +124,13 @@ void leader_start(struct leader *leader, uint64_t term)
 
 void leader_stop(struct leader *leader)
 {
-    log_message(LOG_NOTICE, log_fields(MESSAGE_YIELDS), "This host does not lead any more");
+    log_message(LOG_NOTICE, log_fields(MESSAGE_YIELDS), "This host is no longer the leader");
     leader->engine.leader_since_ms = 0;
     scheduler_step_down(leader->scheduler);
     lease_grants_yield(leader->lease_grants);
     if (leader->api != NULL)
         api_yield(leader->api);
-    downlink_drop_all(leader->downlink, "this host does not lead any more");
+    downlink_drop_all(leader->downlink, "this host is no longer the leader");
 }
 
 /* ---- the loop ---- */

@@ -23,7 +23,7 @@ static const struct pki_key *authority_key(struct leader *leader, const struct r
     if (authority->private_key == NULL)
         return NULL;
     if (pki_key_decode(authority->private_key, authority->private_key_size, &leader->proving_key, &err) < 0) {
-        log_error("The authority's key: %s", err.text);
+        log_error("Cannot read the CA key: %s", err.text);
         return NULL;
     }
     memcpy(leader->proving_for, authority->fingerprint, FINGERPRINT_SIZE);
@@ -51,7 +51,7 @@ bool leader_proof_sign(const void *text, size_t size, struct port_proof *ret, vo
     if (key == NULL)
         return false;
     if (pki_prove(key, text, size, &ret->signature, &err) < 0) {
-        log_error("This host cannot prove that it keeps the data: %s", err.text);
+        log_error("This host cannot prove that it holds the cluster's data: %s", err.text);
         return false;
     }
     /* Hosts that were away during a rotation know only an older authority, and hosts that join know only a
@@ -100,7 +100,7 @@ int leader_proof_check_server(const struct conn *conn, uint64_t server_id, struc
     if (leader->store != NULL && is_known_keeper(leader, name->id, server_id))
         return 0;
     return err_set(err, -EACCES,
-                   "machine %s speaks as server %016llx of the consensus, but neither is it known as one of "
-                   "those who keep the cluster's data, nor does it prove it",
+                   "machine %s claims to be Raft server %016llx, but is not known as a voter or standby and "
+                   "has sent no proof",
                    name->id, (unsigned long long)server_id);
 }

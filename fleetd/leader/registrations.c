@@ -143,7 +143,7 @@ static void propose_stop(struct registration *registration)
     Fleet__ChangeMachines body = FLEET__CHANGE_MACHINES__INIT;
     Fleet__Command command = FLEET__COMMAND__INIT;
 
-    log_info("fleetd of machine %s is being stopped; its units run on", registration->machine_id);
+    log_info("fleetd is stopping on machine %s; its units keep running", registration->machine_id);
     change.machine_id = registration->machine_id;
     change.daemon = FLEET__DAEMON_STATE__DAEMON_STOPPED;
     body.changes = changes;
@@ -191,10 +191,10 @@ static void on_applied(enum store_outcome outcome, const struct registry_result 
     Fleet__RegisterMachine *proposed = TAKE_PTR(registration->proposed);
 
     if (outcome != STORE_APPLIED)
-        admission_log(registration->leader, NULL, "What machine %s says of itself was not noted: %s",
+        admission_log(registration->leader, NULL, "The registration of machine %s was not recorded: %s",
                       registration->machine_id, reason);
     else if (result->status < 0)
-        admission_log(registration->leader, NULL, "What machine %s says of itself was refused: %s",
+        admission_log(registration->leader, NULL, "The registration of machine %s was refused: %s",
                       registration->machine_id, result->text);
     else if (proposed != NULL)
         log_unusable_address(

@@ -36,14 +36,16 @@ static void on_settings(const char *machine_id, const Fleet__ChangeSettings *set
     if (scheduler_awaits_removed(leader->scheduler, machine_id))
         return;
     if (!may_set(leader, machine_id)) {
-        admission_log(leader, NULL, "Machine %s wants %u voters, but has no say in that (setting host_role)",
+        admission_log(leader, NULL,
+                      "Machine %s requests %u voters, but is not allowed to change that (setting host_role)",
                       machine_id, settings->voters);
         return;
     }
 
     if (settings->voters == registry_setting_number(store_registry(leader->store), SETTING_VOTERS))
         return;
-    log_message(LOG_NOTICE, log_fields(MESSAGE_VOTERS), "The cluster is to have %u voters", settings->voters);
+    log_message(LOG_NOTICE, log_fields(MESSAGE_VOTERS), "Setting the number of voters to %u",
+                settings->voters);
     change.voters = settings->voters; /* Hosts may change only this setting; the API changes the others. */
     command.body_case = FLEET__COMMAND__BODY_CHANGE_SETTINGS;
     command.change_settings = &change;
@@ -275,7 +277,7 @@ int leader_accept_session(struct leader *leader, struct conn *conn, const Fleet_
     if (removed != NULL)
         return err_set(err, -EAGAIN, "machine %s is being removed", hello->machine_id);
     if (machine == NULL || !machine->registered || machine->server_id != hello->server_id)
-        return err_set(err, -EACCES, "machine %s is no member of this cluster (any more)", hello->machine_id);
+        return err_set(err, -EACCES, "machine %s is not a member of this cluster", hello->machine_id);
     r = admission_check_key(leader, conn, hello->machine_id, hello->server_id, err);
     if (r < 0)
         return r;
@@ -287,7 +289,7 @@ int leader_accept_join(struct leader *leader, struct conn *conn, const struct co
                        void **ret_data, struct err *err)
 {
     *ret = join_server_accept(leader->join_server, conn, ret_data);
-    return *ret != NULL ? 0 : err_set(err, -EAGAIN, "many hosts join at this moment: try again");
+    return *ret != NULL ? 0 : err_set(err, -EAGAIN, "too many hosts are joining at the moment: try again");
 }
 
 struct downlink *leader_downlink_new(struct leader *leader)

@@ -179,7 +179,7 @@ static void on_trusted(enum store_outcome outcome, const struct registry_result 
 
     voting->busy = false;
     if (outcome != STORE_APPLIED)
-        log_warn("The hosts that keep the data were not noted as trusted (%s); trying again", reason);
+        log_warn("Cannot record the voters and standbys as trusted (%s); retrying", reason);
 }
 
 /* If machines are trusted one by one, marks all that have a copy of the data as trusted: a voter that was
@@ -225,7 +225,7 @@ static void on_changed(enum store_outcome outcome, const struct registry_result 
 
     voting->busy = false;
     if (outcome != STORE_APPLIED) {
-        log_warn("A change of the voters did not come through (%s); trying again", reason);
+        log_warn("A change of the voters failed (%s); retrying", reason);
     } else if (!voting->leader->stopping) {
         /* Learn the members before the next step: it may take this host out of the consensus, and then the
          * list would be lost. */
@@ -263,7 +263,7 @@ static void on_moved(enum store_outcome outcome, const struct registry_result *r
 
     if (outcome == STORE_APPLIED)
         log_message(LOG_NOTICE, log_fields(MESSAGE_VOTERS, why),
-                    "This host, the only voter, has moved to %s: the log says so now", address);
+                    "This host, the only voter, has moved to %s: the Raft log now has this address", address);
     on_changed(outcome, result, reason, data);
 }
 
@@ -285,7 +285,7 @@ static void offer(struct voting *voting, const struct voters_plan *plan)
     int r = voting_hand_over(voting, plan->heirs, plan->heir_count, &err);
 
     if (r >= 0)
-        log_info("This host hands leadership over: %s", plan->why);
+        log_info("This host is transferring leadership: %s", plan->why);
 }
 
 void voting_step(struct voting *voting)
@@ -319,8 +319,7 @@ int voting_hand_over(struct voting *voting, const uint64_t *server_ids, size_t c
     if (voting->busy)
         return err_set(err, -EBUSY, "a change of the voters is under way: try again in a moment");
     if (voting->offered_ms != 0 && now - voting->offered_ms < GIVE_AWAY_MS)
-        return err_set(err, -EBUSY,
-                       "leadership has just been offered, and nobody took it: try again in a moment");
+        return err_set(err, -EBUSY, "a leadership transfer has just failed: try again in a moment");
     voting->offered_ms = now;
     store_hand_over(voting->leader->store, server_ids, count);
     return 0;

@@ -16,7 +16,7 @@ from witness import assert_stays, fleetd_pid, lives, start_jobs
 
 NAMES = [f"job@{i}.service" for i in range(6)]
 STRANGER = "deadbeef" * 4  # A machine id, and a server id, of nobody.
-NO_MORE = "its certificate is of an authority that is not trusted any more"
+NO_MORE = "its certificate is from a CA that is no longer trusted"
 
 # Starts and stops units until a file appears; says how often, and what went wrong.
 LOAD = r"""
@@ -175,7 +175,7 @@ def test_a_stolen_authority_is_rotated_away(cluster: Cluster) -> None:
                            accept=lambda lines: len(lines) == 3)
     assert all(line.startswith("ended") for line in ended), ended
     for host in cluster.hosts:
-        lines = [line for line in host.journal("fleetd", 10000).splitlines() if "is ended: " in line]
+        lines = [line for line in host.journal("fleetd", 10000).splitlines() if "Closing the connection to machine" in line]
         assert len(lines) == 1 and NO_MORE in lines[0] and STRANGER in lines[0], lines
     refused = calls(thief, "again", "raft", STRANGER, STRANGER[:16], *everybody)
     assert all(line.startswith("ended") for line in refused), refused

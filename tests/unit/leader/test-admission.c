@@ -112,7 +112,7 @@ int leader_proof_check_server(const struct conn *conn, uint64_t server_id, struc
     assert_ptr_equal(conn, w.open);
     assert_int_equal(server_id, w.open->server_id);
     w.asked_for_proof++;
-    return w.proof < 0 ? err_set(err, w.proof, "nor does it prove it") : 0;
+    return w.proof < 0 ? err_set(err, w.proof, "has sent no proof") : 0;
 }
 
 const struct registry *store_registry(const struct store *store)
@@ -248,7 +248,7 @@ static bool goes_on(const struct pretence *it)
 static void assert_ends(const struct pretence *it, const char *why)
 {
     assert_false(goes_on(it));
-    assert_string_equal(w.ended, "it would not be let in any more");
+    assert_string_equal(w.ended, "it is no longer admitted");
     if (strstr(w.said, why) == NULL || strstr(w.said, it->info.name.id) == NULL)
         fail_msg("said \"%s\"", w.said);
 }
@@ -284,15 +284,15 @@ static void test_nobody_else_does(void **state)
 
     it.trusted = false;
     memcpy(it.info.key_id, key_b, sizeof it.info.key_id);
-    assert_ends(&it, "is of an authority that is not trusted any more, and its key no member's");
+    assert_ends(&it, "is from a CA that is no longer trusted, and its key belongs to no member");
     it = session();
     it.trusted = false;
     it.server_id = STRANGE;
-    assert_ends(&it, "its key no member's");
+    assert_ends(&it, "its key belongs to no member");
     it = session();
     it.trusted = false;
     strcpy(it.info.name.id, STRANGER);
-    assert_ends(&it, "its key no member's");
+    assert_ends(&it, "its key belongs to no member");
 }
 
 /* A host that keeps no data knows only by its session whom to trust: that goes on, and no other. */
@@ -304,14 +304,14 @@ static void test_a_host_without_data_keeps_its_session(void **state)
     w.registry = secure_registry("root");
     it.trusted = false;
     it.proof_ended = true;
-    assert_ends(&it, "its key no member's"); /* It was called. */
+    assert_ends(&it, "its key belongs to no member"); /* It was called. */
     it.dialled = true;
     assert_true(goes_on(&it));
     it.purpose = FLEET__PURPOSE__PURPOSE_RAFT;
-    assert_ends(&it, "its key no member's");
+    assert_ends(&it, "its key belongs to no member");
     joins(B, SERVER_B, key_b);
     it.purpose = FLEET__PURPOSE__PURPOSE_SESSION;
-    assert_ends(&it, "its key no member's");
+    assert_ends(&it, "its key belongs to no member");
 }
 
 /* ---- who has proved an authority that is not trusted any more ---- */
@@ -321,14 +321,14 @@ static void test_a_proof_that_has_ended_is_asked_for_again(void **state)
     struct pretence it = session();
 
     it.proof_ended = true;
-    assert_ends(&it, "nor does it prove it");
+    assert_ends(&it, "has sent no proof");
     assert_int_equal(w.asked_for_proof, 1);
     w.proof = 0; /* It is known by other means. */
     assert_true(goes_on(&it));
     assert_int_equal(w.asked_for_proof, 1);
     it.trusted = false; /* A member, but that is not enough for a server. */
     w.proof = -EACCES;
-    assert_ends(&it, "nor does it prove it");
+    assert_ends(&it, "has sent no proof");
 }
 
 /* ---- besides ---- */
@@ -406,7 +406,7 @@ static void test_only_the_host_itself_says_what_it_has(void **state)
     assert_int_equal(leaves_as(BOOT, &err), 0);
     assert_int_equal(leaves_as("", &err), -EEXIST);
     assert_int_equal(leaves_as(OTHER_BOOT, &err), -EEXIST);
-    assert_non_null(strstr(err.text, "was booted since, or has a copy of its disk"));
+    assert_non_null(strstr(err.text, "has rebooted since then, or has a copy of its disk"));
 }
 
 /* Boot ids are no secret: whoever has an old key of the machine could say that nothing is left there. */
@@ -569,7 +569,7 @@ static void test_a_machine_that_has_joined_since(void **state)
     assert_int_equal(dials(&it, ""), 0);
     assert_true(goes_on(&it));
     w.proof = -EACCES; /* But not without a proof, as ever. */
-    assert_int_equal(dials(&it, "nor does it prove it"), -EACCES);
+    assert_int_equal(dials(&it, "has sent no proof"), -EACCES);
     w.leader.store = NULL;
     it.purpose = FLEET__PURPOSE__PURPOSE_SESSION;
     assert_int_equal(dials(&it, ""), 0);
@@ -594,7 +594,7 @@ static void test_a_server_id_is_not_used_twice(void **state)
     assert_int_equal(join_server_of(STRANGER, "", SERVER_A, &err), -EINVAL);
     w.server_count = 1; /* It has left the consensus, too. */
     assert_int_equal(join_server_of(STRANGER, "", SERVER_A, &err), -EINVAL);
-    assert_non_null(strstr(err.text, "server id 000000000000000a is in use, or was"));
+    assert_non_null(strstr(err.text, "server id 000000000000000a is or was in use"));
     /* The server that a machine was before it joined anew, and that is not taken out yet. */
     w.server_count = 2;
     joins(A, ANEW, key_a);

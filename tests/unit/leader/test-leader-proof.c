@@ -164,7 +164,7 @@ static int speaks_as(uint64_t server_id)
     if (r < 0) {
         assert_int_equal(r, -EACCES);
         assert_non_null(strstr(err.text, w.peer.id));
-        assert_non_null(strstr(err.text, "nor does it prove it"));
+        assert_non_null(strstr(err.text, "has sent no proof"));
     }
     return r;
 }
