@@ -15,8 +15,7 @@
 #include "dns/client/names_conf.h"
 #include "dns/known_names.h"
 
-#define FORGET_MS     5000u
-#define NAMES_AT_ONCE 1000u /* In one message to fleetd, which is refused if it is too long. */
+#define FORGET_MS 5000u
 
 struct resolver {
     uv_loop_t *loop;
@@ -70,14 +69,7 @@ void resolver_connected(struct resolver *resolver)
     struct strlist all = {0};
 
     known_names_list(resolver->names, &all);
-    /* Also without names, because the answer has the domain. */
-    for (size_t i = 0; i == 0 || i < all.count; i += NAMES_AT_ONCE) {
-        size_t left = all.count - i;
-
-        tell(resolver,
-             &(struct strlist){.items = all.items + i, .count = left < NAMES_AT_ONCE ? left : NAMES_AT_ONCE},
-             &(struct strlist){0});
-    }
+    tell(resolver, &all, &(struct strlist){0}); /* Also without names: the response has the domain. */
     strlist_done(&all);
 }
 

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/str.h"
-#include "protocol/limits.h"
+#include "protocol/watch.h"
 
 #define LABEL_MAX_SIZE 63u
 #define LABELS_MAX     128u
@@ -141,5 +141,5 @@ int zone_read(const struct zone *zone, const uint8_t *wire, size_t wire_size, st
     }
     r = label_is(labels[count - 1], "machine") ? read_machine(labels[0], end, ret)
                                                : read_service(labels, count, end, ret);
-    return r >= 0 && strlen(ret->record) > WATCHED_NAME_MAX ? -ENOENT : r; /* fleetd would not take it. */
+    return r >= 0 && !watch_name_is_valid(ret->record) ? -ENOENT : r;
 }

@@ -14,6 +14,7 @@
 #include "net/frame.h"
 #include "protocol/decode.h"
 #include "protocol/limits.h"
+#include "protocol/watch.h"
 
 #define RETRY_MS 100u
 
@@ -122,8 +123,9 @@ static void on_written(uv_write_t *write, int status)
     free(CONTAINER_OF(write, struct request, write)); /* An error ends the reading, too. */
 }
 
-void fleetd_link_send(struct fleetd_link *link, const Fleet__WatchServices *message)
+static void send_piece(Fleet__WatchServices *message, void *data)
 {
+    struct fleetd_link *link = data;
     size_t size = fleet__watch_services__get_packed_size(message);
     struct request *request;
     uv_buf_t buffer;
@@ -140,6 +142,11 @@ void fleetd_link_send(struct fleetd_link *link, const Fleet__WatchServices *mess
     buffer = uv_buf_init((char *)request->frame, (unsigned)(FRAME_HEADER_SIZE + size));
     if (uv_write(&request->write, (uv_stream_t *)&link->pipe, &buffer, 1, on_written) < 0)
         free(request);
+}
+
+void fleetd_link_send(struct fleetd_link *link, const Fleet__WatchServices *message)
+{
+    watch_send_pieces(message, send_piece, link);
 }
 
 struct fleetd_link *fleetd_link_new(uv_loop_t *loop, const char *path,

@@ -5,6 +5,8 @@ protocol_libprotocol_a_SOURCES = \
 	protocol/decode.c protocol/decode.h \
 	protocol/history.c protocol/history.h \
 	protocol/limits.h \
+	protocol/record_queue.c protocol/record_queue.h \
+	protocol/watch.c protocol/watch.h \
 	protocol/wire.c protocol/wire.h
 protocol_libprotocol_a_SOURCES += protocol/fleet.proto
 nodist_protocol_libprotocol_a_SOURCES = protocol/fleet.pb-c.c protocol/fleet.pb-c.h

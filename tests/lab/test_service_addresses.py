@@ -241,12 +241,11 @@ def test_addresses_work_from_everywhere(cluster: Cluster) -> None:
     # A host that does not serve the addresses leads to the instances, also if another user says that it serves them.
     three.systemctl("stop", "fleet-forward.path", "fleet-forward.service")
     claim = b"\x0a" + bytes([len(http)]) + http.encode() + b"\x18\x01"  # WatchServices: added, forwards.
-    three.run(["runuser", "-u", "nobody", "--", "/usr/bin/python3", "-c",
-               "import socket; s = socket.socket(socket.AF_UNIX); s.connect('/run/fleet/names.sock'); "
-               f"s.sendall({len(claim).to_bytes(4, 'big') + claim!r}); s.recv(9); "
-               "import subprocess; print(subprocess.run(['getent', 'hosts', 'http.fleet.internal'], text=True, "
-               "stdout=subprocess.PIPE).stdout, file=open('/tmp/http', 'w'))"])
-    assert three.read("/tmp/http").split()[0] in instance["addresses"]
+    said = three.run(["runuser", "-u", "nobody", "--", "/usr/bin/python3", "-c",
+                      "import socket; s = socket.socket(socket.AF_UNIX); s.connect('/run/fleet/names.sock'); "
+                      f"s.sendall({len(claim).to_bytes(4, 'big') + claim!r}); assert s.recv(9)"], check=False)
+    assert said.returncode == 1, said
+    assert three.run(["getent", "hosts", "http.fleet.internal"]).stdout.split()[0] in instance["addresses"]
     three.systemctl("start", "fleet-forward.path")
 
     # A network that has a host's address would cut that host off.

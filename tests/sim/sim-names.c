@@ -26,9 +26,9 @@ void names_client_send(struct names_client *client, const uint8_t *bytes, size_t
 {
 }
 
-uid_t names_client_user(const struct names_client *client)
+enum names_role names_client_role(const struct names_client *client)
 {
-    return 0;
+    return NAMES_ROLE_ROOT;
 }
 
 void **names_client_data(struct names_client *client)

@@ -3,7 +3,6 @@
 
 #include "fleetd/worker/discovery/names.h"
 
-#include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,11 +16,15 @@
 #include "fleetd/worker/discovery/names_socket.h"
 #include "fleetd/worker/state.h"
 #include "protocol/limits.h"
+#include "protocol/watch.h"
 
-/* So many names stay watched although no client watches them: the DNS server may be restarting. */
+/* Existing names that stay watched although no client watches them: the DNS server may be restarting. A
+ * missing name is forgotten with its last client, which fleet-dns does after KNOWN_NAMES_KEEP_MISSING. */
 #define NAMES_KEPT_MAX 1024u
 
-#define FORWARDER_USER "fleet-forward" /* Of data/fleet-forward.service. */
+/* Each role can always have this many watches. The rest of SERVICES_WATCHED_MAX is for all roles together. */
+#define WATCHES_RESERVED ((size_t)2048)
+#define WATCHES_COMMON   (SERVICES_WATCHED_MAX - NAMES_ROLE_COUNT * WATCHES_RESERVED)
 
 /* fleet-forward has so long to prepare a new service address, before the name gets those of the instances. */
 #define FORWARDER_WAIT_MS 200u
@@ -32,7 +35,9 @@ struct name {
      * answered yet. */
     struct strbuf record, plain;
     char *address; /* NULL: the service has none, or the name itself is an address. */
-    bool held;     /* No client has got the record yet: it waits for fleet-forward. */
+    bool exists;
+    uint64_t answered; /* The number of the latest request that got the record. */
+    bool held;         /* No client has got the record yet: it waits for fleet-forward. */
     struct name_watch *watches;
     struct name *prev, *next; /* In the list of names that no client watches, the longest first. */
     UT_hash_handle hh;
@@ -51,6 +56,8 @@ struct names {
     struct names_socket *socket;
     struct name *all, *unused, *addresses;
     size_t unused_count;
+    size_t watch_counts[NAMES_ROLE_COUNT];
+    uint64_t requests;      /* Of all clients. */
     bool used;              /* A client has asked. */
     char *domain, *network; /* NULL: unknown. */
     /* The client that brings connections to service addresses to the instances; NULL: there is none. */
@@ -62,20 +69,25 @@ struct names {
 
 /* ---- what the leader is told ---- */
 
-static void tell_leader(struct names *names, const struct strlist *added, const struct strlist *removed)
+static void send_piece(Fleet__WatchServices *piece, void *data)
 {
     Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
+
+    message.message_case = FLEET__SESSION_UP__MESSAGE_WATCH_SERVICES;
+    message.watch_services = piece;
+    uplink_send(data, &message); /* Without a session, names_session_opened() will tell. */
+}
+
+static void tell_leader(struct names *names, const struct strlist *added, const struct strlist *removed)
+{
     Fleet__WatchServices watch = FLEET__WATCH_SERVICES__INIT;
 
-    if (names->worker->uplink == NULL)
-        return;
     watch.added = added->items;
     watch.n_added = added->count;
     watch.removed = removed->items;
     watch.n_removed = removed->count;
-    message.message_case = FLEET__SESSION_UP__MESSAGE_WATCH_SERVICES;
-    message.watch_services = &watch;
-    uplink_send(names->worker->uplink, &message); /* Without a session, names_session_opened() will tell. */
+    if (names->worker->uplink != NULL)
+        watch_send_pieces(&watch, send_piece, names->worker->uplink);
 }
 
 void names_session_opened(struct names *names)
@@ -118,20 +130,23 @@ static void name_free(struct names *names, struct name *name)
     free(name);
 }
 
-/* Forgets names that nobody watches, so that at most 'max' are left. */
-static void drop_unused(struct names *names, size_t max, struct strlist *removed)
+/* Forgets a name that no client watches. */
+static void drop(struct names *names, struct name *name, struct strlist *removed)
 {
-    while (names->unused_count > max) {
-        struct name *oldest = names->unused;
-
-        strlist_add(removed, oldest->name);
-        DL_DELETE(names->unused, oldest);
-        names->unused_count--;
-        name_free(names, oldest);
-    }
+    strlist_add(removed, name->name);
+    DL_DELETE(names->unused, name);
+    names->unused_count--;
+    name_free(names, name);
 }
 
-/* NULL: the host watches as many names as it may. */
+/* Forgets names that no client watches, so that at most 'max' are left. */
+static void drop_unused(struct names *names, size_t max, struct strlist *removed)
+{
+    while (names->unused_count > max)
+        drop(names, names->unused, removed);
+}
+
+/* The caller has checked may_watch(), so the names that clients watch leave space for another one. */
 static struct name *name_get(struct names *names, const char *text, struct strlist *added,
                              struct strlist *removed)
 {
@@ -142,8 +157,6 @@ static struct name *name_get(struct names *names, const char *text, struct strli
         return name;
     if (HASH_COUNT(names->all) >= SERVICES_WATCHED_MAX)
         drop_unused(names, 0, removed);
-    if (HASH_COUNT(names->all) >= SERVICES_WATCHED_MAX)
-        return NULL;
     name = NEW0(struct name);
     name->name = xstrdup(text);
     HASH_ADD_KEYPTR(hh, names->all, name->name, strlen(name->name), name);
@@ -155,10 +168,12 @@ static struct name *name_get(struct names *names, const char *text, struct strli
 
 /* ---- clients ---- */
 
-static void unwatch(struct names *names, struct name_watch **watches, struct name_watch *watch)
+static void unwatch(struct names *names, struct name_watch **watches, struct name_watch *watch,
+                    struct strlist *removed)
 {
     struct name *name = watch->name;
 
+    names->watch_counts[names_client_role(watch->client)]--;
     HASH_DEL(*watches, watch);
     DL_DELETE(name->watches, watch);
     free(watch);
@@ -166,6 +181,18 @@ static void unwatch(struct names *names, struct name_watch **watches, struct nam
         return;
     DL_APPEND(names->unused, name);
     names->unused_count++;
+    if (!name->exists)
+        drop(names, name, removed);
+}
+
+static bool may_watch(const struct names *names, enum names_role role)
+{
+    size_t common = 0;
+
+    for (size_t i = 0; i < NAMES_ROLE_COUNT; i++)
+        if (names->watch_counts[i] > WATCHES_RESERVED)
+            common += names->watch_counts[i] - WATCHES_RESERVED;
+    return names->watch_counts[role] < WATCHES_RESERVED || common < WATCHES_COMMON;
 }
 
 /* Returns the name if the client watches it from now on. */
@@ -173,14 +200,15 @@ static struct name *watch(struct names *names, struct names_client *client, cons
                           struct strlist *added, struct strlist *removed)
 {
     struct name_watch **watches = (struct name_watch **)names_client_data(client), *new;
-    struct name *name =
-        *text != '\0' && strlen(text) <= WATCHED_NAME_MAX ? name_get(names, text, added, removed) : NULL;
+    struct name *name;
 
-    if (name == NULL)
-        return NULL;
     HASH_FIND_STR(*watches, text, new);
     if (new != NULL)
-        return name;
+        return new->name;
+    if (!watch_name_is_valid(text) || !may_watch(names, names_client_role(client)))
+        return NULL;
+    names->watch_counts[names_client_role(client)]++;
+    name = name_get(names, text, added, removed);
     if (name->watches == NULL) {
         DL_DELETE(names->unused, name);
         names->unused_count--;
@@ -193,17 +221,23 @@ static struct name *watch(struct names *names, struct names_client *client, cons
     return name;
 }
 
-static void add_domain(const struct names *names, struct strbuf *answer)
+/* Sends the domain to one client, or to all if 'client' is NULL. */
+static void send_domain(const struct names *names, struct names_client *client)
 {
     Fleet__ServiceRecords message = FLEET__SERVICE_RECORDS__INIT;
     _cleanup_(freep) uint8_t *bytes = NULL;
+    size_t size;
 
     if (names->domain == NULL)
         return;
     message.domain = names->domain;
     message.network = names->network;
     bytes = xmalloc(fleet__service_records__get_packed_size(&message));
-    strbuf_add_bytes(answer, bytes, fleet__service_records__pack(&message, bytes));
+    size = fleet__service_records__pack(&message, bytes);
+    if (client != NULL)
+        names_client_send(client, bytes, size);
+    else
+        names_socket_send(names->socket, bytes, size);
 }
 
 /* ---- what the clients get ---- */
@@ -263,25 +297,14 @@ static void hold(struct names *names, struct name *name)
         uv_timer_start(&names->forwarder_timer, on_forwarder_timeout, FORWARDER_WAIT_MS, 0);
 }
 
-/* fleet-forward serves these addresses from now on. */
-static void note_forwarded(struct names *names, char *const *addresses, size_t count)
+/* fleet-forward serves this address from now on. */
+static void note_forwarded(struct names *names, const char *address)
 {
-    for (size_t i = 0; i < count; i++) {
-        struct name *name;
+    struct name *name;
 
-        HASH_FIND(by_address, names->addresses, addresses[i], strlen(addresses[i]), name);
-        if (name != NULL)
-            tell_clients(names, name);
-    }
-}
-
-/* Any user may connect, and another one's word would lead connections nowhere. */
-static bool may_forward(const struct names_client *client)
-{
-    const struct passwd *user = getpwnam(FORWARDER_USER);
-    const uid_t uid = names_client_user(client);
-
-    return uid == 0 || (user != NULL && uid == user->pw_uid);
+    HASH_FIND(by_address, names->addresses, address, strlen(address), name);
+    if (name != NULL)
+        tell_clients(names, name);
 }
 
 static void begin_forwarding(struct names *names, struct names_client *client)
@@ -298,35 +321,34 @@ static void on_message(struct names_client *client, const Fleet__WatchServices *
     struct names *names = data;
     struct name_watch **watches = (struct name_watch **)names_client_data(client);
     struct strlist added = {0}, removed = {0};
-    struct strbuf answer = {0};
 
     names->used = true;
+    names->requests++;
     for (size_t i = 0; i < message->n_removed; i++) {
         struct name_watch *old;
 
         HASH_FIND_STR(*watches, message->removed[i], old);
         if (old != NULL)
-            unwatch(names, watches, old);
+            unwatch(names, watches, old, &removed);
     }
-    add_domain(names, &answer);
+    send_domain(names, client);
+    if (message->forwards && names->forwarder != client && names_client_role(client) != NAMES_ROLE_DNS)
+        begin_forwarding(names, client);
     for (size_t i = 0; i < message->n_added; i++) {
-        const struct name *name = watch(names, client, message->added[i], &added, &removed);
-        const struct strbuf *record = name != NULL && !name->held ? record_for(names, name, client) : NULL;
+        struct name *name = watch(names, client, message->added[i], &added, &removed);
 
-        if (record != NULL && record->size > 0)
-            strbuf_add_bytes(&answer, record->text, record->size);
+        if (name == NULL || name->answered == names->requests)
+            continue;
+        name->answered = names->requests;
+        if (!name->held && name->record.size > 0)
+            send_record(names, name, client);
+        if (client == names->forwarder)
+            note_forwarded(names, name->name);
     }
     drop_unused(names, NAMES_KEPT_MAX, &removed);
-    if (answer.size > 0)
-        names_client_send(client, (const uint8_t *)answer.text, answer.size);
     /* The leader also answers an empty message: with the cluster's domain. */
     if (added.count + removed.count > 0 || names->domain == NULL)
         tell_leader(names, &added, &removed);
-    if (message->forwards && names->forwarder != client && may_forward(client))
-        begin_forwarding(names, client);
-    if (client == names->forwarder)
-        note_forwarded(names, message->added, message->n_added);
-    strbuf_done(&answer);
     strlist_done(&added);
     strlist_done(&removed);
 }
@@ -340,7 +362,7 @@ static void on_closed(struct names_client *client, void *data)
     if (client == names->forwarder)
         names->forwarder = NULL;
     while (*watches != NULL)
-        unwatch(names, watches, *watches);
+        unwatch(names, watches, *watches, &removed);
     drop_unused(names, NAMES_KEPT_MAX, &removed);
     if (removed.count > 0)
         tell_leader(names, &(struct strlist){0}, &removed);
@@ -365,6 +387,7 @@ static void keep_record(struct names *names, struct name *name, Fleet__ServiceRe
 {
     Fleet__ServiceRecord plain = *record;
 
+    name->exists = record->exists;
     plain.address = (char *)protobuf_c_empty_string;
     encode(record, &name->record);
     encode(&plain, &name->plain);
@@ -373,9 +396,9 @@ static void keep_record(struct names *names, struct name *name, Fleet__ServiceRe
 
 void names_received(struct names *names, const Fleet__ServiceRecords *message)
 {
-    if (message->domain[0] != '\0') {
-        struct strbuf news = {0};
+    _cleanup_(strlist_done) struct strlist removed = {0};
 
+    if (message->domain[0] != '\0') {
         free(names->domain);
         free(names->network);
         names->domain = xstrdup(message->domain);
@@ -384,9 +407,7 @@ void names_received(struct names *names, const Fleet__ServiceRecords *message)
             names_note(names->worker->config, names->domain);
             names_note_network(names->network);
         }
-        add_domain(names, &news);
-        names_socket_send(names->socket, (const uint8_t *)news.text, news.size);
-        strbuf_done(&news);
+        send_domain(names, NULL);
     }
     for (size_t i = 0; i < message->n_records; i++) {
         struct name *name;
@@ -395,6 +416,10 @@ void names_received(struct names *names, const Fleet__ServiceRecords *message)
         HASH_FIND_STR(names->all, message->records[i]->name, name);
         if (name == NULL)
             continue;
+        if (name->watches == NULL && !message->records[i]->exists) {
+            drop(names, name, &removed);
+            continue;
+        }
         is_first = name->record.size == 0;
         keep_record(names, name, message->records[i]);
         is_new = name->address != NULL && names->forwarder != NULL && !is_forwarded(names, name->address);
@@ -405,6 +430,8 @@ void names_received(struct names *names, const Fleet__ServiceRecords *message)
         else
             tell_clients(names, name);
     }
+    if (removed.count > 0)
+        tell_leader(names, &(struct strlist){0}, &removed);
 }
 
 /* ---- life ---- */
@@ -422,7 +449,7 @@ struct names *names_new(struct worker *worker)
     names->forwarder_timer.data = names;
     r = names_socket_new(worker->loop, path, &callbacks, names, &names->socket, &err);
     if (r < 0)
-        log_warn("The DNS server of this host cannot ask fleetd: %s", err_text(&err, r));
+        log_warn("Service discovery does not work on this host: %s", err_text(&err, r));
     return names;
 }
 

@@ -7,21 +7,29 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
+#include <systemd/sd-login.h>
 #include <unistd.h>
 
 #include <utlist.h>
 
 #include "base/alloc.h"
+#include "base/budget.h"
 #include "base/cleanup.h"
+#include "base/log.h"
 #include "fleetd/http/sockets.h"
 #include "net/frame.h"
 #include "protocol/decode.h"
+#include "protocol/record_queue.h"
+
+static const struct budget_rate log_rate = {.burst = 1, .refill_ms = 60000};
 
 struct names_client {
     uv_pipe_t pipe;
     struct names_socket *socket;
-    uid_t uid;
-    bool closing;
+    enum names_role role;
+    bool closing, writing;
+    struct record_queue queue;
     struct frame_reader reader;
     uint8_t input[4096];
     void *data;
@@ -33,7 +41,7 @@ struct names_socket {
     struct names_socket_callbacks callbacks;
     void *data;
     struct names_client *clients;
-    size_t client_count;
+    struct budget refusals_logged;
     bool closed; /* The listening handle is. */
     void (*done)(void *data);
     void *done_data;
@@ -57,7 +65,7 @@ static void on_client_closed(uv_handle_t *handle)
 
     self->callbacks.on_closed(client, self->data);
     DL_DELETE(self->clients, client);
-    self->client_count--;
+    record_queue_done(&client->queue);
     frame_reader_done(&client->reader);
     free(client);
     finish(self);
@@ -130,35 +138,49 @@ struct write {
     uint8_t bytes[];
 };
 
+static void write_next(struct names_client *client);
+
 static void on_written(uv_write_t *request, int status)
 {
     struct names_client *client = request->handle->data;
 
     free(request->data);
+    client->writing = false;
     if (status < 0)
         client_close(client);
+    else
+        write_next(client);
+}
+
+/* Writes one piece at a time. What changes meanwhile replaces its older record in the queue. */
+static void write_next(struct names_client *client)
+{
+    _cleanup_(strbuf_done) struct strbuf piece = {0};
+    struct write *write;
+    uv_buf_t buffer;
+
+    if (client->closing || client->writing || !record_queue_take(&client->queue, &piece))
+        return;
+    write = xmalloc(sizeof *write + FRAME_HEADER_SIZE + piece.size);
+    write->request.data = write;
+    frame_header_put(write->bytes, piece.size);
+    memcpy(write->bytes + FRAME_HEADER_SIZE, piece.text, piece.size);
+    buffer = uv_buf_init((char *)write->bytes, (unsigned)(FRAME_HEADER_SIZE + piece.size));
+    client->writing = uv_write(&write->request, (uv_stream_t *)&client->pipe, &buffer, 1, on_written) >= 0;
+    if (!client->writing) {
+        free(write);
+        client_close(client);
+    }
 }
 
 void names_client_send(struct names_client *client, const uint8_t *bytes, size_t size)
 {
-    struct write *write;
-    uv_buf_t buffer;
-
     if (client->closing)
         return;
-    if (uv_stream_get_write_queue_size((uv_stream_t *)&client->pipe) > NAMES_QUEUE_MAX) {
+    record_queue_add(&client->queue, bytes, size);
+    if (client->queue.size > NAMES_QUEUE_MAX)
         client_close(client);
-        return;
-    }
-    write = xmalloc(sizeof *write + FRAME_HEADER_SIZE + size);
-    write->request.data = write;
-    frame_header_put(write->bytes, size);
-    memcpy(write->bytes + FRAME_HEADER_SIZE, bytes, size);
-    buffer = uv_buf_init((char *)write->bytes, (unsigned)(FRAME_HEADER_SIZE + size));
-    if (uv_write(&write->request, (uv_stream_t *)&client->pipe, &buffer, 1, on_written) < 0) {
-        free(write);
-        client_close(client);
-    }
+    write_next(client);
 }
 
 void names_socket_send(struct names_socket *self, const uint8_t *bytes, size_t size)
@@ -175,40 +197,58 @@ void **names_client_data(struct names_client *client)
     return &client->data;
 }
 
-uid_t names_client_user(const struct names_client *client)
+enum names_role names_client_role(const struct names_client *client)
 {
-    return client->uid;
+    return client->role;
 }
 
 /* ---- connections ---- */
 
-static bool has_room(const struct names_socket *self, uid_t uid)
+/* The two services may have dynamic users, so their units identify them. That also needs no lookup of a user
+ * name, which could block the loop. */
+static int identify(struct names_client *client, struct err *err)
 {
-    const struct names_client *client;
-    size_t count = 0;
-
-    DL_FOREACH (self->clients, client)
-        count += client->uid == uid;
-    return self->client_count < NAMES_CLIENTS_MAX && (uid == 0 || count < NAMES_PER_USER_MAX);
-}
-
-static uid_t user_of(const uv_pipe_t *pipe)
-{
+    _cleanup_(freep) char *unit = NULL;
     struct ucred peer;
     socklen_t size = sizeof peer;
     uv_os_fd_t fd;
 
-    if (uv_fileno((const uv_handle_t *)pipe, &fd) < 0 ||
+    if (uv_fileno((const uv_handle_t *)&client->pipe, &fd) < 0 ||
         getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) < 0)
-        return (uid_t)-1;
-    return peer.uid;
+        return err_set(err, -EACCES, "its user is unknown");
+    if (peer.uid == 0 || peer.uid == geteuid())
+        client->role = NAMES_ROLE_ROOT;
+    else if (sd_peer_get_unit(fd, &unit) >= 0 && streq(unit, "fleet-dns.service"))
+        client->role = NAMES_ROLE_DNS;
+    else if (unit != NULL && streq(unit, "fleet-forward.service"))
+        client->role = NAMES_ROLE_FORWARDER;
+    else
+        return err_set(err, -EACCES, "uid %u is not root, fleet-dns.service or fleet-forward.service",
+                       (unsigned)peer.uid);
+    return 0;
+}
+
+static int admit(const struct names_socket *self, struct names_client *client, struct err *err)
+{
+    const struct names_client *other;
+    size_t count = 0;
+    int r = identify(client, err);
+
+    if (r < 0)
+        return r;
+    DL_FOREACH (self->clients, other)
+        count += !other->closing && other->role == client->role;
+    return count < NAMES_CLIENTS_MAX
+               ? 0
+               : err_set(err, -EMFILE, "its user already has %u connections", NAMES_CLIENTS_MAX);
 }
 
 static void on_connection(uv_stream_t *listener, int status)
 {
     struct names_socket *self = listener->data;
     struct names_client *client;
-    uid_t uid;
+    struct err err = {0};
+    int r;
 
     if (status < 0)
         return;
@@ -217,26 +257,36 @@ static void on_connection(uv_stream_t *listener, int status)
     client->reader.limit = NAMES_REQUEST_MAX;
     uv_pipe_init(listener->loop, &client->pipe, 0);
     client->pipe.data = client;
-    if (uv_accept(listener, (uv_stream_t *)&client->pipe) < 0) {
-        uid = (uid_t)-1;
-        client->closing = true;
-    } else {
-        uid = user_of(&client->pipe);
-        client->closing = !has_room(self, uid);
-    }
-    client->uid = uid;
+    r = uv_accept(listener, (uv_stream_t *)&client->pipe);
+    if (r >= 0)
+        r = admit(self, client, &err);
     DL_APPEND(self->clients, client);
-    self->client_count++;
-    if (client->closing)
-        uv_close((uv_handle_t *)&client->pipe, on_client_closed);
-    else
+    if (r >= 0) {
         uv_read_start((uv_stream_t *)&client->pipe, on_alloc, on_read);
+        return;
+    }
+    if (budget_take(&self->refusals_logged, log_rate, 1, uv_now(listener->loop)))
+        log_warn("Refused a connection to names.sock: %s", err_text(&err, r));
+    client_close(client);
+}
+
+/* The file stays open to all users where its group would lock the services out: if systemd-sysusers has not
+ * created the group, and until the next boot after that or after an upgrade, because services that are
+ * running do not have it. */
+static int open_socket(const char *path, struct err *err)
+{
+    const gid_t group = http_find_group(NAMES_GROUP);
+    struct stat old;
+
+    if (group == HTTP_NO_GROUP || geteuid() != 0 || (stat(path, &old) == 0 && (old.st_mode & S_IWOTH) != 0))
+        return http_listen_unix(path, HTTP_NO_GROUP, true, err);
+    return http_listen_unix(path, group, false, err);
 }
 
 int names_socket_new(uv_loop_t *loop, const char *path, const struct names_socket_callbacks *callbacks,
                      void *data, struct names_socket **ret, struct err *err)
 {
-    int fd = http_listen_unix(path, HTTP_NO_GROUP, true, err), r;
+    int fd = open_socket(path, err), r;
     struct names_socket *self;
 
     if (fd < 0)

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The Unix socket through which the DNS server of this host asks its fleetd (names.h). Both sides send
- * messages, each after its 4-byte big-endian length: WatchServices in, ServiceRecords out. Any user may
- * connect. So each user has a few connections at most, and a client that sends nonsense, or does not read,
- * loses its connection. */
+ * messages, each after its 4-byte big-endian length: WatchServices in, ServiceRecords out.
+ *
+ * Only root, fleet-dns.service and fleet-forward.service are served. The file's group keeps other users from
+ * connecting, and the peer's unit is checked, too. A client that sends nonsense, or does not read, loses its
+ * connection. */
 #pragma once
 
 #include <stdbool.h>
@@ -14,10 +16,17 @@
 #include "base/err.h"
 #include "protocol/fleet.pb-c.h"
 
-#define NAMES_CLIENTS_MAX  32u                /* Connections. */
-#define NAMES_PER_USER_MAX 4u                 /* Of one user; root may have all. */
-#define NAMES_REQUEST_MAX  (256u * 1024)      /* Bytes of one message from a client. */
-#define NAMES_QUEUE_MAX    (8u * 1024 * 1024) /* Bytes that a client has not read yet. */
+#define NAMES_GROUP       "fleet-names"              /* Of data/sysusers.d/fleet.conf. */
+#define NAMES_CLIENTS_MAX 16u                        /* Connections of one role. */
+#define NAMES_REQUEST_MAX (256u * 1024)              /* Bytes of one message from a client. */
+#define NAMES_QUEUE_MAX   ((size_t)64 * 1024 * 1024) /* Bytes of records that wait for a client. */
+
+enum names_role {
+    NAMES_ROLE_ROOT, /* Also the user of a fleetd that does not run as root. */
+    NAMES_ROLE_DNS,
+    NAMES_ROLE_FORWARDER,
+    NAMES_ROLE_COUNT,
+};
 
 struct names_socket;
 struct names_client;
@@ -35,8 +44,9 @@ int names_socket_new(uv_loop_t *loop, const char *path, const struct names_socke
 /* 'done' is called from the loop. 'socket' may be NULL: then it comes from inside this call. */
 void names_socket_close(struct names_socket *socket, void (*done)(void *data), void *data);
 
-/* Sends an encoded ServiceRecords message to one client, or to all. 'socket' may be NULL. */
+/* Queues an encoded ServiceRecords message for one client, or for all (protocol/record_queue.h). 'socket' may
+ * be NULL. */
 void names_client_send(struct names_client *client, const uint8_t *bytes, size_t size);
 void names_socket_send(struct names_socket *socket, const uint8_t *bytes, size_t size);
 void **names_client_data(struct names_client *client);
-uid_t names_client_user(const struct names_client *client);
+enum names_role names_client_role(const struct names_client *client);
