@@ -16,7 +16,7 @@
 #include "dns/tcp.h"
 #include "dns/udp.h"
 
-#define ADDRESSES_MAX 16u
+#define ADDRESSES_MAX 17u /* Those of dns_listen, and NAMES_SAFE_PORT. */
 #define RETRY_MS      2000u
 
 struct address {

@@ -6,10 +6,13 @@
 #include <stdbool.h>
 #include <sys/socket.h>
 
-#define NAMES_CONF     "/run/fleet/names.conf"
-#define NAMES_DOMAIN   "fleet.internal" /* Without that file. */
-#define NAMES_LISTEN   "127.0.0.1:7353"
-#define NAMES_CONF_MAX 2048u /* Bytes of the file. */
+#define NAMES_CONF   "/run/fleet/names.conf"
+#define NAMES_DOMAIN "fleet.internal" /* Without that file. */
+/* Programs ask the first address. Only root and fleet-dns can listen on a port below 1024, so no other user
+ * can respond there while fleet-dns is not running. */
+#define NAMES_SAFE_PORT "353"
+#define NAMES_LISTEN    "127.0.0.1:" NAMES_SAFE_PORT ",127.0.0.1:7353"
+#define NAMES_CONF_MAX  2048u /* Bytes of the file. */
 
 struct names_conf {
     bool exists; /* The file. */

@@ -5,6 +5,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <netinet/in.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -33,21 +35,44 @@ void names_note_network(const char *network)
                  strerror(-r));
 }
 
+/* The address to put before those of dns_listen, so that programs ask a privileged port. NULL: none is
+ * needed, or the administrator has chosen an address that containers may depend on. */
+static const char *safe_address(const char *listen)
+{
+    _cleanup_(freep) char *first = xstrndup(listen, strcspn(listen, ","));
+    _cleanup_(freep) char *all = xasprintf(",%s,", listen);
+    const char *colon = strrchr(first, ':');
+
+    if (colon == NULL || strtoul(colon + 1, NULL, 10) < IPPORT_RESERVED)
+        return NULL;
+    if (!str_has_prefix(first, "127.") && !str_has_prefix(first, "0.0.0.0:") &&
+        !str_has_prefix(first, "[::1]:") && !str_has_prefix(first, "[::]:"))
+        return NULL;
+    /* A wildcard address with this port excludes a second socket. */
+    if (strstr(all, ",0.0.0.0:" NAMES_SAFE_PORT ",") != NULL)
+        return "0.0.0.0:" NAMES_SAFE_PORT;
+    if (strstr(all, ",[::]:" NAMES_SAFE_PORT ",") != NULL)
+        return "[::]:" NAMES_SAFE_PORT;
+    return str_has_prefix(first, "[::1]:") ? "[::1]:" NAMES_SAFE_PORT : "127.0.0.1:" NAMES_SAFE_PORT;
+}
+
 void names_note(const struct config *config, const char *domain)
 {
     _cleanup_(closep) int directory = open(DIRECTORY, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const char *safe = safe_address(config->dns_listen);
+    _cleanup_(freep) char *listen =
+        safe != NULL ? xasprintf("%s,%s", safe, config->dns_listen) : xstrdup(config->dns_listen);
     _cleanup_(freep) char *text = NULL;
     struct names_conf conf;
     int r;
 
     names_conf_read(NAMES_CONF, &conf);
-    if ((domain == NULL || streq(domain, conf.domain)) && streq(config->dns_listen, conf.listen) &&
-        conf.exists)
+    if ((domain == NULL || streq(domain, conf.domain)) && streq(listen, conf.listen) && conf.exists)
         return;
-    text = xasprintf("domain=%s\nlisten=%s\n", domain != NULL ? domain : conf.domain, config->dns_listen);
+    text = xasprintf("domain=%s\nlisten=%s\n", domain != NULL ? domain : conf.domain, listen);
     r = directory < 0 ? -errno
                       : file_replace(directory, strrchr(NAMES_CONF, '/') + 1, text, strlen(text), 0644);
     if (r < 0)
-        log_warn("Cannot write " NAMES_CONF ": %s. The names of services are not found on this host",
+        log_warn("Cannot write " NAMES_CONF ": %s. Service discovery does not work on this host",
                  strerror(-r));
 }
