@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "base/budget.h"
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/times.h"
@@ -25,8 +26,9 @@
 #include "raftstore/registry/security.h"
 
 /* After this time without a leader it is more than an election. */
-#define LEADERLESS_MS        10000u
-#define HISTORY_COMPLAINT_MS 60000u
+#define LEADERLESS_MS 10000u
+
+static const struct budget_rate complaint_rate = {.burst = 1, .refill_ms = 60000};
 
 struct cluster {
     const struct parts *parts;
@@ -35,9 +37,11 @@ struct cluster {
     bool stopping;              /* fleetd stops. */
     void (*closed)(void *data); /* Of cluster_close_store(). */
     void *closed_data;
-    bool is_led;           /* Whether Raft knew a leader when on_role() was called last. */
-    uint64_t led_ms;       /* When Raft had a leader last; 0: never. */
-    uint64_t complaint_ms; /* When on_later_history() has logged its error last; 0: never. */
+    bool is_led;              /* Whether Raft knew a leader when on_role() was called last. */
+    uint64_t led_ms;          /* When Raft had a leader last; 0: never. */
+    struct budget complaints; /* Of on_later_history(). */
+    struct cluster_history
+        claimed; /* The latest history that a machine with a copy of the data has claimed. */
 };
 
 static struct port_identity port_identity(const struct cluster *cluster);
@@ -164,43 +168,61 @@ static bool was_led_lately(const struct cluster *cluster)
            (cluster->led_ms != 0 && now_ms() - cluster->led_ms < LEADERLESS_MS);
 }
 
-/* A host has data of a later history: the cluster was recovered while this host was away. This host must not
- * form a second cluster with others that were away, too. But if its own cluster has a leader, the other
- * cluster may be the mistake, and a person must decide. */
-static void on_later_history(const struct cluster_history *history, const char *machine_id, void *data)
+static void complain(struct cluster *cluster, const struct history_claim *claim, const char *why)
 {
-    struct cluster *cluster = data;
-    _cleanup_(freep) char *why = NULL;
-    struct err err = {0};
-    bool led;
-    int r;
+    if (!budget_take(&cluster->complaints, complaint_rate, 1, now_ms()))
+        return;
+    log_error(
+        "Machine %s has data from recovery %llu of the cluster, and this machine from recovery %llu, %s. "
+        "They refuse each other: discard the data of one side (docs/guide/recovery.md)",
+        claim->machine_id, (unsigned long long)claim->history.recoveries,
+        (unsigned long long)local_machine_member(cluster->parts->machine)->history.recoveries, why);
+}
 
-    if (cluster->store == NULL || !store_has_log(cluster->store))
-        return;
-    led = was_led_lately(cluster);
-    if (led || !keeps_data(cluster, machine_id)) {
-        if (cluster->complaint_ms != 0 && now_ms() - cluster->complaint_ms < HISTORY_COMPLAINT_MS)
-            return;
-        cluster->complaint_ms = now_ms();
-        log_error(
-            "Machine %s has data of the cluster's recovery number %llu, this host of number %llu, %s. "
-            "They do not speak with each other; one of the two must be given up (docs/guide/recovery.md)",
-            machine_id, (unsigned long long)history->recoveries,
-            (unsigned long long)local_machine_member(cluster->parts->machine)->history.recoveries,
-            led ? "and here there is a leader" : "and that machine kept no data before");
-        return;
-    }
-    why = xasprintf(
-        "the cluster was recovered (number %llu) out of another host's data, as machine %s says, and "
-        "this host's are of before that. Move %s away, and join this host again; or, if the recovery "
-        "was the mistake, remove %s/superseded and restart fleetd",
-        (unsigned long long)history->recoveries, machine_id, cluster->parts->config->data_dir,
-        cluster->parts->config->data_dir);
-    r = member_supersede(cluster->parts->config->data_dir, why, &err);
+_Noreturn static void step_aside(const struct cluster *cluster, const struct history_claim *claim)
+{
+    const char *directory = cluster->parts->config->data_dir;
+    char *why =
+        xasprintf("the cluster was recovered (recovery %llu, reported by machine %s), and this "
+                  "machine's data is older. Move %s away and join again; or, if the recovery was a "
+                  "mistake, remove %s/superseded and restart fleetd",
+                  (unsigned long long)claim->history.recoveries, claim->machine_id, directory, directory);
+    struct err err = {0};
+    int r = member_supersede(directory, why, &err);
+
     if (r < 0)
         log_error("%s", err_text(&err, r));
     log_error("This host takes no part in consensus any more: %s. Its units run on", why);
-    _exit(EXIT_SUCCESS); /* Restart=always: it starts anew, without its copy of the data. */
+    free(why);
+    _exit(EXIT_SUCCESS); /* Restart=always: it starts again, without its copy of the data. */
+}
+
+/* A host has data of a later history: the cluster was recovered while this host was away. This host must not
+ * form a second cluster with others that were away, too. But if its own cluster has a leader, the other
+ * cluster may be the mistake, and a person must decide.
+ *
+ * The claim must come from a machine that is known to keep the data, and needs a proof. That may come from
+ * another machine: the leader of the recovered cluster may have joined later. */
+static bool on_later_history(const struct history_claim *claim, void *data)
+{
+    struct cluster *cluster = data;
+
+    if (cluster->store == NULL || !store_has_log(cluster->store))
+        return false;
+    if (was_led_lately(cluster)) {
+        complain(cluster, claim, "and here there is a leader");
+        return false;
+    }
+    if (keeps_data(cluster, claim->machine_id))
+        cluster->claimed = claim->history;
+    if (!history_equal(&cluster->claimed, &claim->history)) {
+        complain(cluster, claim, "and that machine kept no data before");
+        return false;
+    }
+    if (claim->proved)
+        step_aside(cluster, claim);
+    complain(cluster, claim, "but that machine has shown no proof");
+    return true;
 }
 
 /* ---- connections from other hosts ---- */

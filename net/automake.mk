@@ -13,6 +13,7 @@ net_libnet_a_SOURCES = \
 	net/fleetd_link.c net/fleetd_link.h \
 	net/frame.c net/frame.h \
 	net/greeting.c net/greeting.h \
+	net/history_probe.c \
 	net/identify.c net/identify.h \
 	net/loop_wakeup.c net/loop_wakeup.h \
 	net/proof.c net/proof.h \

@@ -68,6 +68,13 @@ struct port_proof {
     size_t authority_count;
 };
 
+/* What a member says about the cluster's history. */
+struct history_claim {
+    struct cluster_history history;
+    const char *machine_id;
+    bool proved; /* The member has the CA's private key (proof.h), or the cluster uses no TLS. */
+};
+
 struct port_callbacks {
     /* A peer has sent a valid Hello. To accept it, return 0 and set *ret and *ret_data, which are used until
      * on_close. The connection is open after this returns.
@@ -77,8 +84,9 @@ struct port_callbacks {
     int (*on_accept)(struct conn *conn, const Fleet__Hello *hello, const struct conn_callbacks **ret,
                      void **ret_data, char *leader_address, struct err *err, void *data);
     /* A member of this cluster has data of a later history, or of a different history with the same number.
-     * Called during greetings in both directions, maybe repeatedly. May be NULL. */
-    void (*on_later_history)(const struct cluster_history *history, const char *machine_id, void *data);
+     * Called during greetings in both directions, maybe repeatedly. Returns true if it needs a proof:
+     * the port then asks a dialled peer, or that peer's leader, and calls again. May be NULL. */
+    bool (*on_later_history)(const struct history_claim *claim, void *data);
     /* Signs the text with the private key of the cluster's authority (pki_prove()). Returns false if this
      * host does not have the key. Only with TLS. May be NULL. */
     bool (*prove)(const void *text, size_t size, struct port_proof *ret, void *data);

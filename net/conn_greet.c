@@ -46,8 +46,11 @@ void conn_send_hello(struct conn *conn)
 {
     struct port_proof own = {0};
     Fleet__Proof proof;
-    const Fleet__Proof *shown =
-        conn->purpose == FLEET__PURPOSE__PURPOSE_RAFT ? conn_prove(conn, &proof, &own) : NULL;
+    const bool claims_history =
+        conn->port->identity.history.recoveries > 0 && conn->purpose != FLEET__PURPOSE__PURPOSE_JOIN;
+    const Fleet__Proof *shown = conn->purpose == FLEET__PURPOSE__PURPOSE_RAFT || claims_history
+                                    ? conn_prove(conn, &proof, &own)
+                                    : NULL;
     size_t size;
     _cleanup_(freep) uint8_t *bytes =
         greeting_pack_hello(&conn->port->identity, conn->purpose, conn->to_server_id, shown, &size);
@@ -74,7 +77,9 @@ static void conn_send_welcome(struct conn *conn, bool accepted, const char *reas
     struct port_proof own = {0};
     Fleet__Proof proof;
     const Fleet__Proof *shown =
-        accepted && conn->purpose != FLEET__PURPOSE__PURPOSE_IDENTIFY ? conn_prove(conn, &proof, &own) : NULL;
+        (accepted && conn->purpose != FLEET__PURPOSE__PURPOSE_IDENTIFY) || conn->other_history
+            ? conn_prove(conn, &proof, &own)
+            : NULL;
     size_t size;
     _cleanup_(freep) uint8_t *bytes =
         greeting_pack_welcome(identity, conn->is_ours, accepted, reason, leader_address, shown, &size);
@@ -107,21 +112,35 @@ int conn_check_key(const struct conn *conn, uint64_t server_id, struct err *err)
                                              : 0;
 }
 
+/* Whether the peer has the CA's key. The proof is valid only in this TLS session, so it also covers what the
+ * greeting says. Without TLS there are no proofs. */
+static bool conn_has_proof(const struct conn *conn, const Fleet__Proof *proof)
+{
+    struct pki_info authority;
+
+    return conn->tls == NULL || proof_check(proof, conn->tls, !conn->dialled, conn->credentials, NULL,
+                                            wall_ms(), &authority, NULL) >= 0;
+}
+
 /* Reports a peer that has a later history. The owner may end this process for it, so the peer must be
  * identified first. This happens before the peer gets an answer. */
 static void conn_check_history(struct conn *conn, uint64_t recoveries, const ProtobufCBinaryData *id,
-                               const char *machine_id, uint64_t server_id)
+                               const char *machine_id, uint64_t server_id, const Fleet__Proof *proof)
 {
-    const struct port *port = conn->port;
-    struct cluster_history history;
+    struct port *port = conn->port;
+    struct history_claim claim = {.machine_id = machine_id};
 
     if ((conn->tls != NULL && conn_peer_name(conn) == NULL) ||
         greeting_check_certificate(conn_peer_name(conn), machine_id, NULL) < 0 ||
         conn_check_key(conn, server_id, NULL) < 0)
         return;
-    if (port->callbacks.on_later_history != NULL &&
-        greeting_shows_later(&port->identity, recoveries, id, &history))
-        port->callbacks.on_later_history(&history, machine_id, port->data);
+    if (port->callbacks.on_later_history == NULL ||
+        !greeting_shows_later(&port->identity, recoveries, id, &claim.history))
+        return;
+    claim.proved = conn_has_proof(conn, proof);
+    if (port->callbacks.on_later_history(&claim, port->data) && conn->dialled &&
+        conn->purpose != FLEET__PURPOSE__PURPOSE_JOIN)
+        port_probe_history(port, conn->peer);
 }
 
 /* Answers a Hello. */
@@ -137,8 +156,11 @@ void conn_receive_hello(struct conn *conn, const uint8_t *bytes, size_t size)
 
     r = hello == NULL ? -EBADMSG : greeting_check_hello(&port->identity, hello, &err);
     conn->is_ours = r != -EBADMSG && greeting_is_of_cluster(&port->identity, hello);
-    if (conn->is_ours)
-        conn_check_history(conn, hello->recoveries, &hello->history, hello->machine_id, hello->server_id);
+    if (conn->is_ours) {
+        conn->other_history = conn_peer_name(conn) != NULL && greeting_is_behind(&port->identity, hello);
+        conn_check_history(conn, hello->recoveries, &hello->history, hello->machine_id, hello->server_id,
+                           hello->proof);
+    }
     if (r == 0)
         r = conn_check_hello_by_certificate(conn, hello, &err);
     if (r == -EBADMSG) {
@@ -200,7 +222,8 @@ void conn_receive_welcome(struct conn *conn, const uint8_t *bytes, size_t size)
         conn_shut(conn, "the other side is not a fleet daemon");
         return;
     }
-    conn_check_history(conn, welcome->recoveries, &welcome->history, welcome->machine_id, welcome->server_id);
+    conn_check_history(conn, welcome->recoveries, &welcome->history, welcome->machine_id, welcome->server_id,
+                       welcome->proof);
     if (greeting_check_certificate(conn_peer_name(conn), welcome->machine_id, &err) < 0) {
         conn_shut(conn, err.text);
     } else if (greeting_check_welcome(welcome, conn->to_server_id, &err) < 0) {

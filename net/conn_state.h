@@ -54,7 +54,8 @@ struct conn {
     void *data;
     enum conn_state state;
     bool dialled, counted /* in port->handshakes */, dirty, shut, finished;
-    bool is_ours; /* The caller belongs to this cluster. */
+    bool is_ours;       /* The caller belongs to this cluster. */
+    bool other_history; /* The caller's history is outdated, so it gets a proof even with a refusal. */
 
     Fleet__Purpose purpose;
     uint64_t to_server_id, peer_server_id;
@@ -120,6 +121,7 @@ struct port {
     uv_idle_t awake;    /* Keeps the loop from sleeping before 'flush' has run. */
     struct conn *dirty;
 
+    uint64_t next_probe_ms; /* Of port_probe_history(). */
     uint64_t stranger_log_ms;
     unsigned strangers_unlogged;
 
@@ -181,3 +183,8 @@ int conn_start_handshake(struct conn *conn);
 struct conn *conn_new(struct port *port, bool dialled);
 void conn_start_dial(struct conn *conn, const char *address);
 void conn_start_accepted(struct conn *conn, uv_stream_t *listener);
+
+/* ---- history_probe.c ---- */
+
+/* Asks the host at this address, or its leader, to prove its history. At most once a second. */
+void port_probe_history(struct port *port, const char *address);

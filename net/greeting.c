@@ -138,6 +138,14 @@ bool greeting_shows_later(const struct port_identity *identity, uint64_t recover
     return true;
 }
 
+bool greeting_is_behind(const struct port_identity *identity, const Fleet__Hello *hello)
+{
+    struct cluster_history theirs;
+
+    return history_read(hello->recoveries, &hello->history, &theirs) &&
+           theirs.recoveries <= identity->history.recoveries && !history_equal(&theirs, &identity->history);
+}
+
 int greeting_check_hello(const struct port_identity *identity, const Fleet__Hello *hello, struct err *err)
 {
     int r;

@@ -21,6 +21,9 @@ bool greeting_is_of_cluster(const struct port_identity *identity, const Fleet__H
 bool greeting_shows_later(const struct port_identity *identity, uint64_t recoveries,
                           const ProtobufCBinaryData *id, struct cluster_history *ret);
 
+/* The reverse: whether the caller will take this host's history for a later one. */
+bool greeting_is_behind(const struct port_identity *identity, const Fleet__Hello *hello);
+
 /* Whether to accept a Hello. -EBADMSG: the peer is no fleetd and gets no answer; -EPROTO: its version does
  * not fit; -EPERM: it belongs to another cluster, or expects another server. */
 int greeting_check_hello(const struct port_identity *identity, const Fleet__Hello *hello, struct err *err);

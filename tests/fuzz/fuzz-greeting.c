@@ -69,6 +69,10 @@ const struct pki_name *conn_peer_name(const struct conn *conn)
     return saw.name.kind != PKI_NOBODY ? &saw.name : NULL;
 }
 
+void port_probe_history(struct port *port, const char *address)
+{
+}
+
 void port_log_stranger(struct port *port, const char *peer, const char *what)
 {
     assert(what[0] != '\0');
@@ -98,11 +102,12 @@ static int on_accept(struct conn *conn, const Fleet__Hello *hello, const struct 
     return 0;
 }
 
-static void on_later_history(const struct cluster_history *history, const char *machine_id, void *data)
+static bool on_later_history(const struct history_claim *claim, void *data)
 {
-    assert(saw.name.kind == PKI_NOBODY || strcmp(machine_id, saw.name.id) == 0);
-    assert(history->recoveries >= 1);
+    assert(saw.name.kind == PKI_NOBODY || strcmp(claim->machine_id, saw.name.id) == 0);
+    assert(claim->history.recoveries >= 1);
     saw.later = true;
+    return false;
 }
 
 static int check_server(const struct conn *conn, uint64_t server_id, struct err *err, void *data)

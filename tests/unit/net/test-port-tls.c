@@ -454,6 +454,61 @@ static void test_later_history_is_no_strangers_word(void **state)
 
 /* ---- proof of the authority's key ---- */
 
+static void set_history(struct port *port, unsigned n, uint64_t recoveries)
+{
+    struct port_identity identity = identity_of(n);
+
+    identity.history = (struct cluster_history){recoveries, {recoveries > 0}};
+    identity.has_log = true;
+    port_set_identity(port, &identity);
+}
+
+/* One of the two ports has a later history. Returns whether the other one takes it as proved. */
+static bool claim_is_proved(struct fixture *f)
+{
+    const unsigned claims = f->later_histories, proved = f->proved_histories;
+    struct end end = {0};
+
+    dial_and_fail(f, &end);
+    assert_true(end.refused);
+    assert_int_equal(f->later_histories, claims + 1);
+    return f->proved_histories > proved;
+}
+
+static void test_a_later_history_needs_a_proof(void **state)
+{
+    static const uint8_t other_text[64] = {1};
+    struct fixture *f = *state;
+
+    for (unsigned by_server = 0; by_server < 2; by_server++) {
+        set_history(f->server, 1, by_server);
+        set_history(f->client, 2, !by_server);
+        f->server_proves = f->client_proves = false;
+        assert_false(claim_is_proved(f));
+        f->server_proves = f->client_proves = true;
+        f->proves_otherwise = other_text;
+        assert_false(claim_is_proved(f));
+        f->proves_otherwise = NULL;
+        assert_true(claim_is_proved(f));
+    }
+}
+
+/* Version 2.6.0 shows no proof in a refusal. */
+static void test_an_older_peer_is_asked_for_its_proof(void **state)
+{
+    struct fixture *f = *state;
+    struct end end = {0};
+
+    set_history(f->server, 1, 1);
+    set_history(f->client, 2, 0);
+    f->server_proves = f->needs_proof = true;
+    f->server_omits_proofs = 1;
+    dial_and_fail(f, &end);
+    WAIT(f, f->accepted_count == 1 && f->accepted[0].closed);
+    assert_int_equal(f->later_histories, 2);
+    assert_int_equal(f->proved_histories, 1);
+}
+
 static bool client_believes(struct fixture *f, Fleet__Purpose purpose)
 {
     struct end end = {0};
@@ -851,6 +906,8 @@ int main(void)
         T(test_silent_server_with_tls),
         T(test_wrong_machine),
         T(test_later_history_is_no_strangers_word),
+        T(test_a_later_history_needs_a_proof),
+        T(test_an_older_peer_is_asked_for_its_proof),
         T(test_proof),
         T(test_proof_is_of_no_use_elsewhere),
         T(test_server_that_is_none),

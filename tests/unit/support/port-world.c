@@ -143,12 +143,14 @@ struct port_identity identity_of(unsigned n)
     return identity;
 }
 
-static void on_later_history(const struct cluster_history *history, const char *machine_id, void *data)
+static bool on_later_history(const struct history_claim *claim, void *data)
 {
     struct fixture *f = data;
 
     f->later_histories++;
-    snprintf(f->later_machine, sizeof f->later_machine, "%s", machine_id);
+    f->proved_histories += claim->proved;
+    snprintf(f->later_machine, sizeof f->later_machine, "%s", claim->machine_id);
+    return f->needs_proof && !claim->proved;
 }
 
 /* ---- certificates ---- */
@@ -227,6 +229,10 @@ static bool prove(const void *text, size_t size, struct port_proof *ret, void *d
     struct fixture *f = data;
     bool by_server = ((const char *)text)[sizeof "fleet: has the authority's key"] == 'a';
 
+    if (by_server && f->server_omits_proofs > 0) {
+        f->server_omits_proofs--;
+        return false;
+    }
     if (!(by_server ? f->server_proves : f->client_proves))
         return false;
     assert_int_equal(size, sizeof f->last_proof);

@@ -44,7 +44,9 @@ struct fixture {
     bool gives_back;              /* The server signs the text that the client has signed. */
     int check_server;             /* The result of port_callbacks.check_server: 0 or a negative errno. */
     unsigned servers_checked;
-    unsigned later_histories;
+    unsigned later_histories, proved_histories;
+    bool needs_proof;             /* The result of on_later_history for a claim without one. */
+    unsigned server_omits_proofs; /* For this many greetings. */
     char later_machine[40];
 };
 
