@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/budget.h"
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/times.h"
@@ -25,6 +26,13 @@
 #define HEARTBEAT_MS_MIN      100u
 #define HEARTBEATS_MISSED_MAX 3u
 #define UNPROVED_LOG_MS       60000u
+/* After a message that does not decode, the next session probably gets it again. The pause before that
+ * session doubles each time, and stays below the default agent_ttl. */
+#define UNDECODED_MS_MIN    250u
+#define UNDECODED_MS_MAX    4000u
+#define UNDECODED_FORGET_MS 60000u
+
+static const struct budget_rate undecoded_log_rate = {.burst = 2, .refill_ms = 120000};
 
 enum uplink_state {
     UPLINK_SEARCHING,
@@ -61,6 +69,10 @@ struct uplink {
     struct followed_leader followed;
     char trouble[512];
     uint64_t unproved_ms; /* When a peer was last logged that claims to lead without proof; 0: never. */
+    struct budget undecoded_logged;
+    uint64_t undecoded_ms;       /* When such a message has ended a session last. */
+    unsigned undecoded_pause_ms; /* The pause after that session; 0: there was none. */
+    bool undecoded;              /* This session ends for such a message. */
     void (*closed)(void *data);
     void *closed_data;
 };
@@ -232,13 +244,43 @@ static void on_share(struct uplink *uplink, const Fleet__Share *share)
         give_up(uplink, "the share did not make sense");
 }
 
+/* Tells both journals. Service records are skipped, because no unit's state depends on them. After any other
+ * message, the host and the leader may disagree, so the session ends. */
+static void on_undecoded(struct uplink *uplink, const uint8_t *bytes, size_t size)
+{
+    const uint64_t now = uv_now(uplink->loop);
+    Fleet__Undecoded undecoded = FLEET__UNDECODED__INIT;
+    Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
+    bool skip;
+
+    undecoded.kind = (char *)decode_kind(&fleet__session_down__descriptor, bytes, size);
+    undecoded.size = size;
+    skip = streq(undecoded.kind, "service_records");
+    message.message_case = FLEET__SESSION_UP__MESSAGE_UNDECODED;
+    message.undecoded = &undecoded;
+    if (budget_take(&uplink->undecoded_logged, undecoded_log_rate, 1, now)) {
+        log_error("Cannot decode a message from the leader (%s, %zu bytes): %s. This is a bug in fleet",
+                  undecoded.kind, size, skip ? "DNS names may be outdated" : "reconnecting");
+        send_up(uplink, &message);
+    }
+    if (skip)
+        return;
+    if (uplink->undecoded_pause_ms == 0 || now - uplink->undecoded_ms > UNDECODED_FORGET_MS)
+        uplink->undecoded_pause_ms = UNDECODED_MS_MIN;
+    else if (uplink->undecoded_pause_ms < UNDECODED_MS_MAX)
+        uplink->undecoded_pause_ms *= 2;
+    uplink->undecoded_ms = now;
+    uplink->undecoded = true;
+    give_up(uplink, "a message of the leader does not decode");
+}
+
 static void on_message(struct conn *conn, const uint8_t *bytes, size_t size, void *data)
 {
     struct uplink *uplink = data;
     Fleet__SessionDown *message = decode(&fleet__session_down__descriptor, bytes, size);
 
     if (message == NULL) {
-        give_up(uplink, "a message of the leader does not decode");
+        on_undecoded(uplink, bytes, size);
         return;
     }
     uplink->heard_ms = uv_now(uplink->loop);
@@ -343,7 +385,9 @@ static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome
     }
     if (uplink->refused)
         uplink->retry_ms = REFUSED_MS;
-    uplink->refused = false;
+    if (uplink->undecoded)
+        uplink->retry_ms = uplink->undecoded_pause_ms;
+    uplink->refused = uplink->undecoded = false;
     set_timer(uplink, uplink->retry_ms);
     uplink->retry_ms = 2 * uplink->retry_ms < RETRY_MS_MAX ? 2 * uplink->retry_ms : RETRY_MS_MAX;
     if (was_open)

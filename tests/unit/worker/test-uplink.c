@@ -228,6 +228,45 @@ static void test_who_does_not_lead_is_named(void **state)
     host_done(&host);
 }
 
+/* Each is a SessionDown with one kind of message, whose content is cut off. */
+static const uint8_t damaged_records[] = {0xca, 0x07, 1, 0x0a}, damaged_share[] = {0x1a, 1, 0x1a};
+
+static void test_damaged_records_do_not_end_the_session(void **state)
+{
+    Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
+    Fleet__Share share = FLEET__SHARE__INIT;
+    struct host host;
+    struct end *end;
+
+    host_init(&host, *state);
+    end = take_in(&host, 1, 0);
+    assert_int_equal(conn_send(end->conn, damaged_records, sizeof damaged_records), 0);
+    message.message_case = FLEET__SESSION_DOWN__MESSAGE_SHARE;
+    message.share = &share;
+    send_down(end, &message);
+    WAIT(host.f, host.shares == 2 && end->messages == 2); /* The leader is told. */
+    assert_true(uplink_is_open(host.uplink));
+    host_done(&host);
+}
+
+static void test_the_pause_grows_while_messages_do_not_decode(void **state)
+{
+    struct fixture *f = *state;
+    struct host host;
+
+    host_init(&host, f);
+    for (unsigned i = 0; i < 2; i++) {
+        struct end *end = take_in(&host, 1, 0);
+        const uint64_t begin = uv_now(&f->loop);
+
+        assert_int_equal(conn_send(end->conn, damaged_share, sizeof damaged_share), 0);
+        WAIT(f, f->accepted_count == i + 2 && end->closed == 1);
+        assert_int_equal(end->messages, 2);
+        assert_true(uv_now(&f->loop) - begin >= 250u << i);
+    }
+    host_done(&host);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -235,6 +274,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_restarted_fleetd_does_not_follow_it_either, setup, teardown),
         cmocka_unit_test_setup_teardown(test_terms_begin_anew_with_a_recovery, setup, teardown),
         cmocka_unit_test_setup_teardown(test_who_does_not_lead_is_named, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_damaged_records_do_not_end_the_session, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_the_pause_grows_while_messages_do_not_decode, setup, teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
