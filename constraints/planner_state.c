@@ -5,7 +5,6 @@
 
 #include <assert.h>
 
-#include "constraints/queue.h"
 #include "constraints/room.h"
 #include "constraints/spread.h"
 

@@ -3,6 +3,8 @@
  * constraints/. */
 #pragma once
 
+#include <string.h>
+
 #include "constraints/cluster.h"
 #include "constraints/domains.h"
 #include "constraints/fit.h"
@@ -123,3 +125,18 @@ void planner_take(struct planner *p, uint32_t unit);
  * planner_fit() then says whether that unit fits on a machine. */
 void planner_mark(struct planner *p, uint32_t unit);
 enum fit planner_fit(const struct planner *p, uint32_t unit, uint32_t machine);
+
+/* The order of the job queue (queue.h). */
+static inline int queue_compare(const struct plan_unit *a, const struct plan_unit *b)
+{
+    return a->launch != b->launch ? (a->launch > b->launch ? 1 : -1) : strverscmp(a->name, b->name);
+}
+
+/* Whether the machine is kept for an earlier job. */
+static inline bool queue_keeps_out(const struct planner *p, uint32_t id, uint32_t machine)
+{
+    const struct cluster_unit *unit = &p->cluster.units[id];
+
+    return p->queue.kept == machine && unit->job && unit->reserves &&
+           queue_compare(unit->facts, p->cluster.units[p->queue.first].facts) > 0;
+}

@@ -91,13 +91,6 @@ static void add_text(struct strbuf *key, const char *text)
     strbuf_add_bytes(key, text, strlen(text) + 1);
 }
 
-static void add_texts(struct strbuf *key, const struct strlist *texts)
-{
-    add_number(key, texts->count);
-    for (size_t i = 0; i < texts->count; i++)
-        add_text(key, texts->items[i]);
-}
-
 static void add_patterns(struct strbuf *key, const struct pattern_list *patterns)
 {
     add_number(key, patterns->count);
@@ -105,7 +98,7 @@ static void add_patterns(struct strbuf *key, const struct pattern_list *patterns
         add_number(key, patterns->items[i]->index);
 }
 
-/* The rules about other instances of the template. */
+/* Rules about other instances mean something else for each template. */
 static void add_relations(struct strbuf *key, const char *name, const struct placement_rules *rules)
 {
     const char *at = strchr(name, '@');
@@ -114,12 +107,6 @@ static void add_relations(struct strbuf *key, const char *name, const struct pla
         return;
     strbuf_add_bytes(key, name, at != NULL ? (size_t)(at - name) + 1 : strlen(name));
     add_text(key, strrchr(name, '.'));
-    add_number(key, rules->limit_count);
-    for (size_t i = 0; i < rules->limit_count; i++) {
-        add_text(key, rules->limits[i].key);
-        add_number(key, rules->limits[i].count);
-    }
-    add_texts(key, &rules->gather_by);
 }
 
 /* Returns false for a job with ties to certain other units: it is checked by itself. */
@@ -131,22 +118,12 @@ static bool make_key(const struct planner *p, uint32_t id, struct strbuf *key)
     if (unit->peers.count + unit->replaces.count + unit->replaced_by.count + unit->facts->holder_count > 0 ||
         p->places[id].origin != NONE)
         return false;
-    for (size_t i = 0; i < 2; i++) {
+    for (size_t i = 0; i < 2; i++) { /* Options of systemd reserve memory, too. */
         add_number(key, r->reservation.memory[i].bytes);
         add_number(key, r->reservation.memory[i].permyriad);
     }
-    add_number(key, r->reservation.cpu);
-    add_patterns(key, &unit->conflicts);
     add_patterns(key, &unit->conflicted_by);
-    add_number(key, r->metadata_count);
-    for (size_t i = 0; i < r->metadata_count; i++) {
-        add_text(key, r->metadata[i].key);
-        add_texts(key, &r->metadata[i].values);
-        add_texts(key, &r->metadata[i].patterns);
-        add_texts(key, &r->metadata[i].excluded);
-    }
-    if (r->has_machine_id)
-        add_text(key, r->machine_id);
+    add_text(key, r->restrictions != NULL ? r->restrictions : "");
     add_relations(key, unit->facts->name, &r->placement);
     return true;
 }

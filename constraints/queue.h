@@ -3,21 +3,13 @@
  * The first one gets the next room. Where it finds too little, later ones may pass it, but not for ever: one
  * machine is kept for the first job that waits for memory or CPU, the one where it lacks least. No later job
  * that reserves something goes there. So what is missing there only shrinks, and is nothing at the latest
- * when the jobs there have ended. This needs no memory, so it goes on under a new leader. Other units may go
+ * when the jobs there have ended. The rule is stateless, so a new leader continues it. Other units may go
  * there.
  *
  * Jobs that need the same wait for the same: one of them is checked for all. Internal to constraints/. */
 #pragma once
 
-#include <string.h>
-
 #include "constraints/planner_state.h"
-
-/* The order of the queue. */
-static inline int queue_compare(const struct plan_unit *a, const struct plan_unit *b)
-{
-    return a->launch != b->launch ? (a->launch > b->launch ? 1 : -1) : strverscmp(a->name, b->name);
-}
 
 /* Collects the jobs that have no machine. Forgets what the queue knew. */
 void queue_begin(struct planner *p);
@@ -32,15 +24,6 @@ void queue_add_waiting(struct planner *p, uint32_t id);
 /* Whether the job for which a machine is kept cannot go there any more, because of a later one that was
  * placed since (MaxPer=). Then the queue must be gone through again. */
 bool queue_keeps_in_vain(struct planner *p);
-
-/* Whether the machine is kept for an earlier job. */
-static inline bool queue_keeps_out(const struct planner *p, uint32_t id, uint32_t machine)
-{
-    const struct cluster_unit *unit = &p->cluster.units[id];
-
-    return p->queue.kept == machine && unit->job && unit->reserves &&
-           queue_compare(unit->facts, p->cluster.units[p->queue.first].facts) > 0;
-}
 
 /* After planner_run(): why the job waits, and whether it has room as soon as other jobs have ended. Borrowed.
  */

@@ -9,7 +9,6 @@
 #include "base/cleanup.h"
 #include "constraints/conflicts.h"
 #include "constraints/make_room.h"
-#include "constraints/queue.h"
 #include "constraints/room.h"
 #include "constraints/spread.h"
 #include "units/name.h"

@@ -2,6 +2,7 @@
 noinst_LIBRARIES += units/libunits.a
 units_libunits_a_SOURCES = \
 	units/calendar.c units/calendar.h \
+	units/check.c units/check.h \
 	units/exec_line.c units/exec_line.h \
 	units/file.c units/file.h \
 	units/instances.c units/instances.h \
@@ -9,6 +10,7 @@ units_libunits_a_SOURCES = \
 	units/job_warnings.c units/job_warnings.h \
 	units/port_warnings.c units/port_warnings.h \
 	units/name.c units/name.h \
+	units/options.c units/options.h \
 	units/placement.c units/placement.h \
 	units/reading.c units/reading.h \
 	units/requirements.c units/requirements.h \

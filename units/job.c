@@ -5,54 +5,32 @@
 
 #include <errno.h>
 #include <stdlib.h>
-#include <strings.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "base/times.h"
+#include "units/requirements.h"
 #include "units/text.h"
 
-static void read_time(struct job_rules *job, const char *option, const char *value, uint64_t min,
-                      uint64_t *ret)
-{
-    _cleanup_(freep) char *quoted = text_quote(value);
+#define EXPECTED_TIME "expected a time span such as 1h 30min"
 
-    if ((duration_parse(value, ret, NULL) < 0 || *ret < min) && job->wrong == NULL)
-        job->wrong = xasprintf("%s=%s: it is a time as 1h 30min", option, quoted);
+/* An unknown word is an error: as a service, the job would run again elsewhere. */
+const char *job_parse_run_once(struct requirements *r, const char *value)
+{
+    r->job.run_once = xfleet_is_true(value);
+    return r->job.run_once || xfleet_is_false(value) ? NULL : "expected yes or no";
 }
 
-/* A wrong word must not make a service of a job: that would run again elsewhere. */
-static void read_run_once(struct job_rules *job, const char *value)
+const char *job_parse_expire(struct requirements *r, const char *value)
 {
-    static const char *const no[] = {"", "no", "false", "0", "off", "n", "f"};
-    bool is_known = xfleet_is_true(value);
-
-    job->run_once = is_known;
-    for (size_t i = 0; i < ARRAY_SIZE(no); i++)
-        is_known = is_known || strcasecmp(value, no[i]) == 0;
-    if (!is_known && job->wrong == NULL) {
-        _cleanup_(freep) char *quoted = text_quote(value);
-
-        job->wrong = xasprintf("RunOnce=%s: it is yes or no", quoted);
-    }
+    return duration_parse(value, &r->job.expire_ms, NULL) < 0 || r->job.expire_ms == 0 ? EXPECTED_TIME : NULL;
 }
 
-bool job_read(struct job_rules *job, enum xfleet_option option, const char *value)
+const char *job_parse_remove_after(struct requirements *r, const char *value)
 {
-    _cleanup_(freep) char *joined = xfleet_join_lines(value);
-
-    if (option == XFLEET_RUN_ONCE) {
-        read_run_once(job, joined);
-    } else if (option == XFLEET_EXPIRE) {
-        read_time(job, "ExpireSec", joined, 1, &job->expire_ms);
-    } else if (option == XFLEET_REMOVE_AFTER) {
-        job->is_removed = true;
-        read_time(job, "RemoveAfterSec", joined, 0, &job->remove_after_ms);
-    } else {
-        return false;
-    }
-    return true;
+    r->job.is_removed = true;
+    return duration_parse(value, &r->job.remove_after_ms, NULL) < 0 ? EXPECTED_TIME : NULL;
 }
 
 /* The last value of one of systemd's options; "": there is none. */
@@ -88,15 +66,8 @@ void job_read_service(struct job_rules *job, const struct unit_file *file)
                      " its machine";
 }
 
-void job_done(struct job_rules *job)
-{
-    free(TAKE_PTR(job->wrong));
-}
-
 int job_check(const struct job_rules *job, bool global, struct err *err)
 {
-    if (job->wrong != NULL)
-        return err_set(err, -EINVAL, "%s", job->wrong);
     if (job->unfit != NULL)
         return err_set(err, -EINVAL, "%s", job->unfit);
     if (job->run_once && global)

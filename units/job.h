@@ -17,15 +17,15 @@ struct job_rules {
     bool is_removed;          /* The unit has RemoveAfterSec=. */
     uint64_t remove_after_ms; /* The unit is destroyed this long after its last run has ended. */
     const char *unfit;        /* Why the unit cannot be a job; NULL: it can. Static. */
-    char *wrong;              /* The first invalid "Option=value", and what it should be; NULL: none. */
 };
 
-/* Whether 'option' is one of these. Then reads its value: the last one counts, but every one must be valid.
- */
-bool job_read(struct job_rules *job, enum xfleet_option option, const char *value);
+/* Parsers for the table in options.h. */
+const char *job_parse_run_once(struct requirements *r, const char *value);
+const char *job_parse_expire(struct requirements *r, const char *value);
+const char *job_parse_remove_after(struct requirements *r, const char *value);
+
 /* Reads what systemd's options say of the job. Called after all of [X-Fleet]. */
 void job_read_service(struct job_rules *job, const struct unit_file *file);
-void job_done(struct job_rules *job);
 
-/* Refuses invalid values, and units that cannot be a job: -EINVAL. */
+/* Refuses units that cannot be a job: -EINVAL. */
 int job_check(const struct job_rules *job, bool global, struct err *err);

@@ -9,10 +9,12 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "units/name.h"
+#include "units/requirements.h"
 #include "units/text.h"
 
-/* ---- reading one word; false: it is invalid ---- */
+/* ---- parsers ---- */
+
+#define UP_TO(max) " (up to " TEXT_OF_VALUE(max) ", separated by spaces)"
 
 /* Reads KEY=VALUE. A later value replaces that of the same key. */
 static bool add_label(struct label_list *labels, size_t max, const char *word)
@@ -35,9 +37,9 @@ static bool add_label(struct label_list *labels, size_t max, const char *word)
     return true;
 }
 
-static bool read_label(struct placement_rules *p, const char *word)
+const char *placement_parse_label(struct requirements *r, const char *value)
 {
-    return add_label(&p->labels, LABELS_MAX, word);
+    return add_label(&r->placement.labels, LABELS_MAX, value) ? NULL : "expected KEY=VALUE" UP_TO(LABELS_MAX);
 }
 
 /* Whether the first 'size' bytes can be a key of a machine's metadata: "zone,rack" and "disk!" cannot. */
@@ -46,23 +48,26 @@ static bool is_key(const char *text, size_t size)
     return size > 0 && strcspn(text, ",;|!~<>=") >= size;
 }
 
-static bool read_preferred(struct placement_rules *p, const char *word)
+const char *placement_parse_prefer(struct requirements *r, const char *value)
 {
-    return is_key(word, strcspn(word, "=")) && add_label(&p->preferred, PLACEMENT_KEYS_MAX, word);
+    if (is_key(value, strcspn(value, "=")) && add_label(&r->placement.preferred, PLACEMENT_KEYS_MAX, value))
+        return NULL;
+    return "expected KEY=VALUE, as in Prefer=disk=ssd" UP_TO(PLACEMENT_KEYS_MAX);
 }
 
-static bool read_max_per(struct placement_rules *p, const char *word)
+const char *placement_parse_max_per(struct requirements *r, const char *value)
 {
-    const char *equals = strrchr(word, '=');
+    struct placement_rules *p = &r->placement;
+    const char *equals = strrchr(value, '=');
     unsigned count;
 
-    if (equals == NULL || !is_key(word, (size_t)(equals - word)) || p->limit_count >= PLACEMENT_KEYS_MAX ||
-        !text_number(equals + 1, word + strlen(word), MAX_PER_MAX, &count) || count == 0)
-        return false;
+    if (equals == NULL || !is_key(value, (size_t)(equals - value)) || p->limit_count >= PLACEMENT_KEYS_MAX ||
+        !text_number(equals + 1, value + strlen(value), MAX_PER_MAX, &count) || count == 0)
+        return "expected KEY=N, as in MaxPer=zone=2" UP_TO(PLACEMENT_KEYS_MAX);
     GROW(p->limits, p->limit_capacity, p->limit_count + 1);
     p->limits[p->limit_count++] =
-        (struct max_per){.key = xstrndup(word, (size_t)(equals - word)), .count = count};
-    return true;
+        (struct max_per){.key = xstrndup(value, (size_t)(equals - value)), .count = count};
+    return NULL;
 }
 
 static bool add_key(struct strlist *keys, const char *word)
@@ -74,93 +79,34 @@ static bool add_key(struct strlist *keys, const char *word)
     return true;
 }
 
-static bool read_spread_by(struct placement_rules *p, const char *word)
+const char *placement_parse_spread_by(struct requirements *r, const char *value)
 {
-    return add_key(&p->spread_by, word);
+    if (add_key(&r->placement.spread_by, value))
+        return NULL;
+    return "expected a metadata key, as in SpreadBy=zone" UP_TO(PLACEMENT_KEYS_MAX);
 }
 
-static bool read_gather_by(struct placement_rules *p, const char *word)
+const char *placement_parse_gather_by(struct requirements *r, const char *value)
 {
-    return add_key(&p->gather_by, word);
+    if (add_key(&r->placement.gather_by, value))
+        return NULL;
+    return "expected a metadata key, as in GatherBy=zone" UP_TO(PLACEMENT_KEYS_MAX);
 }
 
-static bool read_scheduler(struct placement_rules *p, const char *word)
+const char *placement_parse_scheduler(struct requirements *r, const char *value)
 {
-    for (const char *c = word; *c != '\0'; c++)
+    static const char expected[] = "expected a name of up to " TEXT_OF_VALUE(
+        SCHEDULER_NAME_MAX) " letters, digits, \"-\", \"_\" and \".\"";
+
+    for (const char *c = value; *c != '\0'; c++)
         if (!isalnum((unsigned char)*c) && strchr("-_.", *c) == NULL)
-            return false;
-    free(p->scheduler);
-    p->scheduler = xstrdup(word);
-    return strlen(word) <= SCHEDULER_NAME_MAX;
+            return expected;
+    free(r->placement.scheduler);
+    r->placement.scheduler = xstrdup(value);
+    return strlen(value) <= SCHEDULER_NAME_MAX ? NULL : expected;
 }
 
-/* ---- the options ---- */
-
-#define UP_TO_8 " (up to 8 of them, with blanks between)"
-
-static const struct row {
-    enum xfleet_option option;
-    const char *name, *hint;
-    bool (*read)(struct placement_rules *p, const char *word);
-} rows[] = {
-    {XFLEET_LABELS, "Labels", "KEY=VALUE (up to 64 of them, with blanks between)", read_label},
-    {XFLEET_MAX_PER, "MaxPer", "KEY=N, as in MaxPer=zone=2" UP_TO_8, read_max_per},
-    {XFLEET_SPREAD_BY, "SpreadBy", "a key of the machines' metadata, as in SpreadBy=zone" UP_TO_8,
-     read_spread_by},
-    {XFLEET_GATHER_BY, "GatherBy", "a key of the machines' metadata, as in GatherBy=zone" UP_TO_8,
-     read_gather_by},
-    {XFLEET_PREFER, "Prefer", "KEY=VALUE, as in Prefer=disk=ssd" UP_TO_8, read_preferred},
-    {XFLEET_SCHEDULER, "Scheduler", "a name of letters, digits, \"-\", \"_\" and \".\"", read_scheduler},
-};
-
-static void read_words(struct placement_rules *p, const struct row *row, const struct strlist *words)
-{
-    if (row->option == XFLEET_SCHEDULER && words->count > 1 && p->wrong == NULL)
-        p->wrong = xasprintf("Scheduler: one scheduler places a unit, but %zu are named", words->count);
-    for (size_t i = 0; i < words->count; i++)
-        if (!row->read(p, words->items[i]) && p->wrong == NULL) {
-            _cleanup_(freep) char *quoted = text_quote(words->items[i]);
-
-            p->wrong = xasprintf("%s=%s: it is %s", row->name, quoted, row->hint);
-        }
-}
-
-/* Replaces specifiers for the unit 'name', if there is one. A template's labels are those of its instances.
- */
-static char *expand(enum xfleet_option option, const char *value, const char *name)
-{
-    if (name == NULL)
-        return xstrdup(value);
-    if (option == XFLEET_LABELS && unit_name_is_template(name))
-        return unit_name_expand_template(name, value);
-    return unit_name_expand(name, value);
-}
-
-bool placement_read(struct placement_rules *p, enum xfleet_option option, const char *value, const char *name)
-{
-    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
-        _cleanup_(freep) char *text = NULL;
-        struct strlist words = {0};
-
-        if (rows[i].option != option)
-            continue;
-        p->size += unit_name_expanded_max(value);
-        if (p->size > PLACEMENT_SIZE_MAX) {
-            if (p->wrong == NULL)
-                p->wrong =
-                    xasprintf("%s: the values of the options about labels and placement are too large, "
-                              "the limit is %d KiB for all",
-                              rows[i].name, PLACEMENT_SIZE_MAX / 1024);
-            return true;
-        }
-        text = expand(option, value, name);
-        xfleet_split_words(text, &words);
-        read_words(p, &rows[i], &words);
-        strlist_done(&words);
-        return true;
-    }
-    return false;
-}
+/* ---- the rules as a whole ---- */
 
 void placement_set_job(struct placement_rules *p)
 {
@@ -187,7 +133,6 @@ void placement_done(struct placement_rules *p)
     strlist_done(&p->spread_by);
     strlist_done(&p->gather_by);
     free(p->scheduler);
-    free(p->wrong);
     *p = (struct placement_rules){0};
 }
 
@@ -213,8 +158,6 @@ int placement_check(const struct placement_rules *p, bool global, struct err *er
                          : p->scheduler != NULL   ? "Scheduler"
                                                   : NULL;
 
-    if (p->wrong != NULL)
-        return err_set(err, -EINVAL, "%s", p->wrong);
     if (global && option != NULL)
         return err_set(err, -EINVAL, "Global cannot be used with %s: a global unit is on every machine",
                        option);

@@ -33,7 +33,6 @@ struct max_per {
 };
 
 struct placement_rules {
-    size_t size; /* Of the values, at most; the same for a template and its instances. */
     struct label_list labels;
     struct max_per *limits; /* At most so many instances of the template for each value of the key. */
     size_t limit_count, limit_capacity;
@@ -41,20 +40,23 @@ struct placement_rules {
     struct strlist gather_by;    /* Metadata keys: all instances have the same value. */
     struct label_list preferred; /* Metadata. */
     char *scheduler;             /* The external scheduler that places the unit; NULL: fleet. */
-    char *wrong;                 /* The first invalid "Option=value", and what it should be; NULL: none. */
 };
 
-/* Whether 'option' is one of these. Then reads its value, with specifiers replaced for the unit 'name', which
- * may be NULL. */
-bool placement_read(struct placement_rules *placement, enum xfleet_option option, const char *value,
-                    const char *name);
+/* Parsers for the table in options.h. */
+const char *placement_parse_label(struct requirements *r, const char *value);
+const char *placement_parse_max_per(struct requirements *r, const char *value);
+const char *placement_parse_spread_by(struct requirements *r, const char *value);
+const char *placement_parse_gather_by(struct requirements *r, const char *value);
+const char *placement_parse_prefer(struct requirements *r, const char *value);
+const char *placement_parse_scheduler(struct requirements *r, const char *value);
+
 /* The unit is a job (RunOnce=yes). Only then does MaxPer=cluster=N mean the whole cluster: other units may
  * use a metadata key of this name, and older versions know no other meaning. To be called after all options.
  */
 void placement_set_job(struct placement_rules *placement);
 void placement_done(struct placement_rules *placement);
 
-/* Refuses invalid values, and what makes no sense for a global unit: -EINVAL. */
+/* Refuses options that contradict each other, or Global=: -EINVAL. */
 int placement_check(const struct placement_rules *placement, bool global, struct err *err);
 
 /* Whether the instances of a template are placed in relation to each other. */

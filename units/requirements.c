@@ -11,6 +11,7 @@
 #include "base/times.h"
 #include "base/utf8.h"
 #include "units/name.h"
+#include "units/options.h"
 #include "units/text.h"
 #include "units/timer.h"
 #include "units/xfleet.h"
@@ -21,168 +22,139 @@
 
 struct reader {
     struct requirements *r;
-    const char *name;                   /* The unit's name; NULL: specifiers are not replaced. */
-    enum xfleet_option machine_id_kind; /* The option that the kept machine id comes from. */
-    size_t size, value_count;           /* Counted so far, for the limits. */
+    const char *name;          /* The unit's name; NULL: specifiers are not replaced. */
+    enum xfleet_option option; /* The one that is being read. */
+    struct strbuf restrictions;
+    size_t size, value_count, placement_size; /* Counted so far, for the limits. */
 };
 
-static bool count_value(struct reader *rd)
+/* Keeps the first error of each option. Takes 'text'. */
+static void add_error(struct requirements *r, enum xfleet_option option, char *text)
+{
+    for (size_t i = 0; i < r->error_count; i++)
+        if (r->errors[i].option == option) {
+            free(text);
+            return;
+        }
+    GROW(r->errors, r->error_capacity, r->error_count + 1);
+    r->errors[r->error_count++] = (struct requirements_error){option, text};
+    if (xfleet_row(option)->syntax == XFLEET_INSTANCE_WORDS && r->service.error == NULL)
+        r->service.error = text;
+}
+
+static void parse_value(struct reader *rd, const char *value)
+{
+    const struct xfleet_row *row = xfleet_row(rd->option);
+    const char *problem = row->parse(rd->r, value);
+
+    if (row->restricts)
+        strbuf_addf(&rd->restrictions, "%s=%zu:%s", row->name, strlen(value), value);
+    if (problem != NULL) {
+        _cleanup_(freep) char *quoted = text_quote(value);
+
+        add_error(rd->r, rd->option, xasprintf("%s=%s: %s", row->name, quoted, problem));
+    }
+}
+
+/* A template's labels are those of its instances, so specifiers of the instance stay in them. */
+static char *expand(const struct reader *rd, const char *value)
+{
+    if (rd->name == NULL)
+        return xstrdup(value);
+    if (rd->option == XFLEET_LABELS && unit_name_is_template(rd->name))
+        return unit_name_expand_template(rd->name, value);
+    return unit_name_expand(rd->name, value);
+}
+
+static void parse_counted(struct reader *rd, const char *value)
 {
     if (rd->value_count++ >= REQUIREMENTS_VALUES_MAX)
         rd->r->too_large = true;
-    return !rd->r->too_large;
+    else
+        parse_value(rd, value);
 }
 
-static void raise_era(struct requirements *r, enum requirements_era era)
+static void read_quoted(struct reader *rd, const char *line, bool has_patterns)
 {
-    if (era > r->era)
-        r->era = era;
-}
+    _cleanup_(strlist_done) struct strlist values = {0};
 
-static struct requirements_metadata *get_metadata(struct requirements *r, const char *key, size_t key_size)
-{
-    for (size_t i = 0; i < r->metadata_count; i++)
-        if (strncmp(r->metadata[i].key, key, key_size) == 0 && r->metadata[i].key[key_size] == '\0')
-            return &r->metadata[i];
-    GROW(r->metadata, r->metadata_capacity, r->metadata_count + 1);
-    r->metadata[r->metadata_count] = (struct requirements_metadata){.key = xstrndup(key, key_size)};
-    return &r->metadata[r->metadata_count++];
-}
+    rd->size += unit_name_expanded_max(line);
+    rd->r->too_large = rd->size > REQUIREMENTS_SIZE_MAX;
+    xfleet_split(line, &values);
+    for (size_t i = 0; i < values.count && !rd->r->too_large; i++) {
+        _cleanup_(freep) char *value = expand(rd, values.items[i]);
+        _cleanup_(strlist_done) struct strlist patterns = {0};
 
-static void add_metadata(struct reader *rd, const char *text)
-{
-    struct requirements_metadata *m;
-    struct metadata_term term;
-    struct strlist *list;
-
-    if (!xfleet_read_metadata(text, &term))
-        return;
-    m = get_metadata(rd->r, text, term.key_size);
-    list = term.relation == METADATA_IS        ? &m->values
-           : term.relation == METADATA_MATCHES ? &m->patterns
-                                               : &m->excluded;
-    if (!strlist_has(list, term.value))
-        strlist_add(list, term.value);
-    if (term.relation != METADATA_IS)
-        raise_era(rd->r, REQUIREMENTS_PLACEMENT);
-}
-
-static void set_wrong_limit(struct requirements *r, const char *option, const char *text)
-{
-    if (r->wrong_failure_limit == NULL)
-        r->wrong_failure_limit = xasprintf("%s=%s", option, text);
-}
-
-/* The last value counts, but every one must be valid. */
-static void set_failure_burst(struct requirements *r, const char *text)
-{
-    if (!text_number(text, text + strlen(text), FAILURE_BURST_MAX, &r->failure_burst))
-        set_wrong_limit(r, "FailureLimitBurst", text);
-    r->has_failure_limit = true;
-}
-
-static void set_failure_interval(struct requirements *r, const char *text)
-{
-    uint64_t ms = 0;
-
-    if (duration_parse(text, &ms, NULL) < 0 || ms == 0 || ms > FAILURE_INTERVAL_MAX_MS)
-        set_wrong_limit(r, "FailureLimitIntervalSec", text);
-    r->failure_interval_ms = ms;
-}
-
-/* The last value counts, but every one must be valid. */
-static void set_replicas(struct requirements *r, const char *text)
-{
-    unsigned n;
-
-    if (!text_number(text, text + strlen(text), REPLICAS_MAX, &n)) {
-        free(r->wrong_replicas);
-        r->wrong_replicas = xstrdup(text);
-        return;
-    }
-    r->has_replicas = true;
-    r->replicas = n;
-}
-
-/* The last value counts, but every one must be valid. */
-static void set_on_disconnect(struct requirements *r, const char *text)
-{
-    const bool stop = streq(text, "stop");
-
-    r->stop_ms = stop ? REQUIREMENTS_STOP_DEFAULT_MS : 0;
-    if (!stop && !streq(text, "keep") && text[0] != '\0' && r->wrong_disconnect == NULL)
-        r->wrong_disconnect = xstrdup(text);
-}
-
-static void add_machine_id(struct reader *rd, enum xfleet_option kind, const char *text)
-{
-    if (rd->r->has_machine_id && rd->machine_id_kind <= kind)
-        return;
-    free(rd->r->machine_id);
-    rd->r->machine_id = xstrdup(text);
-    rd->r->has_machine_id = true;
-    rd->machine_id_kind = kind;
-}
-
-static void add_conflicts(struct reader *rd, const char *text)
-{
-    struct strlist patterns = {0};
-
-    xfleet_split_patterns(text, &patterns);
-    for (size_t i = 0; i < patterns.count && count_value(rd); i++)
-        strlist_add(&rd->r->conflicts, patterns.items[i]);
-    strlist_done(&patterns);
-}
-
-static void add_value(struct reader *rd, enum xfleet_option kind, const char *value)
-{
-    _cleanup_(freep) char *text = rd->name != NULL ? unit_name_expand(rd->name, value) : xstrdup(value);
-
-    if (kind != XFLEET_CONFLICTS && !count_value(rd)) /* Patterns of Conflicts= are counted one by one. */
-        return;
-    switch (kind) {
-    case XFLEET_MACHINE_ID:
-    case XFLEET_CONDITION_MACHINE_ID:
-    case XFLEET_CONDITION_MACHINE_BOOT_ID: add_machine_id(rd, kind, text); break;
-    case XFLEET_MACHINE_OF: strlist_add(&rd->r->machine_of, text); break;
-    case XFLEET_METADATA: add_metadata(rd, text); break;
-    case XFLEET_CONFLICTS: add_conflicts(rd, text); break;
-    case XFLEET_REPLACES: strlist_add(&rd->r->replaces, text); break;
-    case XFLEET_GLOBAL: rd->r->global = xfleet_is_true(text); break; /* The last value counts. */
-    case XFLEET_FAILURE_BURST: set_failure_burst(rd->r, text); break;
-    case XFLEET_FAILURE_INTERVAL: set_failure_interval(rd->r, text); break;
-    case XFLEET_ON_DISCONNECT: set_on_disconnect(rd->r, text); break;
-    case XFLEET_OVERRIDE_HOST_UNIT:
-    case XFLEET_REPLICAS:
-    case XFLEET_UPDATE_PARALLEL:
-    case XFLEET_UPDATE_ORDER:
-    case XFLEET_UPDATE_WATCH:
-    case XFLEET_UPDATE_ON_FAILURE:
-    case XFLEET_UPDATE_CANARY:
-    case XFLEET_LABELS:
-    case XFLEET_MAX_PER:
-    case XFLEET_SPREAD_BY:
-    case XFLEET_GATHER_BY:
-    case XFLEET_PREFER:
-    case XFLEET_SCHEDULER:
-    case XFLEET_RESERVE_MEMORY:
-    case XFLEET_RESERVE_CPU:
-    case XFLEET_RUN_ONCE:
-    case XFLEET_EXPIRE:
-    case XFLEET_REMOVE_AFTER:
-    case XFLEET_ANNOUNCE:
-    case XFLEET_NEEDS: break; /* See read_uncounted(). */
+        if (has_patterns)
+            xfleet_split_patterns(value, &patterns);
+        else
+            parse_counted(rd, value);
+        for (size_t j = 0; j < patterns.count; j++)
+            parse_counted(rd, patterns.items[j]);
     }
 }
 
-static void add_values(struct reader *rd, enum xfleet_option kind, const char *text)
+static void read_line(struct reader *rd, const char *line)
 {
-    struct strlist values = {0};
+    _cleanup_(freep) char *joined = xfleet_join_lines(line);
 
-    xfleet_split(text, &values);
-    for (size_t i = 0; i < values.count && !rd->r->too_large; i++)
-        add_value(rd, kind, values.items[i]);
-    strlist_done(&values);
+    parse_value(rd, joined);
+}
+
+static void read_words(struct reader *rd, const char *line, bool only_one)
+{
+    const char *option = xfleet_row(rd->option)->name;
+    _cleanup_(strlist_done) struct strlist words = {0};
+    _cleanup_(freep) char *text = NULL;
+
+    rd->placement_size += unit_name_expanded_max(line);
+    if (rd->placement_size > PLACEMENT_SIZE_MAX) {
+        add_error(
+            rd->r, rd->option,
+            xasprintf("%s: the labels and placement options are too large, the limit is %d KiB in total",
+                      option, PLACEMENT_SIZE_MAX / 1024));
+        return;
+    }
+    text = expand(rd, line);
+    xfleet_split_words(text, &words);
+    if (only_one && words.count > 1)
+        add_error(rd->r, rd->option, xasprintf("%s: expected one value, found %zu", option, words.count));
+    for (size_t i = 0; i < words.count; i++)
+        parse_value(rd, words.items[i]);
+}
+
+static void read_instance_words(struct reader *rd, const char *line)
+{
+    _cleanup_(strlist_done) struct strlist words = {0};
+
+    xfleet_split_words(line, &words);
+    for (size_t i = 0; i < words.count; i++) {
+        _cleanup_(freep) char *word = expand(rd, words.items[i]);
+        const bool is_open =
+            strchr(words.items[i], '%') != NULL &&
+            (rd->name == NULL || (unit_name_is_template(rd->name) && unit_name_text_varies(words.items[i])));
+
+        if (!is_open)
+            parse_value(rd, word);
+    }
+}
+
+static void read_option(struct reader *rd, const char *line)
+{
+    const struct xfleet_row *row = xfleet_row(rd->option);
+
+    requirements_raise_era(rd->r, row->era);
+    if (rd->option == XFLEET_ANNOUNCE) /* Also if no port is known yet. */
+        rd->r->service.announces = true;
+    switch (row->syntax) {
+    case XFLEET_QUOTED:
+    case XFLEET_PATTERNS: read_quoted(rd, line, row->syntax == XFLEET_PATTERNS); break;
+    case XFLEET_VERBATIM: parse_value(rd, line); break;
+    case XFLEET_LINE: read_line(rd, line); break;
+    case XFLEET_WORDS:
+    case XFLEET_ONE_WORD: read_words(rd, line, row->syntax == XFLEET_ONE_WORD); break;
+    case XFLEET_INSTANCE_WORDS: read_instance_words(rd, line); break;
+    }
 }
 
 static bool is_stop_timeout(const struct unit_option *option)
@@ -210,49 +182,26 @@ static void read_stop_timeout(struct requirements *r, const struct unit_file *fi
     /* To systemd, 0 means no limit, like "infinity". */
     if (duration_parse(text, &r->stop_ms, NULL) < 0 || r->stop_ms == 0 ||
         r->stop_ms > REQUIREMENTS_STOP_MAX_MS) {
+        _cleanup_(freep) char *quoted = text_quote(text);
+
         r->stop_ms = REQUIREMENTS_STOP_MAX_MS;
-        r->wrong_stop_timeout = xstrdup(text);
+        add_error(r, XFLEET_ON_DISCONNECT,
+                  xasprintf("OnDisconnect=stop needs a TimeoutStopSec of at most %d s, not %s: every failover"
+                            " waits that long",
+                            REQUIREMENTS_STOP_MAX_MS / 1000, quoted));
     }
-}
-
-/* Reads the options that do not count for the limits, because older versions ignore them. Returns false for
- * another option. */
-static bool read_uncounted(struct reader *rd, enum xfleet_option kind, const char *value)
-{
-    struct requirements *r = rd->r;
-
-    if (kind == XFLEET_OVERRIDE_HOST_UNIT) {
-        r->override_host_unit = xfleet_is_true(value);
-    } else if (kind == XFLEET_REPLICAS) {
-        set_replicas(r, value);
-    } else if (placement_read(&r->placement, kind, value, rd->name) ||
-               reservation_read(&r->reservation, kind, value)) {
-        raise_era(r, REQUIREMENTS_PLACEMENT);
-    } else if (job_read(&r->job, kind, value) || service_read(&r->service, kind, value, rd->name)) {
-        raise_era(r, REQUIREMENTS_JOBS);
-    } else {
-        return update_policy_read(&r->update, kind, value);
-    }
-    return true;
 }
 
 struct requirements *requirements_new(const struct unit_file *file, const char *name)
 {
     struct reader rd = {.r = NEW0(struct requirements), .name = name};
-    enum xfleet_option kind;
 
     update_policy_init(&rd.r->update);
     for (size_t i = 0; i < file->count && !rd.r->too_large; i++) {
         const struct unit_option *option = &file->options[i];
 
-        if (!streq(option->section, XFLEET_SECTION) || !xfleet_find(option->name, &kind) ||
-            read_uncounted(&rd, kind, option->value))
-            continue;
-        rd.size += unit_name_expanded_max(option->value);
-        if (rd.size > REQUIREMENTS_SIZE_MAX)
-            rd.r->too_large = true;
-        else
-            add_values(&rd, kind, option->value);
+        if (streq(option->section, XFLEET_SECTION) && xfleet_find(option->name, &rd.option))
+            read_option(&rd, option->value);
     }
     read_stop_timeout(rd.r, file);
     reservation_read_limits(&rd.r->reservation, file);
@@ -261,6 +210,7 @@ struct requirements *requirements_new(const struct unit_file *file, const char *
     rd.r->timer_persists = timer_options_read(file).persistent;
     if (rd.r->job.run_once)
         placement_set_job(&rd.r->placement);
+    rd.r->restrictions = TAKE_PTR(rd.restrictions.text);
     return rd.r;
 }
 
@@ -279,14 +229,11 @@ void requirements_free(struct requirements *r)
     free(r->metadata);
     strlist_done(&r->conflicts);
     strlist_done(&r->replaces);
-    free(r->wrong_failure_limit);
-    free(r->wrong_replicas);
-    free(r->wrong_disconnect);
-    free(r->wrong_stop_timeout);
-    update_policy_done(&r->update);
+    for (size_t i = 0; i < r->error_count; i++)
+        free(r->errors[i].text);
+    free(r->errors);
+    free(r->restrictions);
     placement_done(&r->placement);
-    reservation_done(&r->reservation);
-    job_done(&r->job);
     service_done(&r->service);
     free(r->timer_starts);
     free(r);
@@ -324,18 +271,6 @@ static int check_peer(const char *peer, const struct strlist *patterns, const ch
     return 0;
 }
 
-static int check_failure_limit(const struct requirements *r, struct err *err)
-{
-    _cleanup_(freep) char *quoted = NULL;
-
-    if (r->wrong_failure_limit == NULL)
-        return 0;
-    quoted = text_quote(r->wrong_failure_limit);
-    return err_set(err, -EINVAL,
-                   "%s: FailureLimitBurst is a number up to %d, FailureLimitIntervalSec a time up to a day",
-                   quoted, FAILURE_BURST_MAX);
-}
-
 static int check_peers(const struct requirements *r, const struct strlist *patterns, const char *what,
                        struct err *err)
 {
@@ -344,25 +279,6 @@ static int check_peers(const struct requirements *r, const struct strlist *patte
     for (size_t i = 0; i < r->machine_of.count && code == 0; i++)
         code = check_peer(r->machine_of.items[i], patterns, what, err);
     return code;
-}
-
-static int check_on_disconnect(const struct requirements *r, struct err *err)
-{
-    _cleanup_(freep) char *quoted = NULL;
-
-    if (r->wrong_disconnect != NULL) {
-        quoted = text_quote(r->wrong_disconnect);
-        return err_set(err, -EINVAL, "OnDisconnect must be keep or stop, not %s", quoted);
-    }
-    if (r->wrong_stop_timeout != NULL) {
-        quoted = text_quote(r->wrong_stop_timeout);
-        return err_set(
-            err, -EINVAL,
-            "OnDisconnect=stop needs a TimeoutStopSec of at most %d s, not %s: so long every start on"
-            " another machine waits",
-            REQUIREMENTS_STOP_MAX_MS / 1000, quoted);
-    }
-    return 0;
 }
 
 int requirements_check(const struct requirements *r, struct err *err)
@@ -407,23 +323,10 @@ int requirements_check(const struct requirements *r, struct err *err)
     for (size_t i = 0; i < ARRAY_SIZE(rules); i++)
         if (rules[i].refused)
             return err_set(err, -EINVAL, "%s", rules[i].text);
-    if (r->wrong_replicas != NULL) {
-        _cleanup_(freep) char *quoted = text_quote(r->wrong_replicas);
-
-        return err_set(err, -EINVAL, "Replicas=%s: it is a number up to %d", quoted, REPLICAS_MAX);
-    }
-    code = update_policy_check(&r->update, err);
-    if (code == 0)
-        code = placement_check(&r->placement, r->global, err);
-    if (code == 0)
-        code = reservation_check(&r->reservation, err);
-    if (code == 0)
-        code = job_check(&r->job, r->global, err);
-    if (code == 0)
-        code = service_check(&r->service, err);
-    if (code == 0)
-        code = check_failure_limit(r, err);
-    return code < 0 ? code : check_on_disconnect(r, err);
+    if (r->error_count > 0)
+        return err_set(err, -EINVAL, "%s", r->errors[0].text);
+    code = placement_check(&r->placement, r->global, err);
+    return code < 0 ? code : job_check(&r->job, r->global, err);
 }
 
 int requirements_check_leased_name(const char *name, struct err *err)

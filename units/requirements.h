@@ -50,10 +50,16 @@ enum requirements_era {
     REQUIREMENTS_JOBS,      /* FEATURE_LEVEL_JOBS */
 };
 
+struct requirements_error {
+    enum xfleet_option option;
+    char *text; /* Names the option and the value, and says what is expected. */
+};
+
 struct requirements {
     bool has_machine_id;
-    char *machine_id;          /* Valid if has_machine_id; may be "", which no machine matches. */
-    struct strlist machine_of; /* Exact unit names. */
+    char *machine_id;                     /* Valid if has_machine_id; may be "", which no machine matches. */
+    enum xfleet_option machine_id_option; /* The option that has set it. */
+    struct strlist machine_of;            /* Exact unit names. */
     struct requirements_metadata *metadata; /* In the order of their first appearance. */
     size_t metadata_count, metadata_capacity;
     struct strlist conflicts; /* Glob patterns. */
@@ -63,16 +69,11 @@ struct requirements {
     unsigned failure_burst; /* Valid if has_failure_limit: the failures on one machine that reach the limit;
                                0: no limit. */
     uint64_t failure_interval_ms; /* The time within which they count; 0: the cluster's setting applies. */
-    char *wrong_failure_limit;    /* An invalid "Option=value", or NULL. */
     uint64_t stop_ms;             /* With OnDisconnect=stop: how long the unit may take to stop, never 0. With
                                      OnDisconnect=keep: 0. */
-    char *wrong_disconnect;       /* An invalid value of OnDisconnect=, or NULL. */
-    /* With OnDisconnect=stop: a time to stop that is invalid or too long, or NULL. */
-    char *wrong_stop_timeout;
-    bool override_host_unit; /* The unit may replace a host's own unit of the same name. */
-    bool has_replicas;       /* Of a template: Replicas= is set. */
+    bool override_host_unit;      /* The unit may replace a host's own unit of the same name. */
+    bool has_replicas;            /* Of a template: Replicas= is set. */
     unsigned replicas;
-    char *wrong_replicas; /* A Replicas= that is no number up to REPLICAS_MAX; NULL: none. */
     struct update_policy update;
     struct placement_rules placement;
     struct reservation reservation;
@@ -81,8 +82,18 @@ struct requirements {
     char *timer_starts;        /* Of a timer: the unit that it starts; NULL: it is none. */
     bool timer_persists;       /* It has Persistent=yes. */
     enum requirements_era era; /* Of its newest options. */
+    /* The values of all options that restrict where a job fits (options.h), or NULL. Only for comparison. */
+    char *restrictions;
+    struct requirements_error *errors; /* The first invalid value of each option, in the order of the file. */
+    size_t error_count, error_capacity;
     bool too_large;
 };
+
+static inline void requirements_raise_era(struct requirements *r, enum requirements_era era)
+{
+    if (era > r->era)
+        r->era = era;
+}
 
 /* Reads the requirements of 'file' with specifiers replaced for the unit 'name', or, if 'name' is NULL, as
  * they stand. Cannot fail: values that the first fleet ignored are ignored. The caller owns the result. */

@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"
+#include "units/requirements.h"
 #include "units/text.h"
 
 /* ---- amounts, as systemd reads them ---- */
@@ -75,34 +76,32 @@ static bool is_none(const struct memory_amount *amount)
 
 /* ---- the options ---- */
 
-static void set_wrong(struct reservation *r, const char *option, const char *value, const char *hint)
+bool reservation_parse_size(const char *text, uint64_t *ret)
 {
-    _cleanup_(freep) char *quoted = text_quote(value);
+    struct memory_amount amount;
 
-    if (r->wrong == NULL)
-        r->wrong = xasprintf("%s=%s: it is %s", option, quoted, hint);
+    if (text[0] < '0' || text[0] > '9' || !read_amount(text, &amount) || amount.permyriad > 0)
+        return false;
+    *ret = amount.bytes;
+    return true;
 }
 
-bool reservation_read(struct reservation *r, enum xfleet_option option, const char *value)
+const char *reservation_parse_memory(struct requirements *r, const char *value)
 {
-    _cleanup_(freep) char *joined = xfleet_join_lines(value);
-    const char *end = joined;
+    r->reservation.memory_option = "ReserveMemory";
+    if (!read_amount(value, &r->reservation.memory[0]))
+        return "expected a size such as 512M, or a percentage of the machine's memory such as 10%";
+    return NULL;
+}
+
+const char *reservation_parse_cpu(struct requirements *r, const char *value)
+{
     uint64_t n;
 
-    if (option == XFLEET_RESERVE_MEMORY) {
-        r->memory_option = "ReserveMemory";
-        if (!read_amount(joined, &r->memory[0]))
-            set_wrong(r, r->memory_option, joined,
-                      "a size as 512M, or a share of the machine's memory as 10%");
-        return true;
-    }
-    if (option != XFLEET_RESERVE_CPU)
-        return false;
-    if (read_thousandths(&end, &n) && streq(end, "%") && n / 1000 <= RESERVE_CPU_MAX)
-        r->cpu = (unsigned)((n + 999) / 1000);
-    else
-        set_wrong(r, "ReserveCPU", joined, "a share of one CPU: 50% is half of one, 200% are two");
-    return true;
+    if (!read_thousandths(&value, &n) || !streq(value, "%") || n / 1000 > RESERVE_CPU_MAX)
+        return "expected a percentage of one CPU, such as 50% or 200%";
+    r->reservation.cpu = (unsigned)((n + 999) / 1000);
+    return NULL;
 }
 
 static const char *const limits[] = {"MemoryMin", "MemoryLow", "MemoryHigh", "MemoryMax", "MemoryLimit"};
@@ -143,16 +142,6 @@ void reservation_read_limits(struct reservation *r, const struct unit_file *file
         if (i == 0)
             r->memory[1] = read_limit(file, limits[1]);
     }
-}
-
-void reservation_done(struct reservation *r)
-{
-    free(TAKE_PTR(r->wrong));
-}
-
-int reservation_check(const struct reservation *r, struct err *err)
-{
-    return r->wrong != NULL ? err_set(err, -EINVAL, "%s", r->wrong) : 0;
 }
 
 static uint64_t amount_bytes(const struct memory_amount *amount, uint64_t installed)

@@ -22,23 +22,21 @@ struct reservation {
     struct memory_amount memory[2]; /* The larger one counts. */
     const char *memory_option;      /* Where it comes from, as in "MemoryMax"; static. NULL: nowhere. */
     unsigned cpu;                   /* In percent of one CPU. */
-    char *wrong;                    /* The first invalid "Option=value", and what it should be; NULL: none. */
 };
 
-/* Whether 'option' is ReserveMemory= or ReserveCPU=. Then reads its value: the last one counts, but every one
- * must be valid. */
-bool reservation_read(struct reservation *reservation, enum xfleet_option option, const char *value);
+/* Parsers for the table in options.h. */
+const char *reservation_parse_memory(struct requirements *r, const char *value);
+const char *reservation_parse_cpu(struct requirements *r, const char *value);
+
+/* Reads a size in bytes, such as "512M", but no percentage. */
+bool reservation_parse_size(const char *text, uint64_t *ret);
 
 /* Whether the option is one of systemd's limits for memory, and whether systemd can read its value. */
 bool reservation_is_limit(const char *name);
 bool reservation_limit_is_valid(const char *value);
 
-/* Reads systemd's limits, after all calls of reservation_read(). */
+/* Reads systemd's limits, after all of [X-Fleet]. */
 void reservation_read_limits(struct reservation *reservation, const struct unit_file *file);
-void reservation_done(struct reservation *reservation);
-
-/* Refuses invalid values: -EINVAL. */
-int reservation_check(const struct reservation *reservation, struct err *err);
 
 /* The memory that is reserved on a machine with so much memory installed. */
 uint64_t reservation_memory(const struct reservation *reservation, uint64_t installed);

@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "units/name.h"
+#include "units/requirements.h"
 #include "units/text.h"
 
 #define PORT_MAX 65535
@@ -21,14 +22,6 @@ static char *lower(const char *text, size_t size)
     for (char *c = copy; *c != '\0'; c++)
         *c = (char)tolower((unsigned char)*c);
     return copy;
-}
-
-static void set_wrong(struct service_rules *service, const char *option, const char *value, const char *why)
-{
-    _cleanup_(freep) char *quoted = text_quote(value);
-
-    if (service->wrong == NULL)
-        service->wrong = xasprintf("%s=%s: %s", option, quoted, why);
 }
 
 /* ---- Announce= ---- */
@@ -56,12 +49,12 @@ static const char *read_port(const char *text, struct announced_port *ret)
     const size_t name_size = colon != NULL ? (size_t)(colon - text) : 0;
 
     if (colon != NULL && !is_port_name(text, name_size))
-        return "the port's name has 1 to 15 letters, digits and \"-\", and a letter among them";
+        return "a port name has 1 to 15 letters, digits and \"-\", with at least one letter";
     if (slash != NULL && !streq(slash, "/udp") && !streq(slash, "/tcp"))
-        return "behind the port there can be /udp or /tcp";
+        return "expected /tcp or /udp after the port";
     if (!text_number(number, slash != NULL ? slash : number + strlen(number), PORT_MAX, &ret->port) ||
         ret->port == 0)
-        return "it is a port up to 65535, as in Announce=8080, Announce=http:8080 or Announce=dns:53/udp";
+        return "expected a port up to 65535, as in Announce=8080, Announce=http:8080 or Announce=dns:53/udp";
     ret->udp = slash != NULL && streq(slash, "/udp");
     ret->name = lower(text, name_size);
     return NULL;
@@ -83,22 +76,23 @@ static const char *find_double(const struct service_rules *service, const struct
     return NULL;
 }
 
-static void add_port(struct service_rules *service, const char *text)
+const char *service_parse_announce(struct requirements *r, const char *value)
 {
+    struct service_rules *service = &r->service;
     struct announced_port port = {0};
-    const char *why = read_port(text, &port);
+    const char *why = read_port(value, &port);
 
     if (why == NULL)
         why = find_double(service, &port);
     if (why == NULL && service->port_count >= ANNOUNCED_PORTS_MAX)
         why = "a unit announces at most 32 ports";
     if (why != NULL) {
-        set_wrong(service, "Announce", text, why);
         free(port.name);
-        return;
+        return why;
     }
     GROW(service->ports, service->port_capacity, service->port_count + 1);
     service->ports[service->port_count++] = port;
+    return NULL;
 }
 
 /* ---- Needs= ---- */
@@ -116,45 +110,21 @@ bool service_name_is_valid(const char *name)
     return true;
 }
 
-static void add_need(struct service_rules *service, const char *text)
+const char *service_parse_need(struct requirements *r, const char *value)
 {
-    _cleanup_(freep) char *name = lower(text, strlen(text));
+    _cleanup_(freep) char *name = lower(value, strlen(value));
 
     if (!service_name_is_valid(name))
-        set_wrong(service, "Needs", text, "it is the name of a service, as in Needs=redis for redis.service");
-    else if (strlist_has(&service->needs, name))
-        return;
-    else if (service->needs.count >= NEEDED_SERVICES_MAX)
-        set_wrong(service, "Needs", text, "a unit needs at most 64 services");
-    else
-        strlist_add(&service->needs, name);
+        return "expected the name of a service, as in Needs=redis for redis.service";
+    if (strlist_has(&r->service.needs, name))
+        return NULL;
+    if (r->service.needs.count >= NEEDED_SERVICES_MAX)
+        return "a unit needs at most " TEXT_OF_VALUE(NEEDED_SERVICES_MAX) " services";
+    strlist_add(&r->service.needs, name);
+    return NULL;
 }
 
 /* ---- both ---- */
-
-bool service_read(struct service_rules *service, enum xfleet_option option, const char *value,
-                  const char *name)
-{
-    _cleanup_(strlist_done) struct strlist words = {0};
-
-    if (option != XFLEET_ANNOUNCE && option != XFLEET_NEEDS)
-        return false;
-    service->announces = service->announces || option == XFLEET_ANNOUNCE;
-    xfleet_split_words(value, &words);
-    for (size_t i = 0; i < words.count; i++) {
-        _cleanup_(freep) char *word = name != NULL ? unit_name_expand(name, words.items[i]) : NULL;
-
-        /* What a template announces is known when it has instances. */
-        if (strchr(words.items[i], '%') != NULL &&
-            (name == NULL || (unit_name_is_template(name) && unit_name_text_varies(words.items[i]))))
-            continue;
-        if (option == XFLEET_ANNOUNCE)
-            add_port(service, word != NULL ? word : words.items[i]);
-        else
-            add_need(service, word != NULL ? word : words.items[i]);
-    }
-    return true;
-}
 
 void service_done(struct service_rules *service)
 {
@@ -162,13 +132,7 @@ void service_done(struct service_rules *service)
         free(service->ports[i].name);
     free(service->ports);
     strlist_done(&service->needs);
-    free(service->wrong);
     *service = (struct service_rules){0};
-}
-
-int service_check(const struct service_rules *service, struct err *err)
-{
-    return service->wrong != NULL ? err_set(err, -EINVAL, "%s", service->wrong) : 0;
 }
 
 /* ---- the names of a unit ---- */
@@ -227,5 +191,5 @@ int service_check_unit(const struct service_rules *service, const char *unit, st
             return err_set(err, -EINVAL,
                            "Needs=%s: the unit announces this service itself, by the name of port %u",
                            service->ports[i].name, service->ports[i].port);
-    return service_check(service, err);
+    return service->error != NULL ? err_set(err, -EINVAL, "%s", service->error) : 0;
 }

@@ -31,17 +31,14 @@ struct service_rules {
     struct announced_port *ports;
     size_t port_count, port_capacity;
     struct strlist needs;
-    char *wrong; /* The first invalid value, and what it should be; NULL: none. */
+    const char *error; /* The first invalid value, in the errors of the requirements; NULL: none. */
 };
 
-/* Whether 'option' is one of these. Then reads its value, with specifiers replaced for the unit 'name'. If
- * that is NULL, a value with specifiers is not checked. */
-bool service_read(struct service_rules *service, enum xfleet_option option, const char *value,
-                  const char *name);
-void service_done(struct service_rules *service);
+/* Parsers for the table in options.h. */
+const char *service_parse_announce(struct requirements *r, const char *value);
+const char *service_parse_need(struct requirements *r, const char *value);
 
-/* Refuses invalid values: -EINVAL. */
-int service_check(const struct service_rules *service, struct err *err);
+void service_done(struct service_rules *service);
 
 /* The unit's own name as a service, in lower case. NULL: it has none, because a DNS name could not have it.
  * The caller owns it. */

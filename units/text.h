@@ -22,3 +22,7 @@ bool text_number(const char *p, const char *end, unsigned max, unsigned *ret);
  * Characters outside ASCII count as printable, except controls and blanks. The caller owns the result. */
 char *text_quote(const char *s);
 char *text_quote_rune(const char *s);
+
+/* A number from a macro as a string literal. */
+#define TEXT_OF(value)       #value
+#define TEXT_OF_VALUE(macro) TEXT_OF(macro)

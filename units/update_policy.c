@@ -3,28 +3,18 @@
 
 #include "units/update_policy.h"
 
-#include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "base/times.h"
+#include "units/requirements.h"
 #include "units/text.h"
-
-#define TEXT_OF(value)    #value
-#define VALUE_TEXT(macro) TEXT_OF(macro)
-#define COUNT_MAX_TEXT    VALUE_TEXT(UPDATE_COUNT_MAX)
 
 void update_policy_init(struct update_policy *policy)
 {
     *policy = (struct update_policy){.parallel = 1, .watch_ms = UPDATE_WATCH_DEFAULT_MS};
-}
-
-void update_policy_done(struct update_policy *policy)
-{
-    free(TAKE_PTR(policy->wrong));
 }
 
 /* Reads a number from 'min' to 'max'. Another text changes nothing. */
@@ -38,79 +28,59 @@ static bool read_count(const char *text, const char *end, unsigned min, unsigned
     return true;
 }
 
-static bool read_parallel(struct update_policy *policy, const char *text)
+static struct update_policy *set_policy(struct requirements *r)
 {
-    const bool percent = str_has_suffix(text, "%");
-    const char *end = text + strlen(text) - percent;
+    r->update.is_set = true;
+    return &r->update;
+}
 
-    if (!read_count(text, end, 1, percent ? 100 : UPDATE_COUNT_MAX, &policy->parallel))
-        return false;
+const char *update_parse_parallel(struct requirements *r, const char *value)
+{
+    struct update_policy *policy = set_policy(r);
+    const bool percent = str_has_suffix(value, "%");
+    const char *end = value + strlen(value) - percent;
+
+    if (!read_count(value, end, 1, percent ? 100 : UPDATE_COUNT_MAX, &policy->parallel))
+        return "expected a number from 1 to " TEXT_OF_VALUE(UPDATE_COUNT_MAX) ", or 1% to 100%";
     policy->percent = percent;
-    return true;
+    return NULL;
 }
 
-static bool read_order(struct update_policy *policy, const char *text)
+const char *update_parse_order(struct requirements *r, const char *value)
 {
-    policy->start_first = streq(text, "start-first");
-    return policy->start_first || streq(text, "stop-first");
+    struct update_policy *policy = set_policy(r);
+
+    policy->start_first = streq(value, "start-first");
+    return policy->start_first || streq(value, "stop-first") ? NULL : "expected stop-first or start-first";
 }
 
-static bool read_watch(struct update_policy *policy, const char *text)
+const char *update_parse_watch(struct requirements *r, const char *value)
 {
-    return duration_parse(text, &policy->watch_ms, NULL) == 0 && policy->watch_ms <= UPDATE_WATCH_MAX_MS;
+    struct update_policy *policy = set_policy(r);
+
+    if (duration_parse(value, &policy->watch_ms, NULL) < 0 || policy->watch_ms > UPDATE_WATCH_MAX_MS)
+        return "expected a time span of up to one day";
+    return NULL;
 }
 
-static bool read_on_failure(struct update_policy *policy, const char *text)
+const char *update_parse_on_failure(struct requirements *r, const char *value)
 {
     static const char *const words[UPDATE_ON_FAILURE_COUNT] = {
         [UPDATE_ON_FAILURE_PAUSE] = "pause",
         [UPDATE_ON_FAILURE_ROLLBACK] = "rollback",
         [UPDATE_ON_FAILURE_CONTINUE] = "continue",
     };
-    const int i = STR_INDEX(words, text);
+    const int i = STR_INDEX(words, value);
 
-    policy->on_failure = i >= 0 ? (enum update_on_failure)i : UPDATE_ON_FAILURE_PAUSE;
-    return i >= 0;
+    set_policy(r)->on_failure = i >= 0 ? (enum update_on_failure)i : UPDATE_ON_FAILURE_PAUSE;
+    return i >= 0 ? NULL : "expected pause, rollback or continue";
 }
 
-static bool read_canary(struct update_policy *policy, const char *text)
+const char *update_parse_canary(struct requirements *r, const char *value)
 {
-    return read_count(text, text + strlen(text), 0, UPDATE_COUNT_MAX, &policy->canary);
-}
-
-bool update_policy_read(struct update_policy *policy, enum xfleet_option option, const char *value)
-{
-    _cleanup_(freep) char *joined = xfleet_join_lines(value);
-    static const struct {
-        enum xfleet_option option;
-        const char *name, *hint;
-        bool (*read)(struct update_policy *policy, const char *text);
-    } rows[] = {
-        {XFLEET_UPDATE_PARALLEL, "UpdateParallel", "a number from 1 to " COUNT_MAX_TEXT ", or 1% to 100%",
-         read_parallel},
-        {XFLEET_UPDATE_ORDER, "UpdateOrder", "stop-first or start-first", read_order},
-        {XFLEET_UPDATE_WATCH, "UpdateWatchSec", "a time up to a day", read_watch},
-        {XFLEET_UPDATE_ON_FAILURE, "UpdateOnFailure", "pause, rollback or continue", read_on_failure},
-        {XFLEET_UPDATE_CANARY, "UpdateCanary", "a number from 0 to " COUNT_MAX_TEXT, read_canary},
-    };
-
-    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
-        if (rows[i].option != option)
-            continue;
-        policy->is_set = true;
-        if (!rows[i].read(policy, joined) && policy->wrong == NULL) {
-            _cleanup_(freep) char *quoted = text_quote(joined);
-
-            policy->wrong = xasprintf("%s=%s: it is %s", rows[i].name, quoted, rows[i].hint);
-        }
-        return true;
-    }
-    return false;
-}
-
-int update_policy_check(const struct update_policy *policy, struct err *err)
-{
-    return policy->wrong != NULL ? err_set(err, -EINVAL, "%s", policy->wrong) : 0;
+    if (!read_count(value, value + strlen(value), 0, UPDATE_COUNT_MAX, &set_policy(r)->canary))
+        return "expected a number from 0 to " TEXT_OF_VALUE(UPDATE_COUNT_MAX);
+    return NULL;
 }
 
 unsigned update_policy_parallel(const struct update_policy *policy, unsigned count)

@@ -6,7 +6,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/err.h"
 #include "units/xfleet.h"
 
 #define UPDATE_WATCH_DEFAULT_MS 10000
@@ -28,18 +27,16 @@ struct update_policy {
     uint64_t watch_ms; /* How long an updated instance must be healthy. */
     enum update_on_failure on_failure;
     unsigned canary; /* Pause after this many instances; 0: do not. */
-    char *wrong;     /* The first invalid "Option=value"; NULL: none. */
 };
 
 void update_policy_init(struct update_policy *policy);
-void update_policy_done(struct update_policy *policy);
 
-/* Whether 'option' is one of these. Then reads its value: the last one counts, but every one must be valid.
- */
-bool update_policy_read(struct update_policy *policy, enum xfleet_option option, const char *value);
-
-/* Refuses invalid values: -EINVAL. */
-int update_policy_check(const struct update_policy *policy, struct err *err);
+/* Parsers for the table in options.h. */
+const char *update_parse_parallel(struct requirements *r, const char *value);
+const char *update_parse_order(struct requirements *r, const char *value);
+const char *update_parse_watch(struct requirements *r, const char *value);
+const char *update_parse_on_failure(struct requirements *r, const char *value);
+const char *update_parse_canary(struct requirements *r, const char *value);
 
 /* How many of 'count' instances may be away at a time: at least one. */
 unsigned update_policy_parallel(const struct update_policy *policy, unsigned count);

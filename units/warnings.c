@@ -5,11 +5,11 @@
 
 #include <ctype.h>
 #include <string.h>
-#include <strings.h>
 
 #include "base/alloc.h"
 #include "base/str.h"
 #include "units/name.h"
+#include "units/options.h"
 #include "units/requirements.h"
 #include "units/selector.h"
 #include "units/text.h"
@@ -309,7 +309,7 @@ static const char *unknown_specifier(const char *value)
 static bool check_notation(struct finder *f, enum xfleet_option kind, const struct unit_option *option)
 {
     _cleanup_(freep) char *value =
-        kind >= XFLEET_LABELS ? xfleet_join_lines(option->value) : xstrdup(option->value);
+        xfleet_row(kind)->syntax == XFLEET_WORDS ? xfleet_join_lines(option->value) : xstrdup(option->value);
     const char *comment = strstr(value, " #"), *specifier = unknown_specifier(value);
     _cleanup_(freep) char *quoted = quote_option(option);
 
@@ -335,12 +335,7 @@ static bool check_notation(struct finder *f, enum xfleet_option kind, const stru
 
 static bool means_yes_or_no(const char *text)
 {
-    static const char *const no[] = {"", "false", "no", "0", "off", "f", "n"};
-
-    for (size_t i = 0; i < ARRAY_SIZE(no); i++)
-        if (strcasecmp(no[i], text) == 0)
-            return true;
-    return xfleet_is_true(text);
+    return xfleet_is_true(text) || xfleet_is_false(text);
 }
 
 static void check_boolean(struct finder *f, enum xfleet_option kind, const struct unit_option *option)
@@ -402,8 +397,9 @@ static bool check_first(struct finder *f, enum xfleet_option kind, const struct 
 /* Whether requirements_check() refuses every value that cannot have an effect. */
 static bool is_checked_strictly(enum xfleet_option kind)
 {
-    return (kind >= XFLEET_UPDATE_PARALLEL && kind <= XFLEET_UPDATE_CANARY) ||
-           (kind >= XFLEET_SCHEDULER && kind <= XFLEET_NEEDS);
+    const enum xfleet_syntax syntax = xfleet_row(kind)->syntax;
+
+    return syntax == XFLEET_LINE || syntax == XFLEET_ONE_WORD || syntax == XFLEET_INSTANCE_WORDS;
 }
 
 static void check_option(struct finder *f, enum xfleet_option kind, const struct unit_option *option)

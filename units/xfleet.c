@@ -3,91 +3,11 @@
 
 #include "units/xfleet.h"
 
-#include <limits.h>
 #include <strings.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "units/text.h"
-
-static const struct {
-    const char *name;
-    enum xfleet_option option;
-} known_options[] = {
-    {"MachineID", XFLEET_MACHINE_ID},
-    {"X-ConditionMachineID", XFLEET_CONDITION_MACHINE_ID},
-    {"X-ConditionMachineBootID", XFLEET_CONDITION_MACHINE_BOOT_ID},
-    {"MachineOf", XFLEET_MACHINE_OF},
-    {"X-ConditionMachineOf", XFLEET_MACHINE_OF},
-    {"MachineMetadata", XFLEET_METADATA},
-    {"X-ConditionMachineMetadata", XFLEET_METADATA},
-    {"Conflicts", XFLEET_CONFLICTS},
-    {"X-Conflicts", XFLEET_CONFLICTS},
-    {"Replaces", XFLEET_REPLACES},
-    {"Global", XFLEET_GLOBAL},
-    {"FailureLimitBurst", XFLEET_FAILURE_BURST},
-    {"FailureLimitIntervalSec", XFLEET_FAILURE_INTERVAL},
-    {"OnDisconnect", XFLEET_ON_DISCONNECT},
-    {"OverrideHostUnit", XFLEET_OVERRIDE_HOST_UNIT},
-    {"Replicas", XFLEET_REPLICAS},
-    {"UpdateParallel", XFLEET_UPDATE_PARALLEL},
-    {"UpdateOrder", XFLEET_UPDATE_ORDER},
-    {"UpdateWatchSec", XFLEET_UPDATE_WATCH},
-    {"UpdateOnFailure", XFLEET_UPDATE_ON_FAILURE},
-    {"UpdateCanary", XFLEET_UPDATE_CANARY},
-    {"Labels", XFLEET_LABELS},
-    {"MaxPer", XFLEET_MAX_PER},
-    {"SpreadBy", XFLEET_SPREAD_BY},
-    {"GatherBy", XFLEET_GATHER_BY},
-    {"Prefer", XFLEET_PREFER},
-    {"Scheduler", XFLEET_SCHEDULER},
-    {"ReserveMemory", XFLEET_RESERVE_MEMORY},
-    {"ReserveCPU", XFLEET_RESERVE_CPU},
-    {"RunOnce", XFLEET_RUN_ONCE},
-    {"ExpireSec", XFLEET_EXPIRE},
-    {"RemoveAfterSec", XFLEET_REMOVE_AFTER},
-    {"Announce", XFLEET_ANNOUNCE},
-    {"Needs", XFLEET_NEEDS},
-};
-
-bool xfleet_find(const char *name, enum xfleet_option *ret)
-{
-    for (size_t i = 0; i < ARRAY_SIZE(known_options); i++)
-        if (streq(known_options[i].name, name)) {
-            *ret = known_options[i].option;
-            return true;
-        }
-    return false;
-}
-
-const char *xfleet_resembles(const char *name)
-{
-    /* Names that other programs use for an option, and names that differ from ours by more than a
-     * misspelling. */
-    static const struct {
-        const char *name, *option;
-    } others[] = {
-        {"Metadata", "MachineMetadata"},
-        {"Constraint", "MachineMetadata"},
-        {"Constraints", "MachineMetadata"},
-        {"Machine", "MachineID"},
-        {"Host", "MachineID"},
-        {"Hostname", "MachineID"},
-        {"Node", "MachineID"},
-        {"Conflict", "Conflicts"},
-        {"Mode", "Global"},
-    };
-    const char *best = NULL;
-    unsigned least = UINT_MAX;
-
-    for (size_t i = 0; i < ARRAY_SIZE(others); i++)
-        if (str_distance(name, others[i].name) == 0)
-            return others[i].option;
-    for (size_t i = 0; i < ARRAY_SIZE(known_options); i++)
-        if (str_is_nearer(name, known_options[i].name, &least))
-            best = known_options[i].name;
-    return best;
-}
 
 void xfleet_split(const char *text, struct strlist *values)
 {
@@ -192,6 +112,16 @@ void xfleet_split_patterns(const char *value, struct strlist *patterns)
 bool xfleet_is_true(const char *text)
 {
     static const char *const words[] = {"true", "yes", "1", "on", "t"};
+
+    for (size_t i = 0; i < ARRAY_SIZE(words); i++)
+        if (strcasecmp(words[i], text) == 0)
+            return true;
+    return false;
+}
+
+bool xfleet_is_false(const char *text)
+{
+    static const char *const words[] = {"", "false", "no", "0", "off", "f", "n"};
 
     for (size_t i = 0; i < ARRAY_SIZE(words); i++)
         if (strcasecmp(words[i], text) == 0)

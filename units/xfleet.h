@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The options of the [X-Fleet] section: their names, with the deprecated spellings, and how a value is
- * split (tests/COMPATIBILITY.md, row 2.4). Internal to units/. */
+/* The options of the [X-Fleet] section: how a value is split (tests/COMPATIBILITY.md, row 2.4).
+ * options.h has their table. Internal to units/. */
 #pragma once
 
 #include <stdbool.h>
@@ -23,12 +23,12 @@ enum xfleet_option {
     XFLEET_ON_DISCONNECT,
     XFLEET_OVERRIDE_HOST_UNIT,
     XFLEET_REPLICAS,
-    XFLEET_UPDATE_PARALLEL, /* These five: update_policy.h. */
+    XFLEET_UPDATE_PARALLEL,
     XFLEET_UPDATE_ORDER,
     XFLEET_UPDATE_WATCH,
     XFLEET_UPDATE_ON_FAILURE,
     XFLEET_UPDATE_CANARY,
-    XFLEET_LABELS, /* These eight: placement.h, reservation.h. */
+    XFLEET_LABELS,
     XFLEET_MAX_PER,
     XFLEET_SPREAD_BY,
     XFLEET_GATHER_BY,
@@ -36,12 +36,15 @@ enum xfleet_option {
     XFLEET_SCHEDULER,
     XFLEET_RESERVE_MEMORY,
     XFLEET_RESERVE_CPU,
-    XFLEET_RUN_ONCE, /* These three: job.h. */
+    XFLEET_RUN_ONCE,
     XFLEET_EXPIRE,
     XFLEET_REMOVE_AFTER,
-    XFLEET_ANNOUNCE, /* These two: service.h. */
+    XFLEET_ANNOUNCE,
     XFLEET_NEEDS,
 };
+#define XFLEET_OPTION_COUNT (XFLEET_NEEDS + 1)
+
+struct requirements;
 
 bool xfleet_find(const char *name, enum xfleet_option *ret);
 
@@ -84,3 +87,5 @@ void xfleet_split_patterns(const char *value, struct strlist *patterns);
 /* The value of Global= or OverrideHostUnit=: five words mean yes, in upper or lower case; every other text
  * means no. */
 bool xfleet_is_true(const char *text);
+/* Whether the text is empty, or one of the words that clearly mean no. */
+bool xfleet_is_false(const char *text);

@@ -241,15 +241,8 @@ static int set_agent_ttl(struct config *config, void *slot, const char *text, st
 /* As in ReserveMemory= of a unit, but no share of the host's memory. */
 static int parse_size(const char *text, uint64_t *ret, struct err *err)
 {
-    struct reservation reservation = {0};
-    bool good = isdigit((unsigned char)*text) &&
-                reservation_read(&reservation, XFLEET_RESERVE_MEMORY, text) && reservation.wrong == NULL &&
-                reservation.memory[0].permyriad == 0;
-
-    reservation_done(&reservation);
-    if (!good)
+    if (!reservation_parse_size(text, ret))
         return err_set(err, -EINVAL, "\"%s\" is not a size, such as 512M or 16G", text);
-    *ret = reservation.memory[0].bytes;
     return 0;
 }
 

@@ -254,7 +254,6 @@ void host_assign(struct host *host, const struct registry_unit *unit, uint64_t g
     for (size_t i = 0; i < conflicts->count; i++)
         strlist_add(&assignment->conflicts, conflicts->items[i]);
     assignment->reservation = unit->requirements->reservation;
-    assignment->reservation.wrong = NULL; /* The unit's. */
 }
 
 void host_unassign(struct host *host, const char *unit)

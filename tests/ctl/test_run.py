@@ -97,7 +97,7 @@ WRONG = [
     (["-p", "MemoryMax=1\n2"], "MemoryMax has more than one line"),
     (["-p", "MemoryMax=1Gb"], "write a size as 300M"),
     (["-p", "MachineMetadata=a"], "is no KEY=VALUE"),
-    (["-p", "ReserveMemory=x"], "it is a size as 512M"),
+    (["-p", "ReserveMemory=x"], "expected a size such as 512M"),
     (["-p", "Type=simple"], "For a service write a unit file"),
     (["-p", "ExecStart=x"], "the command is what stands behind the options"),
     (["-p", "Global=yes"], "RunOnce cannot be used with Global"),

@@ -42,14 +42,11 @@ static struct update_policy read_policy(const struct registry_content *content)
 {
     _cleanup_(unit_file_freep) struct unit_file *file = NULL;
     _cleanup_(requirements_freep) struct requirements *requirements = NULL;
-    struct update_policy policy;
 
     if (unit_file_parse(content->text, content->text_size, &file, NULL) < 0)
         file = unit_file_new(); /* A newer leader knew its syntax. */
     requirements = requirements_new(file, NULL);
-    policy = requirements->update;
-    policy.wrong = NULL; /* Was checked before it was stored. */
-    return policy;
+    return requirements->update;
 }
 
 static void remove_view(struct scheduler *scheduler, struct rollout_view *view)

@@ -68,7 +68,7 @@ static void test_names(void **state)
     ask(world, "PUT", V1 "/units/my.app.service", UNIT(ANNOUNCE("80")));
     assert_error(world, 400, "Announce: my.app.service cannot have a DNS name");
     ask(world, "PUT", V1 "/units/web.service", UNIT(ANNOUNCE("http")));
-    assert_error(world, 400, "Announce=\\\"http\\\": it is a port");
+    assert_error(world, 400, "Announce=\\\"http\\\": expected a port");
 }
 
 int main(void)

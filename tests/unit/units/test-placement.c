@@ -57,24 +57,23 @@ static void test_invalid_values(void **state)
     static const struct {
         const char *line, *said;
     } rows[] = {
-        {"Labels=web", "Labels=\"web\": it is KEY=VALUE (up to 64 of them, with blanks between)"},
-        {"MaxPer=zone", "MaxPer=\"zone\": it is KEY=N, as in MaxPer=zone=2"},
+        {"Labels=web", "Labels=\"web\": expected KEY=VALUE (up to 64, separated by spaces)"},
+        {"MaxPer=zone", "MaxPer=\"zone\": expected KEY=N, as in MaxPer=zone=2"},
         {"MaxPer=zone=0", "MaxPer=\"zone=0\""},
         {"MaxPer=zone=1001", "MaxPer=\"zone=1001\""},
-        {"SpreadBy=zone=a", "SpreadBy=\"zone=a\": it is a key"},
-        {"GatherBy=zone=a", "GatherBy=\"zone=a\": it is a key"},
-        {"SpreadBy=zone,rack",
-         "SpreadBy=\"zone,rack\": it is a key of the machines' metadata, as in SpreadBy=zone "
-         "(up to 8 of them, with blanks between)"},
+        {"SpreadBy=zone=a", "SpreadBy=\"zone=a\": expected a metadata key"},
+        {"GatherBy=zone=a", "GatherBy=\"zone=a\": expected a metadata key"},
+        {"SpreadBy=zone,rack", "SpreadBy=\"zone,rack\": expected a metadata key, as in SpreadBy=zone (up to "
+                               "8, separated by spaces)"},
         {"SpreadBy=rack zone\nGatherBy=zone", "GatherBy=zone cannot be used with SpreadBy=zone"},
-        {"Prefer=disk!=ssd", "Prefer=\"disk!=ssd\": it is KEY=VALUE"},
-        {"Prefer=ssd", "Prefer=\"ssd\": it is KEY=VALUE"},
-        {"Scheduler=a/b", "Scheduler=\"a/b\": it is a name"},
-        {"Scheduler=a b", "Scheduler: one scheduler places a unit, but 2 are named"},
-        {"ReserveMemory=much", "ReserveMemory=\"much\": it is a size as 512M"},
+        {"Prefer=disk!=ssd", "Prefer=\"disk!=ssd\": expected KEY=VALUE"},
+        {"Prefer=ssd", "Prefer=\"ssd\": expected KEY=VALUE"},
+        {"Scheduler=a/b", "Scheduler=\"a/b\": expected a name"},
+        {"Scheduler=a b", "Scheduler: expected one value, found 2"},
+        {"ReserveMemory=much", "ReserveMemory=\"much\": expected a size such as 512M"},
         {"ReserveMemory=101%", "ReserveMemory=\"101%\""},
         {"ReserveMemory=16E", "ReserveMemory=\"16E\""}, /* 2^64 bytes. */
-        {"ReserveCPU=2", "ReserveCPU=\"2\": it is a share of one CPU: 50% is half of one"},
+        {"ReserveCPU=2", "ReserveCPU=\"2\": expected a percentage of one CPU, such as 50% or 200%"},
         {"Global=yes\nSpreadBy=zone",
          "Global cannot be used with SpreadBy: a global unit is on every machine"},
     };

@@ -78,36 +78,30 @@ static void test_check_refuses(void **state)
         {"Global=1\nReplaces=b\nMachineOf=y\n", "Global cannot be used with MachineOf"},
         {"Global=1\nReplaces=b\nConflicts=y\n", "Global cannot be used with Replaces"},
         {"Conflicts=y\nReplaces=b\n", "Conflicts cannot be used with Replaces"},
-        {"OnDisconnect=Stop\n", "OnDisconnect must be keep or stop, not \"Stop\""},
-        {"OnDisconnect=yes\nOnDisconnect=stop\n", "OnDisconnect must be keep or stop, not \"yes\""},
+        {"OnDisconnect=Stop\n", "OnDisconnect=\"Stop\": expected keep or stop"},
+        {"OnDisconnect=yes\nOnDisconnect=stop\n", "OnDisconnect=\"yes\": expected keep or stop"},
         {"Global=yes\nOnDisconnect=stop\n",
          "Global cannot be used with OnDisconnect=stop: all machines have their own"},
         {"OnDisconnect=stop\n[Service]\nTimeoutStopSec=infinity\n",
-         "OnDisconnect=stop needs a TimeoutStopSec of at most 300 s, not \"infinity\": so long every start on"
-         " another machine waits"},
+         "OnDisconnect=stop needs a TimeoutStopSec of at most 300 s, not \"infinity\": every failover waits "
+         "that long"},
         {"OnDisconnect=stop\n[Service]\nTimeoutStopSec=0\n", NULL}, /* For systemd: infinity. */
         {"OnDisconnect=stop\n[Service]\nTimeoutStopSec=301\n", NULL},
         {"OnDisconnect=stop\n[Socket]\nTimeoutSec=1h\n", NULL},
         {"X-ConditionMachineBootID=\nX-Conflicts=y\n", "MachineID cannot be used with Conflicts"},
-        {"FailureLimitBurst=many\n", "\"FailureLimitBurst=many\": FailureLimitBurst is a number up to 32, "
-                                     "FailureLimitIntervalSec a time up to a day"},
-        {"FailureLimitBurst=-1\n", "\"FailureLimitBurst=-1\": FailureLimitBurst is a number up to 32, "
-                                   "FailureLimitIntervalSec a time up to a day"},
-        {"FailureLimitBurst=33\n", "\"FailureLimitBurst=33\": FailureLimitBurst is a number up to 32, "
-                                   "FailureLimitIntervalSec a time up to a day"},
-        {"FailureLimitBurst=\n", "\"FailureLimitBurst=\": FailureLimitBurst is a number up to 32, "
-                                 "FailureLimitIntervalSec a time up to a day"},
-        {"FailureLimitBurst=3 x\n", "\"FailureLimitBurst=3 x\": FailureLimitBurst is a number up to 32, "
-                                    "FailureLimitIntervalSec a time up to a day"},
-        {"FailureLimitIntervalSec=0\n", "\"FailureLimitIntervalSec=0\": FailureLimitBurst is a number up to "
-                                        "32, FailureLimitIntervalSec a time up to a day"},
-        {"FailureLimitIntervalSec=2d\n", "\"FailureLimitIntervalSec=2d\": FailureLimitBurst is a number up "
-                                         "to 32, FailureLimitIntervalSec a time up to a day"},
-        {"FailureLimitIntervalSec=soon\n", "\"FailureLimitIntervalSec=soon\": FailureLimitBurst is a number "
-                                           "up to 32, FailureLimitIntervalSec a time up to a day"},
+        {"FailureLimitBurst=many\n", "FailureLimitBurst=\"many\": expected a number from 0 to 32"},
+        {"FailureLimitBurst=-1\n", "FailureLimitBurst=\"-1\": expected a number from 0 to 32"},
+        {"FailureLimitBurst=33\n", "FailureLimitBurst=\"33\": expected a number from 0 to 32"},
+        {"FailureLimitBurst=\n", "FailureLimitBurst=\"\": expected a number from 0 to 32"},
+        {"FailureLimitBurst=3 x\n", "FailureLimitBurst=\"3 x\": expected a number from 0 to 32"},
         {"FailureLimitBurst=x\nFailureLimitBurst=3\n",
-         "\"FailureLimitBurst=x\": FailureLimitBurst is a number up to 32, FailureLimitIntervalSec a time up "
-         "to a day"},
+         "FailureLimitBurst=\"x\": expected a number from 0 to 32"},
+        {"FailureLimitIntervalSec=0\n",
+         "FailureLimitIntervalSec=\"0\": expected a time span above 0, up to one day"},
+        {"FailureLimitIntervalSec=2d\n",
+         "FailureLimitIntervalSec=\"2d\": expected a time span above 0, up to one day"},
+        {"FailureLimitIntervalSec=soon\n",
+         "FailureLimitIntervalSec=\"soon\": expected a time span above 0, up to one day"},
         {"Conflicts=y\nReplaces=\n", "Conflicts cannot be used with Replaces"}, /* Empty counts... */
     };
 
@@ -131,10 +125,10 @@ static void test_wrong_values_name_the_right_ones(void **state)
     static const struct {
         const char *text, *why;
     } bad[] = {
-        {"[X-Fleet]\nUpdateCanary=5000\n", "UpdateCanary=\"5000\": it is a number from 0 to 1000"},
+        {"[X-Fleet]\nUpdateCanary=5000\n", "UpdateCanary=\"5000\": expected a number from 0 to 1000"},
         {"[X-Fleet]\nUpdateParallel=150%\n",
-         "UpdateParallel=\"150%\": it is a number from 1 to 1000, or 1% to 100%"},
-        {"[X-Fleet]\nRunOnce=maybe\n", "RunOnce=\"maybe\": it is yes or no"},
+         "UpdateParallel=\"150%\": expected a number from 1 to 1000, or 1% to 100%"},
+        {"[X-Fleet]\nRunOnce=maybe\n", "RunOnce=\"maybe\": expected yes or no"},
         {"[X-Fleet]\nRunOnce=yes\n[Service]\nType=simple\n",
          "RunOnce=yes is only for services that end by themselves: set Type=oneshot in [Service]"},
         {"[X-Fleet]\nRunOnce=yes\n[Timer]\nOnCalendar=daily\n",
