@@ -2,6 +2,7 @@
 noinst_LIBRARIES += fleetctl/libfleetctl.a
 fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/ctl.c fleetctl/ctl.h \
+	fleetctl/journal_reader.c fleetctl/journal_reader.h \
 	fleetctl/labels.c fleetctl/labels.h \
 	fleetctl/machine.c fleetctl/machine.h \
 	fleetctl/options.c fleetctl/options.h \
@@ -74,6 +75,8 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/verbs/version.c \
 	fleetctl/wait/fits_on_no_machine.c fleetctl/wait/fits_on_no_machine.h \
 	fleetctl/wait/interrupt.c fleetctl/wait/interrupt.h \
+	fleetctl/wait/pause.c fleetctl/wait/pause.h \
+	fleetctl/wait/retry.c fleetctl/wait/retry.h \
 	fleetctl/wait/rollout.c fleetctl/wait/rollout.h \
 	fleetctl/wait/unit_outcome.c fleetctl/wait/unit_outcome.h \
 	fleetctl/wait/unit_report.c fleetctl/wait/unit_report.h \

@@ -2,11 +2,11 @@
 #include <config.h>
 
 #include "fleetctl/changes/change.h"
+#include "fleetctl/wait/pause.h"
 
 #include <errno.h>
-#include <time.h>
 
-#define RETRY_PAUSE_MS 100
+#define CONFLICT_PAUSE_MS 100
 
 /* Returns how many units from 'start' on fit into one request. */
 static size_t chunk_size(const json_t *units, size_t start)
@@ -98,12 +98,9 @@ int change_post(struct ctl_api *api, const json_t *units, json_t *generations, s
 
 bool change_try_again(int r, unsigned try)
 {
-    const struct timespec pause = {.tv_nsec = RETRY_PAUSE_MS * 1000000L * try};
-
     if ((r != -ENOENT && r != -EEXIST && r != -EINPROGRESS) || try >= CHANGE_TRIES_MAX)
         return false;
-    nanosleep(&pause, NULL);
-    return true;
+    return pause_ms((uint64_t)CONFLICT_PAUSE_MS * try) == 0;
 }
 
 bool change_guard_has_changed(struct change_guard *guard, const char *name, const json_t *unit)

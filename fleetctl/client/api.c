@@ -7,6 +7,7 @@
 #include <curl/curl.h>
 #include <errno.h>
 #include <grp.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -18,6 +19,7 @@
 #include "fleetctl/client/certificates.h"
 #include "fleetctl/client/endpoint.h"
 #include "fleetctl/client/tunnel.h"
+#include "fleetctl/wait/retry.h"
 
 #define API_PREFIX "fleet/v1/"
 #define LOGIN_MS   60000 /* Added for the first request through a tunnel: for a password. */
@@ -273,11 +275,17 @@ bool ctl_api_is_unanswered(int r)
     return r == -EINPROGRESS || r == -ENOTCONN || r == -ETIMEDOUT;
 }
 
+bool ctl_api_is_transient(int r)
+{
+    return r == -EAGAIN || r == -EBUSY || ctl_api_is_unanswered(r);
+}
+
 static int status_errno(long status)
 {
     switch (status) {
     case 404: return -ENOENT;
     case 409: return -EEXIST;
+    case 429: return -EBUSY;
     case 503: return -EAGAIN;
     case 504: return -EINPROGRESS;
     default: return status >= 400 && status < 500 ? -EINVAL : -EIO;
@@ -426,8 +434,8 @@ static void renew_handle(struct ctl_api *api)
     assert(api->easy != NULL);
 }
 
-int ctl_api_call(struct ctl_api *api, const char *method, const char *path, const json_t *body,
-                 uint64_t extra_ms, json_t **ret, struct err *err)
+static int call_once(struct ctl_api *api, const char *method, const char *path, const json_t *body,
+                     uint64_t extra_ms, json_t **ret, struct err *err)
 {
     _cleanup_(freep) char *url = xasprintf("%s" API_PREFIX "%s", api->endpoint.base, path);
     _cleanup_(freep) char *text = body != NULL ? json_dumps(body, JSON_COMPACT) : NULL;
@@ -448,6 +456,35 @@ int ctl_api_call(struct ctl_api *api, const char *method, const char *path, cons
     }
     strbuf_done(&api->reply);
     return r;
+}
+
+/* The pause that the last response asks for with Retry-After. */
+static uint64_t retry_after_ms(struct ctl_api *api)
+{
+    curl_off_t seconds = 0;
+
+    curl_easy_getinfo(api->easy, CURLINFO_RETRY_AFTER, &seconds);
+    return seconds <= 0 ? RETRY_PAUSE_MS : seconds < INT_MAX ? (uint64_t)seconds * 1000 : UINT64_MAX;
+}
+
+int ctl_api_call(struct ctl_api *api, const char *method, const char *path, const json_t *body,
+                 uint64_t extra_ms, json_t **ret, struct err *err)
+{
+    struct retry retry = {.limit_ms = api->options->request_timeout_ms};
+
+    /* A request that got status 429 has had no effect, so even a change may be sent again. */
+    for (;;) {
+        struct err why = {0};
+        int r = call_once(api, method, path, body, extra_ms, ret, &why);
+
+        if (r == 0)
+            return 0;
+        retry.pause_ms = retry_after_ms(api);
+        if (r == -EBUSY && retry.pause_ms <= retry.limit_ms)
+            r = retry_wait(&retry, r);
+        if (r < 0)
+            return r == -EINTR ? r : err_set(err, r, "%s", err_text(&why, r));
+    }
 }
 
 char *ctl_api_escape(const char *s)

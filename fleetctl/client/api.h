@@ -34,6 +34,7 @@ void ctl_api_set_interrupt(struct ctl_api *api, int fd);
  *   -EEXIST       409: the stored state differs from what the request assumes
  *   -EAGAIN       503: no leader, or the host belongs to no cluster
  *   -EINPROGRESS  504: the outcome is unknown
+ *   -EBUSY        429: too many requests, even after retries for the request timeout
  *   -EINVAL       400 and other refusals
  *   -EIO          500 and other failures of the server
  *   -ENOTCONN     no answer: nothing listens there, or the connection broke
@@ -49,6 +50,10 @@ int ctl_api_get(struct ctl_api *api, const char *resource, const char *name, jso
 /* Whether ctl_api_call() has failed without an answer that tells the outcome: the request may have been
  * applied. */
 bool ctl_api_is_unanswered(int r);
+
+/* Whether the error may pass: a change of leader, a restart of fleetd or a rate limit is no reason to give up
+ * a wait at once. */
+bool ctl_api_is_transient(int r);
 
 /* Returns 's' percent-encoded for a path or a query. The caller owns it. */
 char *ctl_api_escape(const char *s);

@@ -4,13 +4,13 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <time.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
+#include "fleetctl/wait/retry.h"
 #include "fleetctl/wait/unit_report.h"
 #include "fleetctl/wait/wait.h"
 
@@ -18,7 +18,7 @@
 
 /* After a change of leader the machines soon call the new one. */
 
-#define CALL_TRIES    20
+#define CALL_LIMIT_MS 5000
 #define CALL_PAUSE_MS 250
 
 struct question {
@@ -88,19 +88,17 @@ static int read_unheard_of(struct question *q, size_t start, size_t count, bool 
 /* Asks the leader which silent machines may run the units. */
 static int read_unheard(struct question *q, struct err *err)
 {
-    const struct timespec pause = {.tv_nsec = CALL_PAUSE_MS * 1000000L};
-    bool is_early = true;
+    struct retry retry = {.limit_ms = CALL_LIMIT_MS, .pause_ms = CALL_PAUSE_MS};
+    bool is_early;
     int r = 0;
 
-    for (int try = 0; try < CALL_TRIES && is_early && r == 0; try++) {
-        if (try > 0)
-            nanosleep(&pause, NULL);
+    do {
         is_early = false;
         for (size_t i = 0, count; i < q->names.count && r == 0; i += count) {
             count = q->names.count - i < WAIT_UNITS_MAX ? q->names.count - i : WAIT_UNITS_MAX;
             r = read_unheard_of(q, i, count, &is_early, err);
         }
-    }
+    } while (r == 0 && is_early && retry_wait(&retry, -ETIME) == 0);
     return r;
 }
 

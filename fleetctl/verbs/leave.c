@@ -4,14 +4,13 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <time.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "base/times.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/verbs/members.h"
+#include "fleetctl/wait/retry.h"
 #include "fleetctl/wait/wait.h"
 
 #define LOOK_MS   200u
@@ -72,29 +71,23 @@ static int remove_host(struct ctl *ctl, const char *machine)
 {
     /* Only global units are left, and units whose stop was accepted. */
     _cleanup_(freep) char *path = xasprintf("machines/%s?force=yes", machine);
-    const struct timespec pause = {.tv_nsec = LOOK_MS * 1000000L};
-    uint64_t deadline = now_ms() + (ctl->options.deadline_ms != 0 ? ctl->options.deadline_ms : DEADLINE_MS);
+    struct retry retry = {.limit_ms = ctl->options.deadline_ms != 0 ? ctl->options.deadline_ms : DEADLINE_MS,
+                          .pause_ms = LOOK_MS};
     struct err unanswered = {0};
     int outcome = ctl_api_call(ctl->api, "DELETE", path, NULL, 0, NULL, &unanswered);
 
     if (outcome < 0 && outcome != -ENOTCONN && outcome != -EINPROGRESS)
         return ctl_fail(&unanswered, outcome, "Error leaving the cluster");
-    for (;;) {
+    do {
         _cleanup_(freep) char *cluster = NULL, *own = NULL;
-        struct err err = {0};
-        int r = read_status(ctl, &cluster, &own, &err);
 
-        if (r == 0 && cluster[0] == '\0')
+        if (read_status(ctl, &cluster, &own, NULL) == 0 && cluster[0] == '\0')
             return CTL_EXIT_DONE;
-        if (now_ms() >= deadline && outcome < 0)
-            return ctl_fail(&unanswered, outcome, "Error leaving the cluster");
-        if (now_ms() >= deadline) {
-            print_error(
-                "The machine was removed, but its cleanup has not finished: see systemctl status fleetd");
-            return CTL_EXIT_FAILED;
-        }
-        nanosleep(&pause, NULL);
-    }
+    } while (retry_wait(&retry, -ETIME) == 0);
+    if (outcome < 0)
+        return ctl_fail(&unanswered, outcome, "Error leaving the cluster");
+    print_error("The machine was removed, but its cleanup has not finished: see systemctl status fleetd");
+    return CTL_EXIT_FAILED;
 }
 
 int verb_leave(struct ctl *ctl, const struct strlist *args)

@@ -4,17 +4,16 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "base/times.h"
 #include "fleetctl/machine.h"
 #include "fleetctl/output/listing.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/verbs/members.h"
+#include "fleetctl/wait/retry.h"
 #include "fleetctl/wait/wait.h"
 
 #define PAUSE_MS         200u /* Between two requests; these verbs are rare. */
@@ -182,44 +181,38 @@ static bool is_reached(const struct goal *goal, const json_t *list)
     return true;
 }
 
-/* Whether the error may pass: the leader may change during a request. */
-static bool may_pass(int r)
-{
-    return r == -EAGAIN || r == -EINPROGRESS || r == -ETIMEDOUT;
-}
-
 /* Reads the members until the goal is reached, and prints what it waits for. *ret is the last answer.
  * Returns an enum ctl_exit. */
 static int wait_until(struct ctl *ctl, const struct goal *goal, uint64_t wait_ms, json_t **ret)
 {
-    const struct timespec pause = {.tv_nsec = PAUSE_MS * 1000000L};
-    uint64_t begin_ms = now_ms(), note_ms = begin_ms + NOTE_MS;
+    struct retry retry = {.limit_ms = wait_ms, .pause_ms = PAUSE_MS};
     _cleanup_(freep) char *said = xstrdup("");
 
-    for (;; nanosleep(&pause, NULL)) {
+    for (;;) {
         struct err err = {0};
         const char *doing;
         json_t *reply = NULL;
         int r = ctl_api_call(ctl->api, "GET", "members", NULL, 0, &reply, &err);
 
-        if (r < 0 && (!may_pass(r) || now_ms() - begin_ms >= wait_ms))
-            return ctl_fail(&err, r, "Error retrieving list of members");
-        if (r < 0)
+        /* The leader may change during a request, but this host's fleetd is not expected to restart. */
+        if (ctl_api_is_transient(r) && r != -ENOTCONN && retry_wait(&retry, r) == 0)
             continue;
+        if (r < 0)
+            return ctl_fail(&err, r, "Error retrieving list of members");
         json_decref(*ret);
         *ret = reply;
         if (is_reached(goal, json_object_get(reply, "members")))
             return CTL_EXIT_DONE;
         doing = ctl_api_text(reply, "doing");
-        if (now_ms() - begin_ms >= wait_ms) {
-            print_error("timed out waiting for the change%s%s (it continues; see fleetctl list-members)",
-                        doing[0] != '\0' ? ": " : "", doing);
-            return CTL_EXIT_FAILED;
-        }
-        if (now_ms() >= note_ms && doing[0] != '\0' && !streq(said, doing)) {
+        if (retry_elapsed_ms(&retry) >= NOTE_MS && doing[0] != '\0' && !streq(said, doing)) {
             print_error("Waiting: %s", doing);
             free(said);
             said = xstrdup(doing);
+        }
+        if (retry_wait(&retry, -ETIME) < 0) {
+            print_error("timed out waiting for the change%s%s (it continues; see fleetctl list-members)",
+                        doing[0] != '\0' ? ": " : "", doing);
+            return CTL_EXIT_FAILED;
         }
     }
 }

@@ -8,25 +8,23 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "base/times.h"
 #include "fleetctl/output/listing.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/wait/interrupt.h"
+#include "fleetctl/wait/retry.h"
 #include "fleetctl/wait/wait.h"
 
 #define OBSTACLE_MS 10000 /* How long something may be in the way of the next move. */
-#define TROUBLE_MS  30000 /* Without an answer: for a new leader, or an upgrade of fleetd. */
-#define PAUSE_MS    500
-#define QUIET_MS    1000 /* An obstacle that is gone by then is not mentioned. */
+#define QUIET_MS    1000  /* An obstacle that is gone by then is not mentioned. */
 
 struct rebalancing {
     struct ctl *ctl;
     json_t *made;  /* The moves, as in GET /rebalance. */
     json_t *asked; /* The move that was asked for, without an answer so far; NULL: none. */
     struct interrupt interrupt;
-    uint64_t blocked_ms; /* Since then no move could begin; 0: one could. */
-    char *said;          /* The obstacle that was printed last. */
+    struct retry retry; /* While no move can begin. */
+    char *said;         /* The obstacle that was printed last. */
 };
 
 static const char *name_of(struct ctl *ctl, const json_t *move, const char *key)
@@ -98,33 +96,25 @@ static int show_plan(struct ctl *ctl)
 
 /* ---- moving ---- */
 
-/* Waits a moment, unless the next move has waited for too long. Returns 'r' then, and -EINTR after Ctrl-C. */
-static int bear(struct rebalancing *b, int r, uint64_t most_ms)
+static int retry_move(struct rebalancing *b, int r)
 {
-    const uint64_t now = now_ms();
-
-    if (b->blocked_ms == 0)
-        b->blocked_ms = now;
-    return now - b->blocked_ms < most_ms ? interrupt_pause(PAUSE_MS) : r;
+    if (r != -EEXIST && !ctl_api_is_transient(r))
+        return r;
+    /* -EEXIST: the plan has changed, or something is in progress. */
+    b->retry.limit_ms = r == -EEXIST ? OBSTACLE_MS : RETRY_TIMEOUT_MS;
+    return retry_wait(&b->retry, r);
 }
 
-static int bear_failure(struct rebalancing *b, int r)
+static int wait_for_obstacle(struct rebalancing *b, const char *obstacle, struct err *err)
 {
-    if (r == -EEXIST) /* The plan has changed, or something is in progress. */
-        return bear(b, r, OBSTACLE_MS);
-    return r == -EAGAIN || ctl_api_is_unanswered(r) ? bear(b, r, TROUBLE_MS) : r;
-}
-
-static int bear_obstacle(struct rebalancing *b, const char *obstacle, struct err *err)
-{
-    const bool lasts = b->blocked_ms > 0 && now_ms() - b->blocked_ms >= QUIET_MS;
+    const bool lasts = retry_elapsed_ms(&b->retry) >= QUIET_MS;
 
     if (lasts && (b->said == NULL || !streq(b->said, obstacle))) {
         print_error("Waiting: %s", obstacle);
         free(b->said);
         b->said = xstrdup(obstacle);
     }
-    return bear(b, err_set(err, -EBUSY, "%s", obstacle), OBSTACLE_MS);
+    return retry_move(b, err_set(err, -EEXIST, "%s", obstacle));
 }
 
 static bool was_moved(const struct rebalancing *b, const json_t *move)
@@ -149,10 +139,10 @@ static int choose_move(struct rebalancing *b, struct err *err)
     int r = read_plan(b->ctl, 1, &plan, err);
 
     if (r < 0)
-        return bear_failure(b, r);
+        return retry_move(b, r);
     obstacle = ctl_api_text(plan, "obstacle");
     if (obstacle[0] != '\0')
-        return bear_obstacle(b, obstacle, err);
+        return wait_for_obstacle(b, obstacle, err);
     move = json_array_get(json_object_get(plan, "moves"), 0);
     /* No unit moves twice: somebody else may bring it back each time. */
     b->asked = move != NULL && !was_moved(b, move) ? json_incref(move) : json_null();
@@ -167,14 +157,14 @@ static int begin_move(struct rebalancing *b, json_t **ret, struct err *err)
     int r = ctl_api_call(b->ctl->api, "POST", "rebalance", body, 0, NULL, err);
 
     if (r < 0 && ctl_api_is_unanswered(r)) /* The unit may be moving: to ask again does no harm. */
-        return bear_failure(b, r);
+        return retry_move(b, r);
     if (r == 0) {
-        b->blocked_ms = 0;
+        retry_reset(&b->retry);
         *ret = TAKE_PTR(b->asked);
         return 0;
     }
     json_decref(TAKE_PTR(b->asked));
-    return bear_failure(b, r);
+    return retry_move(b, r);
 }
 
 /* Waits until the unit runs on its new machine, and the old one has stopped it. */
@@ -220,7 +210,7 @@ static int move_all(struct rebalancing *b)
 
 int verb_rebalance(struct ctl *ctl, const struct strlist *args)
 {
-    struct rebalancing b = {.ctl = ctl};
+    struct rebalancing b = {.ctl = ctl, .retry = {.pause_ms = RETRY_PAUSE_MS}};
     int code;
 
     if (ctl->options.max_moves < 0 ||

@@ -9,10 +9,10 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "base/times.h"
 #include "fleetctl/output/listing.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
+#include "fleetctl/wait/retry.h"
 
 #define LOOK_MS 300u
 /* After this time without progress it prints what it waits for. */
@@ -102,19 +102,11 @@ static int act(struct ctl *ctl, const char *action, json_t **ret)
     return r < 0 ? ctl_fail(&err, r, "Error rotating the certificate authority") : CTL_EXIT_DONE;
 }
 
-static void pause_ms(unsigned ms)
-{
-    const struct timespec time = {.tv_sec = ms / 1000, .tv_nsec = (long)(ms % 1000) * 1000000};
-
-    nanosleep(&time, NULL);
-}
-
 /* Prints the progress until the end. Also waits for a new leader. */
 static int follow(struct ctl *ctl, json_t *authority)
 {
-    uint64_t begin = now_ms(),
-             deadline = begin + (ctl->options.deadline_ms != 0 ? ctl->options.deadline_ms : DEADLINE_MS),
-             say = begin + SAY_MS;
+    struct retry retry = {.limit_ms = ctl->options.deadline_ms != 0 ? ctl->options.deadline_ms : DEADLINE_MS,
+                          .pause_ms = LOOK_MS};
     _cleanup_(freep) char *said = xstrdup("");
     _cleanup_(json_decrefp) json_t *now = json_incref(authority);
 
@@ -122,7 +114,7 @@ static int follow(struct ctl *ctl, json_t *authority)
         json_t *fresh = NULL;
         struct err err = {0};
 
-        if (now_ms() >= say) {
+        if (retry_elapsed_ms(&retry) >= SAY_MS) {
             _cleanup_(freep) char *machines = awaited(ctl, now);
 
             if (machines[0] != '\0' && !streq(machines, said)) {
@@ -131,11 +123,10 @@ static int follow(struct ctl *ctl, json_t *authority)
                 said = TAKE_PTR(machines);
             }
         }
-        if (now_ms() >= deadline) {
+        if (retry_wait(&retry, -ETIME) < 0) {
             print_error("The rotation continues: \"fleetctl rotate-authority --status\" shows its progress");
             return CTL_EXIT_FAILED;
         }
-        pause_ms(LOOK_MS);
         if (ctl_api_call(ctl->api, "GET", "authority", NULL, 0, &fresh, &err) < 0 || fresh == NULL) {
             print_error("WARNING: %s", err.text);
             continue;

@@ -16,6 +16,7 @@
 #include "fleetctl/verbs.h"
 #include "fleetctl/verbs/top_table.h"
 #include "fleetctl/wait/interrupt.h"
+#include "fleetctl/wait/pause.h"
 
 #define DELAY_MS 3000u /* As top(1). */
 #define KEYS     "Keys: P CPU, M memory, T time, N name, R reverse, q quit"
@@ -60,7 +61,7 @@ static int print_each(struct ctl *ctl, const struct strlist *args)
 
     for (int i = 1; i < count && r == CTL_EXIT_DONE; i++) {
         fflush(stdout);
-        interrupt_pause(delay_of(ctl));
+        pause_ms(delay_of(ctl));
         if (ctl->options.output == OUTPUT_TEXT)
             putchar('\n');
         r = print_once(ctl, args);

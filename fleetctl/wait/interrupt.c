@@ -3,11 +3,10 @@
 
 #include "fleetctl/wait/interrupt.h"
 
-#include <errno.h>
 #include <sys/signalfd.h>
-#include <time.h>
 
 #include "base/cleanup.h"
+#include "fleetctl/wait/pause.h"
 
 static sigset_t only_interrupt(void)
 {
@@ -20,10 +19,7 @@ static sigset_t only_interrupt(void)
 
 int interrupt_pause(uint64_t ms)
 {
-    const struct timespec ts = {.tv_sec = (time_t)(ms / 1000), .tv_nsec = (long)(ms % 1000) * 1000000};
-    const sigset_t set = only_interrupt();
-
-    return sigtimedwait(&set, NULL, &ts) == SIGINT ? -EINTR : 0;
+    return pause_ms(ms);
 }
 
 void interrupt_begin(struct interrupt *interrupt, struct ctl_api *api)
@@ -39,6 +35,6 @@ void interrupt_end(struct interrupt *interrupt, struct ctl_api *api)
 {
     ctl_api_set_interrupt(api, -1);
     closep(&interrupt->fd);
-    interrupt_pause(0); /* Receives a signal that has come, which would end the process below. */
+    pause_ms(0); /* Receives a signal that has come, which would end the process below. */
     sigprocmask(SIG_SETMASK, &interrupt->old, NULL);
 }

@@ -12,7 +12,7 @@ struct interrupt {
     sigset_t old;
 };
 
-/* Between these two, Ctrl-C ends no process: ctl_api_call() and interrupt_pause() return -EINTR. */
+/* Between these two, Ctrl-C ends no process: ctl_api_call() and pause_ms() return -EINTR. */
 void interrupt_begin(struct interrupt *interrupt, struct ctl_api *api);
 void interrupt_end(struct interrupt *interrupt, struct ctl_api *api);
 

@@ -10,15 +10,15 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/times.h"
+#include "fleetctl/journal_reader.h"
 #include "fleetctl/output/output.h"
-#include "fleetctl/verbs.h"
 #include "fleetctl/wait/interrupt.h"
+#include "fleetctl/wait/retry.h"
 #include "fleetctl/wait/unit_outcome.h"
 #include "units/name.h"
 
-#define ROUND_MS   1000  /* How often progress is read. */
-#define TROUBLE_MS 30000 /* Without an answer: for a new leader, or an upgrade of fleetd. */
-#define LINES      10    /* Of the journal, for an instance that has failed. */
+#define ROUND_MS 1000 /* How often progress is read. */
+#define LINES    10   /* Of the journal, for an instance that has failed. */
 
 struct follower {
     struct ctl *ctl;
@@ -27,7 +27,6 @@ struct follower {
     json_t *said;        /* Name -> the last line about its progress. */
     json_t *taken_back;  /* Name -> "revision 3 failed; rolled back to revision 2". */
     struct strlist told; /* "INSTANCE MACHINE" of each failure about which more was said. */
-    uint64_t trouble_ms; /* There is no answer since then; 0: there is one. */
     int code;
 };
 
@@ -104,10 +103,10 @@ static void print_journal(struct ctl *ctl, const char *unit, const char *machine
 
     print_line("Last journal entries of %s%s%s:", unit, global ? " on " : "",
                global ? ctl_hostname(ctl, machine_id) : "");
-    ctl->options.lines = LINES;
-    ctl->options.machine = global ? (char *)machine_id : NULL;
-    verb_journal(ctl, &list);
-    ctl->options.machine = NULL;
+    journal_reader_print(ctl, &(struct journal_query){.units = &list,
+                                                      .machine_id = global ? machine_id : NULL,
+                                                      .machine_name = machine_id,
+                                                      .lines = LINES});
     fflush(stdout);
 }
 
@@ -391,18 +390,6 @@ static int check_units(struct follower *f, struct err *err)
     return json_object_size(f->goals) > 0 ? wait_a_while(f, err) : 0;
 }
 
-/* A change of leader, or a restart of fleetd, is no reason to give up at once. */
-static int bear_trouble(struct follower *f, int r)
-{
-    const uint64_t now = now_ms();
-
-    if (r != -EAGAIN && !ctl_api_is_unanswered(r))
-        return r;
-    if (f->trouble_ms == 0)
-        f->trouble_ms = now;
-    return now - f->trouble_ms < TROUBLE_MS ? interrupt_pause(ROUND_MS / 2) : r;
-}
-
 static void say_rest(void)
 {
     print_error("The rollout continues: \"fleetctl list-rollouts\" shows its progress, and \"fleetctl "
@@ -411,14 +398,16 @@ static void say_rest(void)
 
 static int follow(struct follower *f, uint64_t deadline_ms)
 {
+    struct retry retry = {.limit_ms = RETRY_TIMEOUT_MS, .pause_ms = RETRY_PAUSE_MS};
+
     while (json_object_size(f->goals) > 0) {
         struct err err = {0};
         int r = check_units(f, &err);
 
         if (r == 0)
-            f->trouble_ms = 0;
-        else if (r != -EINTR)
-            r = bear_trouble(f, r);
+            retry_reset(&retry);
+        else if (ctl_api_is_transient(r))
+            r = retry_wait(&retry, r);
         if (r == -EINTR) {
             print_error("Interrupted: no longer waiting.");
             say_rest();

@@ -11,12 +11,13 @@
 #include "base/times.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/wait/interrupt.h"
+#include "fleetctl/wait/pause.h"
+#include "fleetctl/wait/retry.h"
 #include "fleetctl/wait/unit_outcome.h"
 
 #define FIRST_NOTE_MS 3000
 #define ROUND_MS      15000 /* For one request; then changed reasons are printed. The API allows 60000. */
-#define TROUBLE_MS    30000 /* Without an answer: for a new leader, or an upgrade of fleetd. */
-#define PAUSE_MS      500   /* Between tries without an answer. */
+#define PAUSE_MS      500   /* After an early answer. */
 #define GATHER_MS     20    /* With many units: lets several settle for one answer. */
 #define GATHER_UNITS  32
 
@@ -39,8 +40,8 @@ struct waiter {
     size_t turn;
     json_t *reasons; /* Name -> the reason that was printed last. */
     json_t *last;    /* Name -> the last answer about the unit. */
-    /* trouble_ms is the time since which there is no answer; 0: there is one. */
-    uint64_t deadline_ms, trouble_ms;
+    struct retry retry;
+    uint64_t deadline_ms;
     uint64_t next_note_ms;
     uint64_t scheduler_ms; /* Other schedulers have time until then. */
     /* The server counts a unit as settled that is not, and so answers at once. */
@@ -201,21 +202,14 @@ static json_t *make_body(struct waiter *w, uint64_t timeout_ms)
     return body;
 }
 
-/* Handles a missing answer. A change of leader, or a restart of fleetd, is no reason to give up at once. */
-static int bear_trouble(struct waiter *w, int r, const struct err *err)
+static int retry_request(struct waiter *w, int r, const struct err *err)
 {
-    const uint64_t now = now_ms();
-
-    if (r != -EAGAIN && !ctl_api_is_unanswered(r))
+    if (!ctl_api_is_transient(r))
         return r;
-    if (w->trouble_ms == 0) {
-        w->trouble_ms = now;
+    if (!w->retry.waiting)
         print_error("%s (the change is stored; retrying for %d s to get its result)", err_text(err, r),
-                    TROUBLE_MS / 1000);
-    }
-    if (now - w->trouble_ms >= TROUBLE_MS)
-        return r;
-    return interrupt_pause(PAUSE_MS);
+                    RETRY_TIMEOUT_MS / 1000);
+    return retry_wait(&w->retry, r);
 }
 
 static int wait_round(struct waiter *w, struct err *err)
@@ -232,17 +226,17 @@ static int wait_round(struct waiter *w, struct err *err)
     if (r == -EINTR)
         return r;
     if (r < 0) {
-        r = bear_trouble(w, r, &why);
+        r = retry_request(w, r, &why);
         return r < 0 ? err_set(err, r, "%s", err_text(&why, r)) : 0;
     }
-    w->trouble_ms = 0;
+    retry_reset(&w->retry);
     w->is_early = false;
     settled = take_answer(w, reply);
     w->turn = w->left.count > 0 ? (w->turn + WAIT_UNITS_MAX) % w->left.count : 0;
     if (settled == 0 && until_ms(w->deadline_ms, 1) > 0)
         /* Early answers must not cause a busy loop. */
-        return interrupt_pause(w->is_early ? PAUSE_MS : GATHER_MS);
-    return settled > 0 && w->left.count > GATHER_UNITS ? interrupt_pause(GATHER_MS) : 0;
+        return pause_ms(w->is_early ? PAUSE_MS : GATHER_MS);
+    return settled > 0 && w->left.count > GATHER_UNITS ? pause_ms(GATHER_MS) : 0;
 }
 
 /* ---- the wait ---- */
@@ -307,6 +301,7 @@ static int wait_for(struct waiter w, const struct strlist *names)
     const uint64_t now = now_ms();
     int code;
 
+    w.retry = (struct retry){.limit_ms = RETRY_TIMEOUT_MS, .pause_ms = RETRY_PAUSE_MS};
     w.reasons = json_object();
     w.last = json_object();
     w.deadline_ms = deadline_of(&ctl->options, now);

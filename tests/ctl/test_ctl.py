@@ -29,6 +29,7 @@ import test_labels
 import test_membership
 import test_rebalance
 import test_remote
+import test_retry
 import test_rollouts
 import test_rules
 import test_run
@@ -1380,7 +1381,7 @@ def main() -> int:
     bench = Bench(sys.argv[1])
     passed, failed = 0, 0
     modules = (test_access, test_completions, test_habits, test_hostile, test_labels, test_membership, test_rebalance,
-               test_remote, test_rollouts, test_rules, test_run, test_runs, test_top)
+               test_remote, test_retry, test_rollouts, test_rules, test_run, test_runs, test_top)
     tests = {**globals(), **{name: value for module in modules for name, value in vars(module).items()}}
     for name, test in sorted(tests.items()):
         if not name.startswith("test_") or not callable(test) or (sys.argv[2:] and not any(part in name for part in sys.argv[2:])):

@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Prints the journal entries of units from all of their machines, ordered by time. The hosts search their
+ * journals and send them through the API, without SSH. A host or leader that is too old for this says so. */
+#pragma once
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "base/str.h"
+#include "fleetctl/ctl.h"
+
+/* All members are borrowed. */
+struct journal_query {
+    const struct strlist *units; /* At least one. */
+    json_t *search; /* The body for POST /journals, which is changed; NULL: the last lines of one unit. */
+    const char *machine_id;   /* NULL: all machines that have the units. */
+    const char *machine_name; /* That machine's name in messages. */
+    size_t lines;
+    bool all; /* All entries instead of the last 'lines'; needs 'search'. */
+};
+
+/* The options --output, --follow and --run apply. Prints errors, too. Returns an enum ctl_exit. */
+int journal_reader_print(struct ctl *ctl, const struct journal_query *query);
