@@ -1,20 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The latest contents of a unit, and the rollout of the newest one. Pure.
+/* The latest revisions of a unit, and the rollout of the newest one. Pure.
  *
- * A rollout brings a new content (or a restart) to the unit's instances step by step. These are the replicas
- * of a template, or the unit itself. Each instance keeps its content until a step of the rollout gives it the
- * new one. The leader's scheduler decides on the steps (fleetd/scheduler/rollouts/rollouts.h).
+ * A rollout updates (or restarts) the unit's instances step by step: the replicas of a template, or the unit
+ * itself. The leader's scheduler decides on the steps (fleetd/scheduler/rollouts/rollouts.h).
  *
- *      new content --> RUNNING --all instances have it--> DONE
- *                       |  ^ |
- *       failure, pause  |  | '--failure, rollback--> FAILED, and a new revision brings an earlier content
- * back v  | resume                  ^ PAUSED -----------------------'
+ *      new revision ---> RUNNING ---all instances are updated---> DONE
+ *                         |  ^ |
+ *       failure or pause  |  | '-----failure or rollback---> FAILED   A rollback adds a new revision
+ *                         v  | resume                          ^      with an earlier unit file.
+ *                        PAUSED ---rollback--------------------'
  *
- * A global unit has its new content at once, but the leader holds it back from the machines that the rollout
+ * A global unit has its new revision at once, but the leader holds it back from the machines that the rollout
  * has not reached.
  *
- * A newer content ends the rollout of the one before it, as REPLACED. A rollout that is DONE may have left
- * out instances on machines that did not answer: they are updated when these machines do. */
+ * A newer revision ends the rollout of the one before it, as REPLACED. A rollout that is DONE may have left
+ * out instances on unreachable machines: they are updated when these machines are back. */
 #pragma once
 
 #include <stdbool.h>

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Which units go by themselves, and when: ExpireSec= and RemoveAfterSec= (fleet.unit(5)). Pure. After a
- * change of a unit only that unit is looked at again.
+/* Decides when the leader destroys expired units: ExpireSec= and RemoveAfterSec= (fleet.unit(5)). Pure. After
+ * a change of a unit, only that unit is checked again.
  *
- * The replicas of a template go together with the template, which would replace a single one.
+ * Replicas are destroyed together with their template, because the template would replace a single one.
  *
- * The leader's wall clock counts. A clock that goes far ahead at once may be wrong, and counts only if it is
- * still so after EXPIRY_DOUBT_MS. So it destroys no unit years early. */
+ * Expiry uses the leader's wall clock. If that clock jumps far ahead, it may be wrong. The new time counts
+ * only after EXPIRY_DOUBT_MS, so that a wrong clock does not destroy units years early. */
 #pragma once
 
 #include <stddef.h>
@@ -14,9 +14,8 @@
 #include "base/cleanup.h"
 #include "raftstore/registry/registry.h"
 
-#define EXPIRY_JUMP_MS                                                                   \
-    (24 * 3600 * UINT64_C(1000)) /* A clock that goes further ahead at once is in doubt. \
-                                  */
+/* A jump of the clock by more than this is in doubt. */
+#define EXPIRY_JUMP_MS  (24 * 3600 * UINT64_C(1000))
 #define EXPIRY_DOUBT_MS (3600 * UINT64_C(1000))
 
 struct expiry;
