@@ -47,7 +47,7 @@ noinst_LIBRARIES += raftstore/registry/libregistry.a
 raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/addresses.c raftstore/registry/addresses.h \
 	raftstore/registry/clients.c raftstore/registry/clients.h \
-	raftstore/registry/contents.c \
+	raftstore/registry/contents.c raftstore/registry/contents.h \
 	raftstore/registry/events.c raftstore/registry/events.h \
 	raftstore/registry/feature_level.c raftstore/registry/feature_level.h \
 	raftstore/registry/machines.c \

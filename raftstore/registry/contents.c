@@ -2,6 +2,8 @@
 /* The texts of unit files, each kept once. */
 #include <config.h>
 
+#include "raftstore/registry/contents.h"
+
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -58,4 +60,26 @@ void registry_content_put(struct registry *registry, const struct registry_conte
 ProtobufCBinaryData registry_text_of(const struct registry_content *content)
 {
     return (ProtobufCBinaryData){.len = content->text_size, .data = (uint8_t *)content->text};
+}
+
+struct unit_file *registry_content_parse(const struct registry_content *content)
+{
+    struct unit_file *file;
+
+    return unit_file_parse(content->text, content->text_size, &file, NULL) >= 0 ? file : unit_file_new();
+}
+
+struct requirements *registry_content_requirements(const struct registry_content *content, const char *name)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = registry_content_parse(content);
+
+    return requirements_new(file, name);
+}
+
+bool registry_content_same_to_systemd(const struct registry_content *content, const char *text, size_t size)
+{
+    _cleanup_(unit_file_freep) struct unit_file *stored = NULL, *other = NULL;
+
+    return unit_file_parse(content->text, content->text_size, &stored, NULL) >= 0 &&
+           unit_file_parse(text, size, &other, NULL) >= 0 && requirements_only_differ(stored, other);
 }

@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/contents.h"
 #include "raftstore/registry/replicas.h"
 #include "raftstore/registry/state.h"
 #include "units/instances.h"
@@ -15,13 +16,9 @@
 
 static void unit_read_content(struct registry_unit *unit)
 {
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    _cleanup_(unit_file_freep) struct unit_file *file = registry_content_parse(unit->content);
 
     requirements_free(unit->requirements);
-    /* The leader checked the text before it proposed it. A newer leader may know a syntax that this version
-     * does not know. Then the unit has no requirements here, but only the leader uses requirements. */
-    if (unit_file_parse(unit->content->text, unit->content->text_size, &file, NULL) < 0)
-        file = unit_file_new();
     unit->requirements = requirements_new(file, unit->name);
     strlist_done(&unit->instances);
     instances_find(file, unit->name, &unit->instances);

@@ -7,18 +7,18 @@
 
 #include "base/cleanup.h"
 #include "fleetd/scheduler/rollouts/state.h"
+#include "raftstore/registry/contents.h"
 
 void scheduler_note_update(struct scheduler *scheduler, const struct registry_unit *instance,
                            const struct registry_revision *rollout)
 {
     const struct registry_content *content = rollout->content;
     struct instance_watch *watch = scheduler_watch_of(scheduler, instance->name);
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
     _cleanup_(requirements_freep) struct requirements *after = NULL;
 
-    if (watch == NULL || unit_file_parse(content->text, content->text_size, &file, NULL) < 0)
+    if (watch == NULL)
         return;
-    after = requirements_new(file, instance->name);
+    after = registry_content_requirements(content, instance->name);
     watch->recheck =
         rollout->back ? (struct plan_recheck){0} : plan_recheck_for(instance->requirements, after);
     memcpy(watch->recheck_hash, content->hash, sizeof watch->recheck_hash);

@@ -20,6 +20,7 @@
 #include "fleetd/scheduler/rollouts/state.h"
 #include "fleetd/scheduler/rollouts/tied_updates.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/contents.h"
 #include "raftstore/registry/replicas.h"
 
 /* The estimated size that one ChangeRollouts command may have before the steps of another rollout are left to
@@ -40,12 +41,9 @@ static struct rollout_view *find_view(const struct scheduler *scheduler, const c
 
 static struct update_policy read_policy(const struct registry_content *content)
 {
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
-    _cleanup_(requirements_freep) struct requirements *requirements = NULL;
+    _cleanup_(requirements_freep) struct requirements *requirements =
+        registry_content_requirements(content, NULL);
 
-    if (unit_file_parse(content->text, content->text_size, &file, NULL) < 0)
-        file = unit_file_new(); /* A newer leader knew its syntax. */
-    requirements = requirements_new(file, NULL);
     return requirements->update;
 }
 
@@ -176,7 +174,6 @@ static void add_instance(Fleet__RolloutChange *step, const char *name, struct st
 static bool starts_first(const struct review *r, const struct rollout_instance *instance)
 {
     const struct registry_unit *unit = registry_unit(r->scheduler->registry, instance->target);
-    _cleanup_(unit_file_freep) struct unit_file *before = NULL, *after = NULL;
 
     if (r->unit->requirements->global || unit->desired != UNIT_STATE_LAUNCHED || scheduler_needs_lease(unit))
         return false;
@@ -188,9 +185,8 @@ static bool starts_first(const struct review *r, const struct rollout_instance *
         plan_follower(scheduler_plan(r->scheduler), unit->name, 0) != NULL)
         return false;
     return r->rollout->restart > 0 ||
-           unit_file_parse(unit->content->text, unit->content->text_size, &before, NULL) < 0 ||
-           unit_file_parse(r->rollout->content->text, r->rollout->content->text_size, &after, NULL) < 0 ||
-           !requirements_only_differ(before, after);
+           !registry_content_same_to_systemd(unit->content, r->rollout->content->text,
+                                             r->rollout->content->text_size);
 }
 
 static void add_updates(const struct review *r, const struct rollout_step *step, struct steps *steps)

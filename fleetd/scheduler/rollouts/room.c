@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "raftstore/registry/contents.h"
 
 static bool has_other_rollout(const struct review *r)
 {
@@ -21,12 +22,10 @@ static bool has_other_rollout(const struct review *r)
 static char *find_obstacle(const struct review *r, bool is_first, const struct rollout_step *step)
 {
     _cleanup_(freep) struct scheduler_trial *changes = xcalloc(step->update_count, sizeof *changes);
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    _cleanup_(unit_file_freep) struct unit_file *file = registry_content_parse(r->rollout->content);
     bool is_stricter = false;
     char *why;
 
-    if (unit_file_parse(r->rollout->content->text, r->rollout->content->text_size, &file, NULL) < 0)
-        return NULL;
     for (size_t i = 0; i < step->update_count; i++) {
         const struct registry_unit *unit =
             registry_unit(r->scheduler->registry, r->instances[step->update[i]].target);

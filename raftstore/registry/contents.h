@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Parses the unit files that the registry stores (struct registry_content).
+ *
+ * The leader checks a unit file before it proposes it. But a newer leader may accept a syntax that this
+ * version does not know. Such a file counts as empty here. */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "raftstore/registry/registry.h"
+#include "units/requirements.h"
+
+/* Never NULL. The caller owns the result. */
+struct unit_file *registry_content_parse(const struct registry_content *content);
+
+/* requirements_new() for the stored file: 'name' is the unit for specifiers, or NULL. Never NULL. The caller
+ * owns the result. */
+struct requirements *registry_content_requirements(const struct registry_content *content, const char *name);
+
+/* Whether the stored file and the unit file 'text' differ at most in [X-Fleet]. False if either cannot be
+ * parsed. */
+bool registry_content_same_to_systemd(const struct registry_content *content, const char *text, size_t size);
