@@ -3,6 +3,7 @@
 
 #include "units/file.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <nettle/sha1.h>
 #include <stdbool.h>
@@ -410,6 +411,64 @@ static int refuse_inner_return(const struct unit_file *file, struct err *err)
     return 0;
 }
 
+/* Whether the line after this option would be joined to its value. systemd skips comments inside a continued
+ * value, and takes two backslashes for one. fleet's own parser, which reads [X-Fleet], does neither. Blanks
+ * after the backslash do not help: they are lost when the text is parsed and written again. */
+static bool joins_next_line(const struct unit_option *option)
+{
+    const char *start = option->value, *end = start + strlen(start), *line;
+    size_t backslashes = 0;
+
+    while ((line = memrchr(start, '\n', (size_t)(end - start))) != NULL) {
+        const char first = line[1 + strspn(line + 1, " \t")];
+
+        if (line + 1 + strspn(line + 1, " \t\r") >= end)
+            return false; /* An empty line ends the value. */
+        if (first != '#' && first != ';')
+            break;
+        end = line;
+    }
+    text_trim(&start, &end);
+    for (; end > start && end[-1] == '\\'; end--)
+        backslashes++;
+    return backslashes % 2 == 1 || (backslashes > 0 && streq(option->section, "X-Fleet"));
+}
+
+/* Whether the name has the form of systemd's and fleet's options. Another one may be the next argument of a
+ * command, such as "--port=80" or "LANG=C", which the first fleet's parser has split off. */
+static bool is_option_name(const char *name)
+{
+    const char *end = name + strlen(name);
+    bool has_lower = false;
+
+    text_trim(&name, &end);
+    for (const char *p = name; p < end; p++) {
+        if (!isalnum((unsigned char)*p))
+            return false;
+        has_lower = has_lower || islower((unsigned char)*p);
+    }
+    return has_lower && isupper((unsigned char)name[0]);
+}
+
+static int refuse_joined_lines(const struct entry *entries, size_t count, struct err *err)
+{
+    for (size_t i = 0; i < count; i++) {
+        const struct unit_option *option = entries[i].option;
+
+        if (strpbrk(option->section, "\r\n") != NULL)
+            return err_set(err, -EINVAL, "the section of option \"%s\" has a newline in its name",
+                           option->name);
+        if (i + 1 < count && entries[i + 1].first == entries[i].first && joins_next_line(option) &&
+            is_option_name(entries[i + 1].option->name))
+            return err_set(
+                err, -EINVAL,
+                "the value of %s= ends in a backslash, so the next option, %s=, would become part of it; "
+                "remove the backslash",
+                option->name, entries[i + 1].option->name);
+    }
+    return 0;
+}
+
 int unit_file_check(const struct unit_file *file, struct err *err)
 {
     _cleanup_(unit_file_freep) struct unit_file *again = NULL;
@@ -437,7 +496,9 @@ int unit_file_check(const struct unit_file *file, struct err *err)
             return refuse_option(option, err);
         count++;
     }
-    return again->count > count ? refuse_option(entries[file->count - 1].option, err) : 0;
+    if (again->count > count)
+        return refuse_option(entries[file->count - 1].option, err);
+    return refuse_joined_lines(entries, file->count, err);
 }
 
 const char *unit_file_get(const struct unit_file *file, const char *section, const char *name)

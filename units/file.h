@@ -5,7 +5,7 @@
  * Some lists of options would be read differently from their own text, so unit_file_check() refuses them
  * before they are stored. Text that has passed it parses to the same options again, with two exceptions
  * that the first fleet made, too: white space around a value is lost, and a value that ends in a backslash
- * absorbs the next line. */
+ * absorbs the next line if that is no option of systemd or fleet. */
 #pragma once
 
 #include <stdbool.h>
@@ -54,8 +54,9 @@ void unit_file_add(struct unit_file *file, const char *section, const char *name
 char *unit_file_serialize(const struct unit_file *file, size_t *ret_size);
 
 /* Refuses options that would be read differently from their own text, with the two exceptions above: for
- * example a value with a newline or carriage return that would smuggle in a second option, or a name or
- * section with a character that ends it. Returns -EINVAL with a text, or -E2BIG if a limit is exceeded. */
+ * example a value with a newline or carriage return that would smuggle in a second option, a backslash that
+ * would swallow the next one, or a name or section with a character that ends it. Returns -EINVAL with a
+ * text, or -E2BIG if a limit is exceeded. */
 int unit_file_check(const struct unit_file *file, struct err *err);
 
 /* The first value of an option, or NULL. Borrowed. */
