@@ -153,13 +153,16 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/state_file.c fleetd/agent/state_file.h \
 	fleetd/agent/files/claim.c fleetd/agent/files/claim.h \
 	fleetd/agent/files/dropin.c fleetd/agent/files/dropin.h \
+	fleetd/agent/files/dropin_rule.c fleetd/agent/files/dropin_rule.h \
 	fleetd/agent/files/edited_files.c fleetd/agent/files/edited_files.h \
 	fleetd/agent/files/environment.c fleetd/agent/files/environment.h \
 	fleetd/agent/files/host_unit.c fleetd/agent/files/host_unit.h \
+	fleetd/agent/files/log_limit.c fleetd/agent/files/log_limit.h \
 	fleetd/agent/files/templates.c fleetd/agent/files/templates.h \
 	fleetd/agent/files/unit_files.c fleetd/agent/files/unit_files.h \
 	fleetd/agent/jobs/clock_watch.c fleetd/agent/jobs/clock_watch.h \
 	fleetd/agent/jobs/planned_time.c fleetd/agent/jobs/planned_time.h \
+	fleetd/agent/jobs/recorder.c fleetd/agent/jobs/recorder.h fleetd/agent/jobs/recorder_name.h \
 	fleetd/agent/jobs/run_disk.c fleetd/agent/jobs/run_disk.h \
 	fleetd/agent/jobs/run_end.c fleetd/agent/jobs/run_end.h \
 	fleetd/agent/jobs/run_files.c fleetd/agent/jobs/run_files.h \
@@ -294,10 +297,10 @@ libexec_PROGRAMS += fleetd/fleet-lease
 fleetd_fleet_lease_SOURCES = fleetd/agent/lease/keeper.c
 fleetd_fleet_lease_LDADD = fleetd/agent/libagent.a base/libbase.a $(SYSTEMD_LIBS)
 
-# Notes that a job has succeeded, without fleetd. It runs once for each job: it needs libc alone.
+# Notes that a job has succeeded, without fleetd. It runs once for each job, so it links few libraries.
 libexec_PROGRAMS += fleetd/fleet-job-done
 fleetd_fleet_job_done_SOURCES = fleetd/agent/jobs/job_done.c
-fleetd_fleet_job_done_LDADD = fleetd/agent/libagent.a
+fleetd_fleet_job_done_LDADD = fleetd/agent/libagent.a base/libbase.a $(SYSTEMD_LIBS)
 
 # Says that this host is there while fleetd does not run. Without libraft: the less it needs, the more can be broken.
 libexec_PROGRAMS += fleetd/fleet-stand-in

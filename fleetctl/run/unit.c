@@ -209,7 +209,7 @@ static int add_service(struct unit_file *file, const struct run_unit *run, struc
     /* The output is to arrive as it was written, and all of it. */
     unit_file_add(file, "Service", "SyslogIdentifier", run->label);
     unit_file_add(file, "Service", "SyslogLevelPrefix", "no");
-    unit_file_add(file, "Service", "LogRateLimitIntervalSec", "0");
+    unit_file_add(file, "Service", "LogRateLimitIntervalSec", "1us"); /* 0 would mean journald's default. */
     if (run->input != NULL) {
         unit_file_add(file, "Service", "StandardInput", "data");
         unit_file_add(file, "Service", "StandardInputData", run->input);

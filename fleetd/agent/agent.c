@@ -327,9 +327,11 @@ static void adopt_files(struct agent *agent)
     HASH_ITER (hh, agent->units, unit, tmp) {
         unit->linked = !unit->file_missing && streq(unit->record.hash, unit->file_hash);
         unit->stale = unit->linked && !unit->record.halfway ? AGENT_STALE_NO : AGENT_STALE_UNKNOWN;
+        if (agent_dropin_notes(&unit->dropin)) /* systemd may still have the command of an older form. */
+            unit->stale = AGENT_STALE_UNKNOWN;
         unit->untried = !unit->linked;
         unit->disable = !unit->linked; /* An older content may have been enabled. */
-        /* Running units must stop without leaving a process, like those that are started from now on. */
+        /* Running units get the same drop-in as those that are started from now on. */
         if (unit->dropin.old)
             agent_unit_renew_dropin(agent, unit);
     }

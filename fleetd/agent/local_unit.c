@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/str.h"
+#include "fleetd/agent/files/log_limit.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
 #include "fleetd/agent/systemd/failure_reason.h"
 #include "units/name.h"
@@ -76,26 +77,18 @@ struct agent_dropin agent_unit_dropin(const struct agent *agent, const struct lo
 void agent_unit_complete_dropin(const struct agent *agent, const struct local_unit *unit,
                                 struct agent_dropin *dropin)
 {
-    static const char *const others[] = {"ExecCondition", "ExecStartPre", "ExecStartPost", "ExecStop",
-                                         "ExecStopPost"};
     _cleanup_(unit_file_freep) struct unit_file *file = NULL;
 
     if (!agent_dropin_exists(dropin))
         return;
     dropin->notes = agent->runs.directory != NULL ? agent->runs.directory : "";
-    dropin->mixed = dropin->has_root = dropin->has_other_commands = false;
+    dropin->mixed = dropin->unlimited_log = false;
     if (unit->file_text == NULL || unit_file_parse(unit->file_text, unit->file_text_size, &file, NULL) < 0)
         return;
-    for (size_t i = 0; i < file->count; i++) {
-        const char *name = file->options[i].name, *value = file->options[i].value;
-
-        if (streq(name, "KillMode"))
-            dropin->mixed = dropin->stop_ms > 0 && streq(value, "mixed");
-        else if (streq(name, "RootDirectory"))
-            dropin->has_root = value[0] != '\0';
-        else if (STR_INDEX(others, name) >= 0)
-            dropin->has_other_commands = true;
-    }
+    dropin->unlimited_log = dropin->job > 0 && log_limit_is_off(file);
+    for (size_t i = 0; i < file->count; i++)
+        if (streq(file->options[i].name, "KillMode"))
+            dropin->mixed = dropin->stop_ms > 0 && streq(file->options[i].value, "mixed");
 }
 
 void agent_unit_renew_dropin(struct agent *agent, struct local_unit *unit)
@@ -270,7 +263,7 @@ void agent_facts(const struct local_unit *unit, struct agent_facts *ret)
         .stale = unit->stale,
         .unload = unit->unload,
         .halfway = unit->record.halfway,
-        .busy = unit->busy || (unit->retry_at_ms != 0 && !unit->states_outdated),
+        .busy = unit->busy || unit->on_recorded != NULL || (unit->retry_at_ms != 0 && !unit->states_outdated),
         .check_in_pause = unit->retry_at_ms != 0 && unit->states_outdated,
         .known = unit->known && (unit->desired != AGENT_DESIRED_LOADED || unit->load_state[0] != '\0' ||
                                  unit->file_hash[0] == '\0'),

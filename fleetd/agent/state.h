@@ -48,6 +48,8 @@ struct unit_timer {
     bool ahead;                 /* The clock was set back before the last run: start the timer again. */
 };
 
+typedef void recorder_done(struct agent *agent, struct local_unit *unit);
+
 struct local_unit {
     char *name;
     UT_hash_handle hh;
@@ -90,7 +92,8 @@ struct local_unit {
     uint64_t written_us, asked_us;  /* When the file was written, and a start requested (CLOCK_MONOTONIC). */
     uint64_t linked_us;             /* When the unit was linked; 0: systemd has searched for it since. */
 
-    struct run_watch *watch; /* Of a service with Type=oneshot (systemd_runs.h); NULL: it is none. */
+    struct run_watch *watch;    /* Of a service with Type=oneshot (systemd_runs.h); NULL: it is none. */
+    recorder_done *on_recorded; /* The job waits for its recorder (recorder.h); NULL: it does not. */
 
     /* The host has a unit of its own with this name (claim.c). */
     bool is_host_unit;      /* systemd's states below are those of the host's unit. */

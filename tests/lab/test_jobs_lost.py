@@ -85,3 +85,26 @@ def test_a_success_after_the_backup_counts_in_the_restored_cluster(cluster: Clus
     wait_until(lambda: cluster.ctl(one, "explain", "job.service").stdout, 20, "the job to be finished",
                accept=lambda text: "it has succeeded" in text)
     assert home.read("/root/job.runs") == "x\nx\n"
+
+
+@lab_test(deadline_s=120)
+def test_a_success_outlives_a_drain_a_new_leader_and_a_reboot(cluster: Cluster) -> None:
+    """The job succeeds on the draining leader while its fleetd is stopped. It cannot run elsewhere."""
+    cluster.wait_voters(3)
+    home = cluster.wait_leader()
+    other = cluster.others_of(home)[0]
+    home.write("/root/job.service", f"{UNIT}MachineID={home.machine_id}\n")
+    cluster.ctl(home, "start", "--no-block", "/root/job.service")
+    wait_until(lambda: runners(cluster), 20, "the job to run")
+    cluster.ctl(home, "drain", "--no-block", home.name)
+    home.systemctl("stop", "fleetd")
+    cluster.wait_leader(other_than=home)
+    home.write("/root/job.go", "")
+    wait_until(lambda: home.run(["sh", "-c", "cat /var/lib/fleet/runs/*"], check=False).stdout, 10, "a record of the success")
+    home.power_cut()
+    home.boot()
+    wait_until(lambda: cluster.ctl(other, "explain", "job.service").stdout, 40, "the job to be finished",
+               accept=lambda text: "it has succeeded" in text)
+    cluster.ctl(other, "undrain", home.name)
+    cluster.ctl(other, "run", "--wait", f"--machine={home.name}", "true", input="")
+    assert home.read("/root/job.runs") == "x\n"

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/agent/jobs/recorder_name.h"
 #include "fleetd/agent/state.h"
 #include "fleetd/agent/systemd/failure_reason.h"
 #include "tests/sim/sim-systemd.h"
@@ -84,10 +85,12 @@ static void call_list(struct systemd *systemd, const sd_bus_message *m, sd_bus_m
 
         if (m->values[i].text[0] == '.')
             continue; /* This is no unit name, so systemd returns no row. */
-        unit = sim_systemd_get(systemd, m->values[i].text);
+        /* A recorder is listed after its job. Here it takes no time, so it has the job's states. */
+        unit =
+            sim_systemd_get(systemd, m->values[i - str_has_prefix(m->values[i].text, RECORDER_PREFIX)].text);
         found = (unit->text != NULL && unit->linked) || unit->loaded_hash[0] != '\0';
 
-        sim_message_add_text(reply, unit->name);
+        sim_message_add_text(reply, m->values[i].text);
         sim_message_add_text(reply, "");
         sim_message_add_text(reply, found ? "loaded" : "not-found");
         sim_message_add_text(reply, sim_active_word(unit->state));

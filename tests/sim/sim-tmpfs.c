@@ -14,6 +14,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/agent/files/host_unit.h"
+#include "fleetd/agent/files/log_limit.h"
 #include "fleetd/agent/files/unit_files.h"
 #include "fleetd/agent/lease/page.h"
 #include "fleetd/agent/state_file.h"
@@ -214,6 +215,11 @@ bool host_unit_is_alone(const char *links, const char *directory, const char *na
 }
 
 /* ---- drop-ins ---- */
+
+bool log_limit_is_off(const struct unit_file *file)
+{
+    return false;
+}
 
 struct agent_dropin agent_dropin_read(const char *directory, const char *unit)
 {

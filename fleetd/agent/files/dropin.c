@@ -14,13 +14,20 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/str.h"
+#include "fleetd/agent/files/log_limit.h"
 #include "fleetd/agent/files/unit_files.h"
+#include "fleetd/agent/jobs/recorder_name.h"
 
 #define FILE_NAME "50-fleet.conf"
 #define HEADER    "# Made by fleetd. token=%" PRIu64 " stop_ms=%" PRIu64 " form=%d"
 #define JOB       " job=%" PRIu64 " hash=%s"
 #define EARLIER   " earlier=%s/%" PRIu64 "/%s"
-#define FORM      2 /* Grows when the text below changes; fleetd 2.0 wrote no form. */
+
+/* The version of the text below. fleetd 2.0 wrote none. Form 2 added a command to jobs. */
+static int form_of(const struct agent_dropin *dropin)
+{
+    return dropin->job > 0 ? 3 : 2;
+}
 
 static char *folder_of(const char *directory, const char *unit)
 {
@@ -45,7 +52,7 @@ struct agent_dropin agent_dropin_read(const char *directory, const char *unit)
     if (sscanf(line, "# Made by fleetd. %*s %*s %*s %*s %*s earlier=%32[0-9a-f]/%" SCNu64 "/%40s",
                dropin.earlier.invocation, &dropin.earlier.generation, dropin.earlier.hash) != 3)
         dropin.earlier = (struct earlier_run){0};
-    dropin.old = form < FORM;
+    dropin.old = form < form_of(&dropin);
     return dropin;
 }
 
@@ -85,23 +92,59 @@ static void add_argument(struct strbuf *text, const char *path)
     strbuf_add(text, "\"");
 }
 
-/* '-': a full disk must not make the job fail. '+': outside of its sandbox, as root. */
-static void add_job(struct strbuf *text, const struct agent_dropin *dropin)
+/* The unit file of the job's recorder (jobs/recorder.h). Without default dependencies it also runs during a
+ * shutdown, and it never delays the job. A stop lets it finish: SIGCONT does not end it. */
+static void add_recorder(struct strbuf *text, const char *unit, const struct agent_dropin *dropin)
 {
-    strbuf_add(text, "\n[Service]\nExecStartPost=-+" LIBEXEC_DIR "/fleet-job-done");
+    strbuf_addf(text,
+                "# Made by fleetd.\n[Unit]\nDescription=Record the success of %s\n"
+                "Requires=%s\nAfter=%s local-fs.target\nDefaultDependencies=no\nIgnoreOnIsolate=yes\n"
+                "RefuseManualStop=yes\nStartLimitIntervalSec=0\nCollectMode=inactive-or-failed\n"
+                "\n[Service]\nType=oneshot\nKillSignal=SIGCONT\nTimeoutSec=90s\nNoNewPrivileges=yes\n"
+                "SyslogLevel=err\nLogLevelMax=err\nExecStart=-" LIBEXEC_DIR "/fleet-job-done",
+                unit, unit, unit);
     add_argument(text, dropin->notes);
-    strbuf_addf(text, " \"%%n\" %" PRIu64 " %s", dropin->job, dropin->hash);
+    add_argument(text, unit);
+    strbuf_addf(text, " %" PRIu64 " %s", dropin->job, dropin->hash);
     if (dropin->earlier.invocation[0] != '\0')
         strbuf_addf(text, " %s %" PRIu64 " %s", dropin->earlier.invocation, dropin->earlier.generation,
                     dropin->earlier.hash);
     strbuf_add(text, "\n");
-    if (dropin->has_root)
-        strbuf_add(text, "RootDirectoryStartOnly=yes\n");
+}
+
+static char *recorder_path(const char *directory, const char *unit)
+{
+    return xasprintf("%s/%s", directory, recorder_name(unit).text);
+}
+
+static bool recorder_is_intact(const char *directory, const char *unit, const struct agent_dropin *dropin)
+{
+    _cleanup_(freep) char *path = recorder_path(directory, unit);
+    _cleanup_(strbuf_done) struct strbuf text = {0};
+    struct agent_file_id id = {0};
+
+    add_recorder(&text, unit, dropin);
+    return agent_files_compare(AT_FDCWD, path, text.text, text.size, &id) == AGENT_CONTENT_SAME;
+}
+
+/* Removes the recorder if the unit is no job. */
+static int write_recorder(const char *directory, const char *unit, const struct agent_dropin *dropin,
+                          struct err *err)
+{
+    _cleanup_(closep) int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    _cleanup_(strbuf_done) struct strbuf text = {0};
+
+    if (fd < 0)
+        return err_set(err, -errno, "cannot open %s: %s", directory, strerror(errno));
+    if (!agent_dropin_notes(dropin))
+        return agent_files_remove(fd, recorder_name(unit).text, err);
+    add_recorder(&text, unit, dropin);
+    return agent_files_write(fd, recorder_name(unit).text, text.text, text.size, false, err);
 }
 
 static void add_text(struct strbuf *text, const char *unit, const struct agent_dropin *dropin)
 {
-    strbuf_addf(text, HEADER, dropin->token, dropin->stop_ms, FORM);
+    strbuf_addf(text, HEADER, dropin->token, dropin->stop_ms, form_of(dropin));
     if (dropin->job > 0)
         strbuf_addf(text, JOB, dropin->job, dropin->hash);
     if (dropin->earlier.invocation[0] != '\0')
@@ -113,7 +156,7 @@ static void add_text(struct strbuf *text, const char *unit, const struct agent_d
         add_section(text, unit, dropin);
     }
     if (agent_dropin_notes(dropin))
-        add_job(text, dropin);
+        strbuf_addf(text, "\n[Unit]\nWants=%s\n", recorder_name(unit).text);
 }
 
 bool agent_dropin_is_intact(const char *directory, const char *unit, const struct agent_dropin *dropin,
@@ -123,7 +166,8 @@ bool agent_dropin_is_intact(const char *directory, const char *unit, const struc
     _cleanup_(strbuf_done) struct strbuf text = {0};
 
     add_text(&text, unit, dropin);
-    return agent_files_compare(AT_FDCWD, path, text.text, text.size, id) == AGENT_CONTENT_SAME;
+    return agent_files_compare(AT_FDCWD, path, text.text, text.size, id) == AGENT_CONTENT_SAME &&
+           (!agent_dropin_notes(dropin) || recorder_is_intact(directory, unit, dropin));
 }
 
 int agent_dropin_write(const char *directory, const char *unit, const struct agent_dropin *dropin,
@@ -142,14 +186,21 @@ int agent_dropin_write(const char *directory, const char *unit, const struct age
     fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
     if (fd < 0)
         return err_set(err, -errno, "cannot open %s: %s", folder, strerror(errno));
+    r = write_recorder(directory, unit, dropin, err);
+    if (r < 0)
+        return r;
+    log_limit_set(directory, unit, dropin->unlimited_log);
     add_text(&text, unit, dropin);
     return agent_files_write(fd, FILE_NAME, text.text, text.size, false, err);
 }
 
 int agent_dropin_remove(const char *directory, const char *unit, struct err *err)
 {
-    _cleanup_(freep) char *folder = folder_of(directory, unit), *path = xasprintf("%s/" FILE_NAME, folder);
+    _cleanup_(freep) char *folder = folder_of(directory, unit), *path = xasprintf("%s/" FILE_NAME, folder),
+                          *recorder = recorder_path(directory, unit);
 
+    log_limit_release(directory, unit);
+    unlink(recorder);
     if (unlink(path) < 0 && errno != ENOENT && errno != ENOTDIR)
         return err_set(err, -errno, "cannot remove %s: %s", path, strerror(errno));
     rmdir(folder); /* Fails if the directory has other files. */

@@ -6,8 +6,8 @@
  * a stop may take, makes sure that a stop leaves no process, and puts the fencing token into the unit's
  * environment.
  *
- * With RunOnce=yes (docs/design/jobs.md) it adds a last ExecStartPost=, which notes the success (job_done.c).
- */
+ * With RunOnce=yes (docs/design/jobs.md) it pulls in the job's recorder (jobs/recorder.h), whose unit file is
+ * written and removed with the drop-in. */
 #pragma once
 
 #include <stdbool.h>
@@ -31,17 +31,14 @@ struct agent_dropin {
     /* The unit's file says KillMode=mixed, which leaves no process either. agent_dropin_read() does not
      * set it. */
     bool mixed;
-    /* Set by agent_dropin_read(): an older fleetd has written the drop-in, without all options that a stop
-     * needs. */
+    /* Set by agent_dropin_read(): an older fleetd has written it, and it must be written again. */
     bool old;
     uint64_t job;              /* Of a job: the generation for which it is started; 0: it is none. */
     char hash[UNIT_HASH_SIZE]; /* Of a job: its content; otherwise "". */
     struct earlier_run earlier;
     /* Of a job. agent_dropin_read() does not set these. */
-    const char *notes; /* The directory for its note; borrowed. */
-    /* The unit has RootDirectory=, where nothing can be noted: it is kept away from all commands but
-     * ExecStart=. If the unit has such commands of its own, fleetd must note the success. */
-    bool has_root, has_other_commands;
+    const char *notes;  /* The directory for its note; borrowed. */
+    bool unlimited_log; /* See log_limit.h. */
 };
 
 static inline bool agent_dropin_exists(const struct agent_dropin *dropin)
@@ -52,7 +49,7 @@ static inline bool agent_dropin_exists(const struct agent_dropin *dropin)
 /* Whether the drop-in has the success of a job noted. */
 static inline bool agent_dropin_notes(const struct agent_dropin *dropin)
 {
-    return dropin->job > 0 && !(dropin->has_root && dropin->has_other_commands);
+    return dropin->job > 0;
 }
 
 /* Reads the drop-in of 'unit'; all zero if there is none. */

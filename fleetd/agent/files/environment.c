@@ -11,6 +11,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/str.h"
 #include "fleetd/agent/files/unit_files.h"
 
 #define DROPIN    "60-fleet-needs.conf"
@@ -28,12 +29,25 @@ bool agent_environment_exists(const char *directory, const char *unit)
     return access(dropin, F_OK) == 0;
 }
 
+/* EnvironmentFile= takes a pattern with specifiers, and a unit's name may have backslashes. */
+static char *dropin_text(const char *variables)
+{
+    struct strbuf text = {0};
+
+    strbuf_add(&text, "# Made by fleetd, for Needs=.\n[Service]\nEnvironmentFile=-");
+    for (const char *p = variables; *p != '\0'; p++) {
+        if (*p == '\\' || *p == '%')
+            strbuf_add_bytes(&text, p, 1);
+        strbuf_add_bytes(&text, p, 1);
+    }
+    strbuf_add(&text, "\n");
+    return strbuf_take(&text);
+}
+
 int agent_environment_write(const char *directory, const char *unit, const char *text, struct err *err)
 {
     _cleanup_(freep) char *folder = path_of(directory, unit, ""),
-                          *variables = path_of(directory, unit, VARIABLES),
-                          *dropin = xasprintf(
-                              "# Made by fleetd, for Needs=.\n[Service]\nEnvironmentFile=-%s\n", variables);
+                          *variables = path_of(directory, unit, VARIABLES), *dropin = dropin_text(variables);
     _cleanup_(closep) int fd = -1;
     int r = file_make_directory(folder);
 

@@ -16,6 +16,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/str.h"
+#include "fleetd/agent/files/dropin_rule.h"
 #include "units/name.h"
 #include "units/requirements.h"
 
@@ -281,8 +282,10 @@ int agent_files_write(int fd, const char *name, const char *text, size_t size, b
 {
     /* Without the unit's name, which may already have the maximum length of a file name. */
     static const char temporary[] = TEMPORARY_PREFIX "new";
-    int r;
+    int r = str_has_suffix(name, ".conf") ? dropin_rule_check(text, size, err) : 0;
 
+    if (r < 0)
+        return r;
     r = write_renamed(fd, name, temporary, text, size, keep_time);
     if (r < 0) {
         unlinkat(fd, temporary, 0);

@@ -30,7 +30,7 @@ int agent_files_scan(int fd, const char *directory,
                      struct err *err);
 
 /* Writes the file, with a later mtime than the file it replaces; with 'keep_time' the mtime stays the
- * same. systemd compares mtimes to see whether it needs a reload. */
+ * same. systemd compares mtimes to see whether it needs a reload. A drop-in must follow dropin_rule.h. */
 int agent_files_write(int fd, const char *name, const char *text, size_t size, bool keep_time,
                       struct err *err);
 

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fleet-job-done notes on this host's disk that a job has succeeded. It is the last ExecStartPost= of each
- * unit with RunOnce=yes (dropin.h), so it runs only if all commands of the unit have succeeded. A stop never
- * leads here, even if the process then ends with status 0.
+/* fleet-job-done notes on this host's disk that a job has succeeded. It needs no fleetd.
  *
- * It needs no fleetd, and nothing but libc. It runs as root and outside of the unit's sandbox, but with the
- * unit's limits. Whatever fails here, the job has succeeded: systemd ignores the exit status. fleetd then
- * notes the success itself, if it runs. */
+ * It is the command of the job's recorder (recorder.h), so it has none of the job's settings. systemd starts
+ * it only after a start of the job that has neither failed nor been canceled by a stop. A start that a
+ * condition has skipped leads here, too: so the program asks systemd how the run has ended.
+ *
+ * Whatever fails here, the job has succeeded. fleetd then notes the success itself, if it runs. */
 #include <config.h>
 
 #include <errno.h>
@@ -14,68 +14,112 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
+#include <systemd/sd-bus.h>
+
+#include "base/cleanup.h"
+#include "base/hex.h"
+#include "base/str.h"
+#include "base/times.h"
 #include "fleetd/agent/jobs/run_note.h"
 
-static uint64_t ms_of(struct timespec time)
+#define SYSTEMD "org.freedesktop.systemd1"
+
+/* The job's properties (org.freedesktop.systemd1(5)). The texts are valid as long as the reply. */
+struct job {
+    const char *active_state, *result;
+    int conditions_met;
+    uint32_t control_pid;
+    uint64_t begin_us, cpu_ns, memory_peak; /* UINT64_MAX: unknown. */
+    char invocation[RUN_INVOCATION_SIZE];   /* "": it has not run. */
+};
+
+/* Uses systemd's private socket, which works without D-Bus. */
+static int connect_to_systemd(sd_bus **ret)
 {
-    return (uint64_t)time.tv_sec * 1000 + (uint64_t)time.tv_nsec / 1000000;
+    const char *runtime = getenv("XDG_RUNTIME_DIR");
+    const char *manager = getenv("MANAGERPID"); /* Only a user's systemd is not process 1. */
+    const bool is_user = runtime != NULL && manager != NULL && !streq(manager, "1");
+    char address[4096];
+    int r = sd_bus_new(ret);
+
+    snprintf(address, sizeof address, "unix:path=%s/systemd/private", is_user ? runtime : "/run");
+    if (r >= 0)
+        r = sd_bus_set_address(*ret, address);
+    return r < 0 ? r : sd_bus_start(*ret);
 }
 
-/* When the run began: systemd has made a link with its InvocationID then. Only a user's systemd sets
- * XDG_RUNTIME_DIR. */
-static uint64_t begin_ms(const char *unit)
+static int read_invocation(sd_bus_message *m, char ret[static RUN_INVOCATION_SIZE])
 {
-    const char *user = getenv("XDG_RUNTIME_DIR");
-    char path[4096];
-    struct stat st;
+    const void *id;
+    size_t size;
+    int r = sd_bus_message_enter_container(m, 'v', "ay");
 
-    snprintf(path, sizeof path, "%s/systemd/units/invocation:%s", user != NULL ? user : "/run", unit);
-    return lstat(path, &st) == 0 ? ms_of(st.st_mtim) : 0;
+    if (r >= 0)
+        r = sd_bus_message_read_array(m, 'y', &id, &size);
+    if (r >= 0 && size == RUN_INVOCATION_SIZE / 2)
+        id_to_hex(id, size, ret);
+    return r < 0 ? r : sd_bus_message_exit_container(m);
 }
 
-/* The unit's control group, below the place where version 2 is mounted. */
-static void read_group(char *ret, size_t size)
+static int read_property(sd_bus_message *m, struct job *job)
 {
-    FILE *f = fopen("/proc/self/cgroup", "re");
-    char line[4096], *end;
+    const struct {
+        const char *name, *type;
+        void *value;
+    } wanted[] = {
+        {"ActiveState", "s", &job->active_state},       {"Result", "s", &job->result},
+        {"ConditionResult", "b", &job->conditions_met}, {"ControlPID", "u", &job->control_pid},
+        {"InactiveExitTimestamp", "t", &job->begin_us}, {"CPUUsageNSec", "t", &job->cpu_ns},
+        {"MemoryPeak", "t", &job->memory_peak},
+    };
+    const char *name;
+    int r = sd_bus_message_read(m, "s", &name);
 
-    ret[0] = '\0';
-    while (f != NULL && fgets(line, sizeof line, f) != NULL)
-        if (strncmp(line, "0::", 3) == 0)
-            snprintf(ret, size, "%.*s", (int)strcspn(line + 3, "\n"), line + 3);
-    if (f != NULL)
-        fclose(f);
-    end = strstr(ret, "/.control"); /* systemd's processes in a unit with Delegate=yes. */
-    if (end != NULL && strcmp(end, "/.control") == 0)
-        *end = '\0';
+    if (r < 0)
+        return r;
+    if (streq(name, "InvocationID"))
+        return read_invocation(m, job->invocation);
+    for (size_t i = 0; i < sizeof wanted / sizeof wanted[0]; i++)
+        if (streq(name, wanted[i].name))
+            return sd_bus_message_read(m, "v", wanted[i].type, wanted[i].value);
+    return sd_bus_message_skip(m, "v");
 }
 
-/* The number in a file of the control group, behind 'word'; 0: unknown. */
-static uint64_t read_number(const char *group, const char *file, const char *word)
+/* One call reads all properties, so that they belong to one run. */
+static int read_job(const char *unit, sd_bus_message **ret_reply, struct job *job)
 {
-    static const char *const places[] = {"/sys/fs/cgroup", "/sys/fs/cgroup/unified"};
-    char path[8192], line[256];
-    uint64_t number = 0;
+    _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;
+    _cleanup_(freep) char *path = NULL;
+    int r = connect_to_systemd(&bus);
 
-    for (size_t i = 0; i < sizeof places / sizeof places[0]; i++) {
-        FILE *f;
-
-        snprintf(path, sizeof path, "%s%s/%s", places[i], group, file);
-        f = fopen(path, "re");
-        if (f == NULL)
-            continue;
-        while (number == 0 && fgets(line, sizeof line, f) != NULL)
-            if (strncmp(line, word, strlen(word)) == 0)
-                number = strtoull(line + strlen(word), NULL, 10);
-        fclose(f);
-        return number;
+    if (r >= 0)
+        r = sd_bus_path_encode("/org/freedesktop/systemd1/unit", unit, &path);
+    if (r >= 0)
+        r = sd_bus_call_method(bus, SYSTEMD, path, "org.freedesktop.DBus.Properties", "GetAll", NULL,
+                               ret_reply, "s", "");
+    if (r >= 0)
+        r = sd_bus_message_enter_container(*ret_reply, 'a', "{sv}");
+    while (r >= 0 && (r = sd_bus_message_enter_container(*ret_reply, 'e', "sv")) > 0) {
+        r = read_property(*ret_reply, job);
+        if (r >= 0)
+            r = sd_bus_message_exit_container(*ret_reply);
     }
-    return 0;
+    return r;
+}
+
+static bool has_succeeded(const struct job *job)
+{
+    /* fleetd 2.6 made this program the job's last ExecStartPost=. After an upgrade, that line is in effect
+     * until the new fleetd has reloaded systemd. */
+    const bool is_last_step = job->control_pid == (uint32_t)getpid();
+    /* "active": a drop-in of the host has set RemainAfterExit=yes. */
+    const bool has_ended = streq(job->active_state, "inactive") || streq(job->active_state, "active");
+
+    return (has_ended || is_last_step) && job->conditions_met && streq(job->result, "success") &&
+           job->invocation[0] != '\0';
 }
 
 /* Writes the file under another name first, so that it is never incomplete. It is not synced: that would
@@ -84,56 +128,65 @@ static int write_note(const char *directory, const struct agent_run *run)
 {
     char path[4096], new_path[4096 + 8], text[RUN_NOTE_SIZE];
     size_t size = run_note_format(run, text);
-    int fd, error = 0;
+    int fd, r = 0;
 
+    (void)mkdir(directory, 0700); /* This may be the first note here. */
     snprintf(path, sizeof path, "%s/%s", directory, run->invocation);
     snprintf(new_path, sizeof new_path, "%s.new", path);
     fd = open(new_path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd < 0)
-        return errno;
+        return -errno;
+    errno = ENOSPC; /* For a short write. */
     if (write(fd, text, size) != (ssize_t)size)
-        error = errno != 0 ? errno : ENOSPC;
-    if (close(fd) < 0 && error == 0)
-        error = errno;
-    if (error == 0 && rename(new_path, path) < 0)
-        error = errno;
-    if (error != 0)
+        r = -errno;
+    if (close(fd) < 0 && r == 0)
+        r = -errno;
+    if (r == 0 && rename(new_path, path) < 0)
+        r = -errno;
+    if (r < 0)
         unlink(new_path);
-    return error;
+    return r;
+}
+
+/* 'started' has the generation and the hash for which the run was started. */
+static int note_success(const char *directory, const char *unit, const struct job *job, char *const *started)
+{
+    struct agent_run run = {
+        .result = RUN_SUCCEEDED,
+        .generation = strtoull(started[0], NULL, 10),
+        .begin_ms = job->begin_us / 1000,
+        .end_ms = wall_ms(),
+        .cpu_usec = job->cpu_ns != UINT64_MAX ? job->cpu_ns / 1000 : 0,
+        .memory_peak = job->memory_peak != UINT64_MAX ? job->memory_peak : 0,
+    };
+
+    snprintf(run.unit, sizeof run.unit, "%s", unit);
+    snprintf(run.hash, sizeof run.hash, "%s", started[1]);
+    memcpy(run.invocation, job->invocation, sizeof run.invocation);
+    return write_note(directory, &run);
 }
 
 int main(int argc, char **argv)
 {
-    const struct rlimit unlimited = {RLIM_INFINITY, RLIM_INFINITY};
-    const char *invocation = getenv("INVOCATION_ID");
-    struct agent_run run = {.result = RUN_SUCCEEDED};
-    struct timespec now;
-    char group[4096], **started; /* The generation and the content. */
-    int error;
+    _cleanup_(sd_bus_message_unrefp) sd_bus_message *reply = NULL;
+    struct job job = {.active_state = "", .result = ""};
+    int r;
 
-    if ((argc != 5 && argc != 8) || invocation == NULL ||
-        !run_note_is_hex(invocation, RUN_INVOCATION_SIZE - 1)) {
-        fprintf(stderr,
-                "usage: %s DIRECTORY UNIT GENERATION HASH [EARLIER_RUN GENERATION HASH], by systemd\n",
-                argv[0]);
+    if (argc != 5 && argc != 8) {
+        fprintf(stderr, "usage: %s DIRECTORY UNIT GENERATION HASH [EARLIER_RUN GENERATION HASH]\n", argv[0]);
         return 2;
     }
-    /* systemd may have loaded new content, with new arguments, since the run began. */
-    started = argc == 8 && strcmp(argv[5], invocation) == 0 ? &argv[6] : &argv[3];
-    setrlimit(RLIMIT_FSIZE, &unlimited); /* The unit's LimitFSIZE= is for the unit. */
-    clock_gettime(CLOCK_REALTIME, &now);
-    snprintf(run.unit, sizeof run.unit, "%s", argv[2]);
-    snprintf(run.invocation, sizeof run.invocation, "%s", invocation);
-    snprintf(run.hash, sizeof run.hash, "%s", started[1]);
-    run.generation = strtoull(started[0], NULL, 10);
-    run.begin_ms = begin_ms(run.unit);
-    run.end_ms = ms_of(now);
-    read_group(group, sizeof group);
-    run.cpu_usec = read_number(group, "cpu.stat", "usage_usec ");
-    run.memory_peak = read_number(group, "memory.peak", "");
-    (void)mkdir(argv[1], 0700); /* This may be the first note here. */
-    error = write_note(argv[1], &run);
-    if (error != 0)
-        fprintf(stderr, "cannot note the success of %s in %s: %s\n", run.unit, argv[1], strerror(error));
-    return error != 0;
+    r = read_job(argv[2], &reply, &job);
+    if (r < 0) {
+        fprintf(stderr, "cannot ask systemd for the result of %s: %s\n", argv[2], strerror(-r));
+        return 1;
+    }
+    if (!has_succeeded(&job))
+        return 0;
+    /* systemd may have loaded a new revision, with new arguments, since the run began. */
+    r = note_success(argv[1], argv[2], &job,
+                     argc == 8 && streq(argv[5], job.invocation) ? &argv[6] : &argv[3]);
+    if (r < 0)
+        fprintf(stderr, "cannot record the success of %s in %s: %s\n", argv[2], argv[1], strerror(-r));
+    return r < 0;
 }

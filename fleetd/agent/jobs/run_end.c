@@ -55,6 +55,10 @@ void run_end_explain(const struct run_end *end, struct agent_run *run)
     };
     const bool killed = end->code == CLD_KILLED || end->code == CLD_DUMPED;
 
+    if (end->commands_succeeded && (streq(end->result, "exit-code") || streq(end->result, "signal"))) {
+        run->result = RUN_SUCCEEDED; /* ExecStop= or ExecStopPost= has failed: the work is done. */
+        return;
+    }
     if (streq(end->result, "resources") && end->code == 0 && !end->reads_environment) {
         run->result = RUN_INTERRUPTED; /* The command has not run, and that is no fault of the unit. */
         say(run, "this machine had no resources to start it");

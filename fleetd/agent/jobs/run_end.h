@@ -11,6 +11,7 @@ struct run_end {
     int32_t status;  /* ExecMainStatus: the exit status or the signal. */
     /* The unit has EnvironmentFile=. For systemd, a missing one is a lack of resources. */
     bool reads_environment;
+    bool commands_succeeded; /* It is a job, and all of ExecStart= and ExecStartPost= have succeeded. */
 };
 
 /* Sets the result, the exit status and the reason of a run whose unit is "failed". */

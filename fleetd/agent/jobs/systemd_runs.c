@@ -3,6 +3,7 @@
 
 #include "fleetd/agent/jobs/systemd_runs.h"
 
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,6 +13,7 @@
 #include "base/str.h"
 #include "base/times.h"
 #include "fleetd/agent/jobs/planned_time.h"
+#include "fleetd/agent/jobs/recorder.h"
 #include "fleetd/agent/jobs/run_end.h"
 #include "fleetd/agent/jobs/run_files.h"
 #include "fleetd/agent/systemd/call.h"
@@ -81,6 +83,8 @@ static void add_interrupted(struct agent *agent, struct local_unit *unit, const 
 
 /* ---- the reason of a failure ---- */
 
+#define ANSWERS 8 /* The InvocationID, and the properties in ask(). */
+
 /* Runs whose units are "failed". systemd answers the questions in their order. */
 struct run_question {
     struct agent_run run;
@@ -98,6 +102,8 @@ static void answer(struct agent *agent, struct run_question *question)
         unit->watch->is_asked = false;
         agent_unit_mark_unreported(agent, unit);
     }
+    if (question->answers < ANSWERS) /* The connection was lost. */
+        question->end.commands_succeeded = false;
     run_end_explain(&question->end, &question->run);
     if (!question->is_retried)
         agent_runs_add(agent, &question->run, false);
@@ -112,6 +118,23 @@ static void read_invocation(sd_bus_message *m, char ret[static RUN_INVOCATION_SI
     if (sd_bus_message_enter_container(m, 'v', "ay") > 0 &&
         sd_bus_message_read_array(m, 'y', &id, &size) >= 0 && size == RUN_INVOCATION_SIZE / 2)
         id_to_hex(id, size, ret);
+}
+
+/* Whether all commands in a property such as ExecStart have run in this run, and none has failed. */
+static bool read_commands_succeeded(sd_bus_message *m)
+{
+    int r, ignores_failure, code, status;
+
+    if (sd_bus_message_enter_container(m, 'v', "a(sasbttttuii)") <= 0 ||
+        sd_bus_message_enter_container(m, 'a', "(sasbttttuii)") <= 0)
+        return false;
+    while ((r = sd_bus_message_enter_container(m, 'r', "sasbttttuii")) > 0)
+        if (sd_bus_message_skip(m, "sas") < 0 || sd_bus_message_read(m, "b", &ignores_failure) <= 0 ||
+            sd_bus_message_skip(m, "ttttu") < 0 || sd_bus_message_read(m, "ii", &code, &status) <= 0 ||
+            sd_bus_message_exit_container(m) < 0 || code == 0 ||
+            (!ignores_failure && (code != CLD_EXITED || status != 0)))
+            return false;
+    return r == 0;
 }
 
 static void on_answer(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
@@ -137,7 +160,9 @@ static void on_answer(struct systemd_call *call, sd_bus_message *m, const sd_bus
         run->cpu_usec = number / 1000;
     else if (index == 5 && sd_bus_message_read(m, "v", "t", &number) >= 0 && number != UINT64_MAX)
         run->memory_peak = number;
-    if (question->answers < 6)
+    if (index >= 6)
+        end->commands_succeeded = end->commands_succeeded && error == NULL && read_commands_succeeded(m);
+    if (question->answers < ANSWERS)
         return;
     LL_DELETE(call->agent->run_questions, question);
     answer(call->agent, question);
@@ -145,12 +170,14 @@ static void on_answer(struct systemd_call *call, sd_bus_message *m, const sd_bus
 
 static void ask(struct agent *agent, struct local_unit *unit)
 {
-    static const char *const properties[] = {"Result", "ExecMainCode", "ExecMainStatus", "CPUUsageNSec",
-                                             "MemoryPeak"};
+    static const char *const properties[] = {"Result",     "ExecMainCode", "ExecMainStatus", "CPUUsageNSec",
+                                             "MemoryPeak", "ExecStart",    "ExecStartPost"};
     struct run_question *question = NEW0(struct run_question);
 
     question->run = new_run(agent, unit);
     question->end.reads_environment = has_option(unit, "EnvironmentFile", NULL);
+    question->end.commands_succeeded =
+        unit->is_job && has_option(unit, "ExecStart", NULL); /* Until an answer denies it. */
     unit->watch->is_asked = true;
     LL_APPEND(agent->run_questions, question);
     systemd_send(agent, systemd_new_get(agent, unit->name, "InvocationID"), on_answer, NULL, 0);
@@ -161,7 +188,11 @@ static void ask(struct agent *agent, struct local_unit *unit)
 void systemd_runs_drop(struct agent *agent)
 {
     struct run_question *question;
+    struct local_unit *unit, *tmp;
 
+    HASH_ITER (hh, agent->units, unit, tmp)
+        if (!agent->closing) /* Otherwise the next fleetd finds the recorder's note. */
+            recorder_end_wait(agent, unit);
     while ((question = agent->run_questions) != NULL) {
         LL_DELETE(agent->run_questions, question);
         if (agent->closing)
@@ -231,6 +262,20 @@ static void add_success(struct agent *agent, struct local_unit *unit)
     agent_runs_add(agent, &run, false);
 }
 
+static void on_recorded(struct agent *agent, struct local_unit *unit)
+{
+    unit->watch->has_ended = true;
+    if (!add_noted(agent, unit))
+        add_success(agent, unit);
+}
+
+/* The run goes on until its note is written. A report before that could leave the note behind. */
+static void await_note(struct agent *agent, struct local_unit *unit)
+{
+    unit->watch->has_ended = false;
+    recorder_await(agent, unit, on_recorded);
+}
+
 static void end_run(struct agent *agent, struct local_unit *unit, const char *job_result)
 {
     const struct run_watch *watch = unit->watch;
@@ -244,6 +289,8 @@ static void end_run(struct agent *agent, struct local_unit *unit, const char *jo
                                                     : "it was stopped on its machine");
     else if (streq(unit->active_state, "failed"))
         ask(agent, unit);
+    else if (agent_dropin_notes(&unit->dropin))
+        await_note(agent, unit);
     else
         add_success(agent, unit);
 }
@@ -265,11 +312,15 @@ void systemd_runs_note_states(struct agent *agent, struct local_unit *unit, cons
         return;
     if (invocation[0] != '\0' && !streq(invocation, watch->invocation)) {
         if (watch->invocation[0] != '\0') {
+            if (unit->on_recorded == on_recorded) /* The recorder now waits for the next run. */
+                recorder_end_wait(agent, unit);
             if (watch->has_begun && !watch->has_ended && !watch->is_retried && !add_noted(agent, unit) &&
                 watch->was_up)
                 add_interrupted(agent, unit, "it was restarted");
-            *watch = (struct run_watch){
-                .is_asked = watch->is_asked, .is_followed = watch->is_followed, .begin_ms = watch->begin_ms};
+            *watch = (struct run_watch){.is_asked = watch->is_asked,
+                                        .is_adopted = watch->is_adopted,
+                                        .is_followed = watch->is_followed,
+                                        .begin_ms = watch->begin_ms};
         }
         snprintf(watch->invocation, sizeof watch->invocation, "%s", invocation);
     }
@@ -293,7 +344,7 @@ void systemd_runs_doubt(struct local_unit *unit)
     if (unit->watch == NULL)
         return;
     unit->watch->is_doubtful = unit->watch->has_begun && !unit->watch->has_ended;
-    unit->watch->is_followed = false;
+    unit->watch->is_followed = unit->watch->is_adopted = false;
 }
 
 /* Whether a run goes on that nobody has identified. */
@@ -338,6 +389,20 @@ void systemd_runs_identify(struct agent *agent, struct local_unit *unit)
     systemd_send(agent, systemd_new_get(agent, unit->name, "InactiveExitTimestamp"), on_begin, &unit, 1);
 }
 
+/* The plan finds the note, if there is one. */
+static void on_adopted(struct agent *agent, struct local_unit *unit)
+{
+}
+
+void systemd_runs_adopt(struct agent *agent, struct local_unit *unit)
+{
+    if (unit->watch == NULL || unit->watch->is_adopted || unit->on_recorded != NULL ||
+        !agent_dropin_notes(&unit->dropin))
+        return;
+    unit->watch->is_adopted = true;
+    recorder_await(agent, unit, on_adopted);
+}
+
 void systemd_runs_job_removed(struct agent *agent, struct local_unit *unit, const char *result)
 {
     struct run_watch *watch = unit->watch;
@@ -349,7 +414,7 @@ void systemd_runs_job_removed(struct agent *agent, struct local_unit *unit, cons
         watch->has_begun = true; /* systemd could not make a process for it. */
         watch->generation = generation_of(unit);
     }
-    if (!watch->has_begun || watch->has_ended)
+    if (!watch->has_begun || watch->has_ended || unit->on_recorded == on_recorded)
         return;
     if ((is_down(unit) && !is_waiting_for_retry(unit)) || streq(unit->active_state, "active"))
         end_run(agent, unit, result);
@@ -417,7 +482,7 @@ void systemd_runs_settle(struct agent *agent, struct local_unit *unit)
 
 bool systemd_runs_is_asked(const struct local_unit *unit)
 {
-    return unit->watch != NULL && unit->watch->is_asked;
+    return unit->on_recorded != NULL || (unit->watch != NULL && unit->watch->is_asked);
 }
 
 void systemd_runs_fill_report(const struct agent *agent, const struct local_unit *unit,

@@ -27,6 +27,7 @@ struct run_watch {
     bool is_retried;  /* systemd itself starts the next run. */
     bool is_asked;    /* See systemd_runs_is_asked(). */
     bool is_followed; /* Signals have told of a run or a start, so they tell of its end, too. */
+    bool is_adopted;  /* The recorder was checked on this connection to systemd. */
     bool is_doubtful; /* The connection to systemd was lost since: it may be another run by now. */
 };
 
@@ -39,6 +40,8 @@ void systemd_runs_note_states(struct agent *agent, struct local_unit *unit, cons
 /* The unit runs, and fleetd was started or had no connection to systemd since its run began: asks systemd
  * which run that is. The unit must be idle. */
 void systemd_runs_identify(struct agent *agent, struct local_unit *unit);
+/* Checks the recorder of a job that this fleetd has not followed so far. */
+void systemd_runs_adopt(struct agent *agent, struct local_unit *unit);
 void systemd_runs_job_removed(struct agent *agent, struct local_unit *unit, const char *result);
 
 /* The present run is not restarted, and stands for this generation from now on. */
@@ -59,7 +62,7 @@ struct earlier_run systemd_runs_earlier(const struct local_unit *unit);
 void systemd_runs_fill_report(const struct agent *agent, const struct local_unit *unit,
                               struct agent_report *report);
 
-/* Whether systemd is asked for the reason of a failure: the unit's report waits for it. */
+/* Whether the unit's report waits for the reason of a failure, or for the note of a success. */
 bool systemd_runs_is_asked(const struct local_unit *unit);
 
 /* The connection to systemd is lost: open questions have no answers, and runs may end unseen. */

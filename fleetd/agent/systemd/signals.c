@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/str.h"
 #include "fleetd/agent/files/edited_files.h"
+#include "fleetd/agent/jobs/recorder.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
 #include "fleetd/agent/jobs/timers.h"
 #include "fleetd/agent/local_unit.h"
@@ -73,10 +74,12 @@ static int on_job_removed(sd_bus_message *m, void *data, sd_bus_error *ret_error
     if (!is_from_systemd(agent, m) || sd_bus_message_read(m, "uoss", &id, &path, &name, &result) < 0)
         return 0;
     unit = agent_find(agent, name);
-    if (unit == NULL)
+    if (unit == NULL) {
         agent_templates_job_removed(agent, name);
-    else if (!unit->is_host_unit)
+        recorder_job_removed(agent, name);
+    } else if (!unit->is_host_unit) {
         systemd_runs_job_removed(agent, unit, result);
+    }
     if (unit == NULL || unit->is_host_unit || unit->job == AGENT_JOB_NONE || unit->job_id != id)
         return 0;
     job = unit->job;

@@ -3,6 +3,8 @@
  * notes a success, and the files on the disk. */
 #include <config.h>
 
+#include <errno.h>
+#include <fcntl.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -10,6 +12,7 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -18,7 +21,9 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "fleetd/agent/files/dropin.h"
+#include "fleetd/agent/files/log_limit.h"
 #include "fleetd/agent/jobs/planned_time.h"
+#include "fleetd/agent/jobs/recorder_name.h"
 #include "fleetd/agent/jobs/run_end.h"
 #include "fleetd/agent/jobs/run_files.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
@@ -92,24 +97,29 @@ static void test_failures_are_explained(void **state)
         unsigned exit_status;
         const char *reason;
     } rows[] = {
-        {{"exit-code", CLD_EXITED, 3, false}, RUN_FAILED, 3, "exit status 3"},
-        {{"signal", CLD_KILLED, SIGKILL, false}, RUN_FAILED, 137, "killed by SIGKILL"},
-        {{"core-dump", CLD_DUMPED, SIGSEGV, false}, RUN_FAILED, 139, "crashed by SIGSEGV"},
-        {{"oom-kill", CLD_KILLED, SIGKILL, false},
+        {{"exit-code", CLD_EXITED, 3, false, false}, RUN_FAILED, 3, "exit status 3"},
+        {{"signal", CLD_KILLED, SIGKILL, false, false}, RUN_FAILED, 137, "killed by SIGKILL"},
+        {{"core-dump", CLD_DUMPED, SIGSEGV, false, false}, RUN_FAILED, 139, "crashed by SIGSEGV"},
+        {{"oom-kill", CLD_KILLED, SIGKILL, false, false},
          RUN_FAILED,
          137,
          "killed, because there was no memory left for it"},
-        {{"timeout", CLD_KILLED, SIGTERM, false},
+        {{"timeout", CLD_KILLED, SIGTERM, false, false},
          RUN_EXPIRED,
          143,
          "the time limit was reached (TimeoutStartSec=)"},
-        {{"exit-code", CLD_EXITED, 0, false},
+        {{"exit-code", CLD_EXITED, 0, false, false},
          RUN_FAILED,
          1,
          "a command before or after ExecStart= has failed"},
-        {{"exit-code", 0, 0, false}, RUN_FAILED, 1, "a command before or after ExecStart= has failed"},
-        {{"resources", 0, 0, false}, RUN_INTERRUPTED, 0, "this machine had no resources to start it"},
-        {{"resources", 0, 0, true},
+        {{"exit-code", 0, 0, false, false}, RUN_FAILED, 1, "a command before or after ExecStart= has failed"},
+        {{"exit-code", CLD_EXITED, 0, false, true}, RUN_SUCCEEDED, 0, ""},
+        {{"timeout", CLD_EXITED, 0, false, true},
+         RUN_EXPIRED,
+         1,
+         "the time limit was reached (TimeoutStartSec=)"},
+        {{"resources", 0, 0, false, false}, RUN_INTERRUPTED, 0, "this machine had no resources to start it"},
+        {{"resources", 0, 0, true, false},
          RUN_FAILED,
          1,
          "this machine had no resources to start it, or lacks its EnvironmentFile="},
@@ -131,9 +141,9 @@ static char *make_directory(char *template)
     return template;
 }
 
-static char *read_dropin(const char *directory, const char *unit)
+static char *read_text(const char *directory, const char *name)
 {
-    _cleanup_(freep) char *path = xasprintf("%s/%s.d/50-fleet.conf", directory, unit);
+    _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name);
     _cleanup_(fclosep) FILE *f = fopen(path, "re");
     char text[2048];
     size_t size;
@@ -151,12 +161,15 @@ static void test_the_dropin_of_a_job(void **state)
 
     assert_int_equal(agent_dropin_write(directory, "a.service", &dropin, &err), 0);
     {
-        _cleanup_(freep) char *text = read_dropin(directory, "a.service");
+        _cleanup_(freep) char *text = read_text(directory, "a.service.d/50-fleet.conf"),
+                              *recorder = read_text(directory, recorder_name("a.service").text),
+                              *expected = xasprintf("[Unit]\nWants=%s\n", recorder_name("a.service").text);
 
-        assert_non_null(strstr(text, "\nExecStartPost=-+" LIBEXEC_DIR
-                                     "/fleet-job-done \"/a b/100%%/$$x\\\"y\\\\z\" \"%n\" 17 " HASH "\n"));
-        assert_null(strstr(text, "fleet-lease"));
-        assert_null(strstr(text, "RootDirectory"));
+        assert_string_equal(strchr(text, '['), expected);
+        assert_non_null(strstr(recorder, "\nRequires=a.service\nAfter=a.service "));
+        assert_non_null(strstr(recorder,
+                               "\nExecStart=-" LIBEXEC_DIR
+                               "/fleet-job-done \"/a b/100%%/$$x\\\"y\\\\z\" \"a.service\" 17 " HASH "\n"));
     }
     read = agent_dropin_read(directory, "a.service");
     assert_int_equal(read.job, 17);
@@ -168,21 +181,71 @@ static void test_the_dropin_of_a_job(void **state)
     dropin.stop_ms = 1000;
     dropin.token = 4;
     dropin.earlier = (struct earlier_run){ID, 16, HASH};
-    dropin.has_root = true;
     assert_int_equal(agent_dropin_write(directory, "a.service", &dropin, &err), 0);
     {
-        _cleanup_(freep) char *text = read_dropin(directory, "a.service");
+        _cleanup_(freep) char *text = read_text(directory, "a.service.d/50-fleet.conf"),
+                              *recorder = read_text(directory, recorder_name("a.service").text);
 
         assert_non_null(strstr(text, "BindsTo=fleet-lease.service"));
-        assert_non_null(strstr(text, "ExecStartPost="));
-        assert_non_null(strstr(text, "RootDirectoryStartOnly=yes"));
-        assert_non_null(strstr(text, " 17 " HASH " " ID " 16 " HASH "\n"));
+        assert_null(strstr(text, "Exec"));
+        assert_non_null(strstr(recorder, " 17 " HASH " " ID " 16 " HASH "\n"));
     }
     read = agent_dropin_read(directory, "a.service");
     assert_true(read.job == 17 && read.stop_ms == 1000 && read.token == 4);
     assert_memory_equal(&read.earlier, &dropin.earlier, sizeof read.earlier);
     assert_int_equal(agent_dropin_remove(directory, "a.service", &err), 0);
     assert_int_equal(rmdir(directory), 0);
+}
+
+static void test_no_dropin_adds_a_command(void **state)
+{
+    static const struct {
+        const char *text;
+        int r;
+    } table[] = {
+        {"[Service]\nEnvironment=A=b\n", 0},
+        {"[Service]\nExecStartPost=+/bin/true\n", -EPERM},
+        {"[Service]\n ExecCondition = /bin/true\n", -EPERM},
+        {"[Socket]\nExecStopPre=/bin/true\n", -EPERM},
+        {"[Service]\nRootDirectoryStartOnly=yes\n", -EPERM},
+        {"[Service]\nEnvironment=A=b\rExecStart=/bin/true\n", -EINVAL},
+        {"[Service]\nEnvironment=A=b\\\\\nExecStart=/bin/true\n", -EINVAL},
+        {"[Service]\n# Comment \\\nExecStart=/bin/true\n", -EINVAL},
+        {"[Service]\n# Comment \\ \nExecStart=/bin/true\n", -EINVAL},
+    };
+    char template[] = "/tmp/fleet-test-XXXXXX";
+    _cleanup_(closep) int fd = open(make_directory(template), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+    for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
+        assert_int_equal(
+            agent_files_write(fd, "70-new.conf", table[i].text, strlen(table[i].text), false, NULL),
+            table[i].r);
+        assert_int_equal(unlinkat(fd, "70-new.conf", 0) == 0, table[i].r == 0);
+    }
+    assert_int_equal(rmdir(template), 0);
+}
+
+static void test_the_log_limit_stays_off_after_the_end(void **state)
+{
+    char template[] = "/tmp/fleet-test-XXXXXX";
+    _cleanup_(freep) char *system = xasprintf("%s/system", make_directory(template)),
+                          *units = xasprintf("%s/units", template);
+    const struct timespec long_ago[2] = {{.tv_sec = 1}, {.tv_sec = 1}};
+    _cleanup_(closep) int fd = -1;
+
+    assert_true(mkdir(system, 0700) == 0 && mkdir(units, 0700) == 0);
+    fd = open(units, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    log_limit_set(system, "new.service", true);
+    log_limit_set(system, "old.service", true);
+    assert_int_equal(symlinkat("100", fd, "log-rate-limit-burst:host.service"), 0);
+    assert_int_equal(utimensat(fd, "log-rate-limit-burst:old.service", long_ago, AT_SYMLINK_NOFOLLOW), 0);
+    assert_int_equal(utimensat(fd, "log-rate-limit-burst:host.service", long_ago, AT_SYMLINK_NOFOLLOW), 0);
+    log_limit_release(system, "new.service");
+    assert_true(agent_files_leads_to(fd, "log-rate-limit-burst:new.service", "0"));
+    log_limit_set(system, "new.service", false);
+    log_limit_set(system, "host.service", false);
+    assert_int_equal(unlinkat(fd, "log-rate-limit-burst:host.service", 0), 0);
+    assert_true(rmdir(units) == 0 && rmdir(system) == 0 && rmdir(template) == 0);
 }
 
 static void count_run(const struct agent_run *run, void *data)
@@ -596,6 +659,8 @@ int main(void)
         cmocka_unit_test(test_no_part_of_a_note_counts),
         cmocka_unit_test(test_failures_are_explained),
         cmocka_unit_test(test_the_dropin_of_a_job),
+        cmocka_unit_test(test_no_dropin_adds_a_command),
+        cmocka_unit_test(test_the_log_limit_stays_off_after_the_end),
         cmocka_unit_test(test_notes_on_the_disk),
         cmocka_unit_test(test_a_success_outlives_everything_but_a_new_launch),
         cmocka_unit_test(test_a_success_during_the_start_of_fleetd_counts),
