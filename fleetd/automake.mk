@@ -54,6 +54,7 @@ fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/queries/journal_entry.c fleetd/worker/queries/journal_entry.h \
 	fleetd/worker/queries/journal_streams.c fleetd/worker/queries/journal_streams.h \
 	fleetd/worker/queries/journal_sync.c fleetd/worker/queries/journal_sync.h \
+	fleetd/worker/queries/output_origin.c fleetd/worker/queries/output_origin.h \
 	fleetd/worker/queries/run_streams.c fleetd/worker/queries/run_streams.h \
 	fleetd/worker/queries/unit_actions.c fleetd/worker/queries/unit_actions.h \
 	fleetd/worker/queries/unit_answers.c fleetd/worker/queries/unit_answers.h \

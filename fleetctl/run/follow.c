@@ -42,6 +42,7 @@ struct follow {
     uint64_t trouble_ms; /* Since when there is no answer; 0: there is one. */
     int code;            /* Of a single job. */
     bool is_storing;     /* say_storing() was called. */
+    bool has_foreign;    /* say_foreign() has printed its message. */
     unsigned quick;      /* Answers without news since the last one that had some. */
 };
 
@@ -214,6 +215,17 @@ static void say_silent(struct follow *f, const json_t *machine)
         json_object_del(f->silent, id);
 }
 
+/* Says once that a machine has left out lines which it cannot attribute to the job. */
+static void say_foreign(struct follow *f, const json_t *machine)
+{
+    if (f->has_foreign || !json_is_true(json_object_get(machine, "foreignLines")))
+        return;
+    f->has_foreign = true;
+    print_error("Some lines came from processes outside the job's unit and are not shown. To read them, run "
+                "\"journalctl -t %s\" on %s",
+                f->run->label, ctl_api_text(machine, "hostname"));
+}
+
 /* A command that prints very much can keep journald busy long after its end. */
 static void say_storing(struct follow *f, const json_t *unit)
 {
@@ -233,8 +245,10 @@ static void take_answer(struct follow *f, const json_t *reply)
     json_array_foreach (json_object_get(reply, "entries"), i, item)
         run_output_print(item, f->several);
     fflush(stdout);
-    json_array_foreach (json_object_get(reply, "machines"), i, item)
+    json_array_foreach (json_object_get(reply, "machines"), i, item) {
         say_silent(f, item);
+        say_foreign(f, item);
+    }
     json_array_foreach (json_object_get(reply, "units"), i, item) {
         say_interrupted(f, item);
         if (!json_is_true(json_object_get(item, "ended")))

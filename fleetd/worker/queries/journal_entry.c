@@ -137,3 +137,14 @@ void journal_entry_set(struct journal_entry *entry, const char *name, const char
     json_object_set_new(entry->json, name, json);
     entry->size += strlen(name) + 2 * strlen(value) + strlen("\"\":\"\",");
 }
+
+char *journal_entry_field(sd_journal *journal, const char *name)
+{
+    const size_t skip = strlen(name) + 1;
+    const void *data;
+    size_t size;
+
+    if (sd_journal_get_data(journal, name, &data, &size) < 0 || size < skip)
+        return NULL;
+    return xstrndup((const char *)data + skip, size - skip);
+}

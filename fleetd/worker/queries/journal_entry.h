@@ -11,6 +11,7 @@
 #include <stddef.h>
 
 #include <jansson.h>
+#include <systemd/sd-journal.h>
 
 #define JOURNAL_FIELD_MAX        4096  /* The maximum size of a field other than the message, in bytes. */
 #define JOURNAL_MESSAGE_MAX      16384 /* The message is cut at this size. */
@@ -31,3 +32,6 @@ void journal_entry_add(struct journal_entry *entry, const void *field, size_t si
 
 /* Adds a field of our own, such as "__CURSOR". */
 void journal_entry_set(struct journal_entry *entry, const char *name, const char *value);
+
+/* Returns a copy of a field of the journal's present entry; NULL: it has none. */
+char *journal_entry_field(sd_journal *journal, const char *name);

@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/worker/queries/journal_entry.h"
 #include "fleetd/worker/queries/unit_journal.h"
 
 /* The most entries to look at. A run with more of them is a long one, whose processes journald knows. */
@@ -19,24 +20,12 @@ struct begin {
     uint64_t usec; /* As from read_sent(). */
 };
 
-/* Returns a copy of the present entry's field; NULL: it has none. */
-static char *read_field(sd_journal *journal, const char *name)
-{
-    const size_t skip = strlen(name) + 1;
-    const void *data;
-    size_t size;
-
-    if (sd_journal_get_data(journal, name, &data, &size) < 0 || size < skip)
-        return NULL;
-    return xstrndup((const char *)data + skip, size - skip);
-}
-
 /* When the present entry was sent, by the monotonic clock. The order of entries does not tell: a journald of
  * systemd 257 that lags stores a process's output before systemd's earlier messages. For output, only the
  * time of its arrival is known. */
 static int read_sent(sd_journal *journal, uint64_t *ret_usec, sd_id128_t *ret_boot)
 {
-    _cleanup_(freep) char *text = read_field(journal, "_SOURCE_REALTIME_TIMESTAMP");
+    _cleanup_(freep) char *text = journal_entry_field(journal, "_SOURCE_REALTIME_TIMESTAMP");
     const uint64_t sent = text != NULL ? strtoull(text, NULL, 10) : UINT64_MAX;
     uint64_t arrived;
     int r = sd_journal_get_realtime_usec(journal, &arrived);
@@ -62,7 +51,7 @@ static int find_begin(sd_journal *journal, const char *invocation, struct begin 
     if (r >= 0)
         r = sd_journal_next(journal);
     if (r > 0)
-        begin->unit = read_field(journal, "UNIT");
+        begin->unit = journal_entry_field(journal, "UNIT");
     if (r > 0 && (begin->unit == NULL || read_sent(journal, &begin->usec, &begin->boot) < 0))
         return 0;
     return r;
@@ -105,7 +94,7 @@ static int find_end(sd_journal *journal, const char *invocation, const struct be
 
     *ret_usec = UINT64_MAX;
     for (r = seek(journal, begin); r > 0 && left > 0; r = sd_journal_next(journal), left--) {
-        _cleanup_(freep) char *told = read_field(journal, "INVOCATION_ID");
+        _cleanup_(freep) char *told = journal_entry_field(journal, "INVOCATION_ID");
 
         if (told != NULL && !streq(told, invocation) && sent_usec(journal, begin) > begin->usec) {
             *ret_usec = sent_usec(journal, begin);
@@ -126,8 +115,8 @@ static int add_streams(sd_journal *journal, const char *invocation, const struct
         r = seek(journal, begin);
     for (; r > 0 && *left > 0 && sent_usec(journal, begin) < end_usec;
          r = sd_journal_next(journal), --*left) {
-        _cleanup_(freep) char *known = read_field(journal, "_SYSTEMD_INVOCATION_ID");
-        _cleanup_(freep) char *stream = known == NULL ? read_field(journal, "_STREAM_ID") : NULL;
+        _cleanup_(freep) char *known = journal_entry_field(journal, "_SYSTEMD_INVOCATION_ID");
+        _cleanup_(freep) char *stream = known == NULL ? journal_entry_field(journal, "_STREAM_ID") : NULL;
 
         if (stream != NULL && !strlist_has(streams, stream))
             strlist_add(streams, stream);

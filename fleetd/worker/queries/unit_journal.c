@@ -16,6 +16,7 @@
 #include "base/str.h"
 #include "base/times.h"
 #include "fleetd/worker/queries/journal_entry.h"
+#include "fleetd/worker/queries/output_origin.h"
 #include "protocol/limits.h"
 
 #define ANSWER_OVERHEAD (HOST_CURSOR_MAX * 2 + 256) /* The size of the answer without its entries. */
@@ -41,7 +42,9 @@ struct reading {
     char *cursor;           /* The last entry that was handled. */
     char *end;              /* See find_end(). */
     uint64_t searched_from; /* How far a search has come back in time; 0: to the end of the range. */
+    struct output_origin origin;
     bool more, full;
+    bool has_foreign; /* A line with the identifier of the output was left out. */
 };
 
 /* ---- what belongs to the unit ---- */
@@ -137,13 +140,33 @@ static int match_all(sd_journal *journal, const struct unit_journal_query *query
     return r;
 }
 
+/* Whether the present entry is really from the job or run that it names. */
+static bool is_authentic(struct reading *reading)
+{
+    const struct unit_journal_query *query = reading->query;
+    const void *data;
+    size_t size;
+
+    if (query->output != NULL) {
+        const bool is_own = output_origin_is_job(&reading->origin, reading->journal);
+
+        reading->has_foreign = reading->has_foreign || !is_own;
+        return is_own;
+    }
+    /* journald reads the InvocationID of a user's own unit from a directory of that user. */
+    return query->user || query->invocation_count == 0 ||
+           sd_journal_get_data(reading->journal, "_SYSTEMD_USER_UNIT", &data, &size) < 0;
+}
+
 /* Whether the present entry matches the search. */
-static bool is_wanted(const struct reading *reading)
+static bool is_wanted(struct reading *reading)
 {
     const size_t name_size = strlen("MESSAGE=");
     const void *data;
     size_t size;
 
+    if (!is_authentic(reading))
+        return false;
     if (reading->query->pattern == NULL)
         return true;
     return sd_journal_get_data(reading->journal, "MESSAGE", &data, &size) >= 0 && size >= name_size &&
@@ -301,7 +324,7 @@ static int read_entries(struct reading *reading, bool there)
         }
         r = sd_journal_next(reading->journal);
     }
-    if (r == 0 && query->pattern != NULL) /* The journal is still at the last entry. */
+    if (r == 0) /* The journal is still at the last entry, which may have been left out. */
         pass_entry(reading);
     return r;
 }
@@ -487,10 +510,12 @@ int unit_journal_open(sd_journal **ret, struct err *err)
 int unit_journal_read(sd_journal *journal, const struct unit_journal_query *query, json_t **ret,
                       struct err *err)
 {
-    struct reading reading = {.query = query,
-                              .journal = journal,
-                              .room = query->max_bytes - ANSWER_OVERHEAD,
-                              .entries = json_array()};
+    struct reading reading = {
+        .query = query,
+        .journal = journal,
+        .origin = {.units = query->units, .unit_count = query->unit_count, .user = query->user},
+        .room = query->max_bytes - ANSWER_OVERHEAD,
+        .entries = json_array()};
     int r;
 
     if (query->output != NULL)
@@ -502,6 +527,9 @@ int unit_journal_read(sd_journal *journal, const struct unit_journal_query *quer
                          reading.cursor != NULL ? reading.cursor : "", "more", reading.more);
     if (r >= 0 && reading.searched_from > 0)
         json_object_set_new(*ret, "searchedFrom", json_integer((json_int_t)reading.searched_from));
+    if (r >= 0 && reading.has_foreign)
+        json_object_set_new(*ret, "foreignLines", json_true());
+    output_origin_done(&reading.origin);
     json_decref(reading.entries);
     free(reading.cursor);
     free(reading.end);

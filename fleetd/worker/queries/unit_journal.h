@@ -34,8 +34,8 @@ struct unit_journal_query {
     uint64_t give_up_ms;     /* When to return what was read so far. */
     size_t max_bytes;        /* The maximum size of the answer as text. */
     bool all_fields;
-    /* Only what services have written to their standard output and error with this identifier, whatever their
-     * names are, in whole lines of journald; NULL: everything of the units. */
+    /* Only what the units have written to their standard output and error with this identifier, in whole
+     * lines of journald (output_origin.h); NULL: everything of the units. */
     const char *output;
     int cancel_fd; /* When it is readable, the answer is not needed any more. */
 };
@@ -53,7 +53,8 @@ int unit_journal_match(sd_journal *journal, const char *field, const char *value
 
 /* *ret is an object that the caller owns: {"entries":[...], "cursor":"...", "more":true}. 'cursor' is where
  * to continue; "" if the journal has no entry. 'more': there are further entries already. "searchedFrom"
- * (microseconds since 1970) means that there was no time to search older entries. Fails with -ECANCELED, with
- * -EINVAL if the cursor is not valid, or with the errors of sd-journal. */
+ * (microseconds since 1970) means that there was no time to search older entries. "foreignLines" means that
+ * lines with the identifier of the output were left out. Fails with -ECANCELED, with -EINVAL if the cursor is
+ * not valid, or with the errors of sd-journal. */
 int unit_journal_read(sd_journal *journal, const struct unit_journal_query *query, json_t **ret,
                       struct err *err);

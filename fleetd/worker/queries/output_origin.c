@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/worker/queries/output_origin.h"
+
+#include <dirent.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/worker/queries/journal_entry.h"
+#include "fleetd/worker/queries/journal_streams.h"
+
+#define LOOKUP_ENTRIES_MAX 256 /* At each end of a stream. */
+
+static bool is_job(const struct output_origin *origin, const char *unit)
+{
+    for (size_t i = 0; unit != NULL && i < origin->unit_count; i++) {
+        const char *job = origin->units[i], *at = strchr(job, '@');
+
+        if (at == NULL ? streq(unit, job) : strncmp(unit, job, (size_t)(at + 1 - job)) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* For a process that has ended already, journald takes the unit for which the stream was opened. */
+static bool is_written_by_job(const struct output_origin *origin, sd_journal *journal)
+{
+    _cleanup_(freep) char *value = journal_entry_field(journal, origin->user ? "_UID" : "_SYSTEMD_UNIT");
+
+    if (origin->user)
+        return value != NULL && strtoul(value, NULL, 10) == getuid();
+    return is_job(origin, value);
+}
+
+/* Whether a process of the job has written to this stream, too. */
+static bool has_line_of_job(struct output_origin *origin, const char *stream)
+{
+    _cleanup_(freep) char *match = xasprintf("_STREAM_ID=%s", stream);
+    sd_journal *journal;
+
+    if (origin->lookup == NULL && sd_journal_open(&origin->lookup, SD_JOURNAL_LOCAL_ONLY) < 0)
+        return false;
+    journal = origin->lookup;
+    sd_journal_flush_matches(journal);
+    if (sd_journal_add_match(journal, match, 0) < 0 || sd_journal_seek_head(journal) < 0)
+        return false;
+    for (size_t i = 0; i < LOOKUP_ENTRIES_MAX && sd_journal_next(journal) > 0; i++)
+        if (is_written_by_job(origin, journal))
+            return true;
+    if (sd_journal_seek_tail(journal) < 0)
+        return false;
+    for (size_t i = 0; i < LOOKUP_ENTRIES_MAX && sd_journal_previous(journal) > 0; i++)
+        if (is_written_by_job(origin, journal))
+            return true;
+    return false;
+}
+
+/* journald has a file for each open stream. It takes UNIT= only from root. */
+static bool is_file_of_stream(const struct output_origin *origin, const char *name, const char *stream)
+{
+    _cleanup_(freep) char *path = xasprintf(JOURNAL_DIRECTORY "/streams/%s", name), *line = NULL;
+    _cleanup_(fclosep) FILE *f = fopen(path, "re");
+    bool has_unit = false, has_stream = false;
+    size_t size = 0;
+
+    while (f != NULL && getline(&line, &size, f) > 0) {
+        line[strcspn(line, "\n")] = '\0';
+        if (str_has_prefix(line, "UNIT="))
+            has_unit = is_job(origin, line + strlen("UNIT="));
+        else if (str_has_prefix(line, "STREAM_ID="))
+            has_stream = streq(line + strlen("STREAM_ID="), stream);
+    }
+    return has_unit && has_stream;
+}
+
+static bool is_open_for_job(const struct output_origin *origin, const char *stream)
+{
+    DIR *dir = opendir(JOURNAL_DIRECTORY "/streams");
+    const struct dirent *entry;
+    bool found = false;
+
+    while (dir != NULL && !found && (entry = readdir(dir)) != NULL)
+        found = entry->d_name[0] != '.' && is_file_of_stream(origin, entry->d_name, stream);
+    if (dir != NULL)
+        closedir(dir);
+    return found;
+}
+
+bool output_origin_is_job(struct output_origin *origin, sd_journal *journal)
+{
+    _cleanup_(freep) char *stream = NULL;
+    bool is_own;
+
+    if (is_written_by_job(origin, journal))
+        return true;
+    /* A process keeps the job's stream when it leaves the unit, for example by "su". */
+    stream = journal_entry_field(journal, "_STREAM_ID");
+    if (stream == NULL || strlist_has(&origin->foreign, stream))
+        return false;
+    if (strlist_has(&origin->own, stream))
+        return true;
+    is_own = is_open_for_job(origin, stream) || has_line_of_job(origin, stream);
+    strlist_add(is_own ? &origin->own : &origin->foreign, stream);
+    return is_own;
+}
+
+void output_origin_done(struct output_origin *origin)
+{
+    strlist_done(&origin->own);
+    strlist_done(&origin->foreign);
+    sd_journal_close(TAKE_PTR(origin->lookup));
+}

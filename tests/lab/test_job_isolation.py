@@ -1,0 +1,264 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What fleet adds to a job changes nothing else about it, nothing of root's runs with its settings, and its output is its
+own. Only a run that has succeeded is recorded as a success, also while fleetd does not run."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from fleet import Cluster
+from lab import Host, wait_until
+from test_jobs import WAITS, check_no_second_run, noted, runs, start_job, wait_runs
+from testing import Needs, lab_test
+
+SHARED = True
+NEEDS = Needs(hosts=1)
+LINKS = "/run/systemd/system"
+POLITE = "ExecStart=/bin/sh -c 'trap \"exit 0\" TERM; echo x >>/root/%p.runs; sleep 1000 & wait'"
+
+
+@contextmanager
+def frozen(host: Host, service: str) -> Iterator[None]:
+    pid = str(host.main_pid(service))
+    host.run(["kill", "-STOP", pid])
+    try:
+        yield
+    finally:
+        host.run(["kill", "-CONT", pid])
+
+
+def run(cluster: Cluster, *words: str) -> subprocess.CompletedProcess[str]:
+    return cluster.ctl(cluster.hosts[0], "run", "--wait", "-q", *words, check=False, input="")
+
+
+def begin(host: Host, *words: str) -> subprocess.Popen[str]:
+    return host.popen(["fleetctl", "run", "--wait", "-q", *words], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                      stderr=subprocess.PIPE)
+
+
+def wait_state(host: Host, unit: str, *states: str) -> None:
+    wait_until(lambda: host.show(unit, "ActiveState"), 20, f"{unit} to be {states}", accept=lambda state: state in states)
+
+
+def wait_recorders(host: Host) -> None:
+    wait_until(lambda: host.run(["systemctl", "list-jobs", "--no-legend", "fleet-job-done-*"]).stdout, 20,
+               "the recorders to end", accept=lambda jobs: "fleet-job-done" not in jobs)
+
+
+def wait_success(cluster: Cluster, unit: str) -> None:
+    wait_until(lambda: cluster.ctl(cluster.hosts[0], "list-runs", unit, check=False).stdout, 20, f"{unit} to succeed",
+               accept=lambda text: "succeeded" in text)
+
+
+def test_a_truncated_output_file_keeps_the_output(cluster: Cluster) -> None:
+    assert run(cluster, "-p", "StandardOutput=truncate:/root/dump", "seq", "1000").returncode == 0
+    assert len(cluster.hosts[0].read("/root/dump").splitlines()) == 1000
+
+
+def test_root_runs_nothing_with_the_environment_of_a_job(cluster: Cluster) -> None:
+    """The loader complains once for each program that gets the variable."""
+    host = cluster.hosts[0]
+    start_job(cluster, "preload.service", "User=nobody", "Environment=LD_PRELOAD=/nonexistent.so", "ExecStart=/bin/true",
+              "StandardError=append:/root/preload.err")
+    wait_success(cluster, "preload.service")
+    assert host.read("/root/preload.err").count("/nonexistent.so") == 1, host.read("/root/preload.err")
+
+
+def test_fleet_adds_no_command(cluster: Cluster) -> None:
+    host = cluster.hosts[0]
+    start_job(cluster, "plain.service", WAITS, xfleet="OnDisconnect=stop")
+    wait_runs(host, "plain")
+    commands = [line for line in host.run(["systemctl", "cat", "plain.service"]).stdout.splitlines() if line.startswith("Exec")]
+    host.write("/root/plain.go", "")
+    wait_success(cluster, "plain.service")
+    assert commands == [WAITS], commands
+    wait_until(lambda: host.run(["ls", LINKS]).stdout, 10, "no file to be left",
+               accept=lambda files: "plain" not in files and "fleet-job-done" not in files)
+
+
+def test_a_job_in_its_own_root_is_recorded_without_fleetd(cluster: Cluster) -> None:
+    """All of its commands run in that root."""
+    host = cluster.hosts[0]
+    host.run(["mkdir", "-p", "/srv/root/usr", "/srv/root/root"])
+    host.run(["sh", "-c", "for name in bin lib lib64; do ln -sfn usr/$name /srv/root/$name; done"])
+    start_job(cluster, "chroot.service", "RootDirectory=/srv/root", "BindReadOnlyPaths=/usr", WAITS,
+              "ExecStartPost=/bin/touch /root/chroot.post")
+    wait_state(host, "chroot.service", "activating")
+    with frozen(host, "fleetd"):
+        host.write("/srv/root/root/chroot.go", "")
+        wait_until(lambda: noted(host, "chroot.service"), 10, "a record of the success")
+    host.run(["test", "-e", "/srv/root/root/chroot.post"])
+    cluster.wait_ready()
+
+
+@lab_test(deadline_s=120)
+def test_other_ends_are_no_success_without_fleetd(cluster: Cluster) -> None:
+    """The jobs are only loaded, and the test starts them as a timer would. The target keeps them in systemd's memory."""
+    host = cluster.hosts[0]
+    jobs = {"stopped": POLITE, "killed": POLITE, "skipped": "ExecCondition=/bin/false\nExecStart=/bin/true",
+            "unmet": "ExecStart=/bin/true\n[Unit]\nConditionPathExists=/nonexistent", "failing": "ExecStart=/bin/false",
+            "retrying": "ExecStart=/bin/false\nRestart=on-failure\nRestartSec=50ms\n[Unit]\nStartLimitBurst=3\nStartLimitIntervalSec=1h",
+            "third": "ExecStart=/bin/sh -c 'echo x >>/root/3; test $$(wc -l </root/3) -ge 3'\nRestart=on-failure\nRestartSec=50ms"}
+    units = [f"{name}.service" for name in jobs]
+    for name, text in jobs.items():
+        host.write(f"/root/units/{name}.service", f"[Service]\nType=oneshot\n{text}\n[X-Fleet]\nRunOnce=yes\n")
+    cluster.ctl(host, "load", *[f"/root/units/{unit}" for unit in units])
+    host.write(f"{LINKS}/pin.target", f"[Unit]\nAfter={' '.join(units)}\n")
+    host.systemctl("start", "pin.target")
+    host.systemctl("stop", "fleetd")
+    try:
+        host.systemctl("start", "--no-block", *units)
+        wait_runs(host, "stopped")
+        wait_runs(host, "killed")
+        host.systemctl("stop", "stopped.service")
+        host.systemctl("kill", "--signal=KILL", "killed.service")
+        wait_until(lambda: noted(host, "third.service"), 20, "a record of the third attempt")
+        wait_state(host, "retrying.service", "failed")
+        wait_recorders(host)
+        assert host.show("stopped.service", "Result") == "success"
+        assert [unit for unit in units if noted(host, unit)] == ["third.service"]
+        assert runs(host, "stopped") == 1
+    finally:
+        host.systemctl("stop", "pin.target")
+        host.systemctl("start", "fleetd")
+    cluster.wait_ready()
+    cluster.ctl(host, "destroy", *units)
+
+
+def test_a_failed_cleanup_does_not_repeat_the_job(cluster: Cluster) -> None:
+    start_job(cluster, "cleanup.service", "ExecStart=/bin/sh -c 'echo x >>/root/cleanup.runs'", "ExecStopPost=/bin/false")
+    wait_success(cluster, "cleanup.service")
+    assert runs(cluster.hosts[0], "cleanup") == 1
+
+
+def test_a_slow_recorder_is_awaited(cluster: Cluster) -> None:
+    """fleetd starts when the job is inactive, and its success is not on the disk yet."""
+    host = cluster.hosts[0]
+    slow = f"{LINKS}/fleet-job-done-.service.d/slow.conf"
+    host.write(slow, "[Service]\nExecStartPre=/bin/sh -c 'until test -e /root/record; do sleep 0.05; done'\n")
+    try:
+        start_job(cluster, "slow.service", WAITS)
+        wait_runs(host, "slow")
+        host.systemctl("stop", "fleetd")
+        host.write("/root/slow.go", "")
+        wait_state(host, "slow.service", "inactive")
+        assert not noted(host, "slow.service")
+        host.systemctl("start", "fleetd")
+        cluster.wait_ready()
+        host.write("/root/units/probe.service", "[Service]\nExecStart=/bin/sleep 1000\n")
+        cluster.ctl(host, "start", "/root/units/probe.service")  # The agent is at work.
+    finally:
+        host.write("/root/record", "")
+        host.run(["rm", "-r", slow.rsplit("/", 1)[0]])
+    wait_success(cluster, "slow.service")
+    assert "interrupted" not in cluster.ctl(host, "list-runs", "slow.service").stdout
+    check_no_second_run(cluster, host, "slow")
+    cluster.ctl(host, "destroy", "probe.service")
+
+
+def start_as_version_2_6(cluster: Cluster, name: str) -> None:
+    """Leaves fleetd stopped, and the job running with the drop-in of that version."""
+    host, unit = cluster.hosts[0], f"{name}.service"
+    start_job(cluster, unit, WAITS)
+    wait_runs(host, name)
+    host.systemctl("stop", "fleetd")
+    dropin = f"{LINKS}/{unit}.d/50-fleet.conf"
+    header, *_, wants = host.read(dropin).splitlines()
+    recorder = wants.removeprefix("Wants=")
+    command = host.read(f"{LINKS}/{recorder}").splitlines()[-1].removeprefix("ExecStart=-")
+    host.systemctl("cancel", host.show(recorder, "Job"))
+    host.run(["rm", f"{LINKS}/{recorder}"])
+    host.write(dropin, f"{header.replace('form=3', 'form=2')}\n\n[Service]\nExecStartPost=-+{command}\n")
+    host.systemctl("daemon-reload")
+
+
+def test_a_job_of_version_2_6_is_adopted(cluster: Cluster) -> None:
+    host = cluster.hosts[0]
+    start_as_version_2_6(cluster, "adopted")
+    pid = host.main_pid("adopted.service")
+    assert host.show("adopted.service", "ExecStartPost")
+    host.systemctl("start", "fleetd")
+    wait_until(lambda: host.show("adopted.service", "ExecStartPost"), 20, "the old command to go", accept=lambda text: not text)
+    assert host.main_pid("adopted.service") == pid
+    host.systemctl("stop", "fleetd")
+    host.write("/root/adopted.go", "")
+    wait_until(lambda: noted(host, "adopted.service"), 10, "a record of the success")
+    host.systemctl("start", "fleetd")
+    check_no_second_run(cluster, host, "adopted")
+
+
+def test_a_job_of_version_2_6_ends_during_the_upgrade(cluster: Cluster) -> None:
+    host = cluster.hosts[0]
+    start_as_version_2_6(cluster, "between")
+    host.write("/root/between.go", "")
+    wait_until(lambda: noted(host, "between.service"), 10, "a record of the success")
+    host.systemctl("start", "fleetd")
+    check_no_second_run(cluster, host, "between")
+
+
+def test_another_user_cannot_add_to_the_output(cluster: Cluster) -> None:
+    host = cluster.hosts[0]
+    client = begin(host, "--unit=guarded", "--keep", "sh", "-c", "until test -e /run/guarded; do sleep 0.05; done; echo own")
+    wait_state(host, "guarded.service", "activating")
+    label = host.show("guarded.service", "SyslogIdentifier")
+    host.run(["setpriv", "--reuid=65534", "systemd-cat", "-t", label, "echo", "not the job's"])
+    wait_until(lambda: host.run(["journalctl", "-o", "cat", "-t", label]).stdout, 10, "the other line")
+    host.write("/run/guarded", "")
+    out, _ = client.communicate(timeout=30)
+    assert (client.returncode, out) == (0, "own\n"), out
+    assert "not the job's" not in cluster.ctl(host, "journal", "--run=1", "guarded").stdout
+
+
+def test_the_input_of_a_job_is_public(cluster: Cluster) -> None:
+    """As the help says."""
+    host = cluster.hosts[0]
+    cluster.ctl(host, "run", "--unit=public", "--setenv=WORD=seen", "sleep", "1000", input="input")
+    wait_state(host, "public.service", "activating")
+    text = host.run(["setpriv", "--reuid=65534", "cat", "/run/fleet/units/public.service"]).stdout
+    cluster.ctl(host, "destroy", "public.service")
+    assert "WORD=seen" in text and "StandardInputData=aW5wdXQ=" in text, text
+
+
+def test_a_process_that_leaves_the_unit_keeps_its_output(cluster: Cluster) -> None:
+    wait_for = "until journalctl -o cat -n 20 | grep -qx {}; do sleep 0.05; done"
+    script = f"echo inside; {wait_for.format('inside')}; systemd-run -q --scope sh -c 'echo outside; {wait_for.format('outside')}'"
+    assert run(cluster, "sh", "-c", script).stdout == "inside\noutside\n"
+
+
+def output_read_after_the_end(cluster: Cluster, name: str, command: str, *options: str) -> str:
+    """journald reads nothing before the job has ended."""
+    host = cluster.hosts[0]
+    client = begin(host, f"--unit={name}", *options, "sh", "-c", f"until test -e /run/{name}; do sleep 0.05; done; exec {command}")
+    wait_state(host, f"{name}.service", "activating")
+    with frozen(host, "systemd-journald"):
+        host.write(f"/run/{name}", "")
+        wait_state(host, f"{name}.service", "inactive")
+    out, err = client.communicate(timeout=150)
+    assert client.returncode == 0, err
+    return out
+
+
+def test_a_short_job_of_a_user_has_its_output(cluster: Cluster) -> None:
+    assert output_read_after_the_end(cluster, "brief", "echo brief", "--uid=nobody") == "brief\n"
+    for _ in range(5):
+        assert run(cluster, "--uid=nobody", "echo", "at once").stdout == "at once\n"
+
+
+@lab_test(deadline_s=180)
+def test_the_rate_limit_drops_no_output(cluster: Cluster) -> None:
+    """journald multiplies its burst of 10,000 lines by at most 6."""
+    assert output_read_after_the_end(cluster, "many", "seq 70000").split() == [str(n + 1) for n in range(70000)]
+
+
+def test_a_backslash_swallows_no_option(cluster: Cluster) -> None:
+    result = run(cluster, "-p", "Environment=A=b\\", "-p", "User=nobody", "id", "-u")
+    assert result.returncode != 0 and result.stdout == "" and "ends in a backslash" in result.stderr, result
+    options = [{"section": "Service", "name": name, "value": value}
+               for name, value in (("ExecStart", "/bin/true"), ("Environment", "A=b\\ "), ("User", "nobody"))]
+    reply = cluster.hosts[0].run(["curl", "-s", "--unix-socket", "/run/fleet.sock", "-X", "PUT", "-H", "Content-Type: application/json",
+                                  "-d", json.dumps({"desiredState": "inactive", "options": options}),
+                                  "http://fleet/fleet/v1/units/swallow.service"]).stdout
+    assert "ends in a backslash" in reply, reply
