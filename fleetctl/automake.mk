@@ -17,6 +17,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/client/api.c fleetctl/client/api.h \
 	fleetctl/client/certificates.c fleetctl/client/certificates.h \
 	fleetctl/client/endpoint.c fleetctl/client/endpoint.h \
+	fleetctl/client/old_texts.c fleetctl/client/old_texts.h \
 	fleetctl/client/ssh.c fleetctl/client/ssh.h \
 	fleetctl/client/tunnel.c fleetctl/client/tunnel.h \
 	fleetctl/output/amount.c fleetctl/output/amount.h \

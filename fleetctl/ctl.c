@@ -13,6 +13,7 @@
 #include "base/str.h"
 #include "base/utf8.h"
 #include "fleetctl/output/output.h"
+#include "protocol/api_reasons.h"
 
 /* For one collection: a server that sends more pages than that is broken. */
 #define LIST_ITEMS_MAX 10000000
@@ -44,7 +45,7 @@ static int read_now(struct ctl *ctl, const char *path, json_t **ret, struct err 
  * cluster knows nothing, and its message says what to do. */
 static bool turn_stale(struct ctl *ctl, int r, const struct err *err)
 {
-    if (r != -EAGAIN || ctl->stale || !str_has_prefix(err->text, "no leader"))
+    if (r != -EAGAIN || ctl->stale || !streq(ctl_api_reason(ctl->api), API_REASON_NO_LEADER))
         return false;
     print_error("WARNING: %s; showing this machine's local data, which may be out of date", err->text);
     ctl->stale = true;
@@ -157,7 +158,7 @@ int ctl_fail(const struct err *err, int code, const char *format, ...)
     _cleanup_(freep) char *prefix = NULL;
     va_list ap;
 
-    if (format != NULL) {
+    if (format != NULL && code != -ENOLINK) {
         va_start(ap, format);
         prefix = xvasprintf(format, ap);
         va_end(ap);

@@ -54,5 +54,6 @@ const char *ctl_hostname(struct ctl *ctl, const char *machine_id);
 /* Prints how many machines with a unit were not asked, if the API's 'answer' has their number. */
 void ctl_note_left_out(const json_t *answer);
 
-/* Prints 'err', after 'format' and ": " if it is not NULL. Returns CTL_EXIT_FAILED. */
+/* Prints 'err', after 'format' and ": " if it is not NULL. That the host belongs to no cluster needs no
+ * context. Returns CTL_EXIT_FAILED. */
 int ctl_fail(const struct err *err, int code, const char *format, ...) __attribute__((format(printf, 3, 4)));

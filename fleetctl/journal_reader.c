@@ -77,7 +77,7 @@ static int call(struct journal *j, size_t lines, uint64_t wait_ms, json_t **ret,
     json_object_set_new(j->search, "cursor", json_string(j->cursor));
     path = xasprintf("journals%s%s", j->only[0] != '\0' ? "?" : "", j->only);
     r = ctl_api_call(j->ctl->api, "POST", path, j->search, wait_ms + ANSWER_MS, ret, err);
-    if (!unit_questions_has_path(r, err))
+    if (!unit_questions_has_path(j->ctl, r))
         return err_set(
             err, -ENOTSUP,
             "fleetd on this machine or on the leader is too old to search or merge journals; upgrade it");

@@ -108,16 +108,15 @@ static char *find_template(struct ctl *ctl, const char *name)
 
 void cluster_units_say_missing(struct ctl *ctl, const char *name)
 {
-    static const char known[] = "unit does not exist: ";
+
     _cleanup_(json_decrefp) json_t *history = NULL;
     _cleanup_(freep) char *template = find_template(ctl, name);
-    struct err err = {0};
 
     if (template != NULL)
         print_error("Unit %s does not exist (did you mean %s?)", name, template);
-    else if (ctl_api_get(ctl->api, "history", name, &history, &err) == -ENOENT &&
-             str_has_prefix(err.text, known))
-        print_error("Unit %s does not exist: %s", name, err.text + strlen(known));
+    else if (ctl_api_get(ctl->api, "history", name, &history, NULL) == -ENOENT &&
+             ctl_api_detail(ctl->api)[0] != '\0')
+        print_error("Unit %s does not exist: %s", name, ctl_api_detail(ctl->api));
     else
         print_error("Unit %s does not exist.", name);
 }

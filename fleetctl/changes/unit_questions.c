@@ -21,9 +21,9 @@ static json_t *choose(const struct strlist *names, size_t start, const json_t *a
     return units;
 }
 
-bool unit_questions_has_path(int r, const struct err *why)
+bool unit_questions_has_path(const struct ctl *ctl, int r)
 {
-    return r != -ENOENT || str_has_prefix(why->text, "unit ");
+    return r != -ENOENT || ctl_api_reason(ctl->api)[0] != '\0';
 }
 
 int unit_questions_send(struct ctl *ctl, const char *path, json_t *body, const struct strlist *names,
@@ -39,7 +39,7 @@ int unit_questions_send(struct ctl *ctl, const char *path, json_t *body, const s
         return 0;
     json_object_set_new(body, "units", choose(names, start, answers));
     r = ctl_api_call(ctl->api, "POST", path, body, extra_ms, &reply, &why);
-    if (!unit_questions_has_path(r, &why))
+    if (!unit_questions_has_path(ctl, r))
         return err_set(err, -ENOTSUP,
                        "fleetd on this machine or on the leader is too old for this command; upgrade it");
     if (r < 0)

@@ -10,9 +10,6 @@
 #include "base/err.h"
 #include "fleetctl/ctl.h"
 
-/* The answer of a host of version 2.1.0 to a newer question. */
-#define UNIT_QUESTIONS_TOO_OLD "its fleetd is too old for this question"
-
 /* Asks about 'names' from 'start' on, as many as one request may have, unless the first one is answered
  * already. 'body' has the other members of the request, and is changed. Adds the answers to 'answers'
  * (name -> answer), at least the one for the first name; null: the unit does not exist. Fails like
@@ -20,9 +17,9 @@
 int unit_questions_send(struct ctl *ctl, const char *path, json_t *body, const struct strlist *names,
                         size_t start, uint64_t extra_ms, json_t *answers, struct err *err);
 
-/* Whether the API has the path, judged by an error of ctl_api_call(): -ENOENT may also be about a unit. If
- * it has not, the fleetd that was asked, or the leader, is too old. */
-bool unit_questions_has_path(int r, const struct err *why);
+/* Whether the API has the path, judged by the result of the last ctl_api_call(): -ENOENT may also be about a
+ * unit. If it has not, the fleetd that was asked, or the leader, is too old. */
+bool unit_questions_has_path(const struct ctl *ctl, int r);
 
 /* Prints an error if the answer says that the unit 'name' does not exist, or that no machine has it.
  * Returns an enum ctl_exit. */

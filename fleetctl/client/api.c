@@ -18,8 +18,10 @@
 #include "base/str.h"
 #include "fleetctl/client/certificates.h"
 #include "fleetctl/client/endpoint.h"
+#include "fleetctl/client/old_texts.h"
 #include "fleetctl/client/tunnel.h"
 #include "fleetctl/wait/retry.h"
+#include "protocol/api_reasons.h"
 
 #define API_PREFIX "fleet/v1/"
 #define LOGIN_MS   60000 /* Added for the first request through a tunnel: for a password. */
@@ -38,6 +40,7 @@ struct ctl_api {
     int interrupt_fd;
     struct strbuf reply; /* For the present call. */
     bool reply_too_large;
+    char *reason, *detail; /* Of the last call's error; NULL: it had none. */
     char error[CURL_ERROR_SIZE];
 };
 
@@ -112,6 +115,8 @@ void ctl_api_free(struct ctl_api *api)
         curl_slist_free_all(api->headers);
         curl_global_cleanup();
     }
+    free(api->reason);
+    free(api->detail);
     tunnel_free(api->tunnel);
     certificates_done(&api->certificates);
     strbuf_done(&api->reply);
@@ -277,7 +282,7 @@ bool ctl_api_is_unanswered(int r)
 
 bool ctl_api_is_transient(int r)
 {
-    return r == -EAGAIN || r == -EBUSY || ctl_api_is_unanswered(r);
+    return r == -EAGAIN || r == -ENOLINK || r == -EBUSY || ctl_api_is_unanswered(r);
 }
 
 static int status_errno(long status)
@@ -292,11 +297,34 @@ static int status_errno(long status)
     }
 }
 
+static void keep_reason(struct ctl_api *api, long status, const json_t *error)
+{
+    const char *reason = ctl_api_text(error, "reason"), *detail = ctl_api_text(error, "detail");
+
+    if (reason[0] == '\0')
+        reason = old_texts_error_reason(status, ctl_api_text(error, "message"), &detail);
+    api->reason = xstrdup(reason);
+    api->detail = xstrdup(detail);
+}
+
+const char *ctl_api_reason(const struct ctl_api *api)
+{
+    return api->reason != NULL ? api->reason : "";
+}
+
+const char *ctl_api_detail(const struct ctl_api *api)
+{
+    return api->detail != NULL ? api->detail : "";
+}
+
 static int status_error(struct ctl_api *api, long status, const json_t *reply, const char *method,
                         const char *path, struct err *err)
 {
     const char *message = ctl_api_text(json_object_get(reply, "error"), "message");
 
+    keep_reason(api, status, json_object_get(reply, "error"));
+    if (streq(api->reason, API_REASON_NO_CLUSTER))
+        return err_set(err, -ENOLINK, "%s", message);
     if (status == 405 && streq(method, "POST") && streq(path, "units"))
         return err_set(err, status_errno(status),
                        "the server at %s runs the first fleet (coreos/fleet), from which this fleetctl can "
@@ -370,6 +398,8 @@ static void set_request(struct ctl_api *api, const char *method, const char *url
     }
     api->error[0] = '\0';
     api->reply_too_large = false;
+    free(TAKE_PTR(api->reason));
+    free(TAKE_PTR(api->detail));
     strbuf_done(&api->reply);
 }
 

@@ -32,7 +32,8 @@ void ctl_api_set_interrupt(struct ctl_api *api, int fd);
  *
  *   -ENOENT       404: it does not exist
  *   -EEXIST       409: the stored state differs from what the request assumes
- *   -EAGAIN       503: no leader, or the host belongs to no cluster
+ *   -EAGAIN       503: for example, there is no leader
+ *   -ENOLINK      503: the host belongs to no cluster
  *   -EINPROGRESS  504: the outcome is unknown
  *   -EBUSY        429: too many requests, even after retries for the request timeout
  *   -EINVAL       400 and other refusals
@@ -46,6 +47,11 @@ int ctl_api_call(struct ctl_api *api, const char *method, const char *path, cons
 
 /* Reads "RESOURCE/NAME" by ctl_api_call(). */
 int ctl_api_get(struct ctl_api *api, const char *resource, const char *name, json_t **ret, struct err *err);
+
+/* The "reason" (protocol/api_reasons.h) and the "detail" of the last call's error, or "". Borrowed until the
+ * next call. */
+const char *ctl_api_reason(const struct ctl_api *api);
+const char *ctl_api_detail(const struct ctl_api *api);
 
 /* Whether ctl_api_call() has failed without an answer that tells the outcome: the request may have been
  * applied. */

@@ -169,8 +169,9 @@ static int show_history(struct ctl *ctl, const char *name, bool several, bool fi
     const int r = ctl_read(ctl, path, &history, &err);
 
     if (r == -ENOENT) {
-        print_error("Unit %s not found%s", name,
-                    str_has_prefix(err.text, "unit does not exist: ") ? strchr(err.text, ':') : "");
+        const char *detail = ctl_api_detail(ctl->api);
+
+        print_error("Unit %s not found%s%s", name, detail[0] != '\0' ? ": " : "", detail);
         return CTL_EXIT_NO_UNIT;
     }
     if (r < 0)

@@ -208,6 +208,8 @@ int verb_list_machines(struct ctl *ctl, const struct strlist *args)
     if (r != CTL_EXIT_DONE)
         return r;
     r = ctl_read_all(ctl, "machines?lost=yes", "machines", true, &list, &err);
+    if (r == -ENOLINK)
+        return ctl_fail(&err, r, NULL);
     if (r < 0) {
         print_error("Error retrieving list of active machines from fleet API (%s)", err_text(&err, r));
         return CTL_EXIT_FAILED;

@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/changes/unit_questions.h"
+#include "fleetctl/client/old_texts.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
 #include "protocol/limits.h"
@@ -32,8 +33,7 @@ static int check_answer(struct ctl *ctl, const char *name, const json_t *answer,
             continue;
         print_error(
             "Unit %s: %s failed on %s (%s): %s", name, order, ctl_api_text(machine, "hostname"), legend,
-            streq(error, UNIT_QUESTIONS_TOO_OLD) ? "its fleetd is too old for this command; upgrade it"
-                                                 : error);
+            old_texts_is_unknown_query(error) ? "its fleetd is too old for this command; upgrade it" : error);
         code = CTL_EXIT_FAILED;
     }
     return code;

@@ -13,6 +13,7 @@
 #include "base/utf8.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/changes/unit_questions.h"
+#include "fleetctl/client/old_texts.h"
 #include "fleetctl/output/amount.h"
 #include "fleetctl/output/job_run.h"
 #include "fleetctl/output/journal_line.h"
@@ -210,6 +211,15 @@ static void print_head(struct ctl *ctl, const json_t *answer, const json_t *mach
     printf("\n    Machine: %s (%s)%s%s\n", legend, host, error[0] != '\0' ? ": " : "", error);
 }
 
+/* Whether the unit's reason has this machine's error already. */
+static bool is_error_in_reason(const json_t *answer, const json_t *machine)
+{
+    if (!has(answer, "errorMachineID"))
+        return old_texts_includes_error(ctl_api_text(answer, "reason"),
+                                        ctl_api_text(json_object_get(machine, "fleet"), "error"));
+    return streq(ctl_api_text(answer, "errorMachineID"), ctl_api_text(machine, "machineID"));
+}
+
 static void print_fleet(const json_t *answer, const json_t *machine)
 {
     _cleanup_(freep) char *desired = plain(answer, "desiredState"), *reason = plain(answer, "reason"),
@@ -217,7 +227,7 @@ static void print_fleet(const json_t *answer, const json_t *machine)
 
     printf("      Fleet: %s%s%s%s\n", desired, reason[0] != '\0' ? " (" : "", reason,
            reason[0] != '\0' ? ")" : "");
-    if (error[0] != '\0' && strstr(reason, error) == NULL)
+    if (error[0] != '\0' && !is_error_in_reason(answer, machine))
         printf("             %s\n", error);
 }
 
@@ -377,7 +387,7 @@ static bool is_complete(const json_t *answer)
     size_t i;
 
     json_array_foreach (json_object_get(answer, "machines"), i, machine)
-        if (streq(ctl_api_text(machine, "error"), UNIT_QUESTIONS_TOO_OLD))
+        if (old_texts_is_unknown_query(ctl_api_text(machine, "error")))
             return false;
     return json_is_object(answer);
 }
@@ -407,7 +417,7 @@ static int show_unit(struct ctl *ctl, const char *name, bool first, const json_t
         r = ctl_read(ctl, path, &answer, &err);
     if (!first && ctl->options.output == OUTPUT_TEXT)
         putchar('\n');
-    if (r == -ENOENT && unit_questions_has_path(r, &err)) {
+    if (r == -ENOENT && unit_questions_has_path(ctl, r)) {
         cluster_units_say_missing(ctl, name);
         return CTL_EXIT_NO_UNIT;
     }

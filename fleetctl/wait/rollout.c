@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/times.h"
+#include "fleetctl/client/old_texts.h"
 #include "fleetctl/journal_reader.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/wait/interrupt.h"
@@ -210,12 +211,13 @@ static void end_paused(struct follower *f, const char *name, const json_t *rollo
 
 /* For a rollout that has ended and is not healthy: names the instances that keep their old content because
  * their machines do not answer. Returns whether nothing else is wrong. A global unit has no list of instances
- * by then; the rollout's reason names its machines, the failed ones first. */
+ * by then, except for the failed ones. */
 static bool say_unreachable(const json_t *rollout)
 {
     const json_t *instances = json_object_get(rollout, "units"), *instance;
     bool found = json_array_size(instances) == 0,
-         failed = str_has_prefix(ctl_api_text(rollout, "reason"), "failed: ");
+         failed = json_array_size(json_object_get(rollout, "failed")) > 0 ||
+                  old_texts_rollout_has_failed(ctl_api_text(rollout, "reason"));
     size_t i;
 
     fflush(stdout);

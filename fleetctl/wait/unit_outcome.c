@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetctl/client/old_texts.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/wait/fits_on_no_machine.h"
 
@@ -202,6 +203,8 @@ static void say_bad(const struct outcome_goal *aim, const json_t *unit)
                *reason = ctl_api_text(unit, "reason"), *colon = reason[0] != '\0' ? ": " : "";
     _cleanup_(freep) char *legend =
         ctl_api_text(unit, "machineID")[0] != '\0' ? unit_legend(aim, unit) : xstrdup("");
+    _cleanup_(freep) char *hint =
+        old_texts_has_journal_hint(reason) ? xstrdup("") : xasprintf(" (see: fleetctl journal %s)", name);
 
     if (streq(state, "unplaced")) {
         say_fits_on_no_machine(unit);
@@ -209,13 +212,11 @@ static void say_bad(const struct outcome_goal *aim, const json_t *unit)
     }
     if (aim->what == WAIT_ELSEWHERE && streq(state, "failed") &&
         !has_left(aim->leaving, ctl_api_text(unit, "machineID")))
-        print_error("Unit %s stays on %s: it fits on no other machine (fleetctl explain %s)%s%s", name,
-                    legend, name, reason[0] != '\0' ? "; " : "", reason);
-    else if (streq(state, "failed") && strstr(reason, "(see: ") != NULL)
-        print_error("Unit %s failed%s%s: %s", name, legend[0] != '\0' ? " on " : "", legend, reason);
+        print_error("Unit %s stays on %s: it fits on no other machine (fleetctl explain %s)%s%s%s", name,
+                    legend, name, reason[0] != '\0' ? "; " : "", reason, hint);
     else if (streq(state, "failed"))
-        print_error("Unit %s failed%s%s%s%s (see: fleetctl journal %s)", name,
-                    legend[0] != '\0' ? " on " : "", legend, colon, reason, name);
+        print_error("Unit %s failed%s%s%s%s%s", name, legend[0] != '\0' ? " on " : "", legend, colon, reason,
+                    hint);
     else if (aim->what == WAIT_ELSEWHERE)
         print_error("Unit %s stays on %s: %s", name, legend, reason);
     else

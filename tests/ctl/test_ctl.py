@@ -1178,7 +1178,7 @@ def test_stale_reads(b: Bench) -> None:
 
 def test_no_cluster(b: Bench) -> None:
     b.fake.on("GET", "/units", status=503, message="this host belongs to no cluster yet: fleetctl init or join")
-    b.expect(["list-unit-files"], 1, "", "Error retrieving list of units from repository: "
+    b.expect(["list-unit-files"], 1, "", ""
              "this host belongs to no cluster yet: fleetctl init or join\n")
 
 

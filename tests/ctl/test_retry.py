@@ -35,3 +35,33 @@ def test_a_pause_beyond_the_request_timeout_is_not_waited_for(b: Bench) -> None:
     limits_rate(b, "GET", "/units/a.service", 3600)
     b.expect(["cat", "a"], 1, "", ["too many requests"])
     assert len(b.fake.log) == 1, b.fake.log
+
+
+def fails(b: Bench, path: str, status: int, times: int = 1, **error: str) -> None:
+    b.fake.on("GET", path, status=status, times=times, json={"error": {"code": status, **error}})
+
+
+def test_the_reason_of_an_error_decides_and_not_its_text(b: Bench) -> None:
+    fails(b, "/machines", 503, reason="no-leader", message="an election is in progress")
+    b.expect(["list-machines"], 0, ["10.0.0.1"], ["WARNING: an election is in progress; showing"])
+    fails(b, "/machines", 503, reason="something-new", message="no leader: reworded")
+    b.expect(["list-machines"], 1, "", ["no leader: reworded"])
+    fails(b, "/history/a.service", 404, reason="unit-destroyed", message="gone", detail="root removed it")
+    b.expect(["history", "a"], 4, "", "Unit a.service not found: root removed it\n")
+
+
+def test_no_cluster_is_said_without_a_prefix(b: Bench) -> None:
+    for error in ({"reason": "no-cluster", "message": "run init"}, {"message": "this host belongs to no cluster yet"}):
+        for verb, path in (("list-units", "/state"), ("list-machines", "/machines")):
+            b.clean()
+            fails(b, path, 503, 9, **error)
+            b.expect([verb], 1, "", error["message"] + "\n")
+
+
+def test_status_prints_the_error_of_a_machine_once(b: Bench) -> None:
+    machine = {"machineID": "a" * 32, "hostname": "node1", "unit": {"activeState": "failed"}, "fleet": {"error": "boom"}}
+    b.fake.add("a.service", SERVICE, "launched")
+    for fields, count in (({"reason": "reworded", "errorMachineID": "a" * 32}, 0), ({"reason": "x", "errorMachineID": ""}, 1),
+                          ({"reason": "an older leader: boom"}, 1), ({"reason": "an older leader"}, 1)):
+        b.fake.on("GET", "/status/a.service", times=1, json={"name": "a.service", "machines": [machine], **fields})
+        assert b.expect(["status", "a"], 3, None, "")[1].count("boom") == count, fields

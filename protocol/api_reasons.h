@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The values of "reason" in an error of the HTTP API (fleet-api(7)). Programs decide by them; the "message"
+ * is for people, and may change. Most errors have no reason, because their status says enough. */
+#pragma once
+
+/* With status 503: */
+#define API_REASON_NO_LEADER  "no-leader"
+#define API_REASON_NO_CLUSTER "no-cluster" /* The host has not created or joined one. */
+
+/* With status 404. Without a reason, the API has no such path. */
+#define API_REASON_NOT_FOUND      "not-found"
+#define API_REASON_UNIT_DESTROYED "unit-destroyed" /* "detail" says when, by whom and why. */
+#define API_REASON_UNIT_EXPIRED   "unit-expired" /* The same, but the leader destroyed it for its ExpireSec=. \
+                                                  */
