@@ -35,6 +35,14 @@ static bool router_send(const Fleet__SessionUp *message, void *data)
     return uplink != NULL && uplink_send(uplink, message);
 }
 
+static size_t router_queued(void *data)
+{
+    const struct api_service *service = data;
+    const struct uplink *uplink = worker_uplink(service->parts->worker);
+
+    return uplink != NULL ? uplink_queued(uplink) : 0;
+}
+
 static const char *router_trouble(void *data)
 {
     struct api_service *service = data;
@@ -119,6 +127,13 @@ static char *router_status(void *data)
 
 /* ---- requests ---- */
 
+static int on_head(const struct http_request *request, struct err *err, void *data)
+{
+    struct api_service *service = data;
+
+    return router_head(service->router, request, err);
+}
+
 static void on_request(struct http_request *request, void *data)
 {
     struct api_service *service = data;
@@ -169,9 +184,11 @@ struct api_service *api_service_new(const struct parts *parts)
 
 int api_service_start(struct api_service *service, struct err *err)
 {
-    static const struct http_callbacks http_callbacks = {.on_request = on_request, .on_gone = on_gone};
+    static const struct http_callbacks http_callbacks = {
+        .on_head = on_head, .on_request = on_request, .on_gone = on_gone};
     static const struct router_callbacks router_callbacks = {
         .send = router_send,
+        .queued = router_queued,
         .trouble = router_trouble,
         .member = router_member,
         .version = router_version,

@@ -81,6 +81,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/labels.c fleetd/api/labels.h \
 	fleetd/api/metrics.c fleetd/api/metrics.h \
 	fleetd/api/pages.c fleetd/api/pages.h \
+	fleetd/api/read_queue.c fleetd/api/read_queue.h \
 	fleetd/api/request.c fleetd/api/request.h \
 	fleetd/api/router.c fleetd/api/router.h \
 	fleetd/api/routes.c fleetd/api/routes.h \
@@ -100,6 +101,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/placement/cluster_view.c fleetd/api/placement/cluster_view.h \
 	fleetd/api/placement/placements.c \
 	fleetd/api/placement/rebalance.c \
+	fleetd/api/queries/ask.c fleetd/api/queries/ask.h \
 	fleetd/api/queries/fan_out.c fleetd/api/queries/fan_out.h \
 	fleetd/api/queries/many_units.c \
 	fleetd/api/queries/one_unit.c fleetd/api/queries/one_unit.h \
@@ -202,7 +204,8 @@ noinst_LIBRARIES += fleetd/security/libsecurity.a
 fleetd_security_libsecurity_a_SOURCES = \
 	fleetd/security/access.c fleetd/security/access.h \
 	fleetd/security/audit.c fleetd/security/audit.h \
-	fleetd/security/authority.c fleetd/security/authority.h
+	fleetd/security/authority.c fleetd/security/authority.h \
+	fleetd/security/quota.c fleetd/security/quota.h
 
 # Which machine lives, and which unit goes where. Pure.
 noinst_LIBRARIES += fleetd/scheduler/libscheduler.a

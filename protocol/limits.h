@@ -43,7 +43,7 @@
 #define API_TURN_BYTES_MAX           (64u * 1024 * 1024) /* Bytes of changes that wait for earlier changes. */
 #define API_WAITED_UNITS_MAX         200000u             /* Units in all waiting requests together. */
 #define UNIT_ANSWER_MAX              (256u * 1024)       /* Bytes of a host's answer to one question. */
-#define HOST_QUESTIONS_MAX           32u                 /* At once for a host; answers fit CONN_QUEUE_MAX. */
+#define HOST_QUESTIONS_MAX           40u                 /* At once for a host; answers fit CONN_QUEUE_MAX. */
 #define HOST_CURSOR_MAX              512u                /* Bytes of a position in a journal. */
 #define API_HOSTS_ASKED_MAX          64u /* Hosts asked for one request. Their answers fit into a frame. */
 #define API_HOSTS_ASKED_BYTES_MAX    (2u * 1024 * 1024) /* Bytes of their answers together. */

@@ -22,6 +22,11 @@
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
 
+#define SMALL_BODY_MAX (16u * 1024) /* It is parsed in a fraction of a millisecond. */
+
+/* For each unprivileged client. Each change is a proposal, and a line in the journal. */
+static const struct budget_rate change_rate = {.burst = 200, .refill_ms = 4000};
+
 /* ---- requests ---- */
 
 /* Whether this host's registry can answer. Until a leader has told the host how much of its log is
@@ -72,13 +77,32 @@ static void begin_again(struct api_request *request, const Fleet__ApiRequest *me
     api_request_release(request);
 }
 
+/* Runs the part of the handler that needs no barrier. Returns whether its answer() is to follow a barrier. */
+static bool request_begin(struct api_request *request, const Fleet__ApiRequest *message)
+{
+    const struct api_method *method = request->method;
+
+    if (method->kind == API_CHANGE) {
+        begin_change(request, message);
+        return false;
+    }
+    if (method->begin != NULL)
+        method->begin(request, message);
+    if (request->answered || request->deferred.status != 0 || method->kind == API_LOCAL)
+        return false;
+    if (request->stale)
+        method->answer(request);
+    return !request->stale;
+}
+
 static void request_start(struct api_request *request, const Fleet__ApiRequest *message)
 {
     struct api *api = request->api;
-    const struct api_method *method = request->method;
+    const uint64_t begin_ms = api->backend.now_ms(api->data);
     const char *why;
+    bool reads;
 
-    if (method->kind != API_LOCAL && !request->stale && !api->backend.leads(api->data)) {
+    if (request->method->kind != API_LOCAL && !request->stale && !api->backend.leads(api->data)) {
         api_answer_error(request, 503, "no leader: this host does not lead the cluster (any more)");
         return;
     }
@@ -86,31 +110,54 @@ static void request_start(struct api_request *request, const Fleet__ApiRequest *
         api_answer_error(request, 503, "this host knows nothing of the cluster without a leader: %s", why);
         return;
     }
-    if (method->kind == API_CHANGE) {
-        begin_change(request, message);
-        return;
-    }
-    if (method->begin != NULL)
-        method->begin(request, message);
-    if (request->answered || request->deferred.status != 0 || method->kind == API_LOCAL)
-        return;
-    if (request->stale)
-        method->answer(request);
-    else
+    reads = request_begin(request, message);
+    read_queue_charge(&api->reads, &request->client, begin_ms, api->backend.now_ms(api->data));
+    if (reads)
         api_request_read(request);
+}
+
+/* Charges the request to its client's budget. 'permitted': the client has the role for it. A request without
+ * that role counts, too, because its refusal waits for a barrier. Returns -EAGAIN with the reason. */
+static int request_charge(struct api_request *request, const Fleet__ApiRequest *message, bool permitted,
+                          struct err *err)
+{
+    struct api *api = request->api;
+    const uint64_t now_ms = api->backend.now_ms(api->data);
+    const enum api_kind kind = permitted && request->method != NULL ? request->method->kind : API_LOCAL;
+    struct quota_client *client = &request->client;
+    int r;
+
+    if (api_admit(request, PKI_ROLE_OPERATOR, NULL) < 0) /* Whatever role it claims. */
+        client->class = QUOTA_UNPRIVILEGED;
+    else
+        client->class = kind == API_ORDER ? QUOTA_ACTION : QUOTA_PRIVILEGED;
+    r = quota_take(&api->quota, QUOTA_REQUESTS, "", client, 1, &request->claim, err);
+    if (r < 0 || client->class != QUOTA_UNPRIVILEGED || kind == API_LOCAL)
+        return r;
+    if ((request->stale || message->body.len > SMALL_BODY_MAX) && !read_queue_has_time(&api->reads, now_ms))
+        return err_set(err, -EAGAIN, API_TOO_MANY_READS);
+    if (kind == API_CHANGE && !quota_meter_take(&api->changes, change_rate, client, now_ms))
+        return err_set(err, -EAGAIN, "too many changes: the limit for %s is %u per second; retry later",
+                       client->name, change_rate.burst * 1000 / change_rate.refill_ms);
+    return 0;
 }
 
 static void request_route(struct api_request *request, const Fleet__ApiRequest *message)
 {
     const char *name = NULL;
     unsigned status;
-    struct err err = {0}, no_route = {0};
+    struct err no_route = {0}, forbidden = {0}, excess = {0};
+    bool permitted;
 
     request->method = api_route(message->path, message->method, &name, &status, &no_route);
     request->name = xstrdup(name);
     request->stale = request->method != NULL && api_asks_stale(request->method, message);
-    if (api_admit(request, api_role_needed(message->path, message->method, &request->caller), &err) < 0)
-        api_answer_error(request, 403, "%s", err.text);
+    permitted = api_admit(request, api_role_needed(message->path, message->method, &request->caller),
+                          &forbidden) >= 0;
+    if (request_charge(request, message, permitted, &excess) < 0)
+        api_answer_error(request, 429, "%s", excess.text);
+    else if (!permitted)
+        api_answer_error(request, 403, "%s", forbidden.text);
     else if (request->method == NULL)
         api_answer_error(request, status, "%s", no_route.text);
     else if (message->body.len > API_BODY_MAX)
@@ -118,9 +165,6 @@ static void request_route(struct api_request *request, const Fleet__ApiRequest *
                          API_BODY_MAX);
     else if (request->api->closing)
         api_answer_error(request, 503, "no leader: fleetd is stopping");
-    else if (HASH_COUNT(request->api->requests) > API_OPEN_MAX)
-        api_answer_error(request, 503, "too many requests wait for their answer, the limit is %u",
-                         API_OPEN_MAX);
     else
         request_start(request, message);
 }
@@ -184,12 +228,14 @@ void api_tick(struct api *api, uint64_t now_ms)
     api_hosts_tick(api, now_ms);
     api_backup_tick(api, now_ms);
     api_cluster_tick(api, now_ms);
+    api_reads_tick(api);
 }
 
 uint64_t api_deadline_ms(const struct api *api)
 {
     const uint64_t deadlines[] = {api_wait_deadline_ms(api), api_hosts_deadline_ms(api),
-                                  api_backup_deadline_ms(api), api_cluster_deadline_ms(api)};
+                                  api_backup_deadline_ms(api), api_cluster_deadline_ms(api),
+                                  read_queue_deadline_ms(&api->reads)};
     uint64_t first = UINT64_MAX;
 
     if (api_turn_is_due(api))

@@ -52,6 +52,9 @@ struct api_answer {
     const char *body;         /* Borrowed. */
     size_t size;
     bool final; /* With status 504: the outcome will stay unknown. */
+    /* For a congested session: the request has had no effect, so status 429 may replace this answer. */
+    bool effectless;
+    bool privileged; /* The client is an operator or an administrator. */
 };
 
 typedef void api_done(const struct api_answer *answer, void *data);

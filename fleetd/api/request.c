@@ -25,6 +25,7 @@ struct api_ticket {
     struct api *api;             /* NULL: it was freed. */
     struct api_request *request; /* NULL: it was answered or cancelled. */
     struct api_turn *turn;       /* The turn of the proposed change. */
+    struct quota_claim claim; /* Taken over from a request that has ended: the store is still busy for it. */
     struct api_ticket *prev, *next;
 };
 
@@ -46,6 +47,7 @@ static struct api_request *ticket_redeem(struct api_ticket *ticket)
     struct api_request *request = ticket->request;
 
     api_turn_end(ticket->turn);
+    quota_release(&ticket->claim);
     if (ticket->api != NULL)
         DL_DELETE(ticket->api->tickets, ticket);
     if (request != NULL)
@@ -78,8 +80,13 @@ void api_request_end_work(struct api_request *request)
 static void request_unlink(struct api_request *request)
 {
     HASH_DEL(request->api->requests, request);
-    if (request->ticket != NULL)
+    read_queue_remove(&request->api->reads, &request->read);
+    if (request->ticket != NULL) {
         request->ticket->request = NULL;
+        request->ticket->claim = request->claim;
+    } else {
+        quota_release(&request->claim);
+    }
     request->ticket = NULL;
     api_turn_end(TAKE_PTR(request->turn));
     api_request_end_work(request);
@@ -95,6 +102,7 @@ struct api_request *api_request_new(struct api *api, const Fleet__ApiRequest *me
     request->done = done;
     request->done_data = data;
     access_from_wire(message->caller, &request->caller);
+    request->client = quota_client_of(&request->caller, message->peer, via);
     request->via = xstrdup(via);
     request->peer = xstrdup(message->peer);
     request->verb = xstrdup(message->method);
@@ -164,6 +172,12 @@ static bool goes_on_elsewhere(const struct api_request *request, unsigned status
     return status == 503 && request->via != NULL;
 }
 
+static bool changes(const struct api_request *request)
+{
+    return request->method != NULL &&
+           (request->method->kind == API_CHANGE || request->method->kind == API_ORDER);
+}
+
 static void audit_request(struct api_request *request, unsigned status)
 {
     struct api *api = request->api;
@@ -184,11 +198,9 @@ static void audit_request(struct api_request *request, unsigned status)
                          request->outcome != NULL ? request->outcome : "under way");
         event.outcome = left;
     }
-    if (status == 403)
-        audit_refusal(&api->refusals, &event, api->backend.now_ms(api->data));
-    else if (request->method != NULL &&
-             (request->method->kind == API_CHANGE || request->method->kind == API_ORDER) &&
-             !goes_on_elsewhere(request, status))
+    if (status == 403 || status == 429)
+        audit_refusal(&api->refusals, &request->client, &event, api->backend.now_ms(api->data));
+    else if (changes(request) && !goes_on_elsewhere(request, status))
         audit_change(&event);
 }
 
@@ -207,7 +219,7 @@ static void answer_now(struct api_request *request, const struct api_answer *ans
 static bool needs_barrier(const struct api_request *request, unsigned status)
 {
     return !request->current && !request->stale && request->method != NULL &&
-           request->method->kind != API_LOCAL && status != 503 && status != 504;
+           request->method->kind != API_LOCAL && status != 429 && status != 503 && status != 504;
 }
 
 static void on_deferred(enum store_outcome outcome, const struct registry_result *result, const char *reason,
@@ -230,7 +242,9 @@ void api_answer(struct api_request *request, unsigned status, const char *conten
                                 .content_type = content_type,
                                 .body = body,
                                 .size = size,
-                                .final = request->forgotten};
+                                .final = request->forgotten,
+                                .effectless = !changes(request),
+                                .privileged = request->client.class != QUOTA_UNPRIVILEGED};
 
     if (!needs_barrier(request, status)) {
         answer_now(request, &answer);
@@ -291,6 +305,7 @@ static unsigned status_of(int code)
     case -ESTALE: return 409;
     case -E2BIG:
     case -EMSGSIZE: return 413;
+    case -EAGAIN: return 429;
     case -ENOSPC: return 507;
     default: return 500;
     }
@@ -401,11 +416,48 @@ void api_propose(struct api_request *request, Fleet__Command *command,
     request->api->backend.propose(command, on_proposed, ticket, request->api->data);
 }
 
+/* ---- reads ---- */
+
+static void serve_read(struct api_request *request)
+{
+    struct api *api = request->api;
+    const uint64_t begin_ms = api->backend.now_ms(api->data);
+    const bool was_held = request->held;
+
+    read_queue_remove(&api->reads, &request->read);
+    request->held = true;
+    request->compute(request);
+    read_queue_charge(&api->reads, &request->client, begin_ms, api->backend.now_ms(api->data));
+    if (!was_held)
+        api_request_release(request);
+}
+
+void api_request_queue(struct api_request *request, void (*compute)(struct api_request *request))
+{
+    struct api *api = request->api;
+    const uint64_t now_ms = api->backend.now_ms(api->data);
+
+    request->compute = compute;
+    read_queue_add(&api->reads, &request->read, &request->client, now_ms);
+    if (request->client.class == QUOTA_ACTION || read_queue_next(&api->reads, now_ms) == &request->read)
+        serve_read(request);
+}
+
+void api_reads_tick(struct api *api)
+{
+    struct read_entry *entry;
+
+    read_queue_begin_turn(&api->reads);
+    while ((entry = read_queue_expired(&api->reads, api->backend.now_ms(api->data))) != NULL)
+        api_answer_error(CONTAINER_OF(entry, struct api_request, read), 429, API_TOO_MANY_READS);
+    while ((entry = read_queue_next(&api->reads, api->backend.now_ms(api->data))) != NULL)
+        serve_read(CONTAINER_OF(entry, struct api_request, read));
+}
+
 static void on_barrier(enum store_outcome outcome, const struct registry_result *result, const char *reason,
                        void *data)
 {
     struct api_request *request = ticket_redeem(data);
-    bool was_held;
 
     if (request == NULL)
         return;
@@ -414,11 +466,7 @@ static void on_barrier(enum store_outcome outcome, const struct registry_result 
         return;
     }
     request->current = true;
-    was_held = request->held;
-    request->held = true;
-    request->method->answer(request);
-    if (!was_held)
-        api_request_release(request);
+    api_request_queue(request, request->method->answer);
 }
 
 void api_request_read(struct api_request *request)
@@ -450,6 +498,7 @@ void api_tickets_orphan(struct api *api)
 {
     for (struct api_ticket *ticket = api->tickets; ticket != NULL; ticket = ticket->next) {
         api_turn_end(TAKE_PTR(ticket->turn));
+        quota_release(&ticket->claim);
         ticket->api = NULL;
     }
 }

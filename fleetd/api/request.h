@@ -7,7 +7,10 @@
  *
  * A deposed leader that does not know it yet would answer from an outdated registry. So an answer is sent
  * only after a barrier that began after the request had arrived, or with the result of a proposal. Handlers
- * need not care. Answers with status 503 and 504 are sent at once, because they claim nothing.
+ * need not care. Answers with status 429, 503 and 504 are sent at once, because they claim nothing.
+ *
+ * api_handle() charges every request to its client's budget (fleetd/security/quota.h) before a handler runs,
+ * and answer() is called from the queue of reads (read_queue.h).
  *
  * A change of units may have to wait for its turn (unit_turns.h) before it is decided. A handler answers
  * once, at any of these steps; the request stays in memory while one of its functions runs. If the request
@@ -24,11 +27,16 @@
 #include "base/str.h"
 #include "fleetd/api/api.h"
 #include "fleetd/api/pages.h"
+#include "fleetd/api/read_queue.h"
 #include "fleetd/security/audit.h"
+#include "fleetd/security/quota.h"
 #include "pki/pki.h"
 
 #define CONTENT_TYPE_JSON "application/json"
 #define API_RESTARTS_MAX  64u /* Restarts that are remembered (restart_compat.h). */
+
+#define API_TOO_MANY_READS \
+    "too many reads: viewers and schedulers have used up their part of the leader's time; retry later"
 
 struct api_request;
 struct api_ticket;
@@ -66,6 +74,8 @@ struct api_request {
     bool stale;           /* Answer from this host's registry, without a barrier. */
     uint64_t waited_ms;   /* The time that the request has spent with other leaders, or without one. */
     struct access_caller caller;
+    struct quota_client client;
+    struct quota_claim claim; /* One of QUOTA_REQUESTS. */
     char *via;                /* The host that has passed the request on (api_handle()), or NULL. */
     char *peer, *verb, *path; /* The client's address, method and path, for the journal. */
     char *outcome;            /* Why the request has failed, for the journal; NULL: it has not. */
@@ -84,6 +94,8 @@ struct api_request {
     bool current;               /* The answer needs no barrier any more. */
     bool forgotten;             /* It was sent before, and the registry has forgotten the outcome. */
     struct api_answer deferred; /* The answer that waits for its barrier; status 0: none. Owns its body. */
+    struct read_entry read;
+    void (*compute)(struct api_request *request); /* The work for which 'read' is queued. */
     void (*applied)(struct api_request *request, const struct registry_result *result);
     void *work;                    /* The handler's data. */
     void (*work_free)(void *work); /* Frees it. */
@@ -106,11 +118,13 @@ struct api {
     struct api_wait *waits; /* Ordered by deadline. */
     struct api_wait *ready; /* Answered with the next tick. */
     struct api_wait_name *wait_names;
-    size_t waited_units;
     struct api_turn_queue *turn_queues;
     struct api_turn *turns_due; /* Begin with the next tick. */
     size_t turn_bytes;          /* The size of all requests that wait for their turn. */
-    struct audit_budget refusals;
+    struct quota quota;
+    struct quota_meter changes; /* Of unprivileged clients. */
+    struct read_queue reads;
+    struct audit_refusals refusals;
     struct api_restart restarts[API_RESTARTS_MAX];
     unsigned next_restart;
     struct api_backup *backups;  /* API_BACKUPS_MAX of them, or NULL. */
@@ -143,8 +157,13 @@ void api_answer_empty(struct api_request *request, unsigned status);
 void api_answer_json(struct api_request *request, json_t *object); /* Status 200; takes over 'object'. */
 void api_answer_error(struct api_request *request, unsigned status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* Answers a check that has failed with a negative errno: with status 400, 403, 404, 409, 413, 507 or 500. */
+/* Answers a check that has failed with a negative errno: with status 400, 403, 404, 409, 413, 429, 507 or
+ * 500. */
 void api_answer_failure(struct api_request *request, int code, const struct err *err);
+
+/* Calls 'compute' when the queue of reads allows it, perhaps at once. It is for a costly answer after a wait.
+ * If the request expires in the queue, it is answered with 429 instead. */
+void api_request_queue(struct api_request *request, void (*compute)(struct api_request *request));
 
 /* ---- for handlers: changing the registry ---- */
 
@@ -182,6 +201,9 @@ void api_request_release(struct api_request *request);
 
 /* Calls the method's answer() after a barrier. */
 void api_request_read(struct api_request *request);
+
+/* Serves the queue of reads for one turn of the loop. */
+void api_reads_tick(struct api *api);
 
 /* Frees the handler's data. */
 void api_request_end_work(struct api_request *request);

@@ -26,6 +26,11 @@
 /* The time in which a request that a leader has refused is tried again: long enough for an election. */
 #define REFUSED_MS 4000u
 
+/* A request waits while this many bytes are queued for the leader. More than CONN_QUEUE_MAX would end the
+ * session. */
+#define QUEUED_PRIVILEGED_MAX   (5u * 1024 * 1024)
+#define QUEUED_UNPRIVILEGED_MAX (1u * 1024 * 1024)
+
 struct pending {
     uint64_t id;
     struct http_request *request;
@@ -37,6 +42,7 @@ struct pending {
     bool lasting;         /* It has its own deadline once the leader has it. */
     bool once;            /* An order: never send it to a second leader. */
     bool sent;            /* To the present leader. */
+    bool congested;       /* It waits because the session is busy. */
     /* The JSON error with which the leader has refused the request; NULL: none. */
     char *refusal;
     bool uncertain;      /* A lost leader may have carried it out. */
@@ -51,7 +57,7 @@ struct router {
     void *data;
     struct pending *pending; /* Ordered by arrival. */
     uint64_t last_id;
-    struct audit_budget refusals;
+    struct audit_refusals refusals;
     uv_timer_t timer;
     void (*closed)(void *data);
     void *closed_data;
@@ -93,11 +99,14 @@ static void pending_fail(struct router *router, struct pending *pending, const c
 {
     struct http_request *request = pending->request;
     const bool uncertain = pending->uncertain;
+    const unsigned status = uncertain ? 504 : pending->congested ? 429 : 503;
     _cleanup_(freep) char *text = NULL, *refusal = TAKE_PTR(pending->refusal);
 
+    if (status == 429)
+        why = "too many requests wait to be sent to the leader; retry later";
     if (pending->message.request_id.len > 0) {
         struct audit_event event =
-            event_of(request, uncertain ? 504 : 503, uncertain ? "its outcome is not known here" : why);
+            event_of(request, status, uncertain ? "its outcome is not known here" : why);
 
         event.request_id = pending->request_id;
         audit_change(&event);
@@ -112,8 +121,8 @@ static void pending_fail(struct router *router, struct pending *pending, const c
                          "repeat the request",
                          why);
     else
-        text = xasprintf("no leader: %s", why);
-    reply_error(request, uncertain ? 504 : 503, text);
+        text = xasprintf("%s%s", status == 503 ? "no leader: " : "", why);
+    reply_error(request, status, text);
 }
 
 static const char *trouble(struct router *router)
@@ -127,8 +136,13 @@ static const char *trouble(struct router *router)
 
 static void pending_send(struct router *router, struct pending *pending)
 {
+    const bool privileged = pki_role_includes(pending->request->caller->role, PKI_ROLE_OPERATOR);
     Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
 
+    pending->congested = router->callbacks.queued(router->data) >
+                         (privileged ? QUEUED_PRIVILEGED_MAX : QUEUED_UNPRIVILEGED_MAX);
+    if (pending->congested)
+        return;
     if (!pending->uncertain)
         pending->version = router->callbacks.version(router->data);
     pending->message.sent_version = pending->uncertain ? pending->version : 0;
@@ -299,21 +313,39 @@ static bool is_about_host(const struct http_request *request)
     return streq(request->path, "/metrics") || is_status(request);
 }
 
+/* Checks the client's role, and logs a refusal. Returns 0, or -EACCES with the reason. */
+static int check_access(struct router *router, const struct http_request *request, enum pki_role needed,
+                        bool here, struct err *err)
+{
+    struct quota_client client;
+    struct audit_event event;
+    int r = router->callbacks.admit(request->caller, needed, here, err, router->data);
+
+    if (r >= 0)
+        r = access_check_origin(request->method, request->has_origin, err);
+    if (r >= 0)
+        return 0;
+    client = quota_client_of(request->caller, request->peer, NULL);
+    event = event_of(request, 403, err->text);
+    audit_refusal(&router->refusals, &client, &event, uv_now(router->loop));
+    return r;
+}
+
 /* Checks each request before it is handled. Returns true if it was answered. */
 static bool refuse(struct router *router, struct http_request *request, enum pki_role needed, bool here)
 {
     struct err err = {0};
-    struct audit_event event;
-    int r = router->callbacks.admit(request->caller, needed, here, &err, router->data);
 
-    if (r >= 0)
-        r = access_check_origin(request->method, request->has_origin, &err);
-    if (r >= 0)
+    if (check_access(router, request, needed, here, &err) >= 0)
         return false;
-    event = event_of(request, 403, err.text);
-    audit_refusal(&router->refusals, &event, uv_now(router->loop));
     reply_error(request, 403, err.text);
     return true;
+}
+
+int router_head(struct router *router, const struct http_request *request, struct err *err)
+{
+    return check_access(router, request, api_role_needed(request->path, request->method, request->caller),
+                        is_about_host(request), err);
 }
 
 bool router_admits(struct router *router, struct http_request *request, enum pki_role needed)
@@ -326,8 +358,7 @@ void router_request(struct router *router, struct http_request *request)
     const enum pki_role needed = api_role_needed(request->path, request->method, request->caller);
     struct pending *pending;
 
-    if (refuse(router, request, needed == PKI_ROLE_SCHEDULER ? needed : PKI_ROLE_VIEWER,
-               is_about_host(request)))
+    if (refuse(router, request, needed, is_about_host(request)))
         return;
     if (answer_about_host(router, request))
         return;
@@ -390,9 +421,12 @@ void router_reply(struct router *router, const Fleet__ApiReply *reply)
         wait_for_leader(router, pending);
         return;
     }
+    if (reply->status == 429 && pending->uncertain) { /* A client would conclude that nothing was done. */
+        retry(router, pending, reply);
+        return;
+    }
     /* The host did not lead any more, or has lost leadership over this request. The next leader will know;
      * the request id makes this safe. */
-
     if ((reply->status == 503 || reply->status == 504) && !pending->once && !reply->final &&
         uv_now(router->loop) < pending->deadline_ms) {
         retry(router, pending, reply);

@@ -4,7 +4,7 @@
  * request id, so a change is made only once.
  *
  * This host itself answers reads with stale=yes, /status, /metrics, wrong paths and methods, the
- * description of the API, and clients that may not even read (fleetd/security/access.h). For all other
+ * description of the API, and clients that lack the role (fleetd/security/access.h). For all other
  * requests the leader gets the client's identity, and decides. */
 #pragma once
 
@@ -25,6 +25,7 @@ struct router;
 struct router_callbacks {
     bool (*send)(const Fleet__SessionUp *message,
                  void *data);           /* To the leader. Returns false without a session. */
+    size_t (*queued)(void *data);       /* Bytes that wait to be sent to the leader. */
     const char *(*trouble)(void *data); /* Why there is no session. */
     bool (*member)(void *data);         /* Whether this host belongs to a cluster. */
     /* The latest version of the registry that this host knows; 0: none. */
@@ -44,6 +45,9 @@ struct router *router_new(uv_loop_t *loop, const struct router_callbacks *callba
 /* Whether the client has the role 'needed' for a request that this host answers itself. Otherwise answers
  * and logs the refusal. */
 bool router_admits(struct router *router, struct http_request *request, enum pki_role needed);
+
+/* For http_callbacks.on_head: checks the client's role before its body is read, and logs a refusal. */
+int router_head(struct router *router, const struct http_request *request, struct err *err);
 
 void router_request(struct router *router, struct http_request *request);
 void router_gone(struct router *router, struct http_request *request);

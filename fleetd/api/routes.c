@@ -204,6 +204,8 @@ enum pki_role api_role_needed(const char *path, const char *method_name, const s
     const struct route *route = rest != NULL ? find_route(rest, &name) : NULL;
     const struct api_method *method = route != NULL ? find_method(route, method_name) : NULL;
 
+    if (rest != NULL && (streq(rest, "init") || streq(rest, "join")) && streq(method_name, "POST"))
+        return PKI_ROLE_ADMIN; /* The client's host serves these itself (fleetd/membership/). */
     if (method == NULL)
         return PKI_ROLE_VIEWER;
     return route->schedulers && caller->role == PKI_ROLE_SCHEDULER ? PKI_ROLE_SCHEDULER : method->needs;

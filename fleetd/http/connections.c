@@ -63,6 +63,19 @@ static void on_sweep(uv_timer_t *timer)
             }
 }
 
+static void client_charge(struct client *client)
+{
+    struct listener *l = client->listener;
+    struct err err = {0};
+
+    client->who = quota_client_of(&client->peer.caller, client->peer.text, NULL);
+    if (quota_take(&l->quota, QUOTA_CONNECTIONS, "", &client->who, 1, &client->claim, &err) >= 0)
+        return;
+    client->excess = xstrdup(err.text);
+    if (++l->excess_count > HTTP_EXCESS_CONNECTIONS_MAX)
+        shutdown(client->fd, SHUT_RDWR); /* libmicrohttpd notices the hang-up. */
+}
+
 static void client_new(struct listener *l, struct MHD_Connection *connection, void **context)
 {
     const union MHD_ConnectionInfo *info =
@@ -77,6 +90,7 @@ static void client_new(struct listener *l, struct MHD_Connection *connection, vo
         adopted_peer(l, client->fd, &client->peer);
     else
         peer_read(client->fd, l->server->others_read, l->role, &client->peer);
+    client_charge(client);
     DL_APPEND(l->clients, client);
     l->client_count++;
     if (l->server->client_count++ == 0 && !l->server->closed)
@@ -92,6 +106,9 @@ static void client_free(struct client *client)
     l->client_count--;
     if (--l->server->client_count == 0 && !l->server->closed)
         uv_timer_stop(&l->server->sweep);
+    l->excess_count -= client->excess != NULL;
+    quota_release(&client->claim);
+    free(client->excess);
     free(client);
 }
 

@@ -13,36 +13,48 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"
-#include "fleetd/http/json.h"
 #include "protocol/limits.h"
 
-/* A body that is too large is read up to this size, and dropped, so that the client reads the 413. */
+/* The body of a refused request is read up to this size, and dropped, so that the client reads the response.
+ */
 #define HTTP_SWALLOW_MAX (4ull * API_BODY_MAX)
 
 _Static_assert(2 * HTTP_CONNECTION_MEMORY <= API_HEAD_MAX, "all that a head may hold fits, encoded");
 
 /* ---- responses of the server itself ---- */
 
-static void set_error(struct exchange *p, unsigned status, const char *message)
+static void drop_body(struct exchange *p)
 {
-    _cleanup_(http_json_decrefp) json_t *error = json_error(status, message);
-    size_t size;
-    _cleanup_(freep) char *body = http_json_print(error, &size);
-
-    http_set_response(p, status, "application/json", body, size);
+    quota_release(&p->body_claim);
+    strbuf_done(&p->body);
 }
 
-static void set_too_large(struct exchange *p)
+/* Decides that the handler will not see the request. The first reason counts. */
+static void refuse(struct exchange *p, unsigned status, const char *text)
+{
+    if (p->refusal_status != 0)
+        return;
+    p->refusal_status = status;
+    p->refusal = xstrdup(text);
+    drop_body(p);
+}
+
+static void refuse_too_large(struct exchange *p)
 {
     _cleanup_(freep) char *text = xasprintf("the request body is larger than %u KiB", API_BODY_MAX / 1024);
 
-    set_error(p, MHD_HTTP_CONTENT_TOO_LARGE, text);
+    refuse(p, MHD_HTTP_CONTENT_TOO_LARGE, text);
 }
 
-static void set_redirect(struct exchange *p)
+static enum MHD_Result send_refusal(struct exchange *p)
 {
-    http_set_response(p, MHD_HTTP_MOVED_PERMANENTLY, NULL, "", 0);
-    MHD_add_response_header(p->response, MHD_HTTP_HEADER_LOCATION, p->url.location);
+    if (p->refusal_status == MHD_HTTP_MOVED_PERMANENTLY) {
+        http_set_response(p, p->refusal_status, NULL, "", 0);
+        MHD_add_response_header(p->response, MHD_HTTP_HEADER_LOCATION, p->url.location);
+    } else {
+        http_set_error(p, p->refusal_status, p->refusal);
+    }
+    return http_send_response(p);
 }
 
 /* ---- the head ---- */
@@ -103,93 +115,93 @@ static bool has_raw_nul(const struct exchange *p, const char *version)
     return at > behind && at - behind < HTTP_CONNECTION_MEMORY;
 }
 
+static bool has_header(const struct exchange *p, const char *name)
+{
+    return MHD_lookup_connection_value(p->connection, MHD_HEADER_KIND, name) != NULL;
+}
+
+/* Fills in the request, except its body. Refuses a target that is wrong or unclean. */
+static void read_head(struct exchange *p, const char *method, const char *version)
+{
+    struct err err = {0};
+    const int r = url_parse(p->target, &p->url, &err);
+
+    MHD_get_connection_values(p->connection, MHD_HEADER_KIND, on_header, p);
+    p->request.method = method;
+    p->request.path = p->url.path;
+    p->request.query = (const struct http_query *)p->url.query;
+    p->request.query_count = p->url.query_count;
+    p->request.content_type = p->content_type;
+    p->request.user_agent = p->user_agent != NULL ? p->user_agent : "";
+    p->request.peer = p->client->peer.text;
+    p->request.caller = &p->client->peer.caller;
+    if (has_raw_nul(p, version))
+        refuse(p, MHD_HTTP_BAD_REQUEST, "NUL byte in the URL");
+    else if (r < 0)
+        refuse(p, MHD_HTTP_BAD_REQUEST, err_text(&err, r));
+    else if (p->url.location != NULL)
+        refuse(p, MHD_HTTP_MOVED_PERMANENTLY, "");
+}
+
 /* The headers have arrived. */
 static enum MHD_Result begin(struct exchange *p, const char *method, const char *version)
 {
-    uint64_t size = announced_size(p->connection);
+    const struct http_server *server = p->client->listener->server;
+    const uint64_t size = announced_size(p->connection);
+    const bool has_body = size > 0 || has_header(p, MHD_HTTP_HEADER_TRANSFER_ENCODING);
+    struct err err = {0};
 
     p->state = REQUEST_BODY;
-    p->request.method = method;
-    p->raw_nul = has_raw_nul(p, version);
-    MHD_get_connection_values(p->connection, MHD_HEADER_KIND, on_header, p);
-    p->too_large = size > API_BODY_MAX;
-    if (p->too_large &&
-        (size > HTTP_SWALLOW_MAX ||
-         MHD_lookup_connection_value(p->connection, MHD_HEADER_KIND, MHD_HTTP_HEADER_EXPECT) != NULL)) {
-        set_too_large(p);
-        return http_send_response(p);
-    }
+    if (p->client->excess != NULL)
+        refuse(p, MHD_HTTP_TOO_MANY_REQUESTS, p->client->excess);
+    if (size > API_BODY_MAX)
+        refuse_too_large(p);
+    read_head(p, method, version);
+    if (p->refusal_status == 0 && has_body && !server->closing && server->callbacks->on_head != NULL &&
+        server->callbacks->on_head(&p->request, &err, server->data) < 0)
+        refuse(p, MHD_HTTP_FORBIDDEN, err.text);
+    if (p->refusal_status != 0 && (size > HTTP_SWALLOW_MAX || has_header(p, MHD_HTTP_HEADER_EXPECT)))
+        return send_refusal(p);
     return MHD_YES;
 }
 
 /* ---- the body ---- */
 
-static void drop_body(struct exchange *p)
-{
-    p->client->listener->server->body_bytes -= p->body.size;
-    strbuf_done(&p->body);
-}
-
 static enum MHD_Result add_body(struct exchange *p, const char *data, size_t size)
 {
     struct http_server *server = p->client->listener->server;
+    struct err err = {0};
 
     p->body_size += size;
     if (p->body_size > HTTP_SWALLOW_MAX)
         return MHD_NO;
-    if (p->body_size > API_BODY_MAX)
-        p->too_large = true;
-    else if (server->body_bytes + size > HTTP_BODIES_MAX)
-        p->too_many = true;
-    if (p->too_large || p->too_many) {
-        drop_body(p);
+    if (p->refusal_status != 0)
         return MHD_YES;
-    }
-    server->body_bytes += size;
-    strbuf_add_bytes(&p->body, data, size);
+    if (p->body_size > API_BODY_MAX)
+        refuse_too_large(p);
+    else if (p->body_size > HTTP_SMALL_BODY_MAX &&
+             quota_take(&server->quota, QUOTA_REQUEST_BYTES, "", &p->client->who,
+                        p->body_size - p->body_claim.amount, &p->body_claim, &err) < 0)
+        refuse(p, MHD_HTTP_TOO_MANY_REQUESTS, err.text);
+    else
+        strbuf_add_bytes(&p->body, data, size);
     return MHD_YES;
 }
 
 /* ---- the handler ---- */
-
-/* Refuses requests that the handler need not see. */
-static bool refuse(struct exchange *p)
-{
-    struct err err = {0};
-    int r = url_parse(p->target, &p->url, &err);
-
-    p->request.no_server_header = p->client->listener->server->closing; /* The API is closed. */
-    if (p->request.no_server_header)
-        set_error(p, MHD_HTTP_SERVICE_UNAVAILABLE, "fleetd is shutting down");
-    else if (p->too_large)
-        set_too_large(p);
-    else if (p->too_many)
-        set_error(p, MHD_HTTP_SERVICE_UNAVAILABLE, "too many large requests at once: try again");
-    else if (p->raw_nul)
-        set_error(p, MHD_HTTP_BAD_REQUEST, "NUL byte in the URL");
-    else if (r < 0)
-        set_error(p, MHD_HTTP_BAD_REQUEST, err_text(&err, r));
-    else if (p->url.location != NULL)
-        set_redirect(p);
-    return p->state == REQUEST_ANSWERED;
-}
 
 static enum MHD_Result hand_over(struct exchange *p)
 {
     struct http_server *server = p->client->listener->server;
 
     p->client->reading_since_ms = UINT64_MAX;
-    if (refuse(p))
-        return http_send_response(p);
-    p->request.path = p->url.path;
-    p->request.query = (const struct http_query *)p->url.query;
-    p->request.query_count = p->url.query_count;
-    p->request.content_type = p->content_type;
-    p->request.user_agent = p->user_agent != NULL ? p->user_agent : "";
+    p->request.no_server_header = server->closing; /* The API is closed. */
+    if (server->closing)
+        refuse(p, MHD_HTTP_SERVICE_UNAVAILABLE, "fleetd is shutting down");
+    if (p->refusal_status != 0)
+        return send_refusal(p);
     p->request.body = p->body.text != NULL ? p->body.text : "";
     p->request.body_size = p->body.size;
-    p->request.peer = p->client->peer.text;
-    p->request.caller = &p->client->peer.caller;
     p->state = REQUEST_HANDED;
     p->in_handler = true;
     server->callbacks->on_request(&p->request, server->data);
@@ -246,6 +258,8 @@ void http_on_completed(void *cls, struct MHD_Connection *connection, void **con_
     if (p->response != NULL)
         MHD_destroy_response(p->response);
     url_done(&p->url);
+    quota_release(&p->response_claim);
+    free(p->refusal);
     free(p->content_type);
     free(p->user_agent);
     free(p->target);

@@ -8,6 +8,9 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/http/json.h"
+
+#define RETRY_AFTER_S "1"
 
 void http_set_response(struct exchange *p, unsigned status, const char *content_type, const void *body,
                        size_t size)
@@ -23,11 +26,24 @@ void http_set_response(struct exchange *p, unsigned status, const char *content_
         MHD_add_response_header(response, MHD_HTTP_HEADER_SERVER, server_header);
     if (content_type != NULL)
         MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, content_type);
+    if (status == MHD_HTTP_TOO_MANY_REQUESTS)
+        MHD_add_response_header(response, MHD_HTTP_HEADER_RETRY_AFTER, RETRY_AFTER_S);
+    if (p->client->excess != NULL)
+        MHD_add_response_header(response, MHD_HTTP_HEADER_CONNECTION, "close");
     assert(status < HTTP_STATUSES);
     p->client->listener->server->answered[status]++;
     p->response = response;
     p->status = status;
     p->state = REQUEST_ANSWERED;
+}
+
+void http_set_error(struct exchange *p, unsigned status, const char *message)
+{
+    _cleanup_(http_json_decrefp) json_t *error = json_error(status, message);
+    size_t size;
+    _cleanup_(freep) char *body = http_json_print(error, &size);
+
+    http_set_response(p, status, "application/json", body, size);
 }
 
 enum MHD_Result http_send_response(struct exchange *p)
@@ -113,9 +129,14 @@ void http_reply(struct http_request *request, unsigned status, const char *conte
                 size_t size)
 {
     struct exchange *p = CONTAINER_OF(request, struct exchange, request);
+    struct err err = {0};
 
     assert(p->state == REQUEST_HANDED);
-    http_set_response(p, status, content_type, body, size);
+    if (size > HTTP_SMALL_BODY_MAX && quota_take(&p->client->listener->server->quota, QUOTA_RESPONSE_BYTES,
+                                                 "", &p->client->who, size, &p->response_claim, &err) < 0)
+        http_set_error(p, MHD_HTTP_TOO_MANY_REQUESTS, err.text);
+    else
+        http_set_response(p, status, content_type, body, size);
     if (p->in_handler)
         return; /* http_on_access() sends the response. */
     watch_stop(p);

@@ -17,11 +17,16 @@
 #include "fleetd/security/access.h"
 
 /* Connections of each listening socket. The next client waits in the backlog, and other sockets are not
- * affected. Adopted connections have the same limit; the next one is closed. */
+ * affected. Adopted connections have the same limit; the next one is closed. Unprivileged clients get only
+ * a part of the connections, and of the memory for bodies (fleetd/security/quota.h); then they get 429. */
 #define HTTP_CONNECTIONS_MAX 512u
 
-#define HTTP_CONNECTION_MEMORY (32u * 1024)        /* For a request's head: 431, 414. */
-#define HTTP_BODIES_MAX        (64u * 1024 * 1024) /* Of all requests: 503. One body has API_BODY_MAX: 413. */
+#define HTTP_CONNECTION_MEMORY (32u * 1024) /* For a request's head: 431, 414. */
+#define HTTP_SMALL_BODY_MAX    (16u * 1024) /* Such a body needs no budget. One above API_BODY_MAX gets 413. */
+
+/* Connections of one socket beyond their clients' budget, which wait for their 429. Further ones are closed.
+ */
+#define HTTP_EXCESS_CONNECTIONS_MAX 32u
 
 /* A request must arrive in this time, and a connection may be idle for as long. A response has no time limit
  * here: the handler has its own deadline. */
@@ -52,6 +57,9 @@ struct http_request {
 };
 
 struct http_callbacks {
+    /* The head of a request with a body has arrived. A negative errno refuses it with 403 and the text: the
+     * body is not stored, and on_request() is not called. May be NULL. */
+    int (*on_head)(const struct http_request *request, struct err *err, void *data);
     /* A request has arrived. Respond with http_reply(), inside this call or later. */
     void (*on_request)(struct http_request *request, void *data);
     /* The client has gone, or the server closes, before http_reply() was called: forget the request now. The

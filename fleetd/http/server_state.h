@@ -24,6 +24,7 @@
 #include "base/str.h"
 #include "fleetd/http/server.h"
 #include "fleetd/http/url.h"
+#include "fleetd/security/quota.h"
 
 struct listener;
 struct client;
@@ -50,7 +51,10 @@ struct exchange {
     struct http_request request;
     enum request_state state;
     bool in_handler; /* on_request() is running. */
-    bool too_large, too_many, raw_nul;
+    /* The server's own response, which is sent when the body has been skipped. Status 0: there is none. */
+    unsigned refusal_status;
+    char *refusal;
+    struct quota_claim body_claim, response_claim;
     struct client *client;
     struct MHD_Connection *connection;
     char *target, *content_type, *user_agent;
@@ -68,6 +72,9 @@ struct client {
     struct listener *listener;
     int fd;
     struct peer peer;
+    struct quota_client who;
+    struct quota_claim claim;  /* For this connection. */
+    char *excess;              /* Why the connection is beyond the client's budget; NULL: it is not. */
     uint64_t reading_since_ms; /* UINT64_MAX: the server owes a response. */
     struct client *prev, *next;
 };
@@ -93,7 +100,8 @@ struct listener {
     bool draining;              /* Accepts no clients any more; closed after the last one. */
     uint64_t timeout_ms;
     struct client *clients;
-    unsigned client_count;
+    unsigned client_count, excess_count;
+    struct quota quota; /* Of connections. */
     struct listener *prev, *next;
 };
 
@@ -110,7 +118,7 @@ struct http_server {
     /* The one for adopted connections; NULL: there was none yet. */
     struct listener *adopted;
     struct exchange *exchanges;
-    size_t body_bytes;     /* Of all request bodies in memory. */
+    struct quota quota;    /* Of bodies. */
     unsigned handles;      /* Open handles of libuv. */
     unsigned client_count; /* Of all listeners. */
     uint64_t answered[HTTP_STATUSES];
@@ -170,6 +178,8 @@ void http_on_completed(void *cls, struct MHD_Connection *connection, void **con_
 /* Creates the response, with a copy of 'body'. 'content_type' NULL: no such header. */
 void http_set_response(struct exchange *p, unsigned status, const char *content_type, const void *body,
                        size_t size);
+/* The same with the API's JSON body for errors. */
+void http_set_error(struct exchange *p, unsigned status, const char *message);
 /* Gives the response to libmicrohttpd. Returns the value for http_on_access(). */
 enum MHD_Result http_send_response(struct exchange *p);
 /* For a suspended request: abandons it when its client goes away. */

@@ -16,11 +16,25 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/times.h"
+#include "fleetd/http/json.h"
 #include "protocol/decode.h"
 #include "protocol/limits.h"
 
-#define OPENING_MS                   10000u
-#define API_REQUESTS_PER_SESSION_MAX 1024u
+#define OPENING_MS 10000u
+
+/* API replies never fill a session's queue, which would end the session (CONN_QUEUE_MAX). A large reply is
+ * held back while the queue has a frame's worth of bytes. If the backlog of both is too large, status 429
+ * replaces the reply to a read. */
+#define SMALL_REPLY_MAX          1024u
+#define BACKLOG_UNPRIVILEGED_MAX (8u * 1024 * 1024)
+#define BACKLOG_PRIVILEGED_MAX   (128u * 1024 * 1024)
+
+/* An encoded reply that is held back. */
+struct held_reply {
+    uint8_t *bytes;
+    size_t size;
+    struct held_reply *prev, *next;
+};
 
 /* An API request from a host's session. It lives until the answer, or until the client has gone. */
 struct relayed {
@@ -39,7 +53,8 @@ struct link {
     uint64_t since_ms;
     bool closing, answers; /* 'answers': the host understands questions. */
     struct relayed *relayed;
-    unsigned relayed_count;
+    struct held_reply *held;
+    size_t held_bytes;
     struct link *prev, *next;
     UT_hash_handle hh; /* Of the downlink's 'open'. */
 };
@@ -63,37 +78,91 @@ static void link_close(struct link *link, const char *why)
     conn_close(link->conn, why);
 }
 
-static bool send_down(struct link *link, const Fleet__SessionDown *message)
+static bool send_bytes(struct link *link, const uint8_t *bytes, size_t size)
 {
-    size_t size = fleet__session_down__get_packed_size(message);
-    _cleanup_(freep) uint8_t *bytes = xmalloc(size);
-
-    fleet__session_down__pack(message, bytes);
     if (!link->closing && conn_send(link->conn, bytes, size) >= 0)
         return true;
     link_close(link, "it does not read what the leader sends");
     return false;
 }
 
+static bool send_down(struct link *link, const Fleet__SessionDown *message)
+{
+    size_t size = fleet__session_down__get_packed_size(message);
+    _cleanup_(freep) uint8_t *bytes = xmalloc(size);
+
+    fleet__session_down__pack(message, bytes);
+    return send_bytes(link, bytes, size);
+}
+
 /* ---- API requests ---- */
 
-static void on_answer(const struct api_answer *answer, void *data)
+static void held_free(struct link *link, struct held_reply *held)
 {
-    struct relayed *relayed = data;
+    DL_DELETE(link->held, held);
+    link->held_bytes -= held->size;
+    free(held->bytes);
+    free(held);
+}
+
+static void on_drain(struct conn *conn, void *data)
+{
+    struct link *link = data;
+
+    while (link->held != NULL && conn_queued(conn) < FRAME_MAX &&
+           send_bytes(link, link->held->bytes, link->held->size))
+        held_free(link, link->held);
+}
+
+static void send_reply(struct link *link, uint64_t id, const struct api_answer *answer)
+{
     Fleet__ApiReply reply = FLEET__API_REPLY__INIT;
     Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
-    struct link *link = relayed->link;
+    struct held_reply *held;
 
-    reply.id = relayed->id;
+    reply.id = id;
     reply.status = answer->status;
     reply.content_type = (char *)(answer->content_type != NULL ? answer->content_type : "");
     reply.body = (ProtobufCBinaryData){.len = answer->size, .data = (uint8_t *)answer->body};
     reply.final = answer->final;
     message.message_case = FLEET__SESSION_DOWN__MESSAGE_API_REPLY;
     message.api_reply = &reply;
-    send_down(link, &message);
+    if (answer->size <= SMALL_REPLY_MAX || (link->held == NULL && conn_queued(link->conn) < FRAME_MAX)) {
+        send_down(link, &message);
+        return;
+    }
+    held = NEW0(struct held_reply);
+    held->size = fleet__session_down__get_packed_size(&message);
+    held->bytes = xmalloc(held->size);
+    fleet__session_down__pack(&message, held->bytes);
+    DL_APPEND(link->held, held);
+    link->held_bytes += held->size;
+}
+
+static void send_congested(struct link *link, uint64_t id)
+{
+    _cleanup_(http_json_decrefp) json_t *error =
+        json_error(429, "too many responses wait to be sent from the leader to this machine; retry later");
+    size_t size;
+    _cleanup_(freep) char *body = http_json_print(error, &size);
+
+    send_reply(
+        link, id,
+        &(struct api_answer){.status = 429, .content_type = "application/json", .body = body, .size = size});
+}
+
+static void on_answer(const struct api_answer *answer, void *data)
+{
+    struct relayed *relayed = data;
+    struct link *link = relayed->link;
+    const size_t backlog = conn_queued(link->conn) + link->held_bytes;
+
+    if (answer->effectless && answer->size > SMALL_REPLY_MAX &&
+        backlog > (answer->privileged ? BACKLOG_PRIVILEGED_MAX : BACKLOG_UNPRIVILEGED_MAX))
+        send_congested(link, relayed->id);
+    else
+        send_reply(link, relayed->id, answer);
     DL_DELETE(link->relayed, relayed);
-    link->relayed_count--;
     relayed->answered = true;
     if (relayed->handle != 0)
         free(relayed);
@@ -104,15 +173,10 @@ static void on_api_request(struct link *link, const Fleet__ApiRequest *request)
     struct relayed *relayed;
     uint64_t handle;
 
-    if (link->relayed_count >= API_REQUESTS_PER_SESSION_MAX) {
-        link_close(link, "too many requests at once");
-        return;
-    }
     relayed = NEW0(struct relayed);
     relayed->link = link;
     relayed->id = request->id;
     DL_APPEND(link->relayed, relayed);
-    link->relayed_count++;
     handle = link->downlink->callbacks.on_api_request(request, link->machine_id, on_answer, relayed,
                                                       link->downlink->data);
     if (relayed->answered)
@@ -130,7 +194,6 @@ static void on_api_cancel(struct link *link, uint64_t id)
         return;
     link->downlink->callbacks.on_api_cancel(relayed->handle, link->downlink->data);
     DL_DELETE(link->relayed, relayed);
-    link->relayed_count--;
     free(relayed);
 }
 
@@ -288,6 +351,8 @@ static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome
         downlink->callbacks.on_api_cancel(relayed->handle, downlink->data);
         free(relayed);
     }
+    while (link->held != NULL)
+        held_free(link, link->held);
     host_queries_session_ended(downlink->host_queries, link);
     DL_DELETE(downlink->links, link);
     if (link->session_id != 0) {
@@ -297,7 +362,8 @@ static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome
     free(link);
 }
 
-static const struct conn_callbacks conn_callbacks = {.on_message = on_message, .on_close = on_close};
+static const struct conn_callbacks conn_callbacks = {
+    .on_message = on_message, .on_close = on_close, .on_drain = on_drain};
 
 /* ---- machines that were removed ---- */
 

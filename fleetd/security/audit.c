@@ -100,10 +100,17 @@ void audit_change(const struct audit_event *event)
     write_event(LOG_INFO, MESSAGE_API_CHANGE, event, 0);
 }
 
-void audit_refusal(struct audit_budget *budget, const struct audit_event *event, uint64_t now_ms)
+void audit_refusal(struct audit_refusals *refusals, const struct quota_client *client,
+                   const struct audit_event *event, uint64_t now_ms)
 {
-    uint64_t left_out;
+    static const struct budget_rate rate = {AUDIT_REFUSALS_BURST, AUDIT_REFUSALS_BURST * AUDIT_REFUSAL_MS};
+    struct quota_meter *meter =
+        client->class == QUOTA_UNPRIVILEGED ? &refusals->unprivileged : &refusals->privileged;
 
-    if (audit_allows(budget, now_ms, &left_out))
-        write_event(LOG_NOTICE, MESSAGE_API_REFUSED, event, left_out);
+    if (!quota_meter_take(meter, rate, client, now_ms)) {
+        refusals->left_out++;
+        return;
+    }
+    write_event(LOG_NOTICE, MESSAGE_API_REFUSED, event, refusals->left_out);
+    refusals->left_out = 0;
 }

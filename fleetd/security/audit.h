@@ -11,8 +11,9 @@
 #include <stdint.h>
 
 #include "fleetd/security/access.h"
+#include "fleetd/security/quota.h"
 
-#define AUDIT_REFUSALS_BURST 200u  /* Refusals that are logged without a pause. */
+#define AUDIT_REFUSALS_BURST 200u  /* Refusals that are logged without a pause, for each client. */
 #define AUDIT_REFUSAL_MS     100u  /* After that, one more in this time. */
 #define AUDIT_TEXT_MAX       512u  /* Bytes of a path and of an outcome. What is longer is cut. */
 #define AUDIT_WORD_MAX       128u  /* The maximum size of a method, and of a client's address. */
@@ -35,8 +36,15 @@ struct audit_budget { /* All zero is a valid new one. */
     uint64_t left_out;
 };
 
+/* The budgets for logging refused requests. All zero is a valid new one. */
+struct audit_refusals {
+    struct quota_meter privileged, unprivileged;
+    uint64_t left_out;
+};
+
 void audit_change(const struct audit_event *event);
-void audit_refusal(struct audit_budget *budget, const struct audit_event *event, uint64_t now_ms);
+void audit_refusal(struct audit_refusals *refusals, const struct quota_client *client,
+                   const struct audit_event *event, uint64_t now_ms);
 
 /* Whether one more line may be logged now. *ret_left_out is the number of lines that were not logged before
  * it. */

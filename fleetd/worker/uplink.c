@@ -489,6 +489,11 @@ uint64_t uplink_share_count(const struct uplink *uplink)
     return uplink->share_version;
 }
 
+size_t uplink_queued(const struct uplink *uplink)
+{
+    return uplink->state == UPLINK_OPEN && uplink->conn != NULL ? conn_queued(uplink->conn) : 0;
+}
+
 uint64_t uplink_version(const struct uplink *uplink)
 {
     return uplink->version;

@@ -88,5 +88,6 @@ const char *uplink_trouble(const struct uplink *uplink);
 
 /* Sends a message. False: the session is not open, or ends because the leader reads too slowly. */
 bool uplink_send(struct uplink *uplink, const Fleet__SessionUp *message);
+size_t uplink_queued(const struct uplink *uplink); /* Bytes that wait to be sent. */
 
 void uplink_close(struct uplink *uplink, void (*done)(void *data), void *data);

@@ -87,6 +87,11 @@ void fuzz_conn_end(struct conn *conn, const Fleet__Welcome *refusal)
 
 /* ---- in place of net/ ---- */
 
+size_t conn_queued(const struct conn *conn)
+{
+    return 0;
+}
+
 int conn_send(struct conn *conn, const void *bytes, size_t size)
 {
     if (conn->reason != NULL)

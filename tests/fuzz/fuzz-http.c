@@ -77,7 +77,7 @@ static void no_log(int priority, const char *message, const char *const *fields)
 /* Its address is made up by the kernel, and leaves no file. */
 static void start(void)
 {
-    static const struct http_callbacks callbacks = {on_request, on_gone};
+    static const struct http_callbacks callbacks = {.on_request = on_request, .on_gone = on_gone};
     struct sockaddr_un any = {.sun_family = AF_UNIX};
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), r;
 

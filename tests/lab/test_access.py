@@ -96,7 +96,8 @@ def test_roles_of_clients(cluster: Cluster) -> None:
     changes = entries(leader, "FLEET_CALLER=client operator", "FLEET_PATH=/fleet/v1/units")
     assert changes and all(entry["FLEET_ROLE"] == "operator" and entry["FLEET_REASON"] == "done" and
                            entry["FLEET_PEER"].startswith(two.ip + ":") for entry in changes), changes
-    refused = entries(leader, "MESSAGE_ID=c9b6fdfacc3648fbbcdf8ba0f583f3a4", "FLEET_CALLER=client viewer")
+    refused = [entry for host in cluster.hosts  # The host with the client's connection checks the role.
+               for entry in entries(host, "MESSAGE_ID=c9b6fdfacc3648fbbcdf8ba0f583f3a4", "FLEET_CALLER=client viewer")]
     assert len(refused) == 6 and {entry["FLEET_STATUS"] for entry in refused} == {"403"}, refused
     # No secret in any of it.
     for host in cluster.hosts:

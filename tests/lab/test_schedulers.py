@@ -112,6 +112,25 @@ def test_a_scheduler_with_a_certificate(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "far.service")
 
 
+def test_the_role_scheduler(cluster: Cluster) -> None:
+    """The example works with this role, which allows nothing else."""
+    one, two, _ = cluster.hosts
+    cluster.ctl(one, "client-cert", "narrow", "--role=scheduler", "--file=/root/narrow.pem")
+    one.install(EXAMPLE, "/root/packing-scheduler.py")
+    start(cluster, "narrow.service", Scheduler="narrow")
+    url = f"https://{two.ip}:49153"
+    process = one.popen(["python3", "/root/packing-scheduler.py", "narrow", url, "/root/narrow.pem"], stdout=subprocess.DEVNULL)
+    try:
+        wait_once_each(cluster.hosts, ["narrow.service"], DEADLINE_S)
+    finally:
+        os.killpg(process.pid, signal.SIGKILL)
+        process.wait()
+    for verb in ("journal", "cat", "destroy"):
+        refused = cluster.ctl(one, f"--endpoint={url}", "--cert-file=/root/narrow.pem", verb, "narrow.service", check=False)
+        assert refused.returncode == 1 and "this needs the role" in refused.stderr, refused
+    cluster.ctl(one, "destroy", "narrow.service")
+
+
 def test_two_schedulers_compete(cluster: Cluster) -> None:
     """Each machine has memory for two units, so there is room for six. Two schedulers want four places each, and fleet's own
     wants one."""

@@ -638,6 +638,11 @@ static bool is_heartbeat(const struct conn *conn, const void *bytes, size_t size
     return conn->purpose == FLEET__PURPOSE__PURPOSE_SESSION && kind_of(bytes, size) == heartbeat;
 }
 
+size_t conn_queued(const struct conn *conn)
+{
+    return 0;
+}
+
 int conn_send(struct conn *conn, const void *bytes, size_t size)
 {
     if (!conn->open || conn->closing)

@@ -22,8 +22,8 @@
 #define PAGES_IDLE_MS   30000u
 
 /* The state of a large cluster is long. While the cluster changes all the time, clients that ask for the next
- * state at once get it after a pause, not with every change. The leader spends at most a quarter of its time
- * on this. */
+ * state at once get it after a pause, not with every change. The pause grows with the time that an
+ * answer takes. All answers are also limited by the queue of reads. */
 #define PAUSE_MS     50u
 #define PAUSE_FACTOR 3u
 
@@ -39,6 +39,8 @@ struct api_cluster_wait {
 struct api_cluster_pages {
     char id[2 * ID_SIZE + 1];
     struct strlist pages;
+    struct quota_client client;
+    bool of_viewer;
     uint64_t until_ms;
     struct api_cluster_pages *prev, *next;
 };
@@ -63,6 +65,21 @@ static void answer_page(struct api_request *request, const char *page)
     api_answer(request, 200, CONTENT_TYPE_JSON, page, strlen(page));
 }
 
+/* Chooses the pages to drop in favour of 'newest', the last of the list: the oldest of the same client, or of
+ * a viewer. So viewers cannot keep a scheduler from reading on. */
+static struct api_cluster_pages *least_needed(const struct api *api, const struct api_cluster_pages *newest)
+{
+    struct api_cluster_pages *pages;
+
+    DL_FOREACH (api->cluster_pages, pages)
+        if (pages != newest && quota_same_client(&pages->client, &newest->client))
+            return pages;
+    DL_FOREACH (api->cluster_pages, pages)
+        if (pages->of_viewer)
+            return pages;
+    return api->cluster_pages;
+}
+
 /* Answers with the first page, and keeps the others. */
 static void answer_state(struct api_request *request)
 {
@@ -80,13 +97,15 @@ static void answer_state(struct api_request *request)
     end_ms = api->backend.now_ms(api->data);
     api->cluster_pause_ms = end_ms + PAUSE_FACTOR * (end_ms - begin_ms);
     pages->until_ms = end_ms + PAGES_IDLE_MS;
+    pages->client = request->client;
+    pages->of_viewer = request->caller.role == PKI_ROLE_VIEWER;
     DL_APPEND(api->cluster_pages, pages);
     answer_page(request, pages->pages.items[0]);
     DL_COUNT(api->cluster_pages, other, count);
     if (pages->pages.count == 1)
         pages_free(api, pages);
     else if (count > API_CLUSTER_PAGES_MAX)
-        pages_free(api, api->cluster_pages);
+        pages_free(api, least_needed(api, pages));
 }
 
 static void answer_next_page(struct api_request *request, const char *token)
@@ -118,13 +137,17 @@ static uint64_t due_ms(const struct api_cluster_wait *wait)
     return is_newer && next_ms < wait->deadline_ms ? next_ms : wait->deadline_ms;
 }
 
-static void wait_free(void *data)
+static void wait_end(struct api_cluster_wait *wait)
 {
-    struct api_cluster_wait *wait = data;
-
     if (wait->waits)
         DL_DELETE(wait->request->api->cluster_waits, wait);
-    free(wait);
+    wait->waits = false;
+}
+
+static void wait_free(void *data)
+{
+    wait_end(data);
+    free(data);
 }
 
 void api_cluster_tick(struct api *api, uint64_t now_ms)
@@ -133,8 +156,10 @@ void api_cluster_tick(struct api *api, uint64_t now_ms)
     struct api_cluster_pages *pages, *next;
 
     DL_FOREACH_SAFE (api->cluster_waits, wait, next_wait)
-        if (due_ms(wait) <= now_ms)
-            answer_state(wait->request);
+        if (due_ms(wait) <= now_ms) {
+            wait_end(wait);
+            api_request_queue(wait->request, answer_state);
+        }
     DL_FOREACH_SAFE (api->cluster_pages, pages, next)
         if (pages->until_ms <= now_ms)
             pages_free(api, pages);

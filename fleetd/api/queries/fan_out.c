@@ -34,8 +34,7 @@ static void forget_questions(struct api_hosts *hosts)
     for (size_t i = 0; i < hosts->count; i++) {
         struct asked_host *asked = &hosts->asked[i];
 
-        if (asked->id != 0)
-            api->backend.ask_cancel(asked->id, api->data);
+        api_ask_cancel(asked->ask);
         json_decref(asked->answer);
         free(asked->error);
         free(asked->units);
@@ -243,7 +242,7 @@ static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
     struct asked_host *asked = data;
     struct api_hosts *hosts = asked->hosts;
 
-    asked->id = 0;
+    asked->ask = NULL;
     hosts->pending--;
     if (reply != NULL)
         read_answer(asked, reply);
@@ -270,7 +269,6 @@ static void add_runs(struct asked_host *asked, Fleet__HostRequest *question)
 static void ask_host(struct asked_host *asked)
 {
     const struct api_hosts *hosts = asked->hosts;
-    const struct api *api = hosts->request->api;
     Fleet__HostRequest question = hosts->question;
     struct err err = {0};
 
@@ -290,9 +288,9 @@ static void ask_host(struct asked_host *asked)
         question.lines = NEW_LINES;
     question.cursor = (char *)asked->from;
     question.max_bytes = hosts->max_bytes;
-    asked->id = api->backend.ask(asked->machine_id, &question, ASK_MS + question.wait_ms, on_reply, asked,
-                                 &err, api->data);
-    if (asked->id == 0)
+    asked->ask = api_ask(hosts->request, asked->machine_id, &question, ASK_MS + question.wait_ms, on_reply,
+                         asked, &err);
+    if (asked->ask == NULL)
         asked->error = xstrdup(err_text(&err, -EIO));
 }
 
@@ -321,11 +319,11 @@ static void ask_hosts(struct api_hosts *hosts)
     for (size_t i = 0; i < hosts->count; i++) {
         struct asked_host *asked = &hosts->asked[i];
 
-        if (asked->id != 0 || asked->answer != NULL)
+        if (asked->ask != NULL || asked->answer != NULL)
             continue;
         ask_host(asked);
-        hosts->pending += asked->id != 0;
-        silent = silent || asked->id == 0;
+        hosts->pending += asked->ask != NULL;
+        silent = silent || asked->ask == NULL;
     }
     hosts->asking = false;
     set_due(hosts, silent);

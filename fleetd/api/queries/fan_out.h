@@ -13,6 +13,7 @@
 
 #include <jansson.h>
 
+#include "fleetd/api/queries/ask.h"
 #include "fleetd/api/request.h"
 
 struct api_hosts;
@@ -34,10 +35,10 @@ struct asked_host {
     size_t unit_count, unit_capacity, present;
     Fleet__JournalSearch search; /* With the runs. */
     ProtobufCBinaryData *invocations;
-    uint64_t id;      /* Of the open question; 0: there is none. */
-    const char *from; /* Where the host's journal is read on; "": from its end. Borrowed from 'cursors'. */
-    json_t *answer;   /* NULL: none. */
-    char *error;      /* Why there is no answer; NULL: none is missing. */
+    struct api_ask *ask; /* The open query, or NULL. */
+    const char *from;    /* Where the host's journal is read on; "": from its end. Borrowed from 'cursors'. */
+    json_t *answer;      /* NULL: none. */
+    char *error;         /* Why there is no answer; NULL: none is missing. */
 };
 
 struct api_hosts {

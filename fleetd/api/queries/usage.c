@@ -14,6 +14,7 @@
 #include "base/cleanup.h"
 #include "fleetd/api/labels.h"
 #include "fleetd/api/machines/machines.h"
+#include "fleetd/api/queries/ask.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
@@ -24,9 +25,9 @@
 struct asked {
     struct usage *usage;
     char machine_id[MACHINE_ID_SIZE];
-    uint64_t id;    /* Of the open question; 0: there is none. */
-    json_t *answer; /* NULL: none. */
-    char *error;    /* Why there is no answer; NULL: none is missing. */
+    struct api_ask *ask; /* The open query, or NULL. */
+    json_t *answer;      /* NULL: none. */
+    char *error;         /* Why there is no answer; NULL: none is missing. */
 
     /* While the answer is made. */
     uint64_t installed, reserved_memory, used_memory, reserved_cpu, used_cpu, tasks;
@@ -46,11 +47,9 @@ struct usage {
 static void usage_free(void *data)
 {
     struct usage *usage = data;
-    struct api *api = usage->request->api;
 
     for (size_t i = 0; i < usage->count; i++) {
-        if (usage->asked[i].id != 0)
-            api->backend.ask_cancel(usage->asked[i].id, api->data);
+        api_ask_cancel(usage->asked[i].ask);
         json_decref(usage->asked[i].answer);
         json_decref(usage->asked[i].units);
         free(usage->asked[i].error);
@@ -219,7 +218,7 @@ static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
     struct asked *asked = data;
     struct usage *usage = asked->usage;
 
-    asked->id = 0;
+    asked->ask = NULL;
     usage->pending--;
     if (reply != NULL && reply->json.len <= UNIT_ANSWER_MAX)
         asked->answer = json_loadb((const char *)reply->json.data, reply->json.len, 0, NULL);
@@ -234,7 +233,6 @@ static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
 static void ask(struct asked *asked)
 {
     struct api_request *request = asked->usage->request;
-    const struct api *api = request->api;
     Fleet__HostRequest question = FLEET__HOST_REQUEST__INIT;
     struct err err = {0};
 
@@ -242,8 +240,8 @@ static void ask(struct asked *asked)
     if (asked->error != NULL)
         return;
     question.question = FLEET__HOST_QUESTION__HOST_QUESTION_USAGE;
-    asked->id = api->backend.ask(asked->machine_id, &question, ASK_MS, on_reply, asked, &err, api->data);
-    if (asked->id != 0)
+    asked->ask = api_ask(request, asked->machine_id, &question, ASK_MS, on_reply, asked, &err);
+    if (asked->ask != NULL)
         asked->usage->pending++;
     else
         asked->error = xstrdup(err_text(&err, -EIO));

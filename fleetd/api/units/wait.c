@@ -56,7 +56,8 @@ struct api_wait {
     struct entry *entries;
     size_t count;
     size_t settled_count;
-    bool started; /* After the barrier: the request may be answered. */
+    struct quota_claim claim; /* For 'count'. */
+    bool started;             /* After the barrier: the request may be answered. */
     bool ready;
     struct api_wait *prev, *next;             /* In api->waits. */
     struct api_wait *ready_prev, *ready_next; /* In api->ready. */
@@ -273,7 +274,6 @@ static void entry_link(struct entry *entry, struct api *api, const char *unit)
     }
     entry->name = name;
     DL_APPEND(name->entries, entry);
-    api->waited_units++;
 }
 
 static void entry_unlink(struct entry *entry, struct api *api)
@@ -281,7 +281,6 @@ static void entry_unlink(struct entry *entry, struct api *api)
     struct api_wait_name *name = entry->name;
 
     DL_DELETE(name->entries, entry);
-    api->waited_units--;
     if (name->entries != NULL)
         return;
     HASH_DEL(api->wait_names, name);
@@ -300,6 +299,7 @@ static void wait_free(void *data)
         DL_DELETE(api->waits, wait);
     for (size_t i = 0; i < wait->count; i++)
         entry_unlink(&wait->entries[i], api);
+    quota_release(&wait->claim);
     free(wait->entries);
     free(wait);
 }
@@ -380,6 +380,9 @@ static int read_units(struct api_wait *wait, const json_t *body, struct err *err
     if (count > CHANGES_PER_COMMAND_MAX)
         return err_set(err, -E2BIG, "%zu units are given, the limit for one request is %u", count,
                        CHANGES_PER_COMMAND_MAX);
+    r = quota_take(&api->quota, QUOTA_WAITED_UNITS, "", &wait->request->client, count, &wait->claim, err);
+    if (r < 0)
+        return r;
     wait->entries = xcalloc(count, sizeof *wait->entries);
     for (size_t i = 0; i < count; i++) {
         const char *unit = json_string_value(json_array_get(units, i));
@@ -430,7 +433,4 @@ void api_wait_begin(struct api_request *request, const Fleet__ApiRequest *messag
     r = wait_read(wait, message, &err);
     if (r < 0)
         api_answer_failure(request, r, &err);
-    else if (request->api->waited_units > API_WAITED_UNITS_MAX)
-        api_answer_error(request, 503, "too many units are waited for already, the limit is %u",
-                         API_WAITED_UNITS_MAX);
 }

@@ -187,7 +187,10 @@ void unit_queries_begin(struct unit_queries *queries, const Fleet__HostRequest *
     query->cancel_fd = -1;
     query->request = decode_copy(request);
     DL_APPEND(queries->running, query);
-    if (++queries->count > HOST_QUESTIONS_MAX) {
+    /* The leader keeps the limit, but cancelled queries count here until their threads end. They must not
+     * keep an action out. */
+    if (++queries->count >
+        (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_ORDER ? 2 : 1) * HOST_QUESTIONS_MAX) {
         refuse(query, -EBUSY, "it works on as many questions as it may already: try again");
         return;
     }

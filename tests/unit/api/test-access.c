@@ -911,13 +911,13 @@ static void test_no_entry_is_long(void **state)
                                 .request_id = (const uint8_t *)"0123456789abcdef",
                                 .status = 403,
                                 .outcome = endless};
-    struct audit_budget budget = {.left_out = UINT64_MAX};
+    struct audit_refusals refusals = {.left_out = UINT64_MAX};
     size_t size = 0;
 
     memset(endless, '\n', sizeof endless - 1);
     memset(caller.name, 'n', sizeof caller.name - 1);
     memset(caller.serial, 's', sizeof caller.serial - 1);
-    audit_refusal(&budget, &event, 0);
+    audit_refusal(&refusals, &(struct quota_client){0}, &event, 0);
     assert_int_equal(lines.count, 1);
     assert_null(strchr(lines.items[0], '\n'));
     size = strlen(lines.items[0]);

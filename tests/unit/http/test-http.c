@@ -94,7 +94,7 @@ static void on_gone(struct http_request *request, void *data)
     fail_msg("gone twice");
 }
 
-static const struct http_callbacks callbacks = {on_request, on_gone};
+static const struct http_callbacks callbacks = {.on_request = on_request, .on_gone = on_gone};
 
 static int setup(void **state)
 {
@@ -411,7 +411,7 @@ static void test_body_over_the_limit(void **state)
 
 static void test_all_bodies_together_are_bounded(void **state)
 {
-    enum { SIZE = API_BODY_MAX - 1, COUNT = HTTP_BODIES_MAX / SIZE + 1 };
+    enum { SIZE = API_BODY_MAX - 1, COUNT = 80 * 1024 * 1024 / SIZE + 1 };
     struct world *w = *state;
     struct client clients[COUNT];
     _cleanup_(freep) char *head =
@@ -428,7 +428,7 @@ static void test_all_bodies_together_are_bounded(void **state)
         WAIT_FOR(w, w->waiting_count + refused == i + 1 || (answer_size(&clients[i]) > 0 && ++refused));
     }
     assert_int_equal(refused, 1);
-    expect(w, &clients[COUNT - 1], "HTTP/1.1 503", "\"code\":503");
+    expect(w, &clients[COUNT - 1], "HTTP/1.1 429", "Retry-After: 1");
     for (unsigned i = 0; i < COUNT; i++)
         client_close(&clients[i]);
     WAIT_FOR(w, w->waiting_count == 0);

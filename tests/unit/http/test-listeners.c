@@ -60,7 +60,7 @@ static void on_gone(struct http_request *request, void *data)
 {
 }
 
-static const struct http_callbacks callbacks = {on_request, on_gone};
+static const struct http_callbacks callbacks = {.on_request = on_request, .on_gone = on_gone};
 
 static void on_done(void *data)
 {

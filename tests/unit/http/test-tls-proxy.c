@@ -169,7 +169,7 @@ static void on_gone(struct http_request *request, void *data)
     w->gone++;
 }
 
-static const struct http_callbacks callbacks = {on_request, on_gone};
+static const struct http_callbacks callbacks = {.on_request = on_request, .on_gone = on_gone};
 
 static void on_arrival(int fd, const struct peer *peer, void *data)
 {

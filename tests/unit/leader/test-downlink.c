@@ -16,6 +16,7 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "fleetd/leader/downlink.h"
+#include "protocol/limits.h"
 #include "tests/unit/support/port-world.h"
 
 /* A leader that takes everybody in, but a second host of a machine that has a session. */
@@ -23,7 +24,7 @@ struct leader {
     struct fixture *f;
     struct port *port;
     struct downlink *downlink;
-    unsigned accepted, sessions, closed;
+    unsigned accepted, sessions, closed, requests;
     uint64_t last; /* Session that was opened, ... */
     bool refuses;  /* ...and whether the next one is: -EEXIST. */
 };
@@ -68,12 +69,34 @@ static int on_accept(struct conn *conn, const Fleet__Hello *hello, const struct 
     return 0;
 }
 
+/* A request with the path "/large" gets a large answer. Others stay open. */
+static uint64_t on_api_request(const Fleet__ApiRequest *request, const char *machine_id, api_done *done,
+                               void *done_data, void *data)
+{
+    static char body[API_PAGE_SIZE_MAX];
+
+    ((struct leader *)data)->requests++;
+    if (!streq(request->path, "/large"))
+        return request->id;
+    done(
+        &(struct api_answer){
+            .status = 200, .body = body, .size = sizeof body, .effectless = true, .privileged = true},
+        done_data);
+    return 0;
+}
+
+static void on_api_cancel(uint64_t handle, void *data)
+{
+}
+
 static void leader_init(struct leader *leader, struct fixture *f)
 {
     static const struct downlink_callbacks callbacks = {.on_opening = on_opening,
                                                         .on_session = on_session,
                                                         .on_heard = on_heard,
                                                         .on_closed = on_closed,
+                                                        .on_api_request = on_api_request,
+                                                        .on_api_cancel = on_api_cancel,
                                                         .version = version};
     static const struct port_callbacks port_callbacks = {.on_accept = on_accept};
     struct port_identity identity = identity_of(1);
@@ -181,11 +204,43 @@ static void test_a_call_does_not_end_a_session(void **state)
     leader_done(&leader, ends, ARRAY_SIZE(ends));
 }
 
+static void send_request(struct end *end, uint64_t id, const char *path)
+{
+    Fleet__ApiRequest request = FLEET__API_REQUEST__INIT;
+    Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
+    uint8_t bytes[512];
+
+    request.id = id;
+    request.path = (char *)path;
+    message.message_case = FLEET__SESSION_UP__MESSAGE_API_REQUEST;
+    message.api_request = &request;
+    assert_int_equal(conn_send(end->conn, bytes, fleet__session_up__pack(&message, bytes)), 0);
+}
+
+/* Neither many open requests nor more replies than a connection can queue end the session. */
+static void test_api_requests_never_end_a_session(void **state)
+{
+    enum { OPEN = 1500, LARGE = 2 * CONN_QUEUE_MAX / API_PAGE_SIZE_MAX };
+    struct fixture *f = *state;
+    struct end end = {0};
+    struct leader leader;
+
+    leader_init(&leader, f);
+    call(&leader, f->client, &end);
+    open_session(&end, 2, 1);
+    for (uint64_t id = 1; id <= OPEN + LARGE; id++)
+        send_request(&end, id, id <= OPEN ? "/open" : "/large");
+    WAIT(f, end.closed || (leader.requests == OPEN + LARGE && end.messages == LARGE));
+    assert_int_equal(end.closed + leader.closed, 0);
+    leader_done(&leader, &end, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_a_newer_call_ends_the_one_before, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_call_does_not_end_a_session, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_api_requests_never_end_a_session, setup, teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

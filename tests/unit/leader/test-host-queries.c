@@ -164,7 +164,7 @@ static void test_limits(void **state)
     for (size_t i = 0; i < HOST_QUESTIONS_MAX; i++)
         assert_true(ask(host_queries, &a, &answers[i]) != 0);
     assert_int_equal(host_queries_begin(host_queries, &a, &request, 0, 1, on_done, &answers[0], &err), 0);
-    assert_true(str_has_prefix(err.text, "it is already handling 32 queries"));
+    assert_true(str_has_prefix(err.text, "it is already handling 40 queries"));
     err = (struct err){0};
     assert_int_equal(host_queries_begin(host_queries, &b, &request, 0, 1, on_done, &answers[0], &err), 0);
     assert_string_equal(err.text, "its session has just ended");

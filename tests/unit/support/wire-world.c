@@ -133,6 +133,11 @@ static bool on_send(const Fleet__SessionUp *message, void *data)
     return true;
 }
 
+static size_t on_queued(void *data)
+{
+    return 0;
+}
+
 static const char *on_trouble(void *data)
 {
     return "it is being elected";
@@ -174,6 +179,11 @@ static char *on_metrics(void *data)
     return metrics_print(&(struct metrics){.version = "9.9"});
 }
 
+static int on_head(const struct http_request *request, struct err *err, void *data)
+{
+    return router_head(((struct wire *)data)->router, request, err);
+}
+
 static void on_request(struct http_request *request, void *data)
 {
     router_request(((struct wire *)data)->router, request);
@@ -188,9 +198,11 @@ static void on_gone(struct http_request *request, void *data)
 
 int wire_setup(void **state)
 {
-    static const struct http_callbacks http_callbacks = {on_request, on_gone};
+    static const struct http_callbacks http_callbacks = {
+        .on_head = on_head, .on_request = on_request, .on_gone = on_gone};
     static const struct router_callbacks router_callbacks = {
         .send = on_send,
+        .queued = on_queued,
         .trouble = on_trouble,
         .member = on_member,
         .version = on_version,
