@@ -13,6 +13,7 @@
 #include "base/times.h"
 #include "fleetd/api/metrics.h"
 #include "fleetd/parts.h"
+#include "fleetd/security/authority.h"
 
 /* ---- the process ---- */
 
@@ -104,6 +105,7 @@ static void observe_cluster(const struct parts *parts, struct metrics *metrics)
     metrics->leads = store_leads(leader_store(parts->leader));
     metrics->term = store_term(leader_store(parts->leader));
     metrics->applied = registry_version(registry);
+    metrics->authority_ends_s = authority_expires_ms(registry) / 1000;
     metrics->machines_registered = machine_count;
     for (size_t i = 0; i < unit_count; i++) {
         metrics->units[units[i]->desired]++;

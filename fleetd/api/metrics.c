@@ -123,6 +123,10 @@ static void add_cluster(struct strbuf *out, const struct metrics *m)
     if (m->certificate_ends_s != 0)
         add_single(out, "fleet_certificate_expiry_seconds", "gauge",
                    "When this host's certificate ends, since 1970.", m->certificate_ends_s);
+    if (m->authority_ends_s != 0)
+        add_single(out, "fleet_authority_expiry_seconds", "gauge",
+                   "Expiry time of the cluster's certificate authority, in seconds since 1970.",
+                   m->authority_ends_s);
     add_single(out, "fleet_raft_term", "gauge", "The term of the consensus.", m->term);
     add_single(out, "fleet_registry_version", "gauge", "How many changes this host's registry has seen.",
                m->applied);

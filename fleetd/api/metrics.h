@@ -79,6 +79,7 @@ struct metrics {
     /* This host belongs to a cluster, leads it, has a session to the leader, and is connected to systemd. */
     bool member, leads, session, systemd;
     uint64_t certificate_ends_s; /* Since 1970; 0: this host has none. */
+    uint64_t authority_ends_s;   /* Since 1970; 0: this host does not know of a CA. */
     uint64_t term, applied;
     uint64_t machines_registered;
     uint64_t machines[METRICS_MACHINE_COUNT]; /* Known only to the leader. */

@@ -20,7 +20,8 @@
 #include "fleetd/security/authority.h"
 #include "raftstore/registry/rotation.h"
 
-#define AGAIN_MS 10000u /* After this time, a host that has not renewed its certificate is asked again. */
+#define AGAIN_MS            10000u /* After this time, a host that has not renewed its certificate is asked again. */
+#define WARNING_INTERVAL_MS (24ull * 3600 * 1000)
 
 /* The certificate of a host with a session. */
 struct holder {
@@ -40,7 +41,8 @@ struct certifier {
     uint8_t issuing[FINGERPRINT_SIZE];
     uint8_t issuing_key[FINGERPRINT_SIZE];
     uint64_t issuing_ends_ms;
-    uint64_t sent_since_ms; /* The step of a rotation that the hosts know. */
+    uint64_t next_warning_ms; /* The earliest time for the next warning about its expiry. */
+    uint64_t sent_since_ms;   /* The step of a rotation that the hosts know. */
     enum registry_rotation sent_rotation;
     bool stepping; /* A command for the next step of a rotation is under way. */
 };
@@ -273,6 +275,21 @@ void certifier_update(struct certifier *certifier)
         step(certifier, next);
 }
 
+static void warn_of_expiry(struct certifier *certifier, uint64_t now)
+{
+    _cleanup_(freep) char *when = NULL;
+
+    if (now < certifier->next_warning_ms || !authority_expires_soon(certifier->issuing_ends_ms, wall_ms()))
+        return;
+    certifier->next_warning_ms = now + WARNING_INTERVAL_MS;
+    when = wall_format(certifier->issuing_ends_ms);
+    log_message(
+        LOG_WARNING, log_fields(MESSAGE_AUTHORITY_EXPIRES),
+        "The cluster's certificate authority expires at %s, and all certificates with it. Run \"fleetctl "
+        "rotate-authority\" before then",
+        when);
+}
+
 void certifier_tick(struct certifier *certifier)
 {
     uint64_t now = now_ms();
@@ -280,6 +297,7 @@ void certifier_tick(struct certifier *certifier)
     certifier_update(certifier);
     if (!read_issuing_key(certifier))
         return;
+    warn_of_expiry(certifier, now);
     for (struct holder *holder = certifier->holders; holder != NULL; holder = holder->hh.next)
         if (is_due(certifier, holder) &&
             (holder->renew_sent_ms == 0 || now - holder->renew_sent_ms >= AGAIN_MS))

@@ -174,3 +174,14 @@ void authority_make_token(const struct registry *registry, const uint8_t request
     explicit_bzero(&ctx, sizeof ctx);
     explicit_bzero(digest, sizeof digest);
 }
+
+uint64_t authority_expires_ms(const struct registry *registry)
+{
+    const struct registry_authority *issuing = &registry_authorities(registry)->issuing;
+    struct pki_info info;
+
+    if (issuing->certificate == NULL ||
+        pki_read(issuing->certificate, issuing->certificate_size, &info, NULL) < 0)
+        return 0;
+    return info.not_after_ms;
+}

@@ -9,6 +9,18 @@
 
 #define AUTHORITY_LIFETIME_MS (10ull * 365 * 24 * 3600 * 1000)
 
+/* All certificates expire with the CA, and then no leader can be elected to rotate it. So fleet warns from
+ * this long before. */
+#define AUTHORITY_WARNING_MS (365ull * 24 * 3600 * 1000)
+
+/* When the CA that issues certificates expires, on the wall clock. 0: there is none. */
+uint64_t authority_expires_ms(const struct registry *registry);
+
+static inline bool authority_expires_soon(uint64_t expires_ms, uint64_t now_ms)
+{
+    return expires_ms <= now_ms + AUTHORITY_WARNING_MS;
+}
+
 /* Makes the authority of a new cluster. 'ret' is a self-signed certificate. */
 int authority_found(const uint8_t cluster_id[CLUSTER_ID_SIZE], uint64_t now_ms, struct pki_key **ret_key,
                     struct pki_blob *ret, struct err *err);

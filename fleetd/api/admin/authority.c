@@ -69,6 +69,8 @@ static void describe(struct api_request *request)
     json = json_object();
     http_json_set_text(json, "fingerprint", fingerprint);
     http_json_set_count(json, "expires", info.not_after_ms);
+    if (authority_expires_soon(info.not_after_ms, request->api->backend.wall_ms(request->api->data)))
+        json_object_set_new(json, "expiresSoon", json_true());
     http_json_set_text(json, "stage", stage_of(authorities));
     if (authorities->since_wall_ms != 0)
         http_json_set_count(json, "since", authorities->since_wall_ms);

@@ -555,6 +555,19 @@ static void test_a_certificate_is_the_one_that_was_issued(void **state)
     assert_has(world, "is not known to this cluster");
 }
 
+static void test_the_last_year_of_the_ca_is_flagged(void **state)
+{
+    struct world *world = *state;
+    const struct access_caller viewer = local(VIEWER);
+
+    world->booted_wall_ms += (100000 - 366 * 24) * HOUR_MS;
+    assert_int_equal(try_it(world, &viewer, VOTER, "GET", V1 "/authority", NULL), 200);
+    assert_lacks(world, "expiresSoon");
+    world->booted_wall_ms += 24 * HOUR_MS;
+    assert_int_equal(try_it(world, &viewer, VOTER, "GET", V1 "/authority", NULL), 200);
+    assert_has(world, "\"expiresSoon\":true");
+}
+
 static void test_a_certificate_ends(void **state)
 {
     struct world *world = *state;
@@ -1013,6 +1026,7 @@ int main(void)
         SECURE(test_a_certificate_is_what_it_says),
         SECURE(test_a_certificate_is_the_one_that_was_issued),
         SECURE(test_a_certificate_ends),
+        SECURE(test_the_last_year_of_the_ca_is_flagged),
         SECURE(test_a_scheduler_has_three_routes),
         SECURE(test_a_scheduler_acts_under_its_own_name),
         SECURE(test_a_certificate_that_a_host_cannot_know),

@@ -164,6 +164,7 @@ static void test_all(void **state)
         .version = "1.2.3",
         .member = true,
         .leads = true,
+        .authority_ends_s = 2000000000,
         .term = 9,
         .applied = 1234567890123,
         .machines = {[METRICS_LOST] = 1, [METRICS_READY] = 2},
@@ -191,6 +192,7 @@ static void test_all(void **state)
     read_all(text);
     assert_line(text, "fleet_engine_leader_start_time 1700000000.500");
     assert_line(text, "fleet_engine_reconcile_count_total 2");
+    assert_line(text, "fleet_authority_expiry_seconds 2000000000");
     assert_line(text, "fleet_engine_task_count_total{type=\"unscheduleunit\"} 2");
     assert_line(text, "fleet_engine_task_count_total{type=\"attemptscheduleunit\"} 2");
     assert_line(text, "fleet_engine_task_failure_count_total{type=\"unscheduleunit\"} 2");

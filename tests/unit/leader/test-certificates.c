@@ -9,7 +9,9 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/log.h"
 #include "base/times.h"
+#include "fleetd/journal/message_ids.h"
 #include "fleetd/leader/admission.h"
 #include "fleetd/leader/state.h"
 #include "fleetd/security/authority.h"
@@ -312,6 +314,30 @@ static void test_the_authority_ends_soon(void **state)
     assert_int_equal(w.certificates, 1);
 }
 
+static unsigned warnings;
+
+static void count_warning(int priority, const char *message, const char *const *fields)
+{
+    warnings += fields != NULL && streq(fields[0], MESSAGE_AUTHORITY_EXPIRES);
+}
+
+static void test_the_last_year_of_the_ca_has_a_daily_warning(void **state)
+{
+    const uint64_t first_ms = authority_expires_ms(w.registry) - AUTHORITY_WARNING_MS - BEGIN_MS;
+    const struct {
+        uint64_t since_ms;
+        unsigned warnings;
+    } steps[] = {{first_ms - 1, 0}, {first_ms, 1}, {first_ms + DAY_MS - 1, 1}, {first_ms + DAY_MS, 2}};
+
+    log_set_sink(count_warning);
+    for (size_t i = 0; i < ARRAY_SIZE(steps); i++) {
+        w.since_ms = steps[i].since_ms;
+        certifier_tick(w.leader.certifier);
+        assert_int_equal(warnings, steps[i].warnings);
+    }
+    log_set_sink(NULL);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -323,6 +349,7 @@ int main(void)
         TEST(test_a_host_that_asks_for_nonsense),
         TEST(test_a_host_that_opens_sessions_without_end),
         TEST(test_a_rotation_does_not_wait),
+        TEST(test_the_last_year_of_the_ca_has_a_daily_warning),
         cmocka_unit_test_setup_teardown(test_the_authority_ends_soon, setup_old, teardown),
     };
 
