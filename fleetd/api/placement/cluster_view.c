@@ -13,6 +13,7 @@
 #include "fleetd/api/machines/machines.h"
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/contents.h"
 
 /* The options of a content, which may be that of many units. */
 struct known_options {
@@ -64,11 +65,9 @@ static json_t *machine_json(const struct view *view, const struct registry_machi
 /* Those of [X-Fleet]. */
 static json_t *read_options(const struct registry_content *content)
 {
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    _cleanup_(unit_file_freep) struct unit_file *file = registry_content_parse(content);
     json_t *options = json_array();
 
-    if (unit_file_parse(content->text, content->text_size, &file, NULL) < 0)
-        return options;
     for (size_t i = 0; i < file->count; i++) {
         json_t *option;
 

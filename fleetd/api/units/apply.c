@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "fleetd/scheduler/placement/machine_facts.h"
+#include "raftstore/registry/contents.h"
 #include "raftstore/registry/replicas.h"
 
 const char *apply_action_word(enum apply_action action)
@@ -23,21 +24,13 @@ const char *apply_action_word(enum apply_action action)
     return words[action];
 }
 
-/* Whether systemd finds nothing new in the content. */
-static bool is_same_to_systemd(const struct registry_unit *before, const char *text, size_t size)
-{
-    const struct registry_content *content = registry_wanted_content(before);
-    _cleanup_(unit_file_freep) struct unit_file *old = NULL, *new = NULL;
-
-    return unit_file_parse(content->text, content->text_size, &old, NULL) >= 0 &&
-           unit_file_parse(text, size, &new, NULL) >= 0 && requirements_only_differ(old, new);
-}
-
 enum apply_action apply_compare(const struct registry_unit *before, const char *text, size_t size,
                                 const char *hash, bool job, Fleet__DesiredState *desired)
 {
     const bool same = before != NULL && streq(registry_wanted_content(before)->hash, hash),
-               runs_again = before != NULL && !same && !(job && is_same_to_systemd(before, text, size));
+               runs_again =
+                   before != NULL && !same &&
+                   !(job && registry_content_same_to_systemd(registry_wanted_content(before), text, size));
     const enum unit_state state = before != NULL ? registry_wanted_state(before) : UNIT_STATE_INACTIVE;
 
     if (before == NULL)

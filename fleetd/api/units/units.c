@@ -11,6 +11,7 @@
 #include "fleetd/api/units/restart_compat.h"
 #include "fleetd/api/units/rules.h"
 #include "fleetd/http/json.h"
+#include "raftstore/registry/contents.h"
 #include "raftstore/registry/replicas.h"
 #include "units/name.h"
 
@@ -18,11 +19,9 @@
 
 static json_t *options_json(const struct registry_unit *unit)
 {
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    _cleanup_(unit_file_freep) struct unit_file *file = registry_content_parse(unit->content);
     json_t *options = json_array();
 
-    if (unit_file_parse(unit->content->text, unit->content->text_size, &file, NULL) < 0)
-        return options;
     for (size_t i = 0; i < file->count; i++) {
         json_t *option = json_object();
 
