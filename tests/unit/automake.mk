@@ -26,10 +26,12 @@ include tests/unit/units/automake.mk
 include tests/unit/worker/automake.mk
 
 CHECK_DIRECTORIES = $(sort $(patsubst tests/unit/%/,check-%,$(dir $(UNIT_TESTS))))
-.PHONY: $(CHECK_DIRECTORIES)
-$(CHECK_DIRECTORIES): $(BUILT_SOURCES)
+.PHONY: $(CHECK_DIRECTORIES) chosen-directories
+# One inner make for all goals, because several would build the same files at once.
+$(CHECK_DIRECTORIES): chosen-directories
+chosen-directories: $(BUILT_SOURCES)
 	$(MAKE) $(AM_MAKEFLAGS) check-TESTS check_PROGRAMS= check_LIBRARIES= check_DATA= \
-		TESTS="$(filter $(@:check-%=tests/unit/%)/%,$(UNIT_TESTS))"
+		TESTS="$(filter $(addsuffix /%,$(MAKECMDGOALS:check-%=tests/unit/%)),$(UNIT_TESTS))"
 
 # Worlds and helpers that several of them share. The linker takes what a test uses.
 WORLDS = tests/unit/libworlds.a
