@@ -38,11 +38,10 @@ int network_parse(const char *text, struct network *ret, struct err *err)
         ret->family = AF_INET6;
     prefix = ret->family != 0 && slash[1] >= '0' && slash[1] <= '9' ? strtoul(slash + 1, &end, 10) : 0;
     if (end == NULL || *end != '\0' || prefix > bits_of(ret->family))
-        return err_set(err, -EINVAL, "\"%.64s\" is no network as 10.96.0.0/16", text);
+        return err_set(err, -EINVAL, "\"%.64s\" is not a network such as 10.96.0.0/16", text);
     ret->prefix = (unsigned)prefix;
     if (has_bits_behind(ret->bytes, ret->prefix, bits_of(ret->family)))
-        return err_set(err, -EINVAL,
-                       "\"%.64s\" is an address within a network, and not the network's first one", text);
+        return err_set(err, -EINVAL, "\"%.64s\" is a host address, not a network address", text);
     return 0;
 }
 

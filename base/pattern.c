@@ -151,9 +151,8 @@ static int escaped_character(struct parser *parser, char letter, uint32_t *ret)
     if (letter == '\0')
         return fail(parser, "nothing follows its last backslash");
     if (known == NULL && isalnum((unsigned char)letter))
-        return fail(parser,
-                    "of letters and digits behind a backslash there are \\d \\w \\s \\b, their opposites, "
-                    "and \\t \\n \\r \\f \\e");
+        return fail(parser, "the supported escapes are \\d \\w \\s \\b, their opposites, "
+                            "and \\t \\n \\r \\f \\e");
     *ret = known != NULL ? (uint32_t)meant[known - letters] : (unsigned char)letter;
     return 0;
 }
@@ -164,8 +163,8 @@ static int parse_member(struct parser *parser, uint32_t *ret)
     int r = 1;
 
     if (*parser->at == '\0' || (parser->at[0] == '[' && parser->at[1] == ':'))
-        return fail(parser,
-                    *parser->at == '\0' ? "a [ has no ]" : "there is no [:class:], write \\d, \\w or \\s");
+        return fail(parser, *parser->at == '\0' ? "a [ has no ]"
+                                                : "[:class:] is not supported, write \\d, \\w or \\s");
     if (*parser->at != '\\') {
         *ret = next_character(&parser->at, parser->at + strlen(parser->at));
         return 0;
@@ -195,7 +194,7 @@ static int parse_set(struct parser *parser)
             parser->at++;
             r = parse_member(parser, &to);
             if (r == 1)
-                r = fail(parser, "a range in [ ] ends in no character");
+                r = fail(parser, "a range in [ ] does not end in a character");
         }
         if (r == 0 && to < from)
             r = fail(parser, "a range in [ ] ends before it begins");
@@ -215,7 +214,7 @@ static int parse_group(struct parser *parser)
 
     if (*parser->at == '?') {
         if (parser->at[1] != ':')
-            return fail(parser, "of (? there is only (?: )");
+            return fail(parser, "(?: ) is the only supported (? group");
         parser->at += 2;
     }
     r = parse_alternatives(parser);
@@ -326,7 +325,7 @@ static int repeat(struct parser *parser, size_t start, unsigned min, unsigned ma
     int r = 0;
 
     if (min > REPETITION_MAX || (!endless && (max > REPETITION_MAX || max < min)))
-        return fail(parser, "a repetition in { } makes no sense, or is beyond 1000");
+        return fail(parser, "a repetition in { } is invalid or above 1000");
     if (max == 0)
         parser->pattern->count = start;
     for (unsigned i = 1; i < (endless ? min : max) && r == 0; i++) {

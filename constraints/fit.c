@@ -14,7 +14,7 @@
 static const char *const words[FIT_COUNT] = {
     [FIT_YES] = "fits",
     [FIT_LOST] = "lost",
-    [FIT_LEFT] = "to be left",
+    [FIT_LEFT] = "being vacated",
     [FIT_NOT_AVAILABLE] = "taking no new units",
     [FIT_MACHINE_ID] = "MachineID",
     [FIT_METADATA] = "MachineMetadata",
@@ -25,7 +25,7 @@ static const char *const words[FIT_COUNT] = {
     [FIT_GATHER_BY] = "GatherBy",
     [FIT_MEMORY] = "too little memory",
     [FIT_CPU] = "too little CPU",
-    [FIT_JOBS] = "with a job on each CPU",
+    [FIT_JOBS] = "at the job limit",
     [FIT_KEPT] = "kept for an earlier job",
 };
 
@@ -64,7 +64,7 @@ static enum fit fit_id(const struct cluster *c, const char *wanted, uint32_t mac
     if (why == NULL)
         return FIT_MACHINE_ID;
     if (prefix)
-        strbuf_addf(why, "MachineID=%s begins the id of another machine, too", wanted);
+        strbuf_addf(why, "MachineID=%s is ambiguous: the id of another machine has the same prefix", wanted);
     else
         strbuf_addf(why, "MachineID=%s is not this machine", wanted);
     return FIT_MACHINE_ID;

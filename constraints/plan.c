@@ -292,7 +292,7 @@ char *plan_place(struct plan *plan, const char *unit, const char *machine)
     if (m == NONE && machine != NULL)
         return xstrdup("there is no such machine");
     if (!p->cluster.units[u].active || p->cluster.units[u].global)
-        return xstrdup(p->cluster.units[u].active ? "a global unit has no place"
+        return xstrdup(p->cluster.units[u].active ? "a global unit is not placed on a single machine"
                                                   : "its desired state is inactive");
     reason = m != NONE ? reasons_against(p, u, m) : NULL;
     if (reason != NULL || from == m)

@@ -88,7 +88,7 @@ static void evict_unfit(struct planner *p, uint32_t machine)
         struct strbuf why = {0};
 
         if (fit_machine(&p->cluster, r, machine, true, &why) != FIT_YES)
-            evict(p, units->items[i], xasprintf("its machine does not fit any more: %s", why.text));
+            evict(p, units->items[i], xasprintf("its machine no longer fits: %s", why.text));
         strbuf_done(&why);
     }
     sweep(p, machine);
@@ -103,7 +103,7 @@ static void evict_without_peer(struct planner *p, uint32_t id, uint32_t machine,
 
     for (size_t i = 0; i < unit->peers.count; i++)
         if (!planner_has(p, unit->peers.items[i], machine)) {
-            evict(p, id, xasprintf("MachineOf=%s is not on the same machine any more", names->items[i]));
+            evict(p, id, xasprintf("MachineOf=%s is no longer on the same machine", names->items[i]));
             id_list_add(gone, id);
             return;
         }
@@ -286,7 +286,7 @@ static void recheck(struct planner *p, uint32_t id)
     else
         return;
     evict(p, id,
-          xasprintf("its new content does not fit on %s: %s", cluster_machine_name(&p->cluster, machine),
+          xasprintf("its new revision does not fit on %s: %s", cluster_machine_name(&p->cluster, machine),
                     why.text));
     sweep(p, machine);
 }
@@ -526,7 +526,7 @@ static void put_units(struct planner *p)
         if (!p->cluster.units[i].active) {
             place->cause = xstrdup("desired state is inactive");
         } else if (p->cluster.units[i].global) {
-            place->cause = xstrdup("a global unit has no place");
+            place->cause = xstrdup("a global unit is not placed on a single machine");
         } else if (machine == NONE) {
             place->cause = xasprintf("machine %s is unknown", name);
         } else if (p->cluster.machines[machine]->lost && !facts->pinned) {

@@ -121,7 +121,7 @@ bool planner_has(const struct planner *p, uint32_t peer, uint32_t machine);
 void planner_put(struct planner *p, uint32_t unit, uint32_t machine);
 void planner_take(struct planner *p, uint32_t unit);
 
-/* planner_mark() notes which machines have a unit that excludes 'unit', which is on no machine itself.
+/* planner_mark() notes which machines have a unit that excludes 'unit', which is not placed yet.
  * planner_fit() then says whether that unit fits on a machine. */
 void planner_mark(struct planner *p, uint32_t unit);
 enum fit planner_fit(const struct planner *p, uint32_t unit, uint32_t machine);

@@ -207,7 +207,7 @@ static char *circle_text(struct planner *p, uint32_t id, uint32_t end)
         strbuf_add(&b, "MachineOf= of ");
         for (size_t i = 0; i < names.count; i++)
             strbuf_addf(&b, "%s%s", i == 0 ? "" : i + 1 == names.count ? " and " : ", ", names.items[i]);
-        strbuf_add(&b, " form a circle");
+        strbuf_add(&b, " form a cycle");
     }
     strlist_done(&names);
     return strbuf_take(&b);
@@ -240,7 +240,7 @@ static char *absent_peer_text(struct planner *p, uint32_t id)
         if (!p->cluster.units[peer].active)
             return xasprintf("MachineOf=%s is inactive", names->items[i]);
         if (!p->cluster.units[peer].global && p->places[peer].machine == NONE)
-            return xasprintf("MachineOf=%s is on no machine itself", names->items[i]);
+            return xasprintf("MachineOf=%s is not placed yet", names->items[i]);
     }
     return NULL;
 }
@@ -277,11 +277,11 @@ static void add_help(struct planner *p, uint32_t id, struct strbuf *text)
         room_explain(p, id, roomiest, FIT_MEMORY, text);
     }
     if (make_room_find(p, id, &move))
-        strbuf_addf(text, "; there is room on %s if %s moves to %s", cluster_machine_name(c, move.from),
+        strbuf_addf(text, "; it would fit on %s if %s moved to %s", cluster_machine_name(c, move.from),
                     c->units[move.unit].facts->name, cluster_machine_name(c, move.to));
 }
 
-/* "none of 3 machines will do (2 MachineMetadata, 1 Conflicts)" */
+/* "0 of 3 machines fit (2 MachineMetadata, 1 Conflicts)" */
 static char *count_reasons(struct planner *p, uint32_t id)
 {
     size_t counts[FIT_COUNT] = {0};
@@ -290,7 +290,7 @@ static char *count_reasons(struct planner *p, uint32_t id)
     planner_mark(p, id);
     for (uint32_t m = 0; m < p->cluster.machine_count; m++)
         counts[planner_fit(p, id, m)]++;
-    strbuf_addf(&b, "none of %zu machines will do (", p->cluster.machine_count);
+    strbuf_addf(&b, "0 of %zu machines fit (", p->cluster.machine_count);
     for (int fit = FIT_YES, n = 0; fit < FIT_COUNT; fit++)
         if (counts[fit] > 0)
             strbuf_addf(&b, "%s%zu %s", n++ > 0 ? ", " : "", counts[fit], fit_to_string((enum fit)fit));
@@ -300,6 +300,26 @@ static char *count_reasons(struct planner *p, uint32_t id)
     else if (counts[FIT_MEMORY] + counts[FIT_CPU] > 0)
         add_help(p, id, &b);
     return strbuf_take(&b);
+}
+
+/* The reason for a unit whose MachineID= names a machine that takes no units now. NULL: that is not so. */
+static char *pinned_text(struct planner *p, uint32_t id)
+{
+    const struct requirements *r = p->cluster.units[id].facts->requirements;
+    uint32_t pinned = NONE;
+    _cleanup_(freep) char *why = NULL;
+
+    for (uint32_t m = 0; m < p->cluster.machine_count && r->has_machine_id; m++) {
+        if (fit_machine(&p->cluster, r, m, false, NULL) == FIT_MACHINE_ID)
+            continue;
+        if (pinned != NONE)
+            return NULL;
+        pinned = m;
+    }
+    if (pinned == NONE || (!p->cluster.machines[pinned]->lost && p->cluster.machines[pinned]->available))
+        return NULL;
+    why = reasons_against(p, id, pinned);
+    return xasprintf("MachineID= pins it to %s: %s", cluster_machine_name(&p->cluster, pinned), why);
 }
 
 static bool fits_somewhere(struct planner *p, uint32_t id)
@@ -317,6 +337,8 @@ char *reasons_pending(struct planner *p, uint32_t id)
     _cleanup_(freep) char *only = NULL;
     char *text = absent_peer_text(p, id);
 
+    if (text == NULL)
+        text = pinned_text(p, id);
     if (text != NULL)
         return text;
     if (p->cluster.machine_count == 0)
@@ -344,14 +366,14 @@ char *reasons_placed(const struct planner *p, uint32_t id)
     else if (r->has_machine_id)
         how = xasprintf("MachineID=%s", r->machine_id);
     else if (p->cluster.units[id].job && !p->cluster.machines[place->machine]->capacity.known)
-        how = xstrdup("a machine that fits, for one job: its capacity is not known");
+        how = xstrdup("machine with unknown capacity, which runs one job at a time");
     else if (p->cluster.units[id].job && p->cluster.units[id].reserves)
-        how = xasprintf("fullest machine that fits (%u%% reserved with it)", place->share);
+        how = xasprintf("fullest machine that fits (%u%% reserved, this unit included)", place->share);
     else if (p->cluster.units[id].job)
         how = xasprintf("fewest jobs of all machines that fit (load %zu)", place->load);
     else if (place->share > 0)
-        how =
-            xasprintf("best machine that fits (%u%% reserved with it, load %zu)", place->share, place->load);
+        how = xasprintf("best machine that fits (%u%% reserved, this unit included, load %zu)", place->share,
+                        place->load);
     else if (p->cluster.units[id].weighs)
         how = xasprintf("best machine that fits (load %zu)", place->load);
     else

@@ -9,7 +9,7 @@
 /* Notes the units from which MachineOf leads into a circle. Before reasons_pending(). */
 void reasons_find_circles(struct planner *p);
 
-/* Why a unit fits on no machine: "none of 3 machines will do (2 MachineMetadata, 1 Conflicts)". */
+/* Why a unit fits on no machine: "0 of 3 machines fit (2 MachineMetadata, 1 Conflicts)". */
 char *reasons_pending(struct planner *p, uint32_t id);
 
 /* Why a unit does not fit on the machine. NULL: it fits. */

@@ -115,19 +115,20 @@ static char *gain_text(const struct planner *p, const struct gain *gain)
                *to = cluster_machine_name(&p->cluster, gain->to);
 
     switch (gain->kind) {
-    case GAIN_FAILED: return xasprintf("it failed on %s lately", from);
-    case GAIN_PREFERRED: return xasprintf("%s has what it prefers (Prefer=)", to);
+    case GAIN_FAILED: return xasprintf("it failed on %s recently", from);
+    case GAIN_PREFERRED: return xasprintf("%s matches its Prefer=", to);
     case GAIN_SPREAD: return spread_text(p, gain);
     case GAIN_RESERVED:
-        return xasprintf("reserved with it: %u%% of %s, %u%% of %s", gain->before, from, gain->after, to);
+        return xasprintf("reserved, this unit included: %u%% of %s, %u%% of %s", gain->before, from,
+                         gain->after, to);
     case GAIN_INSTANCES:
     case GAIN_UNITS: break;
     }
-    return xasprintf("other %s: %u on %s, %u on %s", gain->kind == GAIN_INSTANCES ? "instances" : "units",
-                     gain->before, from, gain->after, to);
+    return xasprintf("%s has %u %s, %s has %u", from, gain->before + 1,
+                     gain->kind == GAIN_INSTANCES ? "instances" : "units", to, gain->after);
 }
 
-/* Finds a move that makes room for a unit without a place, and carries out both in the plan. */
+/* Finds a move that frees capacity for a unit without a place, and carries out both in the plan. */
 static bool make_room(struct planner *p, struct plan_move *ret)
 {
     size_t tried = 0;
@@ -146,7 +147,7 @@ static bool make_room(struct planner *p, struct plan_move *ret)
             .unit = p->cluster.units[move.unit].facts->name,
             .from = p->cluster.machines[move.from]->id,
             .to = p->cluster.machines[move.to]->id,
-            .reason = xasprintf("makes room for %s", unit->facts->name),
+            .reason = xasprintf("frees capacity for %s", unit->facts->name),
         };
         planner_move(p, move.unit, move.to);
         planner_move(p, i, move.from);

@@ -144,10 +144,10 @@ void spread_explain(const struct planner *p, uint32_t machine, enum fit fit, str
         strbuf_addf(why, "GatherBy=%s: the other instances are on machines with %s=%s", key->domain->key,
                     key->domain->key, key->domain->texts[key->number]);
     else if (streq(key->domain->key, DOMAIN_CLUSTER))
-        strbuf_addf(why, "MaxPer=cluster=%u: the cluster has as many instances already", key->number);
+        strbuf_addf(why, "MaxPer=cluster=%u: the cluster has reached this limit", key->number);
     else if (streq(key->domain->key, DOMAIN_MACHINE))
-        strbuf_addf(why, "MaxPer=machine=%u: as many instances are there already", key->number);
+        strbuf_addf(why, "MaxPer=machine=%u: this machine has reached this limit", key->number);
     else
-        strbuf_addf(why, "MaxPer=%s=%u: %s=%s has as many instances already", key->domain->key, key->number,
+        strbuf_addf(why, "MaxPer=%s=%u: %s=%s has reached this limit", key->domain->key, key->number,
                     key->domain->key, key->domain->texts[value]);
 }

@@ -52,9 +52,9 @@ static void check_calendar(const struct unit_option *option, const struct job_su
     if (!calendar_read_hours(option->value, &read)) {
         /* With specifiers, continuation lines or tabs, systemd may read another text. */
         if (strpbrk(option->value, "%\\\t") == NULL)
-            unit_warnings_add(ret, option->line,
-                              xasprintf("OnCalendar=%s is no calendar expression", option->value),
-                              xstrdup("write one as \"Mon 06:00\"; \"systemd-analyze calendar\" checks it"));
+            unit_warnings_add(
+                ret, option->line, xasprintf("OnCalendar=%s is not a calendar expression", option->value),
+                xstrdup("write one such as \"Mon 06:00\"; \"systemd-analyze calendar\" checks it"));
         return;
     }
     /* A timer that elapses every hour does so again soon. */
@@ -62,13 +62,12 @@ static void check_calendar(const struct unit_option *option, const struct job_su
         (read.zone == NULL || around->has_summer_time(read.zone)))
         unit_warnings_add(
             ret, option->line,
-            xasprintf(
-                "OnCalendar=%s: where clocks change to summer time between 00:00 and 04:00, the run of that "
-                "day can be left out",
-                option->value),
+            xasprintf("OnCalendar=%s: where clocks change to summer time between 00:00 and 04:00, the run of "
+                      "that day can be skipped",
+                      option->value),
             read.zone == NULL
-                ? xasprintf("write OnCalendar=%s UTC, or take a time from 04:00 on", option->value)
-                : xstrdup("write the time in UTC, or take one from 04:00 on"));
+                ? xasprintf("write OnCalendar=%s UTC, or choose a time from 04:00 on", option->value)
+                : xstrdup("write the time in UTC, or choose one from 04:00 on"));
     free(read.zone);
 }
 
@@ -92,7 +91,7 @@ static void check_pair(const struct unit_file *file, const struct unit_file *tim
             xasprintf("%s starts %s only once: with RemainAfterExit=yes it stays active after its "
                       "first run",
                       timer_name, service_name),
-            xstrdup("take RemainAfterExit=yes out"));
+            xstrdup("remove RemainAfterExit=yes"));
     if (everywhere != is_yes(service, XFLEET_SECTION, "Global"))
         unit_warnings_add(ret, file == (everywhere ? timer : service) ? global->line : 0,
                           xasprintf("%s runs on %s, but %s on %s", timer_name,
@@ -157,11 +156,11 @@ static void check_job(const struct unit_file *file, const struct requirements *r
             continue;
         if (r->job.run_once && str_has_prefix(option->name, "Update"))
             unit_warnings_add(ret, option->line, xasprintf("%s= has no effect on a job", option->name),
-                              xstrdup("new content of a job applies at once"));
+                              xstrdup("a new revision of a job applies at once"));
         if (!r->job.run_once && streq(option->name, "RemoveAfterSec"))
-            unit_warnings_add(ret, option->line,
-                              xstrdup("RemoveAfterSec= has no effect: only a job ends for good"),
-                              xstrdup("write RunOnce=yes, or ExpireSec= for a time from the first start on"));
+            unit_warnings_add(
+                ret, option->line, xstrdup("RemoveAfterSec= has no effect: it applies only to jobs"),
+                xstrdup("write RunOnce=yes, or ExpireSec= for a time limit from the first start"));
     }
 }
 

@@ -80,8 +80,7 @@ static void read_header(struct reading *r, const char *text, unsigned line)
     if (close == NULL) {
         refuse_line(r, line, "unable to find end of section");
     } else if (close[1] != '\0') {
-        refuse_line(r, line,
-                    "there is something behind the section's \"]\" (a comment needs a line of its own)");
+        refuse_line(r, line, "there is text after the section's \"]\" (a comment needs a line of its own)");
     } else {
         free(r->section);
         r->section = xstrndup(text + 1, (size_t)(close - text - 1));
@@ -96,7 +95,7 @@ static void refuse_without_equals(struct reading *r, unsigned line)
         refuse_line(
             r, line,
             "unexpected newline encountered while parsing option name: the option before it ends in a "
-            "backslash with a blank behind it, which does not join the lines; remove the blank");
+            "backslash with a space after it, which does not join the lines; remove the space");
     else
         refuse_line(r, line, "unexpected newline encountered while parsing option name");
 }
@@ -171,7 +170,7 @@ static void note_comment(struct reading *r, unsigned comment, size_t count)
     unit_warnings_add(
         &r->notes, comment,
         xasprintf("this comment ends in a backslash, but line %u, %s=, counts", option->line, option->name),
-        xstrdup("remove the backslash, for other readers of the file may leave that line out"));
+        xstrdup("remove the backslash: other programs may skip that line"));
 }
 
 static void read_lines(struct reading *r, const char *text, size_t size)
@@ -317,12 +316,12 @@ static int refuse_backslash(const struct unit_file *file, struct err *err)
         if (ends_in_open_backslash(option->value))
             return err_set(
                 err, -EINVAL,
-                "line %u: %s= ends in a backslash with a blank behind it, which does not join line %u, "
-                "%s=: remove the blank to join them, or the backslash",
+                "line %u: %s= ends in a backslash with a space after it, which does not join line %u, "
+                "%s=: remove the space to join them, or the backslash",
                 option->line, option->name, option[1].line, option[1].name);
     }
     return err_set(err, -EINVAL,
-                   "systemd reads its backslashes otherwise than fleet: write each option on one line");
+                   "systemd and fleet read its backslashes differently: write each option on one line");
 }
 
 int unit_file_read(const char *text, size_t size, struct unit_file **ret, struct unit_warnings *notes,
@@ -354,7 +353,7 @@ int unit_file_read(const char *text, size_t size, struct unit_file **ret, struct
         return r;
     if (systemd.stray != NULL)
         unit_warnings_add(notes, systemd.stray_line,
-                          xasprintf("%s= stands before the first section and is ignored", systemd.stray),
+                          xasprintf("%s= is before the first section and is ignored", systemd.stray),
                           xstrdup("put it below the header of its section, such as [Service]"));
     *ret = TAKE_PTR(file);
     return 0;

@@ -299,13 +299,14 @@ int requirements_check(const struct requirements *r, struct err *err)
         {r->global && r->has_replicas,
          "Global cannot be used with Replicas: a global unit is on every machine"},
         {r->global && r->stop_ms > 0,
-         "Global cannot be used with OnDisconnect=stop: all machines have their own"},
+         "Global cannot be used with OnDisconnect=stop: a global unit has a copy on every machine"},
         {r->global && r->update.start_first,
          "Global cannot be used with UpdateOrder=start-first: no machine is left for a second instance"},
         {r->stop_ms > 0 && r->update.start_first,
-         "OnDisconnect=stop cannot be used with UpdateOrder=start-first: never two instances run"},
+         "OnDisconnect=stop cannot be used with UpdateOrder=start-first: start-first runs two copies at "
+         "once"},
         {r->job.run_once && r->update.start_first,
-         "RunOnce cannot be used with UpdateOrder=start-first: never two copies of a job run"},
+         "RunOnce cannot be used with UpdateOrder=start-first: a job never has two copies"},
     };
     int code;
 

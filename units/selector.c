@@ -59,7 +59,7 @@ static int add_term(struct selector *s, const char *text, struct err *err)
     if (!read_term(text, &term)) {
         _cleanup_(freep) char *quoted = text_quote(text);
 
-        return err_set(err, -EINVAL, "%s is none of KEY=VALUE, KEY!=VALUE, KEY, !KEY", quoted);
+        return err_set(err, -EINVAL, "%s is not one of KEY=VALUE, KEY!=VALUE, KEY, !KEY", quoted);
     }
     if (s->count >= SELECTOR_TERMS_MAX)
         return err_set(err, -EINVAL, "there are more than %d conditions for labels", SELECTOR_TERMS_MAX);

@@ -181,7 +181,7 @@ int service_check_unit(const struct service_rules *service, const char *unit, st
 
     if (service->announces && name == NULL)
         return err_set(err, -EINVAL,
-                       "Announce: %s cannot have a DNS name: that has up to 63 letters, digits, \"-\" and "
+                       "Announce: %s cannot have a DNS name: a name has up to 63 letters, digits, \"-\" and "
                        "\"_\", and is not \"machine\"",
                        unit);
     if (name != NULL && service->announces && strlist_has(&service->needs, name))

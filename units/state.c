@@ -27,5 +27,5 @@ int unit_state_from_string(const char *text, enum unit_state *ret, struct err *e
             *ret = (enum unit_state)i;
             return 0;
         }
-    return err_set(err, -EINVAL, "\"%s\" is no unit state (use inactive, loaded or launched)", text);
+    return err_set(err, -EINVAL, "\"%s\" is not a unit state (use inactive, loaded or launched)", text);
 }

@@ -118,7 +118,7 @@ static const char *find_fault(const struct finder *f, enum xfleet_option kind, c
     case XFLEET_MACHINE_OF: return is_unit(text) ? NULL : "names no unit";
     case XFLEET_METADATA:
         if (!xfleet_read_metadata(text, &term))
-            return "is no KEY=VALUE and is ignored";
+            return "is not KEY=VALUE and is ignored";
         if (metadata_fits(text, &term))
             return NULL;
         return term.relation == METADATA_IS_NOT ? "excludes no machine" : "fits no machine";
@@ -255,12 +255,11 @@ static const char *usage(enum xfleet_option kind)
     switch (kind) {
     case XFLEET_MACHINE_OF: return "it takes the full name of one unit, no template and no pattern";
     case XFLEET_METADATA:
-        return "it takes one KEY=VALUE, KEY!=VALUE, or KEY~=PATTERN, in which *, ? and [a-z] stand for "
-               "others";
+        return "it takes one KEY=VALUE, KEY!=VALUE, or KEY~=PATTERN, with the wildcards *, ? and [a-z]";
     case XFLEET_CONFLICTS:
-    case XFLEET_REPLACES: return "it takes a unit's full name, in which *, ? and [a-z] stand for others";
+    case XFLEET_REPLACES: return "it takes a unit's full name, with the wildcards *, ? and [a-z]";
     case XFLEET_PREFER: return "it takes KEY=VALUE, with one value for each key and no pattern";
-    case XFLEET_LABELS: return "it takes KEY=VALUE, several with blanks between them";
+    case XFLEET_LABELS: return "it takes KEY=VALUE, separated by spaces";
     default: return "it takes the id or the host name of one machine";
     }
 }
@@ -271,7 +270,7 @@ static char *suggest(const struct finder *f, enum xfleet_option kind, const char
     char *text;
 
     if (value[0] == '\0')
-        return xstrdup("take the line out; it does not clear the values of other lines");
+        return xstrdup("remove the line; it does not clear the values of other lines");
     if (!correct_all(f, kind, value, &corrected))
         text = xstrdup(usage(kind));
     else if ((kind == XFLEET_CONFLICTS || kind == XFLEET_LABELS || kind == XFLEET_PREFER) &&
@@ -327,7 +326,7 @@ static bool check_notation(struct finder *f, enum xfleet_option kind, const stru
     }
     if (strstr(value, "%i") != NULL && f->name != NULL && !unit_name_is_instance(f->example)) {
         warn(f, option, xasprintf("%s: %%i is empty in %s", quoted, f->name),
-             xstrdup("only instances of a template, as a@b.service, have one"));
+             xstrdup("only instances of a template, such as a@b.service, have an instance name"));
         return true;
     }
     return false;
@@ -409,7 +408,8 @@ static void check_option(struct finder *f, enum xfleet_option kind, const struct
 
     if (kind >= XFLEET_MAX_PER && kind <= XFLEET_GATHER_BY && f->name != NULL &&
         !unit_name_is_instance(f->example))
-        warn(f, option, xasprintf("%s= has no effect: it is about the instances of a template", option->name),
+        warn(f, option,
+             xasprintf("%s= has no effect: it applies to the instances of a template", option->name),
              xstrdup("write it in the file of a template, NAME@"));
     if (is_checked_strictly(kind) || check_notation(f, kind, option) || check_first(f, kind, option))
         return;
@@ -438,7 +438,7 @@ static void check_unknown(struct finder *f, const struct unit_option *option)
 
     if (reservation_is_limit(option->name)) {
         warn(f, option, xasprintf("%s= in [" XFLEET_SECTION "] is ignored", option->name),
-             xstrdup("it belongs in the section of the unit's type, as [Service]"));
+             xstrdup("it belongs in the section of the unit's type, such as [Service]"));
         return;
     }
     warn(f, option,
@@ -480,8 +480,19 @@ static void check_elsewhere(struct finder *f, size_t index)
         _cleanup_(freep) char *quoted = quote_option(option);
 
         warn(f, option, xasprintf("%s: systemd ignores it, so the unit has no limit", quoted),
-             xstrdup("write a size as 300M or 1.5G, without a unit \"B\" and without a comment behind it"));
+             xstrdup("write a size such as 300M or 1.5G, without \"B\" and without a comment after it"));
     }
+}
+
+/* These names were free in earlier versions, so they cannot be refused as those of unit_name_is_own() are. */
+static void check_name(struct finder *f)
+{
+    static const char *const taken[] = {"fleet-dns.service", "fleet-forward.service", "fleet-forward.path",
+                                        "fleet-resolver.service", "fleet-resolver.path"};
+
+    if (f->name != NULL && STR_INDEX(taken, f->name) >= 0)
+        unit_warnings_add(f->warnings, 0, xasprintf("%s is the name of one of fleet's own units", f->name),
+                          xstrdup("rename your unit"));
 }
 
 void unit_warnings_find(const struct unit_file *file, const char *name, struct unit_warnings *ret)
@@ -494,6 +505,7 @@ void unit_warnings_find(const struct unit_file *file, const char *name, struct u
         f.example = xasprintf("%.*sx%s", (int)parts.name_size, name, parts.suffix);
     else
         f.example = xstrdup(name != NULL ? name : "x@x.service");
+    check_name(&f);
     for (size_t i = 0; i < file->count; i++) {
         const struct unit_option *option = &file->options[i];
 

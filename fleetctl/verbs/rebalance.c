@@ -32,7 +32,7 @@ static const char *name_of(struct ctl *ctl, const json_t *move, const char *key)
     return ctl_hostname(ctl, ctl_api_text(move, key));
 }
 
-/* "web.service moves from node1 to node2: other units: 3 on node1, 0 on node2" */
+/* "web.service moves from node1 to node2: node1 has 4 units, node2 has 0" */
 static void say_move(struct ctl *ctl, const json_t *move, const char *moves)
 {
     if (ctl->options.output != OUTPUT_TEXT)

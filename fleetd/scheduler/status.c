@@ -592,8 +592,7 @@ static void status_global(struct scheduler_status *status, const struct schedule
     if (status->wanted_count == 0) {
         status->machines = status->unfit;
         status->unfit = (struct machine_reasons){0};
-        set_outcome(status, OUTCOME_UNPLACED,
-                    xasprintf("none of %zu machines will do", status->machines.count));
+        set_outcome(status, OUTCOME_UNPLACED, xasprintf("0 of %zu machines fit", status->machines.count));
     } else if (status->machines.count > 0) {
         set_outcome(status, OUTCOME_FAILED,
                     xasprintf("failed on %zu of %zu machines", status->machines.count, status->wanted_count));

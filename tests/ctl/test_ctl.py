@@ -79,7 +79,7 @@ def test_a_broken_file_stops_all(b: Bench) -> None:
 def test_options_without_a_section(b: Bench) -> None:
     b.file("bare.service", "ExecStart=/bin/true\n")
     b.expect(["start", "bare"], 1, "",
-             "Error creating units: bare.service: line 1: ExecStart= stands before the first section and is ignored: "
+             "Error creating units: bare.service: line 1: ExecStart= is before the first section and is ignored: "
              "put it below the header of its section, such as [Service]\n")
     assert b.fake.log == []
 
@@ -162,8 +162,8 @@ def test_files_mean_what_systemd_reads(b: Bench) -> None:
 def test_a_line_that_would_change_sides_is_refused(b: Bench) -> None:
     b.file("a.service", "[Service]\nExecStart=/bin/echo hi \\ \nUser=nobody\n")
     for verb in ("verify", "submit", "load", "start"):
-        b.expect([verb, "a.service"], 1, "", ["line 2: ExecStart= ends in a backslash with a blank behind it",
-                                              "line 3, User=", "remove the blank"])
+        b.expect([verb, "a.service"], 1, "", ["line 2: ExecStart= ends in a backslash with a space after it",
+                                              "line 3, User=", "remove the space"])
     assert b.fake.log == []
 
 
@@ -646,10 +646,10 @@ def test_finished_and_no_block(b: Bench) -> None:
 
 def test_unplaced(b: Bench) -> None:
     b.file("x.service", SERVICE)
-    b.fake.fates["x.service"] = {"state": "unplaced", "reason": "none of 2 machines will do", "machines": [
+    b.fake.fates["x.service"] = {"state": "unplaced", "reason": "0 of 2 machines fit", "machines": [
         {"machineID": "1234abcd" * 4, "hostname": "node1", "reason": "MachineMetadata region=eu not met"},
         {"machineID": "5678abcd" * 4, "hostname": "node2", "reason": "is drained"}]}
-    b.expect(["start", "x"], 1, "", "Unit x.service fits on no machine: none of 2 machines will do\n"
+    b.expect(["start", "x"], 1, "", "Unit x.service fits on no machine: 0 of 2 machines fit\n"
              "  node1 (1234abcd): MachineMetadata region=eu not met\n  node2 (5678abcd): is drained\n")
 
 

@@ -79,7 +79,7 @@ def test_what_is_no_label_selects_nothing(b: Bench) -> None:
     """As a script's unset variable leaves it."""
     add_units(b)
     for label in ("", "app=", "app!=", "=shop", "app in (shop, web)"):
-        b.expect(["destroy", f"--label={label}"], 2, "", ["Error: --label: ", "is none of KEY=VALUE, KEY!=VALUE, KEY, !KEY"])
+        b.expect(["destroy", f"--label={label}"], 2, "", ["Error: --label: ", "is not one of KEY=VALUE, KEY!=VALUE, KEY, !KEY"])
     b.expect(["destroy"], 2, "", ["No units given"])
     b.expect(["submit", "--label=app=shop", "a.service"], 2, "", "fleetctl submit: there is no option --label\n")
     assert changed(b) == []

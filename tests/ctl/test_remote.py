@@ -344,7 +344,7 @@ A, B = "a" * 8 + "0" * 22 + "aa", "b" * 8 + "0" * 22 + "bb"
 def prepare_ssh(b: Bench) -> Ssh:
     b.fake.add("web.service", SERVICE, "launched", machine=A)
     b.fake.add("nowhere.service", SERVICE, "launched")
-    b.fake.units["nowhere.service"]["reason"] = "none of 2 machines will do"
+    b.fake.units["nowhere.service"]["reason"] = "0 of 2 machines fit"
     b.fake.add("g.service", SERVICE + "[X-Fleet]\nGlobal=true\n", "launched")
     b.fake.add("node1.service", SERVICE, "launched", machine=A)
     return Ssh(b)
@@ -364,8 +364,7 @@ def test_ssh_says_what_it_cannot(b: Bench) -> None:
             (["ssh", "--unit=nosuch"], 4, "Unable to proceed: unit does not exist\n"),
             (["ssh", "--unit=g"], 1, "Unable to proceed: global units unsupported (select a machine with "
                                      "--machine)\n"),
-            (["ssh", "nowhere"], 1, "Unable to proceed: unit nowhere.service is not on any machine: none of 2 machines will "
-                                    "do\n"),
+            (["ssh", "nowhere"], 1, "Unable to proceed: unit nowhere.service is not on any machine: 0 of 2 machines fit\n"),
             (["ssh", "--machine=node2"], 1, "Could not determine address of machine.\n"),
             (["ssh", "--ssh-username=-x", "web", "true"], 1, "Failed building SSH client: \"-x\" is not a valid ssh user "
                                                              "name\n")):

@@ -160,7 +160,7 @@ def test_a_global_unit_says_where_it_does_not_apply(cluster: Cluster) -> None:
     nowhere = cluster.ctl(one, "start", write_service(one, "g.service", GLOBAL | {"MachineMetadata": "role=db"}),
                           check=False)
     assert nowhere.returncode == 1
-    assert "Unit g.service fits on no machine: none of 3 machines will do\n" in nowhere.stderr
+    assert "Unit g.service fits on no machine: 0 of 3 machines fit\n" in nowhere.stderr
     assert nowhere.stderr.count("MachineMetadata role=db not met") == 3
     assert "on 0 machines" not in cluster.ctl(one, "status", "g", check=False).stderr
     some = cluster.ctl(one, "start", write_service(one, "s.service", GLOBAL | {"MachineMetadata": f"hostname={two.name}"}))

@@ -98,8 +98,8 @@ static void test_a_machine_that_has_joined(void **state)
     add_machine(&w, "x");
     add_units(&w, "u", 3, 0, "[X-Fleet]\n");
     add_units(&w, "u", 3, 1, "[X-Fleet]\n");
-    check(&w, "u0.service: aaaa -> cccc: other units: 2 on aaaa, 0 on cccc\n"
-              "u3.service: bbbb -> cccc: other units: 2 on bbbb, 1 on cccc\n");
+    check(&w, "u0.service: aaaa -> cccc: aaaa has 3 units, cccc has 0\n"
+              "u3.service: bbbb -> cccc: bbbb has 3 units, cccc has 1\n");
 }
 
 static void test_an_even_cluster(void **state)
@@ -132,7 +132,7 @@ static void test_reserved_memory(void **state)
     add_machine(&w, "x");
     add_units(&w, "small", 1, 0, "[X-Fleet]\nReserveMemory=100M\n");
     add_units(&w, "large", 1, 0, "[X-Fleet]\nReserveMemory=700M\n");
-    check(&w, "small0.service: aaaa -> bbbb: reserved with it: 80% of aaaa, 10% of bbbb\n");
+    check(&w, "small0.service: aaaa -> bbbb: reserved, this unit included: 80% of aaaa, 10% of bbbb\n");
 }
 
 /* First room for the unit that waits, then the spread, and at last what is reserved. */
@@ -149,9 +149,9 @@ static void test_the_order(void **state)
     add_units(&w, "two", 1, 2, "[X-Fleet]\nReserveMemory=500M\n");
     add_units(&w, "waits", 1, 0, "[X-Fleet]\nReserveMemory=700M\n");
     w.units[w.facts.unit_count - 1].target = NULL;
-    check(&w, "half3.service: aaaa -> bbbb: makes room for waits6.service\n"
+    check(&w, "half3.service: aaaa -> bbbb: frees capacity for waits6.service\n"
               "web@0.service: aaaa -> bbbb: zone=x has 3 instances, zone=y has 0\n"
-              "web@1.service: aaaa -> cccc: reserved with it: 90% of aaaa, 60% of cccc\n");
+              "web@1.service: aaaa -> cccc: reserved, this unit included: 90% of aaaa, 60% of cccc\n");
 }
 
 static void test_what_must_stay(void **state)

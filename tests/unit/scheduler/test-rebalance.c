@@ -224,7 +224,7 @@ static void test_the_budget(void **state)
     assert_int_equal(w.moves, 1);
     arrives(&w, "u1.service", "b");
     assert_string_equal(registry_unit(w.registry, "u1.service")->reason,
-                        "rebalanced; other units: 3 on host-a, 0 on host-b");
+                        "rebalanced; host-a has 4 units, host-b has 0");
     advance(&w, MINUTE_MS - 2 * FATE_ACTIVE_MS);
     assert_int_equal(w.moves, 1);
     advance(&w, 2000);

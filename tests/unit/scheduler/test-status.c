@@ -193,10 +193,10 @@ static void test_status_says_why_nothing_fits(void **state)
     assert_string_equal(status->machines.items[2].hostname, "host-c");
     assert_string_equal(status->machines.items[2].reason,
                         "MachineMetadata role=web not met (this machine has no role)");
-    assert_string_equal(status->reason, "none of 3 machines will do (3 MachineMetadata)");
+    assert_string_equal(status->reason, "0 of 3 machines fit (3 MachineMetadata)");
     scheduler_status_free(status);
     user_submits(&w, "y.service", PLAIN "[X-Fleet]\nMachineOf=x.service\n", LAUNCHED);
-    assert_string_equal(reason_of(&w, "y.service"), "MachineOf=x.service is on no machine itself");
+    assert_string_equal(reason_of(&w, "y.service"), "MachineOf=x.service is not placed yet");
     world_forget(&w);
     gets_metadata(&w, "c", "role", "web");
     assert_true(strlist_has(&w.settled, "x.service")); /* Those who wait read the status again. */

@@ -92,10 +92,10 @@ static void test_calendars(void **state)
 
         assert_said("a.timer", text, NULL, NULL, table[i].warned ? "line 2: OnCalendar=" : NULL);
     }
-    assert_said("a.timer", "[Timer]\nOnCalendar=bogus\n", NULL, NULL, "is no calendar expression");
-    assert_said("a.timer", "[Timer]\nOnCalendar=bogus 02:30\n", NULL, NULL, "is no calendar expression");
-    assert_said("a.timer", "[Timer]\nOnCalendar=no time\n", NULL, NULL, "is no calendar expression");
-    assert_said("a.timer", "[Timer]\nOnCalendar=25:00\n", NULL, NULL, "is no calendar expression");
+    assert_said("a.timer", "[Timer]\nOnCalendar=bogus\n", NULL, NULL, "is not a calendar expression");
+    assert_said("a.timer", "[Timer]\nOnCalendar=bogus 02:30\n", NULL, NULL, "is not a calendar expression");
+    assert_said("a.timer", "[Timer]\nOnCalendar=no time\n", NULL, NULL, "is not a calendar expression");
+    assert_said("a.timer", "[Timer]\nOnCalendar=25:00\n", NULL, NULL, "is not a calendar expression");
     assert_said("a.timer", "[Timer]\nOnCalendar=daily\n", NULL, NULL, "write OnCalendar=daily UTC, or");
     assert_said("a.service", "[Timer]\nOnCalendar=daily\n", NULL, NULL, NULL);
 }

@@ -65,9 +65,8 @@ static void test_as_systemd_reads_it(void **state)
         /* The first fleet dropped User=, and the service ran as root. */
         {"[Service]\n#ExecStart=/bin/old \\\nUser=nobody\nExecStart=/bin/true\n",
          "[Service]\nUser=nobody\nExecStart=/bin/true\n",
-         "line 2: this comment ends in a backslash, but line 3, User=, counts: remove the backslash, for "
-         "other "
-         "readers of the file may leave that line out"},
+         "line 2: this comment ends in a backslash, but line 3, User=, counts: remove the backslash: other "
+         "programs may skip that line"},
         {"[Service]\nExecStart=/bin/true\n# x \\\n[X-Fleet]\nGlobal=yes\n",
          "[Service]\nExecStart=/bin/true\n\n[X-Fleet]\nGlobal=yes\n", NULL},
         /* The example of systemd.syntax(7), which was refused. */
@@ -87,7 +86,7 @@ static void test_as_systemd_reads_it(void **state)
          "[Service]\nExecStart=/bin/true a\\\\\n\n[Install]\nWantedBy=a.target\n", NULL},
         /* Nobody reads the first option. */
         {"# Mine: a=b\nUser = nobody\n[Service]\nExecStart=/bin/true\n", "[Service]\nExecStart=/bin/true\n",
-         "line 2: User= stands before the first section and is ignored: put it below the header of its "
+         "line 2: User= is before the first section and is ignored: put it below the header of its "
          "section, such as [Service]"},
     };
 
@@ -120,19 +119,18 @@ static void test_refuses(void **state)
     } table[] = {
         /* In the cluster, User= would be an argument, and the service would run as root. */
         {TEXT("[Service]\nExecStart=/bin/echo hi \\ \nUser=nobody\n"),
-         "line 2: ExecStart= ends in a backslash with a blank behind it, which does not join line 3, User=: "
-         "remove "
-         "the blank to join them, or the backslash"},
+         "line 2: ExecStart= ends in a backslash with a space after it, which does not join line 3, User=: "
+         "remove the space to join them, or the backslash"},
         {TEXT("[Service]\nExecStart=/bin/echo hi \\ \n  there\n"),
          "line 3: unexpected newline encountered while parsing option name: the option before it ends in a "
-         "backslash with a blank behind it, which does not join the lines; remove the blank"},
+         "backslash with a space after it, which does not join the lines; remove the space"},
         {TEXT("[Service]\n\nExecStart\n"),
          "line 3: unexpected newline encountered while parsing option name"},
         /* The line at fault, not the comment between joined lines before it. */
         {TEXT("[Service]\nExecStart=/bin/true \\\n# b\n  c\nUser\n"),
          "line 5: unexpected newline encountered while parsing option name"},
         {TEXT("[Service] # mine\nExecStart=/bin/true\n"),
-         "line 1: there is something behind the section's \"]\" (a comment needs a line of its own)"},
+         "line 1: there is text after the section's \"]\" (a comment needs a line of its own)"},
         {TEXT("[Service\nExecStart=/bin/true\n"), "line 1: unable to find end of section"},
         {TEXT("\xff\xfe[\0S\0"), "it is encoded in UTF-16: save it as UTF-8"},
         {TEXT("\0[\0S"), "it is encoded in UTF-16: save it as UTF-8"},

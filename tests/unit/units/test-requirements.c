@@ -81,7 +81,7 @@ static void test_check_refuses(void **state)
         {"OnDisconnect=Stop\n", "OnDisconnect=\"Stop\": expected keep or stop"},
         {"OnDisconnect=yes\nOnDisconnect=stop\n", "OnDisconnect=\"yes\": expected keep or stop"},
         {"Global=yes\nOnDisconnect=stop\n",
-         "Global cannot be used with OnDisconnect=stop: all machines have their own"},
+         "Global cannot be used with OnDisconnect=stop: a global unit has a copy on every machine"},
         {"OnDisconnect=stop\n[Service]\nTimeoutStopSec=infinity\n",
          "OnDisconnect=stop needs a TimeoutStopSec of at most 300 s, not \"infinity\": every failover waits "
          "that long"},

@@ -92,7 +92,7 @@ static void test_refuses(void **state)
 
         selector_done(&s);
         assert_int_equal(selector_add(&s, bad[i], &err), -EINVAL);
-        assert_non_null(strstr(err.text, "is none of KEY=VALUE, KEY!=VALUE, KEY, !KEY"));
+        assert_non_null(strstr(err.text, "is not one of KEY=VALUE, KEY!=VALUE, KEY, !KEY"));
     }
 }
 

@@ -42,8 +42,7 @@ static const struct {
     {"Labels=app=web, tier=x", "has a comma as part of a value: write Labels=app=web tier=x"},
     {"Labels=app=web,tier=x", "has a comma as part of a value: write Labels=app=web tier=x"},
     {"Labels=app=web,", "has a comma as part of a value: did you mean app=web?"},
-    {"Labels=tier=a,b",
-     "has a comma as part of a value: it takes KEY=VALUE, several with blanks between them"},
+    {"Labels=tier=a,b", "has a comma as part of a value: it takes KEY=VALUE, separated by spaces"},
     {"Labels=app==web", "has a label that no --label=KEY=VALUE selects: did you mean app=web?"},
     {"Labels='app=web'", "has a label that no --label=KEY=VALUE selects: did you mean app=web?"},
     {"Labels=app=web # the shop", "the comment is part of the value: put it on a line of its own"},
@@ -56,19 +55,19 @@ static const struct {
     {"Prefer=disk=ssd*", "prefers no machine: it takes KEY=VALUE, with one value for each key"},
     {"Prefer=host=%H", "%H is not replaced in [X-Fleet]"},
     /* MachineMetadata: as in fleet.conf(5), as lists in systemd, as in Nomad and Docker Swarm. */
-    {"MachineMetadata=zone=z1,host=h2", "is no KEY=VALUE and is ignored: write MachineMetadata=zone=z1 "
+    {"MachineMetadata=zone=z1,host=h2", "is not KEY=VALUE and is ignored: write MachineMetadata=zone=z1 "
                                         "and MachineMetadata=host=h2 on two lines"},
-    {"MachineMetadata=zone=z1 host=h2", "is no KEY=VALUE and is ignored: write MachineMetadata=zone=z1 "
+    {"MachineMetadata=zone=z1 host=h2", "is not KEY=VALUE and is ignored: write MachineMetadata=zone=z1 "
                                         "and MachineMetadata=host=h2 on two lines"},
     {"MachineMetadata=a=1, b=2; c=3",
-     "is no KEY=VALUE and is ignored: write MachineMetadata=a=1, "
+     "is not KEY=VALUE and is ignored: write MachineMetadata=a=1, "
      "MachineMetadata=b=2 and MachineMetadata=c=3, each on a line of its own"},
-    {"MachineMetadata=zone==z2", "is no KEY=VALUE and is ignored: write MachineMetadata=zone=z2"},
+    {"MachineMetadata=zone==z2", "is not KEY=VALUE and is ignored: write MachineMetadata=zone=z2"},
     {"MachineMetadata=node.labels.zone == z2",
-     "is no KEY=VALUE and is ignored: write MachineMetadata=zone=z2"},
+     "is not KEY=VALUE and is ignored: write MachineMetadata=zone=z2"},
     {"MachineMetadata=${meta.zone} = z2", "fits no machine: write MachineMetadata=zone=z2"},
     {"MachineMetadata=zone = z2", "fits no machine: write MachineMetadata=zone=z2"},
-    {"MachineMetadata=zone:z2", "is no KEY=VALUE and is ignored: write MachineMetadata=zone=z2"},
+    {"MachineMetadata=zone:z2", "is not KEY=VALUE and is ignored: write MachineMetadata=zone=z2"},
     {"MachineMetadata=zone=\"z2\"", "fits no machine: write MachineMetadata=zone=z2"},
     {"MachineMetadata='zone=z2'", "fits no machine: write MachineMetadata=zone=z2"},
     {"MachineMetadata=zone=z1,z2",
@@ -83,11 +82,11 @@ static const struct {
     {"MemoryMax=300M", "MemoryMax= in [X-Fleet] is ignored: it belongs in the section of the unit's type"},
     {"SpreadBy=zone", "SpreadBy= has no effect"},
     {"MachineMetadata=zone=z*", "fits no machine: it takes one KEY=VALUE"},
-    {"MachineMetadata=zone", "is no KEY=VALUE and is ignored: it takes one KEY=VALUE"},
-    {"MachineMetadata=zone=", "is no KEY=VALUE and is ignored: it takes one KEY=VALUE"},
-    {"MachineMetadata=", "is ignored: take the line out; it does not clear the values of other lines"},
+    {"MachineMetadata=zone", "is not KEY=VALUE and is ignored: it takes one KEY=VALUE"},
+    {"MachineMetadata=zone=", "is not KEY=VALUE and is ignored: it takes one KEY=VALUE"},
+    {"MachineMetadata=", "is ignored: remove the line; it does not clear the values of other lines"},
     {"MachineMetadata=\"a=1\" \\\n  \"b=2\"",
-     "is no KEY=VALUE and is ignored: write MachineMetadata=a=1 and MachineMetadata=b=2 on two lines"},
+     "is not KEY=VALUE and is ignored: write MachineMetadata=a=1 and MachineMetadata=b=2 on two lines"},
     {"MachineMetadata=hostname=%H", "%H is not replaced in [X-Fleet]: only %n, %N, %p and %i are"},
     {"MachineMetadata=hostname=%i", "%i is empty in a.service: only instances of a template"},
     {"MachineMetadata=zone=z1 # the first room",
@@ -127,7 +126,7 @@ static const struct {
     {"Replaces=a.service b.service",
      "matches no unit: write Replaces=a.service and Replaces=b.service on two lines"},
     {"Replaces=old", "matches no unit: did you mean old.service?"},
-    {"Replaces=", "matches no unit: take the line out"},
+    {"Replaces=", "matches no unit: remove the line"},
     {"Replaces=old@*", NULL},
 
     /* MachineOf. */
@@ -139,7 +138,7 @@ static const struct {
      "names no unit: write MachineOf=a.service and MachineOf=b.service on two lines"},
     {"MachineOf=web@*", "names no unit: it takes the full name of one unit, no template and no pattern"},
     {"MachineOf=web@.service", "names no unit: it takes the full name of one unit, no template"},
-    {"MachineOf=", "names no unit: take the line out"},
+    {"MachineOf=", "names no unit: remove the line"},
     {"MachineOf=a.service", NULL},
     {"MachineOf=%p.socket", NULL},
 
@@ -153,7 +152,7 @@ static const struct {
     {"MachineID=h*", "fits no machine: it takes the id or the host name of one machine"},
     {"MachineID=!h1", "fits no machine: it takes the id or the host name of one machine"},
     {"MachineID=%m", "%m is not replaced"},
-    {"MachineID=", "fits no machine: take the line out"},
+    {"MachineID=", "fits no machine: remove the line"},
     {"MachineID=h1\nMachineID=h2",
      "is ignored: only the first one counts: for any of them, write MachineMetadata=hostname=h1 and "
      "MachineMetadata=hostname=h2 on two lines"},
@@ -209,15 +208,14 @@ static void test_files(void **state)
         {"[Unit]\nConflicts=a.service\n[Service]\nMachineMetadata=a=b\n[X-Other]\nGlobal=yes\n", "a.service",
          "line 4: MachineMetadata= in [Service] is ignored: it belongs in a section [X-Fleet]\n"},
         {"[Service]\nMemoryMax=300MB\nMemoryHigh=200M\n", "a.service",
-         "line 2: \"MemoryMax=300MB\": systemd ignores it, so the unit has no limit: write a size as 300M or "
-         "1.5G, "
-         "without a unit \"B\" and without a comment behind it\n"},
+         "line 2: \"MemoryMax=300MB\": systemd ignores it, so the unit has no limit: write a size such as "
+         "300M or 1.5G, without \"B\" and without a comment after it\n"},
         /* A template is judged by an instance of it. */
         {"[X-Fleet]\nMachineOf=web@%i.service\nMachineMetadata=hostname=%i\n", "t@.service", ""},
         {"[X-Fleet]\nMachineOf=web@%i.service\nMachineMetadata=hostname=%i\n", "t@1.service", ""},
         {"[X-Fleet]\nMachineOf=web@%i.service\n", "t.service",
-         "line 2: \"MachineOf=web@%i.service\": %i is empty in t.service: only instances of a template, as "
-         "a@b.service, have one\n"},
+         "line 2: \"MachineOf=web@%i.service\": %i is empty in t.service: only instances of a template, such "
+         "as a@b.service, have an instance name\n"},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
@@ -227,9 +225,18 @@ static void test_files(void **state)
     }
 }
 
+static void test_a_name_of_fleet_itself(void **state)
+{
+    _cleanup_(freep) char *said = warnings_of("[Service]\nExecStart=/bin/true\n", "fleet-dns.service");
+
+    assert_string_equal(said,
+                        "fleet-dns.service is the name of one of fleet's own units: rename your unit\n");
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_name_of_fleet_itself),
         cmocka_unit_test(test_values),
         cmocka_unit_test(test_files),
     };
