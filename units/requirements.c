@@ -38,8 +38,6 @@ static void add_error(struct requirements *r, enum xfleet_option option, char *t
         }
     GROW(r->errors, r->error_capacity, r->error_count + 1);
     r->errors[r->error_count++] = (struct requirements_error){option, text};
-    if (xfleet_row(option)->syntax == XFLEET_INSTANCE_WORDS && r->service.error == NULL)
-        r->service.error = text;
 }
 
 static void parse_value(struct reader *rd, const char *value)

@@ -191,5 +191,5 @@ int service_check_unit(const struct service_rules *service, const char *unit, st
             return err_set(err, -EINVAL,
                            "Needs=%s: the unit announces this service itself, by the name of port %u",
                            service->ports[i].name, service->ports[i].port);
-    return service->error != NULL ? err_set(err, -EINVAL, "%s", service->error) : 0;
+    return 0;
 }

@@ -31,7 +31,6 @@ struct service_rules {
     struct announced_port *ports;
     size_t port_count, port_capacity;
     struct strlist needs;
-    const char *error; /* The first invalid value, in the errors of the requirements; NULL: none. */
 };
 
 /* Parsers for the table in options.h. */

@@ -14,6 +14,7 @@
 #include "base/alloc.h"
 #include "base/str.h"
 #include "fleetctl/output/output.h"
+#include "units/check.h"
 #include "units/reading.h"
 #include "units/requirements.h"
 
@@ -68,7 +69,6 @@ static int check_utf8(const struct unit_file *file, struct err *err)
 int local_file_check(const struct local_file *s, const char *name, struct err *err)
 {
     const struct unit_file *file = s->file;
-    _cleanup_(requirements_freep) struct requirements *requirements = NULL, *own = NULL;
     int r;
 
     if (file->count == 0 && s->notes.count > 0) {
@@ -78,19 +78,8 @@ int local_file_check(const struct local_file *s, const char *name, struct err *e
     }
     if (file->count == 0)
         return err_set(err, -EINVAL, "not a unit file: it has no options");
-    r = unit_file_check(file, err);
-    if (r == 0)
-        r = check_utf8(file, err);
-    if (r < 0)
-        return r;
-    requirements = requirements_new(file, NULL);
-    r = requirements_check(requirements, err);
-    if (r == 0 && requirements->stop_ms > 0)
-        r = requirements_check_leased_name(name, err);
-    if (r < 0 || !requirements->service.announces)
-        return r;
-    own = requirements_new(file, name);
-    return service_check_unit(&own->service, name, err);
+    r = check_utf8(file, err);
+    return r < 0 ? r : unit_check(name, file, err);
 }
 
 int local_file_read(const char *path, struct local_file **ret, struct err *err)

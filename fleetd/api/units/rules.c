@@ -9,6 +9,7 @@
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/replicas.h"
+#include "units/check.h"
 #include "units/name.h"
 
 static int read_option(const json_t *option, struct unit_file *file, struct err *err)
@@ -67,22 +68,9 @@ int api_change_check_name(const struct registry *registry, const char *name, str
 int api_change_check_text(const char *name, const struct unit_file *file, const struct api_text *text,
                           struct err *err)
 {
-    _cleanup_(requirements_freep) struct requirements *requirements = NULL, *own = NULL;
-    int r;
-
     if (text->size > UNIT_FILE_SIZE_MAX)
         return err_set(err, -E2BIG, "the unit is %zu bytes, the limit is %d", text->size, UNIT_FILE_SIZE_MAX);
-    r = unit_file_check(file, err);
-    if (r < 0)
-        return r;
-    requirements = requirements_new(file, NULL);
-    r = requirements_check(requirements, err);
-    if (r == 0 && requirements->stop_ms > 0)
-        r = requirements_check_leased_name(name, err);
-    if (r < 0 || !requirements->service.announces)
-        return r;
-    own = requirements_new(file, name);
-    return service_check_unit(&own->service, name, err);
+    return unit_check(name, file, err);
 }
 
 int api_change_check_state(const char *name, bool has_replicas, const char *word, Fleet__DesiredState *ret,
