@@ -111,7 +111,7 @@ static const struct row {
      "forward the local ssh agent"},
     {"A", 0, BOOL, OPTION_FORWARD_AGENT, FIELD(forward_agent), NULL, NULL},
     {"ssh-port", 0, PORT, OPTION_SSH_PORT, FIELD(ssh_port), "PORT", "connect to this ssh port (default 22)"},
-    {"role", 0, TEXT, OPTION_CLIENT_CERT, FIELD(role), "ROLE", "grant this role: admin, operator or viewer"},
+    {"role", 0, TEXT, OPTION_CLIENT_CERT, FIELD(role), "ROLE", "grant admin, operator, viewer or scheduler"},
     {"file", 0, TEXT, OPTION_CLIENT_CERT, FIELD(file), "FILE",
      "write to this file (default NAME.pem; - is stdout)"},
     {"ttl", 0, TEXT, OPTION_TTL, FIELD(ttl), "TIME",

@@ -17,6 +17,8 @@
 #include "fleetctl/verbs.h"
 #include "pki/pki.h"
 
+#define SCHEDULER_ROLE_LEVEL 7 /* The feature level of fleet 2.7.0. */
+
 /* ---- list ---- */
 
 LISTING_TEXT_CELL(cell_name, "name")
@@ -162,6 +164,17 @@ static int make_request(struct pki_blob *ret_key, struct pki_blob *ret_request, 
     return r >= 0 ? pki_request_to_pem(&request, ret_request, err) : r;
 }
 
+/* Whether the cluster's feature level is too low for the role "scheduler". A leader of an older version only
+ * says that it does not know the role. */
+static bool lacks_scheduler_role(struct ctl *ctl)
+{
+    _cleanup_(json_decrefp) json_t *reply = NULL;
+    struct err err = {0};
+
+    return ctl_api_call(ctl->api, "GET", "level", NULL, 0, &reply, &err) == 0 &&
+           json_integer_value(json_object_get(reply, "level")) < SCHEDULER_ROLE_LEVEL;
+}
+
 static int ask(struct ctl *ctl, const char *name, const struct pki_blob *request, json_t **ret,
                struct err *err)
 {
@@ -174,6 +187,10 @@ static int ask(struct ctl *ctl, const char *name, const struct pki_blob *request
     if (ctl->options.ttl != NULL)
         json_object_set_new(body, "ttl", json_string(ctl->options.ttl));
     r = ctl_api_call(ctl->api, "POST", "client-certificates", body, 0, ret, err);
+    if (r == -EINVAL && streq(ctl->options.role, "scheduler") && lacks_scheduler_role(ctl))
+        return err_set(err, r,
+                       "the role scheduler needs fleet 2.7.0 or newer on all machines (see \"fleetctl "
+                       "list-machines --fields=hostname,version\")");
     if (r >= 0 &&
         (ctl_api_text(*ret, "certificate")[0] == '\0' || ctl_api_text(*ret, "authorities")[0] == '\0'))
         return err_set(err, -EBADMSG, "fleetd's response has no certificate");
@@ -201,7 +218,7 @@ int verb_client_cert(struct ctl *ctl, const struct strlist *args)
     int r;
 
     if (ctl->options.role == NULL || pki_role_parse(ctl->options.role, &role) < 0 || role == PKI_ROLE_NONE) {
-        print_error("fleetctl client-cert: --role must be admin, operator or viewer");
+        print_error("fleetctl client-cert: --role must be admin, operator, viewer or scheduler");
         return CTL_EXIT_USAGE;
     }
     r = pki_client_name_check(name, &err);

@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "fleetctl/changes/cluster_units.h"
+#include "fleetctl/output/listing.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/wait/unit_report.h"
 #include "units/name.h"
@@ -375,6 +376,20 @@ static void print_rollouts(struct ctl *ctl)
     print_rows("Rollouts", &rows);
 }
 
+/* An insecure cluster has no certificate authority, and an older fleetd does not flag its expiry. */
+static void print_authority(struct ctl *ctl)
+{
+    _cleanup_(json_decrefp) json_t *authority = NULL;
+    _cleanup_(freep) char *expires = NULL;
+    struct err err = {0};
+
+    if (ctl_read(ctl, "authority", &authority, &err) < 0 ||
+        !json_is_true(json_object_get(authority, "expiresSoon")))
+        return;
+    expires = listing_moment(authority, "expires");
+    print_line("         CA: expires %s; run \"fleetctl rotate-authority\" before then", expires);
+}
+
 int overview_print(struct ctl *ctl)
 {
     _cleanup_(overview_done) struct overview o = {0};
@@ -410,6 +425,7 @@ int overview_print(struct ctl *ctl)
                o.troubles.count > 0 ? " (" : "", troubles, o.troubles.count > 0 ? ")" : "");
     print_line("   Machines: %s", machines);
     print_line("     Voters: %s", voters);
+    print_authority(ctl);
     print_units(&o);
     print_rollouts(ctl);
     return CTL_EXIT_DONE;

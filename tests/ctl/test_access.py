@@ -162,8 +162,22 @@ def test_nothing_is_left_of_one_that_is_not_made(b: Bench) -> None:
     assert not b.fake.log and open(os.path.join(b.folder, "laptop.pem")).read() == "precious"
 
 
+def test_the_role_scheduler_under_an_older_leader(b: Bench) -> None:
+    b.fake.on("POST", "/client-certificates", status=400, message='role must be admin, operator or viewer, not "scheduler"')
+    b.fake.on("GET", "/level", json={"level": 6, "newest": 6})
+    b.expect(["client-cert", "packer", "--role=scheduler"], 1, "", ["the role scheduler needs fleet 2.7.0 or newer on all machines"])
+
+
+def test_status_warns_of_the_end_of_the_ca(b: Bench) -> None:
+    b.fake.on("GET", "/members", json={"voters": 1, "members": []})
+    b.fake.on("GET", "/authority", times=1, json={"expires": 1_700_000_000_000})
+    b.fake.on("GET", "/authority", json={"expires": 1_700_000_000_000, "expiresSoon": True})
+    assert "CA:" not in b.expect(["status"], 0, ["Voters:"], "")[1]
+    b.expect(["status"], 0, ['CA: expires 2023-11-14 23:13:20; run "fleetctl rotate-authority" before then'], "")
+
+
 def test_usage_of_client_cert(b: Bench) -> None:
-    role = "fleetctl client-cert: --role must be admin, operator or viewer\n"
+    role = "fleetctl client-cert: --role must be admin, operator, viewer or scheduler\n"
     b.expect(["client-cert"], 2, "", ["One name must be provided"])
     b.expect(["client-cert", "laptop"], 2, "", role)
     b.expect(["client-cert", "laptop", "--role=root"], 2, "", role)
