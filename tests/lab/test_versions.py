@@ -23,6 +23,7 @@ from witness import Life, lives, wait_once_each
 VERSION = re.findall(r"AC_INIT\(\[fleet\], \[([0-9.]+)\]", (TOP / "configure.ac").read_text())[0]
 BEFORE_LEVELS = "8130dfb"  # 2.0.0, which knows no feature levels and no TLS.
 LEVEL_1 = "065ffde"  # 2.1.0
+LEVEL_6 = "e162bde8"  # 2.6.0
 CONF = {"insecure": "true", "agent_ttl": "3s"}
 NAMES = [f"job@{number}.service" for number in range(10)]
 
@@ -284,5 +285,23 @@ def test_unit_files_among_two_versions(lab: Lab) -> None:
     wait_until(lambda: cluster.ctl(one, "submit", "/root/units/long.service", check=False).returncode, 10, "long lines to be taken",
                accept=lambda code: code == 0)
     assert three.run(["test", "-e", "/run/systemd/system/alert@.service"], check=False).returncode == 0
+    check_alike(cluster)
+    check_units(cluster, running)
+
+
+@lab_test(hosts=3, long=True, deadline_s=600)
+def test_the_role_scheduler_among_two_versions(lab: Lab) -> None:
+    """It is refused with the reason whichever version leads, until the last machine is upgraded."""
+    cluster, running = start_old(lab, LEVEL_6, {"agent_ttl": "3s"})
+    one, two, three = cluster.hosts
+    issue = ["client-cert", "packer", "--role=scheduler", "--file=-"]
+    switch(cluster, one, cluster.build)
+    for leader in (two, one):
+        lead_from(cluster, leader)
+        refused = cluster.ctl(one, *issue, check=False)
+        assert refused.returncode == 1 and "the role scheduler" in refused.stderr and "2.7.0" in refused.stderr, refused
+    switch(cluster, two, cluster.build)
+    switch(cluster, three, cluster.build)
+    wait_until(lambda: cluster.ctl(one, *issue, check=False).returncode, 20, "the role to be accepted", accept=lambda code: code == 0)
     check_alike(cluster)
     check_units(cluster, running)

@@ -23,9 +23,11 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/times.h"
+#include "pki/pki.h"
 #include "raftstore/log_view.h"
 #include "raftstore/offline.h"
 #include "raftstore/registry/addresses.h"
+#include "raftstore/registry/clients.h"
 #include "raftstore/registry/replicas.h"
 #include "tests/unit/support/deadline.h"
 #include "tests/unit/support/store-node.h"
@@ -777,6 +779,28 @@ static void test_a_store_with_addresses(void **state)
     offline_log_done(&log);
 }
 
+/* Feature level 7: a client certificate with the role "scheduler". */
+static void test_a_store_with_a_scheduler(void **state)
+{
+    static const uint8_t cluster[CLUSTER_ID_SIZE] = {0x69, 0x93, 0x5e, 0x16, 0x20, 0x91, 0x7c, 0x9a,
+                                                     0x47, 0xe2, 0xc2, 0xd6, 0xd9, 0x9e, 0x78, 0x32};
+    const struct registry_client *packer, *laptop;
+    struct offline_log log;
+    struct err err = {0};
+
+    if (offline_read(SOURCE_DIR "/tests/data/store-7", cluster, 0x24132a618cd63591, &log, &err) < 0)
+        fail_msg("%s", err.text);
+    assert_int_equal(registry_level(log.registry), 7);
+    packer = registry_clients(log.registry);
+    assert_string_equal(packer->name, "packer");
+    assert_string_equal(pki_role_name(packer->role), "scheduler");
+    laptop = packer->hh.next;
+    assert_string_equal(pki_role_name(laptop->role), "operator");
+    assert_string_equal(registry_unit(log.registry, "packed.service")->requirements->placement.scheduler,
+                        "packer");
+    offline_log_done(&log);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -793,6 +817,7 @@ int main(void)
         cmocka_unit_test(test_a_store_with_notes_about_rollouts),
         cmocka_unit_test(test_a_store_with_jobs),
         cmocka_unit_test(test_a_store_with_addresses),
+        cmocka_unit_test(test_a_store_with_a_scheduler),
         cmocka_unit_test_setup_teardown(test_a_new_log_lives, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_power_cut_in_between, setup, teardown),
     };
