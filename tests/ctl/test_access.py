@@ -173,7 +173,7 @@ def test_status_warns_of_the_end_of_the_ca(b: Bench) -> None:
     b.fake.on("GET", "/authority", times=1, json={"expires": 1_700_000_000_000})
     b.fake.on("GET", "/authority", json={"expires": 1_700_000_000_000, "expiresSoon": True})
     assert "CA:" not in b.expect(["status"], 0, ["Voters:"], "")[1]
-    b.expect(["status"], 0, ['CA: expires 2023-11-14 23:13:20; run "fleetctl rotate-authority" before then'], "")
+    b.expect(["status"], 0, ['CA: expires 2023-11-14 22:13:20; run "fleetctl rotate-authority" before then'], "")
 
 
 def test_usage_of_client_cert(b: Bench) -> None:
