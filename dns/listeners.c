@@ -118,7 +118,7 @@ static bool follow(struct dns_listeners *l)
         all = open_address(l, address, &err) >= 0 && all;
     }
     if (!all && !streq(err.text, l->logged))
-        log_error("%s. It is tried again", err.text);
+        log_error("%s. Retrying", err.text);
     strcpy(l->logged, all ? "" : err.text);
     return all;
 }

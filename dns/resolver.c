@@ -117,11 +117,11 @@ static void set_domain(struct resolver *resolver, const char *domain)
     if (*domain == '\0' || streq(domain, resolver->zone.text))
         return;
     if (zone_set(&zone, domain) < 0) {
-        log_warn("\"%s\" is no domain: the names of services stay below %s", domain, resolver->zone.text);
+        log_warn("\"%s\" is not a valid domain: still using %s", domain, resolver->zone.text);
         return;
     }
     resolver->zone = zone;
-    log_info("The names of services are below %s", zone.text);
+    log_info("Serving DNS names in the domain %s", zone.text);
 }
 
 void resolver_told(struct resolver *resolver, const Fleet__ServiceRecords *records)

@@ -152,7 +152,7 @@ static void on_review(uv_timer_t *timer)
     const int r = flows_review(self->network.family, is_over, self);
 
     if (r < 0)
-        log_debug("The kernel does not list its connections: %s", strerror(-r));
+        log_debug("Cannot list the kernel's tracked connections: %s", strerror(-r));
 }
 
 /* ---- rules ---- */
@@ -160,7 +160,7 @@ static void on_review(uv_timer_t *timer)
 static void on_done(bool works, const char *answer, void *data)
 {
     if (!works)
-        log_error("The kernel's rules for service addresses are not complete: %s", answer);
+        log_error("Cannot install all nftables rules for service addresses: %s", answer);
 }
 
 /* From now on connections reach the service. As soon as fleetd hears that, it gives the address to programs.
@@ -240,7 +240,7 @@ static void on_table_lost(void *data)
 
     if (self->network.family == 0)
         return;
-    log_notice("The kernel's rules for service addresses were deleted: making them again");
+    log_notice("The nftables rules for service addresses were deleted: restoring them");
     nft_send(self->nft, rules_begin(&self->network), on_done, NULL);
     for (const struct service *service = self->services; service != NULL; service = service->hh.next)
         if (service->rules != NULL)
@@ -274,7 +274,7 @@ static void begin(struct forwarder *self, const char *text)
     int r = network_parse(text, &network, &err);
 
     if (r < 0) {
-        log_error("This version does not know such service addresses: %s", err.text);
+        log_error("This version does not support the cluster's service_network: %s", err.text);
         return;
     }
     own = kernel_own_address(&network);
@@ -314,7 +314,7 @@ static void set_network(struct forwarder *self, const char *text)
         begin(self, text);
         return;
     }
-    log_notice("The cluster has %s service addresses: those of this host are removed",
+    log_notice("The cluster's service_network was %s: removing this host's rules",
                *text != '\0' ? "other" : "no");
     if (self->network.family == 0) { /* An earlier run may have left a table of either family. */
         nft_send(self->nft, rules_end(&(struct network){.family = AF_INET}), on_first_table_removed, self);

@@ -120,12 +120,12 @@ int kernel_new(uv_loop_t *loop, const struct kernel_callbacks *callbacks, void *
     kernel->data = data;
     kernel->socket = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC);
     if (kernel->socket == NULL || mnl_socket_bind(kernel->socket, 0, MNL_SOCKET_AUTOPID) < 0)
-        return err_set(err, -errno, "no connection to the kernel's packet filter: %s", strerror(errno));
+        return err_set(err, -errno, "cannot connect to netfilter: %s", strerror(errno));
     r = ask_for_reports(kernel->socket);
     if (r < 0)
-        return err_set(err, r, "the kernel's packet filter does not report connections: %s", strerror(-r));
+        return err_set(err, r, "cannot subscribe to netfilter's packet log: %s", strerror(-r));
     if (mnl_socket_setsockopt(kernel->socket, NETLINK_ADD_MEMBERSHIP, &group, sizeof group) < 0)
-        return err_set(err, -errno, "the kernel's packet filter does not tell changes: %s", strerror(errno));
+        return err_set(err, -errno, "cannot subscribe to nftables changes: %s", strerror(errno));
     uv_poll_init(loop, &kernel->poll, mnl_socket_get_fd(kernel->socket));
     kernel->poll.data = kernel;
     uv_poll_start(&kernel->poll, UV_READABLE, on_readable);
@@ -167,7 +167,7 @@ int kernel_add_route(const struct network *network, struct err *err)
 {
     int r = change_route(network, RTM_NEWROUTE, NLM_F_CREATE | NLM_F_REPLACE);
 
-    return r < 0 ? err_set(err, r, "no route to the service addresses: %s", strerror(-r)) : 0;
+    return r < 0 ? err_set(err, r, "cannot add a route to the service network: %s", strerror(-r)) : 0;
 }
 
 void kernel_remove_route(const struct network *network)

@@ -32,7 +32,7 @@ int main(int argc, char **argv)
     uv_loop_init(&loop);
     if (forwarder_new(&loop, argc > 1 ? argv[1] : FLEETD_LINK_SOCKET, &err) < 0) {
         log_error("This host does not serve service addresses: %s", err.text);
-        sd_notifyf(false, "READY=1\nSTATUS=Does nothing: %s", err.text);
+        sd_notifyf(false, "READY=1\nSTATUS=Idle: %s", err.text);
         sleep(RETRY_S);
         return EXIT_FAILURE;
     }

@@ -127,8 +127,7 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *buffer)
 
 static void on_nft_exit(uv_process_t *process, int64_t status, int signal)
 {
-    log_error(PROGRAM " has ended (status %d, signal %d), and so does fleet-forward, to begin anew",
-              (int)status, signal);
+    log_error(PROGRAM " has exited (status %d, signal %d): restarting fleet-forward", (int)status, signal);
     exit(EXIT_FAILURE);
 }
 
@@ -143,7 +142,7 @@ int nft_new(uv_loop_t *loop, struct nft **ret, struct err *err)
     int r = uv_pipe(both, UV_NONBLOCK_PIPE, 0);
 
     if (r < 0)
-        return err_set(err, r, "no pipe: %s", uv_strerror(r));
+        return err_set(err, r, "cannot create a pipe: %s", uv_strerror(r));
     uv_pipe_init(loop, &nft->input, 0);
     uv_pipe_init(loop, &nft->output, 0);
     uv_pipe_open(&nft->output, both[0]);

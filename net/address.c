@@ -59,12 +59,12 @@ int address_parse(const char *text, struct address *ret, struct err *err)
     if (text[0] == '\0' || strlen(text) > ADDRESS_MAX)
         return err_set(err, -EINVAL, "an address is \"host:port\" of 1 to %u bytes", ADDRESS_MAX);
     if (split(text, &host, &size, &port) < 0 || size > ADDRESS_HOST_MAX)
-        return err_set(err, -EINVAL, "\"%s\" is no address: \"host:port\" or \"[IPv6]:port\"", text);
+        return err_set(err, -EINVAL, "\"%s\" is not an address: use \"host:port\" or \"[IPv6]:port\"", text);
     for (size_t i = 0; i < size; i++)
         if (!isgraph((unsigned char)host[i]) || strchr("[]/@\"'\\;#,=", host[i]) != NULL)
-            return err_set(err, -EINVAL, "an address has a byte that no host name has");
+            return err_set(err, -EINVAL, "the address has a character that is not valid in a host name");
     if (port != NULL && parse_port(port, &address.port) < 0)
-        return err_set(err, -EINVAL, "\"%s\" has no port number of 0 to 65535 after the colon", text);
+        return err_set(err, -EINVAL, "\"%s\" needs a port between 0 and 65535 after the colon", text);
 
     memcpy(address.host, host, size);
     *ret = address;

@@ -100,7 +100,7 @@ static void drop_unidentified(struct port *port)
     if (count == 0)
         return;
     worst = unknown[origin_of_crowd(origins, count)];
-    port_log_stranger(port, worst->peer, "dropped, too many connections have not said who they are");
+    port_log_stranger(port, worst->peer, "dropped: too many unidentified connections");
     conn_shut(worst, "too many unfinished greetings");
 }
 

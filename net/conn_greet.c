@@ -171,7 +171,7 @@ void conn_receive_hello(struct conn *conn, const uint8_t *bytes, size_t size)
         conn_refuse(conn, err_text(&err, r), "");
     } else if (hello->purpose == FLEET__PURPOSE__PURPOSE_IDENTIFY) {
         conn_send_welcome(conn, true, "", ""); /* This answers the question who is here. */
-        conn_close(conn, "was told who is here");
+        conn_close(conn, "identification is complete");
     } else {
         conn->purpose = hello->purpose;
         conn->peer_server_id = hello->server_id;

@@ -27,7 +27,7 @@ static int on_frame(const uint8_t *bytes, size_t size, void *data)
 static void conn_read_failed(struct conn *conn, int status)
 {
     if (conn->state == CONN_GREETING && !conn->dialled)
-        port_log_stranger(conn->port, conn->peer, "went away without a greeting");
+        port_log_stranger(conn->port, conn->peer, "disconnected without a greeting");
     if (status != UV_EOF)
         conn_shut(conn, uv_strerror(status));
     else if (conn->state == CONN_GREETING)
@@ -52,7 +52,7 @@ static void conn_receive_bytes(struct conn *conn, const uint8_t *bytes, size_t s
     else if (conn->state == CONN_GREETING)
         conn_not_a_greeting(conn);
     else
-        conn_shut(conn, "a frame over the limit");
+        conn_shut(conn, "a frame exceeds the size limit");
 }
 
 void conn_read_secure(struct conn *conn, const uint8_t *bytes, size_t size)
@@ -104,11 +104,11 @@ static void conn_answer_tls(struct conn *conn)
     tls_alert_record(insecure ? TLS_NO_TLS_INSECURE : TLS_NO_TLS_NO_CLUSTER, record);
     port_log_stranger(
         conn->port, conn->peer,
-        insecure ? "it talks TLS, and this host has insecure = true, which must be set on all hosts of a "
+        insecure ? "it uses TLS, and this host has insecure = true, which must be set on all hosts of a "
                    "cluster or on none"
-                 : "it talks TLS, and this host is in no cluster yet");
+                 : "it uses TLS, and this host is in no cluster yet");
     conn_queue_bytes(conn, record, sizeof(record));
-    conn_close(conn, "it talks TLS, and this host does not");
+    conn_close(conn, "it uses TLS, and this host does not");
 }
 
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)

@@ -9,7 +9,7 @@
 #include "base/cleanup.h"
 #include "net/conn_state.h"
 
-#define NO_TLS "it talks no TLS: insecure = true must be set on all hosts of a cluster or on none"
+#define NO_TLS "it does not use TLS: insecure = true must be set on all hosts of a cluster or on none"
 
 static const struct tls_protocol protocols[] = {
     {.name = "fleet-raft/1", .demand = TLS_DEMAND_CERTIFICATE},
@@ -47,11 +47,10 @@ static void conn_handshake_failed(struct conn *conn, const struct tls_result *re
         if (conn_start_reading(conn) < 0)
             conn_shut(conn, NO_TLS);
         else
-            conn_refuse(
-                conn,
-                "the host that was dialled demands TLS, and the one that dials talks none: insecure = true "
-                "must be set on all hosts of a cluster or on none",
-                "");
+            conn_refuse(conn,
+                        "the server requires TLS, and the client does not use it: insecure = true "
+                        "must be set on all hosts of a cluster or on none",
+                        "");
         return;
     }
     port_log_stranger(conn->port, conn->peer,

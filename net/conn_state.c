@@ -188,7 +188,7 @@ static void on_timeout(uv_timer_t *timer)
     case CONN_RESOLVING: conn_shut(conn, "the name was not resolved in time"); break;
     case CONN_GREETING:
         if (!conn->dialled)
-            port_log_stranger(conn->port, conn->peer, "said nothing in time");
+            port_log_stranger(conn->port, conn->peer, "timed out without sending anything");
         conn_shut(conn, conn->dialled ? "no answer in time" : "no greeting in time");
         break;
     case CONN_LINGERING: conn_shut(conn, "lingered"); break;

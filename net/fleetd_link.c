@@ -52,8 +52,7 @@ static void lose(struct fleetd_link *link, const char *why)
     if (uv_is_closing((uv_handle_t *)&link->pipe))
         return;
     if (!link->lost)
-        log_info("No connection to fleetd (%s): names that were looked up before are answered as they were",
-                 why);
+        log_info("No connection to fleetd (%s): using cached records", why);
     link->lost = true;
     link->connected = false;
     uv_close((uv_handle_t *)&link->pipe, on_closed);

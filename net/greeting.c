@@ -105,23 +105,23 @@ static int check_history(const struct port_identity *identity, const Fleet__Hell
     if (hello->purpose == FLEET__PURPOSE__PURPOSE_JOIN)
         return 0;
     if (!history_read(hello->recoveries, &hello->history, &theirs))
-        return err_set(err, -EPERM, "a greeting whose history makes no sense");
+        return err_set(err, -EPERM, "the greeting has an invalid epoch");
     if (history_equal(&theirs, &identity->history))
         return 0;
     if (theirs.recoveries == ours)
         return err_set(err, -EPERM,
-                       "the cluster was recovered twice, on two hosts, and what you have is not what this "
-                       "host has: one of the two must be given up (docs/guide/recovery.md)");
+                       "the cluster was recovered twice, on two hosts, and your data differs from this "
+                       "host's: discard one of the two (docs/guide/recovery.md)");
     if (theirs.recoveries > ours)
         return err_set(err, -EPERM,
-                       "this host's data are of before the cluster's recovery number %" PRIu64
-                       ", in which you take part",
+                       "this host's data is older than the cluster's recovery number %" PRIu64
+                       ", which you have",
                        theirs.recoveries);
     if (hello->purpose == FLEET__PURPOSE__PURPOSE_SESSION && !hello->has_log)
         return 0;
     return err_set(err, -EPERM,
                    "the cluster was recovered (number %" PRIu64
-                   ") out of another host's data, and yours are of before that: move your data directory "
+                   ") from another host's data, and yours is older: move your data directory "
                    "away, and join again as a new host",
                    ours);
 }
@@ -153,13 +153,13 @@ int greeting_check_hello(const struct port_identity *identity, const Fleet__Hell
     if (hello->protocol == 0)
         return err_set(err, -EBADMSG, "not a fleet greeting");
     if (hello->protocol != PORT_PROTOCOL)
-        return err_set(err, -EPROTO, "protocol %" PRIu32 " is not spoken here, only %u", hello->protocol,
-                       PORT_PROTOCOL);
+        return err_set(err, -EPROTO, "protocol %" PRIu32 " is not supported; this host uses %u",
+                       hello->protocol, PORT_PROTOCOL);
     if (!is_machine_id(hello->machine_id) || hello->boot_id.len != 16)
-        return err_set(err, -EBADMSG, "a greeting without a proper machine and boot id");
+        return err_set(err, -EBADMSG, "the greeting has no valid machine id and boot id");
     if (hello->purpose != FLEET__PURPOSE__PURPOSE_RAFT && hello->purpose != FLEET__PURPOSE__PURPOSE_SESSION &&
         hello->purpose != FLEET__PURPOSE__PURPOSE_JOIN && hello->purpose != FLEET__PURPOSE__PURPOSE_IDENTIFY)
-        return err_set(err, -EPROTO, "purpose %d is not known here", (int)hello->purpose);
+        return err_set(err, -EPROTO, "unknown connection purpose %d", (int)hello->purpose);
     r = check_cluster(identity, hello, err);
     if (r >= 0)
         r = check_history(identity, hello, err);

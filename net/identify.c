@@ -37,7 +37,7 @@ static void read_welcome(struct identify *identify, const struct conn *conn, con
 static void on_open(struct conn *conn, const Fleet__Welcome *welcome, void *data)
 {
     read_welcome(data, conn, welcome);
-    conn_close(conn, "it is known who is there");
+    conn_close(conn, "identification is complete");
 }
 
 static void on_message(struct conn *conn, const uint8_t *bytes, size_t size, void *data)
@@ -78,5 +78,5 @@ struct identify *identify_start(struct port *port, const char *address, uint64_t
 
 void identify_cancel(struct identify *identify)
 {
-    conn_close(identify->conn, "nobody wants to know any more");
+    conn_close(identify->conn, "identification was cancelled");
 }

@@ -41,13 +41,13 @@ int proof_check(const Fleet__Proof *proof, const struct tls_stream *tls, bool by
     size_t root_count = 1;
 
     if (proof == NULL || proof->n_authorities > PROOF_AUTHORITIES_MAX)
-        return err_set(err, -EKEYREJECTED, "it does not prove that it has the authority's key");
+        return err_set(err, -EKEYREJECTED, "it does not prove that it has the CA's key");
     for (size_t i = 0; i < proof->n_authorities; i++)
         others[i] = (struct pki_blob){.data = proof->authorities[i].data, .size = proof->authorities[i].len};
     roots = pin != NULL ? find_pinned(others, proof->n_authorities, pin)
                         : tls_credentials_roots(credentials, &root_count);
     if (roots == NULL)
-        return err_set(err, -EKEYREJECTED, "it does not show the authority that is expected");
+        return err_set(err, -EKEYREJECTED, "it does not present the expected certificate authority");
     if (proof_text(tls, by_dialler, text) < 0)
         return err_set(err, -EKEYREJECTED, "its proof cannot be checked");
     return pki_verify_proof(proof->signature.data, proof->signature.len, text, sizeof(text), others,

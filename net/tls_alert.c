@@ -19,20 +19,20 @@ static const struct {
     int alert;
     const char *text;
 } texts[] = {
-    {GNUTLS_A_CERTIFICATE_EXPIRED, "the other side says that a certificate has ended: this host's own, or "
-                                   "its authority's; or its clock is wrong"},
+    {GNUTLS_A_CERTIFICATE_EXPIRED,
+     "the other side says that this host's certificate or its CA has expired; or its clock is wrong"},
     {GNUTLS_A_UNKNOWN_CA,
-     "the other side does not know the authority of this host's certificate: it belongs to another cluster"},
-    {GNUTLS_A_CERTIFICATE_REQUIRED, "the other side demands a certificate of its cluster, and this host has "
+     "the other side does not know the CA of this host's certificate: it belongs to another cluster"},
+    {GNUTLS_A_CERTIFICATE_REQUIRED, "the other side requires a certificate of its cluster, and this host has "
                                     "none: it must join with a token"},
-    {GNUTLS_A_ACCESS_DENIED, "the other side does not take a certificate of this kind"},
+    {GNUTLS_A_ACCESS_DENIED, "the other side does not accept this kind of certificate"},
     {GNUTLS_A_BAD_CERTIFICATE,
-     "the other side says that this host's certificate is damaged or no fleet certificate"},
+     "the other side says that this host's certificate is damaged or not a fleet certificate"},
     {GNUTLS_A_DECRYPT_ERROR, "the other side says that a signature of this host is wrong"},
-    {GNUTLS_A_NO_APPLICATION_PROTOCOL, "the other side does not offer this here: it is of another version, "
-                                       "or not a fleet daemon's cluster port"},
-    {GNUTLS_A_PROTOCOL_VERSION, "the other side does not talk TLS 1.3"},
-    {ALERT_INSECURE, "the other side talks no TLS, and this host talks nothing else: insecure = true must be "
+    {GNUTLS_A_NO_APPLICATION_PROTOCOL, "the other side does not offer this protocol: it has another version, "
+                                       "or this is not fleetd's cluster port"},
+    {GNUTLS_A_PROTOCOL_VERSION, "the other side does not use TLS 1.3"},
+    {ALERT_INSECURE, "the other side does not use TLS, and this host requires it: insecure = true must be "
                      "set on all hosts of a "
                      "cluster or on none"},
     {ALERT_NO_CLUSTER, "the other side is in no cluster yet"},
@@ -69,6 +69,6 @@ void tls_alert_text(int alert, char *text, size_t size)
             return;
         }
     name = gnutls_alert_get_name((gnutls_alert_description_t)alert);
-    snprintf(text, size, "the other side ended it with TLS alert %d (%s)", alert,
+    snprintf(text, size, "the other side closed the connection with TLS alert %d (%s)", alert,
              name != NULL ? name : "unknown");
 }

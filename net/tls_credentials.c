@@ -75,7 +75,7 @@ static int set_key(struct tls_credentials *credentials, const struct pki_key *ke
         r = gnutls_certificate_set_key(credentials->gnutls, NULL, 0, shown->items, (int)shown->count, own);
     if (r < 0) {
         gnutls_privkey_deinit(own);
-        return err_set(err, -EBADMSG, "the key and the certificate are of no use: %s", gnutls_strerror(r));
+        return err_set(err, -EBADMSG, "cannot use the key and the certificate: %s", gnutls_strerror(r));
     }
     shown->count = 0; /* The credentials own the certificates and the key now. */
     return 0;
@@ -85,8 +85,7 @@ static int set_roots(struct tls_credentials *credentials, const struct pki_blob 
                      struct err *err)
 {
     if (count == 0 || count > PKI_ROOTS_MAX)
-        return err_set(err, -E2BIG, "%zu authorities are to be trusted, which must be 1 to %u", count,
-                       PKI_ROOTS_MAX);
+        return err_set(err, -E2BIG, "%zu trusted CAs are given; 1 to %u are allowed", count, PKI_ROOTS_MAX);
     for (size_t i = 0; i < count; i++) {
         struct pki_info info;
         int r = pki_read(roots[i].data, roots[i].size, &info, err);
@@ -94,9 +93,9 @@ static int set_roots(struct tls_credentials *credentials, const struct pki_blob 
         if (r == 0 &&
             (info.name.kind != PKI_AUTHORITY ||
              memcmp(info.name.cluster_id, credentials->own.name.cluster_id, PKI_CLUSTER_ID_SIZE) != 0))
-            r = err_set(err, -EKEYREJECTED, "not an authority of this host's cluster");
+            r = err_set(err, -EKEYREJECTED, "not a CA of this host's cluster");
         if (r < 0)
-            return err_prefix(err, r, "an authority that is to be trusted");
+            return err_prefix(err, r, "a trusted CA");
         credentials->roots[i] =
             (struct pki_blob){.data = xmemdup(roots[i].data, roots[i].size), .size = roots[i].size};
         memcpy(credentials->root_keys[credentials->root_count], info.key_id, PKI_KEY_ID_SIZE);

@@ -40,7 +40,7 @@ static int verify_chain(struct tls_handshake *handshake, const gnutls_datum_t *c
         return r;
     if (handshake->peer.name.kind == PKI_MACHINE ? !(options->take & TLS_TAKE_MACHINES)
                                                  : !(options->take & TLS_TAKE_CLIENTS))
-        return err_set(err, -EACCES, "the certificate is a %s's, which is not taken here",
+        return err_set(err, -EACCES, "the certificate is a %s's, which is not accepted here",
                        handshake->peer.name.kind == PKI_MACHINE ? "machine" : "client");
     return 0;
 }
@@ -138,7 +138,7 @@ int tls_session_translate(struct tls_handshake *handshake, int code, int saved_e
     case GNUTLS_E_UNEXPECTED_PACKET_LENGTH:
     case GNUTLS_E_UNEXPECTED_PACKET:
         if (handshake->options.client)
-            return err_set(err, -EPROTONOSUPPORT, "the other side does not talk TLS 1.3 (%s)",
+            return err_set(err, -EPROTONOSUPPORT, "the other side does not use TLS 1.3 (%s)",
                            gnutls_strerror(code));
         handshake->alert = GNUTLS_A_PROTOCOL_VERSION;
         break;

@@ -98,7 +98,7 @@ int tls_stream_read(struct tls_stream *stream, void *to, size_t size, struct err
         tls_alert_text(gnutls_alert_get(stream->session), text, sizeof(text));
         return err_set(err, -ECONNABORTED, "%s", text);
     }
-    return err_set(err, -EPROTO, "what came is not the other side's, or was altered on its way: %s",
+    return err_set(err, -EPROTO, "the received data is forged or was altered in transit: %s",
                    gnutls_strerror((int)r));
 }
 

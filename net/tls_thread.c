@@ -132,7 +132,8 @@ static void handshake_succeed(struct tls_handshake *handshake)
     if (gnutls_protocol_get_version(handshake->session) != GNUTLS_TLS1_3 ||
         tls_session_protocol(handshake) < 0 || (must && !handshake->verified)) {
         handshake->alert = GNUTLS_A_INTERNAL_ERROR;
-        handshake_fail(handshake, err_set(&handshake->err, -EPROTO, "the other side is not who it must be"));
+        handshake_fail(handshake,
+                       err_set(&handshake->err, -EPROTO, "the other side's identity cannot be verified"));
         return;
     }
     handshake->stream =
@@ -157,14 +158,14 @@ static bool is_tls(struct tls_handshake *handshake)
         return false;
     }
     if (n == 0) {
-        handshake_fail(handshake,
-                       err_set(&handshake->err, -ECONNRESET, "the other side went away without a word"));
+        handshake_fail(handshake, err_set(&handshake->err, -ECONNRESET,
+                                          "the other side disconnected without sending anything"));
         return false;
     }
     handshake->first_byte = byte;
     if (byte == TLS_FIRST_BYTE)
         return true;
-    handshake_fail(handshake, err_set(&handshake->err, -EPROTONOSUPPORT, "the other side does not talk TLS"));
+    handshake_fail(handshake, err_set(&handshake->err, -EPROTONOSUPPORT, "the other side does not use TLS"));
     return false;
 }
 
@@ -243,7 +244,7 @@ static void handshake_begin(struct tls_handshake *handshake)
 static void handshake_stop(struct tls_handshake *handshake)
 {
     if (!handshake->reported)
-        handshake->r = err_set(&handshake->err, -ENOBUFS, "too many TLS handshakes that do not end");
+        handshake->r = err_set(&handshake->err, -ENOBUFS, "too many unfinished TLS handshakes");
     handshake_close(handshake);
     handshake_report(handshake);
 }

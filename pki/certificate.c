@@ -149,11 +149,11 @@ static int finish(gnutls_x509_crt_t certificate, gnutls_x509_crt_t issuer, const
     if (r >= 0)
         r = gnutls_x509_crt_export2(certificate, GNUTLS_X509_FMT_DER, &der);
     if (r < 0)
-        return pki_gnutls_error(r, "cannot make a certificate", err);
+        return pki_gnutls_error(r, "cannot create a certificate", err);
     r = pki_read(der.data, der.size, &info, err);
     if (r < 0) {
         gnutls_free(der.data);
-        return err_prefix(err, r, "the certificate that was made");
+        return err_prefix(err, r, "the new certificate");
     }
     pki_blob_take(&der, ret);
     if (ret_info != NULL)
@@ -164,7 +164,7 @@ static int finish(gnutls_x509_crt_t certificate, gnutls_x509_crt_t issuer, const
 static int check_end(uint64_t not_after_ms, struct err *err)
 {
     if (not_after_ms / 1000 <= SINCE_S || not_after_ms / 1000 > UNTIL_S_MAX)
-        return err_set(err, -EINVAL, "a certificate cannot end at that time");
+        return err_set(err, -EINVAL, "the certificate's expiry time is out of range");
     return 0;
 }
 
@@ -187,7 +187,7 @@ int pki_authority_new(const uint8_t cluster_id[PKI_CLUSTER_ID_SIZE], const struc
     if (r >= 0)
         r = set_use_authority(certificate, AUTHORITY_LEVELS);
     if (r < 0)
-        return pki_gnutls_error(r, "cannot make the authority's certificate", err);
+        return pki_gnutls_error(r, "cannot create the CA certificate", err);
     return finish(certificate, certificate, key, ret, NULL, err);
 }
 
@@ -198,7 +198,7 @@ static int open_issuer(const void *der, size_t size, const struct pki_key *key, 
     int r = pki_certificate_open(der, size, ret, ret_info, err);
 
     if (r == 0 && ret_info->name.kind != PKI_AUTHORITY)
-        r = err_set(err, -EKEYREJECTED, "not the certificate of an authority");
+        r = err_set(err, -EKEYREJECTED, "not a CA certificate");
     if (r == 0)
         r = pki_key_fits(key, der, size, err);
     return r < 0 ? err_prefix(err, r, "the authority") : 0;
@@ -220,7 +220,7 @@ int pki_authority_cross(const void *subject, size_t subject_size, const void *is
         return r;
     if (info.name.kind != PKI_AUTHORITY ||
         memcmp(info.name.cluster_id, issuer_info.name.cluster_id, PKI_CLUSTER_ID_SIZE) != 0)
-        return err_set(err, -EKEYREJECTED, "not two authorities of one cluster");
+        return err_set(err, -EKEYREJECTED, "the two CAs do not belong to one cluster");
 
     r = gnutls_pubkey_init(&key);
     if (r >= 0)
@@ -236,7 +236,7 @@ int pki_authority_cross(const void *subject, size_t subject_size, const void *is
     if (r >= 0)
         r = set_use_authority(certificate, 0);
     if (r < 0)
-        return pki_gnutls_error(r, "cannot make the authority's certificate", err);
+        return pki_gnutls_error(r, "cannot create the CA certificate", err);
     return finish(certificate, above, issuer_key, ret, NULL, err);
 }
 
@@ -259,15 +259,15 @@ static int check_subject(const struct pki_subject *subject, const struct pki_nam
         return err_set(err, -EINVAL, "only machines and clients are certified");
     pki_name_format(&subject->name, uri);
     if (pki_name_parse(uri, strlen(uri), &name) < 0)
-        return err_set(err, -EINVAL, "\"%s\" is no name to certify", uri);
+        return err_set(err, -EINVAL, "\"%s\" is not a valid name for a certificate", uri);
     if (memcmp(name.cluster_id, authority->cluster_id, PKI_CLUSTER_ID_SIZE) != 0)
-        return err_set(err, -EINVAL, "%s is of another cluster", uri);
+        return err_set(err, -EINVAL, "%s belongs to another cluster", uri);
     if (subject->host_count > PKI_HOSTS_MAX)
         return err_set(err, -EINVAL, "%zu names of the host, the limit is %u", subject->host_count,
                        PKI_HOSTS_MAX);
     for (size_t i = 0; i < subject->host_count; i++) {
         if (!pki_host_fits(subject->hosts[i]))
-            return err_set(err, -EINVAL, "\"%.*s\" is neither the name of a host nor its address",
+            return err_set(err, -EINVAL, "\"%.*s\" is neither a host name nor an IP address",
                            (int)PKI_HOST_MAX, subject->hosts[i]);
     }
     return check_end(subject->not_after_ms, err);
@@ -310,6 +310,6 @@ int pki_sign(const void *authority, size_t authority_size, const struct pki_key 
     if (r >= 0)
         r = set_use(certificate, subject->name.kind);
     if (r < 0)
-        return pki_gnutls_error(r, "cannot make a certificate", err);
+        return pki_gnutls_error(r, "cannot create a certificate", err);
     return finish(certificate, issuer, authority_key, ret, ret_info, err);
 }

@@ -58,7 +58,7 @@ int pki_key_new(struct pki_key **ret, struct err *err)
     r = gnutls_x509_privkey_generate(key->key, GNUTLS_PK_ECDSA,
                                      GNUTLS_CURVE_TO_BITS(GNUTLS_ECC_CURVE_SECP256R1), 0);
     if (r < 0)
-        return pki_gnutls_error(r, "cannot make a key", err);
+        return pki_gnutls_error(r, "cannot generate a key", err);
     *ret = TAKE_PTR(key);
     return 0;
 }

@@ -58,9 +58,7 @@ static bool is_certified(gnutls_x509_crt_t certificate, struct pki_info *info, c
 
 static int check_end(uint64_t until_ms, uint64_t now_ms, struct err *err)
 {
-    return now_ms < until_ms
-               ? 0
-               : err_set(err, -EKEYEXPIRED, "the authority by whose key it proves itself has ended");
+    return now_ms < until_ms ? 0 : err_set(err, -EKEYEXPIRED, "the CA that signed its proof has expired");
 }
 
 int pki_verify_proof(const void *proof, size_t proof_size, const void *text, size_t text_size,
@@ -71,10 +69,10 @@ int pki_verify_proof(const void *proof, size_t proof_size, const void *text, siz
     size_t count = root_count + other_count;
 
     if (root_count == 0 || root_count > PKI_ROOTS_MAX)
-        return err_set(err, -EINVAL, "this host trusts %zu authorities, which must be 1 to %u", root_count,
+        return err_set(err, -EINVAL, "this host trusts %zu CAs; 1 to %u are allowed", root_count,
                        PKI_ROOTS_MAX);
     if (proof_size == 0 || proof_size > PKI_PROOF_MAX || other_count > PKI_CHAIN_MAX)
-        return err_set(err, -EKEYREJECTED, "its proof that it has the authority's key makes no sense");
+        return err_set(err, -EKEYREJECTED, "its proof of the CA's key is malformed");
     for (size_t i = 0; i < count; i++) {
         const struct pki_blob *blob = i < root_count ? &roots[i] : &others[i - root_count];
         _cleanup_(certificate_freep) gnutls_x509_crt_t certificate = NULL;
@@ -95,5 +93,5 @@ int pki_verify_proof(const void *proof, size_t proof_size, const void *text, siz
             *ret = info;
         return r;
     }
-    return err_set(err, -EKEYREJECTED, "it does not prove that it has the authority's key");
+    return err_set(err, -EKEYREJECTED, "it does not prove that it has the CA's key");
 }

@@ -34,7 +34,7 @@ static int read_name(gnutls_x509_crt_t certificate, struct pki_name *ret, struct
         if (type == GNUTLS_SAN_DNSNAME || type == GNUTLS_SAN_IPADDRESS)
             continue;
         if (type != GNUTLS_SAN_URI || pki_name_parse(san, size, ret) < 0)
-            return err_set(err, -EKEYREJECTED, "it has an alternative name that is no fleet name");
+            return err_set(err, -EKEYREJECTED, "it has an alternative name that is not a fleet name");
         names++;
     }
     if (names == 0)
@@ -52,7 +52,8 @@ static int check_use(gnutls_x509_crt_t certificate, enum pki_kind kind, struct e
     int r;
 
     if (gnutls_x509_crt_get_basic_constraints(certificate, NULL, &ca, NULL) < 0 || (ca != 0) != authority)
-        return err_set(err, -EKEYREJECTED, authority ? "it is not an authority's" : "it is an authority's");
+        return err_set(err, -EKEYREJECTED,
+                       authority ? "it is not a CA certificate" : "it is a CA certificate");
     if (gnutls_x509_crt_get_key_usage(certificate, &usage, NULL) < 0 || (usage & want) == 0)
         return err_set(err, -EKEYREJECTED, "its key is meant for another use");
 
@@ -108,7 +109,7 @@ static int read_rest(gnutls_x509_crt_t certificate, struct pki_info *info, struc
     if (gnutls_x509_crt_get_version(certificate) != 3)
         return err_set(err, -EKEYREJECTED, "it is not of version 3");
     if (until == (time_t)-1)
-        return err_set(err, -EBADMSG, "when it ends cannot be read");
+        return err_set(err, -EBADMSG, "its expiry time cannot be read");
     if (gnutls_x509_crt_get_serial(certificate, serial, &serial_size) < 0 || serial_size == 0)
         return err_set(err, -EBADMSG, "its serial number is damaged");
     info->not_after_ms = until > 0 ? (uint64_t)until * 1000 : 0;
@@ -154,7 +155,7 @@ int pki_certificate_open(const void *der, size_t size, gnutls_x509_crt_t *ret, s
     if (r == 0)
         r = check_use(certificate, info.name.kind, err);
     if (r < 0)
-        return err_prefix(err, r, "not a certificate of fleet");
+        return err_prefix(err, r, "not a fleet certificate");
     *ret = TAKE_PTR(certificate);
     *ret_info = info;
     return 0;

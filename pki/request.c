@@ -23,7 +23,7 @@ int pki_request_new(const struct pki_key *key, struct pki_blob *ret, struct err 
     if (r >= 0)
         r = gnutls_x509_crq_export2(request, GNUTLS_X509_FMT_DER, &der);
     if (r < 0)
-        return pki_gnutls_error(r, "cannot make a certificate request", err);
+        return pki_gnutls_error(r, "cannot create a certificate request", err);
     pki_blob_take(&der, ret);
     return 0;
 }

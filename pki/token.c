@@ -34,10 +34,10 @@ int join_token_new(const void *authority, size_t size, struct join_token *ret, s
     if (r < 0)
         return r;
     if (info.name.kind != PKI_AUTHORITY)
-        return err_set(err, -EKEYREJECTED, "not the certificate of an authority");
+        return err_set(err, -EKEYREJECTED, "not a CA certificate");
     r = gnutls_rnd(GNUTLS_RND_KEY, token.secret, sizeof(token.secret));
     if (r < 0)
-        return pki_gnutls_error(r, "cannot make a token", err);
+        return pki_gnutls_error(r, "cannot generate a token", err);
     memcpy(token.pin, info.fingerprint, sizeof(token.pin));
     *ret = token;
     explicit_bzero(&token, sizeof(token));
@@ -101,10 +101,10 @@ int join_token_parse(const char *text, struct join_token *ret, struct err *err)
     if (!str_has_prefix(text, PREFIX))
         return err_set(err, -EINVAL, "not a join token: it does not begin with \"" PREFIX "\"");
     if (size != JOIN_TOKEN_TEXT_SIZE - 1)
-        return err_set(err, -EINVAL, "not a whole join token: it has %zu characters instead of %u", size,
+        return err_set(err, -EINVAL, "incomplete join token: it has %zu characters instead of %u", size,
                        JOIN_TOKEN_TEXT_SIZE - 1);
     if (strspn(text + prefix, ALPHABET) < TOKEN_CHARS || !decode(text + prefix, bytes))
-        return err_set(err, -EINVAL, "not a join token: there are characters in it that no token has");
+        return err_set(err, -EINVAL, "not a join token: it has invalid characters");
     memcpy(ret->secret, bytes, sizeof(ret->secret));
     memcpy(ret->pin, bytes + sizeof(ret->secret), sizeof(ret->pin));
     explicit_bzero(bytes, sizeof(bytes));

@@ -79,13 +79,12 @@ static bool signs(const struct link *above, const struct link *below)
 static int open_roots(struct links *roots, const struct pki_blob *blobs, size_t count, struct err *err)
 {
     if (count == 0 || count > PKI_ROOTS_MAX)
-        return err_set(err, -EINVAL, "this host trusts %zu authorities, which must be 1 to %u", count,
-                       PKI_ROOTS_MAX);
+        return err_set(err, -EINVAL, "this host trusts %zu CAs; 1 to %u are allowed", count, PKI_ROOTS_MAX);
     if (links_open(roots, blobs, count, err) < 0)
-        return err_prefix(err, -EINVAL, "an authority that this host trusts");
+        return err_prefix(err, -EINVAL, "a trusted CA");
     for (size_t i = 0; i < count; i++)
         if (roots->items[i].info.name.kind != PKI_AUTHORITY)
-            return err_set(err, -EINVAL, "a certificate that this host trusts is not an authority's");
+            return err_set(err, -EINVAL, "a trusted certificate is not a CA certificate");
     return 0;
 }
 
@@ -99,11 +98,11 @@ static int open_chain(struct links *chain, const struct pki_blob *blobs, size_t 
     if (links_open(chain, blobs, count, err) < 0)
         return -EKEYREJECTED;
     if (chain->items[0].info.name.kind == PKI_AUTHORITY)
-        return err_set(err, -EKEYREJECTED, "the certificate is an authority's, not a machine's or client's");
+        return err_set(err, -EKEYREJECTED, "the certificate is a CA's, not a machine's or client's");
     for (size_t i = 1; i < count; i++)
         if (chain->items[i].info.name.kind != PKI_AUTHORITY ||
             !same_cluster(&chain->items[i], &chain->items[0]))
-            return err_set(err, -EKEYREJECTED, "the certificate comes with one that cannot have signed it");
+            return err_set(err, -EKEYREJECTED, "the chain has a certificate that cannot have signed it");
     return 0;
 }
 
@@ -186,8 +185,8 @@ static int report_expired(const struct search *search, struct err *err)
 
     if (gmtime_r(&ended, &tm) != NULL)
         strftime(text, sizeof(text), "%Y-%m-%d %H:%M:%S UTC", &tm);
-    return err_set(err, -EKEYEXPIRED, "the %s ended on %s",
-                   search->authority_ended ? "authority that signed the certificate" : "certificate", text);
+    return err_set(err, -EKEYEXPIRED, "the %s expired on %s",
+                   search->authority_ended ? "CA that signed the certificate" : "certificate", text);
 }
 
 static int report_rejected(const struct search *search, struct err *err)
@@ -200,15 +199,15 @@ static int report_rejected(const struct search *search, struct err *err)
         known = known || same_cluster(leaf, &search->roots->items[i]);
     id_to_hex(leaf->info.name.cluster_id, PKI_CLUSTER_ID_SIZE, cluster);
     if (!known)
-        return err_set(err, -EKEYREJECTED, "the certificate is of another cluster, %s", cluster);
+        return err_set(err, -EKEYREJECTED, "the certificate belongs to another cluster, %s", cluster);
     if (search->status & GNUTLS_CERT_SIGNATURE_FAILURE)
         return err_set(err, -EKEYREJECTED, "the signature of the certificate is wrong");
     if (search->status != 0)
-        return err_set(err, -EKEYREJECTED, "the certificate does not hold (GnuTLS status %#x)",
+        return err_set(err, -EKEYREJECTED, "the certificate is not valid (GnuTLS status %#x)",
                        search->status);
-    return err_set(
-        err, -EKEYREJECTED,
-        "the certificate is signed by an authority of this cluster that is not known here (any more)");
+    return err_set(err, -EKEYREJECTED,
+                   "the certificate is signed by a CA of this cluster that this host does not trust, or no "
+                   "longer trusts");
 }
 
 static int verify(const struct links *chain, const struct links *roots, uint64_t now_ms, struct pki_info *ret,
@@ -258,5 +257,5 @@ int pki_verify_pinned(const struct pki_blob *chain, size_t chain_count, const ui
             *ret_root = i;
         return r;
     }
-    return err_set(err, -EKEYREJECTED, "the authority that is expected is not among the certificates");
+    return err_set(err, -EKEYREJECTED, "the expected CA is not in the chain");
 }

@@ -161,8 +161,7 @@ static int read_line(struct reader *reader, char *line, size_t size, size_t *lef
         return too_short(reader);
     n = strlen(line);
     if (n == 0 || line[n - 1] != '\n' || n > *left)
-        return feof(reader->file) ? too_short(reader)
-                                  : damaged(reader, "a line of its header makes no sense");
+        return feof(reader->file) ? too_short(reader) : damaged(reader, "a line of its header is invalid");
     *left -= n;
     sha256_update(&reader->sum, n, (const uint8_t *)line);
     line[n - 1] = '\0';
@@ -178,7 +177,7 @@ static int read_format(struct reader *reader, size_t *left, unsigned *ret)
         sscanf(line + sizeof MAGIC - 1, "%u", ret) != 1 || *ret == 0)
         return ferror(reader->file)
                    ? too_short(reader)
-                   : err_set(reader->err, -EBADMSG, "%s is no backup of fleet's", reader->path);
+                   : err_set(reader->err, -EBADMSG, "%s is not a fleet backup", reader->path);
     *left -= strlen(line);
     sha256_update(&reader->sum, strlen(line), (const uint8_t *)line);
     return 0;
@@ -195,7 +194,7 @@ static int read_header(struct reader *reader, struct backup_header *header)
         return r;
     while ((r = read_line(reader, line, sizeof line, &left)) > 0)
         if (!take_line(header, line, &seen))
-            return damaged(reader, "a line of its header makes no sense");
+            return damaged(reader, "a line of its header is invalid");
     if (format != BACKUP_FORMAT)
         return err_set(reader->err, -EPROTONOSUPPORT,
                        "%s has format %u and was written by fleet %s; this is fleet " PACKAGE_VERSION
@@ -206,7 +205,7 @@ static int read_header(struct reader *reader, struct backup_header *header)
     if (r < 0)
         return r;
     if (seen != (1u << ARRAY_SIZE(fields)) - 1)
-        return damaged(reader, "its header is not whole");
+        return damaged(reader, "its header is incomplete");
     if (header->size > BACKUP_SIZE_MAX)
         return err_set(reader->err, -EFBIG, "%s says that it holds %" PRIu64 " bytes, the limit is %" PRIu64,
                        reader->path, header->size, BACKUP_SIZE_MAX);
@@ -244,7 +243,7 @@ static int read_trail(struct reader *reader)
     snprintf(expected, sizeof expected, SUM_KEY "%s\n", hex);
     if (memcmp(line, expected, TRAIL_SIZE) != 0)
         return damaged(reader, "its checksum does not match");
-    return fgetc(reader->file) == EOF ? 0 : damaged(reader, "something follows behind its end");
+    return fgetc(reader->file) == EOF ? 0 : damaged(reader, "it has extra data at its end");
 }
 
 /* Whether the file can be as long as its header says. This is checked before memory is allocated. */

@@ -950,7 +950,7 @@ def test_backup_is_fetched_in_pieces(b: Bench) -> None:
     b.expect(["backup", "--verify", path], 1, "", f"{path} is damaged: its checksum does not match\n")
     open(path, "wb").write(content[:-1])
     b.expect(["backup", "--verify", path], 1, "", f"{path} is damaged: it ends too early\n")
-    b.expect(["backup", "--verify", "/etc/hostname"], 1, "", "/etc/hostname is no backup of fleet's\n")
+    b.expect(["backup", "--verify", "/etc/hostname"], 1, "", "/etc/hostname is not a fleet backup\n")
     open(path, "wb").write(content.replace(b"fleet-backup 1", b"fleet-backup 2").replace(b"version: 2.0", b"version: 9.9"))
     b.expect(["backup", "--verify", path], 1, "", ["was written by fleet 9.9", "use fleet 9.9 or later"])
 

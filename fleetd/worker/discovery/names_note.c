@@ -30,8 +30,8 @@ void names_note_network(const char *network)
     else
         r = file_replace(directory, NETWORK_FILE, network, strlen(network), 0644);
     if (r < 0)
-        log_warn("Cannot change " DIRECTORY "/" NETWORK_FILE ": %s. This host does not know the addresses of "
-                 "services",
+        log_warn("Cannot change " DIRECTORY "/" NETWORK_FILE
+                 ": %s. Service addresses do not work on this host",
                  strerror(-r));
 }
 

@@ -458,8 +458,8 @@ static void test_who_is_turned_away(void **state)
         make(OTHER, PKI_CLIENT, "foreign", PKI_ROLE_ADMIN, wall_ms() + HOUR_MS);
 
     assert_alert(*state, NULL, GNUTLS_A_CERTIFICATE_REQUIRED, "shows no certificate");
-    assert_alert(*state, &expired, GNUTLS_A_CERTIFICATE_EXPIRED, "the certificate ended on");
-    assert_alert(*state, &foreign, GNUTLS_A_UNKNOWN_CA, "the certificate is of another cluster");
+    assert_alert(*state, &expired, GNUTLS_A_CERTIFICATE_EXPIRED, "the certificate expired on");
+    assert_alert(*state, &foreign, GNUTLS_A_UNKNOWN_CA, "the certificate belongs to another cluster");
 }
 
 /* The right names, signed by an invented authority. */

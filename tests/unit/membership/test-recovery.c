@@ -348,7 +348,7 @@ static void test_a_backup_is_shown_anywhere(void **state)
     assert_int_not_equal(run(&(struct recovery){0}, w.backup), 0);
     assert_says(w.data_dir);
     assert_int_equal(run(&(struct recovery){.only_show = true}, member), -EBADMSG);
-    assert_says("is no backup");
+    assert_says("is not a fleet backup");
 }
 
 #define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)

@@ -129,7 +129,7 @@ static void test_end_while_connected(void **state)
     while (wall_ms() < until_ms)
         uv_sleep(50);
     dial_and_fail(f, &second);
-    assert_says(second.reason, "has ended");
+    assert_says(second.reason, "has expired");
     assert_int_equal(conn_send(first.conn, "x", 1), 0);
     WAIT(f, first.messages == 1);
     finish(f, &first);
@@ -144,15 +144,15 @@ static void test_ended(void **state)
 
     give(f->client, port_world_credentials(CLUSTER_OURS, 2, 1609459200000));
     dial_and_fail(f, &end);
-    assert_says(end.reason, "the other side says that a certificate has ended");
-    LOGGED(f, "the other side: the certificate ended on 2021-01-01 00:00:00 UTC");
+    assert_says(end.reason, "the other side says that this host's certificate or its CA has expired");
+    LOGGED(f, "the other side: the certificate expired on 2021-01-01 00:00:00 UTC");
 
     renew_ports(f);
     secure_port(f->client, CLUSTER_OURS, 2);
     give(f->server, port_world_credentials(CLUSTER_OURS, 1, 1609459200000));
     dial_and_fail(f, &end);
-    assert_says(end.reason, "the other side: the certificate ended on 2021-01-01 00:00:00 UTC");
-    LOGGED(f, "the other side says that a certificate has ended");
+    assert_says(end.reason, "the other side: the certificate expired on 2021-01-01 00:00:00 UTC");
+    LOGGED(f, "the other side says that this host's certificate or its CA has expired");
 }
 
 static void test_another_cluster(void **state)
@@ -162,9 +162,10 @@ static void test_another_cluster(void **state)
 
     give(f->client, port_world_credentials(CLUSTER_OTHER, 2, wall_ms() + HOUR_MS));
     dial_and_fail(f, &end); /* The side that dials checks the other certificate first. */
-    assert_says(end.reason,
-                "the other side: the certificate is of another cluster, 07070707070707070707070707070707");
-    LOGGED(f, "the other side does not know the authority of this host's certificate");
+    assert_says(
+        end.reason,
+        "the other side: the certificate belongs to another cluster, 07070707070707070707070707070707");
+    LOGGED(f, "the other side does not know the CA of this host's certificate");
 }
 
 /* This client accepts any server. */
@@ -198,7 +199,7 @@ static void test_another_clusters_client(void **state)
     WAIT(f, odd.ended);
     odd_client_join(&odd);
     assert_int_equal(odd.alert, GNUTLS_A_UNKNOWN_CA);
-    LOGGED(f, "the other side: the certificate is of another cluster, 07070707070707070707070707070708");
+    LOGGED(f, "the other side: the certificate belongs to another cluster, 07070707070707070707070707070708");
     assert_int_equal(f->accepted_count, 0);
 }
 
@@ -243,7 +244,7 @@ static void test_client_certificate(void **state)
     WAIT(f, odd.ended);
     odd_client_join(&odd);
     assert_int_equal(odd.alert, GNUTLS_A_ACCESS_DENIED);
-    LOGGED(f, "the certificate is a client's, which is not taken here");
+    LOGGED(f, "the certificate is a client's, which is not accepted here");
 }
 
 static void test_odd_protocols(void **state)
@@ -292,16 +293,15 @@ static void test_plain_meets_tls(void **state)
     port_set_credentials(f->client, NULL);
     dial_and_fail(f, &end);
     assert_true(end.refused);
-    assert_says(end.reason,
-                "the host that was dialled demands TLS, and the one that dials talks none: insecure = true");
+    assert_says(end.reason, "the server requires TLS, and the client does not use it: insecure = true");
     assert_string_equal(end.refused_by, ""); /* A stranger learns nothing more. */
-    LOGGED(f, "it talks no TLS: insecure = true must be set on all hosts of a cluster or on none");
+    LOGGED(f, "it does not use TLS: insecure = true must be set on all hosts of a cluster or on none");
 
     renew_ports(f);
     secure_port(f->client, CLUSTER_OURS, 2);
     dial_and_fail(f, &end);
-    assert_says(end.reason, "the other side talks no TLS, and this host talks nothing else: insecure = true");
-    LOGGED(f, "it talks TLS, and this host has insecure = true");
+    assert_says(end.reason, "the other side does not use TLS, and this host requires it: insecure = true");
+    LOGGED(f, "it uses TLS, and this host has insecure = true");
 
     renew_ports(f);
     identity.has_cluster = false;
@@ -309,7 +309,7 @@ static void test_plain_meets_tls(void **state)
     secure_port(f->client, CLUSTER_OURS, 2);
     dial_and_fail(f, &end);
     assert_string_equal(end.reason, "the other side is in no cluster yet");
-    LOGGED(f, "it talks TLS, and this host is in no cluster yet");
+    LOGGED(f, "it uses TLS, and this host is in no cluster yet");
 }
 
 static void test_strangers(void **state)
@@ -616,7 +616,7 @@ static void test_altered(void **state)
     odd_client_join(&odd);
     assert_true(odd.shaken && !odd.closed);
     assert_int_equal(f->accepted_count, 0);
-    LOGGED(f, "altered on its way");
+    LOGGED(f, "altered in transit");
 }
 
 /* A valid session that becomes invalid. Only this session ends. */
@@ -641,7 +641,7 @@ static void test_greets_and_goes(void **state)
     WAIT(f, odd.ended);
     odd_client_join(&odd);
     WAIT(f, f->accepted_count == 2 && f->accepted[1].closed);
-    assert_string_equal(f->accepted[1].reason, "a frame over the limit");
+    assert_string_equal(f->accepted[1].reason, "a frame exceeds the size limit");
     assert_int_equal(f->accepted[1].peer.kind, PKI_NOBODY);
     assert_int_equal(conn_send(end.conn, "x", 1), 0);
     WAIT(f, end.messages == 1);
@@ -776,8 +776,8 @@ static void test_join(void **state)
     info.fingerprint[PKI_PIN_SIZE - 1] ^= 1;
     join(f, &end, info.fingerprint);
     assert_int_equal(end.opened, 0);
-    assert_says(end.reason, "the other side: the authority that is expected is not among the certificates");
-    LOGGED(f, "does not know the authority of this host's certificate");
+    assert_says(end.reason, "the other side: the expected CA is not in the chain");
+    LOGGED(f, "does not know the CA of this host's certificate");
     assert_int_equal(pki_read(other->data, other->size, &info, NULL), 0);
     join(f, &end, info.fingerprint);
     assert_int_equal(end.opened, 0);
@@ -786,7 +786,7 @@ static void test_join(void **state)
     port_set_credentials(f->server, NULL);
     join(f, &end, info.fingerprint);
     assert_int_equal(end.opened, 0);
-    assert_says(end.reason, "talks no TLS");
+    assert_says(end.reason, "does not use TLS");
     assert_int_equal(f->accepted_count, 1);
 }
 
@@ -800,7 +800,7 @@ static void test_join_of_ended(void **state)
     give(f->server, port_world_credentials(CLUSTER_OURS, 1, 1609459200000));
     assert_int_equal(pki_read(ours->data, ours->size, &info, NULL), 0);
     join(f, &end, info.fingerprint);
-    assert_says(end.reason, "the other side: the certificate ended on 2021-01-01");
+    assert_says(end.reason, "the other side: the certificate expired on 2021-01-01");
 }
 
 static const char *is_named(const struct conn *conn, void *data)

@@ -247,7 +247,7 @@ static void test_frame_over_the_limit_ends_it(void **state)
     raw_greet(f, &raw);
     raw_write(&raw, "\0\x40\0\x01", 4); /* FRAME_MAX + 1 */
     WAIT(f, f->accepted[0].closed);
-    assert_string_equal(f->accepted[0].reason, "a frame over the limit");
+    assert_string_equal(f->accepted[0].reason, "a frame exceeds the size limit");
     raw_done(f, &raw);
 }
 
@@ -383,13 +383,13 @@ static void test_histories(void **state)
         {raft, {1, {7}}, {1, {7}}, true, NULL, 0},
         {raft, {0}, {1, {7}}, true, "move your data directory away", 2},
         {raft, {0}, {1, {7}}, false, "move your data directory away", 2},
-        {raft, {1, {7}}, {0}, true, "this host's data are of before", 1},
-        {raft, {2, {7}}, {1, {8}}, true, "this host's data are of before", 1},
+        {raft, {1, {7}}, {0}, true, "this host's data is older", 1},
+        {raft, {2, {7}}, {1, {8}}, true, "this host's data is older", 1},
         {raft, {1, {7}}, {1, {8}}, true, "recovered twice", 3},
         /* An id without a recovery is ignored. */
         {session, {0}, {1, {7}}, true, "move your data directory away", 2},
         {session, {0}, {1, {7}}, false, NULL, 2},
-        {session, {1, {7}}, {0}, false, "this host's data are of before", 1},
+        {session, {1, {7}}, {0}, false, "this host's data is older", 1},
         {session, {1, {7}}, {1, {8}}, false, "recovered twice", 3},
         {session, {0, {7}}, {0}, false, NULL, 0},
         {join, {0}, {1, {7}}, false, NULL, 2},

@@ -643,7 +643,7 @@ static void test_altered_records(void **state)
             assert_int_equal(tls_stream_read(pair.client.stream, got, sizeof(got), &err), 11);
             tls_stream_feed(pair.client.stream, wire, size);
             assert_int_equal(tls_stream_read(pair.client.stream, got, sizeof(got), &err), -EPROTO);
-            assert_non_null(strstr(err.text, "altered on its way"));
+            assert_non_null(strstr(err.text, "altered in transit"));
         }
         free(wire);
         pair_done(&pair);

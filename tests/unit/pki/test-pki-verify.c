@@ -136,8 +136,8 @@ static void test_no_chain(void **state)
     expect(-EKEYREJECTED, "damaged", CHAIN(junk), CHAIN(a.certificate), NOW);
     expect(-EKEYREJECTED, "damaged", CHAIN(empty), CHAIN(a.certificate), NOW);
     expect(-EKEYREJECTED, "damaged", CHAIN(by_a, junk), CHAIN(a.certificate), NOW);
-    expect(-EKEYREJECTED, "is an authority's", CHAIN(a.certificate), CHAIN(a.certificate), NOW);
-    expect(-EKEYREJECTED, "is an authority's", CHAIN(b_a), CHAIN(a.certificate), NOW);
+    expect(-EKEYREJECTED, "is a CA's", CHAIN(a.certificate), CHAIN(a.certificate), NOW);
+    expect(-EKEYREJECTED, "is a CA's", CHAIN(b_a), CHAIN(a.certificate), NOW);
     expect(-EKEYREJECTED, "cannot have signed it", CHAIN(by_a, by_a), CHAIN(a.certificate), NOW);
     expect(-EKEYREJECTED, "cannot have signed it", CHAIN(by_a, x.certificate), CHAIN(a.certificate), NOW);
 }
@@ -167,8 +167,8 @@ static void test_bad_roots(void **state)
         many[i] = a.certificate;
     expect(-EINVAL, "trusts 0", CHAIN(by_a), NULL, 0, NOW);
     expect(-EINVAL, "1 to 4", CHAIN(by_a), many, ARRAY_SIZE(many), NOW);
-    expect(-EINVAL, "trusts", CHAIN(by_a), CHAIN(junk), NOW);
-    expect(-EINVAL, "not an authority's", CHAIN(by_a), CHAIN(by_a), NOW);
+    expect(-EINVAL, "a trusted CA", CHAIN(by_a), CHAIN(junk), NOW);
+    expect(-EINVAL, "not a CA certificate", CHAIN(by_a), CHAIN(by_a), NOW);
 }
 
 static void test_own_authority(void **state)
@@ -177,8 +177,8 @@ static void test_own_authority(void **state)
     expect(0, "", CHAIN(by_a), CHAIN(x.certificate, b.certificate, a.certificate), NOW);
     expect(0, "", CHAIN(by_a, a.certificate), CHAIN(a.certificate), NOW);
     expect(0, "", CHAIN(by_a), CHAIN(a.certificate), 1); /* The clock is back in 1970. */
-    expect(-EKEYREJECTED, "not known here", CHAIN(by_b), CHAIN(a.certificate), NOW);
-    expect(-EKEYREJECTED, "not known here", CHAIN(by_b, b.certificate), CHAIN(a.certificate), NOW);
+    expect(-EKEYREJECTED, "this host does not trust", CHAIN(by_b), CHAIN(a.certificate), NOW);
+    expect(-EKEYREJECTED, "this host does not trust", CHAIN(by_b, b.certificate), CHAIN(a.certificate), NOW);
     expect(-EKEYREJECTED, "another cluster, 01000000000000000000000000000000", CHAIN(by_x),
            CHAIN(a.certificate), NOW);
     expect(-EKEYREJECTED, "another cluster", CHAIN(by_x, x.certificate), CHAIN(a.certificate, b.certificate),
@@ -188,12 +188,12 @@ static void test_own_authority(void **state)
 static void test_ends(void **state)
 {
     expect(0, "", CHAIN(by_a), CHAIN(a.certificate), MS_2030 - 1);
-    expect(-EKEYEXPIRED, "the certificate ended on 2030-01-01 00:00:00 UTC", CHAIN(by_a),
+    expect(-EKEYEXPIRED, "the certificate expired on 2030-01-01 00:00:00 UTC", CHAIN(by_a),
            CHAIN(a.certificate), MS_2030);
-    expect(-EKEYEXPIRED, "the certificate ended on 2030-01-01", CHAIN(by_a), CHAIN(a.certificate),
+    expect(-EKEYEXPIRED, "the certificate expired on 2030-01-01", CHAIN(by_a), CHAIN(a.certificate),
            UINT64_MAX);
     expect(0, "", CHAIN(by_b, b_a), CHAIN(a.certificate), MS_2031 - 1);
-    expect(-EKEYEXPIRED, "authority that signed the certificate ended on 2031-01-01", CHAIN(by_b, b_a),
+    expect(-EKEYEXPIRED, "CA that signed the certificate expired on 2031-01-01", CHAIN(by_b, b_a),
            CHAIN(a.certificate), MS_2031);
     /* There is another path. */
     expect(0, "", CHAIN(by_b, b_a), CHAIN(a.certificate, b.certificate), MS_2031);
@@ -211,14 +211,14 @@ static void test_cross_signed(void **state)
     expect(0, "", CHAIN(by_c, c_a), CHAIN(a.certificate), NOW);
     expect(0, "", CHAIN(by_c, c_b, b_a, c_a), CHAIN(a.certificate), NOW);
     expect(-EKEYREJECTED, "", CHAIN(by_b, b_a), CHAIN(x.certificate), NOW);
-    expect(-EKEYREJECTED, "not known here", CHAIN(by_b, c_a), CHAIN(a.certificate), NOW);
-    expect(-EKEYREJECTED, "not known here", CHAIN(by_b, b_a), CHAIN(c.certificate), NOW);
+    expect(-EKEYREJECTED, "this host does not trust", CHAIN(by_b, c_a), CHAIN(a.certificate), NOW);
+    expect(-EKEYREJECTED, "this host does not trust", CHAIN(by_b, b_a), CHAIN(c.certificate), NOW);
 }
 
 /* a has certified b, and b has certified c. But b may only certify machines and clients. */
 static void test_path_length(void **state)
 {
-    expect(-EKEYREJECTED, "does not hold", CHAIN(by_c, c_b, b_a), CHAIN(a.certificate), NOW);
+    expect(-EKEYREJECTED, "is not valid", CHAIN(by_c, c_b, b_a), CHAIN(a.certificate), NOW);
     expect(0, "", CHAIN(by_c, c_b), CHAIN(b.certificate), NOW);
 }
 
@@ -230,7 +230,7 @@ static void test_cross_refused(void **state)
     assert_int_equal(pki_authority_cross(x.certificate.data, x.certificate.size, a.certificate.data,
                                          a.certificate.size, a.key, &blob, &err),
                      -EKEYREJECTED);
-    assert_string_equal(err.text, "not two authorities of one cluster");
+    assert_string_equal(err.text, "the two CAs do not belong to one cluster");
     assert_int_equal(
         pki_authority_cross(by_b.data, by_b.size, a.certificate.data, a.certificate.size, a.key, &blob, &err),
         -EKEYREJECTED);
@@ -258,12 +258,13 @@ static void test_machine_as_authority(void **state)
     leaf = forge_machine(URI, key, &by_a, machine_key);
     by_machine = forge_certificate(&leaf);
     expect(-EKEYREJECTED, "cannot have signed it", CHAIN(by_machine, by_a), CHAIN(a.certificate), NOW);
-    expect(-EKEYREJECTED, "not known here", CHAIN(by_machine), CHAIN(a.certificate), NOW);
+    expect(-EKEYREJECTED, "this host does not trust", CHAIN(by_machine), CHAIN(a.certificate), NOW);
 
     /* The machine's key is in an authority's certificate that it has signed itself. */
     fake = forge_authority(AUTHORITY, machine_key, NULL, NULL);
     fake_authority = forge_certificate(&fake);
-    expect(-EKEYREJECTED, "not known here", CHAIN(by_machine, fake_authority), CHAIN(a.certificate), NOW);
+    expect(-EKEYREJECTED, "this host does not trust", CHAIN(by_machine, fake_authority), CHAIN(a.certificate),
+           NOW);
 }
 
 /* All names and identifiers are right, but the signature is another key's. */
@@ -306,7 +307,7 @@ static void test_unknown_critical_extension(void **state)
     expect(0, "", CHAIN(good), CHAIN(a.certificate), NOW);
     leaf.critical_unknown = true;
     bad = forge_certificate(&leaf);
-    expect(-EKEYREJECTED, "does not hold", CHAIN(bad), CHAIN(a.certificate), NOW);
+    expect(-EKEYREJECTED, "is not valid", CHAIN(bad), CHAIN(a.certificate), NOW);
 }
 
 /* ---- pinned ---- */
@@ -320,7 +321,7 @@ static void test_pinned(void **state)
     assert_int_equal(pki_read(a.certificate.data, a.certificate.size, &root, NULL), 0);
 #define PINNED(...) pki_verify_pinned(CHAIN(__VA_ARGS__), root.fingerprint, NOW, &info, &place, &err)
     assert_int_equal(PINNED(by_a), -EKEYREJECTED);
-    assert_non_null(strstr(err.text, "not among"));
+    assert_non_null(strstr(err.text, "not in the chain"));
     assert_int_equal(PINNED(by_x, x.certificate), -EKEYREJECTED);
     assert_int_equal(PINNED(by_b, b.certificate), -EKEYREJECTED);
     /* The authority is in the chain, but has not signed. */

@@ -368,7 +368,7 @@ static void test_bad_signers(void **state)
     assert_int_equal(pki_sign(certificate.data, certificate.size, machine_key, request.data, request.size,
                               &subject, &none, NULL, &err),
                      -EKEYREJECTED);
-    assert_string_equal(err.text, "the authority: not the certificate of an authority");
+    assert_string_equal(err.text, "the authority: not a CA certificate");
     assert_int_equal(pki_sign("x", 1, machine_key, request.data, request.size, &subject, &none, NULL, &err),
                      -EBADMSG);
     assert_int_equal(pki_authority_new(cluster_id, machine_key, 5, &none, &err), -EINVAL);
@@ -505,9 +505,9 @@ static void test_foreign_names(void **state)
     } more[] = {
         {GNUTLS_SAN_URI, URI, sizeof(URI) - 1, "more than one"},
         {GNUTLS_SAN_URI, "fleet://" CLUSTER "/client/a/admin", sizeof(CLUSTER) + 22, "more than one"},
-        {GNUTLS_SAN_URI, "https://example.com/", 20, "no fleet name"},
-        {GNUTLS_SAN_URI, nul_uri, sizeof(nul_uri) - 1, "no fleet name"},
-        {GNUTLS_SAN_RFC822NAME, "root@example.com", 16, "no fleet name"},
+        {GNUTLS_SAN_URI, "https://example.com/", 20, "not a fleet name"},
+        {GNUTLS_SAN_URI, nul_uri, sizeof(nul_uri) - 1, "not a fleet name"},
+        {GNUTLS_SAN_RFC822NAME, "root@example.com", 16, "not a fleet name"},
     };
     struct forge forge = good_machine();
     char long_uri[1000] = "fleet://" CLUSTER "/client/";
@@ -525,7 +525,7 @@ static void test_foreign_names(void **state)
     forge.san_count = 1;
     expect_foreign(&forge, "no fleet:// name");
     forge.sans[0] = (struct forge_san){.type = GNUTLS_SAN_URI, .data = nul_uri, .size = sizeof(nul_uri) - 1};
-    expect_foreign(&forge, "no fleet name");
+    expect_foreign(&forge, "not a fleet name");
     memset(long_uri + strlen(long_uri), 'x', sizeof(long_uri) - 1 - strlen(long_uri));
     forge.sans[0] =
         (struct forge_san){.type = GNUTLS_SAN_URI, .data = long_uri, .size = sizeof(long_uri) - 1};
@@ -565,10 +565,10 @@ static void test_foreign_use(void **state)
 
     forge = good_machine();
     forge.ca = true;
-    expect_foreign(&forge, "is an authority's");
+    expect_foreign(&forge, "is a CA certificate");
     forge = forge_authority(AUTHORITY, machine_key, NULL, NULL);
     forge.ca = false;
-    expect_foreign(&forge, "not an authority's");
+    expect_foreign(&forge, "not a CA certificate");
     forge = forge_authority(AUTHORITY, machine_key, NULL, NULL);
     forge.purposes[0] = GNUTLS_KP_TLS_WWW_CLIENT;
     expect_foreign(&forge, "extended key usage");

@@ -145,10 +145,10 @@ static void test_damage(void **state)
     memcpy(damaged, bytes, size);
     damaged[size] = '\n';
     put(damaged, size + 1);
-    assert_refused(-EBADMSG, "something follows");
+    assert_refused(-EBADMSG, "extra data");
     memset(damaged, 0, size);
     put(damaged, size);
-    assert_refused(-EBADMSG, "no backup");
+    assert_refused(-EBADMSG, "not a fleet backup");
 }
 
 static void test_others(void **state)
@@ -158,13 +158,13 @@ static void test_others(void **state)
         int code;
     } cases[] = {
         /* No memory is allocated for this size. */
-        {"", "no backup", -EBADMSG},
-        {"[Service]\nExecStart=/bin/true\n", "no backup", -EBADMSG},
-        {"fleet-backup x\n", "no backup", -EBADMSG},
-        {"fleet-backup 1\n\n", "not whole", -EBADMSG},
-        {"fleet-backup 1\nunits: -1\n\n", "makes no sense", -EBADMSG},
-        {"fleet-backup 1\nunits: 99999999999999999999999\n\n", "makes no sense", -EBADMSG},
-        {"fleet-backup 1\ncluster\n\n", "makes no sense", -EBADMSG},
+        {"", "not a fleet backup", -EBADMSG},
+        {"[Service]\nExecStart=/bin/true\n", "not a fleet backup", -EBADMSG},
+        {"fleet-backup x\n", "not a fleet backup", -EBADMSG},
+        {"fleet-backup 1\n\n", "incomplete", -EBADMSG},
+        {"fleet-backup 1\nunits: -1\n\n", "is invalid", -EBADMSG},
+        {"fleet-backup 1\nunits: 99999999999999999999999\n\n", "is invalid", -EBADMSG},
+        {"fleet-backup 1\ncluster\n\n", "is invalid", -EBADMSG},
         {"fleet-backup 1\ncluster: a\nmade: b\nversion: c\nhost: d\nchanges: 1\nunits: 1\ncontents: 1\n"
          "machines: 1\nsize: 1073741825\n\n",
          "the limit is 1073741824", -EFBIG},
