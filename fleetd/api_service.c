@@ -73,7 +73,8 @@ static uint64_t router_version(void *data)
 static void answer_without_store(api_done *done, void *done_data)
 {
     _cleanup_(http_json_decrefp) json_t *error = json_error(
-        503, "this host keeps no copy of the cluster's data at the moment, and knows nothing by itself");
+        503,
+        "this host keeps no copy of the cluster's data at the moment, so it cannot respond without a leader");
     size_t size;
     _cleanup_(freep) char *text = http_json_print(error, &size);
 
@@ -158,7 +159,7 @@ static int start_listeners(struct api_service *service, struct err *err)
     int r, count = sd_listen_fds_with_names(1, &names);
 
     if (count < 0)
-        log_error("What systemd says of the sockets that it passed makes no sense: %s", strerror(-count));
+        log_error("Cannot use the sockets that systemd passed: %s", strerror(-count));
     service->listeners = listeners_new(service->parts->loop, service->http, service->parts->config->insecure);
     listeners_take_passed(service->listeners, SD_LISTEN_FDS_START, count > 0 ? count : 0, names);
     for (int i = 0; i < count; i++)

@@ -136,10 +136,9 @@ bool cluster_follow_history(struct cluster *cluster, const struct cluster_histor
         (cluster->store != NULL ? store_has_log(cluster->store)
                                 : store_directory_has_log(cluster->parts->config->data_dir)))
         return false;
-    log_notice(
-        "The cluster was recovered (number %llu) out of one host's data; this host has none of its own, "
-        "and follows",
-        (unsigned long long)history->recoveries);
+    log_notice("The cluster was recovered (number %llu) from one host's data. This machine has no copy of "
+               "its own, and adopts the new epoch",
+               (unsigned long long)history->recoveries);
     local_machine_set_history(cluster->parts->machine, history);
     set_port_identity(cluster);
     r = local_machine_save(cluster->parts->machine, &err);
@@ -192,7 +191,7 @@ _Noreturn static void step_aside(const struct cluster *cluster, const struct his
 
     if (r < 0)
         log_error("%s", err_text(&err, r));
-    log_error("This host takes no part in consensus any more: %s. Its units run on", why);
+    log_error("This host takes no part in consensus any more: %s. Its units keep running", why);
     free(why);
     _exit(EXIT_SUCCESS); /* Restart=always: it starts again, without its copy of the data. */
 }
@@ -247,8 +246,8 @@ static int on_accept(struct conn *conn, const Fleet__Hello *hello, const struct 
     if (cluster->store == NULL)
         return err_set(err, -EAGAIN, "this host %s",
                        local_machine_superseded(cluster->parts->machine) != NULL
-                           ? "keeps data of before the cluster's recovery"
-                       : !local_machine_has_store(cluster->parts->machine) ? "has no room on its disk"
+                           ? "has data from before the cluster's recovery"
+                       : !local_machine_has_store(cluster->parts->machine) ? "has no free disk space"
                                                                            : "belongs to no cluster yet");
     if (hello->purpose == FLEET__PURPOSE__PURPOSE_RAFT) {
         r = admission_check_peer(cluster->parts->leader, conn, hello, err);
@@ -257,7 +256,7 @@ static int on_accept(struct conn *conn, const Fleet__Hello *hello, const struct 
         if (r < 0)
             return r;
         *ret = store_accept(cluster->store, hello, ret_data);
-        return *ret != NULL ? 0 : err_set(err, -EACCES, "this server is not wanted");
+        return *ret != NULL ? 0 : err_set(err, -EACCES, "this server is not accepted");
     }
     if (cluster->stopping) /* Consensus goes on until leadership is handed over. */
         return err_set(err, -EAGAIN, "fleetd is stopping there");
@@ -321,9 +320,9 @@ static void go_without_store(struct cluster *cluster, const struct err *why)
 {
     local_machine_set_no_store(cluster->parts->machine, NULL);
     local_machine_describe(cluster->parts->machine);
-    log_error("%s. Until then this host keeps no copy of the cluster's data; its units run on, and it goes "
-              "on with them",
-              why->text);
+    log_error(
+        "%s. Until then this host keeps no copy of the cluster's data; it still runs and manages its units",
+        why->text);
 }
 
 /* Whether the cluster goes on with later data than this host's. fleetd runs all the same: the leader must see
@@ -336,7 +335,7 @@ static bool is_superseded(struct cluster *cluster)
         return false;
     local_machine_set_no_store(cluster->parts->machine, why);
     local_machine_describe(cluster->parts->machine); /* Or the leader would choose it as a voter. */
-    log_error("This host takes no part in its cluster: %s. Its units run on", why);
+    log_error("This host takes no part in its cluster: %s. Its units keep running", why);
     return true;
 }
 
@@ -347,7 +346,7 @@ void cluster_tick(struct cluster *cluster)
     if (local_machine_has_store(machine) || local_machine_superseded(machine) != NULL ||
         store_check_room(cluster->parts->config->data_dir, NULL) < 0)
         return;
-    log_notice("There is room on the disk again: fleetd starts anew, with its copy of the cluster's data");
+    log_notice("The disk has free space again: fleetd restarts, with its copy of the cluster's data");
     _exit(EXIT_SUCCESS); /* Restart=always. Nothing is half done: this host has only carried out its share. */
 }
 

@@ -291,7 +291,7 @@ static void stop(struct daemon *daemon)
 {
     const struct parts *parts = &daemon->parts;
 
-    log_info("Gracefully shutting down; units run on");
+    log_info("Gracefully shutting down; units keep running");
     status_stop(parts->status);
     daemon->stopping = true;
     leader_set_stopping(parts->leader);

@@ -166,7 +166,7 @@ static void on_written(uv_work_t *work, int status)
 void debug_dump_begin(struct debug_dump *dump)
 {
     if (dump->busy) {
-        log_warn("The state is still being written to stdout: asking again changes nothing");
+        log_warn("The state is still being written to stdout: ignoring the signal");
         return;
     }
     log_info("Dumping server state");

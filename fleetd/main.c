@@ -84,7 +84,7 @@ static int run(const char *config_file)
     uv_run(&loop, UV_RUN_DEFAULT);
     daemon_free(daemon);
     if (uv_loop_close(&loop) != 0)
-        log_warn("Something was left open at the end");
+        log_warn("Some event loop handles were still open at exit");
     return EXIT_SUCCESS;
 }
 

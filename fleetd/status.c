@@ -43,21 +43,20 @@ static void describe_status(const struct parts *parts, char *to, size_t size)
     if (credentials_ended(local_machine_credentials(parts->machine), wall_ms()) &&
         !worker_is_connected(parts->worker)) {
         snprintf(to, size,
-                 "this host's certificate has ended (fleetctl join HOST:PORT --token-file FILE gives it a "
-                 "new one); %zu "
-                 "units here run on",
+                 "this host's certificate has expired (fleetctl join HOST:PORT --token-file FILE gives it a "
+                 "new one); %zu units here keep running",
                  units_here);
         return;
     }
     if (local_machine_superseded(parts->machine) != NULL) {
         snprintf(to, size,
-                 "takes no part in its cluster, whose data were recovered elsewhere (see the journal); "
-                 "%zu units here run on",
+                 "takes no part in its cluster, whose data was recovered elsewhere (see the journal); "
+                 "%zu units here keep running",
                  units_here);
         return;
     }
     if (!local_machine_has_store(parts->machine)) {
-        snprintf(to, size, "no room on the disk: no copy of the cluster's data here; %zu units here run on%s",
+        snprintf(to, size, "disk is full: no copy of the cluster's data here; %zu units here keep running%s",
                  units_here, worker_is_connected(parts->worker) ? "" : ", no session to a leader");
         return;
     }
@@ -73,7 +72,7 @@ static void describe_status(const struct parts *parts, char *to, size_t size)
         snprintf(to, size, "follows %s, term %llu, %zu units here", store_leader_address(store),
                  (unsigned long long)store_term(store), units_here);
     else
-        snprintf(to, size, "no leader (%s%s); %zu units here run on, no other is started",
+        snprintf(to, size, "no leader (%s%s); %zu units here keep running, no other is started",
                  uplink_trouble(worker_uplink(parts->worker)),
                  moved_address_trouble(parts->membership, store), units_here);
 }

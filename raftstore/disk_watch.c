@@ -50,7 +50,7 @@ int disk_watch_free(const char *directory, uint64_t *ret_bytes, struct err *err)
     struct statvfs fs;
 
     if (statvfs(directory, &fs) < 0)
-        return err_set(err, -errno, "cannot ask for the free space of %s: %s", directory, strerror(errno));
+        return err_set(err, -errno, "cannot get the free space of %s: %s", directory, strerror(errno));
     *ret_bytes = (uint64_t)fs.f_bavail * fs.f_frsize;
     return 0;
 }
@@ -82,7 +82,7 @@ int disk_watch_keep_ballast(const char *directory, struct err *err)
     int r = allocate(path);
 
     if (r < 0)
-        return err_set(err, r, "cannot keep a ballast of %" PRIu64 " MiB in %s: %s",
+        return err_set(err, r, "cannot reserve %" PRIu64 " MiB in %s: %s",
                        DISK_WATCH_BALLAST_BYTES / DISK_WATCH_MIB, path, strerror(-r));
     return 0;
 }

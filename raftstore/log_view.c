@@ -90,11 +90,10 @@ static int fill(const struct log_view *view, const char *directory, struct err *
         else
             r = symlinkat(path, view->directory, name) < 0 ? -errno : 0;
         if (r < 0)
-            return err_set(
-                err, r,
-                "cannot read %s: %s. What may change of it is copied to %s first: is there room, and "
-                "may it be written? TMPDIR says where else",
-                path, strerror(-r), view->path);
+            return err_set(err, r,
+                           "cannot read %s: %s. Parts of it are first copied to %s: check its free space and "
+                           "permissions, or set TMPDIR",
+                           path, strerror(-r), view->path);
     }
     return 0;
 }
@@ -188,20 +187,20 @@ static int make_directory(struct log_view *view, const char *log, struct err *er
     struct stat st;
 
     if (mkdtemp(view->path) == NULL)
-        return err_set(err, -errno, "cannot make %s, for reading %s: %s. TMPDIR says where else", view->path,
-                       log, strerror(errno));
+        return err_set(err, -errno, "cannot create %s to read %s: %s. Set TMPDIR to another directory",
+                       view->path, log, strerror(errno));
     view->directory = open(view->path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (view->directory < 0 || fstat(view->directory, &st) < 0) {
-        int r = err_set(err, -errno, "cannot open %s, which was just made for reading %s: %s", view->path,
-                        log, strerror(errno));
+        int r = err_set(err, -errno, "cannot open %s, just created to read %s: %s", view->path, log,
+                        strerror(errno));
 
         (void)rmdir(view->path);
         return r;
     }
     if (st.st_uid != geteuid()) /* Then other users could rename files in $TMPDIR. */
         return err_set(err, -EPERM,
-                       "%s, which was just made for reading %s, is another user's: let TMPDIR be a directory "
-                       "that only you may write to, or a sticky one",
+                       "%s, just created to read %s, belongs to another user: set TMPDIR to a private or "
+                       "sticky directory",
                        view->path, log);
     return 0;
 }
@@ -219,7 +218,7 @@ static int make(struct log_view *view, const char *log, struct err *err)
     if (r >= 0) {
         r = start_janitor(view);
         if (r < 0) {
-            err_set(err, r, "cannot begin the process that removes %s again: %s", view->path, strerror(-r));
+            err_set(err, r, "cannot start the process that cleans up %s: %s", view->path, strerror(-r));
             (void)rmdir(view->path);
         }
     }

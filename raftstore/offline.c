@@ -159,7 +159,7 @@ static int restore_snapshot(struct offline_log *log, const struct raft_snapshot 
         add_server(log, snapshot->configuration.servers[i].id, snapshot->configuration.servers[i].address,
                    snapshot->configuration.servers[i].role);
     if (snapshot->n_bufs != 1)
-        return err_set(err, -EBADMSG, "its snapshot makes no sense");
+        return err_set(err, -EBADMSG, "its snapshot is invalid");
     return registry_restore(log->registry, snapshot->bufs[0].base, snapshot->bufs[0].len, err);
 }
 
@@ -183,12 +183,13 @@ static int apply_entry(struct offline_log *log, raft_index index, const struct r
     if (entry->type == RAFT_COMMAND) {
         (void)registry_apply(log->registry, entry->buf.base, entry->buf.len);
         if (registry_is_behind(log->registry))
-            return err_set(err, -EPROTONOSUPPORT,
-                           "entry %llu is by a later version of fleet, and this one (" PACKAGE_VERSION
-                           ") does not understand it: use the later one",
-                           index);
+            return err_set(
+                err, -EPROTONOSUPPORT,
+                "entry %llu was written by a later version of fleet, and this one (" PACKAGE_VERSION
+                ") does not understand it: use the later one",
+                index);
     } else if (entry->type == RAFT_CHANGE && set_configuration(log, &entry->buf) < 0)
-        return err_set(err, -EBADMSG, "entry %llu is no configuration", index);
+        return err_set(err, -EBADMSG, "entry %llu is not a valid configuration", index);
     return 0;
 }
 
@@ -207,7 +208,8 @@ static int apply_log(struct offline_log *log, const struct loaded *loaded, struc
 static int load(const char *directory, uint64_t server_id, struct offline_log *log, struct err *err)
 {
     struct loaded loaded = {0};
-    _cleanup_(freep) char *words = xasprintf("died while reading the log in %s: that is damaged", directory);
+    _cleanup_(freep) char *words =
+        xasprintf("died while reading the log in %s: the log is damaged", directory);
     struct log_view *view;
     struct disk disk;
     int status, r = log_view_new(directory, &view, err);
@@ -321,7 +323,7 @@ static int remove_directory(const char *path, struct err *err)
 
 static int make_directory(const char *path, struct err *err)
 {
-    return mkdir(path, 0700) < 0 ? err_set(err, -errno, "cannot make %s: %s", path, strerror(errno)) : 0;
+    return mkdir(path, 0700) < 0 ? err_set(err, -errno, "cannot create %s: %s", path, strerror(errno)) : 0;
 }
 
 /* ---- writing ---- */

@@ -114,7 +114,7 @@ int progress_file_read(const char *directory, struct progress_file *ret, struct 
                        "), which does not know its format: install that version",
                        path);
     if (r < 0)
-        return err_set(err, r, "%s is damaged: it is unknown how far the log in %s had come; %s", path,
+        return err_set(err, r, "%s is damaged: the last position of the log in %s is unknown; %s", path,
                        directory, ADVICE);
     return 0;
 }

@@ -230,10 +230,10 @@ static int bootstrap(struct store *store, const struct store_config *config)
 
 static int start_raft(struct store *store, const struct store_config *config, struct err *err)
 {
-    _cleanup_(freep) char *words =
-        xasprintf("fleetd died while it was reading the log in %s: that is damaged; if the cluster has other "
-                  "voters, wipe it and let this host join again as a new server",
-                  store->directory);
+    _cleanup_(freep) char *words = xasprintf(
+        "fleetd died while it was reading the log in %s: the log is damaged; if the cluster has other "
+        "voters, wipe it and let this host join again as a new server",
+        store->directory);
     int r;
 
     store->opening = config;
@@ -315,7 +315,7 @@ static int check_registry(const struct store *store, const struct store_config *
                        store->directory, config->directory);
     if (!history_equal(registry_history(store->registry), &config->history))
         return err_set(err, -EXDEV,
-                       "the log in %s is not of the history that this host follows (recovery %llu instead of "
+                       "the log in %s is from another epoch than this host's (recovery %llu instead of "
                        "%llu); move %s away and join this host again",
                        store->directory, (unsigned long long)registry_history(store->registry)->recoveries,
                        (unsigned long long)config->history.recoveries, config->directory);
@@ -328,7 +328,7 @@ static int check_address(const char *text, struct err *err)
     int r = address_parse(text, &address, err);
 
     if (r >= 0 && (address.host[0] == '\0' || strlen(text) > ADDRESS_MAX))
-        r = err_set(err, -EINVAL, "it names no host that others could dial");
+        r = err_set(err, -EINVAL, "it names no host that others can connect to");
     return r < 0 ? err_prefix(err, r, "the address of this server, \"%s\"", text) : 0;
 }
 

@@ -24,8 +24,8 @@ static void add_moved(struct store *store, const struct raft_server *server, con
 {
     store->moved[store->moved_count++] =
         (struct moved_server){.id = server->id, .from = xstrdup(move->from), .to = xstrdup(move->to)};
-    log_notice("Server %016llx, which the log has at %s, is taken to be at %s: cluster_moved says so",
-               server->id, move->from, move->to);
+    log_notice("Server %016llx has moved from %s to %s, according to cluster_moved", server->id, move->from,
+               move->to);
 }
 
 void store_addresses_start(struct store *store, const struct store_config *config)
@@ -38,9 +38,8 @@ void store_addresses_start(struct store *store, const struct store_config *confi
                 store->moved_count < RAFT_SERVERS_MAX)
                 add_moved(store, &configuration->servers[j], &config->moves[i]);
     if (config->move_count > 0 && configuration->n > 0 && store->moved_count == 0)
-        log_notice(
-            "No server of the cluster is where cluster_moved says that one was, by this host's log: it "
-            "can be taken out of fleet.conf where that is so on all voters");
+        log_notice("This host's log has none of the old addresses in cluster_moved. Remove the key from "
+                   "fleet.conf when all voters say so");
 }
 
 void store_addresses_done(struct store *store)

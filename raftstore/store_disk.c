@@ -51,15 +51,15 @@ static void set_level(struct store *store, uint64_t free_bytes)
     if (old == DISK_LEVEL_OK)
         disk->next_handover_ms = 0;
     if (disk->level == DISK_LEVEL_OK)
-        log_notice("There is room on the disk of %s again", store->directory);
+        log_notice("The disk of %s has free space again", store->directory);
     else
-        log_error("%s: writes are refused here until there is room again", disk->reason.text);
+        log_error("%s: writes are refused here until the disk has free space", disk->reason.text);
 }
 
 static void log_once(struct store_disk_job *job)
 {
     if (job->status < 0 && !job->logged)
-        log_warn("Cannot look after the disk: %s", job->error.text);
+        log_warn("Cannot monitor the disk: %s", job->error.text);
     job->logged = job->status < 0;
 }
 
@@ -198,7 +198,7 @@ static int make_directory(const char *parent, const char *path, struct err *err)
     _cleanup_(closep) int fd = -1;
 
     if (mkdir(path, 0700) < 0)
-        return errno == EEXIST ? 0 : err_set(err, -errno, "cannot make %s: %s", path, strerror(errno));
+        return errno == EEXIST ? 0 : err_set(err, -errno, "cannot create %s: %s", path, strerror(errno));
     fd = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0 || fsync(fd) < 0)
         return err_set(err, -errno, "cannot sync %s: %s", parent, strerror(errno));
@@ -255,7 +255,7 @@ static int check_log(const struct store *store, const struct store_config *confi
         return 0;
     return err_set(
         err, -ESTALE,
-        "the log in %s is gone, which this host has kept: it might vote twice; move %s away and let "
+        "the log in %s is gone, although this host had one: it might vote twice; move %s away and let "
         "this host join again as a new server",
         store->directory, config->directory);
 }
@@ -288,7 +288,7 @@ static int finish_recovery(const struct store_config *config, struct err *err)
     int r = offline_finish(config->directory, config->cluster_id, config->server_id, &aside, err);
 
     if (r > 0)
-        log_notice("The new log in %s has taken its place%s%s", config->directory,
+        log_notice("The new log in %s is now in use%s%s", config->directory,
                    aside != NULL ? "; the old one is " : "", aside != NULL ? aside : "");
     return r;
 }
@@ -367,8 +367,8 @@ int store_disk_error(struct store *store, int status, struct err *err)
     switch (status) {
     case RAFT_NOSPACE:
         return err_set(err, -ENOSPC,
-                       "no room is left on the disk of %s (%s): free at least %" PRIu64
-                       " MiB; removing %s/%s gives %" PRIu64 " to begin with",
+                       "no space is left on the disk of %s (%s): free at least %" PRIu64
+                       " MiB; removing %s/%s gives %" PRIu64 " MiB",
                        directory, detail, DISK_WATCH_LOW_BYTES / DISK_WATCH_MIB, directory,
                        DISK_WATCH_BALLAST_NAME, DISK_WATCH_BALLAST_BYTES / DISK_WATCH_MIB);
     case RAFT_TOOMANY:

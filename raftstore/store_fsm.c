@@ -41,7 +41,7 @@ static int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void *
 
     *result = keep_result(store, registry_apply(store->registry, buf->base, buf->len));
     if (registry_is_behind(store->registry))
-        store_fatal(store, "the cluster's log has what this version of fleetd (" PACKAGE_VERSION
+        store_fatal(store, "the cluster's log has an entry that this version of fleetd (" PACKAGE_VERSION
                            ") does not understand: upgrade it on this host, too");
     store->log_bytes += buf->len;
     store->log_entries++;

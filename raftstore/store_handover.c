@@ -116,7 +116,7 @@ void store_handover_step(void *data)
         if (handover_submit(store))
             return;
         if (!store->closing)
-            log_warn("Nobody has taken leadership over (%u offers): this host goes on leading",
+            log_warn("No voter has taken over leadership (%u attempts): this machine remains the leader",
                      handover->tries);
     }
     handover->wanted = false;

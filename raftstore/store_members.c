@@ -140,9 +140,10 @@ static void change_step(void *data)
     /* The change might reach only this server's log. After a crash it could not campaign, and would vote for
      * nobody else, so there would be no leader (docs/design/consensus.md §5.4). */
     else if (change->id == store->server_id)
-        change_end(store, STORE_REFUSED, "a leader takes no vote from itself: another one must do it");
+        change_end(store, STORE_REFUSED,
+                   "a leader cannot remove its own vote: it must hand over leadership first");
     else if (server == NULL && store->raft.configuration.n >= RAFT_SERVERS_MAX)
-        change_end(store, STORE_REFUSED, "there are as many consensus servers as there may be (64)");
+        change_end(store, STORE_REFUSED, "the limit of 64 Raft servers is reached");
     else if ((r = change_submit(store, server)) > 0)
         change_end(store, no, store_raft_text(r));
 }
@@ -213,7 +214,7 @@ void store_change_server(struct store *store, uint64_t id, const char *address, 
     if (role != SERVER_REMOVED && (id == 0 || strlen(address) > ADDRESS_MAX ||
                                    address_parse(address, &parsed, &err) < 0 || parsed.host[0] == '\0')) {
         store_refuse_change(store, done, data,
-                            err.text[0] != '\0' ? err.text : "that is no server's id and address");
+                            err.text[0] != '\0' ? err.text : "invalid server id or address");
         return;
     }
     store->change = (struct server_change){

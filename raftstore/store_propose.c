@@ -205,9 +205,9 @@ static bool must_wait(const struct store *store, const Fleet__Command *command, 
         what = level == FEATURE_LEVEL_PLACEMENT
                    ? "a unit file with labels, reservations, spread or another scheduler"
                : level == FEATURE_LEVEL_ROLLOUTS ? "a rollout (fleetctl apply)"
-               : level == FEATURE_LEVEL_REPLICAS
-                   ? "a template with replicas"
-                   : "a unit file with a line of more than 2047 bytes (a backslash at a blank breaks it)";
+               : level == FEATURE_LEVEL_REPLICAS ? "a template with replicas"
+                                                 : "a unit file with a line of more than 2047 bytes (a "
+                                                   "backslash at a space continues it on the next line)";
 
     if (level <= registry_level(store->registry))
         return false;
@@ -245,9 +245,9 @@ void store_propose(struct store *store, const Fleet__Command *command, store_don
     if (store->closing)
         why = refusal(store);
     else if (store->queued_count >= PROPOSALS_QUEUED_MAX)
-        why = "too many requests wait already";
+        why = "too many requests are waiting";
     else if (command_encode(&stamped, &proposal->bytes, &proposal->size) < 0)
-        why = "the request is larger than one command may be (1 MiB)";
+        why = "the request exceeds the limit of one command (1 MiB)";
     if (why != NULL) {
         proposal_end(store, proposal, STORE_REFUSED, why);
         return;

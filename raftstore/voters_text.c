@@ -65,7 +65,7 @@ static const struct candidate *first_joiner(const struct voters_view *view)
 static void add_reason(const struct voters_view *view, const struct candidate *candidate, struct strbuf *to)
 {
     if (candidate->machine == NULL) {
-        strbuf_add(to, "no machine of the cluster any more");
+        strbuf_add(to, "no longer a machine of the cluster");
     } else if (candidate->machine->gone) {
         strbuf_add(to, "away for ");
         add_time(to, candidate->machine->away_ms);
@@ -76,7 +76,7 @@ static void add_reason(const struct voters_view *view, const struct candidate *c
     } else if (candidate->machine->no_leader) {
         strbuf_add(to, "it must not lead: disable_engine");
     } else if (view->voters > view->goal + (first_joiner(view) != NULL)) {
-        strbuf_addf(to, "there are to be %zu", view->goal);
+        strbuf_addf(to, "the target is %zu", view->goal);
     } else if (view->facts->spread_by[0] != '\0') {
         strbuf_addf(to, "spread by %s", view->facts->spread_by);
     } else {
@@ -141,7 +141,7 @@ static bool explain_loss(const struct voters_view *view, const struct voters_pla
     if (view->goal == 0 && plan->act == VOTERS_NOTHING) {
         strbuf_addf(to, "%s keeps its vote (", candidate_name(out));
         add_reason(view, out, to);
-        strbuf_add(to, "), since no other host could have it");
+        strbuf_add(to, "), since no other machine can take it");
     } else if (plan->act == VOTERS_HAND_OVER) {
         strbuf_addf(to, "%s hands leadership over (", candidate_name(out));
         add_reason(view, out, to);
@@ -151,11 +151,11 @@ static bool explain_loss(const struct voters_view *view, const struct voters_pla
         add_reason(view, out, to);
         strbuf_addf(
             to,
-            ") keeps its vote for now: those of the other voters that answer (%zu of %zu) would be no "
-            "majority",
+            ") keeps its vote for now: the other voters that respond (%zu of %zu) would not be a majority",
             view->answering - 1, view->voters - 1);
     } else if (plan->act == VOTERS_NOTHING) {
-        strbuf_addf(to, "%s keeps its vote until silent hosts have called or are lost", candidate_name(out));
+        strbuf_addf(to, "%s keeps its vote until unreachable machines have connected or are lost",
+                    candidate_name(out));
     } else {
         strbuf_addf(to, "%s loses its vote (", candidate_name(out));
         add_reason(view, out, to);
@@ -177,13 +177,13 @@ static void explain_absence(const struct voters_view *view, struct strbuf *to)
         add_time(to, candidate->machine->away_ms);
         if (candidate->machine->gone) {
             strbuf_addf(to,
-                        ", and no other host could have its vote: %s, or take it out (fleetctl "
+                        ", and no other machine can take its vote: %s, or remove it (fleetctl "
                         "remove-machine)",
                         view->untrusted > 0 ? "promote one (fleetctl promote)" : "add one");
         } else {
             strbuf_add(to, ": after ");
             add_time(to, view->facts->grace_ms);
-            strbuf_add(to, " another host gets its vote, if there is one");
+            strbuf_add(to, " another machine gets its vote, if there is one");
         }
     }
 }
@@ -195,7 +195,8 @@ static void explain_taken_addresses(const struct voters_view *view, struct strbu
         const struct candidate *candidate = &view->candidates[i], *holder = voters_holder(view, candidate);
 
         if (candidate->server == NULL && (candidate->order != 0 || candidate->spare) && holder != NULL)
-            strbuf_addf(to, "%s%s has the address of %s, and gets no copy of the data before that one is out",
+            strbuf_addf(to,
+                        "%s%s has the address of %s, and gets no copy of the data until that one is removed",
                         to->size > 0 ? "; " : "", candidate_name(candidate), candidate_name(holder));
     }
 }
@@ -205,19 +206,21 @@ static void explain_untrusted(const struct voters_view *view, struct strbuf *to)
 {
     if (view->trusting <= view->goal)
         return;
-    strbuf_addf(to,
-                "%s%zu of %u voters: there are other hosts, but with host_role=%s only promoted ones get a "
-                "copy of the data: fleetctl promote MACHINE",
-                to->size > 0 ? "; " : "", view->goal, view->facts->wanted, view->facts->host_role);
+    strbuf_addf(
+        to,
+        "%s%zu of %u voters: there are other machines, but with host_role=%s only promoted ones get a "
+        "copy of the data: fleetctl promote MACHINE",
+        to->size > 0 ? "; " : "", view->goal, view->facts->wanted, view->facts->host_role);
 }
 
 /* Warns if the loss of one more voter would stop the cluster. */
 static void warn_of_losses(const struct voters_view *view, struct strbuf *to)
 {
     if (view->voters > 1 && view->answering < view->voters && view->answering <= view->voters / 2 + 1)
-        strbuf_addf(
-            to, "%s%zu of %zu voters answer: if one more is lost, nothing can be changed until one is back",
-            to->size > 0 ? "; " : "", view->answering, view->voters);
+        strbuf_addf(to,
+                    "%s%zu of %zu voters answer: if one more is lost, the cluster accepts no changes until "
+                    "one is back",
+                    to->size > 0 ? "; " : "", view->answering, view->voters);
 }
 
 void voters_explain(const struct voters_view *view, struct voters_plan *plan)
@@ -226,19 +229,18 @@ void voters_explain(const struct voters_view *view, struct voters_plan *plan)
     const struct candidate *changed = find_changed(view, plan), *self = voters_self(view);
 
     if (plan->act == VOTERS_MOVE_SELF)
-        strbuf_add(&text,
-                   "this host, the only voter, has another address than before: it takes its place in the "
-                   "log when it is clear that no other host answers as it at the old one");
+        strbuf_add(&text, "this host, the only voter, has a new address: it updates the log once no other "
+                          "host responds in its name at the old one");
     else if (plan->act == VOTERS_HAND_OVER && self != NULL && candidate_has_moved(self))
-        strbuf_add(&text,
-                   "this host has another address than before: the next leader takes it out, and adds it "
-                   "anew");
+        strbuf_add(
+            &text,
+            "this host has a new address: the next leader removes it from the voters and adds it again");
     else if (changed != NULL && plan->role == SERVER_REMOVED && candidate_has_moved(changed))
-        strbuf_addf(&text, "%s has another address than before: it is taken out, and added anew",
+        strbuf_addf(&text, "%s has a new address: it is removed from consensus and added again",
                     candidate_name(changed));
     else if (!explain_replacement(view, &text) && !explain_loss(view, plan, &text) &&
              !explain_growth(view, &text) && plan->act == VOTERS_HAND_OVER)
-        strbuf_add(&text, "leadership goes to a host that may lead (disable_engine)");
+        strbuf_add(&text, "leadership goes to a machine that may lead (disable_engine)");
     if (text.size == 0 && changed != NULL)
         strbuf_addf(&text, "%s %s", candidate_name(changed),
                     plan->role == SERVER_REMOVED ? "needs no copy of the data any more"
@@ -271,14 +273,14 @@ int voters_heirs(const struct voters_facts *facts, uint64_t server_id, uint64_t 
 {
     struct voters_view view;
     size_t count = 0;
-    int r = server_id == 0 ? err_set(err, -EBUSY, "no other voter is there that could lead")
+    int r = server_id == 0 ? err_set(err, -EBUSY, "no other voter can lead")
                            : err_set(err, -EBUSY, "it has no part in consensus");
 
     voters_view_init(&view, facts);
     for (size_t i = 0; i < view.count && count < RAFT_SERVERS_MAX; i++) {
         const struct candidate *candidate = &view.candidates[i];
         const char *why =
-            candidate->machine != NULL ? unfit_to_lead(candidate) : "it is no machine of the cluster";
+            candidate->machine != NULL ? unfit_to_lead(candidate) : "it is not a machine of the cluster";
 
         if (candidate->machine == NULL || candidate->self ||
             (server_id != 0 && candidate->machine->server_id != server_id))
@@ -324,11 +326,11 @@ int voters_may_demote(const struct voters_facts *facts, const uint64_t *server_i
     voters_view_init(&now, facts);
     voters_view_init(&then, &then_facts);
     if (then.goal == 0)
-        r = err_set(err, -EBUSY, "no other host could vote: let one join first");
+        r = err_set(err, -EBUSY, "no other machine could vote: let one join first");
     else if (then.goal < now.goal)
         r = err_set(err, -EBUSY,
-                    "that would leave %zu voter%s of %zu, and fewer losses of hosts would be survived: let "
-                    "other hosts join first, or lower the number that is wanted (the setting voters)",
+                    "that would leave %zu voter%s of %zu, and the cluster would survive fewer failures: let "
+                    "other hosts join first, or lower the setting voters",
                     then.goal, then.goal == 1 ? "" : "s", now.goal);
     voters_view_done(&now);
     voters_view_done(&then);
@@ -345,13 +347,12 @@ int voters_may_remove(const struct voters_facts *facts, uint64_t server_id, stru
         const struct candidate *candidate = &view.candidates[i];
 
         if (candidate->voter && candidate->server->id == server_id && !voters_can_spare(&view, candidate))
-            r = err_set(
-                err, -EBUSY,
-                "%s votes, and of the %zu other voters only %zu answer%s: without it nothing could be "
-                "decided any more. Bring the others back first, or wait until they are replaced "
-                "(fleetctl list-members)",
-                candidate_name(candidate), view.voters - 1, view.answering - 1,
-                view.answering - 1 == 1 ? "s" : "");
+            r = err_set(err, -EBUSY,
+                        "%s votes, and of the %zu other voters only %zu answer%s: without it the cluster "
+                        "would lose its quorum. Bring the others back first, or wait until they are replaced "
+                        "(fleetctl list-members)",
+                        candidate_name(candidate), view.voters - 1, view.answering - 1,
+                        view.answering - 1 == 1 ? "s" : "");
     }
     voters_view_done(&view);
     return r;
@@ -369,19 +370,18 @@ int voters_may_promote(const struct voters_facts *facts, const uint64_t *server_
         wished += named || (machine->wish == VOTE_ALWAYS && !machine->leaving);
         if (named && machine->no_leader)
             return err_set(err, -EBUSY,
-                           "%s must not lead (disable_engine in its fleet.conf), and so votes only where "
-                           "others are too few",
+                           "%s must not lead (disable_engine in its fleet.conf), so it votes only if there "
+                           "are too few others",
                            machine->name);
         if (named && machine->leaving)
             return err_set(err, -EBUSY, "%s leaves the cluster", machine->name);
         if (named && !machine->alive)
-            return err_set(err, -EBUSY, "%s is not there, or does not answer", machine->name);
+            return err_set(err, -EBUSY, "%s is down or does not respond", machine->name);
     }
     if (wished > facts->wanted)
-        return err_set(
-            err, -EBUSY,
-            "%zu hosts would have to vote then, and the cluster is to have %u voters: demote others "
-            "or leave them to the cluster (promote --automatic), or raise the setting voters",
-            wished, facts->wanted);
+        return err_set(err, -EBUSY,
+                       "%zu machines would have to vote, but the target is %u voters: demote others or let "
+                       "the cluster choose (promote --automatic), or raise the setting voters",
+                       wished, facts->wanted);
     return 0;
 }

@@ -53,7 +53,7 @@ static int parse_option(const char *name, char **argv, int *i, struct options *o
     } else if (is_option(name, "restore")) {
         options->backup = option_value(name, "restore", argv, i);
         if (options->backup == NULL)
-            return err_set(err, -EINVAL, "--restore needs a file: one that fleetctl backup has made");
+            return err_set(err, -EINVAL, "--restore needs a file: a backup from fleetctl backup");
         return set_action(options, OPTIONS_RESTORE, err);
     } else if (streq(name, "recover-quorum")) {
         return set_action(options, OPTIONS_RECOVER, err);
@@ -118,11 +118,11 @@ void options_usage(FILE *stream, const char *argv0)
             "  --version      print the version and exit\n"
             "  -h, --help     print this and exit\n"
             "\n"
-            "By hand, while fleetd is stopped:\n"
-            "  --recover-quorum  a majority of the voters is gone for good: go on with what this\n"
-            "                    host has of the data; asks first, unless --yes is given\n"
-            "  --restore FILE    begin a new cluster with the data of a backup (fleetctl backup)\n"
-            "  --show            with these: only print what there is, and change nothing\n"
+            "Recovery, while fleetd is stopped:\n"
+            "  --recover-quorum  continue with this host's data after losing a majority of the\n             "
+            "       voters permanently; asks first, unless --yes is given\n"
+            "  --restore FILE    create a new cluster from a backup (fleetctl backup)\n"
+            "  --show            with either: describe the data, and change nothing\n"
             "\n"
             "See fleetd(8) and fleet.conf(5). The cluster is operated with fleetctl(1).\n",
             argv0, argv0, argv0, argv0);

@@ -68,7 +68,7 @@ static void warn_old_key(struct loader *l, unsigned line, const char *name)
 {
     if (strlist_has(&l->old_seen, name))
         return;
-    free(warn(l, line, "%s has no meaning any more (fleet needs no etcd; see fleet.conf(5))", name));
+    free(warn(l, line, "%s is obsolete (fleet needs no etcd; see fleet.conf(5))", name));
     strlist_add(&l->old_seen, name);
 }
 

@@ -188,6 +188,6 @@ void config_text_parse(const char *text, size_t size, const struct config_text_c
 
         for (const char *p = text; (p = strchr(p, '\n')) != NULL; p++)
             line++;
-        callbacks->on_mistake(line, "a NUL byte: all that follows", data);
+        callbacks->on_mistake(line, "a NUL byte and everything after it", data);
     }
 }

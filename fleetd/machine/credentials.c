@@ -231,7 +231,7 @@ static int check_issued(const struct credentials *credentials, const struct cred
 
     if (issued->chain_count == 0 || issued->chain_count > PKI_CHAIN_MAX || issued->root_count == 0 ||
         issued->root_count > PKI_ROOTS_MAX)
-        return err_set(err, -EKEYREJECTED, "%zu certificates and %zu authorities make no sense",
+        return err_set(err, -EKEYREJECTED, "invalid number of certificates (%zu) or CAs (%zu)",
                        issued->chain_count, issued->root_count);
     r = pki_verify(issued->chain, issued->chain_count, issued->roots, issued->root_count, now_ms, ret, err);
     if (r == -EKEYEXPIRED)
@@ -293,7 +293,7 @@ static int check_readable(const struct pki_blob *certificates, size_t count, str
     for (size_t i = 0; i < count; i++) {
         r = pki_read(certificates[i].data, certificates[i].size, &info, err);
         if (r < 0)
-            return err_prefix(err, r, "authority %zu of %zu", i + 1, count);
+            return err_prefix(err, r, "CA %zu of %zu", i + 1, count);
     }
     return 0;
 }

@@ -15,7 +15,7 @@ int data_lock(const char *data_dir, struct err *err)
     int fd;
 
     if (mkdir(data_dir, 0700) < 0 && errno != EEXIST)
-        return err_set(err, -errno, "cannot make %s: %s", data_dir, strerror(errno));
+        return err_set(err, -errno, "cannot create %s: %s", data_dir, strerror(errno));
     fd = open(data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return err_set(err, -errno, "cannot open %s: %s", data_dir, strerror(errno));

@@ -57,17 +57,18 @@ static int check_mode(struct local_machine *machine, struct err *err)
     const char *data_dir = machine->config->data_dir;
 
     if (insecure && certified)
-        return err_set(err, -EPERM,
-                       "%s is of a secure cluster (it has a certificate), but \"insecure = true\" is set: "
-                       "take that out of "
-                       "the configuration, here and wherever else it is",
-                       data_dir);
+        return err_set(
+            err, -EPERM,
+            "%s belongs to a secure cluster (it has a certificate), but \"insecure = true\" is set: "
+            "remove that from the configuration of all hosts",
+            data_dir);
     if (!insecure && !certified)
-        return err_set(err, -EPERM,
-                       "%s is of a cluster that was made with \"insecure = true\", and has no certificate. "
-                       "To go on as it "
-                       "is, set that again; to become secure, see \"FROM INSECURE TO SECURE\" in fleetd(8)",
-                       data_dir);
+        return err_set(
+            err, -EPERM,
+            "%s belongs to a cluster that was created with \"insecure = true\", and has no certificate. "
+            "To continue without TLS, set that again; to become secure, see \"FROM INSECURE TO SECURE\" in "
+            "fleetd(8)",
+            data_dir);
     return 0;
 }
 
@@ -151,7 +152,7 @@ int local_machine_trust(struct local_machine *machine, const ProtobufCBinaryData
     struct pki_blob blobs[PKI_ROOTS_MAX];
 
     if (count > PKI_ROOTS_MAX)
-        return err_set(err, -EKEYREJECTED, "there are too many authorities");
+        return err_set(err, -EKEYREJECTED, "there are too many CAs");
     borrow_blobs(roots, count, blobs);
     return credentials_trust(&machine->credentials, blobs, count, err);
 }

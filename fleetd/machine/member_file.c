@@ -152,7 +152,7 @@ static int check_loaded(const struct loading *loading, const char *text, const c
     if (!loading->cluster || !loading->server || !loading->machine || !has_id)
         return err_set(
             err, -EBADMSG,
-            "%s is damaged: it must say cluster_id, server_id and machine_id. Move %s away and join "
+            "%s is damaged: it must contain cluster_id, server_id and machine_id. Move %s away and join "
             "this host again",
             path, data_dir);
     return 0;
@@ -168,8 +168,8 @@ int member_load(const char *data_dir, struct member *ret, struct err *err)
     if (r == -ENOENT)
         return r;
     if (r == -EBADMSG)
-        return err_set(err, r, "%s is damaged: it is no text. Move %s away and join this host again", path,
-                       data_dir);
+        return err_set(err, r, "%s is damaged: it is not a text file. Move %s away and join this host again",
+                       path, data_dir);
     if (r < 0)
         return err_set(err, r, "cannot read %s: %s", path, strerror(-r));
     ini_limits_lift(MEMBER_SIZE_MAX + 1);
@@ -212,7 +212,7 @@ int member_save(const char *data_dir, const struct member *member, struct err *e
     strbuf_addf(&text, CHECKSUM_KEY "%s\n", sum);
 
     if (mkdir(data_dir, 0700) < 0 && errno != EEXIST)
-        return err_set(err, -errno, "cannot make %s: %s", data_dir, strerror(errno));
+        return err_set(err, -errno, "cannot create %s: %s", data_dir, strerror(errno));
     fd = open(data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     r = fd < 0 ? -errno : file_replace(fd, MEMBER_FILE, text.text, text.size, 0600);
     if (r < 0)
@@ -267,7 +267,7 @@ bool member_is_superseded(const char *data_dir, char **ret)
     if (r == -ENOENT)
         return false;
     if (r < 0) /* The file exists, even if its text cannot be read. */
-        text = xasprintf("%s is there, and cannot be read: %s", path, strerror(-r));
+        text = xasprintf("%s exists, but cannot be read: %s", path, strerror(-r));
     text[strcspn(text, "\n")] = '\0';
     *ret = text;
     return true;

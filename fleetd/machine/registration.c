@@ -78,7 +78,7 @@ static void check_machine_id(struct local_machine *machine, const char *now)
         log_message(
             LOG_ERR, log_fields(MESSAGE_MACHINE_ID_CHANGED),
             "/etc/machine-id says %s now, but this host is %s in its cluster, and stays that while fleetd "
-            "runs: put the old id back, or move %s away and join anew",
+            "runs: put the old id back, or move %s away and join again",
             now, own, machine->config->data_dir);
 }
 
@@ -92,7 +92,7 @@ bool local_machine_refresh(struct local_machine *machine, struct identity *fresh
     if (changed) {
         log_notice("This host is %s now, public address \"%s\"%s", fresh->hostname, fresh->public_ip,
                    machine->config->cluster_address[0] == '\0' && moved
-                       ? " (the other daemons go on dialling the old one until fleetd is restarted)"
+                       ? " (the other daemons keep connecting to the old one until fleetd is restarted)"
                        : "");
         free(identity->hostname);
         free(identity->public_ip);

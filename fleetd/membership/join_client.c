@@ -108,7 +108,7 @@ static void on_reply(struct conn *conn, const uint8_t *bytes, size_t size, void 
     int r;
 
     if (reply == NULL || (reply->accepted && reply->cluster_id.len != PKI_CLUSTER_ID_SIZE)) {
-        conn_close(conn, "its answer makes no sense");
+        conn_close(conn, "its response is invalid");
     } else if (reply->accepted) {
         r = join_client->callbacks.on_admitted(reply, &err, join_client->data);
         if (r < 0) {
@@ -163,7 +163,7 @@ static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome
         return;
     }
     if (conn_handshake_error(conn) == -EKEYREJECTED)
-        why = xasprintf("it does not prove to be of the cluster that the token is for (%s)", reason);
+        why = xasprintf("it does not prove that it belongs to the token's cluster (%s)", reason);
     fail(join_client, join_client->refused || is_final(conn_handshake_error(conn)),
          why != NULL ? why : reason);
 }

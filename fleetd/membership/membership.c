@@ -186,7 +186,9 @@ static int take_credentials(struct membership *membership, const Fleet__JoinRepl
                                                       reply->n_roots};
 
     if (membership->config->insecure)
-        return reply->n_chain == 0 ? 0 : err_set(err, -EKEYREJECTED, "it is secure, and this host is not");
+        return reply->n_chain == 0
+                   ? 0
+                   : err_set(err, -EKEYREJECTED, "the cluster uses TLS, and this host has insecure = true");
     return local_machine_certify(membership->machine, &issued, reply->cluster_id.data, err);
 }
 
@@ -195,7 +197,7 @@ static void give_up(struct membership *membership);
 /* This member's certificate had ended: it continues as the same machine, with a new one. */
 static void joined_again(struct membership *membership)
 {
-    log_notice("This host has a new certificate by a join token, and goes on as the machine that it was");
+    log_notice("This host has a new certificate from a join token, and remains the same machine");
     stop_joining(membership);
     membership->manual = false;
     renewal_announce(membership);
@@ -211,20 +213,20 @@ static int on_admitted(const Fleet__JoinReply *reply, struct err *err, void *dat
     if (local_machine_is_member(membership->machine) &&
         memcmp(local_machine_member(membership->machine)->cluster_id, reply->cluster_id.data,
                CLUSTER_ID_SIZE) != 0)
-        return err_set(err, -EXDEV, "it is of another cluster than the one that this host is a machine of");
+        return err_set(err, -EXDEV, "it belongs to a different cluster than this machine");
     r = take_credentials(membership, reply, err);
     if (r < 0)
-        return err_prefix(err, r, "what the cluster has issued is of no use");
+        return err_prefix(err, r, "cannot use the certificate that the cluster issued");
     membership->machines = reply->machines;
     if (local_machine_is_member(membership->machine)) {
         joined_again(membership);
         return 0;
     }
     if (!history_read(reply->recoveries, &reply->history, &history))
-        return err_set(err, -EBADMSG, "its answer to the request to join makes no sense");
+        return err_set(err, -EBADMSG, "its response to the join request is invalid");
     config_add_addresses(&peers, reply->members, reply->n_members);
     if (peers.count == 0)
-        return err_set(err, -EBADMSG, "its answer names no member of the cluster");
+        return err_set(err, -EBADMSG, "its response names no member of the cluster");
     r = local_machine_join(membership->machine, reply->cluster_id.data, &history, &peers, err);
     strlist_done(&peers);
     if (r < 0)
@@ -355,11 +357,11 @@ static bool may_change(struct membership *membership, struct http_request *reque
     if (!streq(request->method, "POST")) {
         reply_error(request, 405, "only POST supported against this resource");
     } else if (request->caller->kind != ACCESS_LOCAL) {
-        reply_error(request, 403, "a host founds or joins a cluster only if it is told so on its own socket");
+        reply_error(request, 403, "init and join are accepted only on the host's own socket");
     } else if (local_machine_member(membership->machine)->removed) {
         reply_error(
             request, 409,
-            "this host was removed from its cluster, and still stops what it has of it: try again soon");
+            "this host was removed from its cluster, and is still stopping its units: try again soon");
     } else if (local_machine_is_member(membership->machine) && !may_join_again(membership, request)) {
         id_to_hex(local_machine_member(membership->machine)->cluster_id, CLUSTER_ID_SIZE, cluster);
         text = xasprintf("this host is a member of cluster %s already", cluster);
@@ -367,7 +369,7 @@ static bool may_change(struct membership *membership, struct http_request *reque
     } else if (membership->stopping) {
         reply_error(request, 503, "fleetd is stopping");
     } else if (membership->by_hand.request != NULL) {
-        reply_error(request, 409, "somebody else has this host join a cluster already");
+        reply_error(request, 409, "this host is already joining a cluster");
     } else {
         return true;
     }
@@ -420,7 +422,7 @@ static int read_addresses(const json_t *body, struct strlist *ret, struct err *e
         const char *address = json_string_value(json_array_get(list, i));
 
         if (address == NULL)
-            return err_set(err, -EINVAL, "an address is no string");
+            return err_set(err, -EINVAL, "an address is not a string");
         r = config_check_address(address, err);
         if (r < 0)
             return r;
@@ -445,7 +447,7 @@ static int read_join(const struct membership *membership, const json_t *body, st
     if (membership->config->insecure && token[0] != '\0')
         return err_set(
             err, -EINVAL,
-            "a token is given, but \"insecure = true\" is set in this host's fleet.conf: take it out");
+            "a token is given, but \"insecure = true\" is set in this host's fleet.conf: remove that line");
     if (!membership->config->insecure) {
         if (token[0] == '\0')
             return err_set(err, -EINVAL, "a join token is needed (fleetctl join-token, on a member)");
@@ -567,8 +569,8 @@ void membership_tick(struct membership *membership)
     if (local_machine_is_member(membership->machine) && membership->join_client == NULL)
         text = xasprintf("this host is a member now, but has no session to a leader yet: %s", trouble);
     else
-        text = xasprintf("no answer that could be used in time%s%s",
-                         trouble[0] != '\0' ? "; the last trouble: " : "", trouble);
+        text =
+            xasprintf("no usable response in time%s%s", trouble[0] != '\0' ? "; last error: " : "", trouble);
     answer_failure(membership, 504, text);
     give_up(membership);
 }

@@ -51,10 +51,9 @@ void moved_address_start(const struct membership *membership, const struct store
     if (*place == '\0')
         return;
     if (count_voters(store, NULL) > 1)
-        log_notice(
-            "This host is at %s now, and its log has it at %s: the leader will take it out of the consensus, "
-            "and add it anew",
-            local_machine_address(membership->machine), place);
+        log_notice("This host is at %s now, and its log has it at %s: the leader will remove it from "
+                   "consensus and add it again",
+                   local_machine_address(membership->machine), place);
     else
         log_notice("This host is at %s now, and its log has it at %s",
                    local_machine_address(membership->machine), place);
@@ -72,8 +71,8 @@ static void log_hint(struct membership *membership, const struct store *store)
         membership->complaint_ms = now;
         log_error(
             "There is no leader, and this host is at %s, where no other voter looks for it: its log has "
-            "it at %s. If more than half of the voters (%s) have moved at once, they cannot know each "
-            "other. Then say where they are: cluster_moved = %s=%s,... in fleet.conf, the same on all "
+            "it at %s. If more than half of the voters (%s) have moved at once, they cannot find each other. "
+            "In that case set cluster_moved = %s=%s,... in fleet.conf, the same on all "
             "hosts, and restart fleetd on them (fleet.conf(5))",
             local_machine_address(membership->machine), place, names.text, place,
             local_machine_address(membership->machine));

@@ -143,25 +143,20 @@ static void print_log(const struct offline_log *log, const struct self *self)
 
 static void print_warning(void)
 {
-    fputs(
-        "\n"
-        "This makes the data of this host the whole truth about the cluster, and this host its only voter.\n"
-        "\n"
-        " - Whatever was acknowledged and is not in the log of this host is LOST. Run --recover-quorum "
-        "--show on\n"
-        "   every voter and standby that is left, and recover the one with the greatest term, or, of equal "
-        "terms,\n"
-        "   the greatest index: nobody who is left knows more.\n"
-        " - Do it on one host only, and only if a majority of the voters is gone for good. If they come back "
-        "while\n"
-        "   they cannot reach this host, there are two clusters that each start the same units. Take their "
-        "disks\n"
-        "   away, or move their data directories.\n"
-        " - Other voters and standbys that are left must move their data directory away, and join again. "
-        "Hosts that\n"
-        "   kept no log come by themselves. Units run on everywhere meanwhile.\n"
-        "\n",
-        stdout);
+    fputs("\n"
+          "This makes this host the only voter, and its data the state of the cluster.\n"
+          "\n"
+          " - Acknowledged changes that are not in this host's log are LOST. Run\n"
+          "   --recover-quorum --show on every remaining voter and standby. Recover the one\n"
+          "   with the greatest term and, among those, the greatest index.\n"
+          " - Recover one host only, and only if a majority of the voters is permanently\n"
+          "   lost. If they come back and cannot reach this host, two clusters start the\n"
+          "   same units. Remove their disks, or move their data directories.\n"
+          " - The other remaining voters and standbys must move their data directory away\n"
+          "   and join again. Machines without a log reconnect automatically. Units keep\n"
+          "   running everywhere meanwhile.\n"
+          "\n",
+          stdout);
 }
 
 static int confirm(const struct recovery *how, struct err *err)
@@ -171,8 +166,8 @@ static int confirm(const struct recovery *how, struct err *err)
     if (how->confirmed)
         return 0;
     if (!isatty(STDIN_FILENO))
-        return err_set(err, -ECANCELED, "nothing was changed: say --yes, or run it at a terminal");
-    printf("Type \"recover\" to go on: ");
+        return err_set(err, -ECANCELED, "nothing was changed: pass --yes, or run it at a terminal");
+    printf("Type \"recover\" to continue: ");
     fflush(stdout);
     if (fgets(line, sizeof line, stdin) == NULL || !streq(line, "recover\n"))
         return err_set(err, -ECANCELED, "nothing was changed");
@@ -189,7 +184,7 @@ static int check_quorum(const struct config *config, const struct self *self, co
     for (size_t i = 0; i < log->server_count; i++)
         voters += log->servers[i].role == SERVER_VOTER;
     if (member_is_superseded(config->data_dir, &why))
-        return err_set(err, -EPERM, "this host's data are not to be used: %s", why);
+        return err_set(err, -EPERM, "this host's data must not be used: %s", why);
     if (voters == 1 && own != NULL && own->role == SERVER_VOTER)
         return err_set(err, -EALREADY, "there is nothing to recover: this host is the only voter%s",
                        streq(own->address, self->address) ? "" : ", and takes its new address by itself");
@@ -232,11 +227,11 @@ static void print_prospect(const struct config *config, const struct self *self,
     if (member_is_superseded(config->data_dir, &why))
         printf("SUPERSEDED:     do not recover from this host: %s\n", why);
     else if (offline_is_unfinished(config->data_dir, self->member.cluster_id, self->member.server_id))
-        printf(
-            "INTERRUPTED:    a recovery of this host was begun, holds, and is not finished; this is its log. "
-            "Start fleetd\n"
-            "                (systemctl start fleetd), or run --recover-quorum without --show: either "
-            "finishes it\n");
+        printf("INTERRUPTED:    a recovery of this host was started and is valid, but not finished; this is "
+               "its log. "
+               "Start fleetd\n"
+               "                (systemctl start fleetd), or run --recover-quorum without --show: either "
+               "finishes it\n");
     else if (check_quorum(config, self, log, &err) < 0)
         printf("Recovery:       %s\n", err.text);
 }
@@ -281,10 +276,9 @@ static int recover_log(const struct config *config, const struct recovery *how, 
     if (r < 0)
         return r;
     printf("\nDone: recovery number %" PRIu64 ". The old log is in %s.\n"
-           "Start fleetd here (systemctl start fleetd), then look: fleetctl list-members, list-machines.\n"
-           "Machines that are gone are missing until \"fleetctl confirm-lost\" says so; then their units are "
-           "placed "
-           "anew.\n",
+           "Start fleetd here (systemctl start fleetd), then check: fleetctl list-members, list-machines.\n"
+           "Machines that are gone stay missing until you run \"fleetctl confirm-lost\"; then their units "
+           "are rescheduled.\n",
            self->member.history.recoveries, aside != NULL ? aside : "?");
     return 0;
 }
@@ -332,7 +326,7 @@ static int check_no_member(const struct config *config, const struct self *self,
     id_to_hex(self->member.cluster_id, sizeof self->member.cluster_id, cluster);
     return err_set(err, -EEXIST,
                    "this host belongs to cluster %s: a backup is restored on a host that belongs to none. If "
-                   "that cluster is gone for good, move %s away first",
+                   "that cluster is permanently lost, move %s away first",
                    cluster, config->data_dir);
 }
 
@@ -441,7 +435,7 @@ static int restore(const struct config *config, const char *path, struct self *s
            "Start fleetd here (systemctl start fleetd), then let the other hosts join this cluster%s.\n"
            "Units stay with the machine that had them, and are not started elsewhere until it has joined or\n"
            "\"fleetctl confirm-lost\" says that it will not.\n",
-           cluster, aside != NULL ? "\nWhat was in the place of its log, and belonged to nobody, is in " : "",
+           cluster, aside != NULL ? "\nA leftover log that belonged to no cluster was moved to " : "",
            aside != NULL ? aside : "", config->insecure ? "" : " (fleetctl join-token)");
     return 0;
 }

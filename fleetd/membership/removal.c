@@ -24,7 +24,7 @@ static void stop_share(struct membership *membership)
     int r = agent_want(worker_agent(membership->worker), NULL, 0, NULL, 0, true, &err);
 
     if (r < 0)
-        log_error("Cannot stop what this host has of the cluster's units: %s", err_text(&err, r));
+        log_error("Cannot stop the cluster's units on this host: %s", err_text(&err, r));
 }
 
 void removal_begin(struct membership *membership)
@@ -40,7 +40,7 @@ void removal_begin(struct membership *membership)
         log_warn("%s", err_text(&err, r));
     stand_in_forget();
     log_message(LOG_WARNING, log_fields(MESSAGE_REMOVED),
-                "This host was removed from its cluster: it stops what it has of the cluster's units");
+                "This host was removed from its cluster: stopping the cluster's units here");
     worker_disconnect(membership->worker, on_uplink_closed, NULL);
     stop_share(membership);
     membership->callbacks->on_status(membership->data);
@@ -48,8 +48,7 @@ void removal_begin(struct membership *membership)
 
 void removal_resume(struct membership *membership)
 {
-    log_warn(
-        "This host was removed from its cluster: it goes on stopping what it has of the cluster's units");
+    log_warn("This host was removed from its cluster: still stopping the cluster's units here");
     stop_share(membership);
 }
 
@@ -64,7 +63,7 @@ void removal_tick(struct membership *membership)
     r = member_forget(membership->config->data_dir, &err);
     if (r < 0)
         fatal(err_text(&err, r));
-    log_notice("This host belongs to no cluster any more: fleetd starts anew");
+    log_notice("This host belongs to no cluster any more: fleetd restarts");
     _exit(EXIT_SUCCESS); /* Restart=always. Nothing is half done: there is nothing left to do. */
 }
 

@@ -38,7 +38,7 @@ void renewal_announce(struct membership *membership)
     int r = renewal_apply(membership, &err);
 
     if (r < 0)
-        log_error("The new certificate is of no use: %s", err_text(&err, r));
+        log_error("Cannot use the new certificate: %s", err_text(&err, r));
     local_machine_describe(membership->machine);
     worker_announce(membership->worker);
 }
@@ -72,7 +72,7 @@ void renewal_on_credentials(struct membership *membership, const Fleet__Credenti
         return;
     r = local_machine_trust(membership->machine, message->roots, message->n_roots, &err);
     if (r < 0)
-        log_error("Cannot keep whom to trust: %s", err_text(&err, r));
+        log_error("Cannot store the trusted CAs: %s", err_text(&err, r));
     else if (r > 0)
         renewal_announce(membership);
     if (message->renew)
@@ -87,7 +87,7 @@ void renewal_on_certificate(struct membership *membership, const Fleet__Certific
     int r;
 
     if (message->error[0] != '\0') {
-        log_error("The leader gives this host no new certificate: %s", message->error);
+        log_error("The leader refuses to renew this host's certificate: %s", message->error);
         return;
     }
     if (message->n_chain > PKI_CHAIN_MAX || message->n_roots > PKI_ROOTS_MAX)
@@ -95,7 +95,7 @@ void renewal_on_certificate(struct membership *membership, const Fleet__Certific
     r = local_machine_certify(membership->machine, &issued,
                               local_machine_member(membership->machine)->cluster_id, &err);
     if (r < 0) {
-        log_error("The new certificate is not taken: %s", err_text(&err, r));
+        log_error("Rejected the new certificate: %s", err_text(&err, r));
         return;
     }
     log_message(LOG_INFO, log_fields(MESSAGE_RENEWED), "This host has a new certificate");

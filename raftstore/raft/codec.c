@@ -271,7 +271,7 @@ static int decode_configuration(const Fleet__InstallSnapshotPiece *from, struct 
 
         if (server->id == 0 || server->role > RAFT_SPARE || address_parse(server->address, &address, err) < 0)
             return err_set(err, -EBADMSG,
-                           "a configuration with a server that has no proper id, role or address");
+                           "a configuration with a server that has no valid id, role or address");
         if (raft_configuration_add(to, server->id, server->address, server->role) != 0)
             return err_set(err, -EBADMSG, "a configuration that has a server twice");
     }
@@ -329,7 +329,7 @@ static int decode_vote_result(const Fleet__RequestVoteResult *from, struct raft_
                               struct err *err)
 {
     if (from->pre_vote > RAFT_COMPAT_PRE_VOTE_FALSE)
-        return err_set(err, -EBADMSG, "a vote that is neither a pre-vote nor not one");
+        return err_set(err, -EBADMSG, "a vote with an invalid pre-vote flag");
     *to = (struct raft_request_vote_result){.term = from->term, .vote_granted = from->vote_granted};
     raft_compat_set_pre_vote(to, (enum raft_compat_pre_vote)from->pre_vote);
     return 0;
@@ -364,7 +364,7 @@ static int decode_frame(const Fleet__RaftFrame *frame, struct raft_message *ret,
                                                      .last_log_index = frame->timeout_now->last_log_index,
                                                      .last_log_term = frame->timeout_now->last_log_term};
         return 0;
-    default: return err_set(err, -ENOMSG, "a message of a kind that is not known here");
+    default: return err_set(err, -ENOMSG, "a message of an unknown kind");
     }
 }
 

@@ -272,7 +272,7 @@ int guard_disk_truncate(struct raft_io *io, raft_index index)
     /* 0.15 reports this error as an internal one, and then the guard stops the server. */
     if (r == 0 || RAFT_COMPAT_IS_015)
         return guard_pass_error(guard, r);
-    guard_fail(guard, GUARD_RULE_APPEND_FAILED, "cannot cut the log", r);
+    guard_fail(guard, GUARD_RULE_APPEND_FAILED, "cannot truncate the log", r);
     return guard_pass_fatal_error(guard, r);
 }
 

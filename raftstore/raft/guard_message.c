@@ -70,7 +70,7 @@ static const char *snapshot_fault(const struct raft_install_snapshot *snapshot)
 static const char *vote_fault(const struct raft_request_vote *vote, raft_id from)
 {
     if (vote->candidate_id != from)
-        return "RequestVote for somebody else";
+        return "RequestVote for another server";
     if (vote->last_log_term >= vote->term)
         return "RequestVote with a log of a later term";
     return NULL;
@@ -81,7 +81,7 @@ const char *guard_message_fault(const struct raft_message *message)
     if (message->type < RAFT_IO_APPEND_ENTRIES || message->type > RAFT_IO_TIMEOUT_NOW)
         return "a message of an unknown type";
     if (message->server_id == 0 || message->server_address == NULL)
-        return "a message from nobody";
+        return "a message without a sender";
     if (guard_message_term(message) == 0)
         return "a message without a term";
     switch (message->type) {

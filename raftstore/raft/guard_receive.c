@@ -52,10 +52,12 @@ static bool must_refuse(struct guard *guard, const struct raft_message *message)
     /* 0.15 stores such an entry but cannot load it again, so it and all later entries are gone at the next
      * start (canonical/raft cd3bd28). */
     if (guard_message_is_misaligned(message))
-        return refuse(guard, message, GUARD_RULE_ENTRY_LENGTH, "an entry whose length is no multiple of 8");
+        return refuse(guard, message, GUARD_RULE_ENTRY_LENGTH,
+                      "an entry whose length is not a multiple of 8");
     /* One such message would use up the terms of the whole cluster (docs/design/consensus.md §1). */
     if (term > raft_compat_term(guard->raft) && term - raft_compat_term(guard->raft) > TERM_JUMP_MAX)
-        return refuse(guard, message, GUARD_RULE_TERM_JUMP, "its term is absurdly far ahead of ours");
+        return refuse(guard, message, GUARD_RULE_TERM_JUMP,
+                      "its term is implausibly far ahead of this server's");
     if (is_second_leader(guard, message))
         return refuse(guard, message, GUARD_RULE_TWO_LEADERS, "there is another leader in this term");
     return false;

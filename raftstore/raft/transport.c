@@ -112,7 +112,7 @@ void transport_hang_up(struct transport *net, bool (*keep)(uint64_t server_id, v
 
     DL_FOREACH (net->peers, peer) {
         if (!net->closing && peer->out != NULL && peer->out->open && !keep(peer->server_id, data))
-            transport_peer_redial(net, peer, "nothing is to be said there any more");
+            transport_peer_redial(net, peer, "the connection is no longer needed");
     }
 }
 

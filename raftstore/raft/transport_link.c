@@ -84,7 +84,7 @@ static void on_accepted(struct conn *conn, void *data)
         net_now(net) - peer->out->begun_ms >= DIAL_STALE_MS) {
         stale = TAKE_PTR(peer->out);
         peer->retry_ms = 0;
-        conn_close(stale->conn, "the peer has called meanwhile");
+        conn_close(stale->conn, "the peer has connected meanwhile");
     }
 }
 

@@ -70,7 +70,7 @@ static void keep_waiting(struct link *link, const uint8_t *bytes, size_t size)
     struct waiting *waiting;
 
     if (link->waiting_size + size > WAITING_MAX) {
-        refuse_message(link, "it says too much before it is known who it is");
+        refuse_message(link, "it sends too much before it is identified");
         return;
     }
     waiting = xmalloc(sizeof(*waiting) + size);
@@ -135,7 +135,7 @@ static void accept_link(struct link *link)
 static void accept_moved_link(struct link *link)
 {
     log_notice("Server %016" PRIx64
-               ", the only voter, calls from %s, and nobody is at %s, where it was: it is heard",
+               ", the only voter, connects from %s, and no host responds at its old address %s: accepting it",
                link->server_id, conn_peer(link->conn), link->address);
     accept_link(link);
 }
@@ -145,7 +145,7 @@ static void accept_moved_link(struct link *link)
 static void refuse_link(struct link *link, enum identify_result result)
 {
     _cleanup_(freep) char *text = xasprintf(
-        result == IDENTIFY_NOBODY ? "nobody answers at this server's address, %s"
+        result == IDENTIFY_NOBODY ? "no host responds at this server's address, %s"
                                   : "another host answers as this server at %s: was its disk copied?",
         link->address);
 

@@ -222,7 +222,7 @@ def test_a_rotation_waits_for_who_is_away(cluster: Cluster) -> None:
 
 @lab_test(deadline_s=200, long=True)  # A lifetime is a minute at least.
 def test_a_host_whose_certificate_has_ended(cluster: Cluster) -> None:
-    """Its units run on, it says what is wrong, and with a token it goes on as who it was."""
+    """Its units keep running, it says what is wrong, and with a token it goes on as who it was."""
     one, two, three = cluster.hosts
     start_jobs(cluster, NAMES)
     cluster.ctl(one, "set", "certificate_lifetime=1min")
@@ -234,7 +234,7 @@ def test_a_host_whose_certificate_has_ended(cluster: Cluster) -> None:
     time.sleep(62)
     three.systemctl("start", "fleetd")
     wait_until(lambda: cluster.status(three), 20, "it to say what is wrong",
-               accept=lambda status: status.startswith("this host's certificate has ended"))
+               accept=lambda status: status.startswith("this host's certificate has expired"))
     assert lives([three], "job@*") == mine
     token = cluster.ctl(one, "join-token").stdout
     cluster.ctl(three, "join", one.ip, "--token-file=-", input=token)

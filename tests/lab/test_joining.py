@@ -220,7 +220,7 @@ def test_tokens_that_do_not_let_in(lab: Lab) -> None:
     cluster.ctl(four, "init")
     foreign = token_of(cluster, member=four)
     line = why_not(cluster, three, foreign)
-    assert f"{one.ip}:{PORT}: it does not prove to be of the cluster that the token is for (" in line, line
+    assert f"{one.ip}:{PORT}: it does not prove that it belongs to the token's cluster (" in line, line
     assert count_machines(cluster, one) == 2
 
 
@@ -265,8 +265,8 @@ def test_secure_and_insecure_do_not_mix(lab: Lab) -> None:
     assert "insecure" in line, line
 
     # Neither opens what was made in the other mode, and says what to do.
-    for host, insecure, words in ((one, "true", "is of a secure cluster (it has a certificate)"),
-                                  (three, None, 'was made with "insecure = true"')):
+    for host, insecure, words in ((one, "true", "belongs to a secure cluster (it has a certificate)"),
+                                  (three, None, 'was created with "insecure = true"')):
         host.systemctl("stop", "fleetd")
         cluster.configure(host, {"insecure": insecure})
         host.systemctl("start", "fleetd", check=False)

@@ -306,7 +306,7 @@ def test_two_of_three_voters_gone_for_good(cluster: Cluster) -> None:
     for host in gone:
         wait_until(lambda: cluster.status(host), 30, f"{host.name} to take no part",
                    accept=lambda text: "takes no part in its cluster" in text)
-        assert "was recovered" in host.journal("fleetd") and "Its units run on" in host.journal("fleetd")
+        assert "was recovered" in host.journal("fleetd") and "Its units keep running" in host.journal("fleetd")
         refused = cluster.ctl(host, "submit", write_service(host, "forked.service"), check=False)
         assert refused.returncode == 1, refused
     assert led == {host: host.journal("fleetd", 10000).count("This host leads now") for host in gone}
@@ -316,7 +316,7 @@ def test_two_of_three_voters_gone_for_good(cluster: Cluster) -> None:
     gone[0].systemctl("stop", "fleetd", timeout=60)
     assert "SUPERSEDED" in gone[0].run(["fleetd", "--recover-quorum", "--show"]).stdout
     again = gone[0].run(["fleetd", "--recover-quorum", "--yes"], check=False)
-    assert again.returncode == 1 and "are not to be used" in again.stderr, again
+    assert again.returncode == 1 and "must not be used" in again.stderr, again
     # As new hosts they are welcome.
     for host in gone:
         join_again(cluster, host, survivor)

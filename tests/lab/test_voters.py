@@ -178,8 +178,8 @@ def test_a_voter_that_comes_back_in_time_keeps_its_vote(cluster: Cluster) -> Non
     before = voters(cluster, leader)
     away = named(cluster, next(v for v in before if v != leader.name))
     away.power_cut()
-    wanted = (f"{away.name} is away for", "after 5 min another host gets its vote",
-              "2 of 3 voters answer: if one more is lost, nothing can be changed")
+    wanted = (f"{away.name} is away for", "after 5 min another machine gets its vote",
+              "2 of 3 voters answer: if one more is lost, the cluster accepts no changes")
     wait_until(lambda: doing(cluster, leader), 20, "list-members to say what will be done",
                accept=lambda said: all(part in said for part in wanted))
     away.boot()
@@ -326,7 +326,7 @@ def test_people_choose_who_votes(cluster: Cluster) -> None:
     refused = cluster.ctl(one, "demote", *voters(cluster, one)[:2], check=False)
     assert refused.returncode == 1 and "that would leave 1 voter of 3" in refused.stderr, refused
     refused = cluster.ctl(one, "promote", *(host.name for host in cluster.hosts), check=False)
-    assert refused.returncode == 1 and "the cluster is to have 3 voters" in refused.stderr, refused
+    assert refused.returncode == 1 and "the target is 3 voters" in refused.stderr, refused
     assert len(voters(cluster, one)) == 3
     cluster.ctl(one, "promote", "--automatic", *(host.name for host in cluster.hosts))
     assert {member["preference"] for member in members(cluster, one).values()} == {"automatic"}
@@ -358,7 +358,7 @@ def test_a_machine_that_leaves_gives_up_leadership_and_vote(cluster: Cluster) ->
     last = cluster.wait_leader()
     leave(last)
     wait_until(lambda: doing(cluster, last), 20, "list-members to say that the last one stays",
-               accept=lambda said: "keeps its vote" in said and "no other host could have it" in said)
+               accept=lambda said: "keeps its vote" in said and "no other machine can take it" in said)
     assert role(last) == "voter"
     for host in cluster.hosts:
         leave(host, False)

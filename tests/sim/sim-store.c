@@ -76,7 +76,7 @@ void store_propose(struct store *store, const Fleet__Command *command, store_don
     else if (sim_dies_here())
         why = "dead";
     else if (command_encode(&stamped, &entry.bytes, &entry.size) < 0)
-        why = "the request is larger than one command may be (1 MiB)";
+        why = "the request exceeds the limit of one command (1 MiB)";
     if (why != NULL) {
         sim_finish(store, done, data, STORE_REFUSED, NULL, why);
         return;

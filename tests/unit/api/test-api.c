@@ -919,7 +919,7 @@ static void test_votes(void **state)
         {VOTES(ID_A, ",\"preference\":3"), 400, "unable to decode body: "},
         {VOTES(ID_A, ",\"leaving\":\"yes\""), 400, "unable to decode body: leaving is no boolean"},
         {"{\"machines\":[\"" ID_A "\",\"" ID_B "\"],\"preference\":\"never\"}", 409,
-         "no other host could vote"},
+         "no other machine could vote"},
     };
     static const uint8_t id[REQUEST_ID_SIZE] = "request-number-1";
     struct world *world = *state;
@@ -958,7 +958,7 @@ static void test_leadership(void **state)
     add_machine(world, ID_A, "one", "", 1);
     add_machine(world, ID_B, "two", "", 2);
     ask(world, "POST", V1 "/leadership", "{\"from\":\"" ID_A "\"}");
-    assert_error(world, 409, "no other voter is there that could lead");
+    assert_error(world, 409, "no other voter can lead");
     ask(world, "POST", V1 "/leadership", "{\"from\":\"" ID_A "\",\"to\":\"" ID_B "\"}");
     assert_error(world, 409, "two cannot lead: it does not vote");
     ask(world, "POST", V1 "/leadership", "{\"from\":\"" ID_A "\",\"to\":\"x\"}");

@@ -185,12 +185,12 @@ static const struct {
     {"join=a:1,b", "join: \"b\" is not host:port"},
     {"metadata==x", "metadata has an empty key"},
     {"[x]\nverbosity=1", ":3: \"verbosity\" is in the section [x]"},
-    {"etcd_servers=http://1:2,http://3:4", ":2: etcd_servers has no meaning any more"},
-    {"enable_grpc=true", "enable_grpc has no meaning"},
-    {"verify_units=false", "verify_units has no meaning"},
-    {"disable_watches=1", "disable_watches has no meaning"},
-    {"engine_reconcile_interval=2", "engine_reconcile_interval has no meaning"},
-    {"authorized_keys_file=/x", "authorized_keys_file has no meaning"},
+    {"etcd_servers=http://1:2,http://3:4", ":2: etcd_servers is obsolete"},
+    {"enable_grpc=true", "enable_grpc is obsolete"},
+    {"verify_units=false", "verify_units is obsolete"},
+    {"disable_watches=1", "disable_watches is obsolete"},
+    {"engine_reconcile_interval=2", "engine_reconcile_interval is obsolete"},
+    {"authorized_keys_file=/x", "authorized_keys_file is obsolete"},
 };
 
 static void test_bad_lines_and_values_keep_the_default(void **state)
@@ -495,7 +495,7 @@ static void test_dropins_in_order_then_environment(void **state)
     assert_true(was_logged("20-b.conf:2: neither"));
     assert_true(was_logged("40-dir.conf is a directory"));
     assert_true(was_logged("FLEET_AGENT_TTL: agent_ttl: "));
-    assert_true(was_logged("FLEET_ETCD_SERVERS: etcd_servers has no meaning"));
+    assert_true(was_logged("FLEET_ETCD_SERVERS: etcd_servers is obsolete"));
     config_done(&config);
 }
 
@@ -630,7 +630,7 @@ static void test_a_nul_byte_is_a_mistake(void **state)
     assert_int_equal(config_load_strict(file, &config, &err), -EBADMSG);
     assert_non_null(strstr(err.text, "fleet.conf:2: neither"));
     assert_int_equal(config_load(file, &config, NULL), 0);
-    assert_true(was_logged("a NUL byte: all that follows: ignored"));
+    assert_true(was_logged("a NUL byte and everything after it: ignored"));
     assert_int_equal(config.voters, 3);
     assert_int_equal(config.verbosity, 0);
     config_done(&config);

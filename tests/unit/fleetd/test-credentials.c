@@ -410,7 +410,7 @@ static void test_trust_in_what_is_none(void **state)
     bundle(world, &issued);
     roots[0] = issued.roots[0];
     assert_int_equal(credentials_trust(&world->credentials, roots, 2, &err), -EBADMSG);
-    assert_non_null(strstr(err.text, "authority 2 of 2"));
+    assert_non_null(strstr(err.text, "CA 2 of 2"));
     assert_int_equal(world->credentials.root_count, 1);
     assert_int_equal(credentials_load(world->directory, &again, &err), 0);
     assert_int_equal(again.root_count, 1);

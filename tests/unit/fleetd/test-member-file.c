@@ -130,11 +130,11 @@ static void test_damage(void **state)
     }
     memset(damaged, 0, size);
     put(damaged, size);
-    assert_refused(-EBADMSG, "it is no text. Move");
+    assert_refused(-EBADMSG, "it is not a text file. Move");
     damaged = xrealloc(damaged, 1u << 17);
     memset(damaged, 'x', 1u << 17);
     put(damaged, 1u << 17);
-    assert_refused(-EBADMSG, "it is no text. Move");
+    assert_refused(-EBADMSG, "it is not a text file. Move");
 }
 
 static void test_other_versions(void **state)

@@ -270,7 +270,7 @@ static void test_one_of_several_has_moved(void **state)
     assert_int_equal(w.lines, 1);
     assert_int_equal(w.priority, LOG_NOTICE);
     assert_says("is at " HERE " now, and its log has it at " OLD);
-    assert_says("the leader will take it out");
+    assert_says("the leader will remove it");
     assert_non_null(strstr(moved_address_trouble(&w.membership, w.store), "see the journal"));
     pass(SAID_MS);
     assert_int_equal(w.lines, 1); /* As long as there is a leader, it will. */

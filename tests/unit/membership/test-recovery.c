@@ -247,7 +247,7 @@ static void test_looking_at_a_superseded_host(void **state)
     assert_says(
         "SUPERSEDED:     do not recover from this host: the cluster went on without it. Move it away");
     assert_int_equal(recover(), -EPERM);
-    assert_says("are not to be used");
+    assert_says("must not be used");
 }
 
 /* That there is no place to read the log in does not mean that there is no log: whoever believes that
@@ -261,7 +261,7 @@ static void test_looking_without_a_place_for_it(void **state)
     become_member();
     assert_int_equal(setenv("TMPDIR", nowhere, 1), 0);
     assert_int_equal(show(), -EIO);
-    assert_says("No such file or directory. TMPDIR says where else");
+    assert_says("No such file or directory. Set TMPDIR to another directory");
     assert_null(strstr(w.said, "keeps no copy"));
     assert_int_equal(kept != NULL ? setenv("TMPDIR", kept, 1) : unsetenv("TMPDIR"), 0);
     assert_int_equal(show(), 0);

@@ -352,7 +352,8 @@ static void test_one_server(void **state)
             store_change_server(node->store, 1, node->address, role, on_answer, &answer);
             WAIT(w, answer.came);
             assert_int_equal(answer.outcome, STORE_REFUSED);
-            assert_string_equal(answer.reason, "a leader takes no vote from itself: another one must do it");
+            assert_string_equal(answer.reason,
+                                "a leader cannot remove its own vote: it must hand over leadership first");
         }
 }
 

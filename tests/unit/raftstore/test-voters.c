@@ -570,7 +570,7 @@ static void test_one_that_has_moved(void **state)
     plan(&f, 3, &step);
     assert_int_equal(step.act, VOTERS_NOTHING);
     f.life[2] = LIFE_ALIVE;
-    says(&f, 3, VOTERS_CHANGE, "two has another address than before: it is taken out, and added anew");
+    says(&f, 3, VOTERS_CHANGE, "two has a new address: it is removed from consensus and added again");
     plan(&f, 3, &step);
     assert_int_equal(step.server_id, 2);
     assert_int_equal(step.role, SERVER_REMOVED);
@@ -581,9 +581,9 @@ static void test_one_that_has_moved(void **state)
     f.ready[1] = true;
     becomes(&f, 3, 2, SERVER_VOTER);
     says(&f, 3, VOTERS_HAND_OVER,
-         "this host has another address than before: the next leader takes it out, and adds it anew");
+         "this host has a new address: the next leader removes it from the voters and adds it again");
     f.leader = 1;
-    says(&f, 3, VOTERS_CHANGE, "one has another address than before: it is taken out, and added anew");
+    says(&f, 3, VOTERS_CHANGE, "one has a new address: it is removed from consensus and added again");
 }
 
 /* The host was away for a long time, and its server was not heard since. Now it is back at another address,
@@ -596,7 +596,7 @@ static void test_one_that_has_moved_is_not_heard(void **state)
                       .moved = {false, false, true}};
 
     says(&f, 3, VOTERS_NOTHING,
-         "2 of 3 voters answer: if one more is lost, nothing can be changed until one is back");
+         "2 of 3 voters answer: if one more is lost, the cluster accepts no changes until one is back");
     f.mute[2] = true;
     for (enum life life = LIFE_SILENT; life <= LIFE_GONE; life++) {
         struct voters_plan step;
@@ -624,9 +624,8 @@ static void test_the_only_voter_has_moved(void **state)
     assert_int_equal(step.server_id, 1);
     assert_string_equal(step.address, "host");
     says(&f, 3, VOTERS_MOVE_SELF,
-         "this host, the only voter, has another address than before: it takes its place in the log when it "
-         "is "
-         "clear that no other host answers as it at the old one");
+         "this host, the only voter, has a new address: it updates the log once no other host responds in "
+         "its name at the old one");
     f.moved[0] = false;
     plan(&f, 3, &step);
     assert_int_equal(step.server_id, 2);
@@ -750,7 +749,7 @@ static void test_a_host_at_the_address_of_one_that_is_gone(void **state)
     facts.machines[3].address = "host3";
     voters_plan(&facts.facts, &step); /* The old host may come back. */
     assert_int_equal(step.act, VOTERS_NOTHING);
-    assert_non_null(strstr(step.why, "four has the address of three, and gets no copy of the data before"));
+    assert_non_null(strstr(step.why, "four has the address of three, and gets no copy of the data until"));
     for (int left = 0; left < 2; left++) {
         f.life[2] = left ? LIFE_NO_MACHINE : LIFE_GONE;
         fill(&f, 3, &facts);
@@ -824,15 +823,15 @@ static void test_a_lost_voter_is_replaced_after_the_grace_time(void **state)
 
     f.life[1] = LIFE_LOST;
     says(&f, 3, VOTERS_NOTHING,
-         "two is away for 3 min: after 5 min another host gets its vote, if there is one; 2 of 3 voters "
+         "two is away for 3 min: after 5 min another machine gets its vote, if there is one; 2 of 3 voters "
          "answer: "
-         "if one more is lost, nothing can be changed until one is back");
+         "if one more is lost, the cluster accepts no changes until one is back");
     f.life[1] = LIFE_GONE;
     f.ready[3] = false;
     becomes(&f, 3, 5, SERVER_STANDBY); /* The next standby is added meanwhile. */
     says(&f, 3, VOTERS_NOTHING,
          "replacing two (away for 3 min) by four, which is catching up; 2 of 3 voters answer: if one more is "
-         "lost, nothing can be changed until one is back");
+         "lost, the cluster accepts no changes until one is back");
     f.ready[3] = true;
     becomes(&f, 3, 4, SERVER_VOTER);
     becomes(&f, 3, 2, SERVER_STANDBY);
@@ -890,7 +889,7 @@ static void test_two_voters_wait_for_the_third(void **state)
                       .life = {LIFE_ALIVE, LIFE_ALIVE, LIFE_SILENT},
                       .part = {PART_VOTER, PART_VOTER, PART_STANDBY}};
 
-    says(&f, 3, VOTERS_NOTHING, "two keeps its vote until silent hosts have called or are lost");
+    says(&f, 3, VOTERS_NOTHING, "two keeps its vote until unreachable machines have connected or are lost");
     f.life[2] = LIFE_LOST;
     becomes(&f, 3, 2, SERVER_STANDBY);
 }
@@ -944,7 +943,7 @@ static void test_lost_voters_are_dropped_in_pairs(void **state)
                       .part = {PART_VOTER, PART_VOTER, PART_VOTER, PART_VOTER, PART_VOTER}};
 
     says(&f, 5, VOTERS_NOTHING,
-         "five is away for 3 min, and no other host could have its vote: add one, or take it out (fleetctl "
+         "five is away for 3 min, and no other machine can take its vote: add one, or remove it (fleetctl "
          "remove-machine)");
     f.life[3] = LIFE_GONE;
     becomes(&f, 5, 5, SERVER_STANDBY);
@@ -977,9 +976,8 @@ static void test_nobody_gives_up_a_vote_that_is_needed(void **state)
                       .will = {WILL_AUTOMATIC, WILL_ALWAYS, WILL_AUTOMATIC}};
 
     says(&f, 1, VOTERS_NOTHING,
-         "one (there are to be 1) keeps its vote for now: those of the other voters that answer (1 of 2) "
-         "would "
-         "be no majority; 2 of 3 voters answer: if one more is lost, nothing can be changed until one is "
+         "one (the target is 1) keeps its vote for now: the other voters that respond (1 of 2) would not be "
+         "a majority; 2 of 3 voters answer: if one more is lost, the cluster accepts no changes until one is "
          "back");
     f.life[1] = LIFE_ALIVE;
     becomes(&f, 1, 3, SERVER_STANDBY);
@@ -1033,7 +1031,7 @@ static void test_a_removed_machine_is_the_only_one_that_could_vote(void **state)
                       .part = {PART_VOTER, PART_VOTER, PART_VOTER},
                       .will = {WILL_LEAVE, WILL_NEVER}};
 
-    says(&f, 3, VOTERS_CHANGE, "host3 loses its vote (no machine of the cluster any more)");
+    says(&f, 3, VOTERS_CHANGE, "host3 loses its vote (no longer a machine of the cluster)");
     becomes(&f, 3, 3, SERVER_REMOVED);
     f.life[2] = LIFE_NO_MACHINE;
     f.life[3] = LIFE_ALIVE;
@@ -1134,9 +1132,9 @@ static void test_an_untrusted_host_gets_no_copy(void **state)
     says(&f, 3, VOTERS_NOTHING, "");
     f.life[2] = LIFE_GONE;
     says(&f, 3, VOTERS_NOTHING,
-         "three is away for 3 min, and no other host could have its vote: promote one (fleetctl promote), or "
-         "take it out (fleetctl remove-machine); 2 of 3 voters answer: if one more is lost, nothing can be "
-         "changed until one is back");
+         "three is away for 3 min, and no other machine can take its vote: promote one (fleetctl promote), "
+         "or remove it (fleetctl remove-machine); 2 of 3 voters answer: if one more is lost, the cluster "
+         "accepts no changes until one is back");
     f.untrusted[3] = false; /* An administrator has promoted it. */
     becomes(&f, 3, 4, SERVER_STANDBY);
 
@@ -1145,8 +1143,8 @@ static void test_an_untrusted_host_gets_no_copy(void **state)
                        .part = {PART_VOTER},
                        .untrusted = {true, true, true}};
     says(&f, 5, VOTERS_NOTHING,
-         "1 of 5 voters: there are other hosts, but with host_role=none only promoted ones get a copy of the "
-         "data: fleetctl promote MACHINE");
+         "1 of 5 voters: there are other machines, but with host_role=none only promoted ones get a copy of "
+         "the data: fleetctl promote MACHINE");
 }
 
 static void assert_refused(int r, const struct err *err, const char *why)
@@ -1216,16 +1214,16 @@ static void test_wishes_that_are_refused(void **state)
     fill(&f, 3, &facts);
     assert_int_equal(voters_may_demote(&facts.facts, all, 2, &err), 0);
     assert_refused(voters_may_demote(&facts.facts, all, 3, &err), &err, "leave 1 voter of 3");
-    assert_refused(voters_may_demote(&facts.facts, all, 5, &err), &err, "no other host could vote");
+    assert_refused(voters_may_demote(&facts.facts, all, 5, &err), &err, "no other machine could vote");
     assert_int_equal(voters_may_promote(&facts.facts, all + 2, 3, &err), 0);
     assert_refused(voters_may_promote(&facts.facts, all, 5, &err), &err,
-                   "5 hosts would have to vote then, and the cluster is to have 3 voters");
+                   "5 machines would have to vote, but the target is 3 voters");
     facts.machines[4].wish = VOTE_ALWAYS;
-    assert_refused(voters_may_promote(&facts.facts, all, 3, &err), &err, "4 hosts would have to vote");
+    assert_refused(voters_may_promote(&facts.facts, all, 3, &err), &err, "4 machines would have to vote");
     facts.machines[0].no_leader = true;
     assert_refused(voters_may_promote(&facts.facts, all, 1, &err), &err, "one must not lead");
     facts.machines[1].alive = false;
-    assert_refused(voters_may_promote(&facts.facts, all + 1, 1, &err), &err, "two is not there");
+    assert_refused(voters_may_promote(&facts.facts, all + 1, 1, &err), &err, "two is down");
     facts.machines[2].leaving = true;
     assert_refused(voters_may_promote(&facts.facts, all + 2, 1, &err), &err, "three leaves");
 }
