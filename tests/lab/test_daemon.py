@@ -492,7 +492,7 @@ def test_decisions_are_in_the_journal_with_fields_and_a_catalog(cluster: Cluster
     assert entry["FLEET_MACHINE"] == leader.machine_id and entry["FLEET_REASON"] and int(entry["FLEET_TERM"]) > 0
     assert entry["MESSAGE"] == f"noted.service goes to {leader.name}: {entry['FLEET_REASON']}"
     explained = leader.run(["journalctl", "-x", "-u", "fleetd", f"MESSAGE_ID={PLACED}", "UNIT=noted.service"]).stdout
-    assert "noted.service was given to a machine" in explained and f"machine {leader.machine_id}:" in explained
+    assert "noted.service was assigned to a machine" in explained and f"machine {leader.machine_id}:" in explained
     reload(cluster, leader, {"voters": "2"})
     explained = leader.run(["journalctl", "-x", "-u", "fleetd", "-n1", f"MESSAGE_ID={RELOAD_REFUSED}"]).stdout
     assert "fleetd keeps its old configuration" in explained and "voters: 2 is none of" in explained
