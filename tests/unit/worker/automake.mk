@@ -2,6 +2,9 @@ UNIT_TESTS += \
 	tests/unit/worker/test-journal-entry \
 	tests/unit/worker/test-journal-streams \
 	tests/unit/worker/test-measure \
+	tests/unit/worker/test-names \
 	tests/unit/worker/test-shutdown-delay \
 	tests/unit/worker/test-unit-journal \
 	tests/unit/worker/test-uplink
+
+tests_unit_worker_test_names_LDFLAGS = -Wl,--wrap=uplink_send
