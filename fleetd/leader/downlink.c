@@ -13,12 +13,14 @@
 #include <utlist.h>
 
 #include "base/alloc.h"
+#include "base/budget.h"
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/times.h"
 #include "fleetd/http/json.h"
 #include "protocol/decode.h"
 #include "protocol/limits.h"
+#include "protocol/record_queue.h"
 
 #define OPENING_MS 10000u
 
@@ -35,6 +37,11 @@ struct held_reply {
     size_t size;
     struct held_reply *prev, *next;
 };
+
+/* Service records wait while this many bytes are unsent, so that they never fill the connection. */
+#define RECORDS_UNSENT_MAX ((size_t)1024 * 1024)
+
+static const struct budget_rate undecoded_log_rate = {.burst = 5, .refill_ms = 300000};
 
 /* An API request from a host's session. It lives until the answer, or until the client has gone. */
 struct relayed {
@@ -55,6 +62,7 @@ struct link {
     struct relayed *relayed;
     struct held_reply *held;
     size_t held_bytes;
+    struct record_queue records;
     struct link *prev, *next;
     UT_hash_handle hh; /* Of the downlink's 'open'. */
 };
@@ -66,6 +74,7 @@ struct downlink {
     struct link *links;
     struct link *open; /* Those with an open session, by machine id: at most one for each machine. */
     struct host_queries *host_queries;
+    struct budget undecoded_logged; /* For all machines together. */
 };
 
 static void link_close(struct link *link, const char *why)
@@ -105,11 +114,9 @@ static void held_free(struct link *link, struct held_reply *held)
     free(held);
 }
 
-static void on_drain(struct conn *conn, void *data)
+static void send_held_replies(struct link *link)
 {
-    struct link *link = data;
-
-    while (link->held != NULL && conn_queued(conn) < FRAME_MAX &&
+    while (link->held != NULL && conn_queued(link->conn) < FRAME_MAX &&
            send_bytes(link, link->held->bytes, link->held->size))
         held_free(link, link->held);
 }
@@ -204,6 +211,49 @@ static bool send_to(void *session, const Fleet__SessionDown *message)
     return send_down(session, message);
 }
 
+/* ---- service records ---- */
+
+static void send_piece(struct link *link, const struct strbuf *piece)
+{
+    const ProtobufCFieldDescriptor *field =
+        protobuf_c_message_descriptor_get_field_by_name(&fleet__session_down__descriptor, "service_records");
+    Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
+    ProtobufCMessageUnknownField encoded = {.tag = field->id,
+                                            .wire_type = PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED};
+    size_t length = 0;
+
+    /* protobuf-c writes unknown fields as they are: the length in base 128, the lowest digit first, and the
+     * bytes. */
+    encoded.data = xmalloc(piece->size + 10);
+    for (size_t rest = piece->size; length == 0 || rest > 0; rest >>= 7)
+        encoded.data[length++] = (uint8_t)((rest & 127) | (rest > 127 ? 128 : 0));
+    memcpy(encoded.data + length, piece->text, piece->size);
+    encoded.len = length + piece->size;
+    message.base.n_unknown_fields = 1;
+    message.base.unknown_fields = &encoded;
+    send_down(link, &message);
+    free(encoded.data);
+}
+
+static void send_records(struct link *link)
+{
+    struct strbuf piece = {0};
+
+    while (!link->closing && conn_queued(link->conn) < RECORDS_UNSENT_MAX &&
+           record_queue_take(&link->records, &piece)) {
+        send_piece(link, &piece);
+        strbuf_done(&piece);
+    }
+}
+
+static void on_watch_services(struct link *link, const Fleet__WatchServices *message)
+{
+    for (size_t i = 0; i < message->n_removed; i++)
+        record_queue_forget(&link->records, message->removed[i]);
+    link->downlink->callbacks.on_watch_services(link->machine_id, link->session_id, message,
+                                                link->downlink->data);
+}
+
 /* ---- messages ---- */
 
 static struct link *link_find(const struct downlink *downlink, const char *machine_id)
@@ -261,11 +311,38 @@ static void on_heartbeat(struct link *link, const Fleet__Heartbeat *heartbeat)
     answer.version = link->downlink->callbacks.version(link->downlink->data);
     answer.wall_ms = 0;
     send_down(link, &message);
+    send_records(link); /* A busy connection may never drain. */
     if (heartbeat->wall_ms != 0)
         link->downlink->callbacks.on_clock(link->machine_id, heartbeat->wall_ms, link->downlink->data);
     if (heartbeat->lease && !link->closing)
         link->downlink->callbacks.on_lease(link->machine_id, link->session_id, heartbeat->sequence,
                                            heartbeat->urgent, link->downlink->data);
+}
+
+static bool may_log_undecoded(struct link *link)
+{
+    return budget_take(&link->downlink->undecoded_logged, undecoded_log_rate, 1, now_ms());
+}
+
+static void on_host_undecoded(struct link *link, const Fleet__Undecoded *undecoded)
+{
+    if (may_log_undecoded(link))
+        log_error(
+            "Machine %s cannot decode a message from this leader (%.32s, %llu bytes). This is a bug in fleet",
+            link->machine_id, undecoded->kind, (unsigned long long)undecoded->size);
+}
+
+/* A list of names is skipped, because no unit's state depends on it. After any other message the session is
+ * refused: the host logs the reason, and pauses before the next one. */
+static void on_undecoded(struct link *link, const uint8_t *bytes, size_t size)
+{
+    const char *kind = decode_kind(&fleet__session_up__descriptor, bytes, size);
+    _cleanup_(freep) char *why = xasprintf("its message (%s, %zu bytes) does not decode", kind, size);
+
+    if (may_log_undecoded(link))
+        log_error("Machine %s: %s. This is a bug in fleet", link->machine_id, why);
+    if (link->session_id == 0 || !streq(kind, "watch_services"))
+        refuse(link, why);
 }
 
 static void dispatch(struct link *link, const Fleet__SessionUp *message)
@@ -314,10 +391,8 @@ static void dispatch(struct link *link, const Fleet__SessionUp *message)
     case FLEET__SESSION_UP__MESSAGE_CAPACITY:
         downlink->callbacks.on_capacity(link->machine_id, message->capacity, downlink->data);
         break;
-    case FLEET__SESSION_UP__MESSAGE_WATCH_SERVICES:
-        downlink->callbacks.on_watch_services(link->machine_id, link->session_id, message->watch_services,
-                                              downlink->data);
-        break;
+    case FLEET__SESSION_UP__MESSAGE_WATCH_SERVICES: on_watch_services(link, message->watch_services); break;
+    case FLEET__SESSION_UP__MESSAGE_UNDECODED: on_host_undecoded(link, message->undecoded); break;
     default: break; /* A message of a newer version. */
     }
 }
@@ -331,7 +406,7 @@ static void on_message(struct conn *conn, const uint8_t *bytes, size_t size, voi
         return;
     message = decode(&fleet__session_up__descriptor, bytes, size);
     if (message == NULL) {
-        link_close(link, "its message does not decode");
+        on_undecoded(link, bytes, size);
         return;
     }
     dispatch(link, message);
@@ -354,12 +429,19 @@ static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome
     while (link->held != NULL)
         held_free(link, link->held);
     host_queries_session_ended(downlink->host_queries, link);
+    record_queue_done(&link->records);
     DL_DELETE(downlink->links, link);
     if (link->session_id != 0) {
         log_debug("The session of %s has ended: %s", link->machine_id, reason);
         downlink->callbacks.on_closed(link->machine_id, link->session_id, downlink->data);
     }
     free(link);
+}
+
+static void on_drain(struct conn *conn, void *data)
+{
+    send_records(data);
+    send_held_replies(data);
 }
 
 static const struct conn_callbacks conn_callbacks = {
@@ -465,24 +547,12 @@ bool downlink_send(struct downlink *downlink, const char *machine_id, const Flee
 void downlink_send_services(struct downlink *downlink, const char *machine_id, const uint8_t *bytes,
                             size_t size)
 {
-    const ProtobufCFieldDescriptor *field =
-        protobuf_c_message_descriptor_get_field_by_name(&fleet__session_down__descriptor, "service_records");
-    Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
-    ProtobufCMessageUnknownField encoded = {.tag = field->id,
-                                            .wire_type = PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED};
-    size_t length = 0;
+    struct link *link = link_find(downlink, machine_id);
 
-    /* protobuf-c writes unknown fields as they are: the length in base 128, the lowest digit first, and the
-     * bytes. */
-    encoded.data = xmalloc(size + 10);
-    for (size_t rest = size; length == 0 || rest > 0; rest >>= 7)
-        encoded.data[length++] = (uint8_t)((rest & 127) | (rest > 127 ? 128 : 0));
-    memcpy(encoded.data + length, bytes, size);
-    encoded.len = length + size;
-    message.base.n_unknown_fields = 1;
-    message.base.unknown_fields = &encoded;
-    downlink_send(downlink, machine_id, &message);
-    free(encoded.data);
+    if (link == NULL)
+        return;
+    record_queue_add(&link->records, bytes, size);
+    send_records(link);
 }
 
 uint64_t downlink_ask(struct downlink *downlink, const char *machine_id, Fleet__HostRequest *request,

@@ -235,12 +235,66 @@ static void test_api_requests_never_end_a_session(void **state)
     leader_done(&leader, &end, 1);
 }
 
+static void test_only_damaged_names_leave_the_session_open(void **state)
+{
+    /* Each is a SessionUp with one kind of message, whose content is cut off. */
+    static const uint8_t names[] = {0xca, 0x07, 1, 0x0a}, reports[] = {0x1a, 1, 0x0a};
+    static const uint8_t heartbeat[] = {0x12, 0};
+    struct fixture *f = *state;
+    struct end end = {0};
+    struct leader leader;
+
+    leader_init(&leader, f);
+    call(&leader, f->client, &end);
+    open_session(&end, 2, 1);
+    assert_int_equal(conn_send(end.conn, names, sizeof names), 0);
+    assert_int_equal(conn_send(end.conn, heartbeat, sizeof heartbeat), 0);
+    WAIT(f, end.messages == 1);
+    assert_int_equal(conn_send(end.conn, reports, sizeof reports), 0);
+    WAIT(f, end.closed);
+    assert_int_equal(end.messages, 2); /* The host is told why. */
+    leader_done(&leader, &end, 1);
+}
+
+static void test_more_records_than_a_connection_holds_all_arrive(void **state)
+{
+    const size_t size = (size_t)512 * 1024, count = CONN_QUEUE_MAX / size + 4;
+    _cleanup_(freep) char *text = xcalloc(1, size + 1);
+    _cleanup_(freep) uint8_t *bytes = xmalloc(size + 64);
+    Fleet__ServiceRecord record = FLEET__SERVICE_RECORD__INIT, *pointer = &record;
+    Fleet__ServiceRecords message = FLEET__SERVICE_RECORDS__INIT;
+    struct fixture *f = *state;
+    struct end end = {0};
+    struct leader leader;
+
+    leader_init(&leader, f);
+    call(&leader, f->client, &end);
+    open_session(&end, 2, 1);
+    WAIT(f, leader.sessions == 1);
+    record.address = memset(text, 'x', size);
+    message.records = &pointer;
+    message.n_records = 1;
+    for (size_t i = 0; i < count; i++) {
+        _cleanup_(freep) char *name = xasprintf("web%zu", i);
+
+        record.name = name;
+        downlink_send_services(leader.downlink, identity_of(2).machine_id, bytes,
+                               fleet__service_records__pack(&message, bytes));
+    }
+    WAIT(f, end.messages == count || end.closed);
+    assert_int_equal(end.closed, 0);
+    leader_done(&leader, &end, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_a_newer_call_ends_the_one_before, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_call_does_not_end_a_session, setup, teardown),
         cmocka_unit_test_setup_teardown(test_api_requests_never_end_a_session, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_only_damaged_names_leave_the_session_open, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_more_records_than_a_connection_holds_all_arrive, setup,
+                                        teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
