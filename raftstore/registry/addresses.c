@@ -66,7 +66,7 @@ int registry_apply_assign_addresses(struct registry *registry, const Fleet__Assi
 int registry_restore_address(struct registry *registry, const Fleet__ServiceAddress *message, struct err *err)
 {
     if (message == NULL || !add(registry, message))
-        return err_set(err, -EBADMSG, "the address of a service makes no sense");
+        return err_set(err, -EBADMSG, "invalid service address");
     return 0;
 }
 

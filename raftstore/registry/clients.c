@@ -72,15 +72,15 @@ int registry_apply_add_client(struct registry *registry, const Fleet__ClientCert
 
     if (!registry_is_secure(registry))
         return registry_refuse(registry, -EINVAL, "%s",
-                               "the cluster is insecure: nobody needs a certificate");
+                               "the cluster is insecure: it does not use client certificates");
     if (check(command) < 0)
-        return registry_refuse(registry, -EINVAL, "%s", "the client's certificate makes no sense");
+        return registry_refuse(registry, -EINVAL, "%s", "invalid client certificate");
     if (find(registry, command->serial) != NULL)
         return registry_refuse(registry, -EEXIST, "a certificate %s exists already", command->serial);
     prune(registry, wall_ms);
     if (HASH_COUNT(registry->clients) >= CLIENTS_MAX)
-        return registry_refuse(
-            registry, -E2BIG, "there are %u valid certificates of clients already: revoke some", CLIENTS_MAX);
+        return registry_refuse(registry, -E2BIG,
+                               "there are %u valid client certificates already: revoke some", CLIENTS_MAX);
     client = add(registry, command);
     client->issued_wall_ms = wall_ms;
     if (request_id->len == REQUEST_ID_SIZE)
@@ -103,7 +103,7 @@ int registry_apply_revoke_client(struct registry *registry, const Fleet__RevokeC
                 any = client->revoked = true;
     }
     if (!any)
-        return registry_refuse(registry, -ENOENT, "no certificate of a client has the serial or the name %s",
+        return registry_refuse(registry, -ENOENT, "no client certificate has the serial number or name %s",
                                command->which);
     registry->version++;
     return 0;
@@ -151,7 +151,7 @@ int registry_restore_client(struct registry *registry, const Fleet__ClientCertif
 
     if (check(message) < 0 || message->request_id.len != REQUEST_ID_SIZE ||
         find(registry, message->serial) != NULL)
-        return err_set(err, -EBADMSG, "a client's certificate of the snapshot makes no sense");
+        return err_set(err, -EBADMSG, "the snapshot has an invalid client certificate");
     client = add(registry, message);
     client->issued_wall_ms = message->issued_wall_ms;
     client->revoked = message->revoked;

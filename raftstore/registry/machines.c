@@ -122,7 +122,7 @@ void registry_machine_set(struct registry_machine *machine, const Fleet__Registe
 static int check_machine_id(struct registry *registry, const char *id)
 {
     if (id[0] == '\0' || strlen(id) >= MACHINE_ID_SIZE)
-        return registry_refuse(registry, -EINVAL, "\"%s\" is no machine id", id);
+        return registry_refuse(registry, -EINVAL, "\"%s\" is not a valid machine ID", id);
     return 0;
 }
 

@@ -27,10 +27,10 @@ int peers_check_server(const struct registry *registry, const char *machine_id, 
 
     for (size_t i = 0; i < count; i++)
         if (machines[i]->server_id == server_id && !streq(machines[i]->id, machine_id))
-            return err_set(err, -EACCES, "server id %016" PRIx64 " is that of machine %s", server_id,
+            return err_set(err, -EACCES, "server id %016" PRIx64 " belongs to machine %s", server_id,
                            machines[i]->id);
     if (former != NULL && !streq(former->machine_id, machine_id))
-        return err_set(err, -EACCES, "server id %016" PRIx64 " is that of machine %s, which was removed",
+        return err_set(err, -EACCES, "server id %016" PRIx64 " belongs to machine %s, which was removed",
                        server_id, former->machine_id);
     if (removed != NULL &&
         (removed->server_id == server_id ? is_out : leader_id != 0 && leader_id != server_id))
@@ -46,7 +46,7 @@ int peers_check_present(const struct registry *registry, const char *machine_id,
     if (machine == NULL || !machine->registered || machine->server_id == server_id)
         return 0;
     return err_set(err, -EACCES,
-                   "machine %s has joined anew since it was server %016" PRIx64 ", and is server %016" PRIx64
+                   "machine %s has joined again since it was server %016" PRIx64 ", and is server %016" PRIx64
                    " now",
                    machine_id, server_id, machine->server_id);
 }

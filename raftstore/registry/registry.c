@@ -30,7 +30,7 @@ static int apply_create_cluster(struct registry *registry, const Fleet__CreateCl
         return registry_refuse(registry, -EEXIST, "%s", "the cluster exists already");
     if (command->authority != NULL &&
         registry_set_authority(&registry->authorities.issuing, command->authority) < 0)
-        return registry_refuse(registry, -EINVAL, "%s", "the cluster's authority makes no sense");
+        return registry_refuse(registry, -EINVAL, "%s", "invalid certificate authority");
     registry->version++;
     memcpy(registry->cluster_id, command->cluster_id.data, CLUSTER_ID_SIZE);
     registry_set_voters(registry, command->voters);
@@ -45,7 +45,8 @@ static int apply_change_settings(struct registry *registry, const Fleet__ChangeS
     _cleanup_(freep) char *why = NULL;
 
     if (command->voters > SETTING_VOTERS_MAX || (command->voters != 0 && command->voters % 2 == 0))
-        return registry_refuse(registry, -EINVAL, "%u voters: 1, 3, 5 or 7", command->voters);
+        return registry_refuse(registry, -EINVAL, "%u voters: the number must be 1, 3, 5 or 7",
+                               command->voters);
     why = registry_settings_refusal(registry, command->changes, command->n_changes);
     if (why != NULL)
         return registry_refuse(registry, -EINVAL, "%s", why);
@@ -171,7 +172,7 @@ const struct registry_result *registry_apply(struct registry *registry, const vo
 
     registry_set_string(&registry->last.text, "");
     if (command == NULL) {
-        registry->last.status = registry_refuse(registry, -EBADMSG, "%s", "the command does not decode");
+        registry->last.status = registry_refuse(registry, -EBADMSG, "%s", "the command cannot be decoded");
         registry->last.version = registry->version;
         return &registry->last;
     }

@@ -43,11 +43,11 @@ static int check_state(struct registry *registry, const struct registry_unit *un
         if (find_earlier(unit, change) != NULL)
             return 0;
         if (change->back_to > 0)
-            return registry_refuse(registry, -EINVAL, "unit %s has no revision %u with another content",
+            return registry_refuse(registry, -EINVAL, "unit %s has no revision %u with a different unit file",
                                    unit->name, change->back_to);
-        return registry_refuse(registry, -EINVAL, "unit %s has no earlier content that was healthy",
+        return registry_refuse(registry, -EINVAL, "unit %s has no earlier revision that was healthy",
                                unit->name);
-    default: return registry_refuse(registry, -EINVAL, "%s", "this step of a rollout is unknown");
+    default: return registry_refuse(registry, -EINVAL, "%s", "unknown rollout step");
     }
 }
 
@@ -59,7 +59,7 @@ static int check_change(struct registry *registry, const Fleet__RolloutChange *c
     if (unit == NULL)
         return registry_refuse(registry, -ENOENT, "unit %s does not exist", change->unit);
     if (newest == NULL || newest->number != change->revision)
-        return registry_refuse(registry, -ESTALE, "unit %s has revision %u meanwhile, not %u", unit->name,
+        return registry_refuse(registry, -ESTALE, "unit %s is now at revision %u, not %u", unit->name,
                                newest != NULL ? newest->number : 0, change->revision);
     return check_state(registry, unit, change);
 }

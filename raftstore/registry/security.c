@@ -93,10 +93,10 @@ static int begin_rotation(struct registry *registry, const Fleet__Authority *aut
     struct registry_authorities *authorities = &registry->authorities;
 
     if (registry_rotation(authorities) != ROTATION_STEADY)
-        return registry_refuse(registry, -EEXIST, "%s", "the authority is being rotated already");
+        return registry_refuse(registry, -EEXIST, "%s", "the certificate authority is being rotated already");
     if (authority == NULL || authority->private_key.len == 0 || authority->cross.len == 0 ||
         registry_set_authority(&authorities->next, authority) < 0)
-        return registry_refuse(registry, -EINVAL, "%s", "the new authority makes no sense");
+        return registry_refuse(registry, -EINVAL, "%s", "the new certificate authority is invalid");
     return 0;
 }
 
@@ -140,20 +140,23 @@ int registry_apply_rotate_authority(struct registry *registry, const Fleet__Rota
     case FLEET__ROTATION_STEP__ROTATION_STEP_BEGIN: r = begin_rotation(registry, command->authority); break;
     case FLEET__ROTATION_STEP__ROTATION_STEP_ISSUE:
         if (now != ROTATION_SPREADING)
-            return registry_refuse(registry, -ESTALE, "%s", "there is no new authority that could issue");
+            return registry_refuse(registry, -ESTALE, "%s",
+                                   "there is no new certificate authority to issue certificates");
         issue(registry);
         break;
     case FLEET__ROTATION_STEP__ROTATION_STEP_FINISH:
         if (now != ROTATION_REISSUING)
-            return registry_refuse(registry, -ESTALE, "%s", "there is no old authority to forget");
+            return registry_refuse(registry, -ESTALE, "%s",
+                                   "there is no old certificate authority to remove");
         authorities->old_trusted = false;
         break;
     case FLEET__ROTATION_STEP__ROTATION_STEP_CANCEL:
         if (now != ROTATION_SPREADING)
             return registry_refuse(registry, -ESTALE, "%s",
-                                   now == ROTATION_STEADY ? "the authority is not being rotated"
-                                                          : "the new authority issues certificates already: "
-                                                            "the rotation cannot be cancelled any more");
+                                   now == ROTATION_STEADY
+                                       ? "the authority is not being rotated"
+                                       : "the new certificate authority issues certificates already: the "
+                                         "rotation cannot be cancelled any more");
         registry_authority_done(&authorities->next);
         break;
     default:
@@ -220,7 +223,7 @@ int registry_apply_add_join_token(struct registry *registry, const Fleet__AddJoi
         return registry_refuse(registry, -EINVAL, "%s",
                                "the cluster is insecure: hosts join it without a token");
     if (command->digest.len != FINGERPRINT_SIZE || strlen(command->id) != JOIN_TOKEN_ID_BYTES - 1)
-        return registry_refuse(registry, -EINVAL, "%s", "the join token makes no sense");
+        return registry_refuse(registry, -EINVAL, "%s", "invalid join token");
     if (find_token(registry, command->id) != NULL)
         return registry_refuse(registry, -EEXIST, "join token %s exists already", command->id);
     prune_tokens(registry, wall_ms);

@@ -28,31 +28,32 @@ static const char *const roles[] = {"none", "viewer", "operator", "admin"};
 static const struct setting rows[SETTING_COUNT] = {
     [SETTING_CERTIFICATE_LIFETIME] =
         {"certificate_lifetime", SETTING_DURATION, 365 * DAY_MS, 60000, 3650 * DAY_MS, false,
-         "How long a machine's certificate holds; it is renewed when a third of that is over", NULL, NULL},
+         "Lifetime of machine certificates; they are renewed after a third of it", NULL, NULL},
     [SETTING_DNS_DOMAIN] = {"dns_domain", SETTING_DOMAIN, sizeof DOMAIN - 1, 1, DOMAIN_MAX, false,
-                            "The domain of the names of services, as in web." DOMAIN, NULL, DOMAIN},
+                            "DNS domain for service discovery, as in web." DOMAIN, NULL, DOMAIN},
     [SETTING_FAILURE_LIMIT_BURST] =
         {"failure_limit_burst", SETTING_NUMBER, 0, 0, FAILURE_BURST_MAX, false,
-         "After so many failures on one machine a unit is tried elsewhere; 0: never", NULL, NULL},
+         "Number of failures on one machine after which a unit is moved; 0: never", NULL, NULL},
     [SETTING_FAILURE_LIMIT_INTERVAL] = {"failure_limit_interval", SETTING_DURATION, 600000, 1,
                                         FAILURE_INTERVAL_MAX_MS, false,
-                                        "The time in which these failures count", NULL, NULL},
+                                        "Time window in which failure_limit_burst counts failures", NULL,
+                                        NULL},
     [SETTING_HOST_ROLE] = {"host_role", SETTING_WORD, ARRAY_SIZE(roles) - 1, 0, ARRAY_SIZE(roles) - 1, false,
-                           "What one may do through a host that does not hold the cluster's data", roles,
+                           "Highest role of callers on machines that do not store the cluster's data", roles,
                            NULL},
-    [SETTING_REBALANCE_MOVES_PER_HOUR] =
-        {"rebalance_moves_per_hour", SETTING_NUMBER, 0, 0, 3600, false,
-         "How many units per hour move automatically to less loaded machines; 0: none", NULL, NULL},
+    [SETTING_REBALANCE_MOVES_PER_HOUR] = {"rebalance_moves_per_hour", SETTING_NUMBER, 0, 0, 3600, false,
+                                          "Maximum automatic moves to less loaded machines per hour; 0: none",
+                                          NULL, NULL},
     [SETTING_SERVICE_NETWORK] = {"service_network", SETTING_NETWORK, 0, 0, 0, false,
-                                 "Each service gets an address of this network, which nothing else may use",
+                                 "Network for the virtual addresses of services; nothing else may use it",
                                  NULL, NULL},
     [SETTING_VOTERS] = {"voters", SETTING_NUMBER, 5, 1, SETTING_VOTERS_MAX, true,
-                        "How many hosts vote, if the cluster has so many", NULL, NULL},
+                        "Number of voters, if the cluster has enough machines", NULL, NULL},
     [SETTING_VOTERS_GRACE] = {"voters_grace", SETTING_DURATION, 300000, 1000, 30 * 86400000ull, false,
-                              "A voter that is away for so long is replaced by another host", NULL, NULL},
+                              "Time after which an unreachable voter is replaced by another machine", NULL,
+                              NULL},
     [SETTING_VOTERS_SPREAD_BY] = {"voters_spread_by", SETTING_TEXT, 0, 0, SETTING_VALUE_MAX, false,
-                                  "A metadata key: voters have as many different values of it as possible",
-                                  NULL, NULL},
+                                  "Metadata key across whose values the voters are spread", NULL, NULL},
 };
 
 const struct setting *settings_row(enum setting_id id)
@@ -90,10 +91,10 @@ static int parse_text(const struct setting *row, const char *text, uint64_t *ret
 
     for (const char *c = text; *c != '\0'; c++)
         if ((unsigned char)*c <= ' ' || *c == 127)
-            return err_set(err, -EINVAL, "it has blanks, or characters that nobody could see");
+            return err_set(err, -EINVAL, "the value contains spaces or control characters");
     if (size < row->min || size > row->max)
-        return err_set(err, -EINVAL, "it has %zu bytes, and not %" PRIu64 " to %" PRIu64, size, row->min,
-                       row->max);
+        return err_set(err, -EINVAL, "the value has %zu bytes; it must have %" PRIu64 " to %" PRIu64, size,
+                       row->min, row->max);
     *ret = size;
     return 0;
 }
@@ -111,11 +112,12 @@ static int parse_domain(const struct setting *row, const char *text, uint64_t *r
             continue;
         }
         if (++label > 63 || (!isalnum((unsigned char)*c) && (*c != '-' || label == 1 || ends)))
-            return err_set(err, -EINVAL, "\"%.64s\" is no DNS domain as " DOMAIN, text);
+            return err_set(err, -EINVAL, "\"%.64s\" is not a DNS domain such as " DOMAIN, text);
     }
     if (label == 0 || size > row->max)
-        return err_set(err, -EINVAL, "\"%.64s\" is no DNS domain as " DOMAIN ", of at most %" PRIu64 " bytes",
-                       text, row->max);
+        return err_set(err, -EINVAL,
+                       "\"%.64s\" is not a DNS domain such as " DOMAIN ", of at most %" PRIu64 " bytes", text,
+                       row->max);
     *ret = size;
     return 0;
 }
@@ -149,7 +151,7 @@ static int parse_network(const char *text, uint64_t *ret, struct err *err)
         return err_set(err, -EINVAL, "%s has fewer than %u addresses", text, SERVICE_NETWORK_MIN);
     special = find_special(&network);
     if (special != NULL)
-        return err_set(err, -EINVAL, "%s contains %s, which has a meaning of its own", text, special);
+        return err_set(err, -EINVAL, "%s contains the reserved range %s", text, special);
     *ret = strlen(text);
     return 0;
 }
@@ -259,9 +261,9 @@ char *settings_limits(enum setting_id id)
     } else if (row->type == SETTING_DOMAIN) {
         strbuf_add(&text, "a DNS domain");
     } else if (row->type == SETTING_NETWORK) {
-        strbuf_add(&text, "a network as 10.96.0.0/16, or nothing");
+        strbuf_add(&text, "a network such as 10.96.0.0/16, or empty");
     } else if (row->type == SETTING_TEXT) {
-        strbuf_addf(&text, "%" PRIu64 " to %" PRIu64 " bytes without blanks", row->min, row->max);
+        strbuf_addf(&text, "%" PRIu64 " to %" PRIu64 " bytes without spaces", row->min, row->max);
     } else {
         _cleanup_(freep) char *min = settings_format(id, row->min), *max = settings_format(id, row->max);
 

@@ -30,7 +30,7 @@ static Fleet__SnapshotRecord *read_record(struct reader *reader, Fleet__Snapshot
     }
     record = decode(&fleet__snapshot_record__descriptor, reader->at + 4, size);
     if (record == NULL || record->record_case != expected) {
-        err_set(reader->err, -EBADMSG, "a record of the snapshot does not decode");
+        err_set(reader->err, -EBADMSG, "a record of the snapshot cannot be decoded");
         decode_free(record);
         return NULL;
     }
@@ -52,7 +52,7 @@ static int restore_contents(struct registry *registry, struct reader *reader, ui
         decode_free(record);
         if (content->references > 1) {
             registry_content_put(registry, content);
-            return err_set(reader->err, -EBADMSG, "a content is twice in the snapshot: it is damaged");
+            return err_set(reader->err, -EBADMSG, "the snapshot has a unit file twice: it is damaged");
         }
     }
     return 0;
@@ -80,7 +80,7 @@ static int restore_revision(struct registry *registry, struct registry_unit *uni
     HASH_FIND_STR(registry->contents, message->hash, content);
     if (content == NULL || message->number == 0 || unit->revision_count >= REVISIONS_MAX ||
         registry_rollout(unit) != NULL || (before != NULL && before->number >= message->number))
-        return err_set(err, -EBADMSG, "the history of unit %s in the snapshot makes no sense", unit->name);
+        return err_set(err, -EBADMSG, "the snapshot has an invalid history of unit %s", unit->name);
     registry_revision_add(
         registry, unit,
         &(struct registry_revision){.number = message->number,
@@ -121,7 +121,7 @@ static int restore_runs(struct registry_unit *unit, const Fleet__SnapshotUnit *m
         const struct registry_run run = registry_run_from(message->runs[i]);
 
         if (runs->count == RUNS_MAX || run.number <= runs->all || run.number > message->run_count)
-            return err_set(err, -EBADMSG, "the runs of unit %s in the snapshot make no sense", unit->name);
+            return err_set(err, -EBADMSG, "the snapshot has invalid runs of unit %s", unit->name);
         registry_run_add(runs, &run);
     }
     runs->all = message->run_count;
@@ -145,7 +145,7 @@ static int restore_unit(struct registry *registry, const Fleet__SnapshotUnit *me
     if (content == NULL || registry_unit(registry, message->name) != NULL ||
         strlen(message->target) >= MACHINE_ID_SIZE)
         return err_set(err, -EBADMSG,
-                       "unit %s of the snapshot makes no sense: its content is missing or damaged",
+                       "unit %s of the snapshot is invalid: its unit file is missing or damaged",
                        message->name);
     content->references++;
     unit = registry_unit_add(registry, message->name, content);
@@ -184,7 +184,7 @@ static int restore_machine(struct registry *registry, const Fleet__SnapshotMachi
 
     if (message->machine == NULL || strlen(message->machine->machine_id) >= MACHINE_ID_SIZE ||
         strlen(message->join_token) >= JOIN_TOKEN_ID_BYTES)
-        return err_set(err, -EBADMSG, "a machine of the snapshot makes no sense");
+        return err_set(err, -EBADMSG, "the snapshot has an invalid machine");
     machine = registry_machine_get(registry, message->machine->machine_id);
     machine->registered = message->registered;
     strcpy(machine->join_token, message->join_token);
@@ -218,7 +218,7 @@ static int restore_request(struct registry *registry, const Fleet__SnapshotReque
         .status = message->status, .version = message->version, .text = message->text};
 
     if (message->request_id.len != REQUEST_ID_SIZE)
-        return err_set(err, -EBADMSG, "a request of the snapshot makes no sense");
+        return err_set(err, -EBADMSG, "the snapshot has an invalid request");
     registry_request_remember(registry, message->request_id.data, &result);
     return 0;
 }
@@ -231,7 +231,8 @@ static int restore_destroyed(struct registry *registry, const Fleet__SnapshotDes
 
     HASH_FIND_STR(registry->destroyed, message->name, known);
     if (known != NULL || registry_unit(registry, message->name) != NULL)
-        return err_set(err, -EBADMSG, "unit %s of the snapshot is destroyed and is not", message->name);
+        return err_set(err, -EBADMSG, "the snapshot lists unit %s as both existing and destroyed",
+                       message->name);
     for (size_t i = 0; i < message->n_machines; i++)
         strlist_add(&machines, message->machines[i]);
     destroyed = registry_remember_destroyed(registry, message->name, &machines);
@@ -250,7 +251,7 @@ static int restore_join_token(struct registry *registry, const Fleet__SnapshotJo
     if (message->digest.len != FINGERPRINT_SIZE || message->authority.len != FINGERPRINT_SIZE ||
         HASH_COUNT(registry->join_tokens) >= JOIN_TOKENS_MAX ||
         strlen(message->id) != JOIN_TOKEN_ID_BYTES - 1 || registry_join_token(registry, message->id) != NULL)
-        return err_set(err, -EBADMSG, "a join token of the snapshot makes no sense");
+        return err_set(err, -EBADMSG, "the snapshot has an invalid join token");
     token = registry_add_join_token(registry, message->id);
     memcpy(token->digest, message->digest.data, sizeof token->digest);
     memcpy(token->authority, message->authority.data, sizeof token->authority);
@@ -272,7 +273,7 @@ static int restore_removed(struct registry *registry, const Fleet__SnapshotRemov
     if (message->machine_id[0] == '\0' || strlen(message->machine_id) >= MACHINE_ID_SIZE ||
         registry_removed(registry, message->machine_id) != NULL ||
         (message->key.len != 0 && message->key.len != sizeof removed.key))
-        return err_set(err, -EBADMSG, "a removed machine of the snapshot makes no sense");
+        return err_set(err, -EBADMSG, "the snapshot has an invalid removed machine");
     strcpy(removed.machine_id, message->machine_id);
     if (message->key.len != 0)
         memcpy(removed.key, message->key.data, sizeof removed.key);
@@ -283,7 +284,7 @@ static int restore_removed(struct registry *registry, const Fleet__SnapshotRemov
 static int restore_event(struct registry *registry, const Fleet__SnapshotEvent *message, struct err *err)
 {
     if ((unsigned)message->kind >= EVENT_KIND_COUNT || registry->event_count >= REGISTRY_EVENTS_MAX)
-        return err_set(err, -EBADMSG, "an event of the snapshot makes no sense");
+        return err_set(err, -EBADMSG, "the snapshot has an invalid event");
     registry_event_add(registry, &(struct registry_event){.unit = message->unit,
                                                           .kind = (enum registry_event_kind)message->kind,
                                                           .wall_ms = message->wall_ms,
@@ -304,7 +305,7 @@ static int restore_authorities(struct registry *registry, const Fleet__SnapshotA
         (message->next != NULL && registry_set_authority(&authorities->next, message->next) < 0) ||
         (message->old != NULL && registry_set_authority(&authorities->old, message->old) < 0) ||
         (message->old_trusted && (message->old == NULL || message->next != NULL)))
-        return err_set(err, -EBADMSG, "the authority of the snapshot makes no sense");
+        return err_set(err, -EBADMSG, "the snapshot has an invalid certificate authority");
     authorities->old_trusted = message->old_trusted;
     authorities->since_wall_ms = message->since_wall_ms;
     return 0;
@@ -359,7 +360,7 @@ static int restore_settings(struct registry *registry, const Fleet__SnapshotHead
     _cleanup_(freep) char *why = registry_settings_refusal(registry, header->settings, header->n_settings);
 
     if (why != NULL)
-        return err_set(err, -EBADMSG, "the settings of the snapshot make no sense: %s", why);
+        return err_set(err, -EBADMSG, "the snapshot has invalid settings: %s", why);
     for (size_t i = 0; i < header->n_settings; i++)
         registry_setting_set(registry, header->settings[i]->name, header->settings[i]->value);
     registry_set_voters(registry, header->voters);
@@ -424,8 +425,7 @@ static int check_format(const Fleet__SnapshotHeader *header, struct err *err)
                        header->level, header->written_by, FEATURE_LEVEL, header->written_by);
     }
     if (header->format == 0 || header->written_by[0] == '\0' || streq(header->written_by, PACKAGE_VERSION))
-        return err_set(err, -EBADMSG, "the snapshot's format, %u, makes no sense: it is damaged",
-                       header->format);
+        return err_set(err, -EBADMSG, "the snapshot's format, %u, is invalid: it is damaged", header->format);
     return err_set(err, -EPROTONOSUPPORT,
                    "the snapshot has format %u and was written by fleetd %s; this is fleetd " PACKAGE_VERSION
                    ", which knows format %u only: install fleetd %s or later",
@@ -445,7 +445,7 @@ int registry_restore(struct registry *registry, const void *bytes, size_t size, 
     r = check_format(record->header, err);
     if (r >= 0 && (record->header->cluster_id.len != CLUSTER_ID_SIZE ||
                    !history_read(record->header->recoveries, &record->header->history, &fresh->history)))
-        r = err_set(err, -EBADMSG, "the snapshot's header makes no sense");
+        r = err_set(err, -EBADMSG, "the snapshot's header is invalid");
     if (r >= 0)
         r = restore_all(fresh, record->header, &reader);
     decode_free(record);

@@ -89,9 +89,9 @@ char *registry_settings_refusal(const struct registry *registry, Fleet__Setting 
         const Fleet__Setting *setting = settings[i];
 
         if (setting->name[0] == '\0' || strlen(setting->name) > SETTING_NAME_MAX)
-            return xasprintf("a setting's name has 1 to %u bytes", SETTING_NAME_MAX);
+            return xasprintf("a setting's name must have 1 to %u bytes", SETTING_NAME_MAX);
         if (streq(setting->name, voters))
-            return xasprintf("%s have a place of their own", voters);
+            return xasprintf("%s cannot be stored as an ordinary setting", voters);
         if (strlen(setting->value) > SETTING_VALUE_MAX)
             return xasprintf("the value of setting %s is %zu bytes, the limit is %u", setting->name,
                              strlen(setting->value), SETTING_VALUE_MAX);

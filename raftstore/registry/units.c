@@ -164,11 +164,12 @@ int registry_unit_check_change(struct registry *registry, const Fleet__UnitChang
     if (unit != NULL && change->if_absent)
         return registry_refuse(registry, -EEXIST, "unit %s exists already", change->name);
     if (change->if_hash[0] != '\0' && (unit == NULL || !streq(unit->content->hash, change->if_hash)))
-        return registry_refuse(registry, -ESTALE, "unit %s has other content meanwhile", change->name);
+        return registry_refuse(registry, -ESTALE, "unit %s has a different unit file now", change->name);
     if (change->if_generation != 0 && (unit == NULL || unit->generation != change->if_generation))
-        return registry_refuse(registry, -ESTALE, "unit %s has changed meanwhile", change->name);
+        return registry_refuse(registry, -ESTALE, "unit %s has changed in the meantime", change->name);
     if (change->scale && !unit_name_is_template(change->name))
-        return registry_refuse(registry, -EINVAL, "unit %s is no template: it has no replicas", change->name);
+        return registry_refuse(registry, -EINVAL, "unit %s is not a template: it has no replicas",
+                               change->name);
     if (change->restart && (unit == NULL || registry_wanted_state(unit) == UNIT_STATE_INACTIVE))
         return registry_refuse(registry, -EINVAL, "unit %s is inactive: it cannot be restarted",
                                change->name);
@@ -371,8 +372,7 @@ int registry_apply_schedule(struct registry *registry, const Fleet__Schedule *co
 {
     for (size_t i = 0; i < command->n_placements; i++)
         if (is_outdated(registry_unit(registry, command->placements[i]->unit), command->placements[i]))
-            return registry_refuse(registry, -ESTALE,
-                                   "unit %s has changed since it was decided where it goes",
+            return registry_refuse(registry, -ESTALE, "unit %s has changed since the scheduling decision",
                                    command->placements[i]->unit);
     registry->version++;
     /* First of all: a timer and its job move together, and the run is of the job as it was before. */

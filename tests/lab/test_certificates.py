@@ -166,7 +166,7 @@ def test_a_stolen_authority_is_rotated_away(cluster: Cluster) -> None:
     assert refused[0].startswith("ended") and "with another key" in refused[0], refused
     # The servers of other machines are not his.
     refused = calls(thief, "server", "raft", STRANGER, server, everybody[0])
-    assert f"is that of machine {one.machine_id}" in refused[0], refused
+    assert f"belongs to machine {one.machine_id}" in refused[0], refused
     assert_stays(lambda: thief.read("/root/raft"), 3, "what is heard of him")
 
     with undisturbed(cluster), load(three):

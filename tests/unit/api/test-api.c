@@ -751,34 +751,30 @@ static void test_settings_refused(void **state)
     assert_int_equal(world->proposals, 0);
 }
 
-#define SETTINGS(burst, interval, voters)                                                                   \
-    "{\"settings\":[{\"default\":\"365d\",\"limits\":\"1min to 3650d\",\"meaning\":\"How long a machine's " \
-    "certificate holds; it is "                                                                             \
-    "renewed when a third of that is over\",\"name\":\"certificate_lifetime\",\"value\":\"365d\"},"         \
-    "{\"default\":\"fleet.internal\",\"limits\":\"a DNS domain\",\"meaning\":\"The domain of the names of " \
-    "services, as in web.fleet.internal\",\"name\":\"dns_domain\",\"value\":\"fleet.internal\"},"           \
-    "{\"default\":\"0\",\"limits\":\"0 to 32\",\"meaning\":\"After so many failures on one "                \
-    "machine a unit is tried elsewhere; 0: never\",\"name\":\"failure_limit_burst\",\"value\":\"" burst     \
-    "\"},"                                                                                                  \
-    "{\"default\":\"10min\",\"limits\":\"1ms to 1d\",\"meaning\":\"The time in which these failures "       \
-    "count\","                                                                                              \
-    "\"name\":\"failure_limit_interval\",\"value\":\"" interval                                             \
-    "\"},{\"default\":\"admin\",\"limits\":\"none, viewer, operator or admin\",\"meaning\":\"What one may " \
-    "do "                                                                                                   \
-    "through a host that does not hold the cluster's data\",\"name\":\"host_role\",\"value\":\"admin\""     \
-    "},{\"default\":\"0\",\"limits\":\"0 to 3600\",\"meaning\":\"How many units per "                       \
-    "hour move automatically to less loaded machines; 0: none\",\"name\":"                                  \
-    "\"rebalance_moves_per_hour\",\"value\":\"0\"},"                                                        \
-    "{\"default\":\"\",\"limits\":\"a network as 10.96.0.0/16, or nothing\",\"meaning\":\"Each service "    \
-    "gets an address of this network, which nothing else may "                                              \
-    "use\",\"name\":\"service_network\",\"value\":\"\"},"                                                   \
-    "{\"default\":\"5\",\"limits\":\"1, 3, 5 "                                                              \
-    "or 7\",\"meaning\":\"How many hosts vote, if the cluster has so "                                      \
-    "many\",\"name\":\"voters\",\"value\":\"" voters                                                        \
-    "\"},{\"default\":\"5min\",\"limits\":\"1s to 30d\",\"meaning\":\"A voter that is away for so long is " \
-    "replaced by another host\",\"name\":\"voters_grace\",\"value\":\"5min\"},"                             \
-    "{\"default\":\"\",\"limits\":\"0 to 1024 bytes without blanks\",\"meaning\":\"A metadata key: voters " \
-    "have as many different values of it as possible\",\"name\":\"voters_spread_by\",\"value\":\"\"}"
+#define SETTINGS(burst, interval, voters)                                                                    \
+    "{\"settings\":[{\"default\":\"365d\",\"limits\":\"1min to 3650d\",\"meaning\":\"Lifetime of machine "   \
+    "certificates; they are renewed after a third of "                                                       \
+    "it\",\"name\":\"certificate_lifetime\",\"value\":\"365d\"},"                                            \
+    "{\"default\":\"fleet.internal\",\"limits\":\"a DNS domain\",\"meaning\":\"DNS domain for service "      \
+    "discovery, as in web.fleet.internal\",\"name\":\"dns_domain\",\"value\":\"fleet.internal\"},"           \
+    "{\"default\":\"0\",\"limits\":\"0 to 32\",\"meaning\":\"Number of failures on one machine after which " \
+    "a unit is moved; 0: never\",\"name\":\"failure_limit_burst\",\"value\":\"" burst "\"},"                 \
+    "{\"default\":\"10min\",\"limits\":\"1ms to 1d\",\"meaning\":\"Time window in which "                    \
+    "failure_limit_burst counts failures\",\"name\":\"failure_limit_interval\",\"value\":\"" interval "\"}," \
+    "{\"default\":\"admin\",\"limits\":\"none, viewer, operator or admin\",\"meaning\":\"Highest role of "   \
+    "callers on machines that do not store the cluster's "                                                   \
+    "data\",\"name\":\"host_role\",\"value\":\"admin\"},"                                                    \
+    "{\"default\":\"0\",\"limits\":\"0 to 3600\",\"meaning\":\"Maximum automatic moves to less loaded "      \
+    "machines per hour; 0: none\",\"name\":\"rebalance_moves_per_hour\",\"value\":\"0\"},"                   \
+    "{\"default\":\"\",\"limits\":\"a network such as 10.96.0.0/16, or empty\",\"meaning\":\"Network for "   \
+    "the virtual addresses of services; nothing else may use "                                               \
+    "it\",\"name\":\"service_network\",\"value\":\"\"},"                                                     \
+    "{\"default\":\"5\",\"limits\":\"1, 3, 5 or 7\",\"meaning\":\"Number of voters, if the cluster has "     \
+    "enough machines\",\"name\":\"voters\",\"value\":\"" voters "\"},"                                       \
+    "{\"default\":\"5min\",\"limits\":\"1s to 30d\",\"meaning\":\"Time after which an unreachable voter is " \
+    "replaced by another machine\",\"name\":\"voters_grace\",\"value\":\"5min\"},"                           \
+    "{\"default\":\"\",\"limits\":\"0 to 1024 bytes without spaces\",\"meaning\":\"Metadata key across "     \
+    "whose values the voters are spread\",\"name\":\"voters_spread_by\",\"value\":\"\"}"
 
 static void test_settings(void **state)
 {

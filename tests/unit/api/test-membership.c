@@ -361,7 +361,7 @@ static void test_authority_is_rotated(void **state)
                "\"waiting\":[{\"hostname\":\"node1\",\"machineID\":\"" ID_A "\",\"state\":\"ready\"}]");
     assert_string_equal(answered(world, "fingerprint"), before);
     ask(world, "POST", V1 "/authority", "{\"action\":\"rotate\"}");
-    assert_error(world, 409, "the authority is being rotated already");
+    assert_error(world, 409, "the certificate authority is being rotated already");
     /* No connected machine is left behind. */
     ask(world, "POST", V1 "/authority", "{\"action\":\"force\"}");
     assert_error(world, 409, "machine " ID_A " (node1) is there");
@@ -371,7 +371,7 @@ static void test_authority_is_rotated(void **state)
     assert_string_equal(answered(world, "stage"), "reissuing");
     assert_string_not_equal(answered(world, "fingerprint"), before);
     ask(world, "POST", V1 "/authority", "{\"action\":\"cancel\"}");
-    assert_error(world, 409, "the new authority issues certificates already");
+    assert_error(world, 409, "the new certificate authority issues certificates already");
     ask(world, "POST", V1 "/authority", "{\"action\":\"force\"}");
     assert_string_equal(answered(world, "stage"), "steady");
     ask(world, "POST", V1 "/authority", "{\"action\":\"force\"}");

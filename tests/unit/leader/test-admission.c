@@ -527,7 +527,7 @@ static int dials(const struct pretence *it, const char *why)
  * also has the authority's key does not help it. */
 static void test_the_former_key_opens_nothing(void **state)
 {
-    static const char other[] = "has another key than that machine", anew[] = "has joined anew";
+    static const char other[] = "has another key than that machine", anew[] = "has joined again";
     struct pretence it = session();
 
     w.proof = 0;
@@ -705,7 +705,7 @@ static void test_another_machine_as_a_server(void **state)
     it.server_id = SERVER_B;
     assert_true(goes_on(&it)); /* A session is opened by what it says. */
     it.purpose = FLEET__PURPOSE__PURPOSE_RAFT;
-    assert_ends(&it, "is that of machine " B);
+    assert_ends(&it, "belongs to machine " B);
 }
 
 #define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)

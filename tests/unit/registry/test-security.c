@@ -610,7 +610,7 @@ static void test_senseless_snapshot(void **state)
     authorities->old_trusted = true; /* There is no old authority. */
     bytes = snapshot(registry, &size);
     assert_int_equal(registry_restore(fresh, bytes, size, &err), -EBADMSG);
-    assert_string_equal(err.text, "the authority of the snapshot makes no sense");
+    assert_string_equal(err.text, "the snapshot has an invalid certificate authority");
     assert_false(registry_is_secure(fresh));
 }
 
