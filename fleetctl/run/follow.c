@@ -132,7 +132,7 @@ static const char *why_not_started(json_int_t status)
         {208, "208/STDIN: its standard input cannot be opened there"},
         {216, "216/GROUP: the group is missing there"},
         {217, "217/USER: the user is missing there"},
-        {226, "226/NAMESPACE: its sandbox cannot be made there"},
+        {226, "226/NAMESPACE: its sandbox cannot be set up there"},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(map); i++)
@@ -152,9 +152,8 @@ static int say_cut_short(const struct follow *f, const json_t *unit)
     const char *why = gone ? strstr(err.text, "it was destroyed") : NULL;
 
     if (why == NULL)
-        why = gone || streq(ctl_api_text(unit, "state"), "gone") ? "it was destroyed"
-                                                                 : "somebody has stopped it";
-    print_error("%s has not ended by itself: %s", name, why);
+        why = gone || streq(ctl_api_text(unit, "state"), "gone") ? "it was destroyed" : "a user stopped it";
+    print_error("%s did not finish: %s", name, why);
     return strstr(why, "(ExpireSec=") != NULL ? RUN_EXIT_LATE : RUN_EXIT_FAILED;
 }
 
@@ -324,7 +323,7 @@ static void say_rest(const struct follow *f)
     const char *unit = f->run->unit;
     const size_t size = strlen(unit) - strlen(".service");
 
-    print_error("%s goes on:", unit);
+    print_error("%s is still running:", unit);
     if (f->several)
         print_error("  to see its output       fleetctl journal -f '%.*s*'", (int)size, unit);
     else
@@ -352,14 +351,14 @@ static int sum_up(const struct follow *f)
 static int stop_waiting(const struct follow *f, int why, const struct err *err, bool *ret_ended)
 {
     switch (why) {
-    case -ETIME: print_error("No longer waiting: the time of --deadline is over."); break;
+    case -ETIME: print_error("No longer waiting: --deadline was reached."); break;
     case -EINTR: print_error("Interrupted: no longer waiting."); break;
     case -EPIPE:
         /* In a pipeline the signal would end the command, too. */
         *ret_ended = f->run->ctl->options.run.pipe;
         __fpurge(stdout); /* The rest cannot be written, which is no further error. */
         clearerr(stdout);
-        print_error("Nobody reads the output any more%s.", *ret_ended ? ": the command is stopped" : "");
+        print_error("Standard output was closed%s.", *ret_ended ? ": the command is stopped" : "");
         break;
     default: ctl_fail(err, why, "Error waiting for %s", f->run->unit);
     }

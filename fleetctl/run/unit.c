@@ -50,11 +50,10 @@ int run_unit_read_input(int fd, char **ret, struct err *err)
         size += r > 0 ? (size_t)r : 0;
     }
     if (size > INPUT_MAX)
-        return err_set(
-            err, -E2BIG,
-            "the standard input has more than %d KiB, which is all that a job's unit file has room for. "
-            "Put it where the machines can read it, and add -p StandardInput=file:/PATH",
-            INPUT_MAX / 1024);
+        return err_set(err, -E2BIG,
+                       "the standard input has more than %d KiB, the limit for a job. Put it where the "
+                       "machines can read it, and add -p StandardInput=file:/PATH",
+                       INPUT_MAX / 1024);
     *ret = NULL;
     if (size > 0) {
         *ret = xmalloc(BASE64_ENCODE_RAW_LENGTH(size) + 1);
@@ -70,13 +69,13 @@ int run_unit_read_input(int fd, char **ret, struct err *err)
 static const struct {
     const char *name, *value, *why; /* 'value' is allowed all the same. */
 } own[] = {
-    {"ExecStart", NULL, "the command is what stands behind the options"},
+    {"ExecStart", NULL, "give the command after the options"},
     {"Type", "oneshot",
      "a command that ends is Type=oneshot. For a service write a unit file: fleetctl start"},
     {"RunOnce", "yes", "the command is a job. For a service write a unit file: fleetctl start"},
     {"RuntimeMaxSec", "infinity",
      "it has no effect on a command, which is Type=oneshot. TimeoutStartSec= limits its time"},
-    {"Replicas", NULL, "--times says how often the command runs"},
+    {"Replicas", NULL, "use --times to run the command several times"},
 };
 
 /* Whether somebody else has set the option already. */
@@ -139,7 +138,7 @@ static int add_environment(struct unit_file *file, const struct strlist *variabl
                               *quoted = NULL;
 
         if (strchr(pair, '=') == NULL)
-            return err_set(err, -EINVAL, "--setenv=%s: there is no such variable here, and no =VALUE", text);
+            return err_set(err, -EINVAL, "--setenv=%s: the variable is not set here; add =VALUE", text);
         quoted = exec_line_quote(pair, false);
         unit_file_add(file, "Service", "Environment", quoted);
     }

@@ -53,13 +53,13 @@ static int check_wanted(const struct agent *agent, const struct agent_unit *want
     if (wanted->text == NULL)
         return agent_has(agent, wanted->name, wanted->hash)
                    ? 0
-                   : err_set(err, -ENODATA, "the content of unit %s is not on this host", wanted->name);
+                   : err_set(err, -ENODATA, "the unit file of %s is not on this host", wanted->name);
     if (wanted->text_size > UNIT_FILE_SIZE_MAX)
         return err_set(err, -E2BIG, "unit %s is %zu bytes, the limit is %d", wanted->name, wanted->text_size,
                        UNIT_FILE_SIZE_MAX);
     unit_hash(wanted->text, wanted->text_size, hash);
     if (!streq(hash, wanted->hash))
-        return err_set(err, -EINVAL, "the content of unit %s is not that of its hash", wanted->name);
+        return err_set(err, -EINVAL, "the unit file of %s does not match its hash", wanted->name);
     return 0;
 }
 

@@ -111,7 +111,8 @@ static void write_dropin(struct agent *agent, struct local_unit *unit)
         r = agent_dropin_write(agent->dropin_directory, unit->name, &wanted, &err);
     if (r < 0 && wanted.stop_ms == 0 && wanted.job > 0) {
         /* With systemd_user, the sandbox of fleetd may forbid it. */
-        agent_unit_log(unit, LOG_WARNING, "%s: its success only counts if fleetd runs then",
+        agent_unit_log(unit, LOG_WARNING,
+                       "%s: its success is recorded only if fleetd is running when it ends",
                        err_text(&err, r));
         unit->is_noted = false;
         unit->dropin = (struct agent_dropin){0};
@@ -135,7 +136,7 @@ static void write_one(struct agent *agent, struct local_unit *unit)
         return;
     }
     if (unit->text == NULL) {
-        agent_unit_fail(agent, unit, "write", "its content is missing");
+        agent_unit_fail(agent, unit, "write", "its unit file is missing");
         return;
     }
     if (agent_files_write(agent->directory_fd, unit->name, unit->text, unit->text_size,
@@ -146,7 +147,7 @@ static void write_one(struct agent *agent, struct local_unit *unit)
     }
     agent_unit_log(unit, LOG_DEBUG, "written");
     if (was_edited(unit))
-        agent_edit_log_unit(agent, unit, "; what runs may be the changed one, until 'fleetctl restart'");
+        agent_edit_log_unit(agent, unit, "; the edited version may be running until 'fleetctl restart'");
     unit->written_us = uv_hrtime() / 1000;
     if (unit->only_fleet_changed)
         carry_over(agent, unit);

@@ -197,7 +197,7 @@ void agent_unit_fail(struct agent *agent, struct local_unit *unit, const char *v
     unit->retry_ms = unit->retry_ms == 0 ? AGENT_RETRY_MIN_MS : unit->retry_ms * 2;
     if (unit->retry_ms > AGENT_RETRY_MAX_MS)
         unit->retry_ms = AGENT_RETRY_MAX_MS;
-    agent_unit_log(unit, again ? LOG_DEBUG : LOG_WARNING, "%s; it is tried again in %" PRIu64 " s", error,
+    agent_unit_log(unit, again ? LOG_DEBUG : LOG_WARNING, "%s; retrying in %" PRIu64 " s", error,
                    unit->retry_ms / 1000);
     agent_unit_pause(agent, unit, unit->retry_ms);
 }

@@ -63,7 +63,7 @@ void agent_records_expire(const char *path, const char *boot_id)
     if (f == NULL || fgets(line, sizeof line, f) == NULL || fgets(line, sizeof line, f) == NULL ||
         !str_has_prefix(line, BOOT) || streq(line, wanted))
         return;
-    log_info("%s is of another boot: all units are to be started anew", path);
+    log_info("%s is from another boot: all units will be started again", path);
     unlink(path);
 }
 

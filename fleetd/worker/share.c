@@ -82,7 +82,7 @@ static int carry_out_share(struct worker *worker, const struct share_buffer *sha
     if (r >= 0 && agent_wants_lease(worker->agent) && worker->uplink != NULL)
         uplink_send_heartbeat(worker->uplink);
     if (r < 0)
-        log_warn("The leader's share cannot be carried out: %s. Asking for all of it again",
+        log_warn("Cannot apply the leader's assignments: %s. Requesting all of them again",
                  err_text(&err, r));
     return r;
 }

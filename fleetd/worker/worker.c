@@ -79,10 +79,10 @@ static void on_bus(bool connected, const char *why, void *data)
     _cleanup_(freep) char *reason = xasprintf("FLEET_REASON=%s", why);
 
     if (!connected) /* The agent logs when the connection is back. */
-        log_message(
-            LOG_ERR, log_fields(MESSAGE_SYSTEMD_LOST, reason),
-            "No connection to systemd: %s. Units run on, but nothing can be changed here until it is back",
-            why);
+        log_message(LOG_ERR, log_fields(MESSAGE_SYSTEMD_LOST, reason),
+                    "No connection to systemd: %s. Units keep running, but nothing can be changed here until "
+                    "it is back",
+                    why);
 }
 
 /* ---- the session ---- */
@@ -216,7 +216,7 @@ static void on_lost(const char *why, void *data)
 {
     struct worker *worker = data;
 
-    log_info("The session to the leader has ended: %s. Units run on; looking for the leader", why);
+    log_info("The session to the leader has ended: %s. Units keep running; looking for the leader", why);
     share_clear(&worker->share);
     unit_queries_cancel_all(worker->queries);
     usage_session_lost(worker->usage);

@@ -99,9 +99,9 @@ WRONG = [
     (["-p", "MachineMetadata=a"], "is no KEY=VALUE"),
     (["-p", "ReserveMemory=x"], "expected a size such as 512M"),
     (["-p", "Type=simple"], "For a service write a unit file"),
-    (["-p", "ExecStart=x"], "the command is what stands behind the options"),
+    (["-p", "ExecStart=x"], "give the command after the options"),
     (["-p", "Global=yes"], "RunOnce cannot be used with Global"),
-    (["--setenv=NOSUCH"], "there is no such variable here"),
+    (["--setenv=NOSUCH"], "the variable is not set here"),
 ]
 
 
@@ -264,7 +264,7 @@ def test_run_output_that_nobody_reads(b: Bench) -> None:
         assert p.stdout and p.stderr
         p.stdout.close()
         err = p.stderr.read()
-        assert p.wait(60) == 141 and "Nobody reads the output" in err and ("goes on" in err) == (posts == 1), err
+        assert p.wait(60) == 141 and "Standard output was closed" in err and ("is still running" in err) == (posts == 1), err
         assert "cannot write" not in err, err
         assert len(b.posted()) == posts
 

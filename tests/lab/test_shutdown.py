@@ -168,7 +168,7 @@ def test_the_time_is_kept(cluster: Cluster) -> None:
     began = power_off(host)
     stopped_s = said(host, "slow.service", "down") - began
     assert 1.4 < stopped_s < 3, stopped_s
-    assert fleetd_said(host, "Not everything that can move has moved")
+    assert fleetd_said(host, "Not all movable units have moved")
     wait_until(lambda: homes([heir], "slow.service"), 15, "the unit to run elsewhere",
                accept=lambda seen: seen == {"slow.service": [heir.name]})
     heir.run(["rm", "-r", "/etc/systemd/system/slow.service.d"])
@@ -189,7 +189,7 @@ def test_a_shutdown_that_is_given_up(cluster: Cluster) -> None:
     host.systemctl("mask", "--runtime", "reboot.target")
     wait_until(lambda: sorted(lives([host], *NAMES)), 10, "all to have left", accept=lambda seen: not seen)
     assert cluster.state_of(host, host) == "shutting-down"
-    wait_until(lambda: fleetd_said(host, "not being shut down after all"), 10, "the end of it")
+    wait_until(lambda: fleetd_said(host, "The shutdown was canceled"), 10, "the end of it")
     other.wait(10)
     back(cluster, host)
     before = wait_once_each(cluster.hosts, NAMES, 5)
@@ -237,7 +237,7 @@ def test_without_a_leader_nothing_is_held_up(cluster: Cluster) -> None:
     began = power_off(host)
     stopped_s = said(host, "held.service", "down") - began
     assert stopped_s < 1, stopped_s
-    assert fleetd_said(host, "No leader is there to move units")
+    assert fleetd_said(host, "No leader is available to move units")
     for one in cluster.hosts:
         one.boot_begin()
     for one in cluster.hosts:

@@ -40,8 +40,8 @@ static void refuse_beside(struct agent *agent, struct local_unit *unit, const st
                         "file, or give yours another name",
                         host_unit->path);
     else
-        why = xasprintf("this host has a unit of this name already, %s: give yours another name, or replace "
-                        "the host's while yours is here by OverrideHostUnit=yes in [X-Fleet]",
+        why = xasprintf("this host has a unit of this name already, %s: give yours another name, or set "
+                        "OverrideHostUnit=yes in [X-Fleet] to override the host's",
                         host_unit->path);
     /* The states so far are those of the host's unit. */
     agent_unit_set_inactive(agent, unit);

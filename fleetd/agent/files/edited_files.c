@@ -22,11 +22,10 @@ void agent_edit_log(const struct agent *agent, const char *name, const char *ver
 {
     _cleanup_(freep) char *field = xasprintf("UNIT=%s", name);
 
-    log_message(
-        LOG_WARNING, log_fields(field),
-        "%s: %s/%s was changed on this host, and the cluster's content is written again%s. Change the "
-        "unit with 'fleetctl %s --replace %s', or for this host alone with 'systemctl edit %s'",
-        name, agent->directory, name, more, verb, name, name);
+    log_message(LOG_WARNING, log_fields(field),
+                "%s: %s/%s was changed on this host, and is restored from the cluster%s. Change the unit "
+                "with 'fleetctl %s --replace %s', or for this host alone with 'systemctl edit %s'",
+                name, agent->directory, name, more, verb, name, name);
 }
 
 void agent_edit_log_unit(const struct agent *agent, const struct local_unit *unit, const char *more)
@@ -67,8 +66,8 @@ static int undo_dropin(struct agent *agent, struct local_unit *unit, bool *ret_m
         return r;
     *ret_matters = true;
     agent_unit_log(unit, LOG_WARNING,
-                   "its drop-in in %s was changed or removed on this host, and is written again, because "
-                   "%s needs it. 'systemctl edit %s' makes one of your own",
+                   "its drop-in in %s was changed or removed on this host, and is written again, because %s "
+                   "needs it. 'systemctl edit %s' creates a drop-in of your own",
                    agent->dropin_directory, unit->dropin.stop_ms > 0 ? "OnDisconnect=stop" : "RunOnce=yes",
                    unit->name);
     return 1;

@@ -85,7 +85,7 @@ int agent_want_template(struct agent *agent, const char *name, const char *text,
     int r = unit_name_check_stored(name, err);
 
     if (r >= 0 && !unit_name_is_template(name))
-        r = err_set(err, -EINVAL, "it is no template");
+        r = err_set(err, -EINVAL, "it is not a template");
     if (r >= 0 && size > UNIT_FILE_SIZE_MAX)
         r = err_set(err, -E2BIG, "it is %zu bytes, the limit is %d", size, UNIT_FILE_SIZE_MAX);
     if (r < 0)
@@ -165,7 +165,7 @@ static int write_and_link(struct agent *agent, const struct agent_template *temp
     r = file_make_directory(agent->links);
     if (r >= 0 && symlink(path, link) < 0)
         r = -errno;
-    return r < 0 ? err_set(err, r, "cannot make the link %s: %s", link, strerror(-r)) : 0;
+    return r < 0 ? err_set(err, r, "cannot create the link %s: %s", link, strerror(-r)) : 0;
 }
 
 static void install(struct agent *agent, struct agent_template *template)
@@ -271,7 +271,7 @@ static void check_instance(struct agent *agent, const char *unit, const char *ac
     if (has_job) /* The signal of the job's end leads here again. */
         return;
     if (up)
-        log_info("%s: stopping, for no unit here needs its template any more", unit);
+        log_info("%s: stopping, because no unit here needs its template any more", unit);
     if (!streq(active, "inactive"))
         end_instance(agent, unit, up);
 }

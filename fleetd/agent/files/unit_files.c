@@ -45,7 +45,7 @@ int agent_files_open(const char *directory, int *ret, struct err *err)
 
     r = make_directories(directory);
     if (r < 0)
-        return err_set(err, r, "cannot make the units directory %s: %s", directory, strerror(-r));
+        return err_set(err, r, "cannot create the units directory %s: %s", directory, strerror(-r));
     fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return err_set(err, -errno, "cannot open the units directory %s: %s", directory, strerror(errno));
@@ -230,7 +230,7 @@ int agent_files_scan(int fd, const char *directory,
     if (errno != 0)
         return err_set(err, -errno, "cannot read the units directory %s: %s", directory, strerror(errno));
     if (foreign > 0)
-        log_warn("%s: %zu entries are no unit files (such as '%s'), they are left alone", directory, foreign,
+        log_warn("%s: %zu entries are not unit files (such as '%s'); ignoring them", directory, foreign,
                  first);
     return 0;
 }
@@ -341,7 +341,7 @@ void agent_files_link(const char *links, const char *directory, const char *name
     int r = file_make_directory(links);
 
     if (r < 0 || (symlink(path, link) < 0 && errno != EEXIST))
-        log_debug("cannot make the link %s, systemd is to do it: %s", link, strerror(r < 0 ? -r : errno));
+        log_debug("cannot create the link %s, leaving it to systemd: %s", link, strerror(r < 0 ? -r : errno));
 }
 
 static bool holds_links(const char *directory)

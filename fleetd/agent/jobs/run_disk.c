@@ -48,7 +48,7 @@ static void on_work(uv_work_t *request)
         else
             run_files_remove(work->directory, deed->run.invocation);
         if (r < 0)
-            log_warn("%s: if this host is booted before its leader is reached, a job may run once more",
+            log_warn("%s: if this host reboots before it reaches the leader, a job may run once more",
                      err_text(&err, r));
     }
 }

@@ -45,9 +45,9 @@ void run_end_explain(const struct run_end *end, struct agent_run *run)
     static const struct {
         const char *result, *reason;
     } map[] = {
-        {"", "systemd has not said why"},
-        {"oom-kill", "killed, because there was no memory left for it"},
-        {"watchdog", "it did not answer its watchdog in time"},
+        {"", "systemd gave no reason"},
+        {"oom-kill", "killed by the OOM killer"},
+        {"watchdog", "watchdog timeout (WatchdogSec=)"},
         {"start-limit-hit", "it was started too often (StartLimitBurst=)"},
         {"resources", "this machine had no resources to start it, or lacks its EnvironmentFile="},
         {"exec-condition", "its ExecCondition= was not met"},

@@ -212,18 +212,18 @@ int main(int argc, char **argv)
     }
     r = lease_page_open(argc == 2 ? argv[1] : LEASE_PAGE_FILE, false, &page, &err);
     if (r < 0 || now_ms() >= lease_page_until_ms(page)) {
-        log_error("This host holds no lease: its leader is not reached, or fleetd does not run%s%s",
+        log_error("This host holds no lease: the leader is unreachable, or fleetd is not running%s%s",
                   r < 0 ? ": " : "", r < 0 ? err_text(&err, r) : "");
         return EXIT_FAILURE;
     }
     if (mlockall(MCL_CURRENT | MCL_FUTURE) < 0) /* A hanging disk must not delay the end of the lease. */
         log_warn("cannot lock memory: %s", strerror(errno));
     end_ms = keep(page);
-    log_warn("The lease has ended: the leader was not reached. Units with OnDisconnect=stop are stopped");
+    log_warn("The lease has ended: the leader is unreachable. Units with OnDisconnect=stop are stopped");
     sd_notify(0, "STOPPING=1\nSTATUS=The lease has ended");
     r = stop_units(end_ms);
     if (r < 0)
-        log_error("cannot see to it that all units stop: %s", strerror(-r));
+        log_error("cannot ensure that all units stop: %s", strerror(-r));
     lease_page_close(page);
     return EXIT_FAILURE; /* So that systemd shows the unit as failed. */
 }

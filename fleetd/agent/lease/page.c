@@ -27,9 +27,9 @@ int lease_page_open(const char *path, bool write, struct lease_page **ret, struc
     /* Allocates the page. With ftruncate() on a full file system, the first access would raise SIGBUS. */
     r = write ? posix_fallocate(fd, 0, sizeof(struct lease_page)) : 0;
     if (r != 0)
-        return err_set(err, -r, "cannot make room for %s: %s", path, strerror(r));
+        return err_set(err, -r, "cannot allocate space for %s: %s", path, strerror(r));
     if (lseek(fd, 0, SEEK_END) < (off_t)sizeof(struct lease_page))
-        return err_set(err, -EBADMSG, "%s is no lease", path);
+        return err_set(err, -EBADMSG, "%s is not a lease file", path);
     page =
         mmap(NULL, sizeof(struct lease_page), write ? PROT_READ | PROT_WRITE : PROT_READ, MAP_SHARED, fd, 0);
     if (page == MAP_FAILED)

@@ -208,7 +208,7 @@ void systemd_unload_unit(struct agent *agent, struct local_unit *unit)
     agent_unit_save_record(agent, unit);
     agent_records_flush(&agent->records);
     agent_unit_set_busy(agent, unit, false);
-    agent_unit_log(unit, LOG_INFO, "stopping, to start it with its new content");
+    agent_unit_log(unit, LOG_INFO, "stopping, to start its new revision");
     systemd_send(agent, systemd_new_job(agent, "StopUnit", unit->name), on_unloading, &unit, 1);
 }
 

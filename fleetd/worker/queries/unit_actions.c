@@ -102,7 +102,7 @@ static void wait_for_jobs(struct running *running, sd_bus *bus)
     }
     if (order->until_ms > 0)
         json_object_foreach (running->jobs, job, unit)
-            refuse_unit(running, json_string_value(unit), "it was begun there, and is not done yet");
+            refuse_unit(running, json_string_value(unit), "it is still in progress there");
 }
 
 /* ---- orders ---- */
@@ -165,5 +165,5 @@ int unit_order_run(sd_bus *bus, const struct unit_order *order, json_t **ret, st
     json_decref(running.answers);
     json_decref(running.jobs);
     json_decref(running.results);
-    return r < 0 ? err_set(err, r, "its systemd cannot be asked: %s", strerror(-r)) : 0;
+    return r < 0 ? err_set(err, r, "cannot query its systemd: %s", strerror(-r)) : 0;
 }

@@ -77,10 +77,10 @@ static int read_invocations(const Fleet__HostRequest *request, struct strlist *r
     char hex[2 * INVOCATION_SIZE + 1];
 
     if (count == 0 && request->question == FLEET__HOST_QUESTION__HOST_QUESTION_RUNS)
-        return err_set(err, -EINVAL, "it is asked about no run");
+        return err_set(err, -EINVAL, "the query names no run");
     for (size_t i = 0; i < count; i++) {
         if (search->invocations[i].len != INVOCATION_SIZE)
-            return err_set(err, -EINVAL, "it is asked about a run that cannot exist");
+            return err_set(err, -EINVAL, "the query has an invalid invocation ID");
         id_to_hex(search->invocations[i].data, INVOCATION_SIZE, hex);
         strlist_add(ret, hex);
     }
@@ -101,7 +101,7 @@ static int read_journal(const struct asked *asked, json_t **ret, struct err *err
     int r = 0;
 
     if (strlen(request->cursor) > HOST_CURSOR_MAX)
-        return err_set(err, -EINVAL, "the place in the journal is longer than %u bytes", HOST_CURSOR_MAX);
+        return err_set(err, -EINVAL, "the journal cursor is longer than %u bytes", HOST_CURSOR_MAX);
     if (search != NULL) {
         query.since_usec = search->since_usec;
         query.until_usec = search->until_usec;
@@ -230,7 +230,7 @@ static int give_order(const struct asked *asked, sd_bus *bus, json_t **ret, stru
 
     if (request->order < FLEET__UNIT_ORDER__UNIT_ORDER_RELOAD ||
         request->order > FLEET__UNIT_ORDER__UNIT_ORDER_RESET_FAILED)
-        return err_set(err, -ENOTSUP, "its fleetd is too old for this order");
+        return err_set(err, -ENOTSUP, "its fleetd is too old for this action");
     return unit_order_run(bus, &order, ret, err);
 }
 
@@ -273,7 +273,7 @@ int unit_answer(const Fleet__HostRequest *request, bool user, int cancel_fd, jso
     /* The outcome of an order is always returned in full. */
     *ret_max = request->question == FLEET__HOST_QUESTION__HOST_QUESTION_ORDER ? UNIT_ANSWER_MAX : asked.max;
     if (asked.unit_count > API_UNITS_ASKED_MAX)
-        return err_set(err, -E2BIG, "it is asked about %zu units, the limit is %u", asked.unit_count,
+        return err_set(err, -E2BIG, "the query names %zu units, the limit is %u", asked.unit_count,
                        API_UNITS_ASKED_MAX);
     for (size_t i = 0; i < asked.unit_count; i++) {
         int r = unit_name_check_stored(asked.units[i], err);

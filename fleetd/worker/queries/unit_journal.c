@@ -534,8 +534,8 @@ int unit_journal_read(sd_journal *journal, const struct unit_journal_query *quer
     free(reading.cursor);
     free(reading.end);
     if (r < 0)
-        return err_set(err, r,
-                       r == -EINVAL ? "\"%.100s\" is no place in its journal" : "its journal cannot be read",
-                       query->cursor);
+        return err_set(
+            err, r, r == -EINVAL ? "\"%.100s\" is not a valid journal cursor" : "its journal cannot be read",
+            query->cursor);
     return 0;
 }

@@ -211,7 +211,7 @@ int unit_status_each(sd_bus *bus, const char *unit,
         r = sd_bus_call_method(bus, SYSTEMD, path, "org.freedesktop.DBus.Properties", "GetAll", &error, &m,
                                "s", "");
     if (r < 0)
-        return err_set(err, r, "its systemd does not say: %s",
+        return err_set(err, r, "its systemd returned an error: %s",
                        error.message != NULL && error.message[0] != '\0' ? error.message : strerror(-r));
     r = sd_bus_message_enter_container(m, 'a', "{sv}");
     while (r >= 0 && (r = sd_bus_message_enter_container(m, 'e', "sv")) > 0) {
@@ -221,7 +221,7 @@ int unit_status_each(sd_bus *bus, const char *unit,
         if (r >= 0)
             r = sd_bus_message_exit_container(m);
     }
-    return r < 0 ? err_set(err, r, "what its systemd says makes no sense") : 0;
+    return r < 0 ? err_set(err, r, "its systemd sent an invalid reply") : 0;
 }
 
 int unit_status_connect(bool user, sd_bus **ret, struct err *err)

@@ -67,7 +67,7 @@ static void let_go(struct shutdown_delay *down, int priority, const char *why)
         return;
     down->state = STATE_LET_GO;
     uv_timer_stop(&down->timer);
-    log_message(priority, NULL, "%s: the shutdown goes on, after %.1f s", why,
+    log_message(priority, NULL, "%s: the shutdown continues after %.1f s", why,
                 (double)(now_ms() - down->began_ms) / 1000);
     logind_let_go(down->logind);
 }
@@ -85,10 +85,10 @@ static void check(struct shutdown_delay *down)
     if (has_session(down) && !down->moves) {
         let_go(down, LOG_INFO, "The leader is too old to move units before a shutdown");
     } else if (!has_session(down) && now >= leaderless) {
-        let_go(down, LOG_INFO, "No leader is there to move units");
+        let_go(down, LOG_INFO, "No leader is available to move units");
     } else if (now >= until) {
         let_go(down, LOG_WARNING,
-               "Not everything that can move has moved in the time that systemd-logind gives "
+               "Not all movable units have moved within the delay that systemd-logind allows "
                "(InhibitDelayMaxSec= in logind.conf(5))");
     } else {
         if (!has_session(down) && leaderless < until)
@@ -107,8 +107,8 @@ static void begin_at_once(struct shutdown_delay *down)
 {
     log_message(LOG_NOTICE, log_fields(MESSAGE_GOES_DOWN),
                 "This host is being shut down at once: systemd-logind gives no time to move units first "
-                "(InhibitDelayMaxSec= in logind.conf(5), or it gave fleetd no lock). What runs here is "
-                "stopped with the host");
+                "(InhibitDelayMaxSec= in logind.conf(5), or it gave fleetd no lock). Its units are stopped "
+                "with the host");
     down->state = STATE_LET_GO;
     announce(down);
     logind_let_go(down->logind);
@@ -123,7 +123,7 @@ static void begin(struct shutdown_delay *down, uint64_t wait_ms)
         return;
     }
     log_message(LOG_NOTICE, log_fields(MESSAGE_GOES_DOWN),
-                "This host is being shut down: what can move goes to others first, for at most %.1f s",
+                "This host is being shut down: moving units to other machines first, for at most %.1f s",
                 (double)wait_ms / 1000);
     down->state = STATE_WAITING;
     down->began_ms = now_ms();
@@ -151,7 +151,7 @@ static void on_shutdown(bool begins, uint64_t wait_ms, void *data)
         begin(down, wait_ms);
         return;
     }
-    log_notice("This host is not being shut down after all: it takes units again");
+    log_notice("The shutdown was canceled: this machine accepts units again");
     give_up(down);
 }
 
@@ -194,7 +194,7 @@ void shutdown_delay_session_lost(struct shutdown_delay *down)
 
 void shutdown_delay_ready(struct shutdown_delay *down)
 {
-    let_go(down, LOG_INFO, "Nothing that can move is left here");
+    let_go(down, LOG_INFO, "All movable units have moved");
 }
 
 /* ---- life ---- */

@@ -179,7 +179,7 @@ static void give_up(struct stand_in *self, int r, const struct err *err)
     if (r == -ENOENT || (r == -EADDRINUSE && (self->since_ms == 0 || self->remembers)))
         _exit(EXIT_SUCCESS);
     if (r != -EADDRINUSE && r != -EAGAIN) {
-        log_error("The cluster cannot be told that this host is there, and takes it for lost: %s",
+        log_error("Cannot tell the cluster that this host is up, so it will count as lost: %s",
                   err_text(err, r));
         _exit(EXIT_FAILURE);
     }
@@ -203,8 +203,8 @@ static void begin(struct stand_in *self)
         return;
     }
     if (self->since_ms == 0)
-        log_warn(
-            "fleetd does not run on this host: its units run on, and the cluster hears that it is there");
+        log_warn("fleetd does not run on this host: its units keep running, and the stand-in tells the "
+                 "cluster that the host is up");
     self->since_ms = uv_now(&self->loop);
     self->remembers = false;
     uv_timer_stop(&self->timer);

@@ -29,7 +29,7 @@ void stand_in_note(const struct config *config)
     r = directory < 0 ? -errno
                       : file_replace(directory, strrchr(STAND_IN_NOTE, '/') + 1, text.text, text.size, 0600);
     if (r < 0)
-        log_warn("Cannot write " STAND_IN_NOTE ": %s. If fleetd stays dead, this host is taken for lost",
+        log_warn("Cannot write " STAND_IN_NOTE ": %s. If fleetd stays down, this machine will count as lost",
                  strerror(-r));
 }
 

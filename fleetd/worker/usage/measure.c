@@ -319,7 +319,7 @@ int measure(const struct measure_roots *roots, const struct strlist *placed, boo
     uint64_t used;
 
     if (root < 0 || faccessat(root, "cgroup.procs", F_OK, 0) < 0)
-        return err_set(err, -ENOENT, "%s has no tree of cgroup v2", roots->cgroup);
+        return err_set(err, -ENOENT, "%s has no cgroup v2 hierarchy", roots->cgroup);
     used = read_host_memory(&walk, root);
     out.cpu = read_cpu(&walk, root);
     visit(&walk, root);

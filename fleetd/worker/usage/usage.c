@@ -127,7 +127,7 @@ static void answer(struct usage *usage)
     if (text == NULL)
         reply.error = (char *)err_text(&usage->err, -EIO);
     else if (size > UNIT_ANSWER_MAX)
-        reply.error = "it has too many units for one answer";
+        reply.error = "it has too many units for one response";
     else
         reply.json = (ProtobufCBinaryData){.len = size, .data = (uint8_t *)text};
     message.message_case = FLEET__SESSION_UP__MESSAGE_HOST_REPLY;
@@ -244,7 +244,7 @@ struct usage *usage_new(struct worker *worker)
     on_work(&usage->work);
     take_over(usage);
     if (!is_measured(usage))
-        log_info("The cluster does not learn how much room this host has: %s", err_text(&usage->err, -EIO));
+        log_info("Cannot report this machine's capacity to the cluster: %s", err_text(&usage->err, -EIO));
     uv_timer_init(worker->loop, &usage->timer);
     usage->timer.data = usage;
     uv_timer_start(&usage->timer, on_timer, FRESH_MS, PERIOD_MS); /* The use of CPUs needs two. */

@@ -157,7 +157,7 @@ static void test_until_nothing_is_left(void **state)
     assert_string_equal(w.told, "(-)+");
     shutdown_delay_ready(w.down);
     assert_false(w.lock);
-    assert_non_null(strstr(w.said, "Nothing that can move is left here"));
+    assert_non_null(strstr(w.said, "All movable units have moved"));
     shutdown_delay_ready(w.down); /* Twice does no harm. */
 }
 
@@ -169,7 +169,7 @@ static void test_until_the_time_is_over(void **state)
     assert_true(w.lock);
     pass(1850); /* A little before logind would go on by itself. */
     assert_false(w.lock);
-    assert_non_null(strstr(w.said, "Not everything that can move has moved"));
+    assert_non_null(strstr(w.said, "Not all movable units have moved"));
 }
 
 static void test_logind_does_not_wait(void **state)
@@ -179,10 +179,10 @@ static void test_logind_does_not_wait(void **state)
     assert_false(w.lock);
     assert_string_equal(w.told, "(-)+");
     assert_non_null(strstr(w.said, "gives no time to move units first"));
-    assert_null(strstr(w.said, "can move")); /* Nobody knows whether anything could have. */
-    assert_null(strstr(w.said, "the shutdown goes on, after"));
+    assert_null(strstr(w.said, "movable")); /* Nobody knows whether anything could have. */
+    assert_null(strstr(w.said, "the shutdown continues after"));
     shutdown_delay_ready(w.down); /* The leader is through; the host does not wait for it. */
-    assert_null(strstr(w.said, "Nothing that can move"));
+    assert_null(strstr(w.said, "All movable units"));
     shutdown_is_given_up();
     assert_string_equal(w.told, "(-)+-");
 }
