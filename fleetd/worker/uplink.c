@@ -142,7 +142,7 @@ static void open_session(struct uplink *uplink)
     uplink->state = UPLINK_OPENING;
     set_timer(uplink, OPENING_MS);
     if (!send_up(uplink, &message))
-        give_up(uplink, "what this host has does not fit into a message");
+        give_up(uplink, "this machine's report is too large for a message");
     fleet__session_open__free_unpacked(message.open, NULL);
 }
 
@@ -184,10 +184,9 @@ static bool is_leader(struct uplink *uplink, const struct conn *conn)
         return true;
     if (uplink->unproved_ms == 0 || now - uplink->unproved_ms >= UNPROVED_LOG_MS) {
         uplink->unproved_ms = now > 0 ? now : 1;
-        log_error(
-            "Machine %s at %s says that it leads, and does not prove that it has the cluster's data: it is "
-            "not followed. Is that host in the wrong hands?",
-            name->id, conn_peer(conn));
+        log_error("Machine %s at %s says that it leads, and does not prove that it has the cluster's data: "
+                  "it is not followed. That host may be compromised",
+                  name->id, conn_peer(conn));
     }
     return false;
 }
@@ -217,7 +216,7 @@ static void on_accepted(struct uplink *uplink, const Fleet__SessionAccepted *acc
     if (uplink->state != UPLINK_OPENING)
         return;
     if (is_deposed(uplink, accepted)) {
-        give_up(uplink, "a leader that does not know yet that there is a newer one");
+        give_up(uplink, "the leader is outdated: there is a newer one");
         return;
     }
     uplink->state = UPLINK_OPEN;
@@ -228,7 +227,7 @@ static void on_accepted(struct uplink *uplink, const Fleet__SessionAccepted *acc
     set_trouble(uplink, "");
     set_timer(uplink, uplink->heartbeat_ms);
     if (uplink->callbacks.on_accepted(accepted, uplink->data) < 0) {
-        give_up(uplink, "the leader's data are not of the history that this host follows");
+        give_up(uplink, "the leader's data are from another epoch than this machine's");
         return;
     }
     uplink->followed = (struct followed_leader){.term = accepted->term, .recoveries = accepted->recoveries};
@@ -241,7 +240,7 @@ static void on_share(struct uplink *uplink, const Fleet__Share *share)
     if (!share->more)
         uplink->share_version = share->version;
     if (uplink->callbacks.on_share(share, uplink->data) < 0)
-        give_up(uplink, "the share did not make sense");
+        give_up(uplink, "the assignments were invalid");
 }
 
 /* Tells both journals. Service records are skipped, because no unit's state depends on them. After any other

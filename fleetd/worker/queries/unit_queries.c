@@ -64,8 +64,7 @@ static int answer(struct unit_query *query)
     query->text = http_json_print(json, &query->size);
     if (query->size > max) {
         free(TAKE_PTR(query->text));
-        return err_set(&query->err, -E2BIG, "its answer has %zu bytes, asked for were at most %zu",
-                       query->size, max);
+        return err_set(&query->err, -E2BIG, "its response has %zu bytes, the limit is %zu", query->size, max);
     }
     return 0;
 }
@@ -191,12 +190,12 @@ void unit_queries_begin(struct unit_queries *queries, const Fleet__HostRequest *
      * keep an action out. */
     if (++queries->count >
         (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_ORDER ? 2 : 1) * HOST_QUESTIONS_MAX) {
-        refuse(query, -EBUSY, "it works on as many questions as it may already: try again");
+        refuse(query, -EBUSY, "it is busy with too many queries: try again");
         return;
     }
     r = start(query);
     if (r < 0)
-        refuse(query, r, "it cannot start a thread for the answer: too many processes?");
+        refuse(query, r, "it cannot start a thread for the query: too many processes?");
 }
 
 static void cancel(struct unit_query *query)
