@@ -100,8 +100,10 @@ def test_other_ends_are_no_success_without_fleetd(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     jobs = {"stopped": POLITE, "killed": POLITE, "skipped": "ExecCondition=/bin/false\nExecStart=/bin/true",
             "unmet": "ExecStart=/bin/true\n[Unit]\nConditionPathExists=/nonexistent", "failing": "ExecStart=/bin/false",
-            "retrying": "ExecStart=/bin/false\nRestart=on-failure\nRestartSec=50ms\n[Unit]\nStartLimitBurst=3\nStartLimitIntervalSec=1h",
-            "third": "ExecStart=/bin/sh -c 'echo x >>/root/3; test $$(wc -l </root/3) -ge 3'\nRestart=on-failure\nRestartSec=50ms"}
+            "retrying": "ExecStart=/bin/false\nRestart=on-failure\nRestartSec=50ms\n"
+                        "[Unit]\nStartLimitBurst=3\nStartLimitIntervalSec=1h",
+            "third": "ExecStart=/bin/sh -c 'echo x >>/root/3; test $$(wc -l </root/3) -ge 3'\n"
+                     "Restart=on-failure\nRestartSec=50ms"}
     units = [f"{name}.service" for name in jobs]
     for name, text in jobs.items():
         host.write(f"/root/units/{name}.service", f"[Service]\nType=oneshot\n{text}\n[X-Fleet]\nRunOnce=yes\n")
@@ -224,14 +226,16 @@ def test_the_input_of_a_job_is_public(cluster: Cluster) -> None:
 
 def test_a_process_that_leaves_the_unit_keeps_its_output(cluster: Cluster) -> None:
     wait_for = "until journalctl -o cat -n 20 | grep -qx {}; do sleep 0.05; done"
-    script = f"echo inside; {wait_for.format('inside')}; systemd-run -q --scope sh -c 'echo outside; {wait_for.format('outside')}'"
+    script = f"echo inside; {wait_for.format('inside')}; " \
+             f"systemd-run -q --scope sh -c 'echo outside; {wait_for.format('outside')}'"
     assert run(cluster, "sh", "-c", script).stdout == "inside\noutside\n"
 
 
 def output_read_after_the_end(cluster: Cluster, name: str, command: str, *options: str) -> str:
     """journald reads nothing before the job has ended."""
     host = cluster.hosts[0]
-    client = begin(host, f"--unit={name}", *options, "sh", "-c", f"until test -e /run/{name}; do sleep 0.05; done; exec {command}")
+    client = begin(host, f"--unit={name}", *options,
+                   "sh", "-c", f"until test -e /run/{name}; do sleep 0.05; done; exec {command}")
     wait_state(host, f"{name}.service", "activating")
     with frozen(host, "systemd-journald"):
         host.write(f"/run/{name}", "")
@@ -258,7 +262,8 @@ def test_a_backslash_swallows_no_option(cluster: Cluster) -> None:
     assert result.returncode != 0 and result.stdout == "" and "ends in a backslash" in result.stderr, result
     options = [{"section": "Service", "name": name, "value": value}
                for name, value in (("ExecStart", "/bin/true"), ("Environment", "A=b\\ "), ("User", "nobody"))]
-    reply = cluster.hosts[0].run(["curl", "-s", "--unix-socket", "/run/fleet.sock", "-X", "PUT", "-H", "Content-Type: application/json",
+    reply = cluster.hosts[0].run(["curl", "-s", "--unix-socket", "/run/fleet.sock", "-X", "PUT",
+                                  "-H", "Content-Type: application/json",
                                   "-d", json.dumps({"desiredState": "inactive", "options": options}),
                                   "http://fleet/fleet/v1/units/swallow.service"]).stdout
     assert "ends in a backslash" in reply, reply
