@@ -7,8 +7,13 @@
 #define API_REASON_NO_LEADER  "no-leader"
 #define API_REASON_NO_CLUSTER "no-cluster" /* The host has not created or joined one. */
 
-/* With status 404. Without a reason, the API has no such path. */
+/* With status 404. Two have no reason, as in the first fleet: an unknown path, and /units/NAME. */
 #define API_REASON_NOT_FOUND      "not-found"
 #define API_REASON_UNIT_DESTROYED "unit-destroyed" /* "detail" says when, by whom and why. */
-#define API_REASON_UNIT_EXPIRED   "unit-expired" /* The same, but the leader destroyed it for its ExpireSec=. \
-                                                  */
+#define API_REASON_UNIT_EXPIRED                                                 \
+    "unit-expired" /* The same, but the leader destroyed it for its ExpireSec=. \
+                    */
+
+/* fleetctl before 2.7.0 reads these parts of a message instead of the reason, so they must stay. */
+#define API_NO_LEADER_PREFIX "no leader: "
+#define API_DESTROYED_PREFIX "unit does not exist: "

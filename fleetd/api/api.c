@@ -103,7 +103,7 @@ static void request_start(struct api_request *request, const Fleet__ApiRequest *
     bool reads;
 
     if (request->method->kind != API_LOCAL && !request->stale && !api->backend.leads(api->data)) {
-        api_answer_error(request, 503, "no leader: this host does not lead the cluster (any more)");
+        api_answer_no_leader(request, "this host does not lead the cluster (any more)");
         return;
     }
     if (request->stale && !knows_enough(request, &why)) {
@@ -164,7 +164,7 @@ static void request_route(struct api_request *request, const Fleet__ApiRequest *
         api_answer_error(request, 413, "the body is %zu bytes, the limit is %u", message->body.len,
                          API_BODY_MAX);
     else if (request->api->closing)
-        api_answer_error(request, 503, "no leader: fleetd is stopping");
+        api_answer_no_leader(request, "fleetd is stopping");
     else
         request_start(request, message);
 }
@@ -203,7 +203,7 @@ void api_unit_changed(struct api *api, const char *unit)
 static void give_up(struct api_request *request, const char *why)
 {
     if (!request->proposed)
-        api_answer_error(request, 503, "no leader: %s", why);
+        api_answer_no_leader(request, why);
     else if (request->method->kind == API_ORDER)
         api_answer_error(request, 504, "outcome unknown of %s: %s before all hosts had answered",
                          request->outcome, why);

@@ -14,6 +14,7 @@
 #include "base/cleanup.h"
 #include "fleetd/api/unit_turns.h"
 #include "fleetd/http/json.h"
+#include "protocol/api_reasons.h"
 #include "protocol/limits.h"
 
 /* The user agent of the first fleet's client (tests/COMPATIBILITY.md §0.4). */
@@ -232,7 +233,7 @@ static void on_deferred(enum store_outcome outcome, const struct registry_result
     if (outcome == STORE_APPLIED)
         answer_now(request, &request->deferred);
     else
-        api_answer_error(request, 503, "no leader: %s", reason);
+        api_answer_no_leader(request, reason);
 }
 
 void api_answer(struct api_request *request, unsigned status, const char *content_type, const char *body,
@@ -279,6 +280,21 @@ void api_answer_json(struct api_request *request, json_t *object)
     answer_json(request, 200, object);
 }
 
+void api_answer_reason(struct api_request *request, unsigned status, const char *reason, const char *detail,
+                       const char *text)
+{
+    free(request->outcome);
+    request->outcome = xstrdup(text);
+    answer_json(request, status, json_error_with_reason(status, reason, detail, text));
+}
+
+void api_answer_no_leader(struct api_request *request, const char *why)
+{
+    _cleanup_(freep) char *text = xasprintf(API_NO_LEADER_PREFIX "%s", why);
+
+    api_answer_reason(request, 503, API_REASON_NO_LEADER, "", text);
+}
+
 void api_answer_error(struct api_request *request, unsigned status, const char *format, ...)
 {
     _cleanup_(freep) char *text = NULL;
@@ -287,9 +303,8 @@ void api_answer_error(struct api_request *request, unsigned status, const char *
     va_start(ap, format);
     text = xvasprintf(format, ap);
     va_end(ap);
-    free(request->outcome);
-    request->outcome = xstrdup(text);
-    answer_json(request, status, json_error(status, text));
+    api_answer_reason(request, status, status == 404 && request->method != NULL ? API_REASON_NOT_FOUND : "",
+                      "", text);
 }
 
 /* The only place that translates errnos into HTTP statuses. */
@@ -462,7 +477,7 @@ static void on_barrier(enum store_outcome outcome, const struct registry_result 
     if (request == NULL)
         return;
     if (outcome != STORE_APPLIED) {
-        api_answer_error(request, 503, "no leader: %s", reason);
+        api_answer_no_leader(request, reason);
         return;
     }
     request->current = true;

@@ -157,6 +157,10 @@ void api_answer_empty(struct api_request *request, unsigned status);
 void api_answer_json(struct api_request *request, json_t *object); /* Status 200; takes over 'object'. */
 void api_answer_error(struct api_request *request, unsigned status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+/* An error with a reason for programs (protocol/api_reasons.h). 'detail' may be "". */
+void api_answer_reason(struct api_request *request, unsigned status, const char *reason, const char *detail,
+                       const char *text);
+void api_answer_no_leader(struct api_request *request, const char *why); /* Status 503. */
 /* Answers a check that has failed with a negative errno: with status 400, 403, 404, 409, 413, 429, 507 or
  * 500. */
 void api_answer_failure(struct api_request *request, int code, const struct err *err);

@@ -17,6 +17,7 @@
 #include "fleetd/api/metrics.h"
 #include "fleetd/http/json.h"
 #include "fleetd/security/audit.h"
+#include "protocol/api_reasons.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/registry.h"
 
@@ -65,13 +66,18 @@ struct router {
 
 /* ---- answers ---- */
 
-static void reply_error(struct http_request *request, unsigned status, const char *text)
+static void reply_reason(struct http_request *request, unsigned status, const char *reason, const char *text)
 {
-    _cleanup_(http_json_decrefp) json_t *body = json_error(status, text);
+    _cleanup_(http_json_decrefp) json_t *body = json_error_with_reason(status, reason, "", text);
     size_t size;
     _cleanup_(freep) char *dump = http_json_print(body, &size);
 
     http_reply(request, status, JSON_TYPE, dump, size);
+}
+
+static void reply_error(struct http_request *request, unsigned status, const char *text)
+{
+    reply_reason(request, status, "", text);
 }
 
 /* Describes a request that this host itself logs. The leader logs the others. */
@@ -121,8 +127,8 @@ static void pending_fail(struct router *router, struct pending *pending, const c
                          "repeat the request",
                          why);
     else
-        text = xasprintf("%s%s", status == 503 ? "no leader: " : "", why);
-    reply_error(request, status, text);
+        text = xasprintf("%s%s", status == 503 ? API_NO_LEADER_PREFIX : "", why);
+    reply_reason(request, status, status == 503 ? API_REASON_NO_LEADER : "", text);
 }
 
 static const char *trouble(struct router *router)
@@ -364,8 +370,8 @@ void router_request(struct router *router, struct http_request *request)
         return;
     if (!router->callbacks.member(router->data)) {
         request->no_server_header = true; /* The API is not available (§4.1). */
-        reply_error(
-            request, 503,
+        reply_reason(
+            request, 503, API_REASON_NO_CLUSTER,
             "this host belongs to no cluster yet: \"fleetctl init\" makes one, \"fleetctl join HOST:PORT "
             "--token-file FILE\" joins one");
         return;

@@ -239,3 +239,12 @@ json_t *json_error(unsigned status, const char *text)
     json_object_set_new(object, "error", error);
     return object;
 }
+
+json_t *json_error_with_reason(unsigned status, const char *reason, const char *detail, const char *text)
+{
+    json_t *object = json_error(status, text);
+
+    http_json_set_text(json_object_get(object, "error"), "reason", reason);
+    http_json_set_text(json_object_get(object, "error"), "detail", detail);
+    return object;
+}

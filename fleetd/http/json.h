@@ -55,3 +55,6 @@ char *http_json_print(const json_t *json, size_t *ret_size);
 
 /* The body of an error: {"error":{"code":STATUS,"message":TEXT}}. */
 json_t *json_error(unsigned status, const char *text);
+
+/* The same with a "reason" (protocol/api_reasons.h) and a "detail". Each is left out if it is "". */
+json_t *json_error_with_reason(unsigned status, const char *reason, const char *detail, const char *text);

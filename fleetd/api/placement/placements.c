@@ -116,7 +116,7 @@ void api_placements_post(struct api_request *request, const Fleet__ApiRequest *m
         return;
     }
     if (!scheduler_leads(api_scheduler(request))) {
-        api_answer_error(request, 503, "no leader: this host is only about to lead");
+        api_answer_no_leader(request, "this host is only about to lead");
         return;
     }
     wanted.index = placements->index;

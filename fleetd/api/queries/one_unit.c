@@ -336,7 +336,7 @@ void api_journal_get(struct api_request *request)
         return;
     }
     if (request->stale) {
-        api_answer_error(request, 503, "no leader: the journals of hosts are read through it");
+        api_answer_no_leader(request, "the journals of hosts are read through it");
         return;
     }
     hosts->question.lines = (uint32_t)lines;

@@ -11,6 +11,8 @@
 #include "fleetd/api/labels.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
+#include "fleetd/scheduler/jobs/expiry.h"
+#include "protocol/api_reasons.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/replicas.h"
 #include "units/name.h"
@@ -151,30 +153,41 @@ static void add_machines(const struct api_request *request, const struct registr
             json_array_append_new(to, instance_json(unit->name, machines[i]->id, state.updated, &state));
 }
 
-/* ": it was destroyed at 2026-12-24 10:00:00 UTC by uid 0 on node1 (too old)", as far as the cluster
- * remembers it. The caller owns it. */
-static char *end_text(const struct registry *registry, const char *name)
+/* The cluster's record of the unit's end; NULL: it has none any more. */
+static const struct registry_event *find_end(const struct registry *registry, const char *name)
 {
     const struct registry_event *end = NULL;
-    _cleanup_(freep) char *at = NULL;
 
     for (const struct registry_event *event = registry_events(registry); event != NULL; event = event->next)
         if (event->kind == EVENT_DESTROYED && streq(event->unit, name))
             end = event;
-    if (end == NULL)
-        return xstrdup("");
-    at = wall_format(end->wall_ms);
-    return xasprintf(": it was destroyed at %s%s%s%s%s%s", at, end->user[0] != '\0' ? " by " : "", end->user,
-                     end->reason[0] != '\0' ? " (" : "", end->reason, end->reason[0] != '\0' ? ")" : "");
+    return end;
+}
+
+/* "it was destroyed at 2026-12-24 10:00:00 UTC by USER (REASON)". fleetctl 2.6.0 reads the first three words,
+ * and the parenthesis before the reason. */
+static void answer_destroyed(struct api_request *request, const struct registry_event *end)
+{
+    _cleanup_(freep) char *at = wall_format(end->wall_ms);
+    _cleanup_(freep) char *detail =
+        xasprintf("it was destroyed at %s%s%s%s%s%s", at, end->user[0] != '\0' ? " by " : "", end->user,
+                  end->reason[0] != '\0' ? " (" : "", end->reason, end->reason[0] != '\0' ? ")" : "");
+    _cleanup_(freep) char *text = xasprintf(API_DESTROYED_PREFIX "%s", detail);
+
+    api_answer_reason(request, 404,
+                      expiry_has_caused(end) ? API_REASON_UNIT_EXPIRED : API_REASON_UNIT_DESTROYED, detail,
+                      text);
 }
 
 static const struct registry_unit *find_unit(struct api_request *request)
 {
     const struct registry_unit *unit = registry_unit(api_registry(request), request->name);
-    _cleanup_(freep) char *end = unit == NULL ? end_text(api_registry(request), request->name) : NULL;
+    const struct registry_event *end = unit == NULL ? find_end(api_registry(request), request->name) : NULL;
 
-    if (unit == NULL)
-        api_answer_error(request, 404, "unit does not exist%s", end);
+    if (end != NULL)
+        answer_destroyed(request, end);
+    else if (unit == NULL)
+        api_answer_error(request, 404, "unit does not exist");
     return unit;
 }
 

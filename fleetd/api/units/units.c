@@ -123,13 +123,19 @@ void api_units_list(struct api_request *request)
     api_answer_json(request, api_page_end(&page, "units"));
 }
 
+/* The first fleet's response, to the byte: it has no "reason". */
+static void answer_missing(struct api_request *request)
+{
+    api_answer_reason(request, 404, "", "", "unit does not exist");
+}
+
 void api_unit_get(struct api_request *request)
 {
     const struct registry_unit *unit = registry_unit(api_registry(request), request->name);
     json_t *json;
 
     if (unit == NULL) {
-        api_answer_error(request, 404, "unit does not exist");
+        answer_missing(request);
         return;
     }
     json = unit_json(request, unit);
@@ -154,7 +160,7 @@ static void destroyed(struct api_request *request, const struct registry_result 
     if (result->status == 0)
         api_answer_empty(request, 204);
     else if (result->status == -ENOENT)
-        api_answer_error(request, 404, "unit does not exist");
+        answer_missing(request);
     else
         api_answer_refused(request, result);
 }
@@ -190,7 +196,7 @@ void api_unit_delete(struct api_request *request, const Fleet__ApiRequest *messa
     if (earlier != NULL)
         destroyed(request, earlier);
     else if (registry_unit(api_registry(request), request->name) == NULL)
-        api_answer_error(request, 404, "unit does not exist");
+        answer_missing(request);
     else if ((r = api_change_check_replica(api_registry(request), request->name, &err)) < 0)
         api_answer_failure(request, r, &err);
     else

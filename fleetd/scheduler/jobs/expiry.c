@@ -140,6 +140,15 @@ static uint64_t due_at(const struct registry *registry, const struct registry_un
     return expires < removed ? expires : removed;
 }
 
+/* The registry stores no other sign that a unit has expired, and fleetctl 2.6.0 reads it, too. */
+#define EXPIRED_PREFIX "ExpireSec="
+
+bool expiry_has_caused(const struct registry_event *event)
+{
+    return event->kind == EVENT_DESTROYED && event->user[0] == '\0' &&
+           str_has_prefix(event->reason, EXPIRED_PREFIX);
+}
+
 static char *reason_of(const struct registry *registry, const struct registry_unit *unit)
 {
     const struct job_rules *job = &unit->requirements->job;
@@ -148,7 +157,7 @@ static char *reason_of(const struct registry *registry, const struct registry_un
     _cleanup_(freep) char *time = duration_format(expires ? job->expire_ms : job->remove_after_ms);
 
     if (expires)
-        return xasprintf("ExpireSec=%s is over since its first start%s", time,
+        return xasprintf(EXPIRED_PREFIX "%s is over since its first start%s", time,
                          facts.runs ? ", and what still runs of it is stopped" : "");
     return xasprintf("RemoveAfterSec=%s is over since its run has ended (%s)", time,
                      run_result_to_string(facts.finished));

@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #include "base/cleanup.h"
+#include "raftstore/registry/events.h"
 #include "raftstore/registry/registry.h"
 
 /* A jump of the clock by more than this is in doubt. */
@@ -41,3 +42,6 @@ struct expired_unit {
 struct expired_unit *expiry_due(struct expiry *expiry, uint64_t wall_ms, uint64_t now_ms, size_t max,
                                 size_t *ret_count);
 void expired_units_free(struct expired_unit *units, size_t count);
+
+/* Whether the event is the end of a unit that the leader has destroyed for its ExpireSec=. */
+bool expiry_has_caused(const struct registry_event *event);

@@ -199,9 +199,15 @@ static void test_a_destroyed_unit(void **state)
     put(world, "a.service", SERVICE, 201);
     ask(world, "DELETE", V1 "/units/a.service", NULL);
     ask(world, "GET", V1 "/history/a.service", NULL);
-    assert_error(world, 404, "unit does not exist: it was destroyed at ");
+    assert_int_equal(world->status, 404);
+    assert_has(world, "\"message\":\"unit does not exist: it was destroyed at ");
+    assert_has(world, "\"detail\":\"it was destroyed at ");
+    assert_has(world, "\"reason\":\"unit-destroyed\"");
     ask(world, "GET", V1 "/history/b.service", NULL);
-    assert_error(world, 404, "unit does not exist\"");
+    assert_error(world, 404, "unit does not exist\",\"reason\":\"not-found\"");
+    ask(world, "GET", V1 "/no-such-path", NULL);
+    assert_int_equal(world->status, 404);
+    assert_lacks(world, "\"reason\"");
 }
 
 static void test_what_is_asked_for(void **state)

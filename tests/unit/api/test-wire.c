@@ -647,7 +647,9 @@ static void test_no_leader(void **state)
         {"4.1", "GET @/nothing", 404, ERR(404, "")},
         {"4.3", "POST @/state\n\n{}", 405, ERR(405, "only GET supported against this resource")},
     };
-    static const struct row read = {"ours", "GET @/units", 503, ERR(503, "no leader: it is being elected")};
+    static const struct row read = {
+        "ours", "GET @/units", 503,
+        "~\"message\":\"no leader: it is being elected\",\"reason\":\"no-leader\""};
     struct wire *wire = *state;
     uint64_t begin;
 
