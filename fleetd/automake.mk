@@ -12,6 +12,7 @@ fleetd_leader_libleader_a_SOURCES = \
 	fleetd/leader/host_clocks.c fleetd/leader/host_clocks.h \
 	fleetd/leader/host_names.c fleetd/leader/host_names.h \
 	fleetd/leader/host_queries.c fleetd/leader/host_queries.h \
+	fleetd/leader/inbox.c fleetd/leader/inbox.h \
 	fleetd/leader/join_requests.c fleetd/leader/join_requests.h \
 	fleetd/leader/join_server.c fleetd/leader/join_server.h \
 	fleetd/leader/leader.c fleetd/leader/leader.h \
@@ -212,6 +213,8 @@ noinst_LIBRARIES += fleetd/scheduler/libscheduler.a
 fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/assignments.c fleetd/scheduler/assignments.h \
 	fleetd/scheduler/effects.c fleetd/scheduler/effects.h \
+	fleetd/scheduler/gate.c fleetd/scheduler/gate.h \
+	fleetd/scheduler/machine_budget.c fleetd/scheduler/machine_budget.h \
 	fleetd/scheduler/machine_reasons.c fleetd/scheduler/machine_reasons.h \
 	fleetd/scheduler/machine_state.c fleetd/scheduler/machine_state.h \
 	fleetd/scheduler/machines.c fleetd/scheduler/machines.h \

@@ -129,6 +129,7 @@ static void on_session(const char *machine_id, uint64_t session_id, const Fleet_
     downlink_accepted(leader->downlink, machine_id, &accepted);
     on_machine(open->machine, leader);
     certifier_opened(leader->certifier, machine_id, downlink_peer_info(leader->downlink, machine_id));
+    scheduler_set_wall_clock(leader->scheduler, wall_ms(), now_ms());
     scheduler_set_capacity(leader->scheduler, machine_id, open->capacity, now_ms(), &effects);
     scheduler_session_open(leader->scheduler, machine_id, session_id, open->reports, open->n_reports,
                            was_booted, open->shutting_down, now_ms(), &effects);
@@ -140,6 +141,7 @@ static void on_reports(const char *machine_id, uint64_t session_id, const Fleet_
     struct leader *leader = data;
     struct effects effects = {0};
 
+    scheduler_set_wall_clock(leader->scheduler, wall_ms(), now_ms());
     scheduler_session_report(leader->scheduler, machine_id, session_id, reports->reports, reports->n_reports,
                              now_ms(), &effects);
     leader_carry_out(leader, &effects);

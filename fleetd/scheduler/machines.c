@@ -67,6 +67,7 @@ void host_remove(struct host **hosts, struct host *host)
     host_forget_reports(host);
     host_forget_assignments(host);
     host_forget_units(host);
+    host_gate_done(&host->gate);
     free(host);
 }
 
@@ -93,6 +94,7 @@ static void report_remove(struct host *host, struct host_report *entry)
     HASH_DEL(host->reports, entry);
     host->unknown_count -= entry->unknown;
     host->trigger_count -= entry->triggers;
+    host->stray_count -= entry->stray;
     report_done(&entry->report);
     free(entry->unit);
     free(entry);
@@ -115,18 +117,18 @@ static bool is_trigger(const struct host_report *entry)
     return false;
 }
 
-static struct host_report *report_add(struct host *host, const char *unit, bool exists)
+static struct host_report *report_add(struct host *host, const char *unit, bool exists, bool stray)
 {
     struct host_report *entry;
 
-    if (!exists && (host->unknown_count >= REPORTS_UNKNOWN_MAX || unit_name_check_stored(unit, NULL) < 0)) {
-        host->refused_count++;
+    if (!exists && host->unknown_count >= REPORTS_UNKNOWN_MAX)
         return NULL;
-    }
     entry = NEW0(struct host_report);
     entry->unit = xstrdup(unit);
     entry->unknown = !exists;
     host->unknown_count += entry->unknown;
+    entry->stray = stray;
+    host->stray_count += stray;
     HASH_ADD_KEYPTR(hh, host->reports, entry->unit, strlen(entry->unit), entry);
     return entry;
 }
@@ -170,17 +172,20 @@ static bool set_gone(struct host *host, const Fleet__UnitReport *message, struct
     return lets_go || entry != NULL;
 }
 
-bool host_set_report(struct host *host, const Fleet__UnitReport *message, bool exists)
+bool host_set_report(struct host *host, const struct checked_report *report, bool exists)
 {
+    const Fleet__UnitReport *message = checked_report_state(report);
     struct host_report *entry;
 
+    if (message == NULL)
+        return false;
     HASH_FIND_STR(host->reports, message->name, entry);
     if (message->gone)
         return set_gone(host, message, entry);
     if (entry != NULL && report_equals(&entry->report, message))
         return false;
     if (entry == NULL)
-        entry = report_add(host, message->name, exists);
+        entry = report_add(host, message->name, exists, checked_report_is_stray(report));
     if (entry == NULL)
         return false;
     if (entry->since_ms == 0 || entry->report.run != message->run ||
@@ -193,15 +198,36 @@ bool host_set_report(struct host *host, const Fleet__UnitReport *message, bool e
     return true;
 }
 
-uint64_t host_take_refused(struct host *host, uint64_t now_ms)
+bool host_has_stray(const struct host *host, const char *unit)
 {
-    uint64_t count = host->refused_count;
+    struct host_report *entry = NULL;
 
-    if (count == 0 || (host->refused_logged_ms != 0 && now_ms - host->refused_logged_ms < REPORTS_LOG_MS))
-        return 0;
-    host->refused_count = 0;
-    host->refused_logged_ms = now_ms > 0 ? now_ms : 1;
-    return count;
+    if (host->stray_count > 0)
+        HASH_FIND_STR(host->reports, unit, entry);
+    return entry != NULL && entry->stray;
+}
+
+void host_adopt_stray(struct host *host, const char *unit)
+{
+    struct host_report *entry;
+
+    HASH_FIND_STR(host->reports, unit, entry);
+    if (entry == NULL)
+        return;
+    host->stray_count -= entry->stray;
+    entry->stray = false;
+}
+
+void host_forget_unit(struct host *host, const char *unit)
+{
+    struct assignment *assignment = assignment_find(host, unit);
+    struct host_report *entry;
+
+    HASH_FIND_STR(host->reports, unit, entry);
+    if (assignment != NULL)
+        assignment_remove(host, assignment);
+    if (entry != NULL)
+        report_remove(host, entry);
 }
 
 /* ---- assignments ---- */
@@ -246,6 +272,7 @@ void host_assign(struct host *host, const struct registry_unit *unit, uint64_t g
     const struct strlist *conflicts = &unit->requirements->conflicts;
 
     assert(generation != 0);
+    host_adopt_stray(host, unit->name);
     assignment->generation = generation;
     assignment->share = host->share_count + 1;
     assignment->withdrawn_ms = 0;
@@ -354,7 +381,8 @@ void host_remember_units(struct host *host)
 {
     host_forget_units(host);
     for (const struct host_report *entry = host->reports; entry != NULL; entry = entry->hh.next)
-        strlist_add(&host->had, entry->unit);
+        if (!entry->stray || host->unlisted)
+            strlist_add(&host->had, entry->unit);
     for (const struct assignment *assignment = host->assignments; assignment != NULL;
          assignment = assignment->hh.next)
         if (host_report(host, assignment->unit) == NULL)

@@ -5,8 +5,10 @@
 
 #include <uthash.h>
 
+#include "base/budget.h"
 #include "base/str.h"
 #include "fleetd/scheduler/effects.h"
+#include "fleetd/scheduler/gate.h"
 #include "fleetd/scheduler/machine_state.h"
 #include "fleetd/scheduler/placement/capacity.h"
 #include "fleetd/scheduler/reports.h"
@@ -15,13 +17,13 @@
 /* A machine may report that many units that the registry does not have: units that were destroyed while the
  * machine was away. A compromised machine could report any number of them. */
 #define REPORTS_UNKNOWN_MAX 4096u
-#define REPORTS_LOG_MS      60000u /* How often refused reports of one machine are logged. */
 
 struct host_report {
     char *unit;
     bool unknown;  /* The registry did not have the unit at its first report; counted in the host's
                       'unknown_count'. */
     bool triggers; /* The unit is up and starts others by itself; counted in the host's 'trigger_count'. */
+    bool stray;    /* The unit was not assigned to the host (gate.h); counted in the host's 'stray_count'. */
     struct scheduler_report report;
     uint64_t since_ms; /* When this leader first heard of this start, and of this state. */
     UT_hash_handle hh;
@@ -104,10 +106,11 @@ struct host {
     uint64_t shutdown_ms; /* When the shutdown was announced. */
 
     struct host_report *reports;
-    size_t unknown_count;   /* Reports of units that the registry did not have. */
-    size_t trigger_count;   /* Reports of timers, sockets and paths that are up: they start other units. */
-    uint64_t refused_count; /* Reports that were refused since refusals were last logged. */
-    uint64_t refused_logged_ms; /* When refusals were last logged; 0: never. */
+    size_t unknown_count; /* Reports of units that the registry did not have. */
+    size_t trigger_count; /* Reports of timers, sockets and paths that are up: they start other units. */
+    size_t stray_count;
+    struct host_gate gate;
+    struct budget budget; /* machine_budget.h */
 
     size_t open_run_count; /* Its ended runs that the registry does not have yet (runs.h). */
     struct host_run *global_runs;
@@ -138,18 +141,21 @@ void host_remove(struct host **hosts, struct host *host);
 /* ---- reports ---- */
 
 /* Stores a host's report of a unit. Returns whether it changes anything. 'exists': the registry has the unit.
- * Refuses, and counts, names that are no unit's, and unknown units beyond REPORTS_UNKNOWN_MAX. A report that
+ * Unknown units beyond REPORTS_UNKNOWN_MAX are not stored. A report that
  * the unit is gone counts only if the host had received every assignment of the unit; otherwise the host may
  * be about to start it. */
-bool host_set_report(struct host *host, const Fleet__UnitReport *message, bool exists);
-/* Returns how many refused reports are to be logged now, and begins to count anew; 0: none, or refusals were
- * logged less than REPORTS_LOG_MS ago. */
-uint64_t host_take_refused(struct host *host, uint64_t now_ms);
+bool host_set_report(struct host *host, const struct checked_report *report, bool exists);
 const struct scheduler_report *host_report(const struct host *host, const char *unit);
 /* Since when the unit has been reported in its present state, without another start; 0: it is not reported.
  */
 uint64_t host_report_since_ms(const struct host *host, const char *unit);
 void host_forget_reports(struct host *host);
+
+bool host_has_stray(const struct host *host, const char *unit);
+void host_adopt_stray(struct host *host,
+                      const char *unit); /* It is none any more: the host is to have the unit. */
+/* Forgets the unit's report and assignment. 'unit' may belong to the report. */
+void host_forget_unit(struct host *host, const char *unit);
 
 /* ---- assignments ---- */
 

@@ -129,6 +129,7 @@ static void expect_machines(struct scheduler *scheduler, uint64_t now_ms)
         if (machine != NULL && (machine->lost || machine->daemon_stopped || machine->unlisted))
             scheduler->noted_machines = true;
         scheduler_read_drain(scheduler, host);
+        gate_note_machine(scheduler, host);
         if (!host->called)
             host->unlisted = machine != NULL && machine->unlisted;
         if (removed == host->removed)
@@ -314,6 +315,13 @@ bool scheduler_machine_had(const struct scheduler *scheduler, const char *machin
     const struct host *host = host_find(scheduler->hosts, machine_id);
 
     return host != NULL && host->state == MACHINE_LOST && host_had(host, unit);
+}
+
+bool scheduler_machine_has(const struct scheduler *scheduler, const char *machine_id, const char *unit)
+{
+    const struct host *host = host_find(scheduler->hosts, machine_id);
+
+    return host != NULL && host_report(host, unit) != NULL && !host_has_stray(host, unit);
 }
 
 struct report_row {

@@ -41,7 +41,7 @@ uint64_t scheduler_ttl_ms(const struct scheduler *scheduler);
 void scheduler_set_placing(struct scheduler *scheduler, bool placing, uint64_t now_ms, struct effects *out);
 
 /* The wall clock of this host. Only the registry's times are compared with it. To be called before
- * scheduler_lead(), and before scheduler_registry_changed(). */
+ * scheduler_lead(), scheduler_registry_changed(), and the reports of a session. */
 void scheduler_set_wall_clock(struct scheduler *scheduler, uint64_t wall_ms, uint64_t now_ms);
 
 void scheduler_lead(struct scheduler *scheduler, uint64_t term, uint64_t now_ms, struct effects *out);
@@ -198,6 +198,9 @@ struct scheduler_part {
 /* False: the machine gets the unit as it is in the registry. */
 bool scheduler_part(const struct scheduler *scheduler, const char *machine_id,
                     const struct registry_unit *unit, struct scheduler_part *ret);
+
+/* Whether the machine reports the unit, and was assigned it. */
+bool scheduler_machine_has(const struct scheduler *scheduler, const char *machine_id, const char *unit);
 
 /* Whether the machine is LOST and had, or may have had, the unit when it was lost: the unit may still run
  * there. */

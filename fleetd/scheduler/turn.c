@@ -6,6 +6,7 @@
 #include "fleetd/scheduler/assignments.h"
 #include "fleetd/scheduler/discovery/addresses.h"
 #include "fleetd/scheduler/discovery/services.h"
+#include "fleetd/scheduler/gate.h"
 #include "fleetd/scheduler/jobs/moves.h"
 #include "fleetd/scheduler/jobs/runs.h"
 #include "fleetd/scheduler/jobs/timer_jobs.h"
@@ -84,7 +85,7 @@ static uint64_t decision_due_ms(const struct scheduler *scheduler)
 static bool may_decide(const struct scheduler *scheduler)
 {
     return scheduler->plan_wanted && !scheduler->placing_off &&
-           !scheduler->proposals[PROPOSAL_SCHEDULE].in_flight && !scheduler_awaits_runs(scheduler);
+           !scheduler->proposals[PROPOSAL_SCHEDULE].in_flight && !scheduler_plan_awaits_run(scheduler);
 }
 
 static bool has_unplaced(const struct scheduler *scheduler)
@@ -122,6 +123,7 @@ void scheduler_end_turn(struct scheduler *scheduler, uint64_t now_ms, struct eff
     }
     if (scheduler->braking || scheduler->unjoined > 0) /* A machine that has just called may have ended it. */
         scheduler_detect_given_up(scheduler, out);
+    gate_review_strays(scheduler, out);
     scheduler_shutdown_update(scheduler, out);
     scheduler_propose_lost(scheduler, out);
     scheduler_review_failures(scheduler, out);
@@ -166,6 +168,7 @@ uint64_t scheduler_deadline_ms(const struct scheduler *scheduler)
     if (scheduler->rollouts->has_proven)
         return scheduler->now_ms;
     deadline_ms = scheduler_detector_deadline_ms(scheduler);
+    deadline_ms = earlier_ms(deadline_ms, gate_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_shutdown_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_failures_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_drains_deadline_ms(scheduler));

@@ -15,6 +15,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
+/* A run of a timer that is further ahead of the leader's clock was by a wrong clock. */
+#define TIMER_AHEAD_MS (UINT64_C(3600) * 1000)
+
 #define RUNS_MAX        10u /* For each unit. */
 #define INVOCATION_SIZE 16
 

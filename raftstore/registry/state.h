@@ -151,7 +151,6 @@ void registry_events_clear(struct registry *registry);
 void registry_run_interrupt(struct registry *registry, const Fleet__Placement *placement, uint64_t wall_ms);
 /* A user starts the timer. If its last run is ahead of the leader's clock by more than TIMER_AHEAD_MS, it was
  * by a wrong clock, and is forgotten. Otherwise every machine would wait until then. */
-#define TIMER_AHEAD_MS (UINT64_C(3600) * 1000)
 void registry_timer_start(struct registry_runs *runs, uint64_t wall_ms);
 Fleet__RunResult registry_run_result_message(enum run_result result);
 enum run_result registry_run_result_of(Fleet__RunResult message);

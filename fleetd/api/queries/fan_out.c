@@ -66,7 +66,7 @@ static bool has_unit(const struct api_request *request, const struct registry_un
     const struct scheduler *scheduler = api_scheduler(request);
 
     if (scheduler_machine_wants(scheduler, machine_id, unit) ||
-        scheduler_report(scheduler, machine_id, unit->name) != NULL)
+        scheduler_machine_has(scheduler, machine_id, unit->name))
         return true;
     return scheduler_machine_state(scheduler, machine_id) == MACHINE_LOST &&
            unit->desired != UNIT_STATE_INACTIVE &&

@@ -45,7 +45,7 @@ static enum presence presence_on(const struct scheduler *scheduler, const struct
                        : streq(report->active_state, "active") || streq(report->active_state, "reloading");
 
     if (!active || machine == NULL || host->state == MACHINE_LOST || host->shutdown == SHUTDOWN_READY ||
-        host_is_letting_go(host, unit->name))
+        host_is_letting_go(host, unit->name) || host_has_stray(host, unit->name))
         return ABSENT;
     if (host->state == MACHINE_MISSING || scheduler_drain_cause(scheduler, machine) != NULL ||
         host_withdrawn_ms(host, unit->name) != 0 ||

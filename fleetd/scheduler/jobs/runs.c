@@ -10,9 +10,12 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/hex.h"
+#include "base/numbering.h"
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/jobs/state.h"
 #include "fleetd/scheduler/jobs/timers.h"
+#include "fleetd/scheduler/machine_budget.h"
+#include "fleetd/scheduler/placement/plan.h"
 #include "protocol/limits.h"
 
 /* The estimated size that one RecordRuns command may have, and that of a run besides its texts. */
@@ -30,6 +33,7 @@ struct open_run {
 struct open_unit {
     char *name;
     size_t count;
+    bool in_flight; /* One of them is. */
     UT_hash_handle hh;
 };
 
@@ -69,7 +73,6 @@ static void remove_run(struct scheduler *scheduler, struct open_run *run)
         free(unit->name);
         free(unit);
     }
-    scheduler->jobs->proposed_runs -= run->in_flight;
     HASH_DEL(scheduler->jobs->open_runs, run);
     ended_run_done(&run->what);
     free(run->key);
@@ -88,6 +91,22 @@ static char *key_of(const char *machine_id, const char *unit, const struct regis
                          : 0);
 }
 
+static bool has_room_for_run(const struct scheduler *scheduler, const struct host *host, const char *name)
+{
+    const struct open_unit *unit = find_unit(scheduler, name);
+    size_t own = 0;
+
+    if (host->open_run_count >= RUNS_OPEN_MAX)
+        return false;
+    if (unit == NULL || unit->count < UNIT_RUNS_OPEN_MAX)
+        return true;
+    for (const struct open_run *run = scheduler->jobs->open_runs; run != NULL && own < UNIT_RUNS_OPEN_MAX;
+         run = run->hh.next)
+        own += streq(run->what.unit, name) && streq(run->what.run.machine_id, host->id);
+    return own < UNIT_RUNS_OPEN_MAX;
+}
+
+/* A run without room is not acknowledged, so its machine reports it again. */
 static void add_run(struct scheduler *scheduler, struct host *host, const char *unit,
                     const struct registry_run *run)
 {
@@ -95,7 +114,7 @@ static void add_run(struct scheduler *scheduler, struct host *host, const char *
     struct open_run *open;
 
     HASH_FIND_STR(scheduler->jobs->open_runs, key, open);
-    if (open != NULL || host->open_run_count >= RUNS_OPEN_MAX)
+    if (open != NULL || !has_room_for_run(scheduler, host, unit))
         return;
     open = NEW0(struct open_run);
     open->key = TAKE_PTR(key);
@@ -109,9 +128,23 @@ static void add_run(struct scheduler *scheduler, struct host *host, const char *
     scheduler_mark(scheduler, unit);
 }
 
-bool scheduler_awaits_runs(const struct scheduler *scheduler)
+/* A lost machine adds no runs, so the decision can wait for all of them. */
+static bool must_be_proposed_first(const struct scheduler *scheduler, const struct open_run *run)
 {
-    return HASH_COUNT(scheduler->jobs->open_runs) > scheduler->jobs->proposed_runs;
+    const struct host *host = host_find(scheduler->hosts, run->what.run.machine_id);
+
+    return !run->in_flight &&
+           (!find_unit(scheduler, run->what.unit)->in_flight || host == NULL || host->state == MACHINE_LOST);
+}
+
+bool scheduler_plan_awaits_run(const struct scheduler *scheduler)
+{
+    for (const struct open_run *run = scheduler->jobs->open_runs; run != NULL; run = run->hh.next)
+        if (must_be_proposed_first(scheduler, run) &&
+            (scheduler->external != NULL ||
+             plan_find_change(scheduler_plan(scheduler), run->what.unit) != NULL))
+            return true;
+    return false;
 }
 
 bool scheduler_has_open_run(const struct scheduler *scheduler, const char *unit)
@@ -138,22 +171,6 @@ static void note(struct effects *out, const char *machine_id, const uint8_t *inv
     }
     GROW(effect->invocations, effect->invocation_capacity, effect->invocation_count + 1);
     memcpy(effect->invocations[effect->invocation_count++], invocation, INVOCATION_SIZE);
-}
-
-/* Whether the machine may have run this. It may be one that was given up, and is back: then its run was noted
- * as interrupted. After a restore from a backup, the run may have a later generation than the unit. */
-static bool is_credible(const struct scheduler *scheduler, const struct host *host,
-                        const struct registry_unit *unit, const struct registry_run *run)
-{
-    if (run->generation > registry_version(scheduler->registry) || run->result == RUN_NONE)
-        return false;
-    if (registry_may_have_had(scheduler->registry, unit->name, host->id))
-        return true;
-    for (size_t i = 0; i < unit->runs.count; i++)
-        if (streq(unit->runs.items[i].machine_id, host->id) &&
-            unit->runs.items[i].generation == run->generation)
-            return true;
-    return false;
 }
 
 static bool is_known(const struct registry_unit *unit, const struct registry_run *run)
@@ -186,28 +203,30 @@ static void keep_global_run(struct host *host, const char *unit, const struct re
 }
 
 static void take_run(struct scheduler *scheduler, struct host *host, const char *name,
-                     const Fleet__Run *message, struct effects *out)
+                     const Fleet__Run *message, bool counts, struct effects *out)
 {
     const struct registry_unit *unit = registry_unit(scheduler->registry, name);
     const struct registry_run run = registry_run_from(message);
 
     if (memcmp(run.invocation, no_invocation, INVOCATION_SIZE) == 0)
         return; /* It could not be noted. */
-    if (unit != NULL && unit->requirements->global)
+    if (counts && unit->requirements->global)
         keep_global_run(host, name, &run);
-    if (unit == NULL || unit->requirements->global ||
-        registry_level(scheduler->registry) < FEATURE_LEVEL_JOBS || is_known(unit, &run) ||
-        !is_credible(scheduler, host, unit, &run))
+    if (!counts || unit->requirements->global || registry_level(scheduler->registry) < FEATURE_LEVEL_JOBS ||
+        is_known(unit, &run))
         note(out, host->id, run.invocation);
     else
         add_run(scheduler, host, name, &run);
 }
 
-void scheduler_take_runs(struct scheduler *scheduler, struct host *host, const Fleet__UnitReport *message,
+void scheduler_take_runs(struct scheduler *scheduler, struct host *host, const struct checked_report *report,
                          struct effects *out)
 {
-    for (size_t i = 0; i < message->n_ended_runs; i++)
-        take_run(scheduler, host, message->name, message->ended_runs[i], out);
+    const Fleet__Run *run;
+    bool counts;
+
+    for (size_t i = 0; (run = checked_report_run(report, i, &counts)) != NULL; i++)
+        take_run(scheduler, host, checked_report_unit(report), run, counts, out);
 }
 
 void scheduler_add_unseen_run(struct scheduler *scheduler, const struct registry_unit *unit,
@@ -344,12 +363,18 @@ const struct registry_run *scheduler_global_run(const struct scheduler *schedule
 
 /* ---- the command ---- */
 
-static bool has_unit(const Fleet__RecordRuns *body, const char *unit)
+/* Each machine with a run in the command pays for the command once. */
+static void charge_machines(struct scheduler *scheduler, const Fleet__RecordRuns *body)
 {
-    for (size_t i = 0; i < body->n_runs; i++)
-        if (streq(body->runs[i]->unit, unit))
-            return true;
-    return false;
+    _cleanup_(numbering_done) struct numbering charged = {0};
+
+    for (size_t i = 0; i < body->n_runs; i++) {
+        const uint32_t before = charged.count;
+
+        if (numbering_intern(&charged, body->runs[i]->machine_id) > before)
+            machine_budget_charge(scheduler, body->runs[i]->machine_id, MACHINE_COST_ROUTINE,
+                                  scheduler->now_ms);
+    }
 }
 
 /* The message owns all its parts. */
@@ -390,17 +415,18 @@ void scheduler_propose_runs(struct scheduler *scheduler, struct effects *out)
         return;
     for (struct open_run *run = scheduler->jobs->open_runs; run != NULL; run = run->hh.next) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, run->what.unit);
+        struct open_unit *open = find_unit(scheduler, run->what.unit);
 
         /* The outcome of each run decides what the next one means. */
-        if (has_unit(&body, run->what.unit))
+        if (open->in_flight)
             continue;
         bytes += RUN_BYTES + strlen(run->what.unit) + strlen(run->what.run.reason);
         if (bytes > COMMAND_BYTES && body.n_runs > 0)
             break;
         PROPOSAL_APPEND(&body, runs) = run_message_new(&run->what, is_final(scheduler, unit, &run->what.run));
-        run->in_flight = true;
-        scheduler->jobs->proposed_runs++;
+        run->in_flight = open->in_flight = true;
     }
+    charge_machines(scheduler, &body);
     scheduler_add_timers(scheduler, &body);
     if (body.n_runs + body.n_timers == 0)
         return;
@@ -416,8 +442,7 @@ void scheduler_end_runs(struct scheduler *scheduler, bool applied, struct effect
     HASH_ITER (hh, scheduler->jobs->open_runs, run, next) {
         if (!run->in_flight)
             continue;
-        run->in_flight = false;
-        scheduler->jobs->proposed_runs--;
+        run->in_flight = find_unit(scheduler, run->what.unit)->in_flight = false;
         if (!applied)
             continue;
         scheduler_mark(scheduler, run->what.unit);

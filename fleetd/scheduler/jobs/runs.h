@@ -6,14 +6,15 @@
  * One command is in flight at a time. The next one has what was reported meanwhile.
  *
  * A unit with a run that is on its way stays where it is, and is assigned to no other machine, because the
- * run may be a success. So runs are proposed before anything else is decided. */
+ * run may be a success. Other units do not wait for it. */
 #pragma once
 
 #include "fleetd/scheduler/state.h"
 
 /* Limits on what a machine may report: it may be compromised. */
-#define RUNS_OPEN_MAX  10000u /* Runs of one machine that the registry does not have yet. */
-#define RUN_REASON_MAX 512u   /* Bytes of a reason. Longer ones are cut. */
+#define RUNS_OPEN_MAX      10000u         /* Runs of one machine that the registry does not have yet. */
+#define UNIT_RUNS_OPEN_MAX (2 * RUNS_MAX) /* Those of one unit. A host itself keeps only RUNS_MAX. */
+#define RUN_REASON_MAX     512u           /* Bytes of a reason. Longer ones are cut. */
 
 /* A job that ran when its machine was last heard. */
 struct running_job {
@@ -26,7 +27,7 @@ struct running_job *scheduler_running_jobs(const struct scheduler *scheduler, co
                                            size_t *ret_count);
 
 /* Takes the runs of a report. Those that say nothing new are noted at once. */
-void scheduler_take_runs(struct scheduler *scheduler, struct host *host, const Fleet__UnitReport *message,
+void scheduler_take_runs(struct scheduler *scheduler, struct host *host, const struct checked_report *report,
                          struct effects *out);
 /* The job is down on its machine, and the machine has told of no run. */
 void scheduler_add_unseen_run(struct scheduler *scheduler, const struct registry_unit *unit,
@@ -45,7 +46,8 @@ void scheduler_end_runs(struct scheduler *scheduler, bool applied, struct effect
 void scheduler_forget_runs(struct scheduler *scheduler);
 uint64_t scheduler_runs_deadline_ms(const struct scheduler *scheduler); /* When to propose runs again. */
 
-/* Whether some run is not even proposed yet. Then nothing may be decided. */
-bool scheduler_awaits_runs(const struct scheduler *scheduler);
+/* Whether the plan would move a unit before its run is proposed. Then the decision waits for the RecordRuns
+ * command in flight, because the next one has a run of each unit. */
+bool scheduler_plan_awaits_run(const struct scheduler *scheduler);
 /* Whether the registry does not have all ended runs of the unit. */
 bool scheduler_has_open_run(const struct scheduler *scheduler, const char *unit);

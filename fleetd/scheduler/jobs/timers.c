@@ -29,16 +29,17 @@ static struct open_timer *find_open(const struct scheduler *scheduler, const cha
     return open;
 }
 
-void scheduler_take_timer(struct scheduler *scheduler, const Fleet__UnitReport *message)
+void scheduler_take_timer(struct scheduler *scheduler, const struct checked_report *report)
 {
-    const struct registry_unit *unit = registry_unit(scheduler->registry, message->name);
+    const struct registry_unit *unit = registry_unit(scheduler->registry, checked_report_unit(report));
+    const Fleet__TimerReport *message = checked_report_timer(report);
     struct registry_timer run;
     struct open_timer *open;
 
-    if (message->timer == NULL || unit == NULL || unit->requirements->global ||
-        !str_has_suffix(unit->name, ".timer") || registry_level(scheduler->registry) < FEATURE_LEVEL_JOBS)
+    if (message == NULL || !str_has_suffix(unit->name, ".timer") ||
+        registry_level(scheduler->registry) < FEATURE_LEVEL_JOBS)
         return;
-    run = (struct registry_timer){message->timer->planned_wall_ms, message->timer->triggered_wall_ms};
+    run = (struct registry_timer){message->planned_wall_ms, message->triggered_wall_ms};
     if (!registry_timer_is_new(&unit->runs, &run))
         return;
     open = find_open(scheduler, unit->name);

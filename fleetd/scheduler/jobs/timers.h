@@ -6,7 +6,7 @@
 #include "fleetd/scheduler/state.h"
 
 /* Takes the timer's last run from a report. */
-void scheduler_take_timer(struct scheduler *scheduler, const Fleet__UnitReport *message);
+void scheduler_take_timer(struct scheduler *scheduler, const struct checked_report *report);
 
 /* Adds what the registry does not have to the command. */
 void scheduler_add_timers(struct scheduler *scheduler, Fleet__RecordRuns *body);

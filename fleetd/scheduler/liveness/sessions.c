@@ -3,7 +3,6 @@
 #include <config.h>
 
 #include <assert.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +12,7 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/assignments.h"
 #include "fleetd/scheduler/discovery/index.h"
+#include "fleetd/scheduler/gate.h"
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/jobs/runs.h"
 #include "fleetd/scheduler/jobs/timers.h"
@@ -23,44 +23,14 @@
 #include "fleetd/scheduler/state.h"
 #include "fleetd/scheduler/turn.h"
 
-/* A removed machine may only report units that it had: its other reports must not delay those units
- * elsewhere. */
-static bool may_report(const struct scheduler *scheduler, const struct host *host, const char *name)
+/* Returns whether the unit's state on the host has changed. */
+static bool take_report(struct scheduler *scheduler, struct host *host, const struct checked_report *report,
+                        struct effects *out)
 {
-    return !host->removed || host_may_have(host, name) ||
-           registry_may_have_had(scheduler->registry, name, host->id);
-}
-
-static bool store_report(const struct scheduler *scheduler, struct host *host,
-                         const Fleet__UnitReport *message)
-{
-    return host_set_report(host, message, registry_unit(scheduler->registry, message->name) != NULL);
-}
-
-/* No correct fleetd reports that many units. The journals of that machine and of this one show more. */
-static void log_refused_reports(const struct scheduler *scheduler, struct host *host, struct effects *out)
-{
-    uint64_t count = host_take_refused(host, scheduler->now_ms);
-
-    if (count > 0)
-        effects_add_log(out, NEWS_REPORTS_REFUSED, LOG_WARNING, host->id, NULL, "",
-                        "Machine %s (%s) reports of units that the cluster does not have, more than %u or by "
-                        "names that are none: %" PRIu64 " reports are left out. Is it in the wrong hands?",
-                        host->id, scheduler_hostname(scheduler, host->id), REPORTS_UNKNOWN_MAX, count);
-}
-
-/* Chosen by what is known of the host before this session. The caller frees the list, but not the reports. */
-static Fleet__UnitReport **accepted_reports(const struct scheduler *scheduler, const struct host *host,
-                                            Fleet__UnitReport *const *reports, size_t count,
-                                            size_t *ret_count)
-{
-    Fleet__UnitReport **accepted = xcalloc(count, sizeof *accepted);
-
-    *ret_count = 0;
-    for (size_t i = 0; i < count; i++)
-        if (may_report(scheduler, host, reports[i]->name))
-            accepted[(*ret_count)++] = reports[i];
-    return accepted;
+    scheduler_take_runs(scheduler, host, report, out);
+    scheduler_take_timer(scheduler, report);
+    return host_set_report(host, report,
+                           registry_unit(scheduler->registry, checked_report_unit(report)) != NULL);
 }
 
 void scheduler_session_open(struct scheduler *scheduler, const char *machine_id, uint64_t session_id,
@@ -68,8 +38,7 @@ void scheduler_session_open(struct scheduler *scheduler, const char *machine_id,
                             bool shuts_down, uint64_t now_ms, struct effects *out)
 {
     const struct registry_machine *machine = registry_machine(scheduler->registry, machine_id);
-    _cleanup_(freep) Fleet__UnitReport **accepted = NULL;
-    size_t accepted_count;
+    _cleanup_(freep) struct checked_report **checked = NULL;
     _cleanup_(freep) struct running_job *jobs = NULL;
     size_t job_count;
     struct host *host;
@@ -87,26 +56,25 @@ void scheduler_session_open(struct scheduler *scheduler, const char *machine_id,
     if (host->state == MACHINE_LOST)
         effects_add_log(out, NEWS_MACHINE_BACK, LOG_NOTICE, machine_id, NULL, "", "Machine %s (%s) is back",
                         machine_id, scheduler_hostname(scheduler, machine_id));
+    checked = gate_check_opening(scheduler, host, reports, report_count);
     host->session_id = session_id;
     host->stand_in_ms = 0;
     host->called = true;
     host->heard_ms = now_ms;
     scheduler_mark_held(scheduler, host);
-    accepted = accepted_reports(scheduler, host, reports, report_count, &accepted_count);
     jobs = scheduler_running_jobs(scheduler, host, &job_count);
     host_forget_reports(host);
     host_forget_units(host);
-    for (size_t i = 0; i < accepted_count; i++) {
-        scheduler_take_runs(scheduler, host, accepted[i], out);
-        scheduler_take_timer(scheduler, accepted[i]);
-        store_report(scheduler, host, accepted[i]);
+    for (size_t i = 0; i < report_count; i++) {
+        take_report(scheduler, host, checked[i], out);
+        checked_report_free(checked[i]);
     }
     if (was_booted && machine != NULL) {
         scheduler_find_vanished(scheduler, host, jobs, job_count);
         scheduler_find_forgotten(scheduler, host);
     }
-    host->unlisted = scheduler_has_unlisted(scheduler, host);
-    log_refused_reports(scheduler, host, out);
+    host->unlisted = host->gate.excused && scheduler_has_unlisted(scheduler, host);
+    gate_answer(scheduler, host, out);
     scheduler_shutdown_set(scheduler, host, shuts_down);
     scheduler_set_host_state(scheduler, host, MACHINE_READY);
     scheduler_mark_host(scheduler, host);
@@ -190,19 +158,17 @@ void scheduler_session_report(struct scheduler *scheduler, const char *machine_i
         bool was_failing =
             before != NULL && report_is_failing(before) && before->generation == reports[i]->generation;
         bool was_busy = waits_to_leave(scheduler, host, reports[i]->name);
+        _cleanup_(checked_report_freep) struct checked_report *checked =
+            gate_check(scheduler, host, reports[i]);
 
-        if (!may_report(scheduler, host, reports[i]->name))
-            continue;
-        scheduler_take_runs(scheduler, host, reports[i], out);
-        scheduler_take_timer(scheduler, reports[i]);
-        if (!store_report(scheduler, host, reports[i]))
+        if (!take_report(scheduler, host, checked, out))
             continue;
         handle_report(scheduler, host, reports[i]->name, was_failing, was_busy, out);
         if (reports[i]->gone && host->conflict_waits)
             scheduler_mark_unassigned(scheduler, host);
     }
     host->unlisted = host->unlisted && scheduler_has_unlisted(scheduler, host);
-    log_refused_reports(scheduler, host, out);
+    gate_answer(scheduler, host, out);
     scheduler_end_turn(scheduler, now_ms, out);
 }
 
@@ -310,8 +276,11 @@ void scheduler_local_reports(struct scheduler *scheduler, const char *machine_id
     if (scheduler->leads)
         return;
     host = host_get(&scheduler->hosts, machine_id, 0);
-    for (size_t i = 0; i < report_count; i++)
-        store_report(scheduler, host, reports[i]);
+    for (size_t i = 0; i < report_count; i++) {
+        _cleanup_(checked_report_freep) struct checked_report *checked = gate_pass_local(reports[i]);
+
+        host_set_report(host, checked, registry_unit(scheduler->registry, reports[i]->name) != NULL);
+    }
 }
 
 void scheduler_watch_services(struct scheduler *scheduler, const char *machine_id, uint64_t session_id,

@@ -78,16 +78,6 @@ static bool is_kept(struct world *w, const char *unit, const char *error, struct
     return scheduler_report(w->scheduler, m->id, unit) != NULL;
 }
 
-static void has_nothing_of(struct world *w, const char *unit, struct effects *effects)
-{
-    const struct machine *m = machine_of(w, "a");
-    Fleet__UnitReport report = FLEET__UNIT_REPORT__INIT, *list[] = {&report};
-
-    report.name = (char *)unit;
-    report.gone = true;
-    scheduler_session_report(w->scheduler, m->id, m->session, list, 1, w->now_ms, effects);
-}
-
 static unsigned refusals_told(struct effects *effects)
 {
     unsigned count = 0;
@@ -101,36 +91,31 @@ static unsigned refusals_told(struct effects *effects)
 
 static void test_units_that_do_not_exist_are_kept_up_to_a_limit(void **state)
 {
+    Fleet__UnitReport *list[REPORTS_UNKNOWN_MAX + 3];
     struct effects effects = {0};
+    const char *id;
     struct world w;
 
     three_machines(&w);
-    for (unsigned i = 0; i < REPORTS_UNKNOWN_MAX; i++) {
-        _cleanup_(freep) char *name = xasprintf("strange-%u.service", i);
-
-        assert_true(is_kept(&w, name, "", &effects));
-    }
-    assert_int_equal(refusals_told(&effects), 0);
-    for (unsigned i = 0; i < 10; i++) /* There is one log line for any number of refused reports. */
-        assert_false(is_kept(&w, "one-too-many.service", "", &effects));
-    assert_int_equal(refusals_told(&effects), 1);
-    sends_heartbeat(&w, "a");
-    advance(&w, REPORTS_LOG_MS);
-    assert_false(is_kept(&w, "one-too-many.service", "", &effects));
-    assert_int_equal(refusals_told(&effects), 1);
-    /* Reports of the cluster's units are still accepted, and a unit that is gone makes room. */
+    id = machine_of(&w, "a")->id;
     user_submits(&w, "x.service", ON_A, LAUNCHED);
-    assert_true(is_kept(&w, "x.service", "", &effects));
-    assert_int_equal(refusals_told(&effects), 0);
-    has_nothing_of(&w, "strange-7.service", &effects);
-    assert_true(is_kept(&w, "one-too-many.service", "", &effects));
-    assert_false(is_kept(&w, "two-too-many.service", "", &effects));
-    effects_done(&effects);
-    /* Another session begins without reports. */
-    opens_session(&w, "a");
-    effects = (struct effects){0};
-    assert_true(is_kept(&w, "two-too-many.service", "", &effects));
-    effects_done(&effects);
+    leads(&w);
+    for (size_t i = 0; i < ARRAY_SIZE(list); i++) {
+        list[i] = NEW0(Fleet__UnitReport);
+        fleet__unit_report__init(list[i]);
+        list[i]->name = i == 0                      ? xstrdup("../x.service")
+                        : i == ARRAY_SIZE(list) - 1 ? xstrdup("x.service")
+                                                    : xasprintf("strange-%zu.service", i);
+    }
+    scheduler_session_open(w.scheduler, id, ++w.sessions, list, ARRAY_SIZE(list), false, false, w.now_ms,
+                           &effects);
+    assert_int_equal(refusals_told(&effects), 1);
+    for (size_t i = 0; i < ARRAY_SIZE(list); i++) {
+        /* The cluster's own unit is still accepted. */
+        assert_int_equal(scheduler_report(w.scheduler, id, list[i]->name) != NULL,
+                         i != 0 && i != REPORTS_UNKNOWN_MAX + 1);
+        fleet__unit_report__free_unpacked(list[i], NULL);
+    }
     world_done(&w);
 }
 
@@ -148,6 +133,7 @@ static void test_what_is_no_unit_is_not_kept(void **state)
     for (size_t i = 0; i < ARRAY_SIZE(names); i++)
         assert_false(is_kept(&w, names[i], "", &effects));
     assert_int_equal(refusals_told(&effects), 1);
+    user_submits(&w, "x.service", ON_A, LAUNCHED);
     /* A long text is cut, and the same text again changes nothing. */
     memset(error, 'e', sizeof error);
     error[sizeof error - 1] = '\0';

@@ -66,6 +66,7 @@ static void running(struct world *w, const char *job)
 {
     three_machines(w);
     raise_level(w);
+    scheduler_set_wall_clock(w->scheduler, 3 * (uint64_t)HOUR, w->now_ms);
     user_submits(w, "job.service", job, LOADED);
     user_submits(w, "job.timer", TIMER, LAUNCHED);
     assert_string_equal(placed_on(w, "job.timer"), "a");

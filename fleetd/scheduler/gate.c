@@ -1,0 +1,363 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/gate.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <syslog.h>
+
+#include "base/alloc.h"
+#include "fleetd/scheduler/assignments.h"
+#include "fleetd/scheduler/state.h"
+#include "units/name.h"
+
+enum standing {
+    REJECTED,
+    STRAY,
+    ASSIGNED,
+};
+
+struct checked_report {
+    const Fleet__UnitReport *message;
+    enum standing standing;
+    bool timer_counts;
+    bool run_counts[]; /* For each of its ended runs. */
+};
+
+/* ---- checked reports ---- */
+
+static struct checked_report *checked_report_new(const Fleet__UnitReport *message, enum standing standing)
+{
+    struct checked_report *report = xcalloc(1, sizeof *report + message->n_ended_runs * sizeof(bool));
+
+    report->message = message;
+    report->standing = standing;
+    return report;
+}
+
+void checked_report_free(struct checked_report *report)
+{
+    free(report);
+}
+
+const char *checked_report_unit(const struct checked_report *report)
+{
+    return report->message->name;
+}
+
+const Fleet__UnitReport *checked_report_state(const struct checked_report *report)
+{
+    return report->standing != REJECTED ? report->message : NULL;
+}
+
+bool checked_report_is_stray(const struct checked_report *report)
+{
+    return report->standing == STRAY;
+}
+
+const Fleet__TimerReport *checked_report_timer(const struct checked_report *report)
+{
+    return report->timer_counts ? report->message->timer : NULL;
+}
+
+const Fleet__Run *checked_report_run(const struct checked_report *report, size_t index, bool *ret_counts)
+{
+    if (index >= report->message->n_ended_runs)
+        return NULL;
+    *ret_counts = report->run_counts[index];
+    return report->message->ended_runs[index];
+}
+
+/* ---- rejections ---- */
+
+void host_gate_done(struct host_gate *gate)
+{
+    strlist_done(&gate->unwanted);
+    free(gate->rejected_why);
+}
+
+/* Takes 'why'. */
+static void note_rejection(struct host *host, char *why)
+{
+    free(host->gate.rejected_why);
+    host->gate.rejected_why = why;
+    host->gate.rejected_count++;
+}
+
+static void note_unassigned(struct host *host, const char *unit)
+{
+    note_rejection(host, xasprintf("%.256s is not assigned to it, and it is told to remove the unit", unit));
+}
+
+static void log_rejections(struct scheduler *scheduler, struct host *host, struct effects *out)
+{
+    struct host_gate *gate = &host->gate;
+
+    if (gate->rejected_count == 0 ||
+        (gate->logged_ms != 0 && scheduler->now_ms - gate->logged_ms < GATE_LOG_MS))
+        return;
+    effects_add_log(out, NEWS_REPORTS_REFUSED, LOG_WARNING, host->id, NULL, "",
+                    "Machine %s (%s) sent %" PRIu64 " unexpected report%s: %s", host->id,
+                    scheduler_hostname(scheduler, host->id), gate->rejected_count,
+                    gate->rejected_count == 1 ? "" : "s", gate->rejected_why);
+    gate->rejected_count = 0;
+    gate->logged_ms = scheduler->now_ms > 0 ? scheduler->now_ms : 1;
+}
+
+void gate_answer(struct scheduler *scheduler, struct host *host, struct effects *out)
+{
+    /* A first share that is still to come removes all units that it does not name. */
+    if (host->gate.unwanted.count > 0 && !host->share_held) {
+        struct effect *share = effects_add(out, EFFECT_SHARE);
+
+        memcpy(share->machine_id, host->id, sizeof share->machine_id);
+        share->share_number = ++host->share_count;
+        strlist_copy(&share->removed, &host->gate.unwanted);
+    }
+    strlist_done(&host->gate.unwanted);
+    host->gate.unwanted = (struct strlist){0};
+    log_rejections(scheduler, host, out);
+}
+
+/* ---- runs and timers ---- */
+
+static bool is_listed(const struct registry_unit *unit, const struct host *host)
+{
+    return streq(unit->target, host->id) || strlist_has(&unit->previous_machines, host->id);
+}
+
+/* A machine that was given up may tell how the runs have ended that were recorded as interrupted. After a
+ * restore from a backup, a run may have a later generation than its unit. */
+static bool run_counts(const struct scheduler *scheduler, const struct host *host,
+                       const struct registry_unit *unit, enum standing standing, const Fleet__Run *message)
+{
+    const struct registry_run run = registry_run_from(message);
+
+    if (unit->requirements->global)
+        return standing != REJECTED;
+    if (run.generation > registry_version(scheduler->registry) || run.result == RUN_NONE)
+        return false;
+    if (standing == ASSIGNED || is_listed(unit, host))
+        return true;
+    for (size_t i = 0; i < unit->runs.count; i++) {
+        const struct registry_run *known = &unit->runs.items[i];
+
+        if (streq(known->machine_id, host->id) && known->generation == run.generation &&
+            (known->result == RUN_INTERRUPTED || scheduler->now_ms < host->gate.strays_until_ms))
+            return true;
+    }
+    return false;
+}
+
+/* A timer's previous machine may report its last run until the next machine has the timer. */
+static bool timer_counts(const struct scheduler *scheduler, struct host *host,
+                         const struct registry_unit *unit, const Fleet__TimerReport *timer)
+{
+    const struct host *target = host_find(scheduler->hosts, unit->target);
+    const uint64_t latest_wall_ms = scheduler->now_ms + (uint64_t)scheduler->wall_offset_ms + TIMER_AHEAD_MS;
+
+    if (unit->requirements->global ||
+        (target != NULL && target != host && host_is_assigned(target, unit->name, 0)))
+        return false;
+    if (timer->planned_wall_ms <= latest_wall_ms && timer->triggered_wall_ms <= latest_wall_ms)
+        return true;
+    note_rejection(host,
+                   xasprintf("the last run of %s is more than an hour ahead of the leader's clock, and is "
+                             "not recorded. Check the clocks of both hosts",
+                             unit->name));
+    return false;
+}
+
+static struct checked_report *check(const struct scheduler *scheduler, struct host *host,
+                                    const Fleet__UnitReport *message, enum standing standing)
+{
+    const struct registry_unit *unit = registry_unit(scheduler->registry, message->name);
+    struct checked_report *report = checked_report_new(message, standing);
+
+    if (unit == NULL)
+        return report;
+    for (size_t i = 0; i < message->n_ended_runs; i++)
+        report->run_counts[i] = run_counts(scheduler, host, unit, standing, message->ended_runs[i]);
+    report->timer_counts =
+        message->timer != NULL && standing == ASSIGNED && timer_counts(scheduler, host, unit, message->timer);
+    return report;
+}
+
+/* ---- reports within a session ---- */
+
+static bool is_unit_name(const char *name)
+{
+    return unit_name_check_stored(name, NULL) >= 0;
+}
+
+struct checked_report *gate_check(struct scheduler *scheduler, struct host *host,
+                                  const Fleet__UnitReport *message)
+{
+    if (host_may_have(host, message->name))
+        return check(scheduler, host, message, host_has_stray(host, message->name) ? STRAY : ASSIGNED);
+    if (!message->gone) {
+        note_unassigned(host, message->name);
+        if (host->gate.unwanted.count < REPORTS_UNKNOWN_MAX && is_unit_name(message->name))
+            strlist_add(&host->gate.unwanted, message->name);
+    }
+    return check(scheduler, host, message, REJECTED);
+}
+
+struct checked_report *gate_pass_local(const Fleet__UnitReport *message)
+{
+    return checked_report_new(message, ASSIGNED);
+}
+
+/* ---- reports that open a session ---- */
+
+void gate_note_machine(const struct scheduler *scheduler, struct host *host)
+{
+    const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
+
+    if (machine != NULL && host->session_id == 0 && (machine->lost_confirmed || machine->awaited))
+        host->gate.dropped = true;
+}
+
+/* Whether the registry may have forgotten units that the host really has. A new history has lost the last
+ * part of the old one. */
+static bool was_dropped(const struct scheduler *scheduler, const struct host *host)
+{
+    return host->gate.dropped || (host->unlisted && (!host->called || host->state == MACHINE_LOST)) ||
+           (!host->called && registry_version(scheduler->registry) >= REGISTRY_VERSION_LEAP);
+}
+
+static uint64_t longest_stop_ms(const struct scheduler *scheduler, Fleet__UnitReport *const *messages,
+                                size_t count)
+{
+    uint64_t longest_ms = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, messages[i]->name);
+
+        if (unit != NULL && unit->stop_ms > longest_ms)
+            longest_ms = unit->stop_ms;
+    }
+    return longest_ms;
+}
+
+static bool time_stands_still(const struct host *host)
+{
+    return host->gate.excused && host->state != MACHINE_READY;
+}
+
+static void set_time_for_strays(const struct scheduler *scheduler, struct host *host,
+                                Fleet__UnitReport *const *messages, size_t count)
+{
+    struct host_gate *gate = &host->gate;
+    const uint64_t now_ms = scheduler->now_ms;
+
+    gate_note_machine(scheduler, host);
+    if (was_dropped(scheduler, host)) {
+        gate->excused = true;
+        gate->strays_until_ms = now_ms + GATE_STRAY_WAIT_MS + longest_stop_ms(scheduler, messages, count);
+    } else if (!host->called) {
+        gate->strays_until_ms = now_ms + scheduler->ttl_ms;
+    } else if (time_stands_still(host) && host->stray_count > 0) {
+        gate->strays_until_ms += now_ms > host->heard_ms ? now_ms - host->heard_ms : 0;
+    } else if (now_ms >= gate->strays_until_ms) {
+        gate->excused = false;
+    }
+    gate->dropped = false;
+}
+
+/* This leader knows what it has assigned to a host that has called it. For any other host, the registry says
+ * what an earlier leader may have assigned. */
+static bool was_assigned(const struct scheduler *scheduler, const struct host *host, const char *name)
+{
+    const struct registry_unit *unit = registry_unit(scheduler->registry, name);
+
+    if (unit != NULL && is_listed(unit, host))
+        return true;
+    if (host->called)
+        return (host_may_have(host, name) && !host_has_stray(host, name)) ||
+               (host_had(host, name) && !host->unlisted);
+    if (unit != NULL && unit->requirements->global && !host->removed)
+        return false;
+    return registry_may_have_had(scheduler->registry, name, host->id);
+}
+
+static enum standing standing_at_opening(const struct scheduler *scheduler, struct host *host,
+                                         const Fleet__UnitReport *message)
+{
+    const char *name = message->name;
+    const struct registry_unit *unit = registry_unit(scheduler->registry, name);
+
+    if (was_assigned(scheduler, host, name))
+        return ASSIGNED;
+    if (message->gone) /* It only has runs to report. */
+        return REJECTED;
+    /* The plan for the returned host says whether the unit fits it. Then the first share assigns the unit. */
+    if (unit != NULL && unit->requirements->global && !host->removed)
+        return STRAY;
+    note_unassigned(host, name);
+    return !host->removed && scheduler->now_ms < host->gate.strays_until_ms && is_unit_name(name) ? STRAY
+                                                                                                  : REJECTED;
+}
+
+struct checked_report **gate_check_opening(struct scheduler *scheduler, struct host *host,
+                                           Fleet__UnitReport *const *messages, size_t count)
+{
+    struct checked_report **reports = xcalloc(count, sizeof(struct checked_report *));
+
+    set_time_for_strays(scheduler, host, messages, count);
+    for (size_t i = 0; i < count; i++)
+        reports[i] = check(scheduler, host, messages[i], standing_at_opening(scheduler, host, messages[i]));
+    return reports;
+}
+
+/* ---- the end of the wait ---- */
+
+static uint64_t strays_due_ms(const struct host *host)
+{
+    return host->stray_count > 0 && !time_stands_still(host) ? host->gate.strays_until_ms : UINT64_MAX;
+}
+
+static void end_stray(struct scheduler *scheduler, struct host *host, const char *name)
+{
+    const struct registry_unit *unit = registry_unit(scheduler->registry, name);
+
+    scheduler_mark(scheduler, name);
+    if (unit != NULL && scheduler_machine_wants(scheduler, host->id, unit)) {
+        host_adopt_stray(host, name);
+        return;
+    }
+    note_rejection(host, xasprintf("%s is not assigned to it, and the leader no longer waits for it to stop "
+                                   "there",
+                                   name));
+    host_forget_unit(host, name);
+}
+
+void gate_review_strays(struct scheduler *scheduler, struct effects *out)
+{
+    for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
+        struct host_report *entry, *next;
+
+        if (scheduler->now_ms < strays_due_ms(host))
+            continue;
+        HASH_ITER (hh, host->reports, entry, next)
+            if (entry->stray)
+                end_stray(scheduler, host, entry->unit);
+        host->gate.excused = host->unlisted = false;
+        if (host->conflict_waits)
+            scheduler_mark_unassigned(scheduler, host);
+        scheduler_forget_plan(scheduler); /* It has counted what the strays reserve. */
+        scheduler->plan_wanted = true;
+        log_rejections(scheduler, host, out);
+    }
+}
+
+uint64_t gate_deadline_ms(const struct scheduler *scheduler)
+{
+    uint64_t deadline_ms = UINT64_MAX;
+
+    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+        deadline_ms = earlier_ms(deadline_ms, strays_due_ms(host));
+    return deadline_ms;
+}
