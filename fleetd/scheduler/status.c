@@ -85,11 +85,13 @@ static void status_unwanted(struct scheduler_status *status, const struct schedu
                               scheduler_hostname(scheduler, host->id)));
     else if ((client = scheduler_awaited_client(scheduler, host, unit)) != NULL)
         set_outcome(status, OUTCOME_WAITING, xasprintf("%s needs it, and stops first", client));
-    else
+    else {
         set_outcome(status, OUTCOME_WAITING,
                     xasprintf("being stopped on %s (%s/%s)%s%s", scheduler_hostname(scheduler, host->id),
                               report->active_state, report->sub_state, report->error[0] != '\0' ? ": " : "",
                               report->error));
+        status->includes_error = true;
+    }
 }
 
 /* ---- finished jobs ---- */
@@ -166,11 +168,8 @@ char *scheduler_failure_text(const struct scheduler *scheduler, const char *mach
     if (size > 0)
         return xstrdup(report->error);
     if (streq(report->result, "done"))
-        return xasprintf("it has failed on %s since it was started (see: fleetctl journal %s)",
-                         scheduler_hostname(scheduler, machine_id), unit->name);
-    return xasprintf("%s/%s on %s, the start's result is \"%s\" (see: fleetctl journal %s)",
-                     report->active_state, report->sub_state, scheduler_hostname(scheduler, machine_id),
-                     report->result, unit->name);
+        return xstrdup("it failed after it had started");
+    return xasprintf("%s/%s, start result \"%s\"", report->active_state, report->sub_state, report->result);
 }
 
 /* For a lost machine that may run an older copy, with OnDisconnect=keep, of a unit that has OnDisconnect=stop
@@ -219,8 +218,10 @@ static char *silence_text(const struct scheduler *scheduler, const struct regist
     return NULL;
 }
 
+/* *ret_includes_error is set if the text has the report's error. */
 static char *waiting_text(const struct scheduler *scheduler, const struct registry_unit *unit,
-                          const struct host *host, const struct scheduler_report *report)
+                          const struct host *host, const struct scheduler_report *report,
+                          bool *ret_includes_error)
 {
     const char *name = scheduler_hostname(scheduler, host->id);
     const struct host *holder = scheduler_holder(scheduler, unit, host->id);
@@ -267,8 +268,10 @@ static char *waiting_text(const struct scheduler *scheduler, const struct regist
             "the fleetd of %s is too old to restart units: it is restarted when that is upgraded", name);
     if (report->timer_held_wall_ms != 0)
         return scheduler_timer_text(name, report);
-    if (report->error[0] != '\0')
+    if (report->error[0] != '\0') {
+        *ret_includes_error = true;
         return xasprintf("%s tries again: %s", name, report->error);
+    }
     job = scheduler_is_at_work(scheduler, unit) ? scheduler_job_text(scheduler, unit) : NULL;
     if (job != NULL)
         return job;
@@ -364,12 +367,15 @@ static void status_settled(struct scheduler_status *status, const struct schedul
         set_outcome(status, outcome, xstrdup(unit->reason));
 }
 
-static char *placed_failure_text(const struct scheduler *scheduler, const struct registry_unit *unit,
-                                 const struct host *host, const struct scheduler_report *report)
+static char *placed_failure_text(struct scheduler_status *status, const struct scheduler *scheduler,
+                                 const struct registry_unit *unit, const struct host *host,
+                                 const struct scheduler_report *report)
 {
     _cleanup_(freep) char *text = scheduler_failure_text(scheduler, host->id, unit, report);
     const struct host *old = unit->handover ? previous_host(scheduler, unit) : NULL;
 
+    status->names_machine = old != NULL;
+    status->includes_error = !scheduler_has_ended(unit, report);
     if (old != NULL)
         return xasprintf("%s runs it on, for on %s it failed: %s", scheduler_hostname(scheduler, old->id),
                          scheduler_hostname(scheduler, host->id), text);
@@ -412,7 +418,8 @@ static void status_placed(struct scheduler_status *status, const struct schedule
         return;
     }
     if (host->state == MACHINE_MISSING || host->state == MACHINE_HUNG || !is_carried_out(unit, report)) {
-        set_outcome(status, OUTCOME_WAITING, waiting_text(scheduler, unit, host, report));
+        set_outcome(status, OUTCOME_WAITING,
+                    waiting_text(scheduler, unit, host, report, &status->includes_error));
         return;
     }
     job = scheduler_job_text(scheduler, unit);
@@ -433,11 +440,12 @@ static void status_placed(struct scheduler_status *status, const struct schedule
                     xasprintf("it failed on %s, and is about to be tried elsewhere",
                               scheduler_hostname(scheduler, host->id)));
     else if (outcome == OUTCOME_FAILED)
-        set_outcome(status, outcome, placed_failure_text(scheduler, unit, host, report));
+        set_outcome(status, outcome, placed_failure_text(status, scheduler, unit, host, report));
     /* A unit that is to leave waits until its machine answers. */
     else if (outcome == OUTCOME_WAITING ||
              (host->state != MACHINE_READY && scheduler_is_drained(scheduler, unit)))
-        set_outcome(status, OUTCOME_WAITING, waiting_text(scheduler, unit, host, report));
+        set_outcome(status, OUTCOME_WAITING,
+                    waiting_text(scheduler, unit, host, report, &status->includes_error));
     else
         status_settled(status, scheduler, unit, outcome);
     if (status->outcome == OUTCOME_FINISHED && report->skipped[0] != '\0') {
@@ -539,7 +547,7 @@ enum unit_outcome scheduler_outcome_on(const struct scheduler *scheduler, const 
     if (report != NULL && report->generation >= scheduler_generation_on(host, unit) &&
         !lacks_restart(unit, report))
         outcome = report_outcome(unit->desired, report);
-    *ret_why = outcome == OUTCOME_WAITING  ? waiting_text(scheduler, unit, host, report)
+    *ret_why = outcome == OUTCOME_WAITING  ? waiting_text(scheduler, unit, host, report, &(bool){false})
                : outcome == OUTCOME_FAILED ? scheduler_failure_text(scheduler, host->id, unit, report)
                                            : xstrdup("");
     return outcome;

@@ -11,6 +11,8 @@ struct scheduler_status {
     char machine_id[MACHINE_ID_SIZE]; /* Where the unit is; "": nowhere, or everywhere (global units). */
     char *active_state, *sub_state;   /* "" if nothing is reported. */
     char *reason;                     /* Never NULL. */
+    bool names_machine;   /* The reason of a failure says on which machine it happened. Most do not. */
+    bool includes_error;  /* The reason includes the error that 'machine_id' reports. */
     const char *result;   /* Of a finished job: "succeeded", "failed" or "expired"; "": it is none. Static. */
     unsigned exit_status; /* Of that job's last run. */
     /* The other scheduler (Scheduler=) that must place or move the unit; NULL: none. Borrowed until the unit
@@ -33,7 +35,8 @@ struct registry_unit;
 enum unit_outcome scheduler_outcome_on(const struct scheduler *scheduler, const struct registry_unit *unit,
                                        const struct host *host, char **ret_why);
 
-/* Why the unit has failed on the machine that reports it so. The caller owns the text. */
+/* Why the unit has failed on the machine that reports it so, without naming that machine. The caller owns the
+ * text. */
 char *scheduler_failure_text(const struct scheduler *scheduler, const char *machine_id,
                              const struct registry_unit *unit, const struct scheduler_report *report);
 

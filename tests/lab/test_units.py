@@ -421,7 +421,7 @@ def test_the_reason_is_the_fatal_one(cluster: Cluster) -> None:
     names = ["bus1.service", "bus2.service"]
     for verb in ("load", "start"):
         result = cluster.ctl(one, verb, *write(cluster, {name: text for name in names}), check=False)
-        assert "Two services allocated for the same bus name" in result.stderr and "the start's result" not in result.stderr, result
+        assert "Two services allocated for the same bus name" in result.stderr and "start result" not in result.stderr, result
         destroy(cluster, *names)
 
 

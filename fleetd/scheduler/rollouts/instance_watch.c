@@ -118,12 +118,13 @@ static bool is_as_wanted(const struct instance *instance, const struct instance_
            outcome == OUTCOME_LOADED || outcome == OUTCOME_INACTIVE;
 }
 
-/* The reason, with the machine if it does not name that. */
-static char *with_machine(const struct scheduler *scheduler, const char *machine_id, const char *reason)
+/* The reason, with the machine. A unit that waits has a reason that says for which machine, if that matters.
+ */
+static char *with_machine(const struct scheduler *scheduler, const struct scheduler_status *status)
 {
-    const char *host = machine_id[0] != '\0' ? scheduler_hostname(scheduler, machine_id) : "";
-
-    return strstr(reason, host) != NULL ? xstrdup(reason) : xasprintf("on %s: %s", host, reason);
+    if (status->machine_id[0] == '\0' || status->outcome == OUTCOME_WAITING || status->names_machine)
+        return xstrdup(status->reason);
+    return xasprintf("on %s: %s", scheduler_hostname(scheduler, status->machine_id), status->reason);
 }
 
 /* What became of the instance, and why. */
@@ -135,7 +136,7 @@ static enum unit_outcome find_trouble(const struct scheduler *scheduler, const s
     if (instance->unit->requirements->global)
         return scheduler_outcome_on(scheduler, instance->unit, instance->host, ret_why);
     status = scheduler_status_new(scheduler, instance->unit->name);
-    *ret_why = with_machine(scheduler, status->machine_id, status->reason);
+    *ret_why = with_machine(scheduler, status);
     return status->outcome;
 }
 

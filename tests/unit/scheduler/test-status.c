@@ -41,7 +41,7 @@ static void test_status_of_a_start(void **state)
     assert_string_equal(outcome_of(&w, "x.service"), "finished");
     fails(&w, "a", "x.service", "timeout");
     assert_string_equal(outcome_of(&w, "x.service"), "failed");
-    assert_non_null(strstr(reason_of(&w, "x.service"), "\"timeout\" (see: fleetctl journal x.service)"));
+    assert_non_null(strstr(reason_of(&w, "x.service"), "start result \"timeout\""));
     user_loads(&w, "x.service");
     reports(&w, "a", "x.service", "inactive");
     assert_string_equal(outcome_of(&w, "x.service"), "loaded");
