@@ -12,7 +12,7 @@ const char *old_texts_error_reason(long status, const char *message, const char 
 /* Whether the reason of a failed unit tells the user to read its journal, as it may before 2.7.0. */
 bool old_texts_has_journal_hint(const char *reason);
 
-/* Whether a unit's reason repeats a machine's error. Since 2.7.0, "errorMachineID" says that. */
+/* Whether a unit's reason repeats a machine's error. Since 2.7.0, "quotedMachineID" says that. */
 bool old_texts_includes_error(const char *reason, const char *error);
 
 /* Whether the reason of an ended rollout names failed instances. Newer leaders list them in "failed". */

@@ -214,10 +214,10 @@ static void print_head(struct ctl *ctl, const json_t *answer, const json_t *mach
 /* Whether the unit's reason has this machine's error already. */
 static bool is_error_in_reason(const json_t *answer, const json_t *machine)
 {
-    if (!has(answer, "errorMachineID"))
+    if (!has(answer, "quotedMachineID"))
         return old_texts_includes_error(ctl_api_text(answer, "reason"),
                                         ctl_api_text(json_object_get(machine, "fleet"), "error"));
-    return streq(ctl_api_text(answer, "errorMachineID"), ctl_api_text(machine, "machineID"));
+    return streq(ctl_api_text(answer, "quotedMachineID"), ctl_api_text(machine, "machineID"));
 }
 
 static void print_fleet(const json_t *answer, const json_t *machine)

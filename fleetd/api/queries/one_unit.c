@@ -106,7 +106,7 @@ json_t *api_hosts_unit_json(const struct api_request *request, const struct regi
         http_json_set_text(json, "state", unit_outcome_to_string(status->outcome));
     http_json_set_text(json, "reason",
                        status != NULL && status->reason[0] != '\0' ? status->reason : unit->reason);
-    json_object_set_new(json, "errorMachineID",
+    json_object_set_new(json, "quotedMachineID",
                         http_json_text(status != NULL && status->includes_error ? status->machine_id : ""));
     if (registry_last_run(unit) != NULL)
         json_object_set_new(json, "lastRun", api_run_json(unit, registry_last_run(unit)));
