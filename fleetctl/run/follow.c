@@ -16,17 +16,20 @@
 #include "fleetctl/output/output.h"
 #include "fleetctl/run/output.h"
 #include "fleetctl/wait/interrupt.h"
+#include "fleetctl/wait/pause.h"
+#include "fleetctl/wait/retry.h"
 #include "fleetctl/wait/wait.h"
+#include "protocol/api_reasons.h"
 
-#define FIRST_NOTE_MS 3000 /* Then it says what a job waits for. */
-#define NOTE_MS       15000
-#define ROUND_MS      25000
-#define ANSWER_MS     15000 /* For the hosts' answers, besides that. */
-#define TROUBLE_MS    60000 /* Without an answer: for a new leader, or an upgrade of fleetd. */
-#define PAUSE_MS      300
-#define QUICK_MAX     5  /* Answers without news, one after the other, before it pauses. */
-#define GATHER_MS     20 /* With several jobs: lets more of them end for one answer. */
-#define NAMES_MAX     10 /* Of failed jobs. */
+#define FIRST_NOTE_MS  3000 /* Then it says what a job waits for. */
+#define NOTE_MS        15000
+#define ROUND_MS       25000
+#define ANSWER_MS      15000 /* For the hosts' answers, besides that. */
+#define RETRY_LIMIT_MS 60000 /* Without an answer: for a new leader, or an upgrade of fleetd. */
+#define PAUSE_MS       300
+#define QUICK_MAX      5  /* Answers without news, one after the other, before it pauses. */
+#define GATHER_MS      20 /* With several jobs: lets more of them end for one answer. */
+#define NAMES_MAX      10 /* Of failed jobs. */
 
 struct follow {
     const struct run_follow *run;
@@ -39,11 +42,11 @@ struct follow {
     struct strlist failed;
     size_t succeeded, failed_count;
     uint64_t deadline_ms, note_ms;
-    uint64_t trouble_ms; /* Since when there is no answer; 0: there is one. */
-    int code;            /* Of a single job. */
-    bool is_storing;     /* say_storing() was called. */
-    bool has_foreign;    /* say_foreign() has printed its message. */
-    unsigned quick;      /* Answers without news since the last one that had some. */
+    struct retry retry;
+    int code;         /* Of a single job. */
+    bool is_storing;  /* say_storing() was called. */
+    bool has_foreign; /* say_foreign() has printed its message. */
+    unsigned quick;   /* Answers without news since the last one that had some. */
 };
 
 /* ---- what becomes of the jobs ---- */
@@ -147,14 +150,14 @@ static int say_cut_short(const struct follow *f, const json_t *unit)
 {
     const char *name = ctl_api_text(unit, "name");
     _cleanup_(json_decrefp) json_t *history = NULL;
-    struct err err = {0};
-    const bool gone = ctl_api_get(f->run->ctl->api, "history", f->run->unit, &history, &err) == -ENOENT;
-    const char *why = gone ? strstr(err.text, "it was destroyed") : NULL;
+    struct ctl_api *api = f->run->ctl->api;
+    const bool gone = ctl_api_get(api, "history", f->run->unit, &history, NULL) == -ENOENT;
+    const char *why = ctl_api_detail(api);
 
-    if (why == NULL)
+    if (why[0] == '\0')
         why = gone || streq(ctl_api_text(unit, "state"), "gone") ? "it was destroyed" : "a user stopped it";
     print_error("%s did not finish: %s", name, why);
-    return strstr(why, "(ExpireSec=") != NULL ? RUN_EXIT_LATE : RUN_EXIT_FAILED;
+    return streq(ctl_api_reason(api), API_REASON_UNIT_EXPIRED) ? RUN_EXIT_LATE : RUN_EXIT_FAILED;
 }
 
 /* Says how a single job has ended. */
@@ -278,17 +281,11 @@ static uint64_t round_ms(const struct follow *f)
 }
 
 /* Handles a missing answer. The jobs run on in the meantime. */
-static int bear_trouble(struct follow *f, int r, const struct err *why, struct err *err)
+static int retry_request(struct follow *f, int r, const struct err *why, struct err *err)
 {
-    const uint64_t now = now_ms();
-
-    if (r != -EAGAIN && !ctl_api_is_unanswered(r))
-        return err_set(err, r, "%s", err_text(why, r));
-    if (f->trouble_ms == 0)
-        f->trouble_ms = now;
-    if (now - f->trouble_ms >= TROUBLE_MS)
-        return err_set(err, r, "%s", err_text(why, r));
-    return interrupt_pause(PAUSE_MS);
+    if (ctl_api_is_transient(r))
+        r = retry_wait(&f->retry, r);
+    return r < 0 ? err_set(err, r, "%s", err_text(why, r)) : 0;
 }
 
 static int follow_round(struct follow *f, struct err *err)
@@ -307,13 +304,13 @@ static int follow_round(struct follow *f, struct err *err)
     if (r == -EINTR)
         return r;
     if (r < 0)
-        return bear_trouble(f, r, &why, err);
-    f->trouble_ms = 0;
+        return retry_request(f, r, &why, err);
+    retry_reset(&f->retry);
     f->quick = json_array_size(json_object_get(reply, "entries")) > 0 ? 0 : f->quick + 1;
     take_answer(f, reply);
     if (f->quick > QUICK_MAX && now_ms() - start < PAUSE_MS)
-        return interrupt_pause(PAUSE_MS); /* A machine does not answer, for example. */
-    return f->several && f->left.count > 0 ? interrupt_pause(GATHER_MS) : 0;
+        return pause_ms(PAUSE_MS); /* A machine does not answer, for example. */
+    return f->several && f->left.count > 0 ? pause_ms(GATHER_MS) : 0;
 }
 
 /* ---- the end ---- */
@@ -391,6 +388,7 @@ int run_follow(const struct run_follow *run, bool *ret_ended)
     const uint64_t now = now_ms(), deadline_ms = run->ctl->options.deadline_ms;
     struct follow f = {
         .run = run,
+        .retry = {.limit_ms = RETRY_LIMIT_MS, .pause_ms = PAUSE_MS},
         .several = !streq(run->jobs->items[0], run->unit),
         .cursor = xstrdup(""),
         .told = json_object(),

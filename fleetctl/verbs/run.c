@@ -62,7 +62,7 @@ static int check_options(const struct ctl_options *o, size_t word_count)
     if (run->wait && o->no_block)
         return refuse("--wait cannot be used with --no-block");
     if (times && (run->times < 1 || run->times > REPLICAS_MAX)) {
-        print_error("--times is 1 to %d", REPLICAS_MAX);
+        print_error("--times must be between 1 and %d", REPLICAS_MAX);
         return CTL_EXIT_USAGE;
     }
     if (parallel && (!times || run->parallel < 1))
@@ -227,7 +227,7 @@ static int create(const struct run *run, json_t *generations, struct err *err)
         if (ctl_api_is_unanswered(r) && change_try_again(-EINPROGRESS, try))
             continue;
         return r < 0 && unknown
-                   ? err_prefix(err, r, "if the request has arrived, it runs as unit %s", run->unit)
+                   ? err_prefix(err, r, "if the request arrived, the command runs as unit %s", run->unit)
                    : r;
     }
 }

@@ -17,11 +17,6 @@ static sigset_t only_interrupt(void)
     return set;
 }
 
-int interrupt_pause(uint64_t ms)
-{
-    return pause_ms(ms);
-}
-
 void interrupt_begin(struct interrupt *interrupt, struct ctl_api *api)
 {
     const sigset_t set = only_interrupt();

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <signal.h>
-#include <stdint.h>
 
 #include "fleetctl/client/api.h"
 
@@ -15,6 +14,3 @@ struct interrupt {
 /* Between these two, Ctrl-C ends no process: ctl_api_call() and pause_ms() return -EINTR. */
 void interrupt_begin(struct interrupt *interrupt, struct ctl_api *api);
 void interrupt_end(struct interrupt *interrupt, struct ctl_api *api);
-
-/* Sleeps, unless interrupted. */
-int interrupt_pause(uint64_t ms);

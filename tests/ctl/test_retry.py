@@ -61,7 +61,18 @@ def test_no_cluster_is_said_without_a_prefix(b: Bench) -> None:
 def test_status_prints_the_error_of_a_machine_once(b: Bench) -> None:
     machine = {"machineID": "a" * 32, "hostname": "node1", "unit": {"activeState": "failed"}, "fleet": {"error": "boom"}}
     b.fake.add("a.service", SERVICE, "launched")
-    for fields, count in (({"reason": "reworded", "errorMachineID": "a" * 32}, 0), ({"reason": "x", "errorMachineID": ""}, 1),
+    for fields, count in (({"reason": "reworded", "quotedMachineID": "a" * 32}, 0), ({"reason": "x", "quotedMachineID": ""}, 1),
                           ({"reason": "an older leader: boom"}, 1), ({"reason": "an older leader"}, 1)):
         b.fake.on("GET", "/status/a.service", times=1, json={"name": "a.service", "machines": [machine], **fields})
         assert b.expect(["status", "a"], 3, None, "")[1].count("boom") == count, fields
+
+
+def test_run_tells_an_expired_job_by_the_reason(b: Bench) -> None:
+    old = "unit does not exist: it was destroyed at noon"
+    for error, code in (({"reason": "unit-expired", "message": "reworded", "detail": "it was too late"}, 124),
+                        ({"reason": "unit-destroyed", "message": old + " (ExpireSec=1s)", "detail": "root did it"}, 125),
+                        ({"message": old + " (ExpireSec=1s is over)"}, 124), ({"message": old}, 125)):
+        b.clean()
+        b.fake.on("POST", "/output", json={"units": [{"name": "x.service", "ended": True, "state": "gone"}]})
+        fails(b, "/history/x.service", 404, 1, **error)
+        b.expect(["run", "--wait", "--unit=x", "true"], code, "", [error.get("detail", "it was destroyed at noon")])

@@ -123,7 +123,7 @@ def test_run_has_systemd_check_values(b: Bench) -> None:
 
 USAGE: list[tuple[list[str], str]] = [
     ([], "No command given"), (["--wait"], "No command given"), (["--wait", "--no-block", "x"], "--no-block"),
-    (["--times=0", "x"], "--times is 1 to"), (["--times=2000", "x"], "--times is 1 to"),
+    (["--times=0", "x"], "--times must be between 1 and"), (["--times=2000", "x"], "--times must be between 1 and"),
     (["--parallel=2", "x"], "--parallel needs --times"), (["-u", "a", "-u", "b", "x"], "once")]
 
 
@@ -234,7 +234,7 @@ def test_run_after_an_unknown_outcome(b: Bench) -> None:
 def test_run_names_the_unit_that_may_run(b: Bench) -> None:
     b.fake.on("POST", "/units", close=True)
     code, _, err = b.run("run", "--unit=x", "true")
-    assert code == 1 and "if the request has arrived, it runs as unit x.service" in err and "safe" not in err, err
+    assert code == 1 and "if the request arrived, the command runs as unit x.service" in err and "safe" not in err, err
 
 
 def test_run_name_that_exists(b: Bench) -> None:
