@@ -95,7 +95,7 @@ WRONG = [
     (["-p", "Qqqqqqq=1"], 'there is no property "Qqqqqqq"'),
     (["-p", "MemoryMax"], "is not NAME=VALUE"),
     (["-p", "MemoryMax=1\n2"], "MemoryMax has more than one line"),
-    (["-p", "MemoryMax=1Gb"], "write a size as 300M"),
+    (["-p", "MemoryMax=1Gb"], "write a size such as 300M"),
     (["-p", "MachineMetadata=a"], "is no KEY=VALUE"),
     (["-p", "ReserveMemory=x"], "expected a size such as 512M"),
     (["-p", "Type=simple"], "For a service write a unit file"),
