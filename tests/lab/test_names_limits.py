@@ -131,7 +131,8 @@ def test_no_user_can_respond_for_a_stopped_fleet_dns(cluster: Cluster) -> None:
         host.systemctl("reload", "fleetd")
         dig = ["dig", "@127.0.0.1", "-p", listen.split(":")[1], "+short", "+tries=1", f"{host.name}.machine.fleet.internal"]
         wait_until(lambda: host.read("/run/fleet/names.conf"), 10, "the new address", accept=lambda text: listen in text)
-        wait_until(lambda: host.run(dig, check=False).stdout, 15, f"a response at {listen}", accept=lambda text: text == f"{host.ip}\n")
+        wait_until(lambda: host.run(dig, check=False).stdout, 15, f"a response at {listen}",
+                   accept=lambda text: text == f"{host.ip}\n")
         host.systemctl("stop", "fleet-dns.service")
         refused = host.run(python("nobody", RESPOND), check=False)
         assert "PermissionError" in refused.stderr, refused
@@ -146,7 +147,8 @@ def test_other_users_cannot_use_the_socket(cluster: Cluster) -> None:
     # This fleetd has started before its group existed, as after an upgrade. It checks who connects.
     host.systemctl("restart", "fleetd")
     assert host.run(python("nobody", program), check=False).returncode == 1
-    wait_until(lambda: host.journal("fleetd"), 10, "the refusal", accept=lambda text: "Refused a connection to names.sock" in text)
+    wait_until(lambda: host.journal("fleetd"), 10, "the refusal",
+               accept=lambda text: "Refused a connection to names.sock" in text)
 
     host.power_cut()
     host.boot()
