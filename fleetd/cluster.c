@@ -202,26 +202,27 @@ _Noreturn static void step_aside(const struct cluster *cluster, const struct his
  *
  * The claim must come from a machine that is known to keep the data, and needs a proof. That may come from
  * another machine: the leader of the recovered cluster may have joined later. */
-static bool on_later_history(const struct history_claim *claim, void *data)
+static void on_later_history(const struct history_claim *claim, void *data)
 {
     struct cluster *cluster = data;
 
     if (cluster->store == NULL || !store_has_log(cluster->store))
-        return false;
+        return;
     if (was_led_lately(cluster)) {
         complain(cluster, claim, "and here there is a leader");
-        return false;
+        return;
     }
     if (keeps_data(cluster, claim->machine_id))
         cluster->claimed = claim->history;
     if (!history_equal(&cluster->claimed, &claim->history)) {
         complain(cluster, claim, "and that machine kept no data before");
-        return false;
+        return;
     }
     if (claim->proved)
         step_aside(cluster, claim);
     complain(cluster, claim, "but that machine has shown no proof");
-    return true;
+    if (claim->ask != NULL)
+        port_probe_history(cluster->port, claim->ask);
 }
 
 /* ---- connections from other hosts ---- */

@@ -73,6 +73,8 @@ struct history_claim {
     struct cluster_history history;
     const char *machine_id;
     bool proved; /* The member has the CA's private key (proof.h), or the cluster uses no TLS. */
+    const char
+        *ask; /* The address for port_probe_history(). NULL: asking is not needed, or would not help. */
 };
 
 struct port_callbacks {
@@ -84,9 +86,8 @@ struct port_callbacks {
     int (*on_accept)(struct conn *conn, const Fleet__Hello *hello, const struct conn_callbacks **ret,
                      void **ret_data, char *leader_address, struct err *err, void *data);
     /* A member of this cluster has data of a later history, or of a different history with the same number.
-     * Called during greetings in both directions, maybe repeatedly. Returns true if it needs a proof:
-     * the port then asks a dialled peer, or that peer's leader, and calls again. May be NULL. */
-    bool (*on_later_history)(const struct history_claim *claim, void *data);
+     * Called during greetings in both directions, maybe repeatedly. May be NULL. */
+    void (*on_later_history)(const struct history_claim *claim, void *data);
     /* Signs the text with the private key of the cluster's authority (pki_prove()). Returns false if this
      * host does not have the key. Only with TLS. May be NULL. */
     bool (*prove)(const void *text, size_t size, struct port_proof *ret, void *data);
@@ -135,6 +136,10 @@ struct conn *port_dial(struct port *port, const char *address, Fleet__Purpose pu
  * authority has a fingerprint that begins with this pin (pki_verify_pinned()). */
 struct conn *port_dial_join(struct port *port, const char *address, const uint8_t pin[PKI_PIN_SIZE],
                             const struct conn_callbacks *callbacks, void *data);
+
+/* Asks the host at this address, or its leader, to prove its history; on_later_history gets the result. Does
+ * so at most once a second. */
+void port_probe_history(struct port *port, const char *address);
 
 /* Closes open connections. 'unwanted' returns the reason for on_close, or NULL to keep the connection. */
 void port_end(struct port *port, const char *(*unwanted)(const struct conn *conn, void *data), void *data);

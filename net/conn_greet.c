@@ -127,7 +127,7 @@ static bool conn_has_proof(const struct conn *conn, const Fleet__Proof *proof)
 static void conn_check_history(struct conn *conn, uint64_t recoveries, const ProtobufCBinaryData *id,
                                const char *machine_id, uint64_t server_id, const Fleet__Proof *proof)
 {
-    struct port *port = conn->port;
+    const struct port *port = conn->port;
     struct history_claim claim = {.machine_id = machine_id};
 
     if ((conn->tls != NULL && conn_peer_name(conn) == NULL) ||
@@ -138,9 +138,9 @@ static void conn_check_history(struct conn *conn, uint64_t recoveries, const Pro
         !greeting_shows_later(&port->identity, recoveries, id, &claim.history))
         return;
     claim.proved = conn_has_proof(conn, proof);
-    if (port->callbacks.on_later_history(&claim, port->data) && conn->dialled &&
-        conn->purpose != FLEET__PURPOSE__PURPOSE_JOIN)
-        port_probe_history(port, conn->peer);
+    if (!claim.proved && conn->dialled && conn->purpose != FLEET__PURPOSE__PURPOSE_JOIN)
+        claim.ask = conn->peer;
+    port->callbacks.on_later_history(&claim, port->data);
 }
 
 /* Answers a Hello. */

@@ -183,8 +183,3 @@ int conn_start_handshake(struct conn *conn);
 struct conn *conn_new(struct port *port, bool dialled);
 void conn_start_dial(struct conn *conn, const char *address);
 void conn_start_accepted(struct conn *conn, uv_stream_t *listener);
-
-/* ---- history_probe.c ---- */
-
-/* Asks the host at this address, or its leader, to prove its history. At most once a second. */
-void port_probe_history(struct port *port, const char *address);

@@ -69,10 +69,6 @@ const struct pki_name *conn_peer_name(const struct conn *conn)
     return saw.name.kind != PKI_NOBODY ? &saw.name : NULL;
 }
 
-void port_probe_history(struct port *port, const char *address)
-{
-}
-
 void port_log_stranger(struct port *port, const char *peer, const char *what)
 {
     assert(what[0] != '\0');
@@ -102,12 +98,11 @@ static int on_accept(struct conn *conn, const Fleet__Hello *hello, const struct 
     return 0;
 }
 
-static bool on_later_history(const struct history_claim *claim, void *data)
+static void on_later_history(const struct history_claim *claim, void *data)
 {
     assert(saw.name.kind == PKI_NOBODY || strcmp(claim->machine_id, saw.name.id) == 0);
     assert(claim->history.recoveries >= 1);
     saw.later = true;
-    return false;
 }
 
 static int check_server(const struct conn *conn, uint64_t server_id, struct err *err, void *data)

@@ -143,14 +143,15 @@ struct port_identity identity_of(unsigned n)
     return identity;
 }
 
-static bool on_later_history(const struct history_claim *claim, void *data)
+static void on_later_history(const struct history_claim *claim, void *data)
 {
     struct fixture *f = data;
 
     f->later_histories++;
     f->proved_histories += claim->proved;
     snprintf(f->later_machine, sizeof f->later_machine, "%s", claim->machine_id);
-    return f->needs_proof && !claim->proved;
+    if (f->needs_proof && claim->ask != NULL)
+        port_probe_history(f->client, claim->ask);
 }
 
 /* ---- certificates ---- */

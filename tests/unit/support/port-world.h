@@ -45,7 +45,7 @@ struct fixture {
     int check_server;             /* The result of port_callbacks.check_server: 0 or a negative errno. */
     unsigned servers_checked;
     unsigned later_histories, proved_histories;
-    bool needs_proof;             /* The result of on_later_history for a claim without one. */
+    bool needs_proof;             /* The client asks for the proof of a later history. */
     unsigned server_omits_proofs; /* For this many greetings. */
     char later_machine[40];
 };
