@@ -26,7 +26,7 @@ def issue(cluster: Cluster, on: Host, name: str, role: str, *more: str) -> str:
     """A client's certificate, by fleetctl on this host; the path of its file there."""
     path = f"/root/{name}.pem"
     made = cluster.ctl(on, "client-cert", name, f"--role={role}", f"--file={path}", *more)
-    assert made.stdout == "" and f"Client {name} is {role} until" in made.stderr, made
+    assert made.stdout == "" and f"Client {name} has the role {role} until" in made.stderr, made
     return path
 
 
