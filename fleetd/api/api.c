@@ -40,10 +40,9 @@ static bool knows_enough(const struct api_request *request, const char **ret_why
     if (api->backend.leads(api->data) || registry_version(api_registry(request)) > 0)
         return true;
     keeps_log = api->backend.servers(servers, RAFT_SERVERS_MAX, api->data) > 0;
-    *ret_why = keeps_log
-                   ? "it has reached no leader since it was started (\"fleetctl list-members\" says which "
-                     "hosts are needed)"
-                   : "it keeps no copy of the cluster's data";
+    *ret_why = keeps_log ? "it has not reached a leader since it started (\"fleetctl list-members\" shows "
+                           "which machines are needed)"
+                         : "it keeps no copy of the cluster's data";
     return keeps_log && request->method->answer == api_members_get;
 }
 
@@ -59,8 +58,8 @@ static void begin_change(struct api_request *request, const Fleet__ApiRequest *m
     if (is_forgotten(request, message)) {
         request->forgotten = true;
         api_answer_error(request, 504,
-                         "outcome unknown: the leader was lost before it answered, and with more than %u "
-                         "changes since then nobody remembers this one: look before you repeat it",
+                         "outcome unknown: the leader was lost before it answered, and the registry "
+                         "remembers only the last %u changes; check the result before you retry",
                          REQUESTS_REMEMBERED_MAX);
         return;
     }
@@ -103,11 +102,11 @@ static void request_start(struct api_request *request, const Fleet__ApiRequest *
     bool reads;
 
     if (request->method->kind != API_LOCAL && !request->stale && !api->backend.leads(api->data)) {
-        api_answer_no_leader(request, "this host does not lead the cluster (any more)");
+        api_answer_no_leader(request, "this machine is not the leader");
         return;
     }
     if (request->stale && !knows_enough(request, &why)) {
-        api_answer_error(request, 503, "this host knows nothing of the cluster without a leader: %s", why);
+        api_answer_error(request, 503, "this machine has no cluster state without a leader: %s", why);
         return;
     }
     reads = request_begin(request, message);
@@ -205,10 +204,10 @@ static void give_up(struct api_request *request, const char *why)
     if (!request->proposed)
         api_answer_no_leader(request, why);
     else if (request->method->kind == API_ORDER)
-        api_answer_error(request, 504, "outcome unknown of %s: %s before all hosts had answered",
+        api_answer_error(request, 504, "outcome unknown of %s: %s before all machines had responded",
                          request->outcome, why);
     else
-        api_answer_error(request, 504, "outcome unknown: %s; look before you repeat the request", why);
+        api_answer_error(request, 504, "outcome unknown: %s; check the result before you retry", why);
 }
 
 void api_yield(struct api *api)

@@ -81,7 +81,7 @@ int api_admit(const struct api_request *request, enum pki_role needed, struct er
     if (request->via != NULL) {
         if (is_removed(api, registry, request->via))
             return err_set(err, -EACCES,
-                           "this host was removed from the cluster: nothing is done for it any more");
+                           "this machine was removed from the cluster, so its requests are refused");
         facts.via = host_name(registry, request->via);
         facts.via_role = api_host_role(
             registry, servers, api->backend.servers(servers, RAFT_SERVERS_MAX, api->data), request->via);

@@ -93,19 +93,18 @@ static void add_by(struct strbuf *out, const char *name, const char *type, const
 static void add_engine(struct strbuf *out, const struct metrics_engine *engine)
 {
     add_seconds(out, "fleet_engine_leader_start_time", "gauge",
-                "When this host became leader, in seconds since 1970; 0 while it does not lead.",
+                "Time when this machine became the leader, in seconds since 1970; 0 if it is not the leader.",
                 (double)engine->leader_since_ms / 1000);
-    add_by(out, "fleet_engine_task_count_total", "counter", "What the leader has decided about units.",
+    add_by(out, "fleet_engine_task_count_total", "counter", "Scheduling tasks of the leader, by type.",
            "type", task_words, engine->tasks, METRICS_TASK_COUNT);
     add_by(out, "fleet_engine_task_failure_count_total", "counter",
-           "Of these, what did not get into the registry; it is decided anew.", "type", task_words,
+           "Scheduling tasks that were not committed to the registry and are retried.", "type", task_words,
            engine->task_failures, METRICS_TASK_COUNT);
-    add_single(out, "fleet_engine_reconcile_count_total", "counter",
-               "Decisions of the leader: each is one change of the schedule.", engine->decisions);
-    add_by(
-        out, "fleet_engine_reconcile_failure_count_total", "counter",
-        "Units that had to leave a lost machine, decisions that came to nothing, units left without a place.",
-        "type", failure_words, engine->failures, METRICS_FAILURE_COUNT);
+    add_single(out, "fleet_engine_reconcile_count_total", "counter", "Scheduling decisions of the leader.",
+               engine->decisions);
+    add_by(out, "fleet_engine_reconcile_failure_count_total", "counter",
+           "Scheduling failures, by type: lost machine, uncommitted decision, or unschedulable unit.", "type",
+           failure_words, engine->failures, METRICS_FAILURE_COUNT);
 }
 
 static void add_cluster(struct strbuf *out, const struct metrics *m)
@@ -117,43 +116,44 @@ static void add_cluster(struct strbuf *out, const struct metrics *m)
     };
 
     add_single(out, "fleet_member", "gauge", "Whether this host belongs to a cluster.", m->member);
-    add_single(out, "fleet_leader", "gauge", "Whether this host leads the cluster.", m->leads);
-    add_single(out, "fleet_session_open", "gauge", "Whether this host has a session to the leader.",
+    add_single(out, "fleet_leader", "gauge", "Whether this machine is the leader.", m->leads);
+    add_single(out, "fleet_session_open", "gauge", "Whether this machine has a session to the leader.",
                m->session);
     if (m->certificate_ends_s != 0)
         add_single(out, "fleet_certificate_expiry_seconds", "gauge",
-                   "When this host's certificate ends, since 1970.", m->certificate_ends_s);
+                   "Expiry time of this machine's certificate, in seconds since 1970.",
+                   m->certificate_ends_s);
     if (m->authority_ends_s != 0)
         add_single(out, "fleet_authority_expiry_seconds", "gauge",
                    "Expiry time of the cluster's certificate authority, in seconds since 1970.",
                    m->authority_ends_s);
-    add_single(out, "fleet_raft_term", "gauge", "The term of the consensus.", m->term);
-    add_single(out, "fleet_registry_version", "gauge", "How many changes this host's registry has seen.",
-               m->applied);
+    add_single(out, "fleet_raft_term", "gauge", "Current Raft term.", m->term);
+    add_single(out, "fleet_registry_version", "gauge",
+               "Number of changes applied to this machine's registry.", m->applied);
     add_single(out, "fleet_machines_registered", "gauge", "Machines of the cluster.", m->machines_registered);
-    add_single(out, "fleet_machines_cordoned", "gauge", "Machines that get no new units.",
-               m->machines_cordoned);
-    add_single(out, "fleet_machines_draining", "gauge", "Machines that units leave.", m->machines_draining);
+    add_single(out, "fleet_machines_cordoned", "gauge", "Cordoned machines.", m->machines_cordoned);
+    add_single(out, "fleet_machines_draining", "gauge", "Draining or drained machines.",
+               m->machines_draining);
     if (m->leads)
-        add_by(out, "fleet_machines", "gauge", "Machines by state. Known to the leader, and told only there.",
-               "state", machine_words, m->machines, METRICS_MACHINE_COUNT);
+        add_by(out, "fleet_machines", "gauge", "Machines by state. Only the leader exports it.", "state",
+               machine_words, m->machines, METRICS_MACHINE_COUNT);
     add_by(out, "fleet_units", "gauge", "Units of the cluster by desired state.", "desired", states, m->units,
            UNIT_STATE_COUNT);
-    add_single(out, "fleet_units_unplaced", "gauge", "Units that want a machine and have none.",
+    add_single(out, "fleet_units_unplaced", "gauge", "Units that are waiting for a machine.",
                m->units_unplaced);
-    add_by(out, "fleet_local_units", "gauge", "Units on this host by what its systemd says of them.",
-           "active", active_words, m->local, METRICS_ACTIVE_COUNT);
+    add_by(out, "fleet_local_units", "gauge", "Units on this machine, by systemd active state.", "active",
+           active_words, m->local, METRICS_ACTIVE_COUNT);
     add_single(out, "fleet_systemd_connected", "gauge", "Whether this host's systemd can be reached.",
                m->systemd);
 }
 
 static void add_http(struct strbuf *out, const struct metrics *m)
 {
-    add_family(out, "fleet_api_requests_total", "counter", "Requests answered by this host, by HTTP status.");
+    add_family(out, "fleet_api_requests_total", "counter", "HTTP responses of this machine, by status.");
     for (size_t i = 0; i < m->code_count; i++)
         strbuf_addf(out, "fleet_api_requests_total{code=\"%u\"} %llu\n", m->codes[i].status,
                     (unsigned long long)m->codes[i].count);
-    add_single(out, "fleet_api_connections", "gauge", "Open connections of clients.", m->connections);
+    add_single(out, "fleet_api_connections", "gauge", "Open client connections.", m->connections);
 }
 
 static void add_store(struct strbuf *out, const struct store_stats *stats)
@@ -161,10 +161,11 @@ static void add_store(struct strbuf *out, const struct store_stats *stats)
     static const char name[] = "fleet_raft_commit_duration_seconds";
     uint64_t below = 0;
 
-    add_by(out, "fleet_raft_proposals_total", "counter", "Changes that this host has proposed as the leader.",
-           "outcome", outcome_words, stats->outcomes, STORE_OUTCOMES);
+    add_by(out, "fleet_raft_proposals_total", "counter",
+           "Changes that this machine has proposed as the leader.", "outcome", outcome_words, stats->outcomes,
+           STORE_OUTCOMES);
     add_family(out, name, "histogram",
-               "From a change's proposal until it is on a majority's disks and applied here.");
+               "Time from proposing a change until it is committed and applied on this machine.");
     for (size_t i = 0; i < STORE_LATENCY_BUCKETS; i++) {
         below += stats->latency[i];
         strbuf_addf(out, "%s_bucket{le=\"%g\"} %llu\n", name, stats->latency_limits_us[i] / 1e6,
@@ -186,14 +187,14 @@ static void add_process(struct strbuf *out, const struct metrics_process *proces
     add_single(out, "process_resident_memory_bytes", "gauge", "Memory in use.", process->resident_bytes);
     add_single(out, "process_virtual_memory_bytes", "gauge", "Address space in use.", process->virtual_bytes);
     add_single(out, "process_open_fds", "gauge", "Open file descriptors.", process->open_fds);
-    add_single(out, "process_max_fds", "gauge", "The limit for them.", process->max_fds);
+    add_single(out, "process_max_fds", "gauge", "Maximum number of open file descriptors.", process->max_fds);
 }
 
 char *metrics_print(const struct metrics *metrics)
 {
     struct strbuf out = {0};
 
-    add_family(&out, "fleet_build_info", "gauge", "Always 1; the label tells the version.");
+    add_family(&out, "fleet_build_info", "gauge", "Always 1; the label has the version.");
     strbuf_addf(&out, "fleet_build_info{version=\"%s\"} 1\n", metrics->version);
     add_cluster(&out, metrics);
     add_engine(&out, &metrics->engine);

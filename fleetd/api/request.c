@@ -195,7 +195,7 @@ static void audit_request(struct api_request *request, unsigned status)
     };
 
     if (status == 0) {
-        left = xasprintf("%s; nobody waits for its outcome any more",
+        left = xasprintf("%s; the client has disconnected",
                          request->outcome != NULL ? request->outcome : "under way");
         event.outcome = left;
     }
@@ -376,7 +376,7 @@ static void on_proposed(enum store_outcome outcome, const struct registry_result
     if (outcome == STORE_REFUSED) {
         api_answer_error(request, 503, "nothing was changed: %s", reason);
     } else if (outcome == STORE_UNKNOWN) {
-        api_answer_error(request, 504, "outcome unknown: %s; look before you repeat the request", reason);
+        api_answer_error(request, 504, "outcome unknown: %s; check the result before you retry", reason);
     } else {
         bool was_held = request->held;
 
@@ -420,8 +420,10 @@ void api_propose(struct api_request *request, Fleet__Command *command,
         command->request_id = (ProtobufCBinaryData){.len = REQUEST_ID_SIZE, .data = request->request_id};
     size = (4 + fleet__command__get_packed_size(command) + 7) / 8 * 8 + COMMAND_STAMP_MAX;
     if (size > COMMAND_MAX) {
-        api_answer_error(request, 413, "the change is %zu bytes, the limit for one request is %u: divide it",
-                         size, COMMAND_MAX);
+        api_answer_error(
+            request, 413,
+            "the change is %zu bytes, the limit for one request is %u: split it into smaller requests", size,
+            COMMAND_MAX);
         return;
     }
     request->applied = applied;
@@ -495,7 +497,7 @@ bool api_request_take_turn(struct api_request *request, const Fleet__ApiRequest 
     int r = api_turn_take(request, message, units);
 
     if (r < 0)
-        api_answer_error(request, 503, "too many changes wait for earlier ones of the same units");
+        api_answer_error(request, 503, "too many changes wait for earlier changes to the same units");
     return r > 0;
 }
 

@@ -123,9 +123,9 @@ static void pending_fail(struct router *router, struct pending *pending, const c
         return;
     }
     if (uncertain)
-        text = xasprintf("outcome unknown: the leader was lost before it answered (%s); look before you "
-                         "repeat the request",
-                         why);
+        text = xasprintf(
+            "outcome unknown: the leader was lost before it answered (%s); check the result before you retry",
+            why);
     else
         text = xasprintf("%s%s", status == 503 ? API_NO_LEADER_PREFIX : "", why);
     reply_reason(request, status, status == 503 ? API_REASON_NO_LEADER : "", text);
@@ -135,7 +135,7 @@ static const char *trouble(struct router *router)
 {
     const char *why = router->callbacks.trouble(router->data);
 
-    return why[0] != '\0' ? why : "it has just been lost";
+    return why[0] != '\0' ? why : "the connection to it was just lost";
 }
 
 /* ---- waiting ---- */
@@ -180,7 +180,7 @@ static void on_timer(uv_timer_t *timer)
         if (now >= pending->deadline_ms) {
             pending->uncertain = pending->uncertain || (pending->sent && pending->message.request_id.len > 0);
             pending_fail(router, pending,
-                         pending->sent ? "the one there was does not answer" : trouble(router));
+                         pending->sent ? "the last known leader does not respond" : trouble(router));
             continue;
         }
         if (!pending->sent)
@@ -370,10 +370,9 @@ void router_request(struct router *router, struct http_request *request)
         return;
     if (!router->callbacks.member(router->data)) {
         request->no_server_header = true; /* The API is not available (§4.1). */
-        reply_reason(
-            request, 503, API_REASON_NO_CLUSTER,
-            "this host belongs to no cluster yet: \"fleetctl init\" makes one, \"fleetctl join HOST:PORT "
-            "--token-file FILE\" joins one");
+        reply_reason(request, 503, API_REASON_NO_CLUSTER,
+                     "this host belongs to no cluster yet: \"fleetctl init\" creates one, \"fleetctl join "
+                     "HOST:PORT --token-file FILE\" joins one");
         return;
     }
     pending = pending_new(router, request);
@@ -441,7 +440,7 @@ void router_reply(struct router *router, const Fleet__ApiReply *reply)
     request = pending->request;
     pending_free(router, pending);
     if (reply->status < 200 || reply->status > 599) {
-        reply_error(request, 502, "the leader's answer makes no sense here: is its version a later one?");
+        reply_error(request, 502, "the leader's response is invalid; the leader may run a newer version");
         return;
     }
     http_reply(request, reply->status, reply->content_type[0] != '\0' ? reply->content_type : NULL,

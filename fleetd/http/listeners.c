@@ -191,7 +191,7 @@ static void log_left_out(const char *name, const char *why)
     _cleanup_(freep) char *reason = xasprintf("FLEET_REASON=%s", why);
 
     log_message(LOG_ERR, log_fields(MESSAGE_SOCKET_LEFT_OUT, reason),
-                "The socket \"%s\" that systemd passed cannot serve the API and is left out: %s", name, why);
+                "The socket \"%s\" that systemd passed cannot serve the API and is ignored: %s", name, why);
 }
 
 void listeners_take_passed(struct listeners *l, int first, int count, char *const *names)
@@ -203,8 +203,8 @@ void listeners_take_passed(struct listeners *l, int first, int count, char *cons
         if (r < 0)
             log_left_out(names[i], err_text(&err, r));
         else
-            log_info("The API is at %s, by systemd's socket \"%s\"", l->passed.items[l->passed.count - 1],
-                     names[i]);
+            log_info("The API listens on %s, from systemd's socket \"%s\"",
+                     l->passed.items[l->passed.count - 1], names[i]);
     }
 }
 
@@ -321,7 +321,8 @@ static int place_move(struct listeners *l, struct tcp_place *place, const char *
         if (fd < 0) {
             place->fd = place_open(l, place, place->address, NULL);
             if (place->fd < 0)
-                log_error("The API cannot go back to %s either: it is not offered there", place->address);
+                log_error("The API cannot listen on its previous address %s again, and is unavailable there",
+                          place->address);
             return fd;
         }
     }
@@ -367,8 +368,8 @@ int listeners_set_http(struct listeners *l, const char *address, enum pki_role r
     l->http.role = role;
     r = set_place(l, &l->http, address, err);
     if (r >= 0 && is_new && *address != '\0' && !is_loopback(address))
-        log_warn("api_http_listen = %s: whoever reaches this address is %s of the cluster, and everybody on "
-                 "the way can read along; 127.0.0.1 is reached from this host alone",
+        log_warn("api_http_listen = %s: every client that reaches this address has the role %s, and the "
+                 "traffic is not encrypted; use 127.0.0.1 to allow only this host",
                  address, pki_role_name(role));
     return r;
 }

@@ -28,7 +28,7 @@ static int remove_stale(const char *path, const struct sockaddr_un *addr, struct
         return err_set(err, -EEXIST, "%s exists and is not a socket", path);
     fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0)
-        return err_set(err, -errno, "cannot make a Unix socket: %m");
+        return err_set(err, -errno, "cannot create a Unix socket: %m");
     if (connect(fd, (const struct sockaddr *)addr, sizeof *addr) == 0 || errno != ECONNREFUSED)
         return err_set(err, -EADDRINUSE, "%s is in use: is another fleetd running?", path);
     if (unlink(path) < 0 && errno != ENOENT)
@@ -39,7 +39,7 @@ static int remove_stale(const char *path, const struct sockaddr_un *addr, struct
 int http_unix_set_access(const char *path, gid_t group, bool others, struct err *err)
 {
     if (chown(path, (uid_t)-1, group) < 0)
-        return err_set(err, -errno, "cannot give %s to the group %u: %m", path, (unsigned)group);
+        return err_set(err, -errno, "cannot change the group of %s to %u: %m", path, (unsigned)group);
     if (chmod(path, others ? 0666 : 0660) < 0)
         return err_set(err, -errno, "cannot change the mode of %s: %m", path);
     return 0;
@@ -60,7 +60,7 @@ int http_listen_unix(const char *path, gid_t group, bool others, struct err *err
     int r;
 
     if (*path == '\0' || strlen(path) >= sizeof addr.sun_path)
-        return err_set(err, -ENAMETOOLONG, "a Unix socket's path has 1 to %zu bytes: \"%s\"",
+        return err_set(err, -ENAMETOOLONG, "a Unix socket's path must have 1 to %zu bytes: \"%s\"",
                        sizeof addr.sun_path - 1, path);
     memcpy(addr.sun_path, path, strlen(path));
     r = remove_stale(path, &addr, err);
@@ -68,7 +68,7 @@ int http_listen_unix(const char *path, gid_t group, bool others, struct err *err
         return r;
     fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0)
-        return err_set(err, -errno, "cannot make a Unix socket: %m");
+        return err_set(err, -errno, "cannot create a Unix socket: %m");
     mask = umask(others ? 0111 : 0117); /* The file must never be open to all users, not even for a moment. */
     r = bind(fd, (struct sockaddr *)&addr, sizeof addr) < 0 ? -errno : 0;
     umask(mask);
@@ -106,7 +106,7 @@ static int parse_address(const char *text, struct sockaddr_storage *ret, socklen
         in6->sin6_port = htons((uint16_t)port);
         *ret_size = sizeof *in6;
     } else {
-        return err_set(err, -EINVAL, "\"%s\" is no IP address", host);
+        return err_set(err, -EINVAL, "\"%s\" is not an IP address", host);
     }
     return 0;
 }
@@ -123,7 +123,7 @@ int http_listen_tcp(const char *address, struct err *err)
         return r;
     fd = socket(addr.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0)
-        return err_set(err, -errno, "cannot make a socket for %s: %m", address);
+        return err_set(err, -errno, "cannot create a socket for %s: %m", address);
     /* A restart must not fail because of old connections. "[::]" serves both families, whatever the
      * system's default is. */
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);

@@ -83,7 +83,7 @@ static void find_unknown(const struct tls_proxy *tls_proxy, const struct origin 
  * needs only milliseconds. */
 static void make_room(struct tls_proxy *tls_proxy, const struct origin *origin)
 {
-    const char *why = "there are too many connections of its address that have not shown a certificate";
+    const char *why = "there are too many connections from its address that have not shown a certificate";
     struct unknown unknown;
     struct tls_proxy_conn *goes;
 
@@ -111,7 +111,7 @@ static const char *refusal(const struct tls_proxy *tls_proxy, const struct origi
         return "there are too many connections";
     DL_FOREACH (tls_proxy->conns, conn)
         of_address += origin_same_network(&conn->origin, origin);
-    return of_address >= TLS_PROXY_PER_ADDRESS_MAX ? "there are too many connections of its address" : NULL;
+    return of_address >= TLS_PROXY_PER_ADDRESS_MAX ? "there are too many connections from its address" : NULL;
 }
 
 /* ---- accepting ---- */
@@ -195,7 +195,7 @@ void tls_proxy_listener_add(struct tls_proxy *tls_proxy, int fd)
     listener->fd = fd;
     listener->poll.data = listener;
     if (uv_poll_init(&tls_proxy->thread_loop, &listener->poll, fd) < 0) {
-        log_error("The remote API cannot be served on a socket: it cannot be watched");
+        log_error("The remote API cannot be served on a socket: polling it failed");
         close(fd);
         free(listener);
         return;

@@ -187,7 +187,7 @@ static bool read_client(struct tls_proxy_conn *conn)
     if (r == 0) {
         conn->client_ended = true;
     } else if (r != -EAGAIN) {
-        log_debug("The connection of %s to the remote API ends: %s", conn->peer.text, err_text(&err, r));
+        log_debug("Closing the remote API connection from %s: %s", conn->peer.text, err_text(&err, r));
         tls_proxy_conn_close(conn);
         return false;
     }
@@ -271,19 +271,19 @@ void tls_proxy_conn_sweep(struct tls_proxy_conn *conn, uint64_t now, uint64_t wa
     if (tls_credentials_vouch(conn->tls_proxy->credentials, &conn->certificate))
         conn->trusted_ms = now;
     if (now - conn->trusted_ms >= TLS_PROXY_UNTRUSTED_MS) {
-        tls_proxy_log_refused(conn, "its certificate is of an authority that is not trusted any more");
+        tls_proxy_log_refused(conn, "the CA of its certificate is no longer trusted");
         tls_proxy_conn_close(conn);
         return;
     }
     if (conn->state != TLS_PROXY_RELAY && now >= conn->deadline_ms)
-        why = "it does not take what is left";
+        why = "the client does not read the rest of the response";
     else if (has_out(conn) && now - conn->progress_ms >= TLS_PROXY_STALL_MS)
         why = "it does not read";
     else if (wall >= conn->certificate.not_after_ms)
-        why = "its certificate has ended";
+        why = "its certificate has expired";
     if (why == NULL)
         return;
-    log_debug("The connection of %s to the remote API is cut off: %s", conn->peer.text, why);
+    log_debug("Aborting the remote API connection from %s: %s", conn->peer.text, why);
     tls_proxy_conn_close(conn);
 }
 
@@ -294,7 +294,7 @@ void tls_proxy_relay_begin(struct tls_proxy_conn *conn)
     int pair[2];
 
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair) < 0) {
-        log_warn("A client of the remote API is turned away: no socket is left (%m)");
+        log_warn("Refused a remote API client: cannot create a socket (%m)");
         free(client);
         tls_proxy_conn_close(conn);
         return;

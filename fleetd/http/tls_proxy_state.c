@@ -37,8 +37,8 @@ void tls_proxy_log_refused(const struct tls_proxy_conn *conn, const char *why)
         return;
     peer = xasprintf("FLEET_PEER=%s", conn->peer.text);
     reason = xasprintf("FLEET_REASON=%s", why);
-    left = left_out > 0 ? xasprintf(" (%llu more before it were not written)", (unsigned long long)left_out)
+    left = left_out > 0 ? xasprintf(" (%llu earlier refusals were not logged)", (unsigned long long)left_out)
                         : xstrdup("");
     log_message(LOG_NOTICE, log_fields(MESSAGE_API_TURNED_AWAY, peer, reason),
-                "A client at %s was turned away from the remote API: %s%s", conn->peer.text, why, left);
+                "Refused the remote API client at %s: %s%s", conn->peer.text, why, left);
 }

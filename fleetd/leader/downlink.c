@@ -91,7 +91,7 @@ static bool send_bytes(struct link *link, const uint8_t *bytes, size_t size)
 {
     if (!link->closing && conn_send(link->conn, bytes, size) >= 0)
         return true;
-    link_close(link, "it does not read what the leader sends");
+    link_close(link, "it does not read the leader's messages");
     return false;
 }
 
@@ -285,7 +285,7 @@ static void on_session_open(struct link *link, const Fleet__SessionOpen *open)
 
     if (link->session_id != 0 || open->session_id == 0 || open->machine == NULL ||
         !streq(open->machine->machine_id, link->machine_id)) {
-        link_close(link, "it opens its session wrongly");
+        link_close(link, "its request to open a session is invalid");
         return;
     }
     r = downlink->callbacks.on_opening(open->machine, &err, downlink->data);
@@ -294,7 +294,7 @@ static void on_session_open(struct link *link, const Fleet__SessionOpen *open)
         return;
     }
     if (older != NULL)
-        link_close(older, "the host has opened a newer session");
+        link_close(older, "the machine has opened a newer session");
     link->session_id = open->session_id;
     HASH_ADD_STR(downlink->open, machine_id, link);
     link->answers = open->answers;
@@ -508,7 +508,7 @@ static void drop_unopened(struct downlink *downlink, const char *machine_id)
 
     DL_FOREACH (downlink->links, link)
         if (link->session_id == 0 && streq(link->machine_id, machine_id))
-            link_close(link, "the machine has called again, before it has opened its session");
+            link_close(link, "the machine has reconnected before opening its session");
 }
 
 const struct conn_callbacks *downlink_accept(struct downlink *downlink, struct conn *conn,
@@ -565,7 +565,7 @@ uint64_t downlink_ask(struct downlink *downlink, const char *machine_id, Fleet__
         return 0;
     }
     if (!link->answers) {
-        err_set(err, -ENOTSUP, "its fleetd is too old to be asked: upgrade it");
+        err_set(err, -ENOTSUP, "its fleetd is too old for this query: upgrade it");
         return 0;
     }
     return host_queries_begin(downlink->host_queries, link, request, now_ms(), timeout_ms, done, data, err);
@@ -625,7 +625,7 @@ void downlink_tick(struct downlink *downlink)
 
     DL_FOREACH (downlink->links, link)
         if (link->session_id == 0 && now_ms() - link->since_ms > OPENING_MS)
-            link_close(link, "it does not open its session");
+            link_close(link, "it did not open its session in time");
     host_queries_tick(downlink->host_queries, now_ms());
 }
 

@@ -50,10 +50,10 @@ char *access_describe(const struct access_caller *caller)
     case ACCESS_LOCAL: return xasprintf("uid %u", caller->uid);
     case ACCESS_CLIENT: return xasprintf("client %s", caller->name);
     case ACCESS_MACHINE: return xasprintf("machine %s", caller->name);
-    case ACCESS_OPEN: return xstrdup("somebody without TLS");
+    case ACCESS_OPEN: return xstrdup("a client without TLS");
     case ACCESS_UNKNOWN: break;
     }
-    return xstrdup("somebody");
+    return xstrdup("an unknown client");
 }
 
 /* ---- deciding ---- */
@@ -68,10 +68,10 @@ static int check_certificate(const struct access_caller *caller, const struct ac
     case ACCESS_CERTIFICATE_UNCHECKED: return 0;
     case ACCESS_CERTIFICATE_REVOKED: what = "was revoked"; break;
     case ACCESS_CERTIFICATE_EXPIRED: what = "has expired"; break;
-    case ACCESS_CERTIFICATE_UNKNOWN: what = "is not known to this cluster (any more)"; break;
+    case ACCESS_CERTIFICATE_UNKNOWN: what = "is not known to this cluster"; break;
     }
     return err_set(err, -EACCES,
-                   "the certificate %s of client %s %s: \"fleetctl client-cert\" makes a new one",
+                   "the certificate %s of client %s %s: issue a new one with \"fleetctl client-cert\"",
                    caller->serial, caller->name, what);
 }
 
@@ -85,15 +85,17 @@ static int check_identity(const struct access_caller *caller, const struct acces
     case ACCESS_CLIENT: return check_certificate(caller, facts, err);
     case ACCESS_MACHINE:
         return err_set(err, -EACCES,
-                       "machine %s shows the certificate of a host, which has no say in the API: use a "
-                       "client's (\"fleetctl client-cert\" makes one)",
+                       "the certificate of machine %s gives no access to the API: use a client certificate "
+                       "(see \"fleetctl client-cert\")",
                        caller->name);
     case ACCESS_UNKNOWN: break;
     }
     if (!facts->secure)
         return 0;
-    return err_set(err, -EACCES,
-                   "host %s does not say who asks: its fleetd is of another version; upgrade it", facts->via);
+    return err_set(
+        err, -EACCES,
+        "machine %s did not identify the client, because its fleetd is another version; upgrade it",
+        facts->via);
 }
 
 static int refuse_role(const struct access_caller *caller, enum pki_role needed, struct err *err)
@@ -124,8 +126,8 @@ int access_check(const struct access_caller *caller, const struct access_facts *
         return refuse_role(caller, needed, err);
     if (facts->secure && !pki_role_includes(facts->via_role, needed))
         return err_set(err, -EACCES,
-                       "this needs the role %s, and through host %s, which does not hold the cluster's data, "
-                       "nobody is more than %s (setting host_role): ask a host that votes",
+                       "this needs the role %s, but machine %s does not hold the cluster's data, so its "
+                       "clients are limited to the role %s (setting host_role): connect to a voter",
                        pki_role_name(needed), facts->via, pki_role_name(facts->via_role));
     return 0;
 }

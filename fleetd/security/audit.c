@@ -76,7 +76,7 @@ static void write_event(int priority, const char *message_id, const struct audit
     struct strlist fields = {0};
 
     if (left_out > 0)
-        left = xasprintf(" (%" PRIu64 " more refusals before this one were not written)", left_out);
+        left = xasprintf(" (%" PRIu64 " earlier refusals were not logged)", left_out);
     strlist_add(&fields, message_id);
     add_field(&fields, "FLEET_CALLER", who);
     add_field(&fields, "FLEET_ROLE", pki_role_name(event->caller->role));

@@ -28,7 +28,7 @@ int authority_found(const uint8_t cluster_id[CLUSTER_ID_SIZE], uint64_t now_ms, 
     if (r >= 0)
         r = pki_authority_new(cluster_id, key, now_ms + AUTHORITY_LIFETIME_MS, ret, err);
     if (r < 0)
-        return err_prefix(err, r, "cannot make the cluster's authority");
+        return err_prefix(err, r, "cannot create the cluster's certificate authority");
     *ret_key = TAKE_PTR(key);
     return 0;
 }
@@ -68,7 +68,7 @@ int authority_certify(const struct registry *registry, const Fleet__RegisterMach
     int r;
 
     if (request->len == 0 || request->len > PKI_REQUEST_MAX)
-        return err_set(err, -EINVAL, "a request for a certificate of %zu bytes makes no sense", request->len);
+        return err_set(err, -EINVAL, "a certificate request of %zu bytes is invalid", request->len);
     assert(strlen(machine->machine_id) < sizeof subject.name.id);
     memcpy(subject.name.cluster_id, registry_cluster_id(registry), sizeof subject.name.cluster_id);
     strcpy(subject.name.id, machine->machine_id);

@@ -144,7 +144,7 @@ def test_certificates_that_are_not_taken(cluster: Cluster) -> None:
     assert_refused(cluster.ctl(one, endpoint(two), "--cert-file=/root/forged.pem", "--key-file=/root/forged.key",
                                "--ca-file=/root/forged-ca.pem", "list-machines", check=False), "cannot be verified")
     away = [entry["MESSAGE"] for entry in entries(two, "MESSAGE_ID=dfba668e3ffd4a76b7a66c4e8b1f8271")]
-    assert len(away) >= 4 and all(f"A client at {one.ip}:" in line for line in away), away
+    assert len(away) >= 4 and all(f"Refused the remote API client at {one.ip}:" in line for line in away), away
     assert_done(remote(cluster, one, two, admin, "list-machines"))
 
 
@@ -200,7 +200,7 @@ def test_a_host_reads_only_its_own_share(cluster: Cluster) -> None:
             answer = outsider.run(["curl", "-s", "--max-time", "10", "--cacert", f"{tls}/authority.crt", "--cert",
                                    f"{tls}/host.crt", "--key", f"{tls}/host.key", "-w", " %{http_code}",
                                    f"https://{to.ip}:49153/fleet/v1/{path}"]).stdout
-            assert answer.endswith(" 403") and "has no say in the API" in answer, answer
+            assert answer.endswith(" 403") and "gives no access to the API" in answer, answer
     assert entries(one, "MESSAGE_ID=c9b6fdfacc3648fbbcdf8ba0f583f3a4", f"FLEET_CALLER=machine {outsider.machine_id}")
 
     # As root there, by its own fleetd.

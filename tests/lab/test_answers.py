@@ -69,7 +69,7 @@ def silent(state: str, why: str) -> dict[str, Answer]:
             "apply_unchanged": Answer(0, "Unit {unit} is unchanged\n", "Unit {unit} has not settled: "),
             "scale": Answer(5, "", "@1.service may run there until it is back\n", waits=True),
             "list-units": Answer(0, None, f"WARNING: {{name}} is {state}: its units are shown as last reported\n"),
-            **unreachable(f"{state}, nothing heard of it for ")}
+            **unreachable(f"{state}, no heartbeat for ")}
 
 
 # situation: {command: answer}. What follows a "_" in a command names a variant of it.
@@ -91,7 +91,7 @@ ANSWERS: dict[str, dict[str, Answer]] = {
         "scale": Answer(5, "", "{host} is lost: scale-lost@1.service may run there until it is back\n"),
         "list-units": Answer(0, "UNIT\tMACHINE\tACTIVE\tSUB\n"),
         "rebalance": Answer(0, None, "No unit moved"),
-        **unreachable("lost, nothing heard of it for "),
+        **unreachable("lost, no heartbeat for "),
     },
     "missing": {
         "stop": MISSING,

@@ -529,7 +529,7 @@ def test_socket_activation(cluster: Cluster) -> None:
     before = wait_once_each(cluster.hosts, UNITS, 10)
     since = now_in_journal(two)
     activate(cluster, two)
-    assert said(two, "The API is at /run/fleet.sock, by systemd's socket \"fleetd.socket\"", since=since)
+    assert said(two, "The API listens on /run/fleet.sock, from systemd's socket \"fleetd.socket\"", since=since)
     inode = two.run(["stat", "-c", "%i %G %a", "/run/fleet.sock"]).stdout
     assert inode.endswith(" fleet 660\n")
     assert len(cluster.machines(two)) == 3
@@ -569,7 +569,7 @@ def test_a_socket_that_is_none_of_ours(cluster: Cluster) -> None:
     since = now_in_journal(two)
     two.systemctl("start", "fleetd.socket", "fleetd-remote.socket")
     two.systemctl("start", "fleetd")
-    assert said(two, 'The socket "remote" that systemd passed cannot serve the API and is left out', since=since)
+    assert said(two, 'The socket "remote" that systemd passed cannot serve the API and is ignored', since=since)
     cluster.wait_ready(3)
     assert len(cluster.machines(two)) == 3
 

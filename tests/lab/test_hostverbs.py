@@ -368,7 +368,7 @@ def test_a_lost_host_is_named(cluster: Cluster) -> None:
                       "status to say that a host is lost", accept=lambda done: "it does not answer: lost" in done.stdout)
     print(f"       named as lost after {patience.now() - began:.1f} s")
     assert re.search(rf"Machine: {lost.machine_id[:8]}\.\.\./{lost.ip} \({lost.name}\): it does not answer: lost, "
-                     r"nothing heard of it for \d+ s\n", done.stdout), done.stdout
+                     r"no heartbeat for \d+ s\n", done.stdout), done.stdout
     assert done.stdout.count("Active: active (running)") == 2 and done.returncode != 0
     said = cluster.ctl(other, "journal", "all", check=False)
     assert f"Machine {lost.name} ({lost.machine_id[:8]}): it does not answer" in said.stderr

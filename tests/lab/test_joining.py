@@ -327,7 +327,7 @@ def test_what_a_removed_machine_stops_is_started_when_it_has_stopped(cluster: Cl
             why = cluster.ctl(one, "explain", unit).stdout
             assert f"{four.name}, which was removed, is still stopping it" in why, why
             refused = cluster.ctl(four, "list-units", check=False)
-            assert refused.returncode != 0 and "this host was removed from the cluster" in refused.stderr, refused
+            assert refused.returncode != 0 and "this machine was removed from the cluster" in refused.stderr, refused
         if not handed_over and time.monotonic() - removed > 5:
             cluster.ctl(one, "transfer-leadership")
             handed_over = True

@@ -143,7 +143,7 @@ def test_half_of_the_hosts_lost_at_once(cluster: Cluster) -> None:
     assert {unit: copies for unit, copies in lives(cluster.hosts, "job@*").items() if unit not in moved} == \
         {unit: copies for unit, copies in before.items() if unit not in moved}
     refused = cluster.ctl(asked, "confirm-lost", rest[0].name, check=False)
-    assert refused.returncode == 1 and "it is not lost" in refused.stderr, refused
+    assert refused.returncode == 1 and "it cannot be marked as lost" in refused.stderr, refused
 
     for host in lost[1:]:
         host.mend()

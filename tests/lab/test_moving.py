@@ -38,7 +38,7 @@ def put(host: Host, ip: str) -> str:
 @lab_test(hosts=2, conf={"api_http_listen": "0.0.0.0"}, deadline_s=60)
 def test_plain_http_for_old_clients(cluster: Cluster) -> None:
     one, two = cluster.hosts
-    assert "whoever reaches this address is viewer of the cluster" in two.journal("fleetd")
+    assert "every client that reaches this address has the role viewer" in two.journal("fleetd")
     assert one.run(["curl", "-s", "-w", " %{http_code}", API.format(two.ip)]).stdout.endswith(" 404")
     assert put(one, two.ip) == "403" and cluster.units(one) == []
     cluster.configure(two, {"api_http_role": "operator"})

@@ -43,7 +43,7 @@ def test_the_first_one_back_after_a_power_cut_of_all(cluster: Cluster) -> None:
     assert "no other is started" in cluster.status(one)
     for words in (["list-units"], ["list-unit-files"], ["list-machines"], ["cat", "job@0"], ["status", "job@0"]):
         said = cluster.ctl(one, *words, check=False)
-        assert said.returncode == 1 and not said.stdout and "knows nothing of the cluster" in said.stderr, (words, said)
+        assert said.returncode == 1 and not said.stdout and "has no cluster state" in said.stderr, (words, said)
     assert "until 2 of these 3 voters are up" in cluster.ctl(one, "list-members").stderr
     for host in others_of(cluster, one):
         host.boot_begin()

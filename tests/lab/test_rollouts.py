@@ -349,7 +349,7 @@ def test_somebody_else_was_faster(cluster: Cluster) -> None:
     two = write_service(cluster.hosts[1], "db.service", {}, "/bin/sleep 7777777")
     cluster.ctl(cluster.hosts[1], "apply", two)
     refused = cluster.ctl(one, "apply", f"--if-unchanged={index}", path, check=False)
-    assert refused.returncode == 1 and "it was changed since (revision 2)" in refused.stderr, refused
+    assert refused.returncode == 1 and "it has changed in the meantime (revision 2)" in refused.stderr, refused
     cluster.ctl(one, "destroy", "db")
 
 

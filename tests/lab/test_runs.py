@@ -56,7 +56,7 @@ def test_the_runs_of_a_job(cluster: Cluster) -> None:
     wait_until(lambda: cluster.ctl(one, "journal", "tell", "--lines=all").stdout, 10, "journald to write what the last run said",
                accept=lambda lines: all(text in lines for text in (first["invocationID"], second["invocationID"], "now fails")))
     wrong = cluster.ctl(one, "journal", "tell", "--run=9", check=False)
-    assert wrong.returncode == 1 and "only the numbers 1 to 3" in wrong.stderr, wrong
+    assert wrong.returncode == 1 and "only runs 1 to 3" in wrong.stderr, wrong
     status = cluster.ctl(two, "status", "tell", check=False)
     assert "Last run: 3, failed" in status.stdout and "now fails" in status.stdout, status
 

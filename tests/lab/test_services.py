@@ -133,4 +133,4 @@ def test_a_circle_is_refused(cluster: Cluster) -> None:
     files = [write_service(one, f"{name}.service", {"Announce": "80", "Needs": other})
              for name, other in (("a", "b"), ("b", "c"), ("c", "a"))]
     refused = cluster.ctl(one, "submit", *files, check=False)
-    assert refused.returncode != 0 and "Needs goes in a circle" in refused.stderr, refused.stderr
+    assert refused.returncode != 0 and "Needs forms a cycle" in refused.stderr, refused.stderr

@@ -57,7 +57,7 @@ static void describe(struct api_request *request)
     int r;
 
     if (issuing->certificate == NULL) {
-        api_answer_error(request, 404, "the cluster is insecure: it has no authority");
+        api_answer_error(request, 404, "the cluster is insecure: it has no certificate authority");
         return;
     }
     r = pki_read(issuing->certificate, issuing->certificate_size, &info, &err);
@@ -118,9 +118,8 @@ static int check_removed_are_out(const struct api_request *request, struct err *
 
         if (removed != NULL)
             return err_set(err, -EEXIST,
-                           "machine %s (%s) was removed and still takes part in consensus, so it would get "
-                           "the new authority's key: try again when \"fleetctl list-members\" does not name "
-                           "it any more",
+                           "machine %s (%s) was removed but is still a Raft member, so it would get the new "
+                           "CA key; retry when \"fleetctl list-members\" no longer lists it",
                            removed->machine_id, removed->hostname);
     }
     return 0;
@@ -170,8 +169,10 @@ static void force(struct api_request *request)
     if (now == ROTATION_STEADY)
         api_answer_error(request, 409, "the authority is not being rotated");
     else if (ready != NULL)
-        api_answer_error(request, 409, "machine %s (%s) is there, and is just doing its part: try again",
-                         ready->id, ready->hostname);
+        api_answer_error(
+            request, 409,
+            "machine %s (%s) is reachable and is completing its step of the rotation; retry shortly",
+            ready->id, ready->hostname);
     else
         propose(request,
                 now == ROTATION_SPREADING ? FLEET__ROTATION_STEP__ROTATION_STEP_ISSUE
@@ -192,7 +193,7 @@ void api_authority_post(struct api_request *request, const Fleet__ApiRequest *me
         err_prefix(&err, r, "unable to decode body");
         api_answer_failure(request, r, &err);
     } else if (!registry_is_secure(api_registry(request))) {
-        api_answer_error(request, 400, "the cluster is insecure: it has no authority");
+        api_answer_error(request, 400, "the cluster is insecure: it has no certificate authority");
     } else if (api_earlier(request) != NULL) {
         changed(request, api_earlier(request));
     } else if (streq(action, "rotate")) {

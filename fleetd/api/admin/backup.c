@@ -115,7 +115,7 @@ void api_backup_get(struct api_request *request)
     backup = find_room(api);
     if (backup == NULL) {
         api_answer_error(request, 429,
-                         "%u backups are being fetched already, which is as many as may be: try again",
+                         "%u backups are already being downloaded, which is the limit; retry later",
                          API_BACKUPS_MAX);
         return;
     }
@@ -123,7 +123,7 @@ void api_backup_get(struct api_request *request)
     backup->snapshot = registry_snapshot_for_backup(registry);
     backup->size = registry_snapshot_size(backup->snapshot);
     backup_keep(api, backup, API_BACKUP_IDLE_MS);
-    log_notice("A backup is made for %s", request->peer);
+    log_notice("Creating a backup for %s", request->peer);
 
     json = json_object();
     id_to_hex(registry_cluster_id(registry), CLUSTER_ID_SIZE, cluster);
@@ -191,15 +191,14 @@ void api_backup_piece(struct api_request *request, const Fleet__ApiRequest *mess
     json_t *json;
 
     if (backup == NULL) {
-        api_answer_error(
-            request, 404,
-            "there is no such backup (any more): it is kept by the leader, while it leads, for %u s "
-            "after the last piece",
-            API_BACKUP_IDLE_MS / 1000);
+        api_answer_error(request, 404,
+                         "there is no such backup: it is dropped when the leader changes, or %u s after the "
+                         "last chunk was requested",
+                         API_BACKUP_IDLE_MS / 1000);
         return;
     }
     if (!read_offset(request, backup, &offset)) {
-        api_answer_error(request, 400, "offset must say where the piece begins: less than %llu",
+        api_answer_error(request, 400, "offset must be the start of the chunk, and less than %llu",
                          (unsigned long long)backup->size);
         return;
     }

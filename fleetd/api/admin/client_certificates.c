@@ -124,7 +124,8 @@ static void answer_added(struct api_request *request, const struct registry_resu
     if (result->status < 0)
         api_answer_refused(request, result);
     else if (client == NULL) /* For a repeated request. */
-        api_answer_error(request, 409, "the certificate that was issued has been forgotten meanwhile");
+        api_answer_error(request, 409,
+                         "the certificate was issued, but is no longer in the registry; request a new one");
     else
         answer_issued(request, client);
 }
@@ -136,7 +137,7 @@ static void added(struct api_request *request, const struct registry_result *res
 
     if (result->status == 0 && client != NULL)
         log_message(LOG_NOTICE, log_fields(MESSAGE_CLIENT_CERTIFIED),
-                    "Client %s has a certificate now, with the role %s (serial %s)", client->name,
+                    "Issued a certificate to client %s with the role %s (serial %s)", client->name,
                     pki_role_name((enum pki_role)client->role), client->serial);
     answer_added(request, result);
 }
@@ -152,7 +153,7 @@ static int read_ttl(const json_t *body, uint64_t now, uint64_t *ret_until_ms, st
     if (r < 0)
         return r;
     if (ttl_ms < TTL_MS_MIN || ttl_ms > TTL_MS_MAX)
-        return err_set(err, -EINVAL, "ttl: from 1s to 3660d");
+        return err_set(err, -EINVAL, "ttl must be from 1s to 3660d");
     *ret_until_ms = now + ttl_ms;
     return 0;
 }
@@ -237,7 +238,7 @@ void api_clients_post(struct api_request *request, const Fleet__ApiRequest *mess
         return;
     }
     if (!registry_is_secure(api_registry(request)))
-        r = err_set(&err, -EINVAL, "the cluster is insecure: nobody needs a certificate");
+        r = err_set(&err, -EINVAL, "the cluster is insecure: clients need no certificate");
     if (r >= 0)
         r = read_wanted(request, message, &wanted, &err);
     if (r >= 0)
@@ -257,7 +258,7 @@ static void revoked(struct api_request *request, const struct registry_result *r
         api_answer_refused(request, result);
         return;
     }
-    log_message(LOG_NOTICE, log_fields(MESSAGE_CLIENT_REVOKED), "What client certificate %s could do is over",
+    log_message(LOG_NOTICE, log_fields(MESSAGE_CLIENT_REVOKED), "Revoked client certificate %s",
                 request->name);
     api_answer_empty(request, 204);
 }

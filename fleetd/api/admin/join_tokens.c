@@ -69,7 +69,8 @@ static void added(struct api_request *request, const struct registry_result *res
     known = registry_join_token(api_registry(request), id);
     if (known == NULL || memcmp(known->digest, digest, sizeof digest) != 0) {
         /* Only if the request is repeated after a rotation of the authority. */
-        api_answer_error(request, 409, "the token was made, but cannot be told any more: make another one");
+        api_answer_error(request, 409,
+                         "the token was created, but can no longer be retrieved; create another one");
         return;
     }
     join_token_format(token, text);
@@ -98,9 +99,9 @@ static int read_wish(const struct api_request *request, const Fleet__ApiRequest 
     if (r < 0)
         return err_prefix(err, -EINVAL, "ttl");
     if (ttl_ms == 0 || ttl_ms > TTL_MS_MAX)
-        return err_set(err, -EINVAL, "ttl: from 1ms to 366d");
+        return err_set(err, -EINVAL, "ttl must be from 1ms to 366d");
     if (uses > USES_MAX)
-        return err_set(err, -EINVAL, "uses: at most %u", USES_MAX);
+        return err_set(err, -EINVAL, "uses must be at most %u", USES_MAX);
     ret->expires_wall_ms = request->api->backend.wall_ms(request->api->data) + ttl_ms;
     ret->uses = (uint32_t)uses;
     return 0;

@@ -49,7 +49,7 @@ static void add_unknown(const struct registry *registry, json_t *list)
         json = json_object();
         http_json_set_text(json, "name", settings[i].name);
         http_json_set_text(json, "value", settings[i].value);
-        http_json_set_text(json, "meaning", "(Set by a newer fleetd; it means nothing to this one)");
+        http_json_set_text(json, "meaning", "(Set by a newer fleetd; unknown to this version)");
         json_array_append_new(list, json);
     }
 }
@@ -95,7 +95,7 @@ static int refuse_unknown(const char *name, struct err *err)
                     : i + 1 < SETTING_COUNT ? ", "
                                             : " and ",
                     settings_row((enum setting_id)i)->name);
-    err_set(err, -EINVAL, "there is no setting \"%s\"; there are %s", name, known.text);
+    err_set(err, -EINVAL, "there is no setting \"%s\"; the settings are %s", name, known.text);
     strbuf_done(&known);
     return -EINVAL;
 }
@@ -114,7 +114,7 @@ static int read_value(enum setting_id id, const json_t *json, struct change *cha
     if (json_is_null(json))
         change->values[id] = settings_fallback(id);
     else if (text == NULL)
-        r = err_set(err, -EINVAL, "its value is a string, a whole number, or null for its default");
+        r = err_set(err, -EINVAL, "the value must be a string, a whole number, or null for its default");
     else
         r = settings_normalise(id, text, &change->values[id], err);
     if (r < 0)
@@ -184,7 +184,7 @@ static void log_change(const struct change *change)
 {
     for (size_t i = 0; i < SETTING_COUNT; i++)
         if (change->given[i])
-            log_message(LOG_NOTICE, log_fields(MESSAGE_SETTING), "The cluster's %s is \"%s\" now",
+            log_message(LOG_NOTICE, log_fields(MESSAGE_SETTING), "Cluster setting %s changed to \"%s\"",
                         settings_row((enum setting_id)i)->name, change->values[i]);
 }
 

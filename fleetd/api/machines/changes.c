@@ -35,7 +35,7 @@ static const char *read_id(const struct api_request *request, const json_t *json
 
     *r = 0;
     if (id == NULL)
-        *r = err_set(err, -EINVAL, "unable to decode body: a machine is no string");
+        *r = err_set(err, -EINVAL, "unable to decode body: each machine must be a string");
     else if (api_earlier(request) == NULL && (machine == NULL || !machine->registered))
         *r = err_set(err, -ENOENT, "machine %s does not exist", id);
     return *r < 0 ? NULL : id;
@@ -74,7 +74,7 @@ static int set_lost(const struct api_request *request, const json_t *body, Fleet
                     struct err *err)
 {
     if (scheduler_machine_state(api_scheduler(request), change->machine_id) == MACHINE_READY)
-        return err_set(err, -EEXIST, "machine %s (%s) is there and answers: it is not lost",
+        return err_set(err, -EEXIST, "machine %s (%s) is reachable, so it cannot be marked as lost",
                        change->machine_id,
                        registry_machine(api_registry(request), change->machine_id)->hostname);
     change->verdict = FLEET__VERDICT__VERDICT_LOST;
@@ -146,7 +146,7 @@ static int set_vote(const struct api_request *request, const json_t *body, Fleet
     if (r < 0)
         return r;
     if (leaving != NULL && !json_is_boolean(leaving))
-        return err_set(err, -EINVAL, "unable to decode body: leaving is no boolean");
+        return err_set(err, -EINVAL, "unable to decode body: leaving must be true or false");
     if (leaving != NULL)
         change->leaving = json_is_true(leaving) ? FLEET__LEAVING__LEAVING_YES : FLEET__LEAVING__LEAVING_NO;
     if (change->vote == FLEET__VOTE_WISH__VOTE_WISH_UNCHANGED && leaving == NULL)
@@ -163,7 +163,7 @@ static int check_votes(const struct api_request *request, const Fleet__ChangeMac
     _cleanup_(freep) uint64_t *ids = xcalloc(changes->n_changes, sizeof *ids);
 
     if (facts == NULL)
-        return err_set(err, -EBUSY, "this host does not lead any more");
+        return err_set(err, -EBUSY, "this machine is no longer the leader");
     for (size_t i = 0; i < changes->n_changes; i++)
         ids[i] = registry_machine(api_registry(request), changes->changes[i]->machine_id)->server_id;
     switch (changes->changes[0]->vote) {

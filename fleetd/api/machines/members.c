@@ -107,10 +107,8 @@ static void explain_no_leader(const struct members *members, size_t voters, stru
             strbuf_addf(to, "%s%s", separator, members->servers[i].address);
             separator = ", ";
         }
-    strbuf_add(
-        to,
-        ". If they are gone for good, see RECOVERY in fleetd(8); if they have other addresses now, CHANGED "
-        "ADDRESSES");
+    strbuf_add(to, ". If they are permanently lost, see RECOVERY in fleetd(8); if their addresses have "
+                   "changed, see CHANGED ADDRESSES");
 }
 
 /* Adds what is changing among the voters, or prevents a change. */
@@ -214,7 +212,7 @@ int api_hand_over(const struct api_request *request, const struct registry_machi
     int r;
 
     if (facts == NULL)
-        return err_set(err, -EBUSY, "this host does not lead any more");
+        return err_set(err, -EBUSY, "this machine is no longer the leader");
     r = voters_heirs(facts, to != NULL ? to->server_id : 0, heirs, &count, err);
     return r < 0 ? r : api->backend.hand_over(heirs, count, err, api->data);
 }

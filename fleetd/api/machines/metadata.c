@@ -180,7 +180,7 @@ static int patch_check_room(const struct patch *patch, const struct registry *re
             r = err_set(err, -ENOSPC, "machine %s would have more than %u metadata keys", id,
                         LABELS_PER_MACHINE_MAX);
         else if (machines > MACHINES_MAX)
-            r = err_set(err, -ENOSPC, "there would be metadata of more than %u machines", MACHINES_MAX);
+            r = err_set(err, -ENOSPC, "more than %u machines would have metadata", MACHINES_MAX);
     }
     strlist_done(&added);
     return r;

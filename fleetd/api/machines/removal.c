@@ -46,11 +46,10 @@ static int check_units(struct api_request *request, const struct registry_machin
     count = count_placed(request, machine->id);
     if (count == 0)
         return 0;
-    return err_set(
-        err, -EEXIST,
-        "machine %s (%s) has %zu unit%s: drain it first (fleetctl drain), or use --force: then its "
-        "fleetd, if it runs, stops them before they are started elsewhere",
-        machine->id, machine->hostname, count, count == 1 ? "" : "s");
+    return err_set(err, -EEXIST,
+                   "machine %s (%s) has %zu unit%s: drain it first (fleetctl drain), or use --force; if its "
+                   "fleetd is running, it then stops the units before they start elsewhere",
+                   machine->id, machine->hostname, count, count == 1 ? "" : "s");
 }
 
 void api_machine_delete(struct api_request *request, const Fleet__ApiRequest *message)
@@ -77,9 +76,8 @@ void api_machine_delete(struct api_request *request, const Fleet__ApiRequest *me
     r = check_units(request, machine, &err);
     if (r >= 0 && votes && voters == 1)
         r = err_set(&err, -EEXIST,
-                    "machine %s (%s) is the only one that keeps the cluster's data: let another one join, "
-                    "and wait until "
-                    "it votes (fleetctl list-members)",
+                    "machine %s (%s) is the only one that keeps the cluster's data: add another machine, and "
+                    "wait until it votes (fleetctl list-members)",
                     machine->id, machine->hostname);
     facts = api->backend.voters(api->data);
     if (r >= 0 && facts != NULL)
@@ -95,7 +93,8 @@ void api_machine_delete(struct api_request *request, const Fleet__ApiRequest *me
         if (r < 0)
             api_answer_failure(request, r, &err);
         else
-            api_answer_error(request, 503, "the machine leads: leadership is being handed over first");
+            api_answer_error(request, 503,
+                             "the machine is the leader: leadership is being transferred first");
         return;
     }
     body.machine_id = request->name;

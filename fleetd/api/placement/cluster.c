@@ -123,7 +123,7 @@ static void answer_next_page(struct api_request *request, const char *token)
             answer_page(request, pages->pages.items[i]);
             return;
         }
-    api_answer_error(request, 404, "the leader does not have these pages any more: begin with the first one");
+    api_answer_error(request, 404, "the page token has expired: start again from the first page");
 }
 
 /* ---- waiting ---- */

@@ -48,7 +48,7 @@ static int read_wanted(const json_t *item, struct scheduler_wanted *wanted, stru
     if (r < 0)
         return r;
     if (wanted->unit[0] == '\0' || strlen(wanted->unit) > UNIT_NAME_MAX)
-        return err_set(err, -EINVAL, "\"unit\" is a name of at most %d bytes", UNIT_NAME_MAX);
+        return err_set(err, -EINVAL, "\"unit\" must be a name of at most %d bytes", UNIT_NAME_MAX);
     if (http_json_get(item, "machine") == NULL)
         return err_set(err, -EINVAL, "\"machine\" is missing (\"\" takes the unit off its machine)");
     return 0;
@@ -89,9 +89,9 @@ static int placements_read(struct placements *placements, const struct registry 
     if (r < 0)
         return err_prefix(err, r, "unable to decode body");
     if (placements->index == UINT64_MAX)
-        return err_set(err, -EINVAL, "\"index\" is missing: it is in the answer of GET /cluster");
+        return err_set(err, -EINVAL, "\"index\" is missing: take it from the response to GET /cluster");
     if (placements->index > registry_version(registry))
-        return err_set(err, -EINVAL, "the index is %" PRIu64 ", but the cluster has only come to %" PRIu64,
+        return err_set(err, -EINVAL, "the index is %" PRIu64 ", but the cluster is only at %" PRIu64,
                        placements->index, registry_version(registry));
     if (placements->scheduler[0] == '\0')
         return err_set(err, -EINVAL, "\"scheduler\" is missing: the name in the units' Scheduler=");
@@ -116,7 +116,7 @@ void api_placements_post(struct api_request *request, const Fleet__ApiRequest *m
         return;
     }
     if (!scheduler_leads(api_scheduler(request))) {
-        api_answer_no_leader(request, "this host is only about to lead");
+        api_answer_no_leader(request, "this machine has not finished taking over leadership");
         return;
     }
     wanted.index = placements->index;

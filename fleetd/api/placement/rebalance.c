@@ -50,7 +50,7 @@ void api_rebalance_get(struct api_request *request)
     const unsigned long max = text[0] != '\0' ? strtoul(text, NULL, 10) : MOVES_MAX;
 
     if (text[strspn(text, "0123456789")] != '\0' || max == 0)
-        api_answer_error(request, 400, "max must be a whole number from 1");
+        api_answer_error(request, 400, "max must be a positive whole number");
     else
         answer_plan(request, max < MOVES_MAX ? max : MOVES_MAX);
 }
@@ -95,7 +95,8 @@ static void begin_move(struct api_request *request, const struct registry_unit *
     if (count == 1 && streq(moves[0].unit, unit->name) && streq(moves[0].to, to))
         propose(request, unit, &moves[0]);
     else
-        api_answer_error(request, 409, "the plan has changed: to move %s there is not the next move",
+        api_answer_error(request, 409,
+                         "the plan has changed: moving %s to that machine is no longer the next step",
                          unit->name);
     scheduler_moves_free(moves, count);
 }
@@ -107,7 +108,8 @@ static int read_move(const json_t *body, const char **ret_unit, const char **ret
     if (r >= 0)
         r = http_json_get_string(body, "to", ret_to, err);
     if (r >= 0 && ((*ret_unit)[0] == '\0' || (*ret_to)[0] == '\0'))
-        r = err_set(err, -EINVAL, "\"unit\" and \"to\" are needed, as GET has them");
+        r = err_set(err, -EINVAL,
+                    "\"unit\" and \"to\" are required; take them from the response to GET /rebalance");
     return r;
 }
 

@@ -225,7 +225,7 @@ static void read_answer(struct asked_host *asked, const Fleet__HostReply *reply)
 
     if (reply->json.len > UNIT_ANSWER_MAX) {
         asked->error =
-            xasprintf("its answer has %zu bytes, the limit is %u", reply->json.len, UNIT_ANSWER_MAX);
+            xasprintf("its response has %zu bytes, the limit is %u", reply->json.len, UNIT_ANSWER_MAX);
         return;
     }
     asked->answer = json_loadb((const char *)reply->json.data, reply->json.len, 0, &error);
@@ -233,8 +233,7 @@ static void read_answer(struct asked_host *asked, const Fleet__HostReply *reply)
         return;
     json_decref(asked->answer);
     asked->answer = NULL;
-    asked->error =
-        xasprintf("its answer makes no sense: %s", error.text[0] != '\0' ? error.text : "no object");
+    asked->error = xasprintf("its response is invalid: %s", error.text[0] != '\0' ? error.text : "no object");
 }
 
 static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
@@ -369,7 +368,7 @@ static void hosts_answer(struct api_hosts *hosts)
     if (http_json_size(json) > ANSWER_MAX) { /* A printed number may be longer than in the host's answer. */
         json_decref(json);
         api_answer_error(request, 413,
-                         "the answers of the hosts are too large together: ask for one machineID");
+                         "the responses of the machines are too large together: query one machineID");
         return;
     }
     api_answer_json(request, json);

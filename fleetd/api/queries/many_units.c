@@ -194,7 +194,7 @@ static int read_run(struct api_hosts *hosts, struct err *err)
         (int64_t)number == 0 || (double)(int64_t)number < number || (double)(int64_t)number > number)
         return err_set(err, -EINVAL, "\"run\" must be the number of a run, or -1 for the last one");
     if (hosts->units.count > 1)
-        return err_set(err, -EINVAL, "\"run\" is about one unit, but %zu are given", hosts->units.count);
+        return err_set(err, -EINVAL, "\"run\" applies to one unit, but %zu are given", hosts->units.count);
     hosts->run = (int64_t)number;
     return 0;
 }

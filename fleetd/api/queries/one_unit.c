@@ -262,14 +262,14 @@ int api_hosts_read_cursor(struct api_hosts *hosts, const char *cursor, struct er
     int r = 0;
 
     if (strlen(cursor) > cursors_max(hosts) * (MACHINE_ID_SIZE + HOST_CURSOR_MAX + 1))
-        return err_set(err, -EINVAL, "\"cursor\" is not one that this API has given");
+        return err_set(err, -EINVAL, "\"cursor\" is invalid: use one that this API has returned");
     strlist_add_split(&pairs, cursor, ',');
     for (size_t i = 0; i < pairs.count && r == 0; i++) {
         char *colon = strchr(pairs.items[i], ':');
 
         if (colon == NULL || colon - pairs.items[i] != MACHINE_ID_SIZE - 1 ||
             strlen(colon + 1) > HOST_CURSOR_MAX || i >= cursors_max(hosts)) {
-            r = err_set(err, -EINVAL, "\"cursor\" is not one that this API has given");
+            r = err_set(err, -EINVAL, "\"cursor\" is invalid: use one that this API has returned");
             break;
         }
         *colon = '\0';
@@ -338,7 +338,7 @@ void api_journal_get(struct api_request *request)
         return;
     }
     if (request->stale) {
-        api_answer_no_leader(request, "the journals of hosts are read through it");
+        api_answer_no_leader(request, "journals are read through the leader");
         return;
     }
     hosts->question.lines = (uint32_t)lines;

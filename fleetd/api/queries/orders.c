@@ -50,7 +50,7 @@ static int read_kill(struct api_hosts *hosts, struct err *err)
     if (whom[0] == '\0')
         whom = "all";
     if (!streq(whom, "main") && !streq(whom, "control") && !streq(whom, "all"))
-        return err_set(err, -EINVAL, "\"whom\" is one of main, control, all");
+        return err_set(err, -EINVAL, "\"whom\" must be one of main, control, all");
     hosts->question.signal = (uint32_t)signal;
     hosts->question.whom = (char *)whom;
     return 0;
@@ -69,7 +69,7 @@ static int read_order(struct api_hosts *hosts, struct err *err)
         return r;
     i = STR_INDEX(order_words, word);
     if (i < 0)
-        return err_set(err, -EINVAL, "\"order\" is one of reload, try-restart, kill, reset-failed");
+        return err_set(err, -EINVAL, "\"order\" must be one of reload, try-restart, kill, reset-failed");
     hosts->question.order = (Fleet__UnitOrder)i;
     hosts->question.wait_ms = wait_ms < API_ORDER_WAIT_MS_MAX ? wait_ms : API_ORDER_WAIT_MS_MAX;
     if (hosts->question.order == FLEET__UNIT_ORDER__UNIT_ORDER_KILL) {

@@ -62,16 +62,16 @@ static int choose_one(struct api_hosts *hosts, const struct registry_unit *unit,
         return err_set(err, -EINVAL, "unit %s runs on every machine, so its runs have no numbers",
                        unit->name);
     if (run == NULL && unit->runs.count == 0)
-        return err_set(err, -ENOENT, "unit %s has not run yet, or is no job", unit->name);
+        return err_set(err, -ENOENT, "unit %s has not run yet, or is not a job", unit->name);
     if (run == NULL)
-        return err_set(err, -ENOENT, "unit %s: of its runs, only the numbers %u to %u are known", unit->name,
+        return err_set(err, -ENOENT, "unit %s: only runs %u to %u are recorded", unit->name,
                        unit->runs.items[0].number, unit->runs.all + runs);
     machine = registry_machine(api_registry(hosts->request), run->machine_id);
     if (machine == NULL || !machine->registered)
         return err_set(err, -ENOENT, "unit %s: run %u was on a machine that has left the cluster", unit->name,
                        run->number);
     if (!is_known(run))
-        return err_set(err, -ENOENT, "unit %s: %s was lost before it could tell of run %u", unit->name,
+        return err_set(err, -ENOENT, "unit %s: %s was lost before it reported run %u", unit->name,
                        machine->hostname, run->number);
     hosts->run = run->number;
     add_run(hosts, hosts->units.items[0], run);

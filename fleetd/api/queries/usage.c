@@ -205,7 +205,7 @@ static void usage_answer(struct usage *usage)
     usage->page.items = NULL;
     if (http_json_size(json) > ANSWER_MAX) {
         json_decref(json);
-        api_answer_error(request, 413, "a machine has too many units for one answer");
+        api_answer_error(request, 413, "a machine has too many units for one response");
         return;
     }
     api_answer_json(request, json);
@@ -224,7 +224,7 @@ static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
         asked->answer = json_loadb((const char *)reply->json.data, reply->json.len, 0, NULL);
     if (reply == NULL || !json_is_object(asked->answer)) {
         json_decref(TAKE_PTR(asked->answer));
-        asked->error = xstrdup(reply == NULL ? why : "its answer makes no sense");
+        asked->error = xstrdup(reply == NULL ? why : "its response is invalid");
     }
     if (!usage->asking && usage->pending == 0)
         usage_answer(usage);

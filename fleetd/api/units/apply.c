@@ -121,10 +121,10 @@ int apply_check_version(const struct registry_unit *unit, uint64_t version, stru
 
     if (newest == NULL || newest->since <= version)
         return 0;
-    return err_set(
-        err, -ESTALE,
-        "%s%sit was changed since (revision %u); compare with \"fleetctl diff\", then repeat --dry-run",
-        newest->user, newest->user[0] != '\0' ? ": " : "", newest->number);
+    return err_set(err, -ESTALE,
+                   "%s%sit has changed in the meantime (revision %u); compare with \"fleetctl diff\", then "
+                   "repeat --dry-run",
+                   newest->user, newest->user[0] != '\0' ? ": " : "", newest->number);
 }
 
 static int check_instance(const struct plan_facts *facts, const struct registry_unit *instance,

@@ -121,7 +121,7 @@ static int check_conditions(const struct item *item, struct err *err)
         return err_set(err, -EEXIST, "it exists already");
     if (item->if_hash[0] != '\0' &&
         (item->before == NULL || !streq(item->before->content->hash, item->if_hash)))
-        return err_set(err, -ESTALE, "it has other content meanwhile (hash %s)",
+        return err_set(err, -ESTALE, "its unit file has changed in the meantime (hash %s)",
                        item->before != NULL ? item->before->content->hash : "none");
     return 0;
 }
@@ -170,11 +170,11 @@ static int check_paused(const struct batch *batch, const struct item *item, stru
 
     if (rollout == NULL || rollout->state != ROLLOUT_PAUSED || !batch_restarts_in_steps(batch, item))
         return 0;
-    return err_set(err, -EINVAL,
-                   "the rollout of revision %u is paused. Go on with it (fleetctl resume), take it back "
-                   "(fleetctl rollback), or restart each instance with the content that it has (fleetctl "
-                   "restart --all-at-once)",
-                   rollout->number);
+    return err_set(
+        err, -EINVAL,
+        "the rollout of revision %u is paused. Resume it (fleetctl resume), roll it back (fleetctl "
+        "rollback), or restart each instance with its current revision (fleetctl restart --all-at-once)",
+        rollout->number);
 }
 
 static int check_restart(const struct batch *batch, struct item *item, struct err *err)
@@ -269,7 +269,7 @@ static int check_replicas(const struct item *item, struct err *err)
     if (item->replicas == UINT64_MAX)
         return 0;
     if (!unit_name_is_template(item->name))
-        return err_set(err, -EINVAL, "it is no template: only templates have replicas");
+        return err_set(err, -EINVAL, "it is not a template: only templates have replicas");
     if (item->replicas > REPLICAS_MAX)
         return err_set(err, -E2BIG, "a template has at most %d replicas", REPLICAS_MAX);
     return 0;
@@ -353,7 +353,7 @@ static int check_item(struct batch *batch, struct item *item, struct err *err)
     if (r < 0)
         return r;
     if (item->again && item->desired != FLEET__DESIRED_STATE__DESIRED_LAUNCHED)
-        return err_set(err, -EINVAL, "\"again\" goes with the desired state launched");
+        return err_set(err, -EINVAL, "\"again\" requires the desired state launched");
     item->created = item->before == NULL;
     if (item->apply)
         return check_apply(batch, item, err);

@@ -85,8 +85,8 @@ static int check_pruned(const struct batch *batch, const char *name, const struc
     for (size_t i = 0; i < missing->count; i++)
         strbuf_addf(&names, " %s", missing->items[i]);
     return err_set(err, -EINVAL,
-                   "pruning would destroy %zu units, but folder %s still has only %zu that came from it. If "
-                   "nobody needs them: fleetctl destroy%s",
+                   "pruning would destroy %zu units, but directory %s still has only %zu of its units. To "
+                   "destroy them anyway: fleetctl destroy%s",
                    missing->count, name, left, names.text);
 }
 
@@ -134,7 +134,7 @@ int batch_assign_folders(struct batch *batch, struct err *err)
             continue;
         name = json_string_value(json_array_get(batch->folders, folder));
         if (name == NULL)
-            return err_set(err, -EINVAL, "unit %s: \"folders\" has no name for its folder",
+            return err_set(err, -EINVAL, "unit %s: \"folders\" has no name for its directory",
                            batch->items[i].name);
         own = own_set(hash_name(name), json_string_value(json_array_get(batch->origins, folder)));
         set = find_set(batch, folder, name);

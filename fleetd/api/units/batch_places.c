@@ -61,5 +61,5 @@ int batch_check_places(const struct batch *batch, struct err *err)
         add_instances(&trial, batch->registry, registry_unit(batch->registry, batch->pruned.items[i]), NULL,
                       0);
     why = scheduler_try_changes(batch->scheduler, trial.changes, trial.count);
-    return why != NULL ? err_set(err, -EINVAL, "%s; correct the file, or make room first", why) : 0;
+    return why != NULL ? err_set(err, -EINVAL, "%s; correct the file, or free up capacity first", why) : 0;
 }

@@ -45,7 +45,7 @@ static int refuse_circle(const char *option, const struct visit *last, const str
     for (size_t i = names.count; i > 0; i--)
         strbuf_addf(&path, "%s for ", names.items[i - 1]);
     strbuf_addf(&path, "%s", first->name);
-    r = err_set(err, -EINVAL, "unresolvable requirements: %s goes in a circle: %s waits for %s", option,
+    r = err_set(err, -EINVAL, "unresolvable requirements: %s forms a cycle: %s waits for %s", option,
                 first->name, path.text);
     strlist_done(&names);
     strbuf_done(&path);

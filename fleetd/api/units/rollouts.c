@@ -196,9 +196,10 @@ static char *no_history_text(const struct registry *registry, const struct regis
 {
     const struct registry_unit *template = registry_replica_template(registry, unit->name);
 
-    return template != NULL ? xasprintf("unit %s is a replica, and gets its content from %s: name that one",
-                                        unit->name, template->name)
-                            : xasprintf("unit %s has no history yet", unit->name);
+    return template != NULL
+               ? xasprintf("unit %s is a replica, and gets its unit file from %s: name the template instead",
+                           unit->name, template->name)
+               : xasprintf("unit %s has no history yet", unit->name);
 }
 
 void api_rollout_get(struct api_request *request)
@@ -311,7 +312,7 @@ char *api_rollout_text(const struct registry *registry, const struct scheduler *
     scheduler_rollout_progress(scheduler, root->name, &progress);
     return xasprintf("%srevision %u %s%s%s", own, rollout->number,
                      rollout->state == ROLLOUT_PAUSED ? "is paused: "
-                     : rollout->state == ROLLOUT_DONE ? "comes when its machine answers"
+                     : rollout->state == ROLLOUT_DONE ? "is applied when its machine is reachable"
                                                       : "is being rolled out",
                      rollout->state == ROLLOUT_PAUSED ? rollout->reason
                      : progress.waits_for[0] != '\0'  ? ", which waits for "
@@ -352,7 +353,7 @@ static int read_wish(const Fleet__ApiRequest *message, struct wish *wish, const 
         return err_prefix(err, r, "unable to decode body");
     i = STR_INDEX(words, action);
     if (i < 0)
-        return err_set(err, -EINVAL, "\"action\" is one of pause, resume, rollback");
+        return err_set(err, -EINVAL, "\"action\" must be one of pause, resume, rollback");
     if (json_array_size(*ret_units) == 0)
         return err_set(err, -EINVAL, "no units are given");
     if (json_array_size(*ret_units) > CHANGES_PER_COMMAND_MAX)
@@ -392,7 +393,7 @@ static char *make_reason(const struct api_request *request, const struct wish *w
     static const char *const words[] = {
         [FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE] = "paused it",
         [FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME] = "resumed it",
-        [FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK] = "taken it back",
+        [FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK] = "rolled it back",
     };
     _cleanup_(freep) char *user = api_describe_user(request);
 

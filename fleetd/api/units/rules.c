@@ -126,7 +126,7 @@ int api_change_check_replica(const struct registry *registry, const char *name, 
         return 0;
     return err_set(
         err, -EINVAL,
-        "it is a replica of %s, which would create it again: scale that down, or restart the replica",
+        "it is a replica of %s, which would create it again: scale the template down, or restart the replica",
         template->name);
 }
 

@@ -345,7 +345,7 @@ static int read_until(const json_t *body, enum until *ret, struct err *err)
         *ret = (enum until)i;
         return 0;
     }
-    return err_set(err, -EINVAL, "\"until\" is one of settled, placed, gone, inactive, rolled-out");
+    return err_set(err, -EINVAL, "\"until\" must be one of settled, placed, gone, inactive, rolled-out");
 }
 
 static int read_generation(const json_t *body, const char *unit, uint64_t *ret, struct err *err)

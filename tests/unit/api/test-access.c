@@ -384,17 +384,17 @@ static void test_reasons(void **state)
     assert_error(world, 403, "this needs the role admin, and uid 1000 is viewer\"");
     caller = machine(WORKER);
     try_it(world, &caller, VOTER, "GET", V1 "/units", NULL);
-    assert_error(world, 403,
-                 "machine " WORKER " shows the certificate of a host, which has no say in the API");
+    assert_error(world, 403, "the certificate of machine " WORKER " gives no access to the API");
     set_setting(world, "host_role", "viewer");
     caller = local(ADMIN);
     try_it(world, &caller, WORKER, "DELETE", V1 "/units/x.service", NULL);
     assert_error(world, 403,
-                 "this needs the role operator, and through host gamma, which does not hold the cluster's "
-                 "data, nobody is more than viewer (setting host_role): ask a host that votes\"");
+                 "this needs the role operator, but machine gamma does not hold the cluster's data, so its "
+                 "clients are limited to the role viewer (setting host_role): connect to a voter\"");
     try_it(world, NULL, WORKER, "GET", V1 "/units", NULL);
-    assert_error(world, 403,
-                 "host gamma does not say who asks: its fleetd is of another version; upgrade it\"");
+    assert_error(
+        world, 403,
+        "machine gamma did not identify the client, because its fleetd is another version; upgrade it\"");
 }
 
 /* ---- certificates of clients ---- */
@@ -675,8 +675,8 @@ static void test_bad_wishes(void **state)
         {"laptop", "none", "1h", "role must be admin, operator, viewer or scheduler, not \\\"none\\\"\""},
         {"laptop", "root", "1h", "role must be admin, operator, viewer or scheduler, not \\\"root\\\"\""},
         {"laptop", "viewer", "soon", "ttl: \\\"soon\\\" is not a duration"},
-        {"laptop", "viewer", "0", "ttl: from 1s to 3660d\""},
-        {"laptop", "viewer", "20000d", "ttl: from 1s to 3660d\""},
+        {"laptop", "viewer", "0", "ttl must be from 1s to 3660d\""},
+        {"laptop", "viewer", "20000d", "ttl must be from 1s to 3660d\""},
     };
     struct access_caller admin = local(ADMIN);
     struct world *world = *state;
@@ -857,7 +857,7 @@ static void test_an_abandoned_change_is_written_down(void **state)
     world->mood = MOOD_WAIT;
     try_it(world, &admin, VOTER, "PUT", V1 "/units/x.service", "{\"desiredState\":\"inactive\"," PLAIN "}");
     assert_int_equal(lines.count, 1);
-    assert_non_null(strstr(lines.items[0], "under way; nobody waits for its outcome any more"));
+    assert_non_null(strstr(lines.items[0], "under way; the client has disconnected"));
     world_resume(world);
 }
 
@@ -902,8 +902,7 @@ static void test_refusals_do_not_drown_the_journal(void **state)
     try_it(world, &viewer, VOTER, "DELETE", V1 "/units/x.service", NULL);
     try_it(world, &viewer, VOTER, "DELETE", V1 "/units/x.service", NULL);
     assert_int_equal(lines.count, AUDIT_REFUSALS_BURST + 2);
-    assert_non_null(
-        strstr(lines.items[lines.count - 1], "(1800 more refusals before this one were not written)"));
+    assert_non_null(strstr(lines.items[lines.count - 1], "(1800 earlier refusals were not logged)"));
     world->now_ms += (uint64_t)AUDIT_REFUSALS_BURST * AUDIT_REFUSAL_MS;
     forget_log();
     for (unsigned i = 0; i < 2 * AUDIT_REFUSALS_BURST; i++)

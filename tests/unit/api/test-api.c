@@ -638,9 +638,9 @@ static void test_confirm_lost(void **state)
         {"7", 400, "unable to decode body"},
         {"{}", 400, "no machines are given"},
         {"{\"machines\":\"x\"}", 400, "unable to decode body"},
-        {"{\"machines\":[7]}", 400, "unable to decode body: a machine is no string"},
+        {"{\"machines\":[7]}", 400, "unable to decode body: each machine must be a string"},
         {"{\"machines\":[\"" ID_A "\",\"nobody\"]}", 404, "machine nobody does not exist"},
-        {"{\"machines\":[\"" ID_A "\",\"" ID_B "\"]}", 409, "machine " ID_B " () is there and answers"},
+        {"{\"machines\":[\"" ID_A "\",\"" ID_B "\"]}", 409, "machine " ID_B " () is reachable, so"},
     };
     struct world *world = *state;
 
@@ -721,10 +721,11 @@ static void test_settings_refused(void **state)
         {"{\"settings\":{}}", "no settings are given\""},
         {"{\"settings\":[\"voters\"]}", "unable to decode body: \\\"settings\\\" must be an object\""},
         {"{\"settings\":{\"voter\":3}}",
-         "there is no setting \\\"voter\\\"; there are certificate_lifetime, dns_domain, "
+         "there is no setting \\\"voter\\\"; the settings are certificate_lifetime, dns_domain, "
          "failure_limit_burst, failure_limit_interval, host_role, "
          "rebalance_moves_per_hour, service_network, voters, voters_grace and voters_spread_by\""},
-        {"{\"settings\":{\"failure_limit_burst\":3,\"\":null}}", "there is no setting \\\"\\\"; there are"},
+        {"{\"settings\":{\"failure_limit_burst\":3,\"\":null}}",
+         "there is no setting \\\"\\\"; the settings are"},
         {"{\"settings\":{\"nnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnn\":"
          "1}}",
          "a setting's name has at most 64 bytes\""},
@@ -732,10 +733,9 @@ static void test_settings_refused(void **state)
         {"{\"settings\":{\"voters\":\"\"}}", "voters: \\\"\\\" is not a whole number\""},
         {"{\"settings\":{\"failure_limit_burst\":33}}", "failure_limit_burst: 33 is not within 0 to 32\""},
         {"{\"settings\":{\"failure_limit_burst\":-1}}",
-         "failure_limit_burst: its value is a string, a whole number, "
-         "or null for its default\""},
-        {"{\"settings\":{\"failure_limit_burst\":true}}", "failure_limit_burst: its value is"},
-        {"{\"settings\":{\"failure_limit_burst\":2.5}}", "failure_limit_burst: its value is"},
+         "failure_limit_burst: the value must be a string, a whole number, or null for its default\""},
+        {"{\"settings\":{\"failure_limit_burst\":true}}", "failure_limit_burst: the value must be"},
+        {"{\"settings\":{\"failure_limit_burst\":2.5}}", "failure_limit_burst: the value must be"},
         {"{\"settings\":{\"failure_limit_interval\":0}}",
          "failure_limit_interval: 0 is not within 1ms to 1d\""},
         /* All changes are made, or none. */
@@ -806,10 +806,9 @@ static void test_settings(void **state)
     assert_has(world, "\"name\":\"voters_spread_by\",\"value\":\"\"}");
     /* Settings of a newer version are shown. */
     set_setting(world, "warp", "9");
-    assert_get(
-        world, V1 "/settings", NULL,
-        SETTINGS("0", "10min", "5") ",{\"meaning\":\"(Set by a newer fleetd; it means nothing to this one)\","
-                                    "\"name\":\"warp\",\"value\":\"9\"}]}");
+    assert_get(world, V1 "/settings", NULL,
+               SETTINGS("0", "10min", "5") ",{\"meaning\":\"(Set by a newer fleetd; unknown to this "
+                                           "version)\",\"name\":\"warp\",\"value\":\"9\"}]}");
     ask(world, "PATCH", V1 "/settings", "{\"settings\":{\"warp\":null}}");
     assert_error(world, 400, "there is no setting \\\"warp\\\"");
 }
@@ -859,7 +858,7 @@ static void test_patch_room(void **state)
 
         ask(world, "PATCH", V1 "/machines", body);
     }
-    assert_error(world, 507, "there would be metadata of more than 2000 machines");
+    assert_error(world, 507, "more than 2000 machines would have metadata");
     assert_int_equal(machines, MACHINES_MAX);
 }
 
@@ -891,10 +890,9 @@ static void test_members(void **state)
     world->leads = false;
     world->no_leader = world->two_voters = true;
     ask_raw(world, &(struct ask){.method = "GET", .path = V1 "/members", .query = "stale=yes"});
-    assert_has(world,
-               "\"doing\":\"there is no leader: nothing can be changed until 2 of these 2 voters are up and "
-               "reach each other: 10.0.0.1:7390, 10.0.0.2:7390. If they are gone for good, see RECOVERY "
-               "in fleetd(8); if they have other addresses now, CHANGED ADDRESSES\"");
+    assert_has(world, "\"doing\":\"there is no leader: nothing can be changed until 2 of these 2 voters are "
+                      "up and reach each other: 10.0.0.1:7390, 10.0.0.2:7390. If they are permanently lost, "
+                      "see RECOVERY in fleetd(8); if their addresses have changed, see CHANGED ADDRESSES\"");
 }
 
 #define VOTES(id, rest) "{\"machines\":[\"" id "\"]" rest "}"
@@ -913,7 +911,7 @@ static void test_votes(void **state)
         {VOTES(ID_A, ",\"preference\":\"always\""), 400,
          "preference must be automatic, voter or never, not \\\"always\\\""},
         {VOTES(ID_A, ",\"preference\":3"), 400, "unable to decode body: "},
-        {VOTES(ID_A, ",\"leaving\":\"yes\""), 400, "unable to decode body: leaving is no boolean"},
+        {VOTES(ID_A, ",\"leaving\":\"yes\""), 400, "unable to decode body: leaving must be true or false"},
         {"{\"machines\":[\"" ID_A "\",\"" ID_B "\"],\"preference\":\"never\"}", 409,
          "no other machine could vote"},
     };
@@ -1033,9 +1031,9 @@ static const struct {
     {"{\"units\":[{\"name\":\"old.service\",\"ifAbsent\":true," PLAIN "}]}", 409,
      "unit old.service: it exists already\""},
     {"{\"units\":[{\"name\":\"old.service\",\"ifHash\":\"x\"," PLAIN "}]}", 409,
-     "unit old.service: it has other content meanwhile"},
+     "unit old.service: its unit file has changed in the meantime"},
     {"{\"units\":[{\"name\":\"new.service\",\"ifHash\":\"x\"," PLAIN "}]}", 409,
-     "unit new.service: it has other content meanwhile (hash none)\""},
+     "unit new.service: its unit file has changed in the meantime (hash none)\""},
     {"{\"units\":[{\"name\":\"old.service\",\"destroy\":true," PLAIN "}]}", 400,
      "unit old.service: it cannot"},
     {"{\"units\":[{\"name\":\"old.service\",\"restart\":true}]}", 400, "unit old.service: it is inactive"},
@@ -1059,15 +1057,15 @@ static const struct {
     {"{\"units\":[{\"name\":\"t@.service\",\"destroy\":true},{\"name\":\"t@1.service\"}]}", 404,
      "unit t@1.service: "},
     {"{\"units\":[{\"name\":\"a.service\",\"options\":[" OPTION("X-Fleet", "MachineOf", "a.service") "]}]}",
-     400, "unit a.service: unresolvable requirements: MachineOf goes in a circle"},
+     400, "unit a.service: unresolvable requirements: MachineOf forms a cycle"},
     {"{\"units\":[{\"name\":\"a.service\",\"options\":[" OPTION(
          "X-Fleet", "MachineOf",
          "b.service") "]},{\"name\":\"b.service\",\"options\":[" OPTION("X-Fleet", "MachineOf",
                                                                         "a.service") "]}]}",
-     400, "unit a.service: unresolvable requirements: MachineOf goes in a circle"},
+     400, "unit a.service: unresolvable requirements: MachineOf forms a cycle"},
     {"{\"units\":[{\"name\":\"peer.service\",\"options\":[" OPTION("X-Fleet", "MachineOf",
                                                                    "follower.service") "]}]}",
-     400, "unit peer.service: unresolvable requirements: MachineOf goes in a circle: peer.service"},
+     400, "unit peer.service: unresolvable requirements: MachineOf forms a cycle: peer.service"},
 };
 
 static void test_batch_refused(void **state)
@@ -1412,14 +1410,14 @@ static void test_backup_ends(void **state)
         text_of(world, "id", i == 0 ? first : id, sizeof id);
     }
     ask(world, "GET", V1 "/backup", NULL);
-    assert_error(world, 429, "4 backups are being fetched already");
+    assert_error(world, 429, "4 backups are already being downloaded");
     path = xasprintf(V1 "/backup/%s", first);
     ask(world, "GET", path, NULL);
-    assert_error(world, 400, "offset must say");
+    assert_error(world, 400, "offset must be");
     for (const char *const *query = (const char *const[]){"offset=-1", "offset=99999999", "offset=1x", NULL};
          *query != NULL; query++) {
         ask_raw(world, &(struct ask){.method = "GET", .path = path, .query = *query});
-        assert_error(world, 400, "offset must say");
+        assert_error(world, 400, "offset must be");
     }
 
     /* A finished download is dropped soon, an abandoned one later. */
@@ -1429,7 +1427,7 @@ static void test_backup_ends(void **state)
     assert_true(world->now_ms < 1000 + API_BACKUP_IDLE_MS);
     api_tick(world->api, world->now_ms);
     ask_raw(world, &(struct ask){.method = "GET", .path = path, .query = "offset=0"});
-    assert_error(world, 404, "there is no such backup (any more)");
+    assert_error(world, 404, "there is no such backup");
     world->now_ms = api_deadline_ms(world->api);
     assert_int_equal(world->now_ms, 1000 + API_BACKUP_IDLE_MS);
     api_tick(world->api, world->now_ms);
@@ -1441,7 +1439,7 @@ static void test_backup_ends(void **state)
     free(path);
     path = xasprintf(V1 "/backup/%s", id);
     ask_raw(world, &(struct ask){.method = "GET", .path = path, .query = "offset=0"});
-    assert_error(world, 404, "there is no such backup (any more)");
+    assert_error(world, 404, "there is no such backup");
     ask(world, "GET", V1 "/backup", NULL); /* One is open when the API is freed. */
 }
 

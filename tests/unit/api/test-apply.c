@@ -187,10 +187,9 @@ static void most_units_of_a_folder_are_never_pruned(void **state)
 
     apply_folder(world, "units", "common a1 a2", "/bin/true", "");
     apply_folder(world, "units", "common b1", "/bin/true", PRUNE); /* Another folder of this name. */
-    assert_error(
-        world, 400,
-        "pruning would destroy 2 units, but folder units still has only 1 that came from it. If nobody "
-        "needs them: fleetctl destroy a1.service a2.service\"");
+    assert_error(world, 400,
+                 "pruning would destroy 2 units, but directory units still has only 1 of its units. To "
+                 "destroy them anyway: fleetctl destroy a1.service a2.service\"");
     assert_units(world, "a1 a2 common");
 }
 
@@ -204,7 +203,7 @@ static void a_unit_that_was_changed_since_is_not_pruned(void **state)
     apply_folder(world, "units", "b", "/bin/false", "");
     apply_folder(world, "units", "a", "/bin/true", more);
     assert_error(world, 409, "unit b.service, which would be destroyed: ");
-    assert_has(world, "it was changed since (revision 2)");
+    assert_has(world, "it has changed in the meantime (revision 2)");
     assert_units(world, "a b");
     snprintf(more, sizeof more, PRUNE ",\"ifVersion\":%" PRIu64, registry_version(world->registry));
     apply_folder(world, "units", "a", "/bin/true", more);
@@ -359,9 +358,10 @@ static void a_replica_names_its_template(void **state)
     applies(world, APPLY("/bin/true", "3", ""));
     ask(world, "POST", V1 "/rollouts", "{\"units\":[\"web@1.service\"],\"action\":\"rollback\"}");
     assert_error(world, 400,
-                 "unit web@1.service is a replica, and gets its content from web@.service: name that one\"");
+                 "unit web@1.service is a replica, and gets its unit file from web@.service: name the "
+                 "template instead\"");
     ask(world, "GET", V1 "/rollouts/web@1.service", NULL);
-    assert_error(world, 404, "unit web@1.service is a replica, and gets its content from web@.service");
+    assert_error(world, 404, "unit web@1.service is a replica, and gets its unit file from web@.service");
 }
 
 #define ROLLOUT_TEST(name) cmocka_unit_test_setup_teardown(name, world_setup_newest, world_teardown)

@@ -193,7 +193,7 @@ static void test_pages_are_forgotten(void **state)
     assert_int_equal(api_deadline_ms(world->api), 31000);
     api_tick(world->api, 31000);
     get(world, query);
-    assert_error(world, 404, "the leader does not have these pages any more: begin with the first one");
+    assert_error(world, 404, "the page token has expired: start again from the first page");
     get(world, "");
     for (unsigned i = 0; i < API_CLUSTER_PAGES_MAX; i++)
         get(world, "");
@@ -234,7 +234,7 @@ static void test_placements(void **state)
     assert_string_equal(world->body, "{\"index\":4,\"placements\":[{\"machineID\":\"" ID_A
                                      "\",\"placed\":true,\"unit\":\"one.service\"},"
                                      "{\"placed\":false,\"reason\":\"no room\",\"unit\":\"full.service\"}]}");
-    assert_string_equal(world->wish, "packer by somebody at 3: one.service>node1 full.service>");
+    assert_string_equal(world->wish, "packer by an unknown client at 3: one.service>node1 full.service>");
 }
 
 static void test_placements_that_make_no_sense(void **state)
@@ -246,13 +246,13 @@ static void test_placements_that_make_no_sense(void **state)
         {"{\"scheduler\":\"a\",\"placements\":[" ONE "]}", "\\\"index\\\" is missing"},
         {"{\"index\":0,\"placements\":[" ONE "]}", "\\\"scheduler\\\" is missing"},
         {"{\"index\":9,\"scheduler\":\"a\",\"placements\":[" ONE "]}",
-         "the index is 9, but the cluster has only come to 0"},
+         "the index is 9, but the cluster is only at 0"},
         {"{\"index\":0,\"scheduler\":\"a\",\"placements\":[]}", "no placements are given"},
         {"{\"index\":0,\"scheduler\":\"a\",\"placements\":[1]}", "placement 1: an object is expected"},
         {"{\"index\":0,\"scheduler\":\"a\",\"placements\":[" ONE ",{\"unit\":\"b\"}]}",
          "placement 2: \\\"machine\\\" is missing"},
         {"{\"index\":0,\"scheduler\":\"a\",\"placements\":[{\"machine\":\"b\"}]}",
-         "placement 1: \\\"unit\\\" is a name"},
+         "placement 1: \\\"unit\\\" must be a name"},
     };
     struct world *world = *state;
 

@@ -47,9 +47,12 @@ static void test_refused(void **state)
         {V1 "/journal/a.service", "lines=ten", 400, "\\\"lines\\\" must be a whole number"},
         {V1 "/journal/a.service", "lines=99999999999999999999", 400, "\\\"lines\\\" must be a whole number"},
         {V1 "/journal/a.service", "waitMs=1s", 400, "\\\"waitMs\\\" must be a whole number"},
-        {V1 "/journal/a.service", "cursor=x", 400, "\\\"cursor\\\" is not one that this API has given"},
-        {V1 "/journal/a.service", "cursor=" ID_A, 400, "\\\"cursor\\\" is not one that this API has given"},
-        {V1 "/journal/a.service", "cursor=:" ID_A, 400, "\\\"cursor\\\" is not one that this API has given"},
+        {V1 "/journal/a.service", "cursor=x", 400,
+         "\\\"cursor\\\" is invalid: use one that this API has returned"},
+        {V1 "/journal/a.service", "cursor=" ID_A, 400,
+         "\\\"cursor\\\" is invalid: use one that this API has returned"},
+        {V1 "/journal/a.service", "cursor=:" ID_A, 400,
+         "\\\"cursor\\\" is invalid: use one that this API has returned"},
         {V1 "/journal/a.service", "stale=yes", 503, "no leader"},
     };
     struct world *world = *state;
@@ -113,16 +116,15 @@ static void test_those_who_do_not_answer(void **state)
     unit_answers(world, NULL, "it did not answer within 6 s");
     assert_has(world, "{\"error\":\"it did not answer within 6 s\",\"hostname\":\"node1\"");
     /* The last report is in the answer. */
-    assert_has(world, "\"error\":\"its fleetd is too old to be asked: upgrade it\"");
+    assert_has(world, "\"error\":\"its fleetd is too old for this query: upgrade it\"");
     assert_has(world,
                "\"unit\":{\"activeState\":\"active\",\"loadState\":\"loaded\",\"subState\":\"running\"}");
-    assert_has(world,
-               "\"error\":\"it does not answer: lost, nothing heard of it for 34 s\",\"hostname\":\"node3\"");
+    assert_has(world, "\"error\":\"it does not answer: lost, no heartbeat for 34 s\",\"hostname\":\"node3\"");
 
     /* No machine answers: the answer comes at once. */
     world->scheduler.expected = ID_A;
     assert_int_equal(get(world, V1 "/journal/g.service", "waitMs=9000"), 0);
-    assert_has(world, "\"error\":\"it has not called this leader yet\"");
+    assert_has(world, "\"error\":\"it has not connected to the leader yet\"");
     assert_lacks(world, "entries");
 }
 
@@ -148,7 +150,7 @@ static void test_answers_that_make_no_sense(void **state)
     }
     assert_true(get(world, V1 "/status/a.service", "") != 0);
     unit_answers(world, "{", NULL);
-    assert_has(world, "\"error\":\"its answer makes no sense: ");
+    assert_has(world, "\"error\":\"its response is invalid: ");
 }
 
 static void test_too_large(void **state)
@@ -161,7 +163,7 @@ static void test_too_large(void **state)
     large[UNIT_ANSWER_MAX + 9] = '\0';
     assert_true(get(world, V1 "/status/a.service", "") != 0);
     unit_answers(world, large, NULL);
-    assert_has(world, "\"error\":\"its answer has 262153 bytes, the limit is 262144\"");
+    assert_has(world, "\"error\":\"its response has 262153 bytes, the limit is 262144\"");
 }
 
 static void add_machines(struct world *world, unsigned count)
@@ -347,8 +349,9 @@ static void test_follow_without_a_host(void **state)
         assert_int_equal(world->asked_count, 2);
         api_tick(world->api, due_ms);
         assert_int_equal(world->asked_count, 0);
-        assert_has(world, i == 0 ? "\"error\":\"it has not called this leader yet\",\"hostname\":\"node2\""
-                                 : "\"error\":\"its fleetd is too old to be asked: upgrade it\"");
+        assert_has(world, i == 0
+                              ? "\"error\":\"it has not connected to the leader yet\",\"hostname\":\"node2\""
+                              : "\"error\":\"its fleetd is too old for this query: upgrade it\"");
         assert_has(world, "\"cursor\":\"" ID_A ":a," ID_B ":b," ID_C ":c\",");
         assert_int_equal(api_deadline_ms(world->api), UINT64_MAX);
     }
@@ -465,20 +468,20 @@ static void test_several_refused(void **state)
         {V1 "/statuses", "{}", 400, "no units are given"},
         {V1 "/statuses", "{\"units\":[7]}", 400, "\\\"units\\\" must be names of units"},
         {V1 "/statuses", "{\"units\":[\"a b\"]}", 400, "unit \\\"a b\\\": "},
-        {V1 "/orders", "{\"units\":[\"a.service\"]}", 400, "\\\"order\\\" is one of reload"},
+        {V1 "/orders", "{\"units\":[\"a.service\"]}", 400, "\\\"order\\\" must be one of reload"},
         {V1 "/orders", "{\"units\":[\"a.service\"],\"order\":\"stop\"}", 400,
-         "\\\"order\\\" is one of reload"},
+         "\\\"order\\\" must be one of reload"},
         {V1 "/orders", "{\"units\":[\"a.service\"],\"order\":\"kill\",\"signal\":65}", 400,
          "\\\"signal\\\" must be"},
         {V1 "/orders", "{\"units\":[\"a.service\"],\"order\":\"kill\",\"whom\":\"you\"}", 400,
-         "\\\"whom\\\" is one"},
+         "\\\"whom\\\" must be one"},
         {V1 "/orders", "{\"units\":[\"a.service\",\"no.service\"],\"order\":\"kill\"}", 404,
          "unit no.service does not exist\""},
         {V1 "/journals", "{\"units\":[\"no.service\"]}", 404, "unit no.service does not exist\""},
         {V1 "/journals", "{\"units\":[\"a.service\"],\"pattern\":\"(\"}", 400, "\\\"(\\\" is not a pattern"},
         {V1 "/journals", "{\"units\":[\"a.service\"],\"priorities\":256}", 400,
          "\\\"priorities\\\" has one bit"},
-        {V1 "/journals", "{\"units\":[\"a.service\"],\"cursor\":\"x\"}", 400, "\\\"cursor\\\" is not one"},
+        {V1 "/journals", "{\"units\":[\"a.service\"],\"cursor\":\"x\"}", 400, "\\\"cursor\\\" is invalid"},
         {V1 "/properties", "{\"units\":[\"a.service\"],\"properties\":[7]}", 400,
          "\\\"properties\\\" must be names"},
     };
@@ -593,7 +596,7 @@ static void test_orders(void **state)
     /* A host may have carried it out: another leader must not repeat it. */
     assert_true(post(world, V1 "/orders", "{\"order\":\"reload\",\"units\":[\"a.service\"]}") != 0);
     api_yield(world->api);
-    assert_error(world, 504, "outcome unknown of reload a.service: leadership was lost before all hosts");
+    assert_error(world, 504, "outcome unknown of reload a.service: leadership was lost before all machines");
     /* No host has got it yet. */
     world->mood = MOOD_REFUSE;
     assert_int_equal(post(world, V1 "/orders", "{\"order\":\"reload\",\"units\":[\"a.service\"]}"), 0);

@@ -163,7 +163,7 @@ static void test_repeated_request_makes_the_same_token(void **state)
     rotate(world);
     again.request_id = id;
     ask_raw(world, &again);
-    assert_error(world, 409, "the token was made, but cannot be told any more: make another one");
+    assert_error(world, 409, "the token was created, but can no longer be retrieved; create another one");
     free(token);
 }
 
@@ -175,10 +175,10 @@ static void test_tokens_refused(void **state)
         {"[]", "unable to decode body: "},
         {"{\"ttl\":5}", "unable to decode body: "},
         {"{\"ttl\":\"soon\"}", "ttl: "},
-        {"{\"ttl\":\"0\"}", "ttl: from 1ms to 366d"},
-        {"{\"ttl\":\"367d\"}", "ttl: from 1ms to 366d"},
+        {"{\"ttl\":\"0\"}", "ttl must be from 1ms to 366d"},
+        {"{\"ttl\":\"367d\"}", "ttl must be from 1ms to 366d"},
         {"{\"uses\":-1}", "unable to decode body: "},
-        {"{\"uses\":1000001}", "uses: at most 1000000"},
+        {"{\"uses\":1000001}", "uses must be at most 1000000"},
     };
     struct world *world = *state;
 
@@ -305,7 +305,7 @@ static void test_leader_is_removed_by_the_next_one(void **state)
     add_three(world);
     world->two_voters = true;
     ask(world, "DELETE", V1 "/machines/" ID_A, NULL);
-    assert_error(world, 503, "the machine leads: leadership is being handed over first");
+    assert_error(world, 503, "the machine is the leader: leadership is being transferred first");
     assert_int_equal(world->hand_overs, 1);
     assert_non_null(registry_machine(world->registry, ID_A));
     ask(world, "DELETE", V1 "/machines/" ID_C, NULL);
@@ -364,7 +364,7 @@ static void test_authority_is_rotated(void **state)
     assert_error(world, 409, "the certificate authority is being rotated already");
     /* No connected machine is left behind. */
     ask(world, "POST", V1 "/authority", "{\"action\":\"force\"}");
-    assert_error(world, 409, "machine " ID_A " (node1) is there");
+    assert_error(world, 409, "machine " ID_A " (node1) is reachable");
     /* Machines that are away are. */
     world->scheduler.lost = ID_A;
     ask(world, "POST", V1 "/authority", "{\"action\":\"force\"}");
@@ -390,7 +390,7 @@ static void test_no_rotation_while_a_removed_machine_votes(void **state)
     world->two_voters = true;
     remove_machine(world, ID_B);
     ask(world, "POST", V1 "/authority", "{\"action\":\"rotate\"}");
-    assert_error(world, 409, "machine " ID_B " (node2) was removed and still takes part in consensus");
+    assert_error(world, 409, "machine " ID_B " (node2) was removed but is still a Raft member");
     world->two_voters = false;
     ask(world, "POST", V1 "/authority", "{\"action\":\"rotate\"}");
     assert_string_equal(answered(world, "stage"), "spreading");
@@ -420,9 +420,9 @@ static void test_authority_refused(void **state)
     struct world *world = *state;
 
     ask(world, "GET", V1 "/authority", NULL);
-    assert_error(world, 404, "the cluster is insecure: it has no authority");
+    assert_error(world, 404, "the cluster is insecure: it has no certificate authority");
     ask(world, "POST", V1 "/authority", "{\"action\":\"rotate\"}");
-    assert_error(world, 400, "the cluster is insecure: it has no authority");
+    assert_error(world, 400, "the cluster is insecure: it has no certificate authority");
     found_truly(world);
     ask(world, "POST", V1 "/authority", "{\"action\":\"melt\"}");
     assert_error(world, 400, "action must be rotate, force or cancel, not \\\"melt\\\"");

@@ -58,7 +58,7 @@ static void test_a_move(void **state)
     ask(world, "POST", V1 "/rebalance", ASK("web.service", ID_B));
     assert_int_equal(world->status, 204);
     assert_string_equal(web(world)->target, ID_B);
-    assert_string_equal(web(world)->reason, "it has less to do (somebody)");
+    assert_string_equal(web(world)->reason, "it has less to do (an unknown client)");
     assert_true(web(world)->handover); /* host-a runs it until it is active on host-b. */
     proposals = world->proposals;
     ask(world, "POST", V1 "/rebalance", ASK("web.service", ID_B)); /* Asked twice, moved once. */
@@ -81,7 +81,8 @@ static void test_only_the_next_move_can_be_made(void **state)
     struct world *world = uneven(state);
 
     ask(world, "POST", V1 "/rebalance", ASK("db.service", ID_B));
-    assert_error(world, 409, "the plan has changed: to move db.service there is not the next move\"");
+    assert_error(world, 409,
+                 "the plan has changed: moving db.service to that machine is no longer the next step\"");
     world->scheduler.obstacle = "host-c does not answer";
     ask(world, "POST", V1 "/rebalance", ASK("web.service", ID_B));
     assert_error(world, 409, "no unit can be moved now: host-c does not answer\"");
@@ -101,11 +102,11 @@ static void test_bad_requests(void **state)
     ask(world, "POST", V1 "/rebalance", NULL);
     assert_error(world, 400, "unable to decode body: EOF\"");
     ask(world, "POST", V1 "/rebalance", "{\"unit\":\"web.service\"}");
-    assert_error(world, 400, "unable to decode body: \\\"unit\\\" and \\\"to\\\" are needed");
+    assert_error(world, 400, "unable to decode body: \\\"unit\\\" and \\\"to\\\" are required");
     ask(world, "POST", V1 "/rebalance", "{\"unit\":7,\"to\":\"x\"}");
     assert_int_equal(world->status, 400);
     ask_raw(world, &(struct ask){.method = "GET", .path = V1 "/rebalance", .query = "max=-1"});
-    assert_error(world, 400, "max must be a whole number from 1\"");
+    assert_error(world, 400, "max must be a positive whole number\"");
     ask_raw(world, &(struct ask){.method = "GET", .path = V1 "/rebalance", .query = "max=0"});
     assert_int_equal(world->status, 400);
     ask(world, "PUT", V1 "/rebalance", "{}");

@@ -127,11 +127,10 @@ static void test_the_journal_of_a_run(void **state)
     } refused[] = {
         {"{\"units\":[\"a.service\"],\"run\":0}", "\\\"run\\\" must be the number of a run", 400},
         {"{\"units\":[\"a.service\"],\"run\":\"x\"}", "\\\"run\\\" must be the number of a run", 400},
-        {"{\"units\":[\"a.service\",\"b.service\"],\"run\":1}", "\\\"run\\\" is about one unit", 400},
-        {"{\"units\":[\"a.service\"],\"run\":3}",
-         "unit a.service: of its runs, only the numbers 1 to 2 are known\"", 404},
-        {"{\"units\":[\"a.service\"],\"run\":-3}", "unit a.service: of its runs, only", 404},
-        {"{\"units\":[\"b.service\"],\"run\":-1}", "unit b.service has not run yet, or is no job\"", 404},
+        {"{\"units\":[\"a.service\",\"b.service\"],\"run\":1}", "\\\"run\\\" applies to one unit", 400},
+        {"{\"units\":[\"a.service\"],\"run\":3}", "unit a.service: only runs 1 to 2 are recorded\"", 404},
+        {"{\"units\":[\"a.service\"],\"run\":-3}", "unit a.service: only runs", 404},
+        {"{\"units\":[\"b.service\"],\"run\":-1}", "unit b.service has not run yet, or is not a job\"", 404},
     };
     struct world *world = *state;
 

@@ -39,7 +39,7 @@ static void test_list(void **state)
 }
 
 #define ITEM(name, ...) "{\"name\":\"" name "\",\"options\":[" __VA_ARGS__ "]}"
-#define CIRCLE          "unresolvable requirements: Needs goes in a circle: "
+#define CIRCLE          "unresolvable requirements: Needs forms a cycle: "
 
 static void test_circles(void **state)
 {

@@ -85,13 +85,12 @@ static void test_hosts_that_do_not_answer(void **state)
     assert_int_equal(world->asked_count, 1);
     unit_answers(world, NULL, "it did not answer within 1 s");
     assert_has(world, "\"error\":\"it did not answer within 1 s\",\"hostname\":\"node1\"");
-    assert_has(world,
-               "\"error\":\"it does not answer: lost, nothing heard of it for 34 s\",\"hostname\":\"node2\"");
+    assert_has(world, "\"error\":\"it does not answer: lost, no heartbeat for 34 s\",\"hostname\":\"node2\"");
     assert_has(world, "\"reservedMemory\":1104857600,"); /* That is known all the same. */
     for (size_t i = 0; i < ARRAY_SIZE(answers); i++) {
         assert_true(get(world, "") != 0);
         unit_answers(world, answers[i], NULL);
-        assert_has(world, "\"error\":\"its answer makes no sense\"");
+        assert_has(world, "\"error\":\"its response is invalid\"");
     }
     assert_true(get(world, "") != 0);
     unit_answers(world,
@@ -100,10 +99,10 @@ static void test_hosts_that_do_not_answer(void **state)
     assert_int_equal(world->status, 200);
     world->mute = ID_A;
     assert_int_equal(get(world, ""), 0); /* Nobody is asked. */
-    assert_has(world, "\"error\":\"its fleetd is too old to be asked: upgrade it\"");
+    assert_has(world, "\"error\":\"its fleetd is too old for this query: upgrade it\"");
     world->leads = false;
     assert_int_equal(get(world, "stale=yes"), 0);
-    assert_has(world, "\"error\":\"there is no leader who could ask it\"");
+    assert_has(world, "\"error\":\"there is no leader to query it\"");
 }
 
 /* The sums stay those of all units. */

@@ -30,7 +30,7 @@ static void test_store_outcomes(void **state)
     world->mood = MOOD_LOSE;
     ask_raw(world, &create);
     assert_error(world, 504, "outcome unknown: ");
-    assert_has(world, "look before you repeat");
+    assert_has(world, "check the result before you retry");
     world->mood = MOOD_APPLY;
     /* The repeated request was carried out already, so it does not fail with "exists already". */
     ask_raw(world, &create);
@@ -111,8 +111,7 @@ static void test_no_leader(void **state)
     world->leads = world->scheduler.leads = false;
     for (size_t i = 0; i < ARRAY_SIZE(lists); i++) { /* An empty registry is no empty list. */
         ask_raw(world, &(struct ask){.method = "GET", .path = lists[i], .query = "stale=yes"});
-        assert_error(world, 503,
-                     "this host knows nothing of the cluster without a leader: it has reached no");
+        assert_error(world, 503, "this machine has no cluster state without a leader: it has not reached");
     }
     ask_raw(world, &(struct ask){.method = "GET", .path = V1 "/members", .query = "stale=yes"});
     assert_int_equal(world->status, 200);
@@ -201,7 +200,7 @@ static void test_wait_refused(void **state)
         {"{\"units\":[7]}", "unit 1: "},
         {"{\"units\":[\"\"]}", "unit 1: "},
         {"{\"units\":[\"a.service\",null]}", "unit 2: "},
-        {"{\"units\":[\"a.service\"],\"until\":\"later\"}", "\\\"until\\\" is one of "},
+        {"{\"units\":[\"a.service\"],\"until\":\"later\"}", "\\\"until\\\" must be one of "},
         {"{\"units\":[\"a.service\"],\"timeoutMs\":-1}", "\\\"timeoutMs\\\" must be a whole"},
         {"{\"units\":[\"a.service\"],\"timeoutMs\":1.5}", "\\\"timeoutMs\\\" must be a whole"},
         {"{\"units\":[\"a.service\"],\"generations\":[]}", "\\\"generations\\\" must be an object\""},

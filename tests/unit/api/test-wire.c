@@ -317,7 +317,7 @@ static const struct row put_rows[] = {
      ERR(400, "cannot activate template \\\"new@.service\\\"")},
     {"ours", JSON_PUT("new.service") "{\"options\":[" OPTION("A", "B", "c\\nD=e") "]}", 400, "~newline"},
     {"ours", JSON_PUT("new.service") "{\"options\":[" OPTION("X-Fleet", "MachineOf", "new.service") "]}", 400,
-     "~MachineOf goes in a circle: new.service waits for new.service"},
+     "~MachineOf forms a cycle: new.service waits for new.service"},
     {"4.5.6", "GET @/units", 200, "{}"},
     {"4.5.6",
      JSON_PUT("new.service") "{\"name\":\"new.service\"," PLAIN ",\"currentState\":\"launched\","
@@ -336,7 +336,7 @@ static const struct row put_rows[] = {
     {"ours", JSON_PUT("peer.service") "{\"options\":[" OPTION("X-Fleet", "MachineOf", "new.service") "]}",
      201, NULL},
     {"ours", JSON_PUT("new.service") "{\"options\":[" OPTION("X-Fleet", "MachineOf", "peer.service") "]}",
-     400, "~MachineOf goes in a circle: new.service waits for peer.service"},
+     400, "~MachineOf forms a cycle: new.service waits for peer.service"},
     /* 8. Same content, or none, and no state. */
     {"4.5.8", JSON_PUT("new.service") "{\"options\":[" OPTION("A", "B", "c") "]}", 409,
      ERR(409, "must provide DesiredState to update existing unit")},
@@ -682,7 +682,7 @@ static void test_leader_refuses(void **state)
 static void test_outcome_is_lost(void **state)
 {
     static const struct row row = {"ours", JSON_PUT("a.service") "{" PLAIN "}", 504,
-                                   "~nobody remembers this one: look before you repeat it"};
+                                   "~changes; check the result before you retry"};
     struct wire *wire = *state;
 
     wire->version = 1;

@@ -351,7 +351,7 @@ static void test_plain_http_has_a_role(void **state)
     for (unsigned i = 0; i < 2; i++)
         assert_int_equal(listeners_set_http(w->listeners, all, PKI_ROLE_ADMIN, NULL), 0);
     assert_int_equal(logged.count, 1);
-    assert_non_null(strstr(logged.items[0], "whoever reaches this address is admin of the cluster"));
+    assert_non_null(strstr(logged.items[0], "every client that reaches this address has the role admin"));
     assert_int_equal(listeners_set_http(w->listeners, "", PKI_ROLE_VIEWER, NULL), 0);
     assert_int_equal(dial_tcp(port), -ECONNREFUSED);
 }
@@ -446,9 +446,8 @@ static void test_passed_sockets(void **state)
     listeners_take_passed(w->listeners, first, 3, names);
     assert_served(w, dial_unix(w->one));
     assert_served(w, dial_tcp(port));
-    assert_true(
-        was_logged("The socket \"odd\" that systemd passed cannot serve the API and is left out: it is "
-                   "neither a Unix nor a TCP socket"));
+    assert_true(was_logged("The socket \"odd\" that systemd passed cannot serve the API and is ignored: it "
+                           "is neither a Unix nor a TCP socket"));
     assert_int_equal(fcntl(first + 2, F_GETFD), -1);
     assert_int_equal(logged.count, 3);
     /* fleetd's own socket besides them. */

@@ -572,7 +572,7 @@ static void test_new_credentials(void **state)
     assert_served(w, &of_next, "127.0.0.1");
     assert_false(is_served(w, &of_before, "127.0.0.1"));
     UNTIL(w, before, before->ended); /* All open connections were checked. */
-    assert_true(was_logged("its certificate is of an authority that is not trusted any more"));
+    assert_true(was_logged("the CA of its certificate is no longer trusted"));
     assert_goes_on(w, ours);
 
     client_free(before);
@@ -685,7 +685,7 @@ static void test_silent_connections_of_one_address(void **state)
         if (i == TLS_PROXY_HANDSHAKES_PER_ADDRESS_MAX / 2)
             UNTIL(w, NULL, tls_proxy_connections(w->tls_proxy) == i + 1);
     }
-    UNTIL(w, NULL, was_logged("too many connections of its address that have not shown a certificate"));
+    UNTIL(w, NULL, was_logged("too many connections from its address that have not shown a certificate"));
     for (size_t i = 0; i < 2 * TLS_PROXY_HANDSHAKES_PER_ADDRESS_MAX; i++)
         UNTIL(w, NULL, is_closed(fds[i])); /* The oldest ones. */
     for (size_t i = 2 * TLS_PROXY_HANDSHAKES_PER_ADDRESS_MAX; i < ARRAY_SIZE(fds); i++)
@@ -748,7 +748,7 @@ static void test_connections_of_one_address(void **state)
     }
     late = client_new(w, &laptop, "127.0.0.2", GET);
     UNTIL(w, late, late->ended);
-    assert_true(was_logged("too many connections of its address"));
+    assert_true(was_logged("too many connections from its address"));
     client_free(late);
     assert_served(w, &laptop, "127.0.0.1");
     for (size_t i = 0; i < ARRAY_SIZE(clients); i++)

@@ -156,7 +156,7 @@ static uint64_t world_ask(const char *machine_id, Fleet__HostRequest *request, u
     struct asked_host *asked = &world->asked[world->asked_count];
 
     if (world->mute != NULL && streq(world->mute, machine_id)) {
-        err_set(err, -ENOTSUP, "its fleetd is too old to be asked: upgrade it");
+        err_set(err, -ENOTSUP, "its fleetd is too old for this query: upgrade it");
         return 0;
     }
     assert_true(world->asked_count < ARRAY_SIZE(world->asked));
