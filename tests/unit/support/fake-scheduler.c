@@ -102,6 +102,11 @@ const struct scheduler_report *scheduler_report(const struct scheduler *schedule
     return NULL;
 }
 
+bool scheduler_machine_has(const struct scheduler *scheduler, const char *machine_id, const char *unit)
+{
+    return scheduler_report(scheduler, machine_id, unit) != NULL;
+}
+
 bool scheduler_machine_had(const struct scheduler *scheduler, const char *machine_id, const char *unit)
 {
     return scheduler_machine_state(scheduler, machine_id) == MACHINE_LOST && scheduler->lost_had != NULL &&
