@@ -81,13 +81,14 @@ static void status_unwanted(struct scheduler_status *status, const struct schedu
         set_outcome(status, OUTCOME_WAITING, scheduler_unreachable_text(scheduler, host, unit));
     else if (report == NULL)
         set_outcome(status, OUTCOME_WAITING,
-                    xasprintf("%s has not said yet whether it still has it",
+                    xasprintf("waiting for %s to report whether it still has the unit",
                               scheduler_hostname(scheduler, host->id)));
     else if ((client = scheduler_awaited_client(scheduler, host, unit)) != NULL)
-        set_outcome(status, OUTCOME_WAITING, xasprintf("%s needs it, and stops first", client));
+        set_outcome(status, OUTCOME_WAITING,
+                    xasprintf("waiting for %s to stop first, because it needs this unit (Needs=)", client));
     else {
         set_outcome(status, OUTCOME_WAITING,
-                    xasprintf("being stopped on %s (%s/%s)%s%s", scheduler_hostname(scheduler, host->id),
+                    xasprintf("stopping on %s (%s/%s)%s%s", scheduler_hostname(scheduler, host->id),
                               report->active_state, report->sub_state, report->error[0] != '\0' ? ": " : "",
                               report->error));
         status->includes_error = true;
@@ -131,10 +132,10 @@ static void status_finished(struct scheduler_status *status, const struct schedu
     snprintf(status->machine_id, sizeof status->machine_id, "%s", run->machine_id);
     if (unit->runs.finished == RUN_SUCCEEDED)
         set_outcome(status, OUTCOME_FINISHED,
-                    xasprintf("it has succeeded on %s", scheduler_hostname(scheduler, run->machine_id)));
+                    xasprintf("succeeded on %s", scheduler_hostname(scheduler, run->machine_id)));
     else if (unit->runs.failures > 1)
         set_outcome(status, OUTCOME_FAILED,
-                    xasprintf("%s, in the last of %u tries", run->reason, unit->runs.failures));
+                    xasprintf("%s, in the last of %u attempts", run->reason, unit->runs.failures));
     else
         set_outcome(status, OUTCOME_FAILED, xstrdup(run->reason));
 }
@@ -162,7 +163,7 @@ char *scheduler_failure_text(const struct scheduler *scheduler, const char *mach
 
     if (scheduler_has_ended(unit, report))
         return report->skipped[0] != '\0' ? xasprintf("%s is not met", report->skipped)
-                                          : xstrdup("it ended at once");
+                                          : xstrdup("it exited immediately");
     if (apart != NULL)
         return xasprintf("%.*s; %s", (int)(size - str_has_suffix(report->error, ".")), report->error, apart);
     if (size > 0)
@@ -179,8 +180,8 @@ static char *unchanged_copy_text(const struct scheduler *scheduler, const struct
     const char *name = scheduler_hostname(scheduler, host->id);
 
     return xasprintf(
-        "%s was lost before it had carried out OnDisconnect=stop, and may run an older copy on: nothing "
-        "is started until it is back, or you are sure that it is off (fleetctl confirm-lost %s)",
+        "%s was lost before OnDisconnect=stop took effect there, and may still run an older copy; the unit "
+        "waits until that machine is back (if it is off: fleetctl confirm-lost %s)",
         name, name);
 }
 
@@ -191,30 +192,27 @@ static char *silence_text(const struct scheduler *scheduler, const struct regist
     const char *name = scheduler_hostname(scheduler, host->id);
 
     if (host->state == MACHINE_EXPECTED)
-        return xasprintf("%s has not called the leader yet", name);
+        return xasprintf("%s has not connected to the leader yet", name);
     if (host->state == MACHINE_SUSPECTED)
         return xasprintf("%s does not answer at the moment", name);
     if (scheduler_lease_runs_out(host, unit))
-        return xasprintf("fleetd does not answer on %s, and its lease ends: it is placed anew where it fits",
-                         name);
+        return xasprintf(
+            "fleetd does not answer on %s, and its lease is expiring: the unit will be rescheduled", name);
     if (scheduler_daemon_was_stopped(scheduler, host))
-        return xasprintf(
-            "fleetd was stopped on %s: what runs there runs on, and changes wait until fleetd is "
-            "started there",
-            name);
-    if (host->state == MACHINE_HUNG)
-        return xasprintf(
-            "fleetd does not answer on %s, though the machine does: what runs there runs on until "
-            "the machine goes down (or you stop it there, and say fleetctl confirm-lost %s)",
-            name, name);
-    if (host->state == MACHINE_MISSING && scheduler_is_unjoined(scheduler, host))
-        return xasprintf(
-            "%s was a machine of the cluster that this one was restored from, and has not joined "
-            "it: nothing is moved unless it is confirmed lost",
-            name);
-    if (host->state == MACHINE_MISSING)
-        return xasprintf("%s is missing, together with others: nothing is moved unless it is confirmed lost",
+        return xasprintf("fleetd was stopped on %s: its units keep running, and changes wait until fleetd is "
+                         "started there",
                          name);
+    if (host->state == MACHINE_HUNG)
+        return xasprintf("fleetd does not answer on %s, but the machine is up: its units keep running and "
+                         "are not moved (to move them, stop them there and run: fleetctl confirm-lost %s)",
+                         name, name);
+    if (host->state == MACHINE_MISSING && scheduler_is_unjoined(scheduler, host))
+        return xasprintf("%s is in the backup but has not joined the restored cluster: its units are not "
+                         "moved unless it is confirmed lost",
+                         name);
+    if (host->state == MACHINE_MISSING)
+        return xasprintf(
+            "%s is missing, together with others: its units are not moved unless it is confirmed lost", name);
     return NULL;
 }
 
@@ -236,12 +234,12 @@ static char *waiting_text(const struct scheduler *scheduler, const struct regist
     if (silence != NULL)
         return silence;
     if (holder == host)
-        return xasprintf("%s is still stopping what it had", name);
+        return xasprintf("waiting for the old copy on %s to stop", name);
     if (holder != NULL && scheduler_lease_end_ms(scheduler, holder, unit) != 0 &&
         !host_may_have(holder, unit->name))
-        return xasprintf("%s %s, and may run it for another %" PRIu64 " s",
+        return xasprintf("%s %s, and may keep running the unit for another %" PRIu64 " s",
                          scheduler_hostname(scheduler, holder->id),
-                         holder->state == MACHINE_LOST ? "is lost" : "has not called the leader yet",
+                         holder->state == MACHINE_LOST ? "is lost" : "has not connected to the leader yet",
                          (scheduler_lease_end_ms(scheduler, holder, unit) - scheduler->now_ms + 999) / 1000);
     if (holder != NULL && holder->state == MACHINE_LOST)
         return unchanged_copy_text(scheduler, holder);
@@ -249,33 +247,34 @@ static char *waiting_text(const struct scheduler *scheduler, const struct regist
         return xasprintf("%s, which was removed, is still stopping it",
                          scheduler_hostname(scheduler, holder->id));
     if (holder != NULL)
-        return xasprintf("%s must let go of it first", scheduler_hostname(scheduler, holder->id));
+        return xasprintf("waiting for %s to stop the unit", scheduler_hostname(scheduler, holder->id));
     if (peer != NULL)
-        return xasprintf("waits for %s to be on %s first (MachineOf)", peer, name);
+        return xasprintf("waiting for %s to be loaded on %s first (MachineOf=)", peer, name);
     if (follower != NULL)
-        return xasprintf("%s must let go of %s first, which comes with it (MachineOf)",
+        return xasprintf("waiting for %s to stop the co-located unit %s (MachineOf=)",
                          scheduler_hostname(scheduler, other->id), follower);
     if (conflict != NULL)
-        return xasprintf("%s is still stopping %s, which it conflicts with", name, conflict);
+        return xasprintf("waiting for %s to stop the conflicting unit %s", name, conflict);
     if (service != NULL)
         return scheduler_awaited_service_text(scheduler, service);
     if (client != NULL)
-        return xasprintf("%s needs it, and stops first", client);
+        return xasprintf("waiting for %s to stop first, because it needs this unit (Needs=)", client);
     if (report == NULL)
-        return xasprintf("%s has just been told", name);
+        return xasprintf("assigned to %s; waiting for its first report", name);
     if (lacks_restart(unit, report))
         return xasprintf(
-            "the fleetd of %s is too old to restart units: it is restarted when that is upgraded", name);
+            "fleetd on %s is too old to restart units: the unit restarts after fleetd is upgraded there",
+            name);
     if (report->timer_held_wall_ms != 0)
         return scheduler_timer_text(name, report);
     if (report->error[0] != '\0') {
         *ret_includes_error = true;
-        return xasprintf("%s tries again: %s", name, report->error);
+        return xasprintf("retrying on %s: %s", name, report->error);
     }
     job = scheduler_is_at_work(scheduler, unit) ? scheduler_job_text(scheduler, unit) : NULL;
     if (job != NULL)
         return job;
-    return xasprintf("%s is at it (%s/%s)", name, report->active_state, report->sub_state);
+    return xasprintf("in progress on %s (%s/%s)", name, report->active_state, report->sub_state);
 }
 
 /* ---- placed units ---- */
@@ -318,8 +317,8 @@ static char *kept_by_job_text(const struct scheduler *scheduler, const struct re
     if (!scheduler_is_drained(scheduler, unit) || !scheduler_keeps_job(scheduler, job))
         return NULL;
     if (scheduler_has_open_run(scheduler, job->name))
-        return xasprintf("the run of %s has ended, and the cluster is about to note that", job->name);
-    return service != NULL ? xasprintf("it leaves %s together with %s, which runs",
+        return xasprintf("the run of %s has ended; recording its result", job->name);
+    return service != NULL ? xasprintf("it will leave %s together with %s, which is still running",
                                        scheduler_hostname(scheduler, unit->target), service->name)
                            : scheduler_job_text(scheduler, unit);
 }
@@ -336,14 +335,16 @@ static void status_settled(struct scheduler_status *status, const struct schedul
 
     if (move != NULL)
         set_outcome(status, OUTCOME_WAITING,
-                    xasprintf("about to leave %s for %s", scheduler_hostname(scheduler, unit->target),
+                    xasprintf("about to move from %s to %s", scheduler_hostname(scheduler, unit->target),
                               scheduler_hostname(scheduler, move->to)));
     else if (old != NULL)
-        set_outcome(status, OUTCOME_WAITING,
-                    xasprintf(strlist_has(&scheduler->rollouts->unproven, unit->name)
-                                  ? "%s runs it on until it has run for UpdateWatchSec= on its new machine"
-                                  : "%s still stops it",
-                              scheduler_hostname(scheduler, old->id)));
+        set_outcome(
+            status, OUTCOME_WAITING,
+            xasprintf(
+                strlist_has(&scheduler->rollouts->unproven, unit->name)
+                    ? "the old copy keeps running on %s until the new one has been up for UpdateWatchSec="
+                    : "waiting for the old copy on %s to stop",
+                scheduler_hostname(scheduler, old->id)));
     else if (scheduler_is_drained(scheduler, unit) && unit->requirements->placement.scheduler != NULL)
         status_to_be_moved(status, scheduler, unit, outcome);
     else if (kept != NULL)
@@ -351,18 +352,16 @@ static void status_settled(struct scheduler_status *status, const struct schedul
     else if (scheduler_is_drained(scheduler, unit))
         set_outcome(
             status, outcome,
-            xasprintf("%s %s, but it fits on no other machine (fleetctl explain %s)",
+            xasprintf("%s %s, but the unit fits on no other machine (fleetctl explain %s)",
                       scheduler_hostname(scheduler, unit->target),
                       scheduler_drain_cause(scheduler, registry_machine(scheduler->registry, unit->target)),
                       unit->name));
     else if (lost != NULL)
-        set_outcome(
-            status, outcome,
-            xasprintf("%s; but %s was lost before it had carried out OnDisconnect=stop, and may run an older "
-                      "copy on "
-                      "(if it is off: fleetctl confirm-lost %s)",
-                      unit->reason, scheduler_hostname(scheduler, lost->id),
-                      scheduler_hostname(scheduler, lost->id)));
+        set_outcome(status, outcome,
+                    xasprintf("%s; but %s was lost before OnDisconnect=stop took effect there, and may still "
+                              "run an older copy (if it is off: fleetctl confirm-lost %s)",
+                              unit->reason, scheduler_hostname(scheduler, lost->id),
+                              scheduler_hostname(scheduler, lost->id)));
     else
         set_outcome(status, outcome, xstrdup(unit->reason));
 }
@@ -377,10 +376,11 @@ static char *placed_failure_text(struct scheduler_status *status, const struct s
     status->names_machine = old != NULL;
     status->includes_error = !scheduler_has_ended(unit, report);
     if (old != NULL)
-        return xasprintf("%s runs it on, for on %s it failed: %s", scheduler_hostname(scheduler, old->id),
-                         scheduler_hostname(scheduler, host->id), text);
+        return xasprintf("failed on %s (%s); the old copy still runs on %s",
+                         scheduler_hostname(scheduler, host->id), text,
+                         scheduler_hostname(scheduler, old->id));
     if (scheduler_avoids(scheduler, unit, host->id) != NULL)
-        return xasprintf("%s; no other machine fits on which it has not failed lately", text);
+        return xasprintf("%s; there is no other suitable machine where it has not failed recently", text);
     return TAKE_PTR(text);
 }
 
@@ -411,10 +411,10 @@ static void status_placed(struct scheduler_status *status, const struct schedule
     }
     if (host == NULL || host->state == MACHINE_LOST) {
         set_outcome(status, OUTCOME_WAITING,
-                    xasprintf("%s is lost, %s", scheduler_hostname(scheduler, unit->target),
+                    xasprintf("%s is lost; %s", scheduler_hostname(scheduler, unit->target),
                               scheduler->placing_off
-                                  ? "and nothing is placed: the leader has disable_engine set"
-                                  : "it is being placed anew"));
+                                  ? "scheduling is disabled: the leader has disable_engine set"
+                                  : "rescheduling the unit"));
         return;
     }
     if (host->state == MACHINE_MISSING || host->state == MACHINE_HUNG || !is_carried_out(unit, report)) {
@@ -431,13 +431,12 @@ static void status_placed(struct scheduler_status *status, const struct schedule
     if (has_not_taken_over(scheduler, unit, report))
         outcome = OUTCOME_FAILED;
     if (outcome == OUTCOME_FAILED && scheduler_may_restart(scheduler, unit))
-        set_outcome(
-            status, OUTCOME_WAITING,
-            xasprintf("it failed on %s, and it is about to show whether systemd starts it again there",
-                      scheduler_hostname(scheduler, host->id)));
+        set_outcome(status, OUTCOME_WAITING,
+                    xasprintf("failed on %s; waiting to see whether systemd restarts it",
+                              scheduler_hostname(scheduler, host->id)));
     else if (outcome == OUTCOME_FAILED && scheduler_drain_move(scheduler, unit->name) != NULL)
         set_outcome(status, OUTCOME_WAITING,
-                    xasprintf("it failed on %s, and is about to be tried elsewhere",
+                    xasprintf("failed on %s; about to move to another machine",
                               scheduler_hostname(scheduler, host->id)));
     else if (outcome == OUTCOME_FAILED)
         set_outcome(status, outcome, placed_failure_text(status, scheduler, unit, host, report));
@@ -475,7 +474,7 @@ static char *pending_text(const struct plan *plan, const char *unit)
 
     if (pending == NULL || pending->place == 0)
         return xstrdup(pending != NULL ? pending->reason : "");
-    return xasprintf("number %zu of %zu in the queue: %s", pending->place, plan->queue_count,
+    return xasprintf("position %zu of %zu in the queue: %s", pending->place, plan->queue_count,
                      pending->reason);
 }
 
@@ -506,9 +505,9 @@ static void status_unplaced(struct scheduler_status *status, const struct schedu
 
     status->wanted_count = 1;
     if (scheduler->leads && scheduler->placing_off) {
-        set_outcome(
-            status, OUTCOME_WAITING,
-            xstrdup("nothing is placed: the leader has disable_engine set, and no other host can lead"));
+        set_outcome(status, OUTCOME_WAITING,
+                    xstrdup("scheduling is disabled: the leader has disable_engine set, and no other machine "
+                            "can become the leader"));
         return;
     }
     if (pending != NULL && pending->comes) {
@@ -527,7 +526,7 @@ static void status_unplaced(struct scheduler_status *status, const struct schedu
     if (silent != NULL) {
         machine_reasons_free(machines, count);
         set_outcome(status, OUTCOME_WAITING,
-                    xasprintf("it fits on no machine that answers, and %s %s",
+                    xasprintf("it fits on no reachable machine, and %s %s",
                               scheduler_hostname(scheduler, silent->id),
                               scheduler_silence_text(scheduler, silent)));
         return;

@@ -17,7 +17,7 @@ SHARED = True
 NEEDS = Needs(hosts=5, conf={"agent_ttl": "4s"})
 
 WAITS = ("--deadline=2s",)  # Nobody else answers in time.
-MAY_RUN = "{unit} may run there until it is back\n"
+MAY_RUN = "{unit} may keep running there until it is back\n"
 
 
 class Answer(NamedTuple):
@@ -32,12 +32,12 @@ class Answer(NamedTuple):
 
 LOST = Answer(5, "", "{host} is lost: " + MAY_RUN)
 MISSING = Answer(5, "", "{host} is missing, together with others: " + MAY_RUN, waits=True)
-SILENT = Answer(5, "", "{host} answers, but fleetd does not answer there: " + MAY_RUN, waits=True)
+SILENT = Answer(5, "", "{host} is up, but fleetd does not answer there: " + MAY_RUN, waits=True)
 STOPPED = Answer(5, "", "{host} is up, but fleetd was stopped there: " + MAY_RUN, waits=True)
 LATE = Answer(1, "", "timed out waiting for unit {unit} to report state launched: ", waits=True)
 LATE_LOAD = Answer(1, "", "timed out waiting for unit {unit} to report state loaded: ", waits=True)
 GONE = Answer(4, "", "Unit {unit} not found\n")
-LEFT_OUT = {"apply_global": Answer(5, None, "updated when fleetd answers on their machines again: {name}\n"),
+LEFT_OUT = {"apply_global": Answer(5, None, "to be updated when fleetd answers on their machines again: {name}\n"),
             "apply_replicas": Answer(5, None, ".service is not updated yet: fleetd does not answer on {name}\n")}
 # The commands that need no answer from the unit's machine.
 STORED = {
@@ -67,7 +67,7 @@ def silent(state: str, why: str) -> dict[str, Answer]:
     return {"apply": late,
             "rollback": late,
             "apply_unchanged": Answer(0, "Unit {unit} is unchanged\n", "Unit {unit} has not settled: "),
-            "scale": Answer(5, "", "@1.service may run there until it is back\n", waits=True),
+            "scale": Answer(5, "", "@1.service may keep running there until it is back\n", waits=True),
             "list-units": Answer(0, None, f"WARNING: {{name}} is {state}: its units are shown as last reported\n"),
             **unreachable(f"{state}, no heartbeat for ")}
 
@@ -85,10 +85,10 @@ ANSWERS: dict[str, dict[str, Answer]] = {
         "load": Answer(1, "", "Unit {unit} fits on no machine: "),
         "explain": Answer(0, None, "{unit} is not on any machine: MachineID= pins it to {host}: the machine is lost\n"),
         "apply": Answer(1, "", "MachineID= pins it to {host}: the machine is lost\nTimed out", waits=True),
-        "rollback": Answer(1, None, "without a machine: {unit}\n"),
+        "rollback": Answer(1, None, "not scheduled: {unit}\n"),
         "apply_unchanged": Answer(1, None, "Unit {unit} has no machine: MachineID= pins it to {host}: the machine is lost"),
-        "apply_global": Answer(0, None, "updated when they are back: {name}\n"),
-        "scale": Answer(5, "", "{host} is lost: scale-lost@1.service may run there until it is back\n"),
+        "apply_global": Answer(0, None, "lost machines, to be updated when they are back: {name}\n"),
+        "scale": Answer(5, "", "{host} is lost: scale-lost@1.service may keep running there until it is back\n"),
         "list-units": Answer(0, "UNIT\tMACHINE\tACTIVE\tSUB\n"),
         "rebalance": Answer(0, None, "No unit moved"),
         **unreachable("lost, no heartbeat for "),
@@ -115,7 +115,7 @@ ANSWERS: dict[str, dict[str, Answer]] = {
         "is-failed": Answer(1, "active\n"),
         "start": LATE,
         "load": LATE_LOAD,
-        "explain": Answer(0, None, "{unit} is on {legend}: fleetd does not answer on {name}, though the machine does: "),
+        "explain": Answer(0, None, "{unit} is on {legend}: fleetd does not answer on {name}, but the machine is up: "),
         **LEFT_OUT,
         **silent("hung", "fleetd does not answer on {name}"),
     },
@@ -128,7 +128,7 @@ ANSWERS: dict[str, dict[str, Answer]] = {
         "is-failed": Answer(1, "active\n"),
         "start": LATE,
         "load": LATE_LOAD,
-        "explain": Answer(0, None, "{unit} is on {legend}: fleetd was stopped on {name}: what runs there runs on, "),
+        "explain": Answer(0, None, "{unit} is on {legend}: fleetd was stopped on {name}: its units keep running, "),
         **LEFT_OUT,
         **silent("stopped", "fleetd does not answer on {name}"),
     },

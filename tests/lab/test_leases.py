@@ -325,7 +325,7 @@ def is_changed_behind_its_back(cluster: Cluster, unit: str) -> tuple[Host, Life]
     [old] = lives([home], unit)[unit]
     home.cut()
     change_to_stop(cluster, other, unit)
-    words = f"{home.name} was lost before it had carried out OnDisconnect=stop"
+    words = f"{home.name} was lost before OnDisconnect=stop took effect"
     wait_until(lambda: cluster.ctl(other, "explain", unit).stdout, AGENT_TTL_S + 6, "the reason why it stays",
                accept=lambda said: words in said and f"fleetctl confirm-lost {home.name}" in said)
     leader = next(host for host in others_of(cluster, home) if host is not other)

@@ -107,7 +107,7 @@ def test_a_unit_that_cannot_run_elsewhere_runs_on(cluster: Cluster) -> None:
     before = lives(cluster.hosts, "app.service")
     assert cluster.ctl(one, "drain", drained.name, check=False).returncode == 1
     assert lives(cluster.hosts, "app.service") == before
-    assert f"{drained.name} runs it on" in cluster.ctl(one, "explain", "app").stdout
+    assert f"the old copy still runs on {drained.name}" in cluster.ctl(one, "explain", "app").stdout
     cluster.ctl(one, "uncordon", other.name)
     wait_until(lambda: homes(cluster.hosts, "app.service"), 20, "the unit to move where it can run",
                accept=lambda seen: seen == {"app.service": [other.name]})

@@ -67,7 +67,7 @@ def test_a_move_that_fails_leaves_the_old_copy(cluster: Cluster) -> None:
     cluster.ctl(one, "undrain", three.name)
     failed = cluster.ctl(one, "rebalance", check=False)
     assert failed.returncode == 1 and "0 units" not in failed.stdout, failed
-    assert " runs it on, for on node3 it failed" in failed.stderr, failed
+    assert "failed on node3 (" in failed.stderr and "the old copy still runs on" in failed.stderr, failed
     assert failed.stderr.endswith("No more units will be moved.\n"), failed
     assert loads(cluster) == [3, 3, 0]
 

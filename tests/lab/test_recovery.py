@@ -129,7 +129,7 @@ def test_backup_of_10000_units_under_load_and_restored_elsewhere(cluster: Cluste
                accept=lambda seen: sorted(seen) == ["missing"] * 3 + ["ready"])
     assert_stays(lambda: lives([*cluster.hosts, new], "job@*"), TTL_S, "who runs what")
     assert lives([*cluster.hosts, new], "job@*") == before
-    assert "has not joined it" in cluster.ctl(new, "explain", "job@0.service").stdout
+    assert "has not joined the restored cluster" in cluster.ctl(new, "explain", "job@0.service").stdout
     # Until a person says that it is gone.
     for host in cluster.hosts:
         host.power_cut()

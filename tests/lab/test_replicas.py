@@ -127,7 +127,7 @@ def test_replicas_of_a_lost_host_move(cluster: Cluster) -> None:
     wait_until(lambda: numbers(cluster), MOVE_S, "the lost host's replicas to run elsewhere",
                accept=lambda found: found == ["1", "2", "3", "4", "5", "6"])
     scaled = cluster.ctl(one, "scale", "web@=3", check=False)
-    assert scaled.returncode == 5 and ".service may run there until it is back" in scaled.stderr, scaled
+    assert scaled.returncode == 5 and ".service may keep running there until it is back" in scaled.stderr, scaled
     assert numbers(cluster) == ["1", "2", "3"]
     three.boot()
     cluster.wait_ready()

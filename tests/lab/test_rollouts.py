@@ -441,7 +441,7 @@ def test_a_stop_during_a_rollout_spreads_nothing(cluster: Cluster) -> None:
                accept=lambda found: found == {GOOD: 2, NEWER: 1})
     cluster.ctl(one, "stop", "halt@")
     wait_until(lambda: newest(cluster, "halt@.service"), 10, "the rollout to pause", accept=lambda row: row["state"] == "paused")
-    assert "has stopped it" in newest(cluster, "halt@.service")["reason"]
+    assert "the unit was stopped by" in newest(cluster, "halt@.service")["reason"]
     cluster.ctl(one, "start", "halt@")
     assert programs(cluster, "halt@*") == {GOOD: 2, NEWER: 1}
     cluster.ctl(one, "destroy", "halt@")
@@ -455,7 +455,7 @@ def test_a_lost_machine_is_named(cluster: Cluster) -> None:
     write(cluster, {"Global": "true"}, NEWER, "all.service")
     said = cluster.ctl(one, "apply", path, check=False)
     lost.mend()
-    assert f"updated when they are back: {lost.name}" in said.stdout, said
+    assert f"lost machines, to be updated when they are back: {lost.name}" in said.stdout, said
     wait_until(lambda: programs(cluster, "all.service"), 30, "the machine to get the new content",
                accept=lambda found: found == {NEWER: 3})
     cluster.ctl(one, "destroy", "all")

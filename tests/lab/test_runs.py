@@ -141,7 +141,7 @@ def test_units_go_by_themselves(cluster: Cluster) -> None:
                accept=lambda left: left == "")
     assert "RemoveAfterSec=1s is over" in cluster.ctl(two, "history", "short", check=False).stderr
     said = cluster.ctl(two, "status", "long", check=False).stderr
-    assert "ExpireSec=3s is over since its first start, and what still runs of it is stopped" in said, said
+    assert "ExpireSec=3s has elapsed since its first start; it was still running and is stopped" in said, said
     wait_until(lambda: [host.run(["pgrep", "-f", "sleep 600"], check=False).returncode for host in cluster.hosts], 30,
                "the job to be stopped", accept=lambda codes: 0 not in codes)
 
@@ -229,7 +229,7 @@ def test_a_drain_interrupts_a_job_in_time(cluster: Cluster) -> None:
     [first] = wait_results(cluster, one, "slow", "running")
     [home] = [host for host in cluster.hosts if host.machine_id == first["machineID"]]
     cluster.ctl(one, "drain", "--no-block", home.name)
-    assert "it may finish on" in cluster.ctl(one, "explain", "slow").stdout
+    assert "it will be interrupted unless it finishes" in cluster.ctl(one, "explain", "slow").stdout
     cluster.ctl(one, "drain", "--no-block", "--deadline=0", home.name)
     second = wait_results(cluster, two, "slow", "interrupted", "running")[1]
     assert second["machineID"] != home.machine_id, second

@@ -68,7 +68,7 @@ def test_a_port_has_a_name_of_its_own(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     cluster.ctl(one, "start", "--no-block", write_service(one, "shop.service", on(one, Needs="redis")))
     wait_until(lambda: cluster.ctl(one, "status", "shop.service", check=False).stdout, 10, "shop.service to say what it waits for",
-               accept=lambda text: "it needs redis, and no unit announces that" in text)
+               accept=lambda text: "waiting for service redis (Needs=): no unit announces it" in text)
     cluster.ctl(one, "start", write_service(one, "cache.service", on(two, Announce="redis:6379 admin:80")))
     cluster.wait_active("shop.service")
     for name in ("redis", "cache", "admin"):
@@ -105,7 +105,7 @@ def test_units_start_and_stop_in_order(cluster: Cluster) -> None:
     # Alone, it waits, and says for what.
     cluster.ctl(one, "start", "--no-block", files[1])
     wait_until(lambda: cluster.ctl(one, "status", "api.service", check=False).stdout, 10, "api.service to say what it waits for",
-               accept=lambda text: "it needs store, and no unit announces that" in text)
+               accept=lambda text: "waiting for service store (Needs=): no unit announces it" in text)
     assert not cluster.where_truly("api.service")
 
     cluster.ctl(one, "start", *files)

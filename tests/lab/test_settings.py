@@ -76,7 +76,7 @@ def test_without_a_limit_nothing_moves_and_with_one_it_does(cluster: Cluster) ->
     [home] = cluster.wait_active("fussy.service", deadline_s=MOVE_S)
     assert home is not fussy
     said = unit_file(cluster, "fussy.service", "reason")
-    assert said.startswith(f"has failed on {fussy.name}, where systemd does not start it again "
+    assert said.startswith(f"has failed on {fussy.name}, and systemd does not restart it "
                            "(the cluster's failure_limit_burst=3); "), said
     assert target(cluster, "stays.service") is stays and not homes(cluster.hosts, "stays.service")
     assert lives(cluster.hosts, "other@*") == others
@@ -107,7 +107,7 @@ def test_a_unit_that_fails_everywhere_comes_to_rest(cluster: Cluster) -> None:
     cluster.ctl(one, "set", "failure_limit_burst=1", "failure_limit_interval=10min")
     answer = cluster.ctl(one, "start", write_fussy(cluster, "never", []), check=False)
     assert answer.returncode == 1
-    assert "no other machine fits on which it has not failed lately" in answer.stderr, answer.stderr
+    assert "no other suitable machine where it has not failed recently" in answer.stderr, answer.stderr
     ran = [host for host in cluster.hosts if "never.service" in host.run(
         ["journalctl", "-o", "cat", "UNIT=never.service", "_PID=1"], check=False).stdout]
     assert len(ran) == 3, [host.name for host in ran]

@@ -48,8 +48,9 @@ char *scheduler_awaited_service_text(const struct scheduler *scheduler, const ch
 {
     const struct service_unit *unit = service_announcer(scheduler, name);
 
-    return unit != NULL ? xasprintf("it needs %s, and %s is not active", name, unit->name)
-                        : xasprintf("it needs %s, and no unit announces that (Announce=)", name);
+    return unit != NULL
+               ? xasprintf("waiting for service %s (Needs=): %s is not active", name, unit->name)
+               : xasprintf("waiting for service %s (Needs=): no unit announces it (Announce=)", name);
 }
 
 /* ---- stopping ---- */

@@ -157,9 +157,9 @@ static char *reason_of(const struct registry *registry, const struct registry_un
     _cleanup_(freep) char *time = duration_format(expires ? job->expire_ms : job->remove_after_ms);
 
     if (expires)
-        return xasprintf(EXPIRED_PREFIX "%s is over since its first start%s", time,
-                         facts.runs ? ", and what still runs of it is stopped" : "");
-    return xasprintf("RemoveAfterSec=%s is over since its run has ended (%s)", time,
+        return xasprintf(EXPIRED_PREFIX "%s has elapsed since its first start%s", time,
+                         facts.runs ? "; it was still running and is stopped" : "");
+    return xasprintf("RemoveAfterSec=%s has elapsed since its run ended (%s)", time,
                      run_result_to_string(facts.finished));
 }
 

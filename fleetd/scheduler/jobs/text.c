@@ -26,10 +26,10 @@ static char *last_run_text(const struct scheduler *scheduler, const struct host 
     _cleanup_(freep) char *time = NULL;
 
     if (host->drain_due_ms == UINT64_MAX)
-        return xasprintf("it runs on %s, which is shutting down, and is interrupted with it",
+        return xasprintf("running on %s, which is shutting down; the shutdown will interrupt it",
                          scheduler_hostname(scheduler, host->id));
     time = about(host->drain_due_ms - scheduler->now_ms);
-    return xasprintf("it may finish on %s, and is interrupted if that takes longer than %s",
+    return xasprintf("still running on %s; it will be interrupted unless it finishes within %s",
                      scheduler_hostname(scheduler, host->id), time);
 }
 
@@ -49,20 +49,20 @@ char *scheduler_job_text(const struct scheduler *scheduler, const struct registr
         return NULL;
     report = host_report(host, unit->name);
     if (report != NULL && report->generation >= unit->generation && !report_is_down(report))
-        return xasprintf("it has failed on %s, and systemd starts it again there",
+        return xasprintf("failed on %s; systemd is restarting it there",
                          scheduler_hostname(scheduler, host->id)); /* Restart= */
     if (scheduler_cannot_start(scheduler, unit))
-        return xasprintf("it cannot start on %s (%s), and goes to another machine as soon as it fits on one",
+        return xasprintf("cannot start on %s (%s); it will move as soon as another machine fits",
                          scheduler_hostname(scheduler, host->id), report->error);
     if (scheduler_has_open_run(scheduler, unit->name))
-        return xstrdup("its run has ended, and the cluster is about to note that");
+        return xstrdup("the run has ended; recording its result");
     if (!scheduler_next_try(scheduler, unit, &in_ms))
         return scheduler_job_is_down(scheduler, unit)
-                   ? xstrdup("it is down, and its machine is about to say why")
+                   ? xstrdup("not running; waiting for its machine to report the result")
                    : NULL;
     why = scheduler_try_text(scheduler, unit);
     if (scheduler_drain_move(scheduler, unit->name) != NULL || in_ms == 0)
-        return xasprintf("%s; it is about to be tried again", why);
+        return xasprintf("%s; retrying now", why);
     time = about(in_ms);
-    return xasprintf("%s; it is tried again within %s", why, time);
+    return xasprintf("%s; retrying within %s", why, time);
 }

@@ -101,7 +101,7 @@ static void give_up_waiting(struct scheduler *scheduler, const struct registry_u
     /* Its start job was replaced by a stop, and fleetd did not run when that ended. */
     const bool is_stopped = streq(report->result, "canceled");
     _cleanup_(freep) char *why =
-        is_unknown                   ? xstrdup("its machine does not know how it has ended")
+        is_unknown                   ? xstrdup("its machine has no record of the result")
         : is_stopped                 ? xstrdup("it was stopped on its machine")
         : report->skipped[0] != '\0' ? xasprintf("systemd did not start it: %s is not met", report->skipped)
         : report->error[0] != '\0'   ? xstrdup(report->error)
@@ -169,7 +169,7 @@ char *scheduler_try_text(const struct scheduler *scheduler, const struct registr
     if (run->result != RUN_FAILED)
         return xasprintf("its run on %s was interrupted%s%s", name, run->reason[0] != '\0' ? ": " : "",
                          run->reason);
-    return xasprintf("it has failed on %s (%u of %u tries)%s%s", name, unit->runs.failures,
+    return xasprintf("failed on %s (attempt %u of %u)%s%s", name, unit->runs.failures,
                      scheduler_tries(scheduler, unit), run->reason[0] != '\0' ? ": " : "", run->reason);
 }
 
@@ -182,7 +182,7 @@ char *scheduler_try_reason(const struct scheduler *scheduler, const struct regis
         scheduler_run_of_try(unit) == NULL)
         return NULL;
     why = scheduler_try_text(scheduler, unit);
-    return xasprintf("tried again; %s", why);
+    return xasprintf("retried; %s", why);
 }
 
 void scheduler_forget_tries(struct scheduler *scheduler)

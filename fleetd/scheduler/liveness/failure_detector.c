@@ -151,12 +151,10 @@ static void log_brake(struct scheduler *scheduler, struct effects *out)
     size_t of, missing = scheduler_count_missing(scheduler, &of), unjoined = count_unjoined(scheduler);
 
     if (unjoined > 0 && unjoined != scheduler->unjoined)
-        effects_add_log(
-            out, NEWS_BRAKE_ON, LOG_NOTICE, "", NULL, "",
-            "%zu machines of the cluster that this one was restored from have not joined it: their units "
-            "are not placed anew, until they do, or somebody confirms that they are lost (fleetctl "
-            "confirm-lost)",
-            unjoined);
+        effects_add_log(out, NEWS_BRAKE_ON, LOG_NOTICE, "", NULL, "",
+                        "%zu machines from the backup have not joined the restored cluster: their units are "
+                        "not rescheduled until they join or are confirmed lost (fleetctl confirm-lost)",
+                        unjoined);
     scheduler->unjoined = unjoined;
     missing -= unjoined;
     if ((missing > 0) == scheduler->braking)
@@ -165,8 +163,8 @@ static void log_brake(struct scheduler *scheduler, struct effects *out)
     if (scheduler->braking)
         effects_add_log(
             out, NEWS_BRAKE_ON, LOG_CRIT, "", NULL, "",
-            "%zu of %zu machines have fallen silent together: their units are not placed anew, until "
-            "enough of them are back, or somebody confirms that they are lost (fleetctl confirm-lost)",
+            "%zu of %zu machines became unreachable at the same time: their units are not rescheduled until "
+            "enough of them are back or they are confirmed lost (fleetctl confirm-lost)",
             missing, of);
     else
         effects_add_log(out, NEWS_BRAKE_OFF, LOG_NOTICE, "", NULL, "",
@@ -197,7 +195,7 @@ static void set_lost(struct scheduler *scheduler, struct host *host, struct effe
     host_remember_units(host);
     staying = count_staying(scheduler, host);
     if (staying > 0)
-        but = xasprintf(", but for %zu that may run on there (fleetctl explain says why)", staying);
+        but = xasprintf(", except %zu that may still be running there (fleetctl explain says why)", staying);
     if (host->called || !host->departed)
         effects_add_log(out, NEWS_MACHINE_LOST, LOG_WARNING, host->id, NULL, "",
                         "Machine %s (%s) is lost: not heard for %.1f s. Its units are placed on others%s",
@@ -213,7 +211,7 @@ static void set_missing(struct scheduler *scheduler, struct host *host, struct e
         return;
     if (!scheduler_is_unjoined(scheduler, host)) /* log_brake() logs all unjoined machines together. */
         effects_add_log(out, NEWS_MACHINE_MISSING, LOG_WARNING, host->id, NULL, "",
-                        "Machine %s (%s) is missing, together with others: not heard for %.1f s", host->id,
+                        "Machine %s (%s) is missing, together with others: unreachable for %.1f s", host->id,
                         scheduler_hostname(scheduler, host->id), (double)silent_ms(scheduler, host) / 1000);
     scheduler_set_host_state(scheduler, host, MACHINE_MISSING);
     scheduler_drop_session(host, out);
@@ -228,9 +226,9 @@ static void set_hung(struct scheduler *scheduler, struct host *host, struct effe
     effects_add_log(
         out, NEWS_DAEMON_SILENT, LOG_WARNING, host->id, NULL, "",
         machine != NULL && machine->daemon_stopped
-            ? "Machine %s (%s): fleetd was stopped there. Its units run on and stay"
-            : "Machine %s (%s): fleetd does not answer there, but the machine does. Its units run on and "
-              "stay",
+            ? "Machine %s (%s): fleetd was stopped there. Its units keep running and are not moved"
+            : "Machine %s (%s): fleetd does not answer there, but the machine does. Its units keep running "
+              "and are not moved",
         host->id, scheduler_hostname(scheduler, host->id));
     scheduler_set_host_state(scheduler, host, MACHINE_HUNG);
     scheduler_drop_session(host, out);

@@ -39,10 +39,10 @@ bool scheduler_daemon_was_stopped(const struct scheduler *scheduler, const struc
 const char *scheduler_silence_text(const struct scheduler *scheduler, const struct host *host)
 {
     static const char *const states[] = {
-        [MACHINE_EXPECTED] = "has not called the leader yet",
-        [MACHINE_READY] = "is heard",
+        [MACHINE_EXPECTED] = "has not connected to the leader yet",
+        [MACHINE_READY] = "is reachable",
         [MACHINE_SUSPECTED] = "does not answer at the moment",
-        [MACHINE_HUNG] = "answers, but fleetd does not answer there",
+        [MACHINE_HUNG] = "is up, but fleetd does not answer there",
         [MACHINE_MISSING] = "is missing, together with others",
         [MACHINE_LOST] = "is lost",
     };
@@ -60,8 +60,8 @@ char *scheduler_unreachable_text(const struct scheduler *scheduler, const struct
             ? xstrdup("until it is back")
             : xasprintf("for another %" PRIu64 " s", (end_ms - scheduler->now_ms + 999) / 1000);
 
-    return xasprintf("%s (%.8s) %s: %s may run there %s", scheduler_hostname(scheduler, host->id), host->id,
-                     scheduler_silence_text(scheduler, host), unit, until);
+    return xasprintf("%s (%.8s) %s: %s may keep running there %s", scheduler_hostname(scheduler, host->id),
+                     host->id, scheduler_silence_text(scheduler, host), unit, until);
 }
 
 void scheduler_add_unreachable(const struct scheduler *scheduler, const char *unit,

@@ -115,9 +115,9 @@ char *scheduler_failing_text(const struct scheduler *scheduler, const struct fai
     if (failing->other != NULL)
         return xstrdup(failing->other);
     if (failing->tries > 0)
-        return xasprintf("has failed on %s (%u of %u tries)", name, failing->tries, failing->limit.burst);
+        return xasprintf("has failed on %s (attempt %u of %u)", name, failing->tries, failing->limit.burst);
     if (failing->gave_up)
-        return xasprintf("has failed on %s, where systemd does not start it again (%s=%u)", name, key,
+        return xasprintf("has failed on %s, and systemd does not restart it (%s=%u)", name, key,
                          failing->limit.burst);
     return failing->failures == 1 ? xasprintf("has failed on %s (%s=1)", name, key)
                                   : xasprintf("has failed %u times within %s on %s (%s=%u)",
@@ -142,7 +142,7 @@ static void avoid(struct scheduler *scheduler, const struct registry_unit *unit,
     scheduler->plan_wanted = true;
     scheduler_mark(scheduler, unit->name);
     effects_add_log(out, NEWS_UNIT_FAILS, LOG_WARNING, failing->machine_id, unit->name, why,
-                    "%s %s: it is tried elsewhere, if it fits", unit->name, why);
+                    "%s %s: moving it to another machine if one fits", unit->name, why);
 }
 
 /* ---- counting ---- */

@@ -80,7 +80,7 @@ static char *own_obstacle(const struct scheduler *scheduler)
 
     if (status == NULL || (status->outcome != OUTCOME_WAITING && status->outcome != OUTCOME_FAILED))
         return NULL;
-    return xasprintf("%s, which was moved last, %s %s: %s", unit,
+    return xasprintf("the last unit that was moved, %s, %s %s: %s", unit,
                      status->outcome == OUTCOME_FAILED ? "failed on" : "is not active yet on",
                      scheduler_hostname(scheduler, status->machine_id), status->reason);
 }
@@ -92,14 +92,14 @@ char *scheduler_move_obstacle(const struct scheduler *scheduler)
     if (!scheduler->leads)
         return xstrdup("this host does not lead");
     if (scheduler->placing_off)
-        return xstrdup("nothing is placed: the leader has disable_engine set");
+        return xstrdup("scheduling is disabled: the leader has disable_engine set");
     text = machine_obstacle(scheduler);
     if (text == NULL)
         text = unit_obstacle(scheduler);
     if (text == NULL)
         text = own_obstacle(scheduler);
     if (text == NULL && scheduler->proposals[PROPOSAL_SCHEDULE].in_flight)
-        text = xstrdup("another decision is being stored");
+        text = xstrdup("another scheduling decision is in progress");
     return text;
 }
 

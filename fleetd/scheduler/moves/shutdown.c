@@ -65,8 +65,8 @@ static void update_brake(struct scheduler *scheduler, struct effects *out)
     scheduler->plan_wanted = true;
     if (scheduler->shutdown_brake)
         effects_add_log(out, NEWS_SHUTDOWN, LOG_NOTICE, "", NULL, "",
-                        "%zu of %zu machines are being shut down together: nothing is moved off them", down,
-                        of);
+                        "%zu of %zu machines are shutting down at the same time: their units are not moved",
+                        down, of);
 }
 
 void scheduler_shutdown_update(struct scheduler *scheduler, struct effects *out)
@@ -152,10 +152,11 @@ static char *staying_reason(const struct scheduler *scheduler, const struct regi
     const char *why = drain != NULL ? scheduler_pending_reason(drain->decision->plan, unit->name) : "";
 
     if (scheduler->placing_off)
-        return xstrdup("the leader has disable_engine set, and moves nothing");
+        return xstrdup("scheduling is disabled: the leader has disable_engine set");
     if (scheduler->shutdown_brake)
-        return xstrdup("most machines are being shut down together");
-    return why[0] != '\0' ? xstrdup(why) : xstrdup("what it belongs to stays (MachineOf)");
+        return xstrdup("most machines are shutting down at the same time");
+    return why[0] != '\0' ? xstrdup(why)
+                          : xstrdup("a unit that it is co-located with cannot move (MachineOf=)");
 }
 
 static void log_staying_units(const struct scheduler *scheduler, const struct host *host, struct effects *out)

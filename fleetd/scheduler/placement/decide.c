@@ -195,7 +195,7 @@ static void note_placement(struct scheduler *scheduler, const char *unit, const 
         effects_add_log(log, NEWS_PLACED, LOG_INFO, to, unit, reason, "%s goes to %s: %s", unit,
                         machine->hostname, reason);
     else
-        effects_add_log(log, NEWS_UNPLACED, LOG_WARNING, from, unit, reason, "%s loses its place: %s", unit,
+        effects_add_log(log, NEWS_UNPLACED, LOG_WARNING, from, unit, reason, "%s is unscheduled: %s", unit,
                         reason);
 }
 

@@ -106,8 +106,9 @@ static const struct registry_machine *find_machine(const struct scheduler *sched
         }
     if (matches == 1)
         return found;
-    *ret_why = matches == 0 ? xasprintf("there is no machine %s", name)
-                            : xasprintf("%zu machines are called %s: give the id", matches, name);
+    *ret_why = matches == 0
+                   ? xasprintf("there is no machine %s", name)
+                   : xasprintf("%zu machines have the hostname %s: use the machine ID", matches, name);
     return NULL;
 }
 
@@ -116,7 +117,7 @@ static char *foreign_text(const struct external_request *request, const struct r
     const char *own = unit->requirements->placement.scheduler;
 
     if (own == NULL)
-        return xstrdup("fleet places it: its [X-Fleet] has no Scheduler=");
+        return xstrdup("the built-in scheduler places it: its [X-Fleet] section has no Scheduler=");
     return streq(own, request->scheduler) ? NULL : xasprintf("its scheduler is %s", own);
 }
 
@@ -131,9 +132,10 @@ static char *stuck_text(const struct scheduler *scheduler, const struct plan *pl
         return NULL;
     change = plan_find_change(plan, unit->name);
     if (change != NULL)
-        return xasprintf("it has just lost its place: %s", change->reason);
+        return xasprintf("it has just been unscheduled: %s", change->reason);
     if (scheduler_machine_state(scheduler, unit->target) != MACHINE_READY)
-        return xasprintf("%s, where it is, does not answer", scheduler_hostname(scheduler, unit->target));
+        return xasprintf("its current machine, %s, does not answer",
+                         scheduler_hostname(scheduler, unit->target));
     return NULL;
 }
 
@@ -157,7 +159,7 @@ static char *replacing_text(const struct scheduler *scheduler, const struct plan
     }
     if (fitting < 2)
         return NULL;
-    return xstrdup("the old content runs there until the new one is healthy (UpdateOrder=start-first): "
+    return xstrdup("the old revision runs there until the new one is healthy (UpdateOrder=start-first): "
                    "choose another machine");
 }
 
@@ -245,7 +247,7 @@ void scheduler_answer_external(struct scheduler *scheduler, struct effects *out)
         for (size_t i = 0; i < request->count && scheduler->placing_off; i++)
             if (request->items[i].state == WANTED_OPEN)
                 decide(request, &request->items[i],
-                       xstrdup("nothing is placed: the leader has disable_engine set"));
+                       xstrdup("scheduling is disabled: the leader has disable_engine set"));
         if (request->undecided > 0)
             continue;
         answer = effects_add(out, EFFECT_ANSWER);

@@ -107,7 +107,7 @@ static char *ended_text(const struct scheduler *scheduler, const struct instance
 
     if (condition[0] != '\0')
         return xasprintf("systemd did not start it on %s: %s is not met", host, condition);
-    return xasprintf("it has ended by itself on %s; a service that is to end needs Type=oneshot", host);
+    return xasprintf("exited on %s; if the service is meant to exit, set Type=oneshot", host);
 }
 
 static bool is_as_wanted(const struct instance *instance, const struct instance_watch *watch)
@@ -232,7 +232,8 @@ static void observe_up(const struct scheduler *scheduler, uint64_t watch_ms, con
     }
     time = duration_format(watch_ms);
     watch->due_ms = watch->up_ms + watch_ms;
-    set_state(watch, INSTANCE_STARTING, xasprintf("it must run for %s (UpdateWatchSec=)", time));
+    set_state(watch, INSTANCE_STARTING,
+              xasprintf("it must run for %s to count as healthy (UpdateWatchSec=)", time));
 }
 
 static void observe_updated(const struct scheduler *scheduler, uint64_t watch_ms,

@@ -256,7 +256,7 @@ static void add_failed(const struct review *r, Fleet__RolloutChange *step)
 static void pause_rollout(const struct review *r, struct steps *steps, const char *reason)
 {
     add_failed(r, add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE, reason));
-    add_news(r, LOG_WARNING, reason, "is not rolled out further");
+    add_news(r, LOG_WARNING, reason, "is paused");
 }
 
 /* Whether the rollout restarts the instances with the content that was healthy last: an older one would not
@@ -280,7 +280,7 @@ static char *with_missed(const struct review *r, const char *reason)
             registry_machine(r->scheduler->registry, host->id) == NULL || count++ >= MISSED_MAX)
             continue;
         strbuf_add(&text, count > 1 ? ", " : reason[0] != '\0' ? "; " : "");
-        strbuf_addf(&text, "%s%s", count > 1 ? "" : "updated when they are back: ",
+        strbuf_addf(&text, "%s%s", count > 1 ? "" : "lost machines, to be updated when they are back: ",
                     scheduler_hostname(r->scheduler, host->id));
     }
     if (count > MISSED_MAX)
@@ -312,16 +312,16 @@ static void carry_out(const struct review *r, const struct rollout_step *step, s
     case ROLLOUT_PAUSES: pause_rollout(r, steps, step->reason); break;
     case ROLLOUT_GOES_BACK:
         if (before == NULL || restarts_healthy(r)) {
-            _cleanup_(freep) char *reason =
-                xasprintf("%s; %s", step->reason,
-                          before == NULL ? "no earlier content was healthy, so there is none to go back to"
-                                         : "this is a restart, and the content was healthy before: it stays");
+            _cleanup_(freep) char *reason = xasprintf(
+                "%s; %s", step->reason,
+                before == NULL ? "cannot roll back: no earlier revision was healthy"
+                               : "not rolling back: this is a restart of a revision that was healthy");
 
             pause_rollout(r, steps, reason);
             break;
         }
         add_failed(r, add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK, step->reason));
-        add_news(r, LOG_WARNING, step->reason, "is taken back, to that of revision %u", before->number);
+        add_news(r, LOG_WARNING, step->reason, "failed; rolling back to revision %u", before->number);
         break;
     }
 }
@@ -333,7 +333,7 @@ static void check_stall(const struct review *r, struct steps *steps)
 
     if (rollout_is_stuck(r, &stalled_ms)) {
         _cleanup_(freep) char *time = duration_format(stalled_ms),
-                              *reason = xasprintf("nothing has changed for %s; %s", time, r->view->waits_for);
+                              *reason = xasprintf("no progress for %s; %s", time, r->view->waits_for);
 
         pause_rollout(r, steps, reason);
     } else if (rollout_needs_note(r, &stalled_ms)) {
@@ -400,8 +400,8 @@ static void decide(const struct review *r, struct steps *steps)
 
     if (stop != NULL) {
         _cleanup_(freep) char *reason =
-            xasprintf("%s has %s it", stop->user[0] != '\0' ? stop->user : "somebody",
-                      stop->kind == EVENT_STOPPED ? "stopped" : "unloaded");
+            xasprintf("the unit was %s%s%s", stop->kind == EVENT_STOPPED ? "stopped" : "unloaded",
+                      stop->user[0] != '\0' ? " by " : "", stop->user);
 
         pause_rollout(r, steps, reason);
         return;

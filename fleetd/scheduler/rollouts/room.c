@@ -34,7 +34,7 @@ static char *find_obstacle(const struct review *r, bool is_first, const struct r
         is_stricter =
             is_stricter || plan_rechecks(plan_recheck_for(unit->requirements, changes[i].requirements));
     }
-    why = is_stricter && !is_first ? xstrdup("a step of another rollout comes first")
+    why = is_stricter && !is_first ? xstrdup("waiting for a step of another rollout")
                                    : scheduler_try_changes(r->scheduler, changes, step->update_count);
     for (size_t i = 0; i < step->update_count; i++)
         requirements_free(changes[i].requirements);

@@ -102,9 +102,9 @@ static void end(const struct rollout_facts *facts, const struct tally *n, struct
         n->failed == 0 && !ret->unfinished &&
         (find(facts, INSTANCE_GOOD, false) != NULL || find(facts, INSTANCE_UNHEARD, false) != NULL);
     add_names(&reason, facts, INSTANCE_FAILED, false, "failed: ");
-    add_names(&reason, facts, INSTANCE_UNPLACED, false, "without a machine: ");
+    add_names(&reason, facts, INSTANCE_UNPLACED, false, "not scheduled: ");
     add_names(&reason, facts, INSTANCE_UNHEARD, true,
-              "updated when fleetd answers on their machines again: ");
+              "to be updated when fleetd answers on their machines again: ");
     ret->reason = strbuf_take(&reason);
 }
 
@@ -192,8 +192,9 @@ void rollout_step_decide(const struct rollout_facts *facts, struct rollout_step 
         room = 0;
         if (n.trying == 0) {
             ret->verdict = ROLLOUT_PAUSES;
-            ret->reason = xasprintf("%zu of %zu instances have the new content (UpdateCanary=%zu)", n.updated,
-                                    facts->count, canary);
+            ret->reason =
+                xasprintf("the canary step is complete: %zu of %zu instances are updated (UpdateCanary=%zu)",
+                          n.updated, facts->count, canary);
             return;
         }
     } else if (canary > 0) {

@@ -75,13 +75,14 @@ char *scheduler_tied_wait(const struct scheduler *scheduler, const struct regist
         rollout = find_tied_rollout(scheduler, unit, peer);
         *ret_halted = rollout != NULL && rollout->state == ROLLOUT_PAUSED;
         if (rollout != NULL && (*ret_halted || registry_is_outdated(rollout, peer)))
-            return xasprintf("%s, which is updated first, %s", peer->name,
-                             *ret_halted ? "is paused" : "has not been");
+            return xasprintf("%s must be updated first%s", peer->name,
+                             *ret_halted ? ", but its rollout is paused" : "");
     }
     while ((follower = next_follower(scheduler, unit, &next, &rollout)) != NULL)
         if (rollout->state == ROLLOUT_PAUSED) {
             *ret_halted = true;
-            return xasprintf("%s, which is updated with it, is paused", follower->name);
+            return xasprintf("%s must be updated together with it, but that rollout is paused",
+                             follower->name);
         }
     return NULL;
 }
@@ -117,7 +118,7 @@ enum instance_state scheduler_tied_state(const struct scheduler *scheduler, cons
         const struct instance_watch *watch = instance_watch_find(scheduler, follower->name, "");
 
         if (registry_is_outdated(rollout, follower)) {
-            *ret_why = xasprintf("%s is updated with it", follower->name);
+            *ret_why = xasprintf("waiting for the update of the co-located unit %s", follower->name);
             return INSTANCE_STARTING;
         }
         if (watch == NULL || watch->state == INSTANCE_GOOD || watch->state == INSTANCE_UNHEARD ||

@@ -60,9 +60,8 @@ static void assert_stays(struct world *w)
     assert_string_equal(outcome_of(w, "x.service"), "waiting");
     assert_string_equal(
         reason_of(w, "x.service"),
-        "host-a was lost before it had carried out OnDisconnect=stop, and may run an older copy on: "
-        "nothing is started until it is back, or you are sure that it is off (fleetctl confirm-lost "
-        "host-a)");
+        "host-a was lost before OnDisconnect=stop took effect there, and may still run an older copy; the "
+        "unit waits until that machine is back (if it is off: fleetctl confirm-lost host-a)");
 }
 
 static void assert_moves(struct world *w)
@@ -84,7 +83,7 @@ static void test_a_lost_machine_keeps_what_it_did_not_change(void **state)
     assert_stays(&w);
     fclose(w.transcript);
     w.transcript = NULL;
-    assert_non_null(strstr(said, "placed on others, but for 1 that may run on there"));
+    assert_non_null(strstr(said, "placed on others, except 1 that may still be running there"));
     assert_string_not_equal(placed_on(&w, "other.service"), "");
     another_leads(&w); /* The new leader has never had a session with a. */
     assert_stays(&w);
@@ -203,7 +202,8 @@ static void test_a_person_was_wrong(void **state)
         advance(&w, LONG_MS);
         assert_int_equal(state_of(&w, "a"), MACHINE_LOST);
         assert_false(is_assigned(&w, "b", "x.service"));
-        assert_non_null(strstr(reason_of(&w, "x.service"), "host-a was lost before it had carried out"));
+        assert_non_null(
+            strstr(reason_of(&w, "x.service"), "host-a was lost before OnDisconnect=stop took effect"));
         opens_session(&w, "a");
         assert_false(is_assigned(&w, "b", "x.service"));
         lets_go(&w, "a", "x.service");
@@ -270,7 +270,8 @@ static void test_a_former_machine_counts(void **state)
         advance(&w, TTL_MS);
         assert_false(is_leased(&w));
         assert_string_equal(outcome_of(&w, "x.service"), "active");
-        assert_non_null(strstr(reason_of(&w, "x.service"), "but host-a was lost before it had carried out"));
+        assert_non_null(
+            strstr(reason_of(&w, "x.service"), "but host-a was lost before OnDisconnect=stop took effect"));
         falls_silent(&w, "b");
         advance(&w, LONG_MS);
         assert_false(is_assigned(&w, "c", "x.service"));
@@ -337,7 +338,8 @@ static void test_stopped_while_its_machine_is_away(void **state)
         user_submits(&w, "x.service", STOPS, LAUNCHED);
         advance(&w, LONG_MS);
         assert_false(is_assigned_elsewhere(&w));
-        assert_non_null(strstr(reason_of(&w, "x.service"), "host-a was lost before it had carried out"));
+        assert_non_null(
+            strstr(reason_of(&w, "x.service"), "host-a was lost before OnDisconnect=stop took effect"));
         opens_session(&w, "a");
         if (is_assigned(&w, "a", "x.service"))
             reports(&w, "a", "x.service", "active");

@@ -61,7 +61,7 @@ static void test_a_drained_unit_is_handed_over(void **state)
     takes_over(&w, "b", "x.service");
     assert_false(is_assigned(&w, "a", "x.service"));
     assert_string_equal(outcome_of(&w, "x.service"), "waiting");
-    assert_string_equal(reason_of(&w, "x.service"), "host-a still stops it");
+    assert_string_equal(reason_of(&w, "x.service"), "waiting for the old copy on host-a to stop");
     lets_go(&w, "a", "x.service");
     assert_string_equal(outcome_of(&w, "x.service"), "active");
     advance(&w, SCHEDULER_UPDATES_MS);
@@ -89,7 +89,8 @@ static void test_a_drained_unit_that_fails_elsewhere_runs_on(void **state)
     advance(&w, 10 * TTL_MS);
     assert_true(is_assigned(&w, "a", "x.service"));
     assert_string_equal(outcome_of(&w, "x.service"), "failed");
-    assert_non_null(strstr(reason_of(&w, "x.service"), "host-a runs it on, for on host-c it failed"));
+    assert_non_null(strstr(reason_of(&w, "x.service"), "failed on host-c ("));
+    assert_non_null(strstr(reason_of(&w, "x.service"), "the old copy still runs on host-a"));
     world_done(&w);
 }
 

@@ -154,7 +154,7 @@ static void test_expire(void **state)
     assert_goes(w, "");
     again(w, "a.service"); /* The first start counts. */
     w->now_ms = HOUR;
-    assert_goes(w, "a.service: ExpireSec=1h is over since its first start; ");
+    assert_goes(w, "a.service: ExpireSec=1h has elapsed since its first start; ");
 }
 
 static void test_remove_after(void **state)
@@ -172,10 +172,10 @@ static void test_remove_after(void **state)
     assert_goes(w, "");
     finish(w, "a.service");
     w->now_ms += 600 * 1000;
-    assert_goes(w, "a.service: RemoveAfterSec=10min is over since its run has ended (succeeded); ");
+    assert_goes(w, "a.service: RemoveAfterSec=10min has elapsed since its run ended (succeeded); ");
     finish(w, "b.service");
     start(w, "a.service", "RemoveAfterSec=20min\n", 0);
-    assert_goes(w, "b.service: RemoveAfterSec=0 is over since its run has ended (succeeded); ");
+    assert_goes(w, "b.service: RemoveAfterSec=0 has elapsed since its run ended (succeeded); ");
 }
 
 /* A replica that went alone would come back, and run again. */
@@ -191,7 +191,7 @@ static void test_replicas(void **state)
     finish(w, "a@2.service");
     assert_goes(w, "");
     w->now_ms = 3 * HOUR;
-    assert_goes(w, "a@.service: RemoveAfterSec=1h is over since its run has ended (succeeded); ");
+    assert_goes(w, "a@.service: RemoveAfterSec=1h has elapsed since its run ended (succeeded); ");
 }
 
 static void test_many(void **state)
@@ -237,7 +237,7 @@ static void test_a_clock_that_jumps(void **state)
     w->now_ms = HOUR;
     assert_goes(w, "");
     w->now_ms = 2 * HOUR; /* It is still so: the other time was wrong. */
-    assert_goes(w, "a.service: ExpireSec=30d is over since its first start; ");
+    assert_goes(w, "a.service: ExpireSec=30d has elapsed since its first start; ");
 }
 
 static void test_a_new_leader_with_a_wrong_clock(void **state)
@@ -249,7 +249,7 @@ static void test_a_new_leader_with_a_wrong_clock(void **state)
     expiry_begin(w->expiry, wall(w), w->now_ms);
     assert_goes(w, "");
     w->now_ms = HOUR + 1;
-    assert_goes(w, "a.service: ExpireSec=30d is over since its first start; ");
+    assert_goes(w, "a.service: ExpireSec=30d has elapsed since its first start; ");
 }
 
 int main(void)

@@ -74,7 +74,7 @@ static void test_what_is_refused(void **state)
     assert_answer(&w, "its scheduler is other");
     user_starts(&w, "z.service");
     packer_places(&w, now(&w), "z.service", "host-a");
-    assert_answer(&w, "fleet places it: its [X-Fleet] has no Scheduler=");
+    assert_answer(&w, "the built-in scheduler places it: its [X-Fleet] section has no Scheduler=");
     user_stops(&w, "x.service");
     packer_places(&w, now(&w), "x.service", "host-a");
     assert_answer(&w, "its desired state is inactive");
@@ -269,7 +269,7 @@ static void test_machines_that_are_lost_silent_or_drained(void **state)
     falls_silent(&w, "b");
     advance(&w, TTL_MS / 2);
     packer_places(&w, now(&w), "x.service", "host-c");
-    assert_answer(&w, "host-b, where it is, does not answer");
+    assert_answer(&w, "its current machine, host-b, does not answer");
     advance(&w, TTL_MS);
     assert_string_equal(placed_on(&w, "x.service"), "");
     packer_places(&w, now(&w), "x.service", "host-c");
@@ -284,7 +284,7 @@ static void test_nothing_is_placed(void **state)
     three_machines_and(&w, "x.service", PACKED);
     may_place(&w, false);
     packer_places(&w, now(&w), "x.service", "host-a");
-    assert_answer(&w, "nothing is placed: the leader has disable_engine set");
+    assert_answer(&w, "scheduling is disabled: the leader has disable_engine set");
     may_place(&w, true);
     /* A new leader lets the machines call first. */
     leads(&w);

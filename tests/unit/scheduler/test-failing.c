@@ -63,7 +63,7 @@ static void test_failed_for_a_moment_is_not_for_good(void **state)
     for (unsigned i = 0; i < 2; i++) {
         start_fails(&w, "a", "x.service");
         assert_string_equal(outcome_of(&w, "x.service"), "waiting");
-        assert_non_null(strstr(reason_of(&w, "x.service"), "about to show whether systemd starts it again"));
+        assert_non_null(strstr(reason_of(&w, "x.service"), "waiting to see whether systemd restarts it"));
         advance(&w, FAILED_FOR_GOOD_MS / 2);
         reports_sub(&w, "a", "x.service", "activating", "auto-restart"); /* This is the same failure. */
         advance(&w, 5000);
@@ -244,7 +244,7 @@ static void test_a_limit_is_turned_on_and_off(void **state)
     assert_string_equal(placed_on(&w, "off.service"), "b");
     assert_int_equal(w.schedules, 1);
     assert_non_null(strstr(registry_unit(w.registry, "x.service")->reason,
-                           "has failed on host-a, where systemd does not start it again (the cluster's "
+                           "has failed on host-a, and systemd does not restart it (the cluster's "
                            "failure_limit_burst=4); "));
     lets_go(&w, "a", "x.service");
     fails_for_good(&w, "c", "x.service");
@@ -319,8 +319,8 @@ static void test_what_fails_everywhere_does_not_go_round_and_round(void **state)
     tries_within(&w, "x.service", 71 * hour);
     assert_in_range(tries_within(&w, "x.service", 48 * hour), 3, 3 * 3);
     assert_string_equal(outcome_of(&w, "x.service"), "failed");
-    assert_non_null(
-        strstr(reason_of(&w, "x.service"), "; no other machine fits on which it has not failed lately"));
+    assert_non_null(strstr(reason_of(&w, "x.service"),
+                           "; there is no other suitable machine where it has not failed recently"));
     world_done(&w);
 }
 

@@ -81,7 +81,7 @@ static void test_a_hung_machine_keeps_what_it_may_have(void **state)
     advance_probing(&w, "a", true, 3 * TTL_MS);
     assert_int_equal(state_of(&w, "a"), MACHINE_HUNG);
     assert_false(is_assigned(&w, "b", "x.service"));
-    assert_string_equal(reason_of(&w, "x.service"), "host-a must let go of it first");
+    assert_string_equal(reason_of(&w, "x.service"), "waiting for host-a to stop the unit");
     user_stops(&w, "x.service");
     assert_string_equal(outcome_of(&w, "x.service"), "waiting");
     user_starts(&w, "x.service");

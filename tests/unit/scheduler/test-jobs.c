@@ -51,7 +51,7 @@ static void a_success_is_final(void **state)
     job_ends(&w, "a", "job.service", SUCCEEDED);
     assert_int_equal(w.noted, 1);
     assert_string_equal(outcome_of(&w, "job.service"), "finished");
-    assert_string_equal(reason_of(&w, "job.service"), "it has succeeded on host-a");
+    assert_string_equal(reason_of(&w, "job.service"), "succeeded on host-a");
     assert_string_equal(placed_on(&w, "job.service"), "");
     assert_false(is_assigned(&w, "a", "job.service"));
     reports_last_run(&w, "a", "job.service", SUCCEEDED); /* It has not heard that the run was noted. */
@@ -92,8 +92,7 @@ static void a_job_that_systemd_starts_again_has_not_failed(void **state)
     running(&w, JOB);
     fails_for_now(&w, "a", "job.service");
     assert_string_equal(outcome_of(&w, "job.service"), "waiting");
-    assert_string_equal(reason_of(&w, "job.service"),
-                        "it has failed on host-a, and systemd starts it again there");
+    assert_string_equal(reason_of(&w, "job.service"), "failed on host-a; systemd is restarting it there");
     job_ends(&w, "a", "job.service", SUCCEEDED);
     assert_string_equal(outcome_of(&w, "job.service"), "finished");
     check_watched(&w);
@@ -118,7 +117,7 @@ static void a_failed_job_is_tried_elsewhere(void **state)
     running(&w, JOB_TRIES(3));
     job_ends(&w, "a", "job.service", FAILED);
     assert_string_equal(placed_on(&w, "job.service"), "b");
-    assert_non_null(strstr(job_of(&w)->reason, "has failed on host-a (1 of 3 tries)"));
+    assert_non_null(strstr(job_of(&w)->reason, "has failed on host-a (attempt 1 of 3)"));
     assert_int_equal(job_of(&w)->runs.count, 1); /* It was not interrupted. */
     lets_go(&w, "a", "job.service");
     reports(&w, "b", "job.service", "activating");
@@ -131,7 +130,7 @@ static void a_failed_job_is_tried_elsewhere(void **state)
     reports(&w, placed_on(&w, "job.service"), "job.service", "activating");
     job_ends(&w, placed_on(&w, "job.service"), "job.service", FAILED);
     assert_string_equal(outcome_of(&w, "job.service"), "failed");
-    assert_string_equal(reason_of(&w, "job.service"), "exit status 3, in the last of 3 tries");
+    assert_string_equal(reason_of(&w, "job.service"), "exit status 3, in the last of 3 attempts");
     check_watched(&w);
     world_done(&w);
 }
@@ -146,7 +145,7 @@ static void a_job_that_fits_nowhere_else_is_tried_again_there(void **state)
 
         job_ends(&w, "a", "job.service", FAILED);
         assert_string_equal(outcome_of(&w, "job.service"), "waiting");
-        assert_non_null(strstr(reason_of(&w, "job.service"), "it is tried again within"));
+        assert_non_null(strstr(reason_of(&w, "job.service"), "retrying within"));
         advance(&w, i * JOB_PAUSE_MS - 1000);
         assert_int_equal(job_of(&w)->generation, generation);
         advance(&w, 2000);
@@ -274,8 +273,8 @@ static void a_job_waits_for_its_only_machine(void **state)
     assert_int_equal(job_of(&w)->runs.count, 0);
     assert_string_equal(outcome_of(&w, "job.service"), "waiting");
     assert_string_equal(reason_of(&w, "job.service"),
-                        "it cannot start on host-a (cannot write it: No space left on device), and goes to "
-                        "another machine as soon as it fits on one");
+                        "cannot start on host-a (cannot write it: No space left on device); it will move "
+                        "as soon as another machine fits");
     leads(&w); /* The next leader knows as much. */
     opens_session(&w, "a");
     opens_session(&w, "b");
@@ -441,7 +440,7 @@ static void a_drain_lets_a_running_job_finish(void **state)
     assert_string_equal(placed_on(&w, "job.service"), "a");
     assert_string_equal(outcome_of(&w, "job.service"), "waiting");
     assert_string_equal(reason_of(&w, "job.service"),
-                        "it may finish on host-a, and is interrupted if that takes longer than 10min");
+                        "still running on host-a; it will be interrupted unless it finishes within 10min");
     advance(&w, 300000);
     assert_true(is_assigned(&w, "a", "job.service"));
     job_ends(&w, "a", "job.service", SUCCEEDED);
@@ -452,7 +451,7 @@ static void a_drain_lets_a_running_job_finish(void **state)
 /* Between the end of the run and its note, neither of them is said to fit nowhere else. */
 static void a_drain_waits_for_the_note_of_a_run(void **state)
 {
-    static const char text[] = "the run of job.service has ended, and the cluster is about to note that";
+    static const char text[] = "the run of job.service has ended; recording its result";
     struct world w;
 
     running(&w, "[Service]\nType=oneshot\n");
@@ -502,7 +501,7 @@ static void a_timers_service_may_finish(void **state)
     drains(&w, "a", 600000);
     assert_string_equal(placed_on(&w, "job.service"), "a");
     assert_string_equal(reason_of(&w, "job.service"),
-                        "it may finish on host-a, and is interrupted if that takes longer than 10min");
+                        "still running on host-a; it will be interrupted unless it finishes within 10min");
     advance(&w, 300000);
     assert_string_equal(placed_on(&w, "job.service"), "a");
     assert_string_equal(placed_on(&w, "job.timer"), "a");
@@ -523,7 +522,8 @@ static void a_timer_leaves_with_its_running_job(void **state)
     reports(&w, "a", "job.timer", "active");
     drains(&w, "a", 600000);
     assert_string_equal(outcome_of(&w, "job.timer"), "waiting");
-    assert_string_equal(reason_of(&w, "job.timer"), "it leaves host-a together with job.service, which runs");
+    assert_string_equal(reason_of(&w, "job.timer"),
+                        "it will leave host-a together with job.service, which is still running");
     world_done(&w);
 }
 

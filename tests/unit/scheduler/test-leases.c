@@ -61,7 +61,8 @@ static void test_status_says_how_long_a_lease_is_waited_for(void **state)
     falls_silent(&w, "a");
     advance(&w, TTL_MS);
     assert_string_equal(outcome_of(&w, "x.service"), "waiting");
-    assert_string_equal(reason_of(&w, "x.service"), "host-a is lost, and may run it for another 13 s");
+    assert_string_equal(reason_of(&w, "x.service"),
+                        "host-a is lost, and may keep running the unit for another 13 s");
     world_done(&w);
 }
 
@@ -210,10 +211,10 @@ static void assert_stays_on_a(struct world *w)
     assert_int_equal(state_of(w, "a"), MACHINE_HUNG);
     assert_string_equal(placed_on(w, "x.service"), "a");
     assert_false(is_assigned_elsewhere(w, "x.service"));
-    assert_string_equal(reason_of(w, "x.service"),
-                        "fleetd does not answer on host-a, though the machine does: what runs there runs on "
-                        "until the machine goes down (or you stop it there, and say fleetctl confirm-lost "
-                        "host-a)");
+    assert_string_equal(
+        reason_of(w, "x.service"),
+        "fleetd does not answer on host-a, but the machine is up: its units keep running and are not moved "
+        "(to move them, stop them there and run: fleetctl confirm-lost host-a)");
 }
 
 static void assert_leaves_a(struct world *w)
@@ -345,8 +346,9 @@ static void test_stopped_by_its_lease_it_is_started_like_a_new_one(void **state)
     opens_session(&w, "b");
     lets_go(&w, "a", "x.service");
     assert_string_equal(outcome_of(&w, "x.service"), "waiting");
-    assert_string_equal(reason_of(&w, "x.service"),
-                        "host-c has not called the leader yet, and may run it for another 16 s");
+    assert_string_equal(
+        reason_of(&w, "x.service"),
+        "host-c has not connected to the leader yet, and may keep running the unit for another 16 s");
     opens_session(&w, "c");
     assert_true(is_assigned(&w, "a", "x.service"));
     world_done(&w);

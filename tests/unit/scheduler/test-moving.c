@@ -25,7 +25,7 @@ static void test_a_unit_moves_after_it_was_let_go(void **state)
     assert_string_equal(placed_on(&w, "x.service"), "b");
     assert_false(is_assigned(&w, "a", "x.service"));
     assert_false(is_assigned(&w, "b", "x.service"));
-    assert_string_equal(reason_of(&w, "x.service"), "host-a must let go of it first");
+    assert_string_equal(reason_of(&w, "x.service"), "waiting for host-a to stop the unit");
     lets_go(&w, "a", "x.service");
     assert_true(is_assigned(&w, "b", "x.service"));
     reports(&w, "b", "x.service", "active");
@@ -53,7 +53,7 @@ static void test_a_follower_comes_with_its_peers_or_after_them(void **state)
     assert_false(is_assigned(&w, "b", "a-follower.service"));
     assert_false(is_assigned(&w, "b", "z.service"));
     assert_string_equal(reason_of(&w, "z.service"),
-                        "waits for a-follower.service to be on host-b first (MachineOf)");
+                        "waiting for a-follower.service to be loaded on host-b first (MachineOf=)");
     world_forget(&w);
     lets_go(&w, "a", "x.service"); /* "x.service" takes longest to stop. */
     assert_true(is_assigned(&w, "b", "x.service"));
@@ -82,7 +82,8 @@ static void test_a_timer_comes_with_the_unit_that_it_starts(void **state)
     assert_string_equal(placed_on(&w, "x.timer"), "c");
     lets_go(&w, "b", "x.timer");
     assert_false(is_assigned(&w, "c", "x.timer")); /* systemd would refuse to start it alone. */
-    assert_string_equal(reason_of(&w, "x.timer"), "waits for x.service to be on host-c first (MachineOf)");
+    assert_string_equal(reason_of(&w, "x.timer"),
+                        "waiting for x.service to be loaded on host-c first (MachineOf=)");
     world_forget(&w);
     lets_go(&w, "b", "x.service");
     assert_true(is_assigned(&w, "c", "x.service"));
@@ -141,7 +142,7 @@ static void test_what_conflicts_is_stopped_first(void **state)
     assert_string_equal(placed_on(&w, "noisy.service"), "a");
     assert_false(is_assigned(&w, "a", "noisy.service"));
     assert_string_equal(reason_of(&w, "noisy.service"),
-                        "host-a is still stopping picky.service, which it conflicts with");
+                        "waiting for host-a to stop the conflicting unit picky.service");
     lets_go(&w, "a", "picky.service");
     assert_true(is_assigned(&w, "a", "noisy.service"));
 
@@ -211,7 +212,7 @@ static void test_stopped_and_started_at_once(void **state)
     user_stops(&w, "x.service");
     user_starts(&w, "x.service");
     assert_false(is_assigned(&w, "a", "x.service")); /* The old copy is still about to stop. */
-    assert_string_equal(reason_of(&w, "x.service"), "host-a is still stopping what it had");
+    assert_string_equal(reason_of(&w, "x.service"), "waiting for the old copy on host-a to stop");
     lets_go(&w, "a", "x.service");
     assert_true(is_assigned(&w, "a", "x.service"));
     reports(&w, "a", "x.service", "active");
@@ -330,7 +331,7 @@ static void test_the_old_place_has_not_called_the_new_leader(void **state)
     opens_session(&w, "c");
     advance(&w, TTL_MS / 2);
     assert_false(is_assigned(&w, "b", "x.service"));
-    assert_string_equal(reason_of(&w, "x.service"), "host-a must let go of it first");
+    assert_string_equal(reason_of(&w, "x.service"), "waiting for host-a to stop the unit");
     advance(&w, TTL_MS / 2);
     assert_true(is_assigned(&w, "b", "x.service"));
     world_done(&w);
@@ -352,7 +353,7 @@ static void test_moved_twice_and_then_a_new_leader(void **state)
     advance(&w, TTL_MS / 2);
     assert_string_equal(placed_on(&w, "x.service"), "c");
     assert_false(is_assigned(&w, "c", "x.service"));
-    assert_string_equal(reason_of(&w, "x.service"), "host-a must let go of it first");
+    assert_string_equal(reason_of(&w, "x.service"), "waiting for host-a to stop the unit");
     opens_session(&w, "a");
     assert_false(is_assigned(&w, "c", "x.service"));
     lets_go(&w, "a", "x.service");

@@ -89,7 +89,7 @@ static void test_the_oldest_job_gets_the_next_room(void **state)
     assert_string_equal(outcome_of(&w, "x.service"), "waiting");
     assert_string_equal(
         reason_of(&w, "x.service"),
-        "number 2 of 2 in the queue: 0 of 3 machines fit (2 MachineMetadata, 1 at the job limit)");
+        "position 2 of 2 in the queue: 0 of 3 machines fit (2 MachineMetadata, 1 at the job limit)");
     succeeds(&w, "z.service");
     assert_string_equal(placed_on(&w, "y.service"), "a");
     assert_string_equal(placed_on(&w, "x.service"), "");
@@ -110,8 +110,8 @@ static void test_a_job_that_can_never_run_does_not_just_wait(void **state)
     assert_string_equal(outcome_of(&w, "x.service"), "unplaced");
     assert_string_equal(
         reason_of(&w, "x.service"),
-        "number 1 of 1 in the queue: 0 of 3 machines fit (2 MachineMetadata, 1 too little "
-        "memory); on host-a it needs 1001M of memory (ReserveMemory), and 1000M of 1000M is free");
+        "position 1 of 1 in the queue: 0 of 3 machines fit (2 MachineMetadata, 1 too little memory); on "
+        "host-a it needs 1001M of memory (ReserveMemory), and 1000M of 1000M is free");
     world_done(&w);
 }
 

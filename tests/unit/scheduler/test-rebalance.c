@@ -138,7 +138,7 @@ static void test_machines_in_the_way(void **state)
     is_shut_down(&w, "c", false);
     assert_obstacle(&w, NULL);
     may_place(&w, false);
-    assert_obstacle(&w, "nothing is placed: the leader has disable_engine set");
+    assert_obstacle(&w, "scheduling is disabled: the leader has disable_engine set");
     may_place(&w, true);
     leads(&w);
     assert_obstacle(&w, "host-a does not answer");
@@ -158,9 +158,10 @@ static void test_units_in_the_way(void **state)
     user_starts(&w, "new.service"); /* It goes to "b". */
     reports(&w, "b", "new.service", "active");
     becomes(&w, "b", DRAINING);
-    assert_obstacle(&w, "new.service is still moving to host-c: host-c has just been told");
+    assert_obstacle(
+        &w, "new.service is still moving to host-c: assigned to host-c; waiting for its first report");
     takes_over(&w, "c", "new.service");
-    assert_obstacle(&w, "new.service is still moving to host-c: host-b still stops it");
+    assert_obstacle(&w, "new.service is still moving to host-c: waiting for the old copy on host-b to stop");
     lets_go(&w, "b", "new.service");
     assert_obstacle(&w, NULL);
     world_done(&w);
@@ -188,7 +189,7 @@ static void test_one_decision_at_a_time(void **state)
     command.body_case = FLEET__COMMAND__BODY_SCHEDULE;
     command.schedule = &schedule;
     scheduler_schedule_begins(w.scheduler, &schedule);
-    assert_obstacle(&w, "another decision is being stored");
+    assert_obstacle(&w, "another scheduling decision is in progress");
     user_starts(&w, "new.service");
     assert_string_equal(placed_on(&w, "new.service"), "");
     applies(&w, &command);
@@ -276,7 +277,7 @@ static void test_a_failed_unit_ends_it(void **state)
     advance(&w, 60 * MINUTE_MS);
     assert_int_equal(w.moves, 0);
     obstacle = scheduler_move_obstacle(w.scheduler);
-    assert_true(str_has_prefix(obstacle, "u1.service, which was moved last, failed on host-b: "));
+    assert_true(str_has_prefix(obstacle, "the last unit that was moved, u1.service, failed on host-b: "));
     user_destroys(&w, "u1.service");
     lets_go(&w, "b", "u1.service");
     advance(&w, MINUTE_MS);

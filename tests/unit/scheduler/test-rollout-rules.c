@@ -550,7 +550,7 @@ static void an_instance_that_has_ended_counts_as_away(void **state)
     reports(&w, "b", "web@2.service", "inactive"); /* And so with the new content. */
     advance(&w, 2000);
     assert_int_equal(newest(&w)->state, ROLLOUT_PAUSED);
-    assert_non_null(strstr(newest(&w)->reason, "it has ended by itself on host-b"));
+    assert_non_null(strstr(newest(&w)->reason, "exited on host-b"));
     world_done(&w);
 }
 

@@ -132,7 +132,7 @@ static void the_first_ones_are_seen(void **state)
     assert_step(facts, "good good good good", "updates w1 w2");
     assert_step(facts, "GOOD STARTING good good", "waits: w2: why");
     assert_step(facts, "GOOD GOOD good good",
-                "pauses: 2 of 4 instances have the new content (UpdateCanary=2)");
+                "pauses: the canary step is complete: 2 of 4 instances are updated (UpdateCanary=2)");
     facts.resumed = true;
     assert_step(facts, "GOOD GOOD good good", "updates w3 w4");
     facts.resumed = false;
@@ -149,7 +149,7 @@ static void an_unheard_machine_holds_nothing_up(void **state)
 
     assert_step(with(&policy), "unheard good", "updates w2");
     assert_step(with(&policy), "unheard GOOD",
-                "ends: updated when fleetd answers on their machines again: w1");
+                "ends: to be updated when fleetd answers on their machines again: w1");
     assert_step(with(&policy), "unheard unheard", "waits: w1: why"); /* Nobody has tried the content. */
 }
 

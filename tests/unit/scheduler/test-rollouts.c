@@ -106,7 +106,7 @@ static void every_rollout_ends(void **state)
     assert_int_equal(newest(&w)->state, ROLLOUT_RUNNING);
     advance(&w, ROLLOUT_STALL_START_MS);
     assert_int_equal(newest(&w)->state, ROLLOUT_PAUSED);
-    assert_non_null(strstr(newest(&w)->reason, "nothing has changed for "));
+    assert_non_null(strstr(newest(&w)->reason, "no progress for "));
     world_done(&w);
 }
 
@@ -195,7 +195,8 @@ static void start_first_survives_a_start_that_fails_late(void **state)
     advance(&w, 6000);
     assert_int_equal(newest(&w)->state, ROLLOUT_PAUSED);
     assert_true(is_assigned(&w, "a", "web@1.service"));
-    assert_non_null(strstr(reason_of(&w, "web@1.service"), "host-a runs it on, for on host-b it failed"));
+    assert_non_null(strstr(reason_of(&w, "web@1.service"), "failed on host-b ("));
+    assert_non_null(strstr(reason_of(&w, "web@1.service"), "the old copy still runs on host-a"));
     world_done(&w);
 }
 

@@ -299,12 +299,14 @@ static void test_a_unit_waits_for_what_it_needs(void **state)
     assert_string_equal(placed_on(&w, "shop.service"), "b");
     assert_false(is_assigned(&w, "b", "shop.service"));
     assert_string_equal(outcome_of(&w, "shop.service"), "waiting");
-    assert_string_equal(reason_of(&w, "shop.service"), "it needs db, and no unit announces that (Announce=)");
+    assert_string_equal(reason_of(&w, "shop.service"),
+                        "waiting for service db (Needs=): no unit announces it (Announce=)");
     user_submits(&w, "db.service", DB, LAUNCHED);
     reports(&w, "a", "db.service", "activating");
     advance(&w, 10 * NEEDS_MOVE_MS);
     assert_false(is_assigned(&w, "b", "shop.service"));
-    assert_string_equal(reason_of(&w, "shop.service"), "it needs db, and db.service is not active");
+    assert_string_equal(reason_of(&w, "shop.service"),
+                        "waiting for service db (Needs=): db.service is not active");
     reports(&w, "a", "db.service", "active");
     assert_true(is_assigned(&w, "b", "shop.service"));
     reports(&w, "b", "shop.service", "active");
@@ -361,7 +363,8 @@ static void test_what_is_needed_stops_last(void **state)
     assert_false(is_assigned(&w, "b", "shop.service"));
     user_destroys(&w, "db.service");
     assert_true(is_assigned(&w, "a", "db.service"));
-    assert_string_equal(reason_of(&w, "db.service"), "shop.service needs it, and stops first");
+    assert_string_equal(reason_of(&w, "db.service"),
+                        "waiting for shop.service to stop first, because it needs this unit (Needs=)");
     reports(&w, "b", "shop.service", "deactivating");
     assert_true(is_assigned(&w, "a", "db.service"));
     reports(&w, "b", "shop.service", "inactive");
@@ -398,7 +401,8 @@ static void test_a_unit_needs_the_name_of_a_port(void **state)
     three_machines(&w);
     user_submits(&w, "shop.service", PLAIN "[X-Fleet]\nNeeds=redis\nMachineID=bbbbbbbb\n", LAUNCHED);
     user_submits(&w, "cache.service", CACHE("80 redis:6379"), LAUNCHED);
-    assert_string_equal(reason_of(&w, "shop.service"), "it needs redis, and cache.service is not active");
+    assert_string_equal(reason_of(&w, "shop.service"),
+                        "waiting for service redis (Needs=): cache.service is not active");
     reports(&w, "a", "cache.service", "active");
     assert_true(is_assigned(&w, "b", "shop.service"));
     assert_environment(&w, "shop.service",
@@ -407,7 +411,8 @@ static void test_a_unit_needs_the_name_of_a_port(void **state)
     reports(&w, "b", "shop.service", "active");
     user_destroys(&w, "shop.service");
     user_destroys(&w, "cache.service");
-    assert_string_equal(reason_of(&w, "cache.service"), "shop.service needs it, and stops first");
+    assert_string_equal(reason_of(&w, "cache.service"),
+                        "waiting for shop.service to stop first, because it needs this unit (Needs=)");
     reports(&w, "b", "shop.service", "inactive");
     assert_false(is_assigned(&w, "a", "cache.service"));
     world_done(&w);

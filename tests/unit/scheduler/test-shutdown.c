@@ -119,7 +119,8 @@ static void test_what_fits_nowhere_stays_and_says_why(void **state)
     assert_true(is_ready(&w, "a"));
     assert_true(is_assigned(&w, "a", "x.service"));
     assert_string_equal(outcome_of(&w, "x.service"), "active");
-    assert_non_null(strstr(reason_of(&w, "x.service"), "host-a is shutting down, but it fits on no other"));
+    assert_non_null(
+        strstr(reason_of(&w, "x.service"), "host-a is shutting down, but the unit fits on no other"));
     fclose(w.transcript);
     w.transcript = NULL;
     assert_non_null(strstr(text, "x.service stays on host-a, which is shutting down: "));
@@ -145,7 +146,8 @@ static void test_who_belongs_to_what_stays_stays(void **state)
     assert_string_equal(placed_on(&w, "db.service"), "a");
     fclose(w.transcript);
     w.transcript = NULL;
-    assert_non_null(strstr(text, "db.service stays on host-a, which is shutting down: what it belongs to"));
+    assert_non_null(strstr(
+        text, "db.service stays on host-a, which is shutting down: a unit that it is co-located with"));
     world_done(&w);
 }
 

@@ -157,7 +157,7 @@ static void test_machines_of_a_restored_cluster_are_awaited(void **state)
     advance(&w, 1000 * TTL_MS);
     assert_int_equal(state_of(&w, "b"), MACHINE_MISSING);
     assert_int_equal(w.schedules + w.marks, 0);
-    assert_non_null(strstr(reason_of(&w, "two.service"), "has not joined it"));
+    assert_non_null(strstr(reason_of(&w, "two.service"), "has not joined the restored cluster"));
     user_starts(&w, "new.service");
     assert_string_equal(placed_on(&w, "new.service"), "a");
 

@@ -23,17 +23,17 @@ static void test_status_of_a_start(void **state)
     leads(&w);
     assert_string_equal(outcome_of(&w, "x.service"), "waiting");
     assert_string_equal(reason_of(&w, "x.service"),
-                        "it fits on no machine that answers, and host-a has not called the leader yet");
+                        "it fits on no reachable machine, and host-a has not connected to the leader yet");
     opens_session(&w, "a");
     assert_string_equal(outcome_of(&w, "x.service"), "waiting");
-    assert_string_equal(reason_of(&w, "x.service"), "host-a has just been told");
+    assert_string_equal(reason_of(&w, "x.service"), "assigned to host-a; waiting for its first report");
     reports(&w, "a", "x.service", "activating");
-    assert_string_equal(reason_of(&w, "x.service"), "host-a is at it (activating/dead)");
+    assert_string_equal(reason_of(&w, "x.service"), "in progress on host-a (activating/dead)");
     session_ends(&w, "a");
     user_submits(&w, "x.service", OTHER, LAUNCHED);
     assert_string_equal(reason_of(&w, "x.service"), "host-a does not answer at the moment");
     leads(&w);
-    assert_string_equal(reason_of(&w, "x.service"), "host-a has not called the leader yet");
+    assert_string_equal(reason_of(&w, "x.service"), "host-a has not connected to the leader yet");
     opens_session(&w, "a");
     reports(&w, "a", "x.service", "active");
     assert_string_equal(outcome_of(&w, "x.service"), "active");
@@ -57,7 +57,7 @@ static void test_unit_waits_for_a_silent_machine(void **state)
     session_ends(&w, "b");
     user_submits(&w, "x.service", ON_B, LAUNCHED);
     assert_string_equal(reason_of(&w, "x.service"),
-                        "it fits on no machine that answers, and host-b does not answer at the moment");
+                        "it fits on no reachable machine, and host-b does not answer at the moment");
     leads(&w);
     opens_session(&w, "a");
     opens_session(&w, "c");
@@ -138,9 +138,10 @@ static void test_status_of_a_stop(void **state)
     user_starts(&w, "x.service");
     user_destroys(&w, "x.service"); /* The unit was assigned, and its machine has not reported it yet. */
     assert_string_equal(outcome_of(&w, "x.service"), "waiting");
-    assert_string_equal(reason_of(&w, "x.service"), "host-a has not said yet whether it still has it");
+    assert_string_equal(reason_of(&w, "x.service"),
+                        "waiting for host-a to report whether it still has the unit");
     reports(&w, "a", "x.service", "deactivating");
-    assert_string_equal(reason_of(&w, "x.service"), "being stopped on host-a (deactivating/dead)");
+    assert_string_equal(reason_of(&w, "x.service"), "stopping on host-a (deactivating/dead)");
     lets_go(&w, "a", "x.service");
     assert_string_equal(outcome_of(&w, "x.service"), "gone");
     user_submits(&w, "y.service", PLAIN, INACTIVE);

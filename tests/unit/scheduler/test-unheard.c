@@ -15,7 +15,7 @@
 #include "fleetd/scheduler/separated_units.h"
 #include "tests/unit/support/scheduler-world.h"
 
-#define UNTIL_BACK ": x.service may run there until it is back"
+#define UNTIL_BACK ": x.service may keep running there until it is back"
 
 /* ---- into which situation its machine, a, gets ---- */
 
@@ -83,12 +83,13 @@ static const struct row {
 } rows[] = {
     {"well, stop", is_well, user_loads, "waiting", NULL},
     {"suspected, stop", is_suspected, user_loads, "waiting", "does not answer at the moment" UNTIL_BACK},
-    {"hung, stop", hangs, user_loads, "waiting", "answers, but fleetd does not answer there" UNTIL_BACK},
+    {"hung, stop", hangs, user_loads, "waiting", "is up, but fleetd does not answer there" UNTIL_BACK},
     {"missing, stop", is_missing, user_loads, "waiting", "is missing, together with others" UNTIL_BACK},
     {"lost, stop", is_lost, user_loads, "unplaced", "is lost" UNTIL_BACK},
-    {"new leader, stop", has_a_new_leader, user_loads, "waiting", "has not called the leader yet" UNTIL_BACK},
+    {"new leader, stop", has_a_new_leader, user_loads, "waiting",
+     "has not connected to the leader yet" UNTIL_BACK},
     {"confirmed as lost, stop", is_lost_and_confirmed, user_loads, "unplaced", NULL},
-    {"hung, unload", hangs, user_unloads, "waiting", "answers, but fleetd does not answer there" UNTIL_BACK},
+    {"hung, unload", hangs, user_unloads, "waiting", "is up, but fleetd does not answer there" UNTIL_BACK},
     {"missing, unload", is_missing, user_unloads, "waiting", "is missing, together with others" UNTIL_BACK},
     {"lost, unload", is_lost, user_unloads, "inactive", "is lost" UNTIL_BACK},
     {"lost, new leader, unload", is_lost_and_has_a_new_leader, user_unloads, "inactive",
@@ -213,7 +214,8 @@ static void test_a_lease_that_has_ended(void **state)
         _cleanup_(scheduler_status_freep) struct scheduler_status *status =
             scheduler_status_new(w.scheduler, "x.service");
 
-        assert_non_null(strstr(status->unheard.items[0].reason, "x.service may run there for another "));
+        assert_non_null(
+            strstr(status->unheard.items[0].reason, "x.service may keep running there for another "));
     }
     advance(&w, 3 * TTL_MS);
     assert_int_equal(count_unheard(&w, "x.service"), 0);
