@@ -25,6 +25,7 @@ fleetd_leader_libleader_a_SOURCES = \
 	fleetd/leader/removals.c fleetd/leader/removals.h \
 	fleetd/leader/sessions.c fleetd/leader/sessions.h \
 	fleetd/leader/state.h \
+	fleetd/leader/throttle.c fleetd/leader/throttle.h \
 	fleetd/leader/voting.c fleetd/leader/voting.h
 
 # Founding a cluster, joining, renewing, leaving, recovery.

@@ -18,6 +18,9 @@
 /* Two heartbeats must agree this well: one that was delayed makes a clock seem to be behind. */
 #define AGREE_MS 500
 
+/* A host may report any time. Differences of times within this limit do not overflow. */
+#define AHEAD_MS_MAX (INT64_MAX / 4)
+
 struct host_clock {
     char machine_id[MACHINE_ID_SIZE];
     int64_t last_ms; /* By the latest heartbeat. */
@@ -62,11 +65,13 @@ static void tell(const struct registry_machine *machine, int64_t ahead_ms)
                     machine->hostname, off, ahead_ms > 0 ? "ahead of" : "behind");
 }
 
-void host_clocks_compare(struct host_clocks *clocks, const struct registry_machine *machine, int64_t ahead_ms)
+bool host_clocks_compare(struct host_clocks *clocks, const struct registry_machine *machine, int64_t ahead_ms)
 {
     struct host_clock *clock;
     bool agrees;
 
+    if (ahead_ms < -AHEAD_MS_MAX || ahead_ms > AHEAD_MS_MAX)
+        ahead_ms = ahead_ms < 0 ? -AHEAD_MS_MAX : AHEAD_MS_MAX;
     HASH_FIND_STR(clocks->items, machine->id, clock);
     if (clock == NULL) {
         clock = NEW0(struct host_clock);
@@ -77,7 +82,8 @@ void host_clocks_compare(struct host_clocks *clocks, const struct registry_machi
     agrees = llabs(ahead_ms - clock->last_ms) < AGREE_MS;
     clock->last_ms = ahead_ms;
     if (!agrees || llabs(ahead_ms - clock->told_ms) <= HOST_CLOCK_MS)
-        return;
+        return false;
     clock->told_ms = ahead_ms;
     tell(machine, ahead_ms);
+    return true;
 }

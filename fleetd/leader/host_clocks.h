@@ -4,6 +4,7 @@
  */
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "raftstore/registry/registry.h"
@@ -15,6 +16,7 @@ struct host_clocks;
 struct host_clocks *host_clocks_new(void);
 void host_clocks_free(struct host_clocks *clocks);
 
-/* A heartbeat of the machine has arrived. 'ahead_ms': its clock, less the leader's. */
-void host_clocks_compare(struct host_clocks *clocks, const struct registry_machine *machine,
+/* A heartbeat of the machine has arrived. 'ahead_ms': its clock, less the leader's. Returns whether that was
+ * logged. */
+bool host_clocks_compare(struct host_clocks *clocks, const struct registry_machine *machine,
                          int64_t ahead_ms);

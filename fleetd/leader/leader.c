@@ -144,6 +144,8 @@ void leader_registry_changed(struct leader *leader)
 
 void leader_turn(struct leader *leader)
 {
+    if (leader->scheduler != NULL && scheduler_leads(leader->scheduler))
+        throttle_step(&leader->throttle);
     leader_apply_changes(leader);
     if (!leader->stopping)
         lease_grants_step(leader->lease_grants);
@@ -154,6 +156,8 @@ uint64_t leader_deadline_ms(const struct leader *leader)
     uint64_t deadline = scheduler_deadline_ms(leader->scheduler), api = api_deadline_ms(leader->api);
     uint64_t lease_grants = lease_grants_deadline_ms(leader->lease_grants);
 
+    if (scheduler_leads(leader->scheduler) && throttle_deadline_ms(&leader->throttle) < deadline)
+        deadline = throttle_deadline_ms(&leader->throttle);
     if (api < deadline)
         deadline = api;
     return lease_grants < deadline ? lease_grants : deadline;

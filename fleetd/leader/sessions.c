@@ -13,7 +13,41 @@
 #include "fleetd/leader/commands.h"
 #include "fleetd/leader/effects.h"
 #include "fleetd/leader/state.h"
+#include "fleetd/scheduler/machine_budget.h"
 #include "protocol/limits.h"
+
+/* ---- the machine's budget ---- */
+
+/* The reports of a busy host keep its budget near zero. Its heartbeats may still use that much of the future.
+ */
+#define HEARTBEAT_CREDIT_MS 100u
+
+static uint64_t on_ready_ms(const char *machine_id, void *data)
+{
+    const struct leader *leader = data;
+
+    return machine_budget_ready_ms(leader->scheduler, machine_id);
+}
+
+static void on_charge(const char *machine_id, unsigned cost, void *data)
+{
+    struct leader *leader = data;
+
+    machine_budget_charge(leader->scheduler, machine_id, cost, now_ms());
+}
+
+static void on_flood(const char *machine_id, void *data)
+{
+    admission_log(data, NULL,
+                  "Machine %s sends far more messages than fleetd does; some are dropped. Check that host",
+                  machine_id);
+}
+
+/* Heartbeats never wait. Without a budget, they do not cause any further work. */
+static bool heartbeat_has_budget(struct leader *leader, const char *machine_id)
+{
+    return on_ready_ms(machine_id, leader) <= now_ms() + HEARTBEAT_CREDIT_MS;
+}
 
 /* ---- settings ---- */
 
@@ -133,6 +167,7 @@ static void on_session(const char *machine_id, uint64_t session_id, const Fleet_
     scheduler_set_capacity(leader->scheduler, machine_id, open->capacity, now_ms(), &effects);
     scheduler_session_open(leader->scheduler, machine_id, session_id, open->reports, open->n_reports,
                            was_booted, open->shutting_down, now_ms(), &effects);
+    on_charge(machine_id, MACHINE_COST_RARE, leader);
     leader_carry_out(leader, &effects);
 }
 
@@ -177,8 +212,9 @@ static void on_clock(const char *machine_id, uint64_t host_wall_ms, void *data)
     struct leader *leader = data;
     const struct registry_machine *machine = registry_machine(store_registry(leader->store), machine_id);
 
-    if (machine != NULL)
-        host_clocks_compare(leader->host_clocks, machine, (int64_t)(host_wall_ms - wall_ms()));
+    if (machine != NULL && heartbeat_has_budget(leader, machine_id) &&
+        host_clocks_compare(leader->host_clocks, machine, (int64_t)(host_wall_ms - wall_ms())))
+        on_charge(machine_id, MACHINE_COST_RARE, leader);
 }
 
 static void on_watch_services(const char *machine_id, uint64_t session_id,
@@ -207,6 +243,9 @@ static void on_lease(const char *machine_id, uint64_t session_id, uint64_t seque
 {
     struct leader *leader = data;
 
+    urgent = urgent && heartbeat_has_budget(leader, machine_id);
+    if (urgent)
+        on_charge(machine_id, MACHINE_COST_ROUTINE, leader);
     lease_grants_request(leader->lease_grants, machine_id, session_id, sequence, urgent);
 }
 
@@ -254,6 +293,13 @@ static uint64_t on_version(void *data)
     return registry_version(store_registry(leader->store));
 }
 
+static void accept_throttled(struct leader *leader, struct conn *conn, const char *machine_id,
+                             const struct conn_callbacks **ret, void **ret_data)
+{
+    *ret = downlink_accept(leader->downlink, conn, machine_id, ret_data);
+    throttle_wrap(&leader->throttle, conn, machine_id, ret, ret_data);
+}
+
 int leader_accept_session(struct leader *leader, struct conn *conn, const Fleet__Hello *hello,
                           const struct conn_callbacks **ret, void **ret_data, struct err *err)
 {
@@ -269,7 +315,7 @@ int leader_accept_session(struct leader *leader, struct conn *conn, const Fleet_
         r = admission_check_removed_key(removed, conn, err);
         if (r < 0)
             return r;
-        *ret = downlink_accept(leader->downlink, conn, hello->machine_id, ret_data);
+        accept_throttled(leader, conn, hello->machine_id, ret, ret_data);
         return 0;
     }
     if (admission_is_out(leader, hello->machine_id)) {
@@ -283,7 +329,7 @@ int leader_accept_session(struct leader *leader, struct conn *conn, const Fleet_
     r = admission_check_key(leader, conn, hello->machine_id, hello->server_id, err);
     if (r < 0)
         return r;
-    *ret = downlink_accept(leader->downlink, conn, machine->id, ret_data);
+    accept_throttled(leader, conn, machine->id, ret, ret_data);
     return 0;
 }
 
@@ -315,6 +361,9 @@ struct downlink *leader_downlink_new(struct leader *leader)
         .on_api_cancel = on_api_cancel,
         .version = on_version,
     };
+    static const struct throttle_callbacks budget = {
+        .ready_ms = on_ready_ms, .charge = on_charge, .on_flood = on_flood};
 
+    leader->throttle = (struct throttle){.callbacks = &budget, .data = leader};
     return downlink_new(leader->loop, &callbacks, leader);
 }

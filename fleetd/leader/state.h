@@ -20,6 +20,7 @@
 #include "fleetd/leader/prober.h"
 #include "fleetd/leader/registrations.h"
 #include "fleetd/leader/removals.h"
+#include "fleetd/leader/throttle.h"
 #include "fleetd/leader/voting.h"
 #include "fleetd/machine/known_members.h"
 #include "fleetd/machine/local_machine.h"
@@ -43,6 +44,7 @@ struct leader {
     /* Made by leader_prepare(). */
     struct port *port;
     struct downlink *downlink;
+    struct throttle throttle;
     struct join_server *join_server;
     struct lease_grants *lease_grants;
     struct certifier *certifier;

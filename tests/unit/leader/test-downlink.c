@@ -16,6 +16,9 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "fleetd/leader/downlink.h"
+#include "fleetd/leader/inbox.h"
+#include "fleetd/leader/throttle.h"
+#include "fleetd/scheduler/machine_budget.h"
 #include "protocol/limits.h"
 #include "tests/unit/support/port-world.h"
 
@@ -24,6 +27,9 @@ struct leader {
     struct fixture *f;
     struct port *port;
     struct downlink *downlink;
+    struct throttle throttle;
+    unsigned heard, reports, batches, charged, floods;
+    bool in_debt;
     unsigned accepted, sessions, closed, requests;
     uint64_t last; /* Session that was opened, ... */
     bool refuses;  /* ...and whether the next one is: -EEXIST. */
@@ -47,11 +53,36 @@ static void on_session(const char *machine_id, uint64_t session_id, const Fleet_
 
 static void on_heard(const char *machine_id, uint64_t session_id, void *data)
 {
+    ((struct leader *)data)->heard++;
 }
 
 static void on_closed(const char *machine_id, uint64_t session_id, void *data)
 {
     ((struct leader *)data)->closed++;
+}
+
+static uint64_t ready_ms(const char *machine_id, void *data)
+{
+    return ((struct leader *)data)->in_debt ? UINT64_MAX : 0;
+}
+
+static void charge(const char *machine_id, unsigned cost, void *data)
+{
+    ((struct leader *)data)->charged += cost;
+}
+
+static void on_reports(const char *machine_id, uint64_t session_id, const Fleet__Reports *reports, void *data)
+{
+    struct leader *leader = data;
+
+    leader->batches++;
+    for (size_t i = 0; i < reports->n_reports; i++)
+        assert_int_equal(reports->reports[i]->generation, ++leader->reports);
+}
+
+static void on_flood(const char *machine_id, void *data)
+{
+    ((struct leader *)data)->floods++;
 }
 
 static uint64_t version(void *data)
@@ -66,6 +97,7 @@ static int on_accept(struct conn *conn, const Fleet__Hello *hello, const struct 
 
     leader->accepted++;
     *ret = downlink_accept(leader->downlink, conn, hello->machine_id, ret_data);
+    throttle_wrap(&leader->throttle, conn, hello->machine_id, ret, ret_data);
     return 0;
 }
 
@@ -97,11 +129,14 @@ static void leader_init(struct leader *leader, struct fixture *f)
                                                         .on_closed = on_closed,
                                                         .on_api_request = on_api_request,
                                                         .on_api_cancel = on_api_cancel,
+                                                        .on_reports = on_reports,
                                                         .version = version};
     static const struct port_callbacks port_callbacks = {.on_accept = on_accept};
     struct port_identity identity = identity_of(1);
 
-    *leader = (struct leader){.f = f};
+    static const struct throttle_callbacks budget = {ready_ms, charge, on_flood};
+
+    *leader = (struct leader){.f = f, .throttle = {.callbacks = &budget, .data = leader}};
     leader->downlink = downlink_new(&f->loop, &callbacks, leader);
     leader->port = port_new(&f->loop, &identity, &port_callbacks, leader);
     f->ports++;
@@ -286,6 +321,84 @@ static void test_more_records_than_a_connection_holds_all_arrive(void **state)
     leader_done(&leader, &end, 1);
 }
 
+static void send_report(struct end *end, uint64_t generation, const char *error)
+{
+    Fleet__UnitReport report = FLEET__UNIT_REPORT__INIT, *list[] = {&report};
+    Fleet__Reports reports = FLEET__REPORTS__INIT;
+    Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
+    _cleanup_(freep) uint8_t *bytes = NULL;
+
+    report.generation = generation;
+    report.error = (char *)error;
+    reports.reports = list;
+    reports.n_reports = 1;
+    message.message_case = FLEET__SESSION_UP__MESSAGE_REPORTS;
+    message.reports = &reports;
+    bytes = xmalloc(fleet__session_up__get_packed_size(&message));
+    assert_int_equal(conn_send(end->conn, bytes, fleet__session_up__pack(&message, bytes)), 0);
+}
+
+/* A heartbeat overtakes the messages that wait. */
+static void wait_until_read(struct leader *leader, struct end *end)
+{
+    Fleet__Heartbeat heartbeat = FLEET__HEARTBEAT__INIT;
+    Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
+    const unsigned before = leader->heard;
+    uint8_t bytes[32];
+
+    message.message_case = FLEET__SESSION_UP__MESSAGE_HEARTBEAT;
+    message.heartbeat = &heartbeat;
+    assert_int_equal(conn_send(end->conn, bytes, fleet__session_up__pack(&message, bytes)), 0);
+    WAIT(leader->f, leader->heard == before + 1);
+}
+
+static void begin_in_debt(struct leader *leader, struct fixture *f, struct end *end)
+{
+    leader_init(leader, f);
+    call(leader, f->client, end);
+    open_session(end, 2, 7);
+    WAIT(f, leader->sessions == 1);
+    leader->in_debt = true;
+}
+
+static void test_reports_beyond_the_budget_are_batched(void **state)
+{
+    struct end end = {0};
+    struct leader leader;
+
+    begin_in_debt(&leader, *state, &end);
+    for (unsigned i = 1; i <= 500; i++)
+        send_report(&end, i, "");
+    wait_until_read(&leader, &end);
+    throttle_step(&leader.throttle);
+    assert_int_equal(leader.reports, 0);
+    leader.in_debt = false;
+    assert_int_equal(throttle_deadline_ms(&leader.throttle), 0);
+    throttle_step(&leader.throttle);
+    assert_int_equal(leader.reports, 500);
+    assert_int_equal(leader.batches, 1);
+    assert_int_equal(leader.charged, MACHINE_COST_ROUTINE);
+    assert_true(throttle_deadline_ms(&leader.throttle) == UINT64_MAX);
+    leader_done(&leader, &end, 1);
+}
+
+static void test_a_flood_ends_no_session(void **state)
+{
+    const size_t size = FRAME_MAX / 4;
+    _cleanup_(freep) char *large = memset(xcalloc(size + 1, 1), 'x', size);
+    struct end end = {0};
+    struct leader leader;
+
+    begin_in_debt(&leader, *state, &end);
+    for (unsigned i = 1; i <= INBOX_BYTES_MAX / size + 2; i++) {
+        send_report(&end, i, large);
+        wait_until_read(&leader, &end);
+    }
+    assert_int_equal(leader.floods, 1);
+    assert_int_equal(leader.closed, 0);
+    leader_done(&leader, &end, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -295,6 +408,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_only_damaged_names_leave_the_session_open, setup, teardown),
         cmocka_unit_test_setup_teardown(test_more_records_than_a_connection_holds_all_arrive, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(test_reports_beyond_the_budget_are_batched, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_flood_ends_no_session, setup, teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
