@@ -54,6 +54,7 @@ tests_sim_test_sim_SOURCES = \
 	tests/sim/sim-laws-placement.c \
 	tests/sim/sim-laws-processes.c \
 	tests/sim/sim-laws.c tests/sim/sim-laws.h \
+	tests/sim/sim-liar.c tests/sim/sim-liar-run.c tests/sim/sim-liar.h \
 	tests/sim/sim-log.c \
 	tests/sim/sim-members.c \
 	tests/sim/sim-menu.c tests/sim/sim-menu.h \

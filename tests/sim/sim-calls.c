@@ -218,6 +218,14 @@ static void call_get(struct systemd *systemd, const sd_bus_message *m, sd_bus_me
     }
 }
 
+static void call_get_all(struct systemd *systemd, const sd_bus_message *m, sd_bus_message *reply)
+{
+    if (!str_has_suffix(m->path, ".timer"))
+        return;
+    sim_message_add_text(reply, "LastTriggerUSec");
+    sim_message_add_number(reply, sim_systemd_get(systemd, base_name(m->path))->elapsed_wall_ms * 1000);
+}
+
 static void call_reset(struct systemd *systemd, struct sim_unit *unit)
 {
     if (unit->state != SIM_FAILED)
@@ -263,6 +271,8 @@ static void execute(struct systemd *systemd, const struct call *call)
         call_get_unit(systemd, m->values[0].text, reply);
     else if (streq(m->member, "Get"))
         call_get(systemd, m, reply);
+    else if (streq(m->member, "GetAll"))
+        call_get_all(systemd, m, reply);
     else if (streq(m->member, "ResetFailedUnit"))
         call_reset(systemd, sim_systemd_get(systemd, m->values[0].text));
     job = reply->failed ? SIM_JOB_NONE : job;

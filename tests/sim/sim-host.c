@@ -26,7 +26,7 @@
 #include "fleetd/machine/identity.h"
 #include "fleetd/startup_timeout.h"
 #include "fleetd/worker/shutdown/logind.h"
-#include "tests/sim/sim.h"
+#include "tests/sim/sim-liar.h"
 
 #include "fleetd/worker/queries/unit_queries.h"
 
@@ -666,7 +666,7 @@ ssize_t __wrap_getrandom(void *to, size_t size, unsigned flags)
     return (ssize_t)size;
 }
 
-/* The simulated hosts have no timers, which are the only ones to ask. */
+/* Only timers ask, and no clock is set in the runs that have one. */
 struct clock_watch *clock_watch_new(uv_loop_t *loop, void (*on_set)(void *data), void *data)
 {
     return NULL;
@@ -713,6 +713,7 @@ void sim_log(int priority, const char *message, const char *const *fields)
     if (sim.current != NULL && sim.current->dead)
         return;
     sim_note(sim.current, "%s", message);
+    sim_law_logged();
     lost = strstr(message, " is lost: not heard for") != NULL;
     hung = strstr(message, ": fleetd does not answer there") != NULL ||
            strstr(message, ": fleetd was stopped there") != NULL;

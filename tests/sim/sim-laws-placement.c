@@ -129,7 +129,7 @@ static bool may_leave(const struct registry_unit *unit, const char *reason, cons
 {
     const struct sim_host *host = sim_host_by_id(unit->target);
 
-    if ((laws.hosts[host->index].lost_term == term && laws.hosts[host->index].lost_ms > 0) ||
+    if ((laws.hosts[host->index].lost_term == term && laws.hosts[host->index].lost_ms > 0) || host->lies ||
         registry_machine(laws.truth, unit->target) == NULL ||
         laws.hosts[host->index].removed_version >= unit->generation ||
         laws.hosts[host->index].joined_version > unit->generation ||

@@ -54,7 +54,7 @@
  *
  * 16. What systemd refuses because of the host's state is never told as a failure of the unit.
  *
- * sim_law_converged() checks the state after the faults. */
+ * sim-liar-run.c has laws 17 to 20. sim_law_converged() checks the state after the faults. */
 #include <config.h>
 
 #include <arpa/inet.h>
@@ -317,7 +317,7 @@ static struct sim_host *check_silence(struct sim_host *leader, const char *machi
     late = sim_net_gap_ms(leader->index, host->index) == sim.now_ms;
     late = late || (sim_net_gap_ms(leader->index, host->index) >= leader->froze_ms &&
                     (leader->frozen_until_ms == sim.now_ms || leader->suspended_until_ms == sim.now_ms));
-    late = late || is_another_boot(host);
+    late = late || is_another_boot(host) || host->lies; /* The leader may refuse the sessions of a liar. */
     ttl_ms = sim_least_ms(leader, leader->read_ttl_ms);
     if ((silent_ms < ttl_ms && !late) || led_ms < ttl_ms)
         sim_fail("law 3: %s is declared %s, but it was heard %llu ms ago, and %s has led for %llu ms",

@@ -33,7 +33,7 @@ sd_bus_message *sd_bus_message_unref(sd_bus_message *m)
     return NULL;
 }
 
-static void add_value(sd_bus_message *m, char type, const char *text, uint32_t number)
+static void add_value(sd_bus_message *m, char type, const char *text, uint64_t number)
 {
     GROW(m->values, m->capacity, m->count + 1);
     m->values[m->count++] = (struct sim_value){type, text != NULL ? xstrdup(text) : NULL, number};
@@ -44,7 +44,7 @@ void sim_message_add_text(sd_bus_message *m, const char *text)
     add_value(m, 's', text, 0);
 }
 
-void sim_message_add_number(sd_bus_message *m, uint32_t number)
+void sim_message_add_number(sd_bus_message *m, uint64_t number)
 {
     add_value(m, 'u', NULL, number);
 }
@@ -89,8 +89,10 @@ static bool read_one(sd_bus_message *m, char type, void *to)
 
     if (type == 's' || type == 'o')
         *(const char **)to = value->text != NULL ? value->text : "";
+    else if (type == 't')
+        *(uint64_t *)to = value->number;
     else
-        *(uint32_t *)to = value->number;
+        *(uint32_t *)to = (uint32_t)value->number;
     return true;
 }
 
@@ -125,7 +127,7 @@ int sd_bus_message_read_array(sd_bus_message *m, char type, const void **ret, si
 
     if (m->next >= m->count)
         return 0;
-    memcpy(id, &m->values[m->next++].number, sizeof m->values->number);
+    memcpy(id, &(uint32_t){(uint32_t)m->values[m->next++].number}, sizeof(uint32_t));
     *ret = id;
     *ret_size = sizeof id;
     return 1;

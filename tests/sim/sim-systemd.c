@@ -14,6 +14,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/times.h"
 #include "tests/sim/sim-systemd.h"
 
 #define LONG_STOP_MS (3 * SIM_TTL_MS)
@@ -226,6 +227,33 @@ bool sim_text_runs_on(const struct sim_host *host, const char *text)
     return !fails_on(host, text) && strstr(text, "oneshot") == NULL;
 }
 
+struct elapse {
+    struct systemd *systemd;
+    struct sim_unit *unit;
+    uint32_t run;
+};
+
+static void on_elapsed(void *data, bool lost)
+{
+    struct elapse *elapse = data;
+
+    if (lost || elapse->unit->state != SIM_ACTIVE || elapse->unit->run != elapse->run) {
+        free(elapse);
+        return;
+    }
+    elapse->unit->elapsed_wall_ms = wall_ms();
+    sim_systemd_signal(elapse->systemd, elapse->unit->name, SIM_ACTIVE, elapse->run);
+    sim_after(SIM_TIMER_MS, SIM_HOST, elapse->systemd->host, on_elapsed, elapse);
+}
+
+static void start_timer(struct systemd *systemd, struct sim_unit *unit)
+{
+    struct elapse *elapse = NEW0(struct elapse);
+
+    *elapse = (struct elapse){systemd, unit, unit->run};
+    sim_after(SIM_TIMER_MS - wall_ms() % SIM_TIMER_MS, SIM_HOST, systemd->host, on_elapsed, elapse);
+}
+
 static void begin_process(struct systemd *systemd, struct sim_unit *unit)
 {
     const char *text = unit->text != NULL ? unit->text : "", *work = strstr(text, SIM_WORK);
@@ -247,6 +275,8 @@ static void begin_process(struct systemd *systemd, struct sim_unit *unit)
     } else {
         sim_unit_set_state(systemd, unit, SIM_ACTIVE);
         end_job(systemd, unit, "done");
+        if (str_has_suffix(unit->name, ".timer"))
+            start_timer(systemd, unit);
     }
 }
 

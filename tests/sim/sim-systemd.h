@@ -17,7 +17,7 @@
 struct sim_value {
     char type;
     char *text;
-    uint32_t number;
+    uint64_t number;
 };
 
 struct sd_bus_message {
@@ -31,7 +31,7 @@ struct sd_bus_message {
 
 sd_bus_message *sim_message_new(void);
 void sim_message_add_text(sd_bus_message *m, const char *text);
-void sim_message_add_number(sd_bus_message *m, uint32_t number);
+void sim_message_add_number(sd_bus_message *m, uint64_t number);
 
 /* ---- sim-bus.c ---- */
 

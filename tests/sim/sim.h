@@ -57,6 +57,7 @@ struct sim_host {
     char machine_id[MACHINE_ID_SIZE];
     char address[32];
     bool is_copy;    /* It has the machine id of another host. */
+    bool lies;       /* sim-liar.c speaks in the place of its fleetd. */
     bool was_copied; /* It has, or had, the machine id of another host; or that host has its id. */
 
     /* Its configuration. */
@@ -267,15 +268,17 @@ struct sim_unit {
     uint64_t halfway_in; /* The life of the fleetd that has started the unit as the second half of a restart;
                             0: none. It may have been killed before it could write that down. */
     bool meddled;        /* An operator has stopped the unit, or it has died by itself. */
+    uint64_t elapsed_wall_ms; /* When a timer last elapsed; 0: it has not. */
     uint32_t job_id;
     enum { SIM_JOB_NONE, SIM_JOB_START, SIM_JOB_STOP, SIM_JOB_RESTART } job;
     struct sim_unit *next;
 };
 
 /* Parts of a unit's text that decide how it behaves. */
-#define SIM_STOPS "OnDisconnect=stop"
-#define SIM_FALSE "/bin/false"
-#define SIM_WORK  "WORK=" /* A oneshot with this in its text runs for so many milliseconds. */
+#define SIM_STOPS    "OnDisconnect=stop"
+#define SIM_FALSE    "/bin/false"
+#define SIM_WORK     "WORK=" /* A oneshot with this in its text runs for so many milliseconds. */
+#define SIM_TIMER_MS 5000u   /* An active timer elapses at each multiple of this time, and starts nothing. */
 /* It neither fails there nor finishes. */
 bool sim_text_runs_on(const struct sim_host *host, const char *text);
 

@@ -10,6 +10,7 @@
  *
  *      -r        every seed has rollouts; as the first option
  *      -j        every seed has jobs; as the first option
+ *      -l        runs with a lying machine instead (sim-liar-run.c); as the first option
  *      -h HOURS  spreads the same faults over that many hours
  *      -v        the whole transcript
  *      -s        a hash of each transcript: two builds that print the same behave the same */
@@ -31,10 +32,11 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "tests/sim/sim.h"
+#include "tests/sim/sim-liar.h"
 #include "tests/unit/support/effort.h"
 
 #define SEEDS_IN_CHECK 200u
+#define LIAR_SEEDS     10u
 #define HUNDRED_HOSTS  875u /* A seed with a hundred hosts. */
 #define SHRINK_MAX     400u /* The number of runs. */
 #define RUN_SECONDS    120u
@@ -238,6 +240,17 @@ static void test_seeds(void **state)
         run_or_fail(seed);
 }
 
+static void test_a_machine_that_lies(void **state)
+{
+    for (uint64_t seed = 1; seed <= effort_part(LIAR_SEEDS); seed++) {
+        if (sim_liar_run(seed))
+            continue;
+        print_transcript();
+        fail_msg("seed %llu: %s; again: tests/sim/test-sim -l %llu", (unsigned long long)seed, sim.fault,
+                 (unsigned long long)seed);
+    }
+}
+
 static void test_same_seed_same_run(void **state)
 {
     static const uint64_t seeds[] = {7, 50};
@@ -262,12 +275,16 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_same_seed_same_run),
         cmocka_unit_test(test_a_hundred_hosts),
         cmocka_unit_test(test_seeds),
+        cmocka_unit_test(test_a_machine_that_lies),
     };
+    const bool lies = argc > 1 && strcmp(argv[1], "-l") == 0;
     bool verbose, sums;
     _cleanup_(freep) char *time_text = NULL;
     uint64_t first, last, hours = 0;
     int r;
 
+    argc -= lies;
+    argv += lies;
     if (argc > 1 && strcmp(argv[1], "-r") == 0) {
         sim_menu_roll();
         argc--;
@@ -299,7 +316,7 @@ int main(int argc, char **argv)
     signal(SIGABRT, on_abort);
     sim.verbose = verbose;
     for (uint64_t seed = first; seed <= last; seed++) {
-        bool holds = sim_menu_run(seed, NULL);
+        bool holds = lies ? sim_liar_run(seed) : sim_menu_run(seed, NULL);
 
         if (sums)
             printf("%llu %016llx\n", (unsigned long long)seed, (unsigned long long)sim.hash);
@@ -307,7 +324,9 @@ int main(int argc, char **argv)
             continue;
         fprintf(stderr, "seed %llu: %s\n", (unsigned long long)seed, sim.fault);
         sim.verbose = false;
-        if (argc == 2)
+        if (argc == 2 && lies)
+            print_transcript();
+        else if (argc == 2)
             explain(seed);
         return 1;
     }

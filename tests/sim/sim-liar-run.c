@@ -1,0 +1,288 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A run with a liar. Users restart and submit units, and in each round one honest host loses its power, often
+ * the leader. The laws of sim-laws.c hold, and these:
+ *
+ * 17. Each unit of the honest machines runs on one of them: soon after a user has started it, and in bounded
+ *     time after a power cut. None is placed on the liar.
+ * 18. A service's name leads to the hosts where it runs, and never to the liar. NAME.machine leads to the
+ * host that has always had this name. No name leads to an address that is no other host's.
+ * 19. The timer elapses in each of its periods, and the registry never has a run of it in the future.
+ * 20. The liar causes no more commands and journal lines than its budget allows. */
+#include <config.h>
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/times.h"
+#include "fleetd/scheduler/machine_budget.h"
+#include "tests/sim/sim-liar.h"
+#include "tests/sim/sim-menu.h"
+
+#define ROUNDS   3u
+#define STEP_MS  250u
+#define START_MS 8000u /* systemd may take 3 s for a start, and the agent may have to repeat a call. */
+/* An election, the loss of the host, the wait for strays, and the end of a lease with the time to stop. */
+#define FAILOVER_MS (4 * SIM_TTL_MS + START_MS)
+#define WINDOW_MS   10000u
+
+/* What a full budget pays for in one window. Honest hosts need a few commands, too. A rare message may cause
+ * a line of its own, and one for each of the liar's units. */
+#define TOKENS       (MACHINE_BUDGET_BURST + MACHINE_BUDGET_PER_SECOND * WINDOW_MS / 1000)
+#define COMMANDS_MAX (TOKENS + 100)
+#define LINES_MAX    (3 * TOKENS / MACHINE_COST_RARE)
+
+#define OPTION(section, name, value) \
+    "{\"section\":\"" section "\",\"name\":\"" name "\",\"value\":\"" value "\"}"
+#define SLEEPS   OPTION("Service", "ExecStart", "/bin/sleep inf")
+#define ON_WEB   "," OPTION("X-Fleet", "MachineMetadata", "role=web")
+#define ANNOUNCE "," OPTION("X-Fleet", "Announce", "80")
+
+/* The liar claims the role "web", too, but an administrator has overridden its role. */
+static const struct {
+    const char *name, *options;
+} honest_units[] = {
+    {"p0.service", SLEEPS ON_WEB ANNOUNCE},
+    {"p1.service", SLEEPS ON_WEB},
+    {"g0.service", SLEEPS ON_WEB ANNOUNCE "," OPTION("X-Fleet", "Global", "true")},
+    {"s0.service", SLEEPS ON_WEB
+     "," OPTION("X-Fleet", "OnDisconnect", "stop") "," OPTION("Service", "TimeoutStopSec", "3s")},
+    {"p2.timer", OPTION("Timer", "OnCalendar", "*:*:0/5") ON_WEB},
+};
+
+static struct {
+    struct sim_host *liar; /* NULL: no run with a liar goes on. */
+    uint64_t grace_until_ms;
+    uint64_t window_ms, window_version;
+    unsigned lines;
+} run;
+
+/* ---- the laws ---- */
+
+static bool runs_on(const struct sim_host *host, const char *name)
+{
+    const struct sim_unit *unit = host->powered && !host->lies ? sim_systemd_unit(host, name) : NULL;
+
+    return unit != NULL && unit->state == SIM_ACTIVE;
+}
+
+static bool is_settled(void)
+{
+    return sim.now_ms >= run.grace_until_ms;
+}
+
+static void check_unit(const struct registry_unit *unit)
+{
+    const struct sim_host *target = sim_host_by_id(unit->target);
+
+    if (target == run.liar)
+        sim_fail("law 17: %s is placed on the liar", unit->name);
+    if (is_settled() && !unit->requirements->global && (target == NULL || !runs_on(target, unit->name)))
+        sim_fail("law 17: %s does not run", unit->name);
+}
+
+static void check_service(const struct scheduler *scheduler, const char *name, const char *unit)
+{
+    Fleet__ServiceRecord *record = scheduler_service(scheduler, name);
+    size_t running = 0;
+
+    for (size_t i = 0; i < record->n_instances + record->n_leaving; i++) {
+        const Fleet__ServiceInstance *instance =
+            i < record->n_instances ? record->instances[i] : record->leaving[i - record->n_instances];
+
+        if (streq(instance->machine_id, run.liar->machine_id))
+            sim_fail("law 18: the name %s leads to the liar", name);
+    }
+    for (unsigned i = 0; i < sim.host_count; i++)
+        running += runs_on(&sim.hosts[i], unit);
+    if (is_settled() && (running == 0 || record->n_instances != running))
+        sim_fail("law 18: %s runs on %zu hosts, and its name leads to %zu", unit, running,
+                 record->n_instances);
+    fleet__service_record__free_unpacked(record, NULL);
+}
+
+static void check_machine_name(const struct scheduler *scheduler, const struct sim_host *host)
+{
+    _cleanup_(freep) char *name = xasprintf("%s.machine", host->name);
+    Fleet__ServiceRecord *record = scheduler_service(scheduler, name);
+
+    if (!host->lies &&
+        (record->n_instances != 1 || !streq(record->instances[0]->machine_id, host->machine_id)))
+        sim_fail("law 18: %s does not lead to its host alone", name);
+    for (size_t i = 0; i < record->n_instances; i++)
+        if (record->instances[i]->n_addresses > 0 &&
+            !str_has_prefix(record->instances[i]->addresses[0], "10."))
+            sim_fail("law 18: %s leads to %s", name, record->instances[i]->addresses[0]);
+    fleet__service_record__free_unpacked(record, NULL);
+}
+
+static void check_timer(const struct registry_unit *timer)
+{
+    const struct sim_host *host = sim_host_by_id(timer->target);
+    const struct sim_unit *there = host != NULL ? sim_systemd_unit(host, timer->name) : NULL;
+    const uint64_t now = wall_ms();
+
+    if (timer->runs.timer.planned_wall_ms > now)
+        sim_fail("law 19: the registry has a run of %s in the future", timer->name);
+    if (!is_settled())
+        return;
+    if (there == NULL || there->elapsed_wall_ms + SIM_TIMER_MS < now)
+        sim_fail("law 19: %s has not elapsed in time", timer->name);
+    if (timer->runs.timer.planned_wall_ms + 2 * (uint64_t)SIM_TIMER_MS < now)
+        sim_fail("law 19: the registry does not have the last run of %s", timer->name);
+}
+
+void sim_law_logged(void)
+{
+    if (run.liar != NULL && run.liar->lies && sim.current == sim_leader())
+        run.lines++;
+}
+
+static void check_budget(void)
+{
+    if (run.lines > LINES_MAX)
+        sim_fail("law 20: the leader has logged %u lines in %u s", run.lines, WINDOW_MS / 1000);
+    if (sim_truth_version() - run.window_version > COMMANDS_MAX)
+        sim_fail("law 20: more than %u commands in %u s", COMMANDS_MAX, WINDOW_MS / 1000);
+    if (sim.now_ms < run.window_ms + WINDOW_MS)
+        return;
+    run.window_ms = sim.now_ms;
+    run.window_version = sim_truth_version();
+    run.lines = 0;
+}
+
+static void check_laws(void)
+{
+    const struct sim_host *leader = sim_leader();
+    size_t count;
+    const struct registry_unit *const *units = registry_units(sim_truth(), &count);
+
+    for (size_t i = 0; i < count; i++)
+        if (units[i]->name[0] != 'x')
+            check_unit(units[i]);
+    check_timer(registry_unit(sim_truth(), "p2.timer"));
+    check_budget();
+    if (leader == NULL || !sim_fleetd_acts(leader) || !scheduler_leads(leader->scheduler))
+        return;
+    check_service(leader->scheduler, "p0", "p0.service");
+    check_service(leader->scheduler, "g0", "g0.service");
+    for (unsigned i = 0; i < sim.host_count; i++)
+        check_machine_name(leader->scheduler, &sim.hosts[i]);
+}
+
+static void watch_for(uint64_t ms)
+{
+    for (const uint64_t until_ms = sim.now_ms + ms; sim.now_ms < until_ms;) {
+        sim_run_until(sim.now_ms + STEP_MS);
+        check_laws();
+    }
+}
+
+/* Units may be down for that long from now on. */
+static void allow(uint64_t ms)
+{
+    run.grace_until_ms = sim.now_ms + ms;
+}
+
+/* ---- users ---- */
+
+static void on_answer(struct sim_request *request, unsigned status, void *data)
+{
+    if (status / 100 != 2)
+        sim_fail("law 17: %s is answered with %u", request->path, status);
+}
+
+static void submit(const char *name, const char *options)
+{
+    _cleanup_(freep) char *path = xasprintf("/fleet/v1/units/%s", name);
+    _cleanup_(freep) char *body = xasprintf("{\"desiredState\":\"launched\",\"options\":[%s]}", options);
+
+    sim_note(sim_leader(), "client: start %s", name);
+    sim_http(sim_leader(), "PUT", path, body, on_answer, NULL);
+}
+
+/* The liar has units of its own, whose names begin with "x". Its reports about them count. */
+static void set_up(void)
+{
+    _cleanup_(freep) char *role = xasprintf(
+        "[{\"op\":\"add\",\"path\":\"/%s/metadata/role\",\"value\":\"none\"}]", run.liar->machine_id);
+    _cleanup_(freep) char *own =
+        xasprintf(SLEEPS ANNOUNCE "," OPTION("X-Fleet", "MachineID", "%s"), run.liar->machine_id);
+
+    sim_member_prefer(sim_leader(), run.liar, "never");
+    sim_http(sim_leader(), "PATCH", "/fleet/v1/machines", role, on_answer, NULL);
+    sim_run_until(sim.now_ms + SIM_TTL_MS);
+    for (size_t i = 0; i < ARRAY_SIZE(honest_units); i++)
+        submit(honest_units[i].name, honest_units[i].options);
+    submit("x0.service", own);
+    submit("x1.service", own);
+    sim_run_until(sim.now_ms + START_MS + SIM_TIMER_MS);
+    if (sim_is_server(run.liar))
+        sim_fail("the liar takes part in consensus");
+}
+
+/* The leader, or a host with a unit. */
+static struct sim_host *some_victim(void)
+{
+    const char *unit = honest_units[sim_random(ARRAY_SIZE(honest_units))].name;
+    struct sim_host *host = sim_host_by_id(registry_unit(sim_truth(), unit)->target);
+
+    return host != NULL ? host : sim_leader();
+}
+
+static void play_round(unsigned round)
+{
+    _cleanup_(freep) char *new = xasprintf("p%u.service", 10 + round);
+    struct sim_host *victim;
+
+    watch_for(sim_random(WINDOW_MS));
+    submit(new, SLEEPS ON_WEB);
+    allow(START_MS);
+    watch_for(START_MS + STEP_MS);
+
+    victim = some_victim();
+    sim_power_cut(victim);
+    allow(FAILOVER_MS);
+    watch_for(FAILOVER_MS + SIM_TIMER_MS);
+    sim_power_on(victim);
+    allow(2 * (uint64_t)START_MS); /* Its global unit starts again. */
+    watch_for(3 * (uint64_t)START_MS);
+}
+
+static void on_power(void *data, bool lost)
+{
+    if (!lost)
+        sim_power_on(data);
+}
+
+bool sim_liar_run(uint64_t seed)
+{
+    jmp_buf fails;
+
+    sim.fails = &fails;
+    /* A silent liar and one host without power are too few for the mass-failure brake. */
+    sim_begin(seed, 6 + (unsigned)(seed % 3), 3);
+    sim.calm = true; /* The liar and the power cuts are the only faults. */
+    memset(&run, 0, sizeof run);
+    if (setjmp(fails) != 0) {
+        run.liar = NULL;
+        return false;
+    }
+    run.liar = &sim.hosts[1 + sim_random(sim.host_count - 1)];
+    for (unsigned i = 0; i < sim.host_count; i++) {
+        sim.hosts[i].role = "web";
+        sim_after(i == 0 ? 0 : sim_random(2000), SIM_NOBODY, NULL, on_power, &sim.hosts[i]);
+    }
+    sim_run_until(2 * (uint64_t)SIM_TTL_MS);
+    set_up();
+    sim_liar_begin(run.liar);
+    run.window_ms = sim.now_ms;
+    run.window_version = sim_truth_version();
+    for (unsigned round = 0; round < ROUNDS; round++)
+        play_round(round);
+    sim_liar_end();
+    run.liar = NULL;
+    sim_end();
+    return true;
+}
