@@ -192,8 +192,12 @@ static uint64_t costs_of_message(enum said said, size_t count)
         effects_done(&effects);
     }
     assert_int_equal(scheduler_machine_state(w.scheduler, id), MACHINE_LOST);
-    for (size_t i = 0; i < count; i++)
-        assert_true(scheduler_machine_had(w.scheduler, id, names[i]) || said == WHAT_IS_NOT_THERE);
+    for (size_t i = 0; i < count; i++) {
+        const struct registry_unit *unit = registry_unit(w.registry, names[i]);
+
+        assert_int_equal(scheduler_machine_had(w.scheduler, id, names[i]),
+                         unit != NULL && streq(unit->target, id));
+    }
     begin = steps - begin;
     world_done(&w);
     free(reports);
