@@ -11,10 +11,10 @@ from bench import Bench
 SERVICE = "[Service]\nExecStart=/bin/sleep inf\n"
 
 
-def limits_rate(b: Bench, method: str, path: str, seconds: int, **more: int) -> None:
+def limits_rate(b: Bench, method: str, path: str, seconds: int, times: int = 9) -> None:
     body = json.dumps({"error": {"code": 429, "message": "too many requests"}})
     head = f"HTTP/1.1 429 Too Many Requests\r\nRetry-After: {seconds}\r\nConnection: close\r\nContent-Length: {len(body)}"
-    b.fake.on(method, path, close=True, raw=f"{head}\r\n\r\n{body}".encode(), **more)
+    b.fake.on(method, path, close=True, raw=f"{head}\r\n\r\n{body}".encode(), times=times)
 
 
 def test_a_rate_limited_change_is_sent_again_after_the_pause(b: Bench) -> None:

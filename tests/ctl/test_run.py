@@ -96,7 +96,7 @@ WRONG = [
     (["-p", "MemoryMax"], "is not NAME=VALUE"),
     (["-p", "MemoryMax=1\n2"], "MemoryMax has more than one line"),
     (["-p", "MemoryMax=1Gb"], "write a size such as 300M"),
-    (["-p", "MachineMetadata=a"], "is no KEY=VALUE"),
+    (["-p", "MachineMetadata=a"], "is not KEY=VALUE"),
     (["-p", "ReserveMemory=x"], "expected a size such as 512M"),
     (["-p", "Type=simple"], "For a service write a unit file"),
     (["-p", "ExecStart=x"], "give the command after the options"),
