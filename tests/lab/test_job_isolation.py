@@ -209,8 +209,9 @@ def test_another_user_cannot_add_to_the_output(cluster: Cluster) -> None:
     host.run(["setpriv", "--reuid=65534", "systemd-cat", "-t", label, "echo", "not the job's"])
     wait_until(lambda: host.run(["journalctl", "-o", "cat", "-t", label]).stdout, 10, "the other line")
     host.write("/run/guarded", "")
-    out, _ = client.communicate(timeout=30)
+    out, err = client.communicate(timeout=30)
     assert (client.returncode, out) == (0, "own\n"), out
+    assert f"journalctl -t {label}" in err, err
     assert "not the job's" not in cluster.ctl(host, "journal", "--run=1", "guarded").stdout
 
 

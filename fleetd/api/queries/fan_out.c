@@ -276,7 +276,11 @@ static void ask_host(struct asked_host *asked)
     if (asked->error != NULL)
         return;
     question.unit = asked->units[0];
-    if (hosts->several && !hosts->output) {
+    if (hosts->output) {
+        /* For the host, one instance stands for all of its template: the limit does not affect an array. */
+        question.units = asked->units;
+        question.n_units = asked->unit_count < API_UNITS_ASKED_MAX ? asked->unit_count : API_UNITS_ASKED_MAX;
+    } else if (hosts->several) {
         question.units = asked->units;
         question.n_units = asked->present > 0 ? asked->present : asked->unit_count;
     }

@@ -222,6 +222,7 @@ json_t *api_hosts_journal_json(const struct api_hosts *hosts)
         if (json_is_true(json_object_get(answer, "more")))
             json_object_set_new(machine, "more", json_true());
         copy_member(machine, answer, "searchedFrom");
+        copy_member(machine, answer, "foreignLines");
         json_array_append_new(machines, machine);
     }
     if (!hosts->several)
