@@ -36,3 +36,8 @@ struct xfleet_row {
 };
 
 const struct xfleet_row *xfleet_row(enum xfleet_option option);
+
+bool xfleet_find(const char *name, enum xfleet_option *ret);
+
+/* The option that a misspelled 'name' ("Machinemetadata", "Conflict") most likely means, or NULL. Static. */
+const char *xfleet_resembles(const char *name);

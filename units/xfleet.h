@@ -46,11 +46,6 @@ enum xfleet_option {
 
 struct requirements;
 
-bool xfleet_find(const char *name, enum xfleet_option *ret);
-
-/* The option that a misspelled 'name' ("Machinemetadata", "Conflict") most likely means, or NULL. Static. */
-const char *xfleet_resembles(const char *name);
-
 /* Appends the values of 'text'. A text that begins and ends with '"' holds several values: '"' toggles
  * quoting and is dropped, and a space outside quotes ends a value. Any other text is one value. */
 void xfleet_split(const char *text, struct strlist *values);

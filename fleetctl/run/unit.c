@@ -16,9 +16,9 @@
 #include "fleetctl/client/ssh.h"
 #include "fleetctl/output/output.h"
 #include "units/exec_line.h"
+#include "units/options.h"
 #include "units/systemd_option.h"
 #include "units/warnings.h"
-#include "units/xfleet.h"
 
 /* A unit file has room for it as base64, and for 16 KiB of everything else. */
 #define INPUT_MAX       ((UNIT_FILE_SIZE_MAX - 16 * 1024) / 4 * 3)
