@@ -135,7 +135,8 @@ int registry_apply_rotate_authority(struct registry *registry, const Fleet__Rota
     int r = 0;
 
     if (!registry_is_secure(registry))
-        return registry_refuse(registry, -EINVAL, "%s", "the cluster is insecure: it has no authority");
+        return registry_refuse(registry, -EINVAL, "%s",
+                               "the cluster is insecure: it has no certificate authority");
     switch (command->step) {
     case FLEET__ROTATION_STEP__ROTATION_STEP_BEGIN: r = begin_rotation(registry, command->authority); break;
     case FLEET__ROTATION_STEP__ROTATION_STEP_ISSUE:
@@ -154,7 +155,7 @@ int registry_apply_rotate_authority(struct registry *registry, const Fleet__Rota
         if (now != ROTATION_SPREADING)
             return registry_refuse(registry, -ESTALE, "%s",
                                    now == ROTATION_STEADY
-                                       ? "the authority is not being rotated"
+                                       ? "the certificate authority is not being rotated"
                                        : "the new certificate authority issues certificates already: the "
                                          "rotation cannot be cancelled any more");
         registry_authority_done(&authorities->next);

@@ -184,7 +184,7 @@ def test_rotation_status(b: Bench) -> None:
     b.expect(["rotate-authority", "--status", "--full"], 0, [f"Authority: {'12' * 32}, valid until ", "Rotation: none in progress\n"], "")
     assert json.loads(b.run("rotate-authority", "--status", "-o", "json")[1]) == AUTHORITY
     b.fake.rules = []
-    b.fake.on("GET", "/authority", status=404, message="the cluster is insecure: it has no authority")
+    b.fake.on("GET", "/authority", status=404, message="the cluster is insecure: it has no certificate authority")
     b.expect(["rotate-authority", "--status"], 1, "",
              "Error retrieving the certificate authority: the cluster is insecure: it has no authority\n")
 

@@ -167,7 +167,7 @@ static void force(struct api_request *request)
     const struct registry_machine *ready = find_ready(request);
 
     if (now == ROTATION_STEADY)
-        api_answer_error(request, 409, "the authority is not being rotated");
+        api_answer_error(request, 409, "the certificate authority is not being rotated");
     else if (ready != NULL)
         api_answer_error(
             request, 409,

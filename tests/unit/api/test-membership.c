@@ -375,7 +375,7 @@ static void test_authority_is_rotated(void **state)
     ask(world, "POST", V1 "/authority", "{\"action\":\"force\"}");
     assert_string_equal(answered(world, "stage"), "steady");
     ask(world, "POST", V1 "/authority", "{\"action\":\"force\"}");
-    assert_error(world, 409, "the authority is not being rotated");
+    assert_error(world, 409, "the certificate authority is not being rotated");
     free(before);
 }
 
@@ -412,7 +412,7 @@ static void test_rotation_is_cancelled(void **state)
     ask(world, "POST", V1 "/authority", "{\"action\":\"cancel\"}");
     assert_string_equal(answered(world, "stage"), "steady");
     ask(world, "POST", V1 "/authority", "{\"action\":\"cancel\"}");
-    assert_error(world, 409, "the authority is not being rotated");
+    assert_error(world, 409, "the certificate authority is not being rotated");
 }
 
 static void test_authority_refused(void **state)
