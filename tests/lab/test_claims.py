@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A host chooses its address and its host name, but cannot send other hosts' clients astray with them."""
+"""A host chooses its address and its host name, but cannot send other hosts' clients astray with them.
+The limits on what a host may claim cost an honest host nothing."""
 
 from __future__ import annotations
 
@@ -7,7 +8,7 @@ import json
 
 from fleet import Cluster, write_service
 from lab import Host, wait_until
-from testing import Needs
+from testing import Needs, lab_test
 
 SHARED = True
 NEEDS = Needs(hosts=2)
@@ -54,3 +55,11 @@ def test_a_host_name_stays_with_its_first_machine(cluster: Cluster) -> None:
     finally:
         other.run(["hostname", other.name])
         other.systemctl("restart", "fleetd")
+
+
+@lab_test(deadline_s=600, long=True)
+def test_a_busy_host_loses_no_run(cluster: Cluster) -> None:
+    leader = cluster.wait_leader()
+    cluster.ctl(leader, "run", "--wait", "--times=200", "--parallel=20", "true", timeout=500)
+    journal = leader.journal("fleetd", 100000)
+    assert "unexpected report" not in journal and "some are dropped" not in journal, journal
