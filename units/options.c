@@ -69,8 +69,8 @@ static const char *parse_metadata(struct requirements *r, const char *value)
                                                : &m->excluded;
     if (!strlist_has(list, term.value))
         strlist_add(list, term.value);
-    if (term.relation != METADATA_IS)
-        requirements_raise_era(r, REQUIREMENTS_PLACEMENT);
+    if (term.relation != METADATA_IS && r->era < REQUIREMENTS_PLACEMENT)
+        r->era = REQUIREMENTS_PLACEMENT;
     return NULL;
 }
 

@@ -141,7 +141,8 @@ static void read_option(struct reader *rd, const char *line)
 {
     const struct xfleet_row *row = xfleet_row(rd->option);
 
-    requirements_raise_era(rd->r, row->era);
+    if (row->era > rd->r->era)
+        rd->r->era = row->era;
     if (rd->option == XFLEET_ANNOUNCE) /* Also if no port is known yet. */
         rd->r->service.announces = true;
     switch (row->syntax) {

@@ -89,12 +89,6 @@ struct requirements {
     bool too_large;
 };
 
-static inline void requirements_raise_era(struct requirements *r, enum requirements_era era)
-{
-    if (era > r->era)
-        r->era = era;
-}
-
 /* Reads the requirements of 'file' with specifiers replaced for the unit 'name', or, if 'name' is NULL, as
  * they stand. Cannot fail: values that the first fleet ignored are ignored. The caller owns the result. */
 struct requirements *requirements_new(const struct unit_file *file, const char *name);
