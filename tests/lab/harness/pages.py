@@ -8,7 +8,7 @@ These parts of a page count, in their order:
                                  of another. A command must succeed, unless "echo $?" follows it
     <!-- lab: ACTION ... -->     something that the text asks the reader to do; see Reader.act()
 
-With UPDATE_PAGES=1 in the environment, output that differs is written into the page. The diff is the review.
+With UPDATE_PAGES=1 in the environment, the real output is written into the page instead. The diff is the review.
 """
 
 from __future__ import annotations
@@ -217,12 +217,12 @@ class Reader:
                 self.act(step.text)
             else:
                 outputs.append((step, self.type(step)))
-        stale = [(command, output) for command, output in outputs if essence(output) != essence(command.output)]
-        if stale and os.environ.get("UPDATE_PAGES") == "1":
+        if os.environ.get("UPDATE_PAGES") == "1":
             # All output is replaced, so that the ids and hosts of a page are those of one run.
             for command, output in reversed(outputs):
                 page = page[:command.span[0]] + output + page[command.span[1]:]
             self.path.write_text(page)
             return
+        stale = [(command, output) for command, output in outputs if essence(output) != essence(command.output)]
         assert not stale, f"{self.path.name} is out of date (UPDATE_PAGES=1 rewrites it):\n" + "".join(
             f"$ {command.text}\n--- page\n{command.output}--- hosts\n{output}" for command, output in stale)
