@@ -244,7 +244,7 @@ static char *waiting_text(const struct scheduler *scheduler, const struct regist
     if (holder != NULL && holder->state == MACHINE_LOST)
         return unchanged_copy_text(scheduler, holder);
     if (holder != NULL && holder->removed)
-        return xasprintf("%s, which was removed, is still stopping it",
+        return xasprintf("waiting for the removed machine %s to stop the unit",
                          scheduler_hostname(scheduler, holder->id));
     if (holder != NULL)
         return xasprintf("waiting for %s to stop the unit", scheduler_hostname(scheduler, holder->id));

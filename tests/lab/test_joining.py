@@ -325,7 +325,7 @@ def test_what_a_removed_machine_stops_is_started_when_it_has_stopped(cluster: Cl
         assert not there or four.show(unit, "ActiveState") != "deactivating", f"{unit} is on {there} and still on {four.name}"
         if not handed_over:
             why = cluster.ctl(one, "explain", unit).stdout
-            assert f"{four.name}, which was removed, is still stopping it" in why, why
+            assert f"waiting for the removed machine {four.name} to stop the unit" in why, why
             refused = cluster.ctl(four, "list-units", check=False)
             assert refused.returncode != 0 and "this machine was removed from the cluster" in refused.stderr, refused
         if not handed_over and time.monotonic() - removed > 5:

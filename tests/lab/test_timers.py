@@ -126,7 +126,7 @@ def test_moves_between_clocks_that_differ(lab: Lab) -> None:
     other = next(host for host in cluster.others_of(home) if host is not behind)
     cluster.ctl(other, "drain", "--no-block", other.name, home.name)
     wait_until(lambda: cluster.ctl(other, "explain", f"{NAME}.timer").stdout, 30, "the timer to wait",
-               accept=lambda text: f"the clock of {behind.name} is not there yet" in text)
+               accept=lambda text: f"the clock of {behind.name} reaches that time" in text)
     before = runs(cluster.hosts)
     clock.set_clock(behind, before[-1] // 10 * 10 + 8)  # It is there two seconds later.
     found = wait_runs(cluster.hosts, len(before) + 3)

@@ -109,7 +109,7 @@ char *scheduler_timer_text(const char *hostname, const struct scheduler_report *
 {
     _cleanup_(freep) char *time = wall_format(report->timer_held_wall_ms);
 
-    return xasprintf("it has run for %s already, and the clock of %s is not there yet: it goes on then", time,
+    return xasprintf("the timer last ran at %s; it waits until the clock of %s reaches that time", time,
                      hostname);
 }
 

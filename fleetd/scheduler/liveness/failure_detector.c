@@ -198,7 +198,7 @@ static void set_lost(struct scheduler *scheduler, struct host *host, struct effe
         but = xasprintf(", except %zu that may still be running there (fleetctl explain says why)", staying);
     if (host->called || !host->departed)
         effects_add_log(out, NEWS_MACHINE_LOST, LOG_WARNING, host->id, NULL, "",
-                        "Machine %s (%s) is lost: not heard for %.1f s. Its units are placed on others%s",
+                        "Machine %s (%s) is lost: unreachable for %.1f s. Its units are rescheduled%s",
                         host->id, scheduler_hostname(scheduler, host->id),
                         (double)silent_ms(scheduler, host) / 1000, but != NULL ? but : "");
     scheduler_drop_session(host, out);

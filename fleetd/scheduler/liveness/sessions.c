@@ -193,10 +193,11 @@ void scheduler_session_shutdown(struct scheduler *scheduler, const char *machine
     scheduler_begin_turn(scheduler, now_ms, 0);
     host->heard_ms = now_ms;
     if (begins != (host->shutdown != SHUTDOWN_NONE))
-        effects_add_log(out, NEWS_SHUTDOWN, LOG_NOTICE, host->id, NULL, "",
-                        begins ? "Machine %s (%s) is being shut down: what can move goes to others"
-                               : "Machine %s (%s) is not being shut down after all: it takes units again",
-                        host->id, scheduler_hostname(scheduler, host->id));
+        effects_add_log(
+            out, NEWS_SHUTDOWN, LOG_NOTICE, host->id, NULL, "",
+            begins ? "Machine %s (%s) is shutting down: moving its units to other machines where possible"
+                   : "Machine %s (%s) has cancelled its shutdown: it accepts units again",
+            host->id, scheduler_hostname(scheduler, host->id));
     scheduler_shutdown_set(scheduler, host, begins);
     scheduler_mark_host(scheduler, host);
     scheduler_mark_unplaced(scheduler);

@@ -83,7 +83,7 @@ static void test_a_lost_machine_keeps_what_it_did_not_change(void **state)
     assert_stays(&w);
     fclose(w.transcript);
     w.transcript = NULL;
-    assert_non_null(strstr(said, "placed on others, except 1 that may still be running there"));
+    assert_non_null(strstr(said, "rescheduled, except 1 that may still be running there"));
     assert_string_not_equal(placed_on(&w, "other.service"), "");
     another_leads(&w); /* The new leader has never had a session with a. */
     assert_stays(&w);

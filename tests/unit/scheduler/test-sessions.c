@@ -258,7 +258,7 @@ static void test_a_removed_machine_calls_again(void **state)
         assert_false(is_assigned(&w, "a", "x.service"));
         assert_string_equal(placed_on(&w, "x.service"), "b");
         assert_false(is_assigned(&w, "b", "x.service"));
-        assert_non_null(strstr(reason_of(&w, "x.service"), ", which was removed, is still stopping it"));
+        assert_non_null(strstr(reason_of(&w, "x.service"), "waiting for the removed machine"));
     }
     lets_go(&w, "a", "x.service");
     assert_int_equal(w.drops, 1);
