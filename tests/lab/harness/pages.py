@@ -50,6 +50,7 @@ VARIABLE = [
     (r"\b(\w{3} )?\d{4}-\d\d-\d\d[ T]\d\d:\d\d(:\d\d)?(Z| UTC)?", "TIME"),
     (r"\b[0-9a-f]{7,}\b", "ID"),
     (r"\b(change|index|term) \d+", "POSITION"),
+    (r"@\d+(?=\.service (active on|moves from))", "@N"),  # Which replica moves depends on the choice of hosts.
     (r"\bnode\d\b", "HOST"),
     (r"\b10\.(77|96)\.\d+\.\d+\b", "ADDRESS"),
     (r"(\b\d+(\.\d+)? ?(us|ms|s|min|h|days?)\b ?)+", "DURATION "),
