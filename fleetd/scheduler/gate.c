@@ -151,17 +151,23 @@ static bool run_counts(const struct scheduler *scheduler, const struct host *hos
     return false;
 }
 
-/* A timer's previous machine may report its last run until the next machine has the timer. */
+/* A timer's previous machine may report its last run until the next machine has the timer. So may a machine
+ * that the registry has forgotten, or the next one would repeat that run; but only a run in the past. */
 static bool timer_counts(const struct scheduler *scheduler, struct host *host,
-                         const struct registry_unit *unit, const Fleet__TimerReport *timer)
+                         const struct registry_unit *unit, enum standing standing,
+                         const Fleet__TimerReport *timer)
 {
     const struct host *target = host_find(scheduler->hosts, unit->target);
-    const uint64_t latest_wall_ms = scheduler->now_ms + (uint64_t)scheduler->wall_offset_ms + TIMER_AHEAD_MS;
+    const uint64_t wall_ms = scheduler->now_ms + (uint64_t)scheduler->wall_offset_ms;
+    const uint64_t last_ms =
+        timer->planned_wall_ms > timer->triggered_wall_ms ? timer->planned_wall_ms : timer->triggered_wall_ms;
 
     if (unit->requirements->global ||
         (target != NULL && target != host && host_is_assigned(target, unit->name, 0)))
         return false;
-    if (timer->planned_wall_ms <= latest_wall_ms && timer->triggered_wall_ms <= latest_wall_ms)
+    if (standing != ASSIGNED)
+        return standing == STRAY && host->gate.excused && last_ms <= wall_ms;
+    if (last_ms <= wall_ms + TIMER_AHEAD_MS)
         return true;
     note_rejection(host,
                    xasprintf("the last run of %s is more than an hour ahead of the leader's clock, and is "
@@ -181,7 +187,7 @@ static struct checked_report *check(const struct scheduler *scheduler, struct ho
     for (size_t i = 0; i < message->n_ended_runs; i++)
         report->run_counts[i] = run_counts(scheduler, host, unit, standing, message->ended_runs[i]);
     report->timer_counts =
-        message->timer != NULL && standing == ASSIGNED && timer_counts(scheduler, host, unit, message->timer);
+        message->timer != NULL && timer_counts(scheduler, host, unit, standing, message->timer);
     return report;
 }
 

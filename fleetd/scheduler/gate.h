@@ -5,13 +5,13 @@
  * A report counts if this leader assigned the unit to the machine, or, when a session opens, if the registry
  * lists the machine for the unit. For any other report the machine is told to remove the unit. If it opens a
  * session with such a report, it may really have a copy that the registry has forgotten: a stray. A stray is
- * no instance of a service, and its runs and timers do not count. It only keeps the unit from starting
- * elsewhere, until it is gone or the machine's time for strays is over. That time begins:
+ * no instance of a service, and its runs do not count. It keeps the unit from starting elsewhere, until it is
+ * gone or the machine's time for strays is over. That time begins:
  *
  *  - with the first session under each leader, for agent_ttl;
  *  - when a machine returns whose units the registry has dropped (confirm-lost, a restore, a recovery), for
  *    GATE_STRAY_WAIT_MS plus the longest stop time of its strays. While that machine is silent, the time
- *    stands still, because it cannot be told to remove anything. */
+ *    stands still, because it cannot be told to remove anything. Only here the last run of a timer counts. */
 #pragma once
 
 #include <stdbool.h>

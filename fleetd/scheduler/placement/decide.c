@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/scheduler/jobs/moves.h"
+#include "fleetd/scheduler/jobs/runs.h"
 #include "fleetd/scheduler/jobs/timers.h"
 #include "fleetd/scheduler/jobs/tries.h"
 #include "fleetd/scheduler/liveness/holders.h"
@@ -34,6 +35,14 @@ struct schedule {
     size_t bytes; /* Its estimated size. */
 };
 
+/* A previous machine may have reported a success. Until that is recorded, the next leader must wait for it.
+ */
+static bool may_forget_previous(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    return (unit->previous_machines.count == 0 || !scheduler_has_open_run(scheduler, unit->name)) &&
+           scheduler_previous_are_forgettable(scheduler, unit);
+}
+
 /* Returns NULL if the command is full. The rest is decided when its outcome is known. */
 static Fleet__Placement *add_placement(struct scheduler *scheduler, struct schedule *schedule,
                                        const struct registry_unit *unit, const char *to, const char *reason,
@@ -54,7 +63,7 @@ static Fleet__Placement *add_placement(struct scheduler *scheduler, struct sched
     placement->to = xstrdup(to != NULL ? to : "");
     placement->reason = xstrdup(reason);
     placement->if_generation = unit->generation;
-    placement->former_gone = scheduler_previous_are_forgettable(scheduler, unit);
+    placement->former_gone = may_forget_previous(scheduler, unit);
     placement->handover = handover;
     placement->leased = stays && scheduler_becomes_leased(scheduler, unit);
     placement->interrupts =
@@ -120,8 +129,7 @@ bool scheduler_needs_update(const struct scheduler *scheduler, const struct regi
         return false;
     return (unit->handover && scheduler_previous_are_done(scheduler, unit)) ||
            scheduler_becomes_leased(scheduler, unit) ||
-           ((unit->previous_machines.count > 0 || unit->was_global) &&
-            scheduler_previous_are_forgettable(scheduler, unit));
+           ((unit->previous_machines.count > 0 || unit->was_global) && may_forget_previous(scheduler, unit));
 }
 
 /* Adds what other schedulers ask for. Planned moves were decided without that, so it waits for the next

@@ -327,6 +327,29 @@ static void test_a_restore_gives_time_to_stop(void **state)
     world_done(&w);
 }
 
+/* The timer has moved to "c" after the backup, and has run there. */
+static uint64_t timer_after_a_restore(int64_t ahead_ms)
+{
+    struct world w;
+    uint64_t last_ms;
+
+    begin(&w);
+    user_submits(&w, "x.timer", TIMER, LAUNCHED);
+    is_restored(&w, "a");
+    leads(&w);
+    registers(&w, "c", NULL);
+    opens_with(&w, timer_claim(w.now_ms + (uint64_t)ahead_ms));
+    last_ms = last_run_of_timer(&w);
+    world_done(&w);
+    return last_ms;
+}
+
+static void test_a_restore_does_not_repeat_the_last_run_of_a_timer(void **state)
+{
+    assert_int_not_equal(timer_after_a_restore(-1000), 0);
+    assert_int_equal(timer_after_a_restore(1000), 0);
+}
+
 /* ---- its own units ---- */
 
 static void test_it_chooses_its_metadata_unless_that_is_overridden(void **state)
@@ -378,6 +401,32 @@ static void test_a_job_does_not_move_before_its_run_is_proposed(void **state)
     world_done(&w);
 }
 
+/* The job succeeds just when it is moved. The next leader must know which machine can tell that. */
+static void test_a_machine_stays_listed_until_its_run_is_recorded(void **state)
+{
+    const struct strlist *previous;
+    struct world w;
+
+    begin(&w);
+    user_submits(&w, "own.service", ON_C, LAUNCHED);
+    user_submits(&w, "job.service", JOB, LAUNCHED);
+    begins(&w, "a", "job.service");
+    becomes(&w, "a", DRAINING);
+    assert_string_equal(placed_on(&w, "job.service"), "b");
+    previous = &registry_unit(w.registry, "job.service")->previous_machines;
+    w.hold_runs = true;
+    says(&w, "c", runs_claim(&w, "own.service", 1));
+    job_ends(&w, "a", "job.service", FLEET__RUN_RESULT__RUN_RESULT_SUCCEEDED);
+    lets_go(&w, "a", "job.service");
+    advance(&w, TTL_MS);
+    assert_true(strlist_has(previous, machine_of(&w, "a")->id));
+    held_runs_end(&w, true);
+    advance(&w, TTL_MS);
+    assert_int_equal(registry_unit(w.registry, "job.service")->runs.finished, RUN_SUCCEEDED);
+    assert_false(is_assigned(&w, "b", "job.service"));
+    world_done(&w);
+}
+
 static void test_it_pays_for_the_commands_of_its_runs(void **state)
 {
     const char *id;
@@ -411,9 +460,11 @@ int main(void)
         cmocka_unit_test(test_a_wrong_confirmation_gives_time_to_stop),
         cmocka_unit_test(test_the_time_to_stop_stands_still_while_fleetd_is_away),
         cmocka_unit_test(test_a_restore_gives_time_to_stop),
+        cmocka_unit_test(test_a_restore_does_not_repeat_the_last_run_of_a_timer),
         cmocka_unit_test(test_it_chooses_its_metadata_unless_that_is_overridden),
         cmocka_unit_test(test_its_runs_hold_back_no_other_unit),
         cmocka_unit_test(test_a_job_does_not_move_before_its_run_is_proposed),
+        cmocka_unit_test(test_a_machine_stays_listed_until_its_run_is_recorded),
         cmocka_unit_test(test_it_pays_for_the_commands_of_its_runs),
     };
 
