@@ -74,6 +74,6 @@ char *host_name_refusal(const Fleet__RegisterMachine *machine, const char *grant
 {
     return xasprintf(
         "Machine %s is listed as \"%s\", because its host name \"%s\" names machine %s. Rename the "
-        "host or remove that machine, then restart fleetd on the host",
+        "host and restart its fleetd, or remove that machine",
         machine->machine_id, granted, machine->hostname, owner->id);
 }

@@ -279,6 +279,7 @@ void leader_free(struct leader *leader)
     if (leader->join_server != NULL)
         join_server_free(leader->join_server);
     scheduler_free(leader->scheduler);
+    registrations_done(leader);
     removals_free(leader->removals);
     certifier_free(leader->certifier);
     pki_key_free(leader->proving_key);

@@ -23,6 +23,8 @@ struct registration {
     Fleet__RegisterMachine *machine;  /* The next one to propose; NULL: none. */
     Fleet__RegisterMachine *proposed; /* The one that is being written to the registry; NULL: none. */
     bool waits; /* The store has refused the last command: registrations_resume() will propose it again. */
+    Fleet__RegisterMachine *unnamed; /* The latest one, if its host name belongs to another machine. */
+    char owner_id[MACHINE_ID_SIZE];  /* That machine. */
     bool stop_wanted;
     bool stopping; /* The stop is being written to the registry. */
     UT_hash_handle hh;
@@ -82,14 +84,20 @@ static void on_applied(enum store_outcome outcome, const struct registry_result 
                        void *data);
 
 /* Returns the host name that the machine gets. The caller owns it. */
-static char *grant_name(struct leader *leader, const Fleet__RegisterMachine *machine)
+static char *grant_name(struct registration *registration, const Fleet__RegisterMachine *machine)
 {
+    struct leader *leader = registration->leader;
     const struct registry_machine *owner;
     char *name = host_name_grant(store_registry(leader->store), machine, &owner);
     _cleanup_(freep) char *refusal = owner != NULL ? host_name_refusal(machine, name, owner) : NULL;
 
-    if (refusal != NULL)
-        admission_log(leader, NULL, "%s", refusal);
+    decode_free(registration->unnamed);
+    registration->unnamed = NULL;
+    if (owner == NULL)
+        return name;
+    registration->unnamed = decode_copy(machine);
+    snprintf(registration->owner_id, sizeof registration->owner_id, "%s", owner->id);
+    admission_log(leader, NULL, "%s", refusal);
     return name;
 }
 
@@ -113,7 +121,7 @@ static bool propose_machine(struct registration *registration, const Fleet__Regi
     const struct pki_info *shown = downlink_peer_info(leader->downlink, machine->machine_id);
     Fleet__RegisterMachine update = *machine;
     bool cleaned = admission_clean_machine(&update);
-    _cleanup_(freep) char *name = grant_name(leader, &update);
+    _cleanup_(freep) char *name = grant_name(registration, &update);
     struct err err = {0};
     int r;
 
@@ -154,6 +162,21 @@ static void propose_stop(struct registration *registration)
     store_propose(registration->leader->store, &command, on_applied, registration);
 }
 
+static void registration_free(struct registration *registration)
+{
+    HASH_DEL(registration->leader->registrations, registration);
+    decode_free(registration->machine);
+    decode_free(registration->proposed);
+    decode_free(registration->unnamed);
+    free(registration);
+}
+
+/* Whether a command of the machine is under way, or waits for the store. */
+static bool is_busy(const struct registration *registration)
+{
+    return registration->proposed != NULL || registration->stopping || registration->waits;
+}
+
 /* Proposes what waits for this machine. No command of it may be under way. */
 static void propose_next(struct registration *registration)
 {
@@ -170,8 +193,8 @@ static void propose_next(struct registration *registration)
         propose_stop(registration);
         return;
     }
-    HASH_DEL(registration->leader->registrations, registration);
-    free(registration);
+    if (registration->unnamed == NULL)
+        registration_free(registration);
 }
 
 static void answer_goodbye(const struct registration *registration)
@@ -219,10 +242,43 @@ static void on_applied(enum store_outcome outcome, const struct registry_result 
         propose_next(registration);
 }
 
+static bool is_member(const struct leader *leader, const char *machine_id)
+{
+    const struct registry_machine *machine = registry_machine(store_registry(leader->store), machine_id);
+
+    return machine != NULL && machine->registered;
+}
+
+/* A machine gets its host name when the owner was removed, as after the replacement of a host. One at a time,
+ * because several may want the same name. */
+static void resume_unnamed(struct leader *leader)
+{
+    struct registration *registration, *next;
+
+    HASH_ITER (hh, leader->registrations, registration, next) {
+        if (is_busy(registration))
+            continue;
+        if (!store_leads(leader->store) || !is_member(leader, registration->machine_id)) {
+            registration_free(registration);
+        } else if (!is_member(leader, registration->owner_id)) {
+            registration->machine = TAKE_PTR(registration->unnamed);
+            propose_next(registration);
+            return;
+        }
+    }
+}
+
+void registrations_done(struct leader *leader)
+{
+    while (leader->registrations != NULL)
+        registration_free(leader->registrations);
+}
+
 void registrations_resume(struct leader *leader)
 {
     struct registration *registration, *next;
 
+    resume_unnamed(leader);
     HASH_ITER (hh, leader->registrations, registration, next) {
         if (!registration->waits)
             continue;
@@ -240,7 +296,7 @@ static struct registration *find_or_add(struct leader *leader, const char *machi
     struct registration *registration;
 
     HASH_FIND_STR(leader->registrations, machine_id, registration);
-    *busy = registration != NULL;
+    *busy = registration != NULL && is_busy(registration);
     if (registration != NULL)
         return registration;
     registration = NEW0(struct registration);

@@ -14,5 +14,6 @@ struct registration;
 void registrations_update(struct leader *leader, const Fleet__RegisterMachine *machine);
 /* The machine's fleetd stops; its units run on. */
 void registrations_stopped(struct leader *leader, const char *machine_id);
-/* Once a second: proposes again what the store has refused. */
+/* Once a second: proposes again what the store has refused, and host names that have become free. */
 void registrations_resume(struct leader *leader);
+void registrations_done(struct leader *leader);

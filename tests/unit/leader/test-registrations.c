@@ -234,6 +234,35 @@ static void test_a_host_name_stays_with_its_machine(void **state)
     assert_string_equal(known(B)->hostname, "one.example");
 }
 
+static void is_removed(const char *machine_id)
+{
+    Fleet__RemoveMachine body = FLEET__REMOVE_MACHINE__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    _cleanup_(freep) uint8_t *bytes = NULL;
+    size_t size;
+
+    body.machine_id = (char *)machine_id;
+    command.format = COMMAND_FORMAT;
+    command.body_case = FLEET__COMMAND__BODY_REMOVE_MACHINE;
+    command.remove_machine = &body;
+    assert_int_equal(command_encode(&command, &bytes, &size), 0);
+    assert_int_equal(registry_apply(w.registry, bytes, size)->status, 0);
+}
+
+static void test_a_replacement_gets_the_name_of_the_removed_machine(void **state)
+{
+    says(A, "web1");
+    applies();
+    says(B, "web1");
+    registrations_resume(&w.leader);
+    assert_int_equal(w.queued, 0);
+    is_removed(A);
+    registrations_resume(&w.leader);
+    assert_int_equal(w.queued, 1);
+    applies();
+    assert_string_equal(known(B)->hostname, "web1");
+}
+
 static void test_a_goodbye_is_noted_once(void **state)
 {
     for (unsigned i = 0; i < TIMES; i++)
@@ -302,6 +331,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_the_last_word_counts, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_host_name_stays_with_its_machine, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_replacement_gets_the_name_of_the_removed_machine, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_a_goodbye_is_noted_once, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_goodbye_waits_for_the_rest, setup, teardown),
         cmocka_unit_test_setup_teardown(test_what_was_refused_is_noted_later, setup, teardown),
