@@ -7,6 +7,7 @@ protocol_libprotocol_a_SOURCES = \
 	protocol/history.c protocol/history.h \
 	protocol/limits.h \
 	protocol/record_queue.c protocol/record_queue.h \
+	protocol/report_pieces.c protocol/report_pieces.h \
 	protocol/watch.c protocol/watch.h \
 	protocol/wire.c protocol/wire.h
 protocol_libprotocol_a_SOURCES += protocol/fleet.proto

@@ -21,6 +21,7 @@
 #include "protocol/decode.h"
 #include "protocol/limits.h"
 #include "protocol/record_queue.h"
+#include "protocol/report_pieces.h"
 
 #define OPENING_MS 10000u
 
@@ -63,6 +64,7 @@ struct link {
     struct held_reply *held;
     size_t held_bytes;
     struct record_queue records;
+    struct opening_reports opening;
     struct link *prev, *next;
     UT_hash_handle hh; /* Of the downlink's 'open'. */
 };
@@ -301,6 +303,12 @@ static void on_session_open(struct link *link, const Fleet__SessionOpen *open)
     downlink->callbacks.on_session(link->machine_id, link->session_id, open, downlink->data);
 }
 
+static void on_opening_reports(struct link *link, const Fleet__Reports *piece)
+{
+    if (!opening_reports_add(&link->opening, piece->reports, piece->n_reports))
+        refuse(link, "the machine reports too many units and runs");
+}
+
 static void on_heartbeat(struct link *link, const Fleet__Heartbeat *heartbeat)
 {
     Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
@@ -350,7 +358,18 @@ static void dispatch(struct link *link, const Fleet__SessionUp *message)
     struct downlink *downlink = link->downlink;
 
     if (message->message_case == FLEET__SESSION_UP__MESSAGE_OPEN) {
-        on_session_open(link, message->open);
+        Fleet__SessionOpen open = *message->open;
+
+        if (open.n_reports == 0) {
+            open.reports = link->opening.items;
+            open.n_reports = link->opening.count;
+        }
+        on_session_open(link, &open);
+        opening_reports_done(&link->opening);
+        return;
+    }
+    if (link->session_id == 0 && message->message_case == FLEET__SESSION_UP__MESSAGE_REPORTS) {
+        on_opening_reports(link, message->reports);
         return;
     }
     if (link->session_id == 0) {
@@ -430,6 +449,7 @@ static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome
         held_free(link, link->held);
     host_queries_session_ended(downlink->host_queries, link);
     record_queue_done(&link->records);
+    opening_reports_done(&link->opening);
     DL_DELETE(downlink->links, link);
     if (link->session_id != 0) {
         log_debug("The session of %s has ended: %s", link->machine_id, reason);

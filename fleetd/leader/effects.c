@@ -217,6 +217,24 @@ static bool send_templates(struct leader *leader, const struct effect *effect, F
     return sent;
 }
 
+/* Sends the names of the removed units, and with them the last piece. */
+static void send_removed(struct leader *leader, const struct effect *effect, Fleet__Share *share)
+{
+    const size_t most = SHARE_PIECE_BYTES / UNIT_NAME_MAX;
+    size_t left = effect->removed.count;
+
+    share->removed = effect->removed.items;
+    for (;;) {
+        share->more = left > most;
+        share->n_removed = share->more ? most : left;
+        if (!send_share(leader, effect->machine_id, share) || !share->more)
+            return;
+        share->n_units = 0;
+        share->removed += most;
+        left -= most;
+    }
+}
+
 /* Sends a share in pieces. The host carries it out when the last piece has arrived. */
 static void do_share(struct leader *leader, const struct effect *effect)
 {
@@ -252,15 +270,12 @@ static void do_share(struct leader *leader, const struct effect *effect)
             units[used].environment = environments.items[environments.count - 1];
         }
         list[used] = &units[used];
-        bytes += units[used].text.len + 2 * UNIT_NAME_MAX;
+        bytes += fleet__share_unit__get_packed_size(&units[used]);
         used++;
     }
     share.units = list + first;
     share.n_units = used - first;
-    share.more = false;
-    share.removed = effect->removed.items;
-    share.n_removed = effect->removed.count;
-    send_share(leader, effect->machine_id, &share);
+    send_removed(leader, effect, &share);
 }
 
 static void do_shutdown_ready(struct leader *leader, const struct effect *effect)

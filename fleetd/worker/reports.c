@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/hex.h"
+#include "protocol/report_pieces.h"
 
 static Fleet__Run *new_run_message(const char *unit, const char *invocation, uint64_t planned_ms,
                                    uint64_t begin_ms)
@@ -105,11 +106,14 @@ void reports_done(struct report_list *list)
     *list = (struct report_list){0};
 }
 
+static bool send_piece(const Fleet__SessionUp *piece, void *data)
+{
+    return uplink_send(data, piece);
+}
+
 void reports_send(struct worker *worker)
 {
     struct report_list *list = &worker->reports;
-    Fleet__Reports reports = FLEET__REPORTS__INIT;
-    Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
 
     if (list->count == 0)
         return;
@@ -118,11 +122,8 @@ void reports_send(struct worker *worker)
         return;
     worker->callbacks->on_reports(list->items, list->count, worker->data);
     if (worker->uplink != NULL && uplink_is_open(worker->uplink)) {
-        reports.reports = list->items;
-        reports.n_reports = list->count;
-        message.message_case = FLEET__SESSION_UP__MESSAGE_REPORTS;
-        message.reports = &reports;
-        uplink_send(worker->uplink, &message);
+        reports_cut_texts(list->items, list->count);
+        reports_send_pieces(list->items, list->count, send_piece, worker->uplink);
     }
     reports_clear(list);
 }

@@ -14,6 +14,7 @@
 #include "base/times.h"
 #include "protocol/decode.h"
 #include "protocol/limits.h"
+#include "protocol/report_pieces.h"
 
 #define RETRY_MS_MIN       50u
 #define RETRY_MS_MAX       1000u
@@ -132,18 +133,38 @@ static void send_heartbeat(struct uplink *uplink, bool urgent)
         give_up(uplink, "the leader does not read");
 }
 
-static void open_session(struct uplink *uplink)
+static bool send_piece(const Fleet__SessionUp *piece, void *data)
+{
+    return send_up(data, piece);
+}
+
+static bool send_open(struct uplink *uplink, Fleet__SessionOpen open)
 {
     Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
 
-    uplink->share_version = 0;
     message.message_case = FLEET__SESSION_UP__MESSAGE_OPEN;
-    message.open = uplink->callbacks.on_open(uplink->data);
+    message.open = &open;
+    reports_cut_texts(open.reports, open.n_reports);
+    if (fleet__session_up__get_packed_size(&message) > OPENING_BYTES_MAX)
+        return false;
+    if (fleet__session_up__get_packed_size(&message) > FRAME_MAX) {
+        if (!reports_send_pieces(open.reports, open.n_reports, send_piece, uplink))
+            return false;
+        open.n_reports = 0;
+    }
+    return send_up(uplink, &message);
+}
+
+static void open_session(struct uplink *uplink)
+{
+    Fleet__SessionOpen *open = uplink->callbacks.on_open(uplink->data);
+
+    uplink->share_version = 0;
     uplink->state = UPLINK_OPENING;
     set_timer(uplink, OPENING_MS);
-    if (!send_up(uplink, &message))
-        give_up(uplink, "this machine's report is too large for a message");
-    fleet__session_open__free_unpacked(message.open, NULL);
+    if (!send_open(uplink, *open))
+        give_up(uplink, "this machine has too many units to report them all");
+    fleet__session_open__free_unpacked(open, NULL);
 }
 
 static void on_timer(uv_timer_t *timer)

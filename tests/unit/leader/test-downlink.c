@@ -49,6 +49,8 @@ static void on_session(const char *machine_id, uint64_t session_id, const Fleet_
 
     leader->sessions++;
     leader->last = session_id;
+    for (size_t i = 0; i < open->n_reports; i++)
+        assert_int_equal(open->reports[i]->generation, ++leader->reports);
 }
 
 static void on_heard(const char *machine_id, uint64_t session_id, void *data)
@@ -382,6 +384,23 @@ static void test_reports_beyond_the_budget_are_batched(void **state)
     leader_done(&leader, &end, 1);
 }
 
+static void test_reports_before_the_opening_belong_to_it(void **state)
+{
+    struct fixture *f = *state;
+    struct end end = {0};
+    struct leader leader;
+
+    leader_init(&leader, f);
+    call(&leader, f->client, &end);
+    for (unsigned i = 1; i <= 3; i++)
+        send_report(&end, i, "");
+    open_session(&end, 2, 7);
+    WAIT(f, leader.sessions == 1 || end.closed);
+    assert_int_equal(leader.reports, 3);
+    assert_int_equal(leader.batches, 0);
+    leader_done(&leader, &end, 1);
+}
+
 static void test_a_flood_ends_no_session(void **state)
 {
     const size_t size = FRAME_MAX / 4;
@@ -409,6 +428,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_more_records_than_a_connection_holds_all_arrive, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_reports_beyond_the_budget_are_batched, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_reports_before_the_opening_belong_to_it, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_flood_ends_no_session, setup, teardown),
     };
 

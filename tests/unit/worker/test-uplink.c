@@ -17,6 +17,7 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "fleetd/worker/uplink.h"
+#include "protocol/report_pieces.h"
 #include "tests/unit/support/port-world.h"
 
 static const uint8_t cluster_id[CLUSTER_ID_SIZE] = {7}, other_id[CLUSTER_ID_SIZE] = {8};
@@ -26,7 +27,7 @@ struct host {
     struct fixture *f;
     struct uplink *uplink;
     const char *directory; /* For the note of the latest leader; NULL: there is none. */
-    unsigned followed, shares, closed;
+    unsigned followed, shares, closed, units;
     bool declines;
 };
 
@@ -37,10 +38,18 @@ static bool is_informed(void *data)
 
 static Fleet__SessionOpen *on_session_opening(void *data)
 {
+    const struct host *host = data;
     Fleet__SessionOpen *open = xmalloc(sizeof *open);
 
     fleet__session_open__init(open);
     open->session_id = 1;
+    open->reports = xcalloc(host->units, sizeof(Fleet__UnitReport *));
+    while (open->n_reports < host->units) {
+        Fleet__UnitReport *report = open->reports[open->n_reports++] = NEW0(Fleet__UnitReport);
+
+        fleet__unit_report__init(report);
+        report->name = xasprintf("%0247zu.service", open->n_reports);
+    }
     return open;
 }
 
@@ -267,12 +276,26 @@ static void test_the_pause_grows_while_messages_do_not_decode(void **state)
     host_done(&host);
 }
 
+static void test_an_opening_may_exceed_a_frame(void **state)
+{
+    struct fixture *f = *state;
+    struct host host;
+
+    host_init(&host, f);
+    host.units = 9 * REPORT_PIECE_BYTES / 2 / 256;
+    WAIT(f, f->accepted[0].messages == 5 + 1 || f->accepted[0].closed);
+    assert_int_equal(f->accepted[0].closed, 0);
+    assert_true(f->accepted[0].bytes > FRAME_MAX);
+    host_done(&host);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_a_deposed_leader_is_not_followed, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_restarted_fleetd_does_not_follow_it_either, setup, teardown),
         cmocka_unit_test_setup_teardown(test_terms_begin_anew_with_a_recovery, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_an_opening_may_exceed_a_frame, setup, teardown),
         cmocka_unit_test_setup_teardown(test_who_does_not_lead_is_named, setup, teardown),
         cmocka_unit_test_setup_teardown(test_damaged_records_do_not_end_the_session, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_pause_grows_while_messages_do_not_decode, setup, teardown),
