@@ -172,6 +172,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/jobs/run_end.c fleetd/agent/jobs/run_end.h \
 	fleetd/agent/jobs/run_files.c fleetd/agent/jobs/run_files.h \
 	fleetd/agent/jobs/run_note.c fleetd/agent/jobs/run_note.h \
+	fleetd/agent/jobs/run_peak.c fleetd/agent/jobs/run_peak.h \
 	fleetd/agent/jobs/runs.c fleetd/agent/jobs/runs.h \
 	fleetd/agent/jobs/systemd_runs.c fleetd/agent/jobs/systemd_runs.h \
 	fleetd/agent/jobs/timer_rules.c fleetd/agent/jobs/timer_rules.h \

@@ -136,6 +136,27 @@ def test_a_failed_cleanup_does_not_repeat_the_job(cluster: Cluster) -> None:
     assert runs(cluster.hosts[0], "cleanup") == 1
 
 
+def test_a_run_has_its_cpu_time_and_memory_peak(cluster: Cluster) -> None:
+    """Lab hosts may have no memory controller, so fleetd gets a file in place of the kernel's."""
+    host, group = cluster.hosts[0], "/sys/fs/cgroup/system.slice"
+    in_fleetd = ["nsenter", "--mount", f"--target={host.main_pid('fleetd')}"]
+    host.write("/run/groups/peak.service/memory.peak", "1048576\n")
+    host.run([*in_fleetd, "mount", "--bind", "/run/groups", group])
+    try:
+        start_job(cluster, "peak.service", WAITS)
+        wait_runs(host, "peak")
+        host.run(["sh", "-c", "cd /run/groups/peak.service; echo 7340032 >new; touch -a -d 2000-01-01 new; mv new memory.peak"])
+        wait_until(lambda: host.run(["find", "/run/groups", "-name", "memory.peak", "-atime", "-1"]).stdout, 10, "the next sample")
+        host.write("/root/peak.go", "")
+        wait_success(cluster, "peak.service")
+    finally:
+        host.run([*in_fleetd, "umount", "--lazy", group])
+    reply = host.run(["curl", "-s", "--unix-socket", "/run/fleet.sock", "http://fleet/fleet/v1/runs?unitName=peak.service"]).stdout
+    ended, = json.loads(reply)["runs"]
+    kept = host.run(["systemctl", "show", "--value", "-p", "MemoryPeak", "fleetd"]).stdout.strip().isdigit()  # By systemd itself.
+    assert ended["cpuUsec"] > 0 and (ended["peakMemory"] > 0 if kept else ended["peakMemory"] == 7340032), ended
+
+
 def test_a_slow_recorder_is_awaited(cluster: Cluster) -> None:
     """fleetd starts when the job is inactive, and its success is not on the disk yet."""
     host = cluster.hosts[0]

@@ -12,6 +12,7 @@
 #include "fleetd/agent/jobs/planned_time.h"
 #include "fleetd/agent/jobs/run_disk.h"
 #include "fleetd/agent/jobs/run_files.h"
+#include "fleetd/agent/jobs/run_peak.h"
 #include "fleetd/agent/state.h"
 
 #define SYNC_MS  2000u /* A leader that can be reached has noted a success by then. */
@@ -338,6 +339,8 @@ void agent_runs_start(struct agent *agent)
 {
     uv_timer_init(agent->loop, &agent->runs.sync);
     agent->runs.sync.data = agent;
+    uv_timer_init(agent->loop, &agent->runs.sample);
+    agent->runs.sample.data = agent;
     if (agent->runs.unsynced.count > 0)
         uv_timer_start(&agent->runs.sync, on_sync, SYNC_MS, 0);
 }
@@ -345,7 +348,8 @@ void agent_runs_start(struct agent *agent)
 int agent_runs_close(struct agent *agent)
 {
     uv_close((uv_handle_t *)&agent->runs.sync, on_timer_closed);
-    return 1 + run_disk_is_busy(agent);
+    uv_close((uv_handle_t *)&agent->runs.sample, on_timer_closed);
+    return 2 + run_disk_is_busy(agent);
 }
 
 void agent_runs_done(struct agent *agent)
@@ -354,6 +358,7 @@ void agent_runs_done(struct agent *agent)
 
     HASH_ITER (hh, agent->runs.units, runs, tmp)
         runs_free(agent, runs);
+    run_peak_done(agent);
     strlist_done(&agent->runs.unsynced);
     free(agent->runs.directory);
 }

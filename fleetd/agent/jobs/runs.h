@@ -20,6 +20,7 @@
 struct agent;
 struct agent_report;
 struct local_unit;
+struct run_peak;
 struct run_work;
 
 /* The runs of one unit, which need not be on this host any more. */
@@ -46,14 +47,16 @@ struct agent_runs {
     /* Successes since the last sync. A power cut could take away the notes of those that the leader has not
      * noted. */
     struct strlist unsynced;
-    uv_timer_t sync; /* Fires when the leader should have noted them. */
+    uv_timer_t sync;        /* Fires when the leader should have noted them. */
+    struct run_peak *peaks; /* Of running jobs, by the unit (run_peak.h). */
+    uv_timer_t sample;      /* Fires when the next one is due. */
     struct run_work *waiting;
     bool works; /* A thread is busy with the directory. */
 };
 
 void agent_runs_init(struct agent *agent, const char *directory); /* Reads the notes. */
-void agent_runs_start(struct agent *agent);                       /* Opens the timer. */
-/* Closes the timer. Returns how many parts of agent_close() end later by agent_part_closed(). */
+void agent_runs_start(struct agent *agent);                       /* Opens the timers. */
+/* Closes the timers. Returns how many parts of agent_close() end later by agent_part_closed(). */
 int agent_runs_close(struct agent *agent);
 void agent_runs_done(struct agent *agent);
 

@@ -16,6 +16,7 @@
 #include "fleetd/agent/jobs/recorder.h"
 #include "fleetd/agent/jobs/run_end.h"
 #include "fleetd/agent/jobs/run_files.h"
+#include "fleetd/agent/jobs/run_peak.h"
 #include "fleetd/agent/systemd/call.h"
 
 /* ---- the unit's file ---- */
@@ -69,6 +70,7 @@ static struct agent_run new_run(const struct agent *agent, struct local_unit *un
     memcpy(run.invocation, unit->watch->invocation, sizeof run.invocation);
     memcpy(run.hash, unit->record.hash[0] != '\0' ? unit->record.hash : unit->file_hash, sizeof run.hash);
     run.generation = unit->watch->generation;
+    run.memory_peak = unit->watch->memory_peak;
     return run;
 }
 
@@ -244,6 +246,8 @@ static bool add_noted(struct agent *agent, const struct local_unit *unit)
     }
     if (run.begin_ms == 0)
         run.begin_ms = unit->watch->begin_ms;
+    if (run.memory_peak == 0)
+        run.memory_peak = unit->watch->memory_peak;
     agent_runs_add(agent, &run, is_right);
     return true;
 }
@@ -337,6 +341,8 @@ void systemd_runs_note_states(struct agent *agent, struct local_unit *unit, cons
     watch->begin_ms = begin_ms != 0 ? begin_ms : watch->begin_ms;
     if (is_waiting_for_retry(unit))
         note_retry(agent, unit);
+    else if (unit->is_job && !is_down(unit))
+        run_peak_follow(agent, unit);
 }
 
 void systemd_runs_doubt(struct local_unit *unit)
@@ -344,7 +350,7 @@ void systemd_runs_doubt(struct local_unit *unit)
     if (unit->watch == NULL)
         return;
     unit->watch->is_doubtful = unit->watch->has_begun && !unit->watch->has_ended;
-    unit->watch->is_followed = unit->watch->is_adopted = false;
+    unit->watch->is_followed = unit->watch->is_adopted = unit->watch->is_sampled = false;
 }
 
 /* Whether a run goes on that nobody has identified. */

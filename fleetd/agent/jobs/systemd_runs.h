@@ -19,6 +19,8 @@ struct run_watch {
     char invocation[RUN_INVOCATION_SIZE]; /* "": unknown. */
     uint64_t begin_ms;                    /* When the unit has left the state "inactive" last. */
     uint64_t generation;                  /* For which it was started; 0: unknown. */
+    uint64_t memory_peak;                 /* As last sampled (run_peak.h); 0: unknown. */
+    bool is_sampled;
     bool has_begun;
     bool was_up;      /* fleetd has seen it run. If not, the fleetd before this one may have told its end. */
     bool has_started; /* Its ExecStart= has. */

@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/jobs/run_peak.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/agent/jobs/systemd_runs.h"
+#include "fleetd/agent/systemd/call.h"
+
+/* The interval between two samples is a tenth of the time since the first one, within these limits. */
+#define INTERVAL_MIN_MS 20u
+#define INTERVAL_MAX_MS 1000u
+
+struct run_peak {
+    char *unit, *path;
+    uint64_t first_ms, next_ms;
+    UT_hash_handle hh;
+};
+
+static void peak_free(struct agent *agent, struct run_peak *peak)
+{
+    HASH_DEL(agent->runs.peaks, peak);
+    free(peak->unit);
+    free(peak->path);
+    free(peak);
+}
+
+/* Returns false if the run has ended, or the kernel has no figure for it. */
+static bool sample(struct agent *agent, struct run_peak *peak)
+{
+    const struct local_unit *unit = agent_find(agent, peak->unit);
+    const uint64_t now = uv_now(agent->loop), tenth = (now - peak->first_ms) / 10;
+    _cleanup_(fclosep) FILE *f = fopen(peak->path, "re");
+    char text[32];
+    uint64_t bytes;
+
+    if (unit == NULL || unit->watch == NULL || unit->watch->has_ended || f == NULL ||
+        fgets(text, sizeof text, f) == NULL)
+        return false;
+    bytes = strtoull(text, NULL, 10);
+    if (bytes > unit->watch->memory_peak)
+        unit->watch->memory_peak = bytes;
+    peak->next_ms = now + (tenth < INTERVAL_MIN_MS   ? INTERVAL_MIN_MS
+                           : tenth > INTERVAL_MAX_MS ? INTERVAL_MAX_MS
+                                                     : tenth);
+    return true;
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+    struct agent *agent = timer->data;
+    const uint64_t now = uv_now(agent->loop);
+    uint64_t next_ms = UINT64_MAX;
+    struct run_peak *peak, *tmp;
+
+    HASH_ITER (hh, agent->runs.peaks, peak, tmp)
+        if (peak->next_ms < now + INTERVAL_MIN_MS && !sample(agent, peak))
+            peak_free(agent, peak);
+        else if (peak->next_ms < next_ms)
+            next_ms = peak->next_ms;
+    if (next_ms != UINT64_MAX)
+        uv_timer_start(timer, on_timer, next_ms - now, 0);
+}
+
+/* The call has no unit, so that it delays nothing. A control group is named after its unit; systemd may put
+ * an underscore before the name. */
+static void on_group(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
+{
+    struct agent *agent = call->agent;
+    const char *group, *name;
+    struct run_peak *peak;
+
+    if (error != NULL || sd_bus_message_read(m, "v", "s", &group) <= 0 ||
+        (name = strrchr(group, '/')) == NULL)
+        return;
+    name += name[1] == '_' ? 2 : 1;
+    HASH_FIND_STR(agent->runs.peaks, name, peak);
+    if (peak != NULL) /* Of an earlier run. */
+        peak_free(agent, peak);
+    peak = NEW0(struct run_peak);
+    peak->unit = xstrdup(name);
+    peak->path = xasprintf("/sys/fs/cgroup%s/memory.peak", group);
+    peak->first_ms = uv_now(agent->loop);
+    HASH_ADD_KEYPTR(hh, agent->runs.peaks, peak->unit, strlen(peak->unit), peak);
+    uv_timer_start(&agent->runs.sample, on_timer, 0, 0);
+}
+
+void run_peak_follow(struct agent *agent, struct local_unit *unit)
+{
+    struct run_peak *peak;
+
+    if (!unit->watch->is_sampled) {
+        unit->watch->is_sampled = true;
+        systemd_send(agent, systemd_new_get_service(agent, unit->name, "ControlGroup"), on_group, NULL, 0);
+        return;
+    }
+    HASH_FIND_STR(agent->runs.peaks, unit->name, peak);
+    if (peak != NULL)
+        sample(agent, peak);
+}
+
+void run_peak_done(struct agent *agent)
+{
+    struct run_peak *peak, *tmp;
+
+    HASH_ITER (hh, agent->runs.peaks, peak, tmp)
+        peak_free(agent, peak);
+}
