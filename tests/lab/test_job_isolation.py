@@ -8,6 +8,7 @@ import json
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import partial
 
 from fleet import Cluster
 from lab import Host, wait_until
@@ -134,6 +135,46 @@ def test_a_failed_cleanup_does_not_repeat_the_job(cluster: Cluster) -> None:
     start_job(cluster, "cleanup.service", "ExecStart=/bin/sh -c 'echo x >>/root/cleanup.runs'", "ExecStopPost=/bin/false")
     wait_success(cluster, "cleanup.service")
     assert runs(cluster.hosts[0], "cleanup") == 1
+
+
+def cleanup(option: str) -> str:
+    return f"{option}=/bin/sh -c 'until test -e /root/%p.clean; do sleep 0.05; done'"
+
+
+def results(cluster: Cluster, unit: str) -> list[str]:
+    return cluster.ctl(cluster.hosts[0], "list-runs", "--no-legend", "--fields=result", unit, check=False).stdout.split()
+
+
+def test_a_stop_during_the_cleanup_does_not_repeat_the_job(cluster: Cluster) -> None:
+    host = cluster.hosts[0]
+    for name, option in (("stop", "ExecStop"), ("post", "ExecStopPost")):
+        unit = f"{name}.service"
+        start_job(cluster, unit, "ExecStart=/bin/sh -c 'echo x >>/root/%p.runs'", cleanup(option))
+        wait_until(partial(noted, host, unit), 10, "a record of the success")
+        assert "succeeded" not in results(cluster, unit)
+        host.systemctl("stop", "--no-block", unit)
+        host.write(f"/root/{name}.clean", "")
+        wait_success(cluster, unit)
+        assert (results(cluster, unit), runs(host, name)) == (["succeeded"], 1)
+
+
+def test_a_command_that_is_cut_short_before_its_cleanup_is_no_success(cluster: Cluster) -> None:
+    """The command exits with status 0 at SIGTERM. fleetd asks systemd when the cleanup has begun."""
+    host = cluster.hosts[0]
+    for name, verb, result in (("cut", "stop", "interrupted"), ("again", "restart", "interrupted"), ("late", "", "expired")):
+        unit = f"{name}.service"
+        start_job(cluster, unit, POLITE, cleanup("ExecStopPost"), "" if verb else "TimeoutStartSec=2s")
+        wait_runs(host, name)
+        with frozen(host, "fleetd"):
+            if verb:
+                host.systemctl(verb, "--no-block", unit)
+            wait_until(partial(host.show, unit, "SubState"), 10, "the cleanup", accept=lambda state: state == "stop-post")
+        cluster.wait_ready()
+        cluster.ctl(host, "show", unit)
+        host.write(f"/root/{name}.clean", "")
+        wait_until(partial(results, cluster, unit), 20, "the end of the run", accept=lambda words: bool(set(words) - {"running"}))
+        assert result in results(cluster, unit) and not noted(host, unit), results(cluster, unit)
+        cluster.ctl(host, "destroy", unit)
 
 
 def test_a_run_has_its_cpu_time_and_memory_peak(cluster: Cluster) -> None:

@@ -40,6 +40,11 @@ static void explain_process(const struct run_end *end, struct agent_run *run)
         say(run, "a command before or after ExecStart= has failed");
 }
 
+bool run_end_allows_success(const char *result)
+{
+    return streq(result, "success") || streq(result, "exit-code") || streq(result, "signal");
+}
+
 void run_end_explain(const struct run_end *end, struct agent_run *run)
 {
     static const struct {
@@ -55,7 +60,7 @@ void run_end_explain(const struct run_end *end, struct agent_run *run)
     };
     const bool killed = end->code == CLD_KILLED || end->code == CLD_DUMPED;
 
-    if (end->commands_succeeded && (streq(end->result, "exit-code") || streq(end->result, "signal"))) {
+    if (end->commands_succeeded && run_end_allows_success(end->result)) {
         run->result = RUN_SUCCEEDED; /* ExecStop= or ExecStopPost= has failed: the work is done. */
         return;
     }

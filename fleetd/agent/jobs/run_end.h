@@ -14,5 +14,9 @@ struct run_end {
     bool commands_succeeded; /* It is a job, and all of ExecStart= and ExecStartPost= have succeeded. */
 };
 
+/* Whether a run with this Result has succeeded, provided that ExecStart= and ExecStartPost= have. After a
+ * timeout, for example, their exit status 0 does not count. */
+bool run_end_allows_success(const char *result);
+
 /* Sets the result, the exit status and the reason of a run whose unit is "failed". */
 void run_end_explain(const struct run_end *end, struct agent_run *run);

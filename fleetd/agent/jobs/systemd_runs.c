@@ -3,6 +3,7 @@
 
 #include "fleetd/agent/jobs/systemd_runs.h"
 
+#include <errno.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +15,7 @@
 #include "base/times.h"
 #include "fleetd/agent/jobs/planned_time.h"
 #include "fleetd/agent/jobs/recorder.h"
+#include "fleetd/agent/jobs/run_disk.h"
 #include "fleetd/agent/jobs/run_end.h"
 #include "fleetd/agent/jobs/run_files.h"
 #include "fleetd/agent/jobs/run_peak.h"
@@ -71,6 +73,7 @@ static struct agent_run new_run(const struct agent *agent, struct local_unit *un
     memcpy(run.hash, unit->record.hash[0] != '\0' ? unit->record.hash : unit->file_hash, sizeof run.hash);
     run.generation = unit->watch->generation;
     run.memory_peak = unit->watch->memory_peak;
+    run.cpu_usec = unit->watch->cpu_usec;
     return run;
 }
 
@@ -216,6 +219,90 @@ static void note_retry(struct agent *agent, struct local_unit *unit)
             question->is_retried = true;
 }
 
+/* ---- a success before the end of the run ----
+ *
+ * A job is "deactivating" while ExecStop= and ExecStopPost= run. Its recorder starts only after them, and not
+ * at all if the job is stopped meanwhile. So the agent asks systemd for the results of the commands, and then
+ * whether the start job is still queued: a command that was stopped may exit with status 0, too. These calls
+ * have no unit, so that they delay nothing; their replies name it. */
+
+static struct local_unit *find_watched(const struct agent *agent, const char *name)
+{
+    struct local_unit *unit = agent_find(agent, name);
+
+    return unit != NULL && unit->watch != NULL && !unit->watch->has_ended ? unit : NULL;
+}
+
+static void on_commands(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
+{
+    const char *name, *id = "", *result = "";
+    char invocation[RUN_INVOCATION_SIZE] = "";
+    struct local_unit *unit;
+    uint64_t cpu_ns = UINT64_MAX;
+    unsigned lists = 0;
+    int r = error != NULL ? -EIO : sd_bus_message_enter_container(m, 'a', "{sv}");
+
+    while (r >= 0 && (r = sd_bus_message_enter_container(m, 'e', "sv")) > 0) {
+        if (sd_bus_message_read(m, "s", &name) < 0)
+            return;
+        if (streq(name, "Id") || streq(name, "Result")) {
+            r = sd_bus_message_read(m, "v", "s", streq(name, "Id") ? &id : &result);
+        } else if (streq(name, "CPUUsageNSec")) {
+            r = sd_bus_message_read(m, "v", "t", &cpu_ns);
+        } else if (streq(name, "InvocationID")) {
+            read_invocation(m, invocation);
+            r = sd_bus_message_exit_container(m);
+        } else if (streq(name, "ExecStart") || streq(name, "ExecStartPost")) {
+            if (!read_commands_succeeded(m) || sd_bus_message_exit_container(m) < 0)
+                return;
+            lists++;
+            r = sd_bus_message_exit_container(m);
+        } else {
+            r = sd_bus_message_skip(m, "v");
+        }
+        if (r >= 0)
+            r = sd_bus_message_exit_container(m);
+    }
+    unit = r == 0 && lists == 2 ? find_watched(call->agent, id) : NULL;
+    if (unit == NULL || !streq(unit->watch->invocation, invocation))
+        return;
+    unit->watch->commands_succeeded = run_end_allows_success(result);
+    unit->watch->cpu_usec = cpu_ns != UINT64_MAX ? cpu_ns / 1000 : 0;
+}
+
+/* The run is reported only when it has ended: a report would have the job removed during its cleanup. */
+static void on_start_job(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
+{
+    struct local_unit *unit;
+    struct systemd_row row;
+    struct agent_run run;
+
+    if (error != NULL || sd_bus_message_enter_container(m, 'a', SYSTEMD_ROW) < 0 ||
+        systemd_read_row(m, &row) <= 0 || !streq(row.job_type, "start") ||
+        !streq(row.active_state, "deactivating"))
+        return;
+    unit = find_watched(call->agent, row.id);
+    if (unit == NULL || !unit->watch->commands_succeeded || unit->watch->is_stopped)
+        return;
+    unit->watch->has_succeeded = true;
+    run = new_run(call->agent, unit);
+    run.result = RUN_SUCCEEDED;
+    run_disk_write(call->agent, &run);
+}
+
+static void ask_during_cleanup(struct agent *agent, struct local_unit *unit)
+{
+    sd_bus_message *m;
+
+    if (!unit->is_job || unit->watch->is_stopped || !has_option(unit, "ExecStart", NULL))
+        return;
+    systemd_send(agent, systemd_new_get_all(agent, unit->name, ""), on_commands, NULL, 0);
+    m = systemd_new_call(agent, "ListUnitsByNames");
+    if (m != NULL)
+        systemd_append_names(m, &unit, 1);
+    systemd_send(agent, m, on_start_job, NULL, 0);
+}
+
 /* ---- signals ---- */
 
 static bool is_down(const struct local_unit *unit)
@@ -258,7 +345,7 @@ static void add_success(struct agent *agent, struct local_unit *unit)
 
     run.result = RUN_SUCCEEDED;
     /* fleet-job-done has not noted it, for example because the disk is full; or there was nothing to do. */
-    if (agent_dropin_notes(&unit->dropin) && !unit->watch->has_started &&
+    if (agent_dropin_notes(&unit->dropin) && !unit->watch->has_started && !unit->watch->has_succeeded &&
         has_option(unit, "ExecCondition", NULL)) {
         run.result = RUN_FAILED;
         snprintf(run.reason, sizeof run.reason, "its ExecCondition= was not met");
@@ -285,9 +372,11 @@ static void end_run(struct agent *agent, struct local_unit *unit, const char *jo
     const struct run_watch *watch = unit->watch;
 
     unit->watch->has_ended = true;
-    if (add_noted(agent, unit))
+    if (!watch->has_succeeded && add_noted(agent, unit))
         return;
-    if (watch->is_stopped || (watch->is_retried && streq(job_result, "done")))
+    if (watch->has_succeeded) /* The recorder may still replace the note. */
+        await_note(agent, unit);
+    else if (watch->is_stopped || (watch->is_retried && streq(job_result, "done")))
         add_interrupted(agent, unit,
                         unit->job == AGENT_JOB_STOP ? "fleet has stopped it"
                                                     : "it was stopped on its machine");
@@ -318,6 +407,8 @@ void systemd_runs_note_states(struct agent *agent, struct local_unit *unit, cons
         if (watch->invocation[0] != '\0') {
             if (unit->on_recorded == on_recorded) /* The recorder now waits for the next run. */
                 recorder_end_wait(agent, unit);
+            if (watch->has_succeeded && !watch->has_ended)
+                on_recorded(agent, unit);
             if (watch->has_begun && !watch->has_ended && !watch->is_retried && !add_noted(agent, unit) &&
                 watch->was_up)
                 add_interrupted(agent, unit, "it was restarted");
@@ -339,6 +430,9 @@ void systemd_runs_note_states(struct agent *agent, struct local_unit *unit, cons
     watch->is_followed = watch->is_followed || !is_down(unit) || is_waiting_for_retry(unit);
     watch->has_started = watch->has_started || streq(unit->sub_state, "start");
     watch->begin_ms = begin_ms != 0 ? begin_ms : watch->begin_ms;
+    if (watch->is_in_commands && streq(unit->active_state, "deactivating"))
+        ask_during_cleanup(agent, unit);
+    watch->is_in_commands = streq(unit->active_state, "activating") && !is_waiting_for_retry(unit);
     if (is_waiting_for_retry(unit))
         note_retry(agent, unit);
     else if (unit->is_job && !is_down(unit))
@@ -351,6 +445,7 @@ void systemd_runs_doubt(struct local_unit *unit)
         return;
     unit->watch->is_doubtful = unit->watch->has_begun && !unit->watch->has_ended;
     unit->watch->is_followed = unit->watch->is_adopted = unit->watch->is_sampled = false;
+    unit->watch->is_in_commands = false;
 }
 
 /* Whether a run goes on that nobody has identified. */

@@ -6,6 +6,7 @@
  *
  *      succeeded    activating, inactive, job "done"
  *      stopped      activating, job "canceled", deactivating, inactive or failed, job "done"
+ *      cleaned up   activating, deactivating, then as after a success, a stop or a failure
  *      failed       activating, failed, job "failed"
  *      not started  failed, job "failed"
  *      tried again  activating, failed, job "failed", auto-restart, another run
@@ -20,17 +21,21 @@ struct run_watch {
     uint64_t begin_ms;                    /* When the unit has left the state "inactive" last. */
     uint64_t generation;                  /* For which it was started; 0: unknown. */
     uint64_t memory_peak;                 /* As last sampled (run_peak.h); 0: unknown. */
+    uint64_t cpu_usec;                    /* When the commands had succeeded; 0: unknown. */
     bool is_sampled;
     bool has_begun;
     bool was_up;      /* fleetd has seen it run. If not, the fleetd before this one may have told its end. */
     bool has_started; /* Its ExecStart= has. */
     bool has_ended;   /* Its end is known, and is told once. */
     bool is_stopped;
-    bool is_retried;  /* systemd itself starts the next run. */
-    bool is_asked;    /* See systemd_runs_is_asked(). */
-    bool is_followed; /* Signals have told of a run or a start, so they tell of its end, too. */
-    bool is_adopted;  /* The recorder was checked on this connection to systemd. */
-    bool is_doubtful; /* The connection to systemd was lost since: it may be another run by now. */
+    bool is_in_commands;     /* It was last seen "activating", on this connection to systemd. */
+    bool commands_succeeded; /* ExecStart= and ExecStartPost= have, possibly because of a stop request. */
+    bool has_succeeded;      /* They have before any stop request: nothing can change the result any more. */
+    bool is_retried;         /* systemd itself starts the next run. */
+    bool is_asked;           /* See systemd_runs_is_asked(). */
+    bool is_followed;        /* Signals have told of a run or a start, so they tell of its end, too. */
+    bool is_adopted;         /* The recorder was checked on this connection to systemd. */
+    bool is_doubtful;        /* The connection to systemd was lost since: it may be another run by now. */
 };
 
 /* The unit's file has a new content. */
