@@ -294,6 +294,65 @@ def test_a_process_that_leaves_the_unit_keeps_its_output(cluster: Cluster) -> No
     assert run(cluster, "sh", "-c", script).stdout == "inside\noutside\n"
 
 
+@contextmanager
+def logind(host: Host) -> Iterator[None]:
+    """With it, "su -" moves to the scope of a new session."""
+    mask = "/etc/systemd/system/systemd-logind.service"
+    host.run(["rm", "-f", mask])
+    host.systemctl("daemon-reload")
+    host.systemctl("start", "systemd-logind")
+    try:
+        yield
+    finally:
+        host.systemctl("stop", "systemd-logind", "user@65534")
+        host.run(["ln", "-s", "/dev/null", mask])
+        host.systemctl("daemon-reload")
+
+
+def test_a_short_command_outside_the_unit_keeps_its_output(cluster: Cluster) -> None:
+    """Each job has ended before its output is read, and journald has seen the writer outside the job's unit."""
+    host = cluster.hosts[0]
+    script = "echo $(grep -o '[.]scope$' /proc/self/cgroup); until test -e /run/stored; do sleep 0.05; done"
+    commands = {"su": ["sh", "-c", 'exec su - nobody -s /bin/sh -c "$0" 2>/dev/null', script],
+                "runuser": ["sh", "-c", 'exec runuser -l nobody -s /bin/sh -c "$0" 2>/dev/null', script],
+                "scope": ["systemd-run", "-q", "--scope", "sh", "-c", script]}
+    with logind(host):
+        for name, command in commands.items():
+            unit = f"{name}.service"
+            host.run(["rm", "-f", "/run/stored"])
+            cluster.ctl(host, "run", "--keep", f"--unit={name}", *command, input="")
+            wait_state(host, unit, "activating")
+            journal = ["journalctl", "-o", "cat", "-t", host.show(unit, "SyslogIdentifier")]
+            wait_until(partial(host.run, journal), 20, "the line", accept=lambda result: ".scope" in result.stdout)
+            host.write("/run/stored", "")
+            wait_success(cluster, unit)
+            result = run(cluster, f"--unit={name}")
+            assert (result.returncode, result.stdout, result.stderr) == (0, ".scope\n", ""), result
+
+
+def test_another_session_or_a_users_own_unit_adds_no_line(cluster: Cluster) -> None:
+    """journald takes the InvocationID of a user's own unit from a link that belongs to the user."""
+    host = cluster.hosts[0]
+    client = begin(host, "--unit=watched", "--keep", "sh", "-c", "until test -e /run/watched; do sleep 0.05; done; echo own")
+    wait_state(host, "watched.service", "activating")
+    label, invocation = host.show("watched.service", "SyslogIdentifier"), host.show("watched.service", "InvocationID")
+    stay = "until test -e /run/watched; do sleep 0.05; done"
+    host.write("/run/say", f"ln -sfn {invocation} $XDG_RUNTIME_DIR/systemd/units/invocation:own.service\n"
+                           f"exec systemd-cat sh -c 'echo not-the-jobs; {stay}'\n")
+    host.write("/run/login", "systemd-run -q --user --unit=own -p StandardOutput=null sh /run/say\n"
+                             f"exec systemd-cat -t {label} sh -c 'echo not-the-jobs; {stay}'\n")
+    with logind(host):
+        host.run(["systemd-run", "-q", "--unit=login", "su", "-", "nobody", "-s", "/bin/sh", "-c", "sh /run/login"])
+        for matches in (["-t", label, "_SYSTEMD_OWNER_UID=65534"], [f"_SYSTEMD_INVOCATION_ID={invocation}"]):
+            wait_until(partial(host.run, ["journalctl", "-o", "cat", *matches]), 20, f"a line with {matches}",
+                       accept=lambda result: "not-the-jobs" in result.stdout)
+        host.write("/run/watched", "")
+        out, _ = client.communicate(timeout=30)
+    assert (client.returncode, out) == (0, "own\n"), out
+    journal = cluster.ctl(host, "journal", "--run=1", "watched").stdout
+    assert "own" in journal and "not-the-jobs" not in journal, journal
+
+
 def output_read_after_the_end(cluster: Cluster, name: str, command: str, *options: str) -> str:
     """journald reads nothing before the job has ended."""
     host = cluster.hosts[0]
@@ -318,6 +377,16 @@ def test_a_short_job_of_a_user_has_its_output(cluster: Cluster) -> None:
 def test_the_rate_limit_drops_no_output(cluster: Cluster) -> None:
     """journald multiplies its burst of 10,000 lines by at most 6."""
     assert output_read_after_the_end(cluster, "many", "seq 70000").split() == [str(n + 1) for n in range(70000)]
+
+
+def test_a_name_with_a_backslash_gets_the_variables_of_needs(cluster: Cluster) -> None:
+    host, unit = cluster.hosts[0], "a\\x2db.service"
+    host.write("/root/units/db.service", "[Service]\nExecStart=/bin/sleep 1000\n[X-Fleet]\nAnnounce=5432\n")
+    cluster.ctl(host, "start", "/root/units/db.service")
+    start_job(cluster, unit, "ExecStart=/bin/sh -c 'echo $$DB_SERVICE_PORT >/root/port'", xfleet="Needs=db")
+    wait_until(lambda: host.run(["cat", "/root/port"], check=False).stdout, 20, "the job to run")
+    cluster.ctl(host, "destroy", "db.service")
+    assert host.read("/root/port") == "5432\n"
 
 
 def test_a_backslash_swallows_no_option(cluster: Cluster) -> None:

@@ -13,8 +13,10 @@
 #include "base/cleanup.h"
 #include "fleetd/worker/queries/journal_entry.h"
 #include "fleetd/worker/queries/journal_streams.h"
+#include "fleetd/worker/queries/unit_journal.h"
 
-#define LOOKUP_ENTRIES_MAX 256 /* At each end of a stream. */
+#define LOOKUP_ENTRIES_MAX 256  /* At each end of a stream. */
+#define AUTHPRIV           "10" /* The syslog facility of PAM. */
 
 static bool is_job(const struct output_origin *origin, const char *unit)
 {
@@ -37,17 +39,22 @@ static bool is_written_by_job(const struct output_origin *origin, sd_journal *jo
     return is_job(origin, value);
 }
 
+/* Returns the journal for lookups, without matches; NULL: it cannot be opened. */
+static sd_journal *begin_lookup(struct output_origin *origin)
+{
+    if (origin->lookup == NULL && sd_journal_open(&origin->lookup, SD_JOURNAL_LOCAL_ONLY) < 0)
+        return NULL;
+    sd_journal_flush_matches(origin->lookup);
+    return origin->lookup;
+}
+
 /* Whether a process of the job has written to this stream, too. */
 static bool has_line_of_job(struct output_origin *origin, const char *stream)
 {
     _cleanup_(freep) char *match = xasprintf("_STREAM_ID=%s", stream);
-    sd_journal *journal;
+    sd_journal *journal = begin_lookup(origin);
 
-    if (origin->lookup == NULL && sd_journal_open(&origin->lookup, SD_JOURNAL_LOCAL_ONLY) < 0)
-        return false;
-    journal = origin->lookup;
-    sd_journal_flush_matches(journal);
-    if (sd_journal_add_match(journal, match, 0) < 0 || sd_journal_seek_head(journal) < 0)
+    if (journal == NULL || sd_journal_add_match(journal, match, 0) < 0 || sd_journal_seek_head(journal) < 0)
         return false;
     for (size_t i = 0; i < LOOKUP_ENTRIES_MAX && sd_journal_next(journal) > 0; i++)
         if (is_written_by_job(origin, journal))
@@ -91,6 +98,76 @@ static bool is_open_for_job(const struct output_origin *origin, const char *stre
     return found;
 }
 
+/* ---- scopes that a job has made ---- */
+
+static bool has_field(sd_journal *journal, const char *name, const char *value)
+{
+    _cleanup_(freep) char *found = journal_entry_field(journal, name);
+
+    return found != NULL && streq(found, value);
+}
+
+/* "systemd-run --scope". Only root can make such a scope outside of a user's own service manager. */
+static bool is_in_scope_of_root(sd_journal *journal)
+{
+    _cleanup_(freep) char *unit = journal_entry_field(journal, "_SYSTEMD_UNIT");
+
+    return unit != NULL && str_has_prefix(unit, "run-") && str_has_suffix(unit, ".scope") &&
+           has_field(journal, "_UID", "0");
+}
+
+static int match_pam(sd_journal *journal, const char *boot)
+{
+    const int r = unit_journal_match(journal, "_BOOT_ID", boot);
+
+    return r < 0 ? r : unit_journal_match(journal, "SYSLOG_FACILITY", AUTHPRIV);
+}
+
+/* Matches what PAM has logged from the jobs. If journald reads that late, the process is in the new session
+ * already: then it must be root's su or runuser. */
+static int match_logins(const struct output_origin *origin, sd_journal *journal, const char *boot,
+                        const char *session)
+{
+    const char *const late[][2] = {{"_SYSTEMD_SESSION", session},
+                                   {"_UID", "0"},
+                                   {"SYSLOG_IDENTIFIER", "su"},
+                                   {"SYSLOG_IDENTIFIER", "runuser"}};
+    int r = match_pam(journal, boot);
+
+    for (size_t i = 0; i < ARRAY_SIZE(late) && r >= 0; i++)
+        r = unit_journal_match(journal, late[i][0], late[i][1]);
+    if (r < 0 || origin->unit_count == 0)
+        return r;
+    r = sd_journal_add_disjunction(journal);
+    if (r >= 0)
+        r = match_pam(journal, boot);
+    for (size_t i = 0; i < origin->unit_count && r >= 0; i++)
+        r = unit_journal_match(journal, "_SYSTEMD_UNIT", origin->units[i]);
+    return r;
+}
+
+/* "su -", "runuser -l" and PAMName= open a login session, and logind does not log for which process. So any
+ * session counts whose user the job has logged in: that user can write to the job's stream anyway. */
+static bool is_in_session_of_job(struct output_origin *origin, sd_journal *journal)
+{
+    _cleanup_(freep) char *boot = journal_entry_field(journal, "_BOOT_ID"),
+                          *session = journal_entry_field(journal, "_SYSTEMD_SESSION"),
+                          *owner = journal_entry_field(journal, "_SYSTEMD_OWNER_UID"), *user = NULL;
+    sd_journal *lookup = boot != NULL && session != NULL && owner != NULL ? begin_lookup(origin) : NULL;
+
+    if (lookup == NULL || match_logins(origin, lookup, boot, session) < 0 || sd_journal_seek_tail(lookup) < 0)
+        return false;
+    user = xasprintf("(uid=%s) by ", owner);
+    for (size_t i = 0; i < LOOKUP_ENTRIES_MAX && sd_journal_previous(lookup) > 0; i++) {
+        _cleanup_(freep) char *message = journal_entry_field(lookup, "MESSAGE");
+
+        if (message != NULL && strstr(message, "session opened for user ") != NULL &&
+            strstr(message, user) != NULL)
+            return true;
+    }
+    return false;
+}
+
 bool output_origin_is_job(struct output_origin *origin, sd_journal *journal)
 {
     _cleanup_(freep) char *stream = NULL;
@@ -104,7 +181,8 @@ bool output_origin_is_job(struct output_origin *origin, sd_journal *journal)
         return false;
     if (strlist_has(&origin->own, stream))
         return true;
-    is_own = is_open_for_job(origin, stream) || has_line_of_job(origin, stream);
+    is_own = is_open_for_job(origin, stream) || has_line_of_job(origin, stream) ||
+             is_in_scope_of_root(journal) || is_in_session_of_job(origin, journal);
     strlist_add(is_own ? &origin->own : &origin->foreign, stream);
     return is_own;
 }

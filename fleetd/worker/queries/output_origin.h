@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Decides whether a line in the journal is output of a job. Any local user can log with the job's
  * SyslogIdentifier=, so only what journald itself knows counts (systemd.journal-fields(7), "Trusted Journal
- * Fields"): the unit of the writing process, or the unit for which systemd has opened the stream. */
+ * Fields"): the unit of the writing process, the unit for which systemd has opened the stream, or the unit
+ * that has opened the login session. */
 #pragma once
 
 #include <stdbool.h>
