@@ -34,7 +34,7 @@ def test_a_late_success_stops_the_second_copy(cluster: Cluster) -> None:
     wait_until(lambda: runners(cluster), 40, "the second copy to be stopped", accept=lambda hosts: not hosts)
     cluster.wait_ready()
     asked = wait_until(lambda: cluster.ctl(one, "explain", "job.service").stdout, 20, "the job to be finished",
-                       accept=lambda text: "it has succeeded" in text)
+                       accept=lambda text: "succeeded on" in text)
     assert "is not on any machine" in asked
     assert home.read("/root/job.runs") == "x\n"
 
@@ -83,7 +83,7 @@ def test_a_success_after_the_backup_counts_in_the_restored_cluster(cluster: Clus
         host.systemctl("start", "fleetd")
     cluster.wait_ready()
     wait_until(lambda: cluster.ctl(one, "explain", "job.service").stdout, 20, "the job to be finished",
-               accept=lambda text: "it has succeeded" in text)
+               accept=lambda text: "succeeded on" in text)
     assert home.read("/root/job.runs") == "x\nx\n"
 
 
@@ -104,7 +104,7 @@ def test_a_success_outlives_a_drain_a_new_leader_and_a_reboot(cluster: Cluster) 
     home.power_cut()
     home.boot()
     wait_until(lambda: cluster.ctl(other, "explain", "job.service").stdout, 40, "the job to be finished",
-               accept=lambda text: "it has succeeded" in text)
+               accept=lambda text: "succeeded on" in text)
     cluster.ctl(other, "undrain", home.name)
     cluster.ctl(other, "run", "--wait", f"--machine={home.name}", "true", input="")
     assert home.read("/root/job.runs") == "x\n"
