@@ -17,7 +17,7 @@
 enum quota_class {
     QUOTA_UNPRIVILEGED, /* A viewer, a scheduler, or a caller without a role. */
     QUOTA_PRIVILEGED,   /* An operator or an administrator. */
-    QUOTA_ACTION,       /* The same, with an action that machines carry out. */
+    QUOTA_ACTION,       /* The same, with an action for machines, or reading the last output of a job. */
 };
 
 struct quota_client {

@@ -187,12 +187,13 @@ def test_a_run_has_its_cpu_time_and_memory_peak(cluster: Cluster) -> None:
         start_job(cluster, "peak.service", WAITS)
         wait_runs(host, "peak")
         host.run(["sh", "-c", "cd /run/groups/peak.service; echo 7340032 >new; touch -a -d 2000-01-01 new; mv new memory.peak"])
-        wait_until(lambda: host.run(["find", "/run/groups", "-name", "memory.peak", "-atime", "-1"]).stdout, 10, "the next sample")
+        wait_until(lambda: host.run(["find", "/run/groups", "-name", "memory.peak", "-atime", "-1"]).stdout, 10, "a sample")
         host.write("/root/peak.go", "")
         wait_success(cluster, "peak.service")
     finally:
         host.run([*in_fleetd, "umount", "--lazy", group])
-    reply = host.run(["curl", "-s", "--unix-socket", "/run/fleet.sock", "http://fleet/fleet/v1/runs?unitName=peak.service"]).stdout
+    reply = host.run(["curl", "-s", "--unix-socket", "/run/fleet.sock",
+                      "http://fleet/fleet/v1/runs?unitName=peak.service"]).stdout
     ended, = json.loads(reply)["runs"]
     kept = host.run(["systemctl", "show", "--value", "-p", "MemoryPeak", "fleetd"]).stdout.strip().isdigit()  # By systemd itself.
     assert ended["cpuUsec"] > 0 and (ended["peakMemory"] > 0 if kept else ended["peakMemory"] == 7340032), ended
@@ -377,6 +378,24 @@ def test_a_short_job_of_a_user_has_its_output(cluster: Cluster) -> None:
 def test_the_rate_limit_drops_no_output(cluster: Cluster) -> None:
     """journald multiplies its burst of 10,000 lines by at most 6."""
     assert output_read_after_the_end(cluster, "many", "seq 70000").split() == [str(n + 1) for n in range(70000)]
+
+
+@lab_test(deadline_s=120)
+def test_many_followers_cost_no_output(cluster: Cluster) -> None:
+    """They use up the queries to the machine."""
+    host = cluster.hosts[0]
+    start_job(cluster, "followed.service", WAITS)
+    wait_runs(host, "followed")
+    followers = "for i in $(seq 44); do fleetctl journal -f followed >/dev/null 2>&1 & done; wait"
+    host.run(["systemd-run", "-q", "--unit=followers", "sh", "-c", followers])
+    try:
+        wait_until(lambda: cluster.ctl(host, "journal", "followed", check=False).stderr, 40, "a refusal",
+                   accept=lambda text: "too many open queries" in text)
+        result = run(cluster, "echo", "all of it")
+    finally:
+        host.systemctl("stop", "followers")
+        host.write("/root/followed.go", "")
+    assert (result.returncode, result.stdout) == (0, "all of it\n"), result
 
 
 def test_a_name_with_a_backslash_gets_the_variables_of_needs(cluster: Cluster) -> None:

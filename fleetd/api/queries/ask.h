@@ -7,10 +7,10 @@
 
 struct api_ask;
 
-/* Returns NULL and a text if the machine cannot be queried. Otherwise 'done' is called once, after this call
- * has returned, and the query is gone then. */
-struct api_ask *api_ask(struct api_request *request, const char *machine_id, Fleet__HostRequest *query,
-                        uint64_t timeout_ms, api_host_done *done, void *data, struct err *err);
+/* Returns -EAGAIN if the budget has no room at present, or -EIO if the machine cannot be queried; each with a
+ * text. Otherwise 'done' is called once, after this call has returned, and the query in *ret is gone then. */
+int api_ask(struct api_request *request, const char *machine_id, Fleet__HostRequest *query,
+            uint64_t timeout_ms, api_host_done *done, void *data, struct api_ask **ret, struct err *err);
 
 /* 'done' will not be called. 'ask' may be NULL. */
 void api_ask_cancel(struct api_ask *ask);

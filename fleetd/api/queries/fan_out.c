@@ -270,6 +270,7 @@ static void ask_host(struct asked_host *asked)
     const struct api_hosts *hosts = asked->hosts;
     Fleet__HostRequest question = hosts->question;
     struct err err = {0};
+    int r;
 
     free(asked->error);
     asked->error = api_machine_silence(hosts->request, asked->machine_id);
@@ -291,10 +292,11 @@ static void ask_host(struct asked_host *asked)
         question.lines = NEW_LINES;
     question.cursor = (char *)asked->from;
     question.max_bytes = hosts->max_bytes;
-    asked->ask = api_ask(hosts->request, asked->machine_id, &question, ASK_MS + question.wait_ms, on_reply,
-                         asked, &err);
-    if (asked->ask == NULL)
-        asked->error = xstrdup(err_text(&err, -EIO));
+    r = api_ask(hosts->request, asked->machine_id, &question, ASK_MS + question.wait_ms, on_reply, asked,
+                &asked->ask, &err);
+    asked->is_over_budget = r == -EAGAIN;
+    if (r < 0)
+        asked->error = xstrdup(err_text(&err, r));
 }
 
 /* Limits how long a client that follows a unit waits for the name of a host that cannot be asked. The host

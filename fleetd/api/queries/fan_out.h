@@ -39,6 +39,7 @@ struct asked_host {
     const char *from;    /* Where the host's journal is read on; "": from its end. Borrowed from 'cursors'. */
     json_t *answer;      /* NULL: none. */
     char *error;         /* Why there is no answer; NULL: none is missing. */
+    bool is_over_budget; /* That is the reason: a later request can get the answer. */
 };
 
 struct api_hosts {

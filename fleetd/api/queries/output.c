@@ -88,6 +88,9 @@ static json_t *output_json(const struct api_hosts *hosts)
         json_array_append_new(units, unit);
     }
     http_json_set_array(json, "units", units);
+    for (size_t i = 0; i < hosts->count && hosts->ended.count > 0; i++)
+        if (hosts->asked[i].is_over_budget) /* Otherwise the client would end without these lines. */
+            json_object_set_new(json, "more", json_true());
     return json;
 }
 
@@ -139,6 +142,9 @@ static void ask_finally(struct api_hosts *hosts)
             units[hosts->ended.count - 1] = ended;
         }
     hosts->search.sync = true;
+    /* This query is short. Followers of journals may hold all ordinary ones for as long as they like. */
+    if (hosts->request->client.class == QUOTA_PRIVILEGED)
+        hosts->request->client.class = QUOTA_ACTION;
     api_hosts_ask_finally(hosts);
 }
 

@@ -240,8 +240,7 @@ static void ask(struct asked *asked)
     if (asked->error != NULL)
         return;
     question.question = FLEET__HOST_QUESTION__HOST_QUESTION_USAGE;
-    asked->ask = api_ask(request, asked->machine_id, &question, ASK_MS, on_reply, asked, &err);
-    if (asked->ask != NULL)
+    if (api_ask(request, asked->machine_id, &question, ASK_MS, on_reply, asked, &asked->ask, &err) >= 0)
         asked->usage->pending++;
     else
         asked->error = xstrdup(err_text(&err, -EIO));
