@@ -56,6 +56,7 @@ struct relayed {
 struct link {
     struct downlink *downlink;
     struct conn *conn;
+    struct throttled *throttled;
     char machine_id[MACHINE_ID_SIZE];
     uint64_t session_id; /* 0 until SessionOpen has arrived. */
     uint64_t since_ms;
@@ -71,6 +72,7 @@ struct link {
 
 struct downlink {
     uv_loop_t *loop;
+    struct throttle *throttle;
     struct downlink_callbacks callbacks;
     void *data;
     struct link *links;
@@ -353,10 +355,14 @@ static void on_undecoded(struct link *link, const uint8_t *bytes, size_t size)
         refuse(link, why);
 }
 
-static void dispatch(struct link *link, const Fleet__SessionUp *message)
+/* Only the throttle calls this, so that no message avoids its machine's budget. */
+static void dispatch(const Fleet__SessionUp *message, void *data)
 {
+    struct link *link = data;
     struct downlink *downlink = link->downlink;
 
+    if (link->closing)
+        return;
     if (message->message_case == FLEET__SESSION_UP__MESSAGE_OPEN) {
         Fleet__SessionOpen open = *message->open;
 
@@ -428,7 +434,7 @@ static void on_message(struct conn *conn, const uint8_t *bytes, size_t size, voi
         on_undecoded(link, bytes, size);
         return;
     }
-    dispatch(link, message);
+    throttled_receive(link->throttled, message, bytes, size);
     decode_free(message);
 }
 
@@ -441,6 +447,7 @@ static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome
     if (!link->closing && link->session_id != 0)
         HASH_DEL(downlink->open, link);
     link->closing = true; /* The connection takes no more messages. */
+    throttled_free(link->throttled);
     DL_FOREACH_SAFE (link->relayed, relayed, next) {
         downlink->callbacks.on_api_cancel(relayed->handle, downlink->data);
         free(relayed);
@@ -508,11 +515,13 @@ const struct conn_callbacks *downlink_accept_removed(void)
 
 /* ---- interface ---- */
 
-struct downlink *downlink_new(uv_loop_t *loop, const struct downlink_callbacks *callbacks, void *data)
+struct downlink *downlink_new(uv_loop_t *loop, struct throttle *throttle,
+                              const struct downlink_callbacks *callbacks, void *data)
 {
     struct downlink *downlink = NEW0(struct downlink);
 
     downlink->loop = loop;
+    downlink->throttle = throttle;
     downlink->callbacks = *callbacks;
     downlink->data = data;
     downlink->host_queries = host_queries_new(send_to);
@@ -542,6 +551,7 @@ const struct conn_callbacks *downlink_accept(struct downlink *downlink, struct c
     link->conn = conn;
     link->since_ms = now_ms();
     snprintf(link->machine_id, sizeof link->machine_id, "%s", machine_id);
+    link->throttled = throttled_new(downlink->throttle, link->machine_id, dispatch, link);
     DL_APPEND(downlink->links, link);
     *ret_data = link;
     return &conn_callbacks;

@@ -10,6 +10,7 @@
 
 #include "fleetd/api/api.h"
 #include "fleetd/leader/host_queries.h"
+#include "fleetd/leader/throttle.h"
 #include "fleetd/scheduler/scheduler.h"
 #include "net/cluster_port.h"
 #include "raftstore/store.h"
@@ -51,7 +52,9 @@ struct downlink_callbacks {
     uint64_t (*version)(void *data); /* The version of the registry, which is sent with each heartbeat. */
 };
 
-struct downlink *downlink_new(uv_loop_t *loop, const struct downlink_callbacks *callbacks, void *data);
+/* All messages of all sessions pass 'throttle', which must outlive the downlink. */
+struct downlink *downlink_new(uv_loop_t *loop, struct throttle *throttle,
+                              const struct downlink_callbacks *callbacks, void *data);
 
 /* Takes over a connection; returns the callbacks for the port. The caller has checked that this host leads
  * and that 'machine_id' is a member. An older connection of this machine that has not opened its session

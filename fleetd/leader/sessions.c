@@ -293,13 +293,6 @@ static uint64_t on_version(void *data)
     return registry_version(store_registry(leader->store));
 }
 
-static void accept_throttled(struct leader *leader, struct conn *conn, const char *machine_id,
-                             const struct conn_callbacks **ret, void **ret_data)
-{
-    *ret = downlink_accept(leader->downlink, conn, machine_id, ret_data);
-    throttle_wrap(&leader->throttle, conn, machine_id, ret, ret_data);
-}
-
 int leader_accept_session(struct leader *leader, struct conn *conn, const Fleet__Hello *hello,
                           const struct conn_callbacks **ret, void **ret_data, struct err *err)
 {
@@ -315,7 +308,7 @@ int leader_accept_session(struct leader *leader, struct conn *conn, const Fleet_
         r = admission_check_removed_key(removed, conn, err);
         if (r < 0)
             return r;
-        accept_throttled(leader, conn, hello->machine_id, ret, ret_data);
+        *ret = downlink_accept(leader->downlink, conn, hello->machine_id, ret_data);
         return 0;
     }
     if (admission_is_out(leader, hello->machine_id)) {
@@ -329,7 +322,7 @@ int leader_accept_session(struct leader *leader, struct conn *conn, const Fleet_
     r = admission_check_key(leader, conn, hello->machine_id, hello->server_id, err);
     if (r < 0)
         return r;
-    accept_throttled(leader, conn, machine->id, ret, ret_data);
+    *ret = downlink_accept(leader->downlink, conn, machine->id, ret_data);
     return 0;
 }
 
@@ -365,5 +358,5 @@ struct downlink *leader_downlink_new(struct leader *leader)
         .ready_ms = on_ready_ms, .charge = on_charge, .on_flood = on_flood};
 
     leader->throttle = (struct throttle){.callbacks = &budget, .data = leader};
-    return downlink_new(leader->loop, &callbacks, leader);
+    return downlink_new(leader->loop, &leader->throttle, &callbacks, leader);
 }

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The throttle stands between a session's connection and the downlink, so every message of a machine passes
- * it. It charges the machine's budget (fleetd/scheduler/machine_budget.h), and holds messages back in an
- * inbox while the budget is in debt. It never ends a session. */
+/* The downlink hands each decoded message of a session to the throttle, and acts only on those that the
+ * throttle delivers. The throttle charges the machine's budget (fleetd/scheduler/machine_budget.h), and holds
+ * messages back in an inbox while the budget is in debt. It never ends a session. */
 #pragma once
 
+#include <stddef.h>
 #include <stdint.h>
 
-#include "net/cluster_port.h"
+#include "protocol/fleet.pb-c.h"
 
 struct throttle_callbacks {
     /* From when on the machine's messages are passed on. */
@@ -24,9 +25,16 @@ struct throttle {
     struct throttled *waiting; /* The connections with messages in their inbox. */
 };
 
-/* Replaces the callbacks of an accepted connection, and their data, by those of the throttle. */
-void throttle_wrap(struct throttle *throttle, struct conn *conn, const char *machine_id,
-                   const struct conn_callbacks **callbacks, void **data);
+typedef void throttle_deliver(const Fleet__SessionUp *message, void *data);
+
+/* The throttle's state for one connection. It borrows 'machine_id'. 'deliver' must not free it. */
+struct throttled *throttled_new(struct throttle *throttle, const char *machine_id, throttle_deliver *deliver,
+                                void *data);
+/* Delivers the message now or later. 'bytes' are its encoded form, which is kept if it must wait. */
+void throttled_receive(struct throttled *link, const Fleet__SessionUp *message, const uint8_t *bytes,
+                       size_t size);
+/* Drops the messages that wait. The host reports all its units again in its next session. */
+void throttled_free(struct throttled *link);
 
 /* Passes on the messages whose wait is over; and when to call that next (UINT64_MAX: never). */
 void throttle_step(struct throttle *throttle);
