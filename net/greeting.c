@@ -96,7 +96,7 @@ static int check_cluster(const struct port_identity *identity, const Fleet__Hell
 }
 
 /* Logs of two histories must not mix. A host without a log may begin a session, and then adopts the later
- * history (docs/guide/recovery.md). The texts are for the host that dials. */
+ * history (docs/design/consensus.md §10). The texts are for the host that dials. */
 static int check_history(const struct port_identity *identity, const Fleet__Hello *hello, struct err *err)
 {
     const uint64_t ours = identity->history.recoveries;
