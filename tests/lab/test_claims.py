@@ -33,7 +33,8 @@ def test_a_name_never_leads_to_loopback(cluster: Cluster) -> None:
 
     cluster.configure(other, {"public_ip": "127.0.0.1", "cluster_address": f"{other.ip}:7390"})
     other.systemctl("restart", "fleetd")
-    wait_until(lambda: cluster.ctl(leader, "list-machines").stdout, 15, "the new address", accept=lambda text: "127.0.0.1" in text)
+    wait_until(lambda: cluster.ctl(leader, "list-machines").stdout, 15, "the new address",
+               accept=lambda text: "127.0.0.1" in text)
     assert addresses(cluster, leader, "web") == []
     wait_journal(leader, "has no address in DNS records")
 
