@@ -19,6 +19,7 @@
 #include "fleetd/scheduler/moves/shutdown.h"
 #include "fleetd/scheduler/placement/decide.h"
 #include "fleetd/scheduler/placement/external.h"
+#include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/rollouts/rollouts.h"
 #include "fleetd/scheduler/rollouts/state.h"
 
@@ -82,10 +83,17 @@ static uint64_t decision_due_ms(const struct scheduler *scheduler)
     return all_called || retry_ms > scheduler->gather_until_ms ? retry_ms : scheduler->gather_until_ms;
 }
 
+/* An external scheduler may move any unit. */
+static bool may_move(const struct scheduler *scheduler, const char *unit)
+{
+    return scheduler->external != NULL || plan_find_change(scheduler_plan(scheduler), unit) != NULL;
+}
+
 static bool may_decide(const struct scheduler *scheduler)
 {
     return scheduler->plan_wanted && !scheduler->placing_off &&
-           !scheduler->proposals[PROPOSAL_SCHEDULE].in_flight && !scheduler_plan_awaits_run(scheduler);
+           !scheduler->proposals[PROPOSAL_SCHEDULE].in_flight &&
+           !scheduler_move_awaits_run(scheduler, may_move);
 }
 
 static bool has_unplaced(const struct scheduler *scheduler)

@@ -15,7 +15,6 @@
 #include "fleetd/scheduler/jobs/state.h"
 #include "fleetd/scheduler/jobs/timers.h"
 #include "fleetd/scheduler/machine_budget.h"
-#include "fleetd/scheduler/placement/plan.h"
 #include "protocol/limits.h"
 
 /* The estimated size that one RecordRuns command may have, and that of a run besides its texts. */
@@ -137,12 +136,11 @@ static bool must_be_proposed_first(const struct scheduler *scheduler, const stru
            (!find_unit(scheduler, run->what.unit)->in_flight || host == NULL || host->state == MACHINE_LOST);
 }
 
-bool scheduler_plan_awaits_run(const struct scheduler *scheduler)
+bool scheduler_move_awaits_run(const struct scheduler *scheduler,
+                               bool (*may_move)(const struct scheduler *scheduler, const char *unit))
 {
     for (const struct open_run *run = scheduler->jobs->open_runs; run != NULL; run = run->hh.next)
-        if (must_be_proposed_first(scheduler, run) &&
-            (scheduler->external != NULL ||
-             plan_find_change(scheduler_plan(scheduler), run->what.unit) != NULL))
+        if (must_be_proposed_first(scheduler, run) && may_move(scheduler, run->what.unit))
             return true;
     return false;
 }

@@ -46,8 +46,9 @@ void scheduler_end_runs(struct scheduler *scheduler, bool applied, struct effect
 void scheduler_forget_runs(struct scheduler *scheduler);
 uint64_t scheduler_runs_deadline_ms(const struct scheduler *scheduler); /* When to propose runs again. */
 
-/* Whether the plan would move a unit before its run is proposed. Then the decision waits for the RecordRuns
+/* Whether a unit may move before its run is proposed. Then the decision waits for the RecordRuns
  * command in flight, because the next one has a run of each unit. */
-bool scheduler_plan_awaits_run(const struct scheduler *scheduler);
+bool scheduler_move_awaits_run(const struct scheduler *scheduler,
+                               bool (*may_move)(const struct scheduler *scheduler, const char *unit));
 /* Whether the registry does not have all ended runs of the unit. */
 bool scheduler_has_open_run(const struct scheduler *scheduler, const char *unit);
