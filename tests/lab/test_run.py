@@ -81,7 +81,8 @@ def test_a_skipped_job_was_not_interrupted(cluster: Cluster) -> None:
 def test_jobs_that_wait_for_a_service_take_no_room(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     waiting = begin(cluster, "--times=3", "-p", "Needs=db", "-p", "ReserveMemory=51%", "true")
-    wait_until(lambda: cluster.ctl(one, "list-runs").stdout, 10, "the jobs to wait", accept=lambda text: text.count("it needs db") == 3)
+    wait_until(lambda: cluster.ctl(one, "list-runs").stdout, 10, "the jobs to wait",
+               accept=lambda text: text.count("waiting for service db") == 3)
     cluster.ctl(one, "start", write_service(one, "db.service", {"Announce": "5432", "ReserveMemory": "51%"}))
     _, errors = rest(waiting)
     assert waiting.returncode == 0, errors
