@@ -109,7 +109,7 @@ def test_other_time_limits_are_explained(cluster: Cluster) -> None:
     done = run(cluster, "-p", "RuntimeMaxSec=1", "true")
     assert done.returncode == 125 and "TimeoutStartSec=" in done.stderr, done
     done = run(cluster, "-p", "ExpireSec=1", "sleep", "100")
-    assert done.returncode == 124 and "ExpireSec=1s is over" in done.stderr and "somebody" not in done.stderr, done
+    assert done.returncode == 124 and "ExpireSec=1s has elapsed" in done.stderr and "somebody" not in done.stderr, done
     nothing_is_left(cluster)
 
 
