@@ -186,7 +186,7 @@ def test_rotation_status(b: Bench) -> None:
     b.fake.rules = []
     b.fake.on("GET", "/authority", status=404, message="the cluster is insecure: it has no certificate authority")
     b.expect(["rotate-authority", "--status"], 1, "",
-             "Error retrieving the certificate authority: the cluster is insecure: it has no authority\n")
+             "Error retrieving the certificate authority: the cluster is insecure: it has no certificate authority\n")
 
 
 def test_rotation_is_cancelled_or_forced(b: Bench) -> None:

@@ -93,8 +93,8 @@ def test_three_hosts_by_token(lab: Lab) -> None:
     begin = time.monotonic()
     assert "is its first machine" in cluster.ctl(one, "init").stdout
     token = token_of(cluster)
-    assert "it has 2 machines now" in join(cluster, two, token).stdout
-    assert "it has 3 machines now" in join(cluster, three, token, two.ip).stdout  # Whoever does not lead shows the way.
+    assert "the cluster now has 2 machines" in join(cluster, two, token).stdout
+    assert "the cluster now has 3 machines" in join(cluster, three, token, two.ip).stdout  # Whoever does not lead shows the way.
     took_s = time.monotonic() - begin
     print(f"       three hosts joined by token in {took_s:.2f} s together")
     assert took_s < 10
@@ -246,8 +246,8 @@ def test_nobody_else_hears_the_secret(lab: Lab) -> None:
     why_not(cluster, two, token, impostor.ip, deadline="4s")
     assert "joins" not in impostor.journal("fleetd") and "may not join" not in impostor.journal("fleetd")
     # It is no matter of who comes first in the list.
-    assert "it has 2 machines now" in join(cluster, two, token, impostor.ip, one.ip, check=False).stdout or \
-        "it has 2 machines now" in join(cluster, two, token, one.ip).stdout
+    assert "the cluster now has 2 machines" in join(cluster, two, token, impostor.ip, one.ip, check=False).stdout or \
+        "the cluster now has 2 machines" in join(cluster, two, token, one.ip).stdout
 
 
 @lab_test(hosts=3, deadline_s=90)

@@ -346,7 +346,7 @@ def test_three_of_five_voters_gone_for_good(cluster: Cluster) -> None:
     recover(cluster, best)
     assert all_units(cluster, best) == expected
     wait_until(lambda: other.journal("fleetd"), 30, "the other to be refused",
-               accept=lambda text: "was recovered (number 1) from another host's data" in text)
+               accept=lambda text: "was recovered (recovery 1, reported by machine" in text)
     assert lives(left, "job@*") == of_host(before, *left), "something bounced"
     join_again(cluster, other, best)
     wait_until(lambda: states(cluster, best), 30, "the other to be back", accept=lambda seen: seen.get(other.name) == "ready")

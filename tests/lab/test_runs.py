@@ -139,7 +139,7 @@ def test_units_go_by_themselves(cluster: Cluster) -> None:
     cluster.ctl(one, "start", "--no-block", write_job(one, "long.service", "sleep 600", ExpireSec="3s"))
     wait_until(lambda: cluster.ctl(two, "list-unit-files", "--no-legend", "short*", "long*").stdout, 30, "both to be destroyed",
                accept=lambda left: left == "")
-    assert "RemoveAfterSec=1s is over" in cluster.ctl(two, "history", "short", check=False).stderr
+    assert "RemoveAfterSec=1s has elapsed" in cluster.ctl(two, "history", "short", check=False).stderr
     said = cluster.ctl(two, "status", "long", check=False).stderr
     assert "ExpireSec=3s has elapsed since its first start; it was still running and is stopped" in said, said
     wait_until(lambda: [host.run(["pgrep", "-f", "sleep 600"], check=False).returncode for host in cluster.hosts], 30,
@@ -186,7 +186,7 @@ def test_a_machine_without_room_fails_no_job(cluster: Cluster) -> None:
         cluster.ctl(full, "cordon", other.name)
         cluster.ctl(full, "start", "--no-block", write_job(full, "roomy.service", "true"))
         wait_until(lambda: cluster.ctl(other, "explain", "roomy").stdout, 30, "the reason why it waits",
-                   accept=lambda text: f"it cannot start on {full.name}" in text and "No space left on device" in text)
+                   accept=lambda text: f"cannot start on {full.name}" in text and "No space left on device" in text)
         assert not [run for run in runs(cluster, full, "roomy") if run["end"] is not None]
         cluster.ctl(full, "uncordon", other.name)
         [run] = wait_results(cluster, full, "roomy", "succeeded")
@@ -206,7 +206,7 @@ def test_a_job_waits_until_its_machine_can_start_it(cluster: Cluster) -> None:
     one.systemctl("mask", "hidden.service")
     cluster.ctl(one, "start", "--no-block", write_job(one, "hidden.service", "true", MachineID=one.machine_id))
     wait_until(lambda: cluster.ctl(two, "explain", "hidden").stdout, 30, "the reason why it waits",
-               accept=lambda text: f"it cannot start on {one.name}" in text and "masked" in text)
+               accept=lambda text: f"cannot start on {one.name}" in text and "masked" in text)
     one.systemctl("unmask", "hidden.service")
     wait_results(cluster, two, "hidden", "succeeded")
     cluster.ctl(one, "destroy", "hidden")

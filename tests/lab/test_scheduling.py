@@ -202,7 +202,7 @@ def test_a_circle_of_peers_is_refused(cluster: Cluster) -> None:
              write_service(one, "egg.service", {"MachineOf": "hen.service"})]
     result = cluster.ctl(one, "start", *paths, check=False)
     assert result.returncode == 1 and "hen.service" in result.stderr and "egg.service" in result.stderr, result.stderr
-    assert len(result.stderr.splitlines()) == 1 and "circle" in result.stderr
+    assert len(result.stderr.splitlines()) == 1 and "cycle" in result.stderr
     assert cluster.ctl(one, "list-unit-files", "--no-legend").stdout == ""
     # The same one by one, by the first fleet's request.
     options = {name: [{"section": "Service", "name": "ExecStart", "value": "/bin/true"},

@@ -223,6 +223,6 @@ def test_a_person_reads_everything_once(cluster: Cluster) -> None:
     cluster.ctl(one, "start", write_service(one, "once.service", on(two)))
     legend = f"{two.machine_id[:8]}.../{two.ip}"
     assert at_a_terminal(one, "restart", "once") == f"Unit once.service launched on {legend}\n"
-    assert at_a_terminal(one, "stop", "once") == f"Unit once.service loaded on {legend}\n"
+    assert at_a_terminal(one, "stop", "once") == f"Stopped once.service on {two.name}\n"
     # Nothing is destroyed before it is.
     assert cluster.ctl(one, "destroy", "--no-block", "once").stdout == "Triggered unit once.service destroy\n"

@@ -37,9 +37,9 @@ def voters_say(cluster: Cluster, asked: Host) -> str:
 
 def tell_joining(cluster: Cluster) -> None:
     one, *others = cluster.hosts
-    say("Three hosts, each with its own systemd and one fleetd, which belongs to no cluster. The first one founds one, ...")
+    say("Three hosts, each with its own systemd and fleetd. Create a cluster on the first one:")
     show(cluster, one, "init")
-    say("... and makes a token that lets the others in: by it they know the cluster, and the cluster knows them.")
+    say("Create a join token, and join the other hosts with it:")
     token = show(cluster, one, "join-token")
     for host in others:
         host.write("/root/token", token, 0o600)
@@ -48,14 +48,14 @@ def tell_joining(cluster: Cluster) -> None:
 
 def tell_basics(cluster: Cluster) -> None:
     one = cluster.hosts[0]
-    say("Together they are a Raft cluster; what they say to each other is encrypted, with certificates on both sides.")
+    say("They now form a Raft cluster. All traffic between them uses mutual TLS.")
     show(cluster, one, "list-machines")
     wait_until(lambda: cluster.ctl(one, "list-members").stdout, 30, "three voters",
                accept=lambda text: text.count("voter") == 3)
     wait_until(lambda: voters_say(cluster, one), 30, "all voters to answer", accept=lambda text: text == "")
     show(cluster, one, "list-members")
 
-    say("A unit file, step by step. Any host will do for asking.")
+    say("The life cycle of a unit. fleetctl works on every machine.")
     hello = write_service(one, "hello.service")
     show(cluster, one, "submit", hello)
     show(cluster, cluster.hosts[1], "list-unit-files")
@@ -75,7 +75,7 @@ def tell_placement(cluster: Cluster) -> None:
     write_service(one, "hello@.service")
     show(cluster, one, "start", *(f"/root/units/hello@{i}" for i in (1, 2, 3)))
 
-    say("[X-Fleet] decides the place.")
+    say("The [X-Fleet] section constrains placement.")
     write_service(one, "pinned.service", {"MachineID": two.machine_id})
     write_service(one, "american.service", {"MachineMetadata": "region=us"})
     write_service(one, "beside.service", {"MachineOf": "american.service"})
@@ -86,7 +86,7 @@ def tell_placement(cluster: Cluster) -> None:
     show(cluster, one, "start", "/root/units/everywhere")
     show(cluster, one, "list-units")
 
-    say("What fits nowhere is said at once, and why.")
+    say("A unit that fits on no machine is reported at once, with the reasons.")
     write_service(one, "asian.service", {"MachineMetadata": "region=asia"})
     show(cluster, one, "start", "/root/units/asian", check=False)
     show(cluster, one, "destroy", "asian")
@@ -94,7 +94,7 @@ def tell_placement(cluster: Cluster) -> None:
 
 def tell_names(cluster: Cluster) -> None:
     one, two, _ = cluster.hosts
-    say("A unit that announces a port is found by its name, on every host.")
+    say("A unit that announces a port gets a DNS name on every machine.")
     write_service(one, "shop@.service", {"Announce": "http:8080", "Conflicts": "shop@*"})
     show(cluster, one, "start", "/root/units/shop@1", "/root/units/shop@2")
     show(cluster, two, "resolve", "all.shop")
@@ -116,7 +116,7 @@ def tell_crash(cluster: Cluster) -> None:
     show(cluster, asked, "list-units")
     show(cluster, asked, "explain", "hello@2")
 
-    say(f"{victim.name} has power again: it boots, is back by itself, and has nothing left over.")
+    say(f"{victim.name} boots again and rejoins the cluster by itself.")
     begin = time.monotonic()
     victim.boot()
     wait_until(lambda: cluster.machines(asked), 30, "all hosts to be listed", accept=lambda rows: len(rows) == 3)
@@ -127,7 +127,7 @@ def tell_crash(cluster: Cluster) -> None:
     show(cluster, asked, "list-units")
     # It votes as soon as it is there, but the leader notices by its first answer.
     wait_until(lambda: voters_say(cluster, victim), 30, "all voters to answer", accept=lambda text: text == "")
-    say(f"{time.monotonic() - begin:.1f} s after it got its power all that it runs is active, and all voters answer the leader.")
+    say(f"{time.monotonic() - begin:.1f} s after power-on, its units are active and all voters are reachable.")
     show(cluster, victim, "list-members")
 
 
@@ -154,12 +154,12 @@ def run(build: Path, keep: bool) -> None:
             lab.hold()
     if keep:
         say("The cluster is still there. Try:")
-        print("  ./tools/lab-host node1                        a shell on a host (node2 and node3 likewise)\n"
+        print("  ./tools/lab-host node1                        a shell on a host (also node2 and node3)\n"
               "  ./tools/lab-host node1 fleetctl list-units    or one command\n"
               "  ./tests/lab/lab.py power-cut node2            and: boot, cut, mend, freeze, thaw\n"
               "  ./tools/demo down                             ends it")
     else:
-        say("That was all; the hosts are gone. With --keep they stay, for you to play with.")
+        say("Done. The hosts are removed; use --keep to leave them running.")
 
 
 def main() -> None:
