@@ -148,3 +148,10 @@ char *journal_entry_field(sd_journal *journal, const char *name)
         return NULL;
     return xstrndup((const char *)data + skip, size - skip);
 }
+
+int journal_entry_match(sd_journal *journal, const char *field, const char *value)
+{
+    _cleanup_(freep) char *text = xasprintf("%s=%s", field, value);
+
+    return sd_journal_add_match(journal, text, 0);
+}

@@ -35,3 +35,6 @@ void journal_entry_set(struct journal_entry *entry, const char *name, const char
 
 /* Returns a copy of a field of the journal's present entry; NULL: it has none. */
 char *journal_entry_field(sd_journal *journal, const char *name);
+
+/* Only entries with this value are wanted, as with sd_journal_add_match(). */
+int journal_entry_match(sd_journal *journal, const char *field, const char *value);

@@ -13,7 +13,6 @@
 #include "base/cleanup.h"
 #include "fleetd/worker/queries/journal_entry.h"
 #include "fleetd/worker/queries/journal_streams.h"
-#include "fleetd/worker/queries/unit_journal.h"
 
 #define LOOKUP_ENTRIES_MAX 256  /* At each end of a stream. */
 #define AUTHPRIV           "10" /* The syslog facility of PAM. */
@@ -118,9 +117,9 @@ static bool is_in_scope_of_root(sd_journal *journal)
 
 static int match_pam(sd_journal *journal, const char *boot)
 {
-    const int r = unit_journal_match(journal, "_BOOT_ID", boot);
+    const int r = journal_entry_match(journal, "_BOOT_ID", boot);
 
-    return r < 0 ? r : unit_journal_match(journal, "SYSLOG_FACILITY", AUTHPRIV);
+    return r < 0 ? r : journal_entry_match(journal, "SYSLOG_FACILITY", AUTHPRIV);
 }
 
 /* Matches what PAM has logged from the jobs. If journald reads that late, the process is in the new session
@@ -135,14 +134,14 @@ static int match_logins(const struct output_origin *origin, sd_journal *journal,
     int r = match_pam(journal, boot);
 
     for (size_t i = 0; i < ARRAY_SIZE(late) && r >= 0; i++)
-        r = unit_journal_match(journal, late[i][0], late[i][1]);
+        r = journal_entry_match(journal, late[i][0], late[i][1]);
     if (r < 0 || origin->unit_count == 0)
         return r;
     r = sd_journal_add_disjunction(journal);
     if (r >= 0)
         r = match_pam(journal, boot);
     for (size_t i = 0; i < origin->unit_count && r >= 0; i++)
-        r = unit_journal_match(journal, "_SYSTEMD_UNIT", origin->units[i]);
+        r = journal_entry_match(journal, "_SYSTEMD_UNIT", origin->units[i]);
     return r;
 }
 

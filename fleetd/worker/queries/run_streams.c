@@ -9,7 +9,6 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/worker/queries/journal_entry.h"
-#include "fleetd/worker/queries/unit_journal.h"
 
 /* The most entries to look at. A run with more of them is a long one, whose processes journald knows. */
 #define ENTRIES_MAX 4096u
@@ -43,9 +42,9 @@ static int find_begin(sd_journal *journal, const char *invocation, struct begin 
     int r;
 
     sd_journal_flush_matches(journal);
-    r = unit_journal_match(journal, "_PID", "1");
+    r = journal_entry_match(journal, "_PID", "1");
     if (r >= 0)
-        r = unit_journal_match(journal, "INVOCATION_ID", invocation);
+        r = journal_entry_match(journal, "INVOCATION_ID", invocation);
     if (r >= 0)
         r = sd_journal_seek_head(journal);
     if (r >= 0)
@@ -63,15 +62,15 @@ static int seek(sd_journal *journal, const struct begin *begin)
     int r;
 
     sd_journal_flush_matches(journal);
-    r = unit_journal_match(journal, "_TRANSPORT", "stdout");
+    r = journal_entry_match(journal, "_TRANSPORT", "stdout");
     if (r >= 0)
-        r = unit_journal_match(journal, "_SYSTEMD_UNIT", begin->unit);
+        r = journal_entry_match(journal, "_SYSTEMD_UNIT", begin->unit);
     if (r >= 0)
         r = sd_journal_add_disjunction(journal);
     if (r >= 0)
-        r = unit_journal_match(journal, "_PID", "1");
+        r = journal_entry_match(journal, "_PID", "1");
     if (r >= 0)
-        r = unit_journal_match(journal, "UNIT", begin->unit);
+        r = journal_entry_match(journal, "UNIT", begin->unit);
     if (r >= 0)
         r = sd_journal_seek_monotonic_usec(journal, begin->boot, begin->usec);
     return r < 0 ? r : sd_journal_next(journal);

@@ -49,13 +49,6 @@ struct reading {
 
 /* ---- what belongs to the unit ---- */
 
-int unit_journal_match(sd_journal *journal, const char *field, const char *value)
-{
-    _cleanup_(freep) char *text = xasprintf("%s=%s", field, value);
-
-    return sd_journal_add_match(journal, text, 0);
-}
-
 /* Matches what the unit's processes log, and what systemd or a process of root logs about the unit; like
  * systemd's add_matches_for_unit(). */
 static int match_unit(sd_journal *journal, const char *unit, bool user)
@@ -64,22 +57,22 @@ static int match_unit(sd_journal *journal, const char *unit, bool user)
     int r;
 
     if (user) {
-        r = unit_journal_match(journal, "_SYSTEMD_USER_UNIT", unit);
-        return r < 0 ? r : unit_journal_match(journal, "_UID", uid);
+        r = journal_entry_match(journal, "_SYSTEMD_USER_UNIT", unit);
+        return r < 0 ? r : journal_entry_match(journal, "_UID", uid);
     }
-    r = unit_journal_match(journal, "_SYSTEMD_UNIT", unit);
+    r = journal_entry_match(journal, "_SYSTEMD_UNIT", unit);
     if (r >= 0)
         r = sd_journal_add_disjunction(journal);
     if (r >= 0)
-        r = unit_journal_match(journal, "_PID", "1");
+        r = journal_entry_match(journal, "_PID", "1");
     if (r >= 0)
-        r = unit_journal_match(journal, "UNIT", unit);
+        r = journal_entry_match(journal, "UNIT", unit);
     if (r >= 0)
         r = sd_journal_add_disjunction(journal);
     if (r >= 0)
-        r = unit_journal_match(journal, "_UID", "0");
+        r = journal_entry_match(journal, "_UID", "0");
     if (r >= 0)
-        r = unit_journal_match(journal, "OBJECT_SYSTEMD_UNIT", unit);
+        r = journal_entry_match(journal, "OBJECT_SYSTEMD_UNIT", unit);
     return r;
 }
 
@@ -99,22 +92,22 @@ static int match_runs(sd_journal *journal, const struct unit_journal_query *quer
         if (i > 0)
             r = sd_journal_add_disjunction(journal);
         if (r >= 0 && rows[i].trusted != NULL)
-            r = unit_journal_match(journal, rows[i].trusted, rows[i].value);
+            r = journal_entry_match(journal, rows[i].trusted, rows[i].value);
         for (size_t j = 0; j < query->invocation_count && r >= 0; j++)
-            r = unit_journal_match(journal, rows[i].field, query->invocations[j]);
+            r = journal_entry_match(journal, rows[i].field, query->invocations[j]);
     }
     if (r >= 0 && query->stream_count > 0)
         r = sd_journal_add_disjunction(journal);
     for (size_t i = 0; i < query->stream_count && r >= 0; i++)
-        r = unit_journal_match(journal, "_STREAM_ID", query->streams[i]);
+        r = journal_entry_match(journal, "_STREAM_ID", query->streams[i]);
     return r;
 }
 
 static int match_output(sd_journal *journal, const struct unit_journal_query *query)
 {
-    int r = unit_journal_match(journal, "_TRANSPORT", "stdout");
+    int r = journal_entry_match(journal, "_TRANSPORT", "stdout");
 
-    return r < 0 ? r : unit_journal_match(journal, "SYSLOG_IDENTIFIER", query->output);
+    return r < 0 ? r : journal_entry_match(journal, "SYSLOG_IDENTIFIER", query->output);
 }
 
 static int match_all(sd_journal *journal, const struct unit_journal_query *query)
@@ -136,7 +129,7 @@ static int match_all(sd_journal *journal, const struct unit_journal_query *query
         r = sd_journal_add_conjunction(journal);
     for (unsigned i = 0; i < 8 && r >= 0; i++)
         if ((query->priorities & 1u << i) != 0)
-            r = unit_journal_match(journal, "PRIORITY", (const char[]){(char)('0' + i), '\0'});
+            r = journal_entry_match(journal, "PRIORITY", (const char[]){(char)('0' + i), '\0'});
     return r;
 }
 

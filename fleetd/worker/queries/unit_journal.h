@@ -48,9 +48,6 @@ static inline void unit_journal_closep(sd_journal **journal)
     sd_journal_close(*journal); /* NULL is allowed. */
 }
 
-/* Only entries with this value are wanted, as with sd_journal_add_match(). */
-int unit_journal_match(sd_journal *journal, const char *field, const char *value);
-
 /* *ret is an object that the caller owns: {"entries":[...], "cursor":"...", "more":true}. 'cursor' is where
  * to continue; "" if the journal has no entry. 'more': there are further entries already. "searchedFrom"
  * (microseconds since 1970) means that there was no time to search older entries. "foreignLines" means that
