@@ -234,27 +234,12 @@ static bool was_dropped(const struct scheduler *scheduler, const struct host *ho
            (!host->called && registry_version(scheduler->registry) >= REGISTRY_VERSION_LEAP);
 }
 
-static uint64_t longest_stop_ms(const struct scheduler *scheduler, Fleet__UnitReport *const *messages,
-                                size_t count)
-{
-    uint64_t longest_ms = 0;
-
-    for (size_t i = 0; i < count; i++) {
-        const struct registry_unit *unit = registry_unit(scheduler->registry, messages[i]->name);
-
-        if (unit != NULL && unit->stop_ms > longest_ms)
-            longest_ms = unit->stop_ms;
-    }
-    return longest_ms;
-}
-
 static bool time_stands_still(const struct host *host)
 {
     return host->gate.excused && host->state != MACHINE_READY;
 }
 
-static void set_time_for_strays(const struct scheduler *scheduler, struct host *host,
-                                Fleet__UnitReport *const *messages, size_t count)
+static void set_time_for_strays(const struct scheduler *scheduler, struct host *host)
 {
     struct host_gate *gate = &host->gate;
     const uint64_t now_ms = scheduler->now_ms;
@@ -262,7 +247,8 @@ static void set_time_for_strays(const struct scheduler *scheduler, struct host *
     gate_note_machine(scheduler, host);
     if (was_dropped(scheduler, host)) {
         gate->excused = true;
-        gate->strays_until_ms = now_ms + GATE_STRAY_WAIT_MS + longest_stop_ms(scheduler, messages, count);
+        gate->strays_until_ms = now_ms + GATE_STRAY_WAIT_MS;
+        gate->stop_ms = 0;
     } else if (!host->called) {
         gate->strays_until_ms = now_ms + scheduler->ttl_ms;
     } else if (time_stands_still(host) && host->stray_count > 0) {
@@ -312,7 +298,7 @@ struct checked_report **gate_check_opening(struct scheduler *scheduler, struct h
 {
     struct checked_report **reports = xcalloc(count, sizeof(struct checked_report *));
 
-    set_time_for_strays(scheduler, host, messages, count);
+    set_time_for_strays(scheduler, host);
     for (size_t i = 0; i < count; i++)
         reports[i] = check(scheduler, host, messages[i], standing_at_opening(scheduler, host, messages[i]));
     return reports;
@@ -323,6 +309,23 @@ struct checked_report **gate_check_opening(struct scheduler *scheduler, struct h
 static uint64_t strays_due_ms(const struct host *host)
 {
     return host->stray_count > 0 && !time_stands_still(host) ? host->gate.strays_until_ms : UINT64_MAX;
+}
+
+/* Adds the longest stop time of the strays. That is looked up as late as possible, because a unit that the
+ * registry has lost may be submitted again meanwhile. Until then it may have any stop time. */
+static void add_stop_time(const struct scheduler *scheduler, struct host *host)
+{
+    struct host_gate *gate = &host->gate;
+
+    for (const struct host_report *entry = host->reports; entry != NULL; entry = entry->hh.next) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, entry->unit);
+        const uint64_t stop_ms = unit != NULL ? unit->stop_ms : REQUIREMENTS_STOP_MAX_MS;
+
+        if (entry->stray && stop_ms > gate->stop_ms) {
+            gate->strays_until_ms += stop_ms - gate->stop_ms;
+            gate->stop_ms = stop_ms;
+        }
+    }
 }
 
 static void end_stray(struct scheduler *scheduler, struct host *host, const char *name)
@@ -345,6 +348,8 @@ void gate_review_strays(struct scheduler *scheduler, struct effects *out)
     for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
         struct host_report *entry, *next;
 
+        if (host->gate.excused && scheduler->now_ms >= strays_due_ms(host))
+            add_stop_time(scheduler, host);
         if (scheduler->now_ms < strays_due_ms(host))
             continue;
         HASH_ITER (hh, host->reports, entry, next)

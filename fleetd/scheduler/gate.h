@@ -34,6 +34,7 @@ struct host_gate {
     bool dropped;             /* The registry has dropped its units since its last session. */
     bool excused;             /* So its present strays are to be expected. */
     uint64_t strays_until_ms; /* Its strays count until then. */
+    uint64_t stop_ms;         /* The stop time that was added to that. */
     struct strlist unwanted;  /* Units that it is about to be told to remove. */
     uint64_t rejected_count;  /* Since the last journal line. */
     char *rejected_why;       /* Of the latest one; NULL: there is none. */

@@ -327,6 +327,32 @@ static void test_a_restore_gives_time_to_stop(void **state)
     world_done(&w);
 }
 
+/* The backup does not have the unit, so its stop time is unknown when "c" returns. */
+static void submit_again_after(uint64_t pause_ms)
+{
+    struct world w;
+
+    begin(&w);
+    is_restored(&w, "a");
+    leads(&w);
+    registers(&w, "b", NULL);
+    registers(&w, "c", NULL);
+    new_leader_hears(&w, claim("x.service", "active"));
+    advance(&w, pause_ms);
+    user_submits(&w, "x.service", PLAIN "TimeoutStopSec=300\n" STOP "MachineID=aaaaaaaa\n", LAUNCHED);
+    advance(&w, GATE_STRAY_WAIT_MS + 300000 - pause_ms - 1);
+    assert_false(is_assigned(&w, "a", "x.service"));
+    advance(&w, TTL_MS);
+    assert_true(is_assigned(&w, "a", "x.service"));
+    world_done(&w);
+}
+
+static void test_a_unit_that_is_submitted_again_gets_its_stop_time(void **state)
+{
+    submit_again_after(1);
+    submit_again_after(GATE_STRAY_WAIT_MS + 1);
+}
+
 /* The timer has moved to "c" after the backup, and has run there. */
 static uint64_t timer_after_a_restore(int64_t ahead_ms)
 {
@@ -460,6 +486,7 @@ int main(void)
         cmocka_unit_test(test_a_wrong_confirmation_gives_time_to_stop),
         cmocka_unit_test(test_the_time_to_stop_stands_still_while_fleetd_is_away),
         cmocka_unit_test(test_a_restore_gives_time_to_stop),
+        cmocka_unit_test(test_a_unit_that_is_submitted_again_gets_its_stop_time),
         cmocka_unit_test(test_a_restore_does_not_repeat_the_last_run_of_a_timer),
         cmocka_unit_test(test_it_chooses_its_metadata_unless_that_is_overridden),
         cmocka_unit_test(test_its_runs_hold_back_no_other_unit),
