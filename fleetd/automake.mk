@@ -214,6 +214,8 @@ fleetd_security_libsecurity_a_SOURCES = \
 noinst_LIBRARIES += fleetd/scheduler/libscheduler.a
 fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/assignments.c fleetd/scheduler/assignments.h \
+	fleetd/scheduler/checked_report.c fleetd/scheduler/checked_report.h \
+	fleetd/scheduler/checked_report_fields.h \
 	fleetd/scheduler/effects.c fleetd/scheduler/effects.h \
 	fleetd/scheduler/gate.c fleetd/scheduler/gate.h \
 	fleetd/scheduler/machine_budget.c fleetd/scheduler/machine_budget.h \

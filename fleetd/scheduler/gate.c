@@ -10,23 +10,9 @@
 
 #include "base/alloc.h"
 #include "fleetd/scheduler/assignments.h"
+#include "fleetd/scheduler/checked_report_fields.h"
 #include "fleetd/scheduler/state.h"
 #include "units/name.h"
-
-enum standing {
-    REJECTED,
-    STRAY,
-    ASSIGNED,
-};
-
-struct checked_report {
-    const Fleet__UnitReport *message;
-    enum standing standing;
-    bool timer_counts;
-    bool run_counts[]; /* For each of its ended runs. */
-};
-
-/* ---- checked reports ---- */
 
 static struct checked_report *checked_report_new(const Fleet__UnitReport *message, enum standing standing)
 {
@@ -37,46 +23,7 @@ static struct checked_report *checked_report_new(const Fleet__UnitReport *messag
     return report;
 }
 
-void checked_report_free(struct checked_report *report)
-{
-    free(report);
-}
-
-const char *checked_report_unit(const struct checked_report *report)
-{
-    return report->message->name;
-}
-
-const Fleet__UnitReport *checked_report_state(const struct checked_report *report)
-{
-    return report->standing != REJECTED ? report->message : NULL;
-}
-
-bool checked_report_is_stray(const struct checked_report *report)
-{
-    return report->standing == STRAY;
-}
-
-const Fleet__TimerReport *checked_report_timer(const struct checked_report *report)
-{
-    return report->timer_counts ? report->message->timer : NULL;
-}
-
-const Fleet__Run *checked_report_run(const struct checked_report *report, size_t index, bool *ret_counts)
-{
-    if (index >= report->message->n_ended_runs)
-        return NULL;
-    *ret_counts = report->run_counts[index];
-    return report->message->ended_runs[index];
-}
-
 /* ---- rejections ---- */
-
-void host_gate_done(struct host_gate *gate)
-{
-    strlist_done(&gate->unwanted);
-    free(gate->rejected_why);
-}
 
 /* Takes 'why'. */
 static void note_rejection(struct host *host, char *why)

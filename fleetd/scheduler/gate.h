@@ -18,7 +18,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/cleanup.h"
+#include "fleetd/scheduler/checked_report.h"
 #include "fleetd/scheduler/effects.h"
 #include "protocol/fleet.pb-c.h"
 
@@ -40,25 +40,6 @@ struct host_gate {
     char *rejected_why;       /* Of the latest one; NULL: there is none. */
     uint64_t logged_ms;       /* 0: never. */
 };
-void host_gate_done(struct host_gate *gate);
-
-/* ---- checked reports; each one borrows its message ---- */
-
-struct checked_report;
-void checked_report_free(struct checked_report *report);
-DEFINE_FREEP(struct checked_report, checked_report)
-
-const char *checked_report_unit(const struct checked_report *report);
-/* The unit's state on the machine; NULL: it does not count. */
-const Fleet__UnitReport *checked_report_state(const struct checked_report *report);
-bool checked_report_is_stray(const struct checked_report *report);
-/* The timer's last run; NULL: there is none that counts. */
-const Fleet__TimerReport *checked_report_timer(const struct checked_report *report);
-/* The ended runs, the oldest first; NULL: there are no more. A run that does not count is only acknowledged.
- */
-const Fleet__Run *checked_report_run(const struct checked_report *report, size_t index, bool *ret_counts);
-
-/* ---- the gate ---- */
 
 /* Checks a report within a session. */
 struct checked_report *gate_check(struct scheduler *scheduler, struct host *host,

@@ -67,7 +67,8 @@ void host_remove(struct host **hosts, struct host *host)
     host_forget_reports(host);
     host_forget_assignments(host);
     host_forget_units(host);
-    host_gate_done(&host->gate);
+    strlist_done(&host->gate.unwanted);
+    free(host->gate.rejected_why);
     free(host);
 }
 
