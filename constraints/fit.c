@@ -125,7 +125,8 @@ static void explain_metadata(const struct requirements_metadata *wanted, const c
     if (value != NULL)
         strbuf_addf(why, "MachineMetadata %s not met (this machine has %s=%s)", text, wanted->key, value);
     else
-        strbuf_addf(why, "MachineMetadata %s not met (this machine has no %s)", text, wanted->key);
+        strbuf_addf(why, "MachineMetadata %s not met (this machine has no metadata key \"%s\")", text,
+                    wanted->key);
 }
 
 enum fit fit_machine(const struct cluster *c, const struct requirements *r, uint32_t machine, bool placed,

@@ -357,7 +357,8 @@ char *reasons_placed(const struct planner *p, uint32_t id)
     const struct requirements *r = p->cluster.units[id].facts->requirements;
     const struct place *place = &p->places[id];
     const uint32_t service = p->cluster.units[id].service;
-    _cleanup_(freep) char *how = NULL;
+    _cleanup_(freep) char *how = NULL,
+                          *load = xasprintf("%zu other unit%s", place->load, place->load == 1 ? "" : "s");
 
     if (r->machine_of.count > 0)
         how = xasprintf("with %s", r->machine_of.items[0]);
@@ -370,13 +371,12 @@ char *reasons_placed(const struct planner *p, uint32_t id)
     else if (p->cluster.units[id].job && p->cluster.units[id].reserves)
         how = xasprintf("fullest machine that fits (%u%% reserved, this unit included)", place->share);
     else if (p->cluster.units[id].job)
-        how = xasprintf("fewest jobs of all machines that fit (load %zu)", place->load);
+        how = xasprintf("fewest jobs of all machines that fit (%s)", load);
     else if (place->share > 0)
-        how = xasprintf("best machine that fits (%u%% reserved, this unit included, load %zu)", place->share,
-                        place->load);
+        how = xasprintf("best machine that fits (%u%% reserved, this unit included; %s)", place->share, load);
     else if (p->cluster.units[id].weighs)
-        how = xasprintf("best machine that fits (load %zu)", place->load);
+        how = xasprintf("best machine that fits (%s)", load);
     else
-        how = xasprintf("least loaded machine that fits (load %zu)", place->load);
+        how = xasprintf("least loaded machine that fits (%s)", load);
     return place->cause != NULL ? xasprintf("%s; %s", place->cause, how) : TAKE_PTR(how);
 }

@@ -138,8 +138,8 @@ void spread_explain(const struct planner *p, uint32_t machine, enum fit fit, str
         key++;
     value = key->domain->value_of[machine];
     if (value == 0)
-        strbuf_addf(why, "%s=%s: this machine has no %s", fit_to_string(fit), key->domain->key,
-                    key->domain->key);
+        strbuf_addf(why, "%s=%s: this machine has no metadata key \"%s\"", fit_to_string(fit),
+                    key->domain->key, key->domain->key);
     else if (fit == FIT_GATHER_BY)
         strbuf_addf(why, "GatherBy=%s: the other instances are on machines with %s=%s", key->domain->key,
                     key->domain->key, key->domain->texts[key->number]);

@@ -65,7 +65,7 @@ static void test_what_is_refused(void **state)
     packer_places(&w, before, "x.service", "host-z");
     assert_answer(&w, "there is no machine host-z");
     packer_places(&w, before, "x.service", "host-a");
-    assert_answer(&w, "MachineMetadata role=web not met (this machine has no role)");
+    assert_answer(&w, "MachineMetadata role=web not met (this machine has no metadata key \"role\")");
     user_submits(&w, "x.service", PACKED "Description=other\n", LAUNCHED);
     packer_places(&w, before, "x.service", "host-a");
     assert_true(str_has_prefix(w.answer.items[0], "it has changed since index "));

@@ -193,7 +193,7 @@ static void test_status_says_why_nothing_fits(void **state)
     assert_int_equal(status->machines.count, 3);
     assert_string_equal(status->machines.items[2].hostname, "host-c");
     assert_string_equal(status->machines.items[2].reason,
-                        "MachineMetadata role=web not met (this machine has no role)");
+                        "MachineMetadata role=web not met (this machine has no metadata key \"role\")");
     assert_string_equal(status->reason, "0 of 3 machines fit (3 MachineMetadata)");
     scheduler_status_free(status);
     user_submits(&w, "y.service", PLAIN "[X-Fleet]\nMachineOf=x.service\n", LAUNCHED);
