@@ -345,13 +345,15 @@ static char *rollout_text(const json_t *rollout)
                *why = waits[0] != '\0' ? waits : ctl_api_text(rollout, "reason");
     const json_t *healthy = json_object_get(rollout, "healthyInstances"),
                  *all = json_object_get(rollout, "instances");
+    const json_int_t revision = json_integer_value(json_object_get(rollout, "revision"));
     struct strbuf line = {0};
 
-    strbuf_addf(&line, "%s: revision %" JSON_INTEGER_FORMAT " is %s", ctl_api_text(rollout, "name"),
-                json_integer_value(json_object_get(rollout, "revision")), state);
+    strbuf_addf(&line, "%s: revision %" JSON_INTEGER_FORMAT " is %s", ctl_api_text(rollout, "name"), revision,
+                state);
     if (json_is_integer(all))
-        strbuf_addf(&line, ", %" JSON_INTEGER_FORMAT " of %" JSON_INTEGER_FORMAT " healthy",
-                    json_integer_value(healthy), json_integer_value(all));
+        strbuf_addf(&line, ", %" JSON_INTEGER_FORMAT " of %" JSON_INTEGER_FORMAT " %s",
+                    json_integer_value(healthy), json_integer_value(all),
+                    revision > 1 ? "updated and healthy" : "healthy");
     if (why[0] != '\0')
         strbuf_addf(&line, ": %s", why);
     return strbuf_take(&line);

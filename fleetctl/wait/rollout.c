@@ -59,10 +59,11 @@ static void say_progress(struct follower *f, const char *name, const json_t *rol
     const enum rollout_kind kind =
         json_object_get(f->taken_back, name) != NULL ? ROLLOUT_KIND_ROLLBACK : f->kind;
     const char *waits = ctl_api_text(rollout, "waitsFor");
+    const bool is_new = kind == ROLLOUT_KIND_UPDATE && number(rollout, "revision") == 1;
     _cleanup_(freep) char *line =
         xasprintf("%s: %" JSON_INTEGER_FORMAT " of %" JSON_INTEGER_FORMAT " %s%s%s", name,
-                  number(rollout, "healthyInstances"), number(rollout, "instances"), done[kind],
-                  waits[0] != '\0' ? "; " : "", waits);
+                  number(rollout, "healthyInstances"), number(rollout, "instances"),
+                  is_new ? "healthy" : done[kind], waits[0] != '\0' ? "; " : "", waits);
 
     if (!json_is_integer(json_object_get(rollout, "instances")) ||
         streq(line, ctl_api_text(f->said, name))) /* A new leader does not know yet. */
@@ -205,8 +206,10 @@ static void end_paused(struct follower *f, const char *name, const json_t *rollo
     tell_failed(f, rollout);
     if (!may_go_back)
         say_failed_start(f->ctl, rollout);
-    print_error("Rollout of %s paused: %s (to continue: fleetctl resume %s%s%s)", name, reason, name,
-                may_go_back ? "; to undo: fleetctl rollback " : "", may_go_back ? name : "");
+    print_error("Rollout of %s paused: %s", name, reason);
+    print_error("To continue: fleetctl resume %s", name);
+    if (may_go_back)
+        print_error("To undo:     fleetctl rollback %s", name);
 }
 
 /* For a rollout that has ended and is not healthy: names the instances that keep their old content because

@@ -122,8 +122,8 @@ def test_a_replica_that_is_gone(b: Bench) -> None:
     b.fake.on("GET", f"/history/{WEB}", json={"name": WEB, "revisions": [rollout(WEB, 1, "done")]})
     b.fake.on("GET", f"/rollouts/{WEB}", json=rollout(WEB, 2, "paused", reason="web@4.service: exit-code",
                                                             failed=failed("web@4.service")))
-    b.expect(["apply", WEB], 1, "", f"Rollout of {WEB} paused: web@4.service: exit-code "
-             f"(to continue: fleetctl resume {WEB}; to undo: fleetctl rollback {WEB})\n")
+    b.expect(["apply", WEB], 1, "", f"Rollout of {WEB} paused: web@4.service: exit-code\n"
+             f"To continue: fleetctl resume {WEB}\nTo undo:     fleetctl rollback {WEB}\n")
 
 
 def test_a_replica_that_is_removed_during_a_restart(b: Bench) -> None:
@@ -156,7 +156,7 @@ def test_a_new_unit_that_fails(b: Bench) -> None:
     b.fake.on("GET", "/history/db.service", json={"name": "db.service", "revisions": [first]})
     b.fake.on("GET", "/rollouts/db.service", json=first)
     b.expect(["apply", "db.service"], 1, ["no such file\n"],
-             "Rollout of db.service paused: db.service: exit-code (to continue: fleetctl resume db.service)\n")
+             "Rollout of db.service paused: db.service: exit-code\nTo continue: fleetctl resume db.service\n")
 
 
 def test_the_text_of_a_reason_names_no_unit(b: Bench) -> None:
@@ -168,7 +168,7 @@ def test_the_text_of_a_reason_names_no_unit(b: Bench) -> None:
     b.fake.on("GET", "/history/db.service", json={"name": "db.service", "revisions": [paused]})
     b.fake.on("GET", "/rollouts/db.service", json=paused)
     b.expect(["apply", "db.service"], 1, "",
-             "Rollout of db.service paused: db.service: wait for Anna (to continue: fleetctl resume db.service)\n")
+             "Rollout of db.service paused: db.service: wait for Anna\nTo continue: fleetctl resume db.service\n")
 
 
 def test_a_restart_leaves_the_rollout_paused(b: Bench) -> None:
@@ -185,6 +185,13 @@ def test_a_new_leader_does_not_know_the_progress(b: Bench) -> None:
     b.fake.on("GET", f"/rollouts/{WEB}", times=1, json=rollout(WEB, 7, "running", instances=3, updated=1, healthyInstances=1))
     b.fake.on("GET", f"/rollouts/{WEB}", json=rollout(WEB, 7, "done"))
     b.expect(["apply", WEB], 0, f"Unit {WEB} is rolled out (revision 7)\n", f"{WEB}: 1 of 3 updated and healthy\n")
+
+
+def test_a_new_unit_is_not_called_updated(b: Bench) -> None:
+    applies(b, WEB, 1)
+    b.fake.on("GET", f"/rollouts/{WEB}", times=1, json=rollout(WEB, 1, "running", instances=3, updated=3, healthyInstances=1))
+    b.fake.on("GET", f"/rollouts/{WEB}", json=rollout(WEB, 1, "done"))
+    b.expect(["apply", WEB], 0, f"Unit {WEB} is rolled out (revision 1)\n", f"{WEB}: 1 of 3 healthy\n")
 
 
 def test_apply_without_waiting(b: Bench) -> None:
@@ -207,10 +214,10 @@ def test_the_cluster_has_rollouts(b: Bench) -> None:
     b.fake.on("GET", "/members", json={"members": [], "voters": 0})
     before = b.expect(["status"], 0, None, "")[1]  # An older fleetd has none.
     b.fake.on("GET", "/rollouts", json={"rollouts": [
-        rollout("a.service", 3, "done"), rollout("b.service", 4, "paused", reason="uid 0 on node1 has paused it: lunch"),
+        rollout("a.service", 3, "done"), rollout("b.service", 4, "paused", reason="paused by root on node1: lunch"),
         rollout(WEB, 5, "running", instances=4, updated=2, healthyInstances=1, waitsFor="web@2.service: it must run for 3s")]})
-    b.expect(["status"], 0, before + "   Rollouts: b.service: revision 4 is paused: uid 0 on node1 has paused it: lunch\n"
-             f"             {WEB}: revision 5 is running, 1 of 4 healthy: web@2.service: it must run for 3s\n", "")
+    b.expect(["status"], 0, before + "   Rollouts: b.service: revision 4 is paused: paused by root on node1: lunch\n"
+             f"             {WEB}: revision 5 is running, 1 of 4 updated and healthy: web@2.service: it must run for 3s\n", "")
 
 
 def test_history_of_several_units(b: Bench) -> None:

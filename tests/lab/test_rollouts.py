@@ -216,7 +216,7 @@ def test_a_pause_says_who_and_why(cluster: Cluster) -> None:
     path = write(cluster, {"Replicas": "2", "UpdateWatchSec": "1h"})
     cluster.ctl(one, "apply", "--no-block", path)
     cluster.ctl(two, "pause", "-m", "lunch", "web@")
-    why = "uid 0 on node2 has paused it: lunch"
+    why = "paused by root on node2: lunch"
     assert why in cluster.ctl(one, "apply", path, check=False).stderr
     for words in (["list-rollouts"], ["history", "web@"], ["status"]):
         assert why in cluster.ctl(one, *words).stdout, words

@@ -413,9 +413,9 @@ def test_the_reason_is_the_fatal_one(cluster: Cluster) -> None:
     for name, (text, reason) in reasons.items():
         [path] = write(cluster, {name: text})
         said = refused(cluster, one, FAILED, reason, "start", path)
-        assert "ignoring" not in said and said.count("its start job ended") <= 1, said
+        assert "ignoring" not in said and said.count(reason) == 1, said
         status = cluster.ctl(one, "status", name, check=False).stdout
-        assert status.count("its start job ended") + status.count("cannot start it") == 1, status
+        assert status.split("\n\n")[0].count(reason if name != "false.service" else "Main process exited") == 1, status
         destroy(cluster, name)
     text = f"[Service]\nBusName=org.example.Web\nExecStart=/bin/sleep 1\n[X-Fleet]\nMachineID={one.machine_id}\n"
     names = ["bus1.service", "bus2.service"]

@@ -175,9 +175,11 @@ static void explain(struct agent *agent, const struct question *q)
         return; /* The unit has another error now. */
     if (strstr(unit->error, without_name(q->reason, q->unit)) != NULL)
         return; /* The error has the reason already. */
-    /* The reason continues the error's sentence. */
-    error = xasprintf("%.*s: %s", (int)(strlen(unit->error) - str_has_suffix(unit->error, ".")), unit->error,
-                      without_name(q->reason, q->unit));
+    if (streq(unit->error, FAILURE_UNEXPLAINED))
+        error = xstrdup(without_name(q->reason, q->unit));
+    else /* The reason continues the error's sentence. */
+        error = xasprintf("%.*s: %s", (int)(strlen(unit->error) - str_has_suffix(unit->error, ".")),
+                          unit->error, without_name(q->reason, q->unit));
     agent_unit_set_error(agent, unit, error);
     unit->reason_known = true;
 }

@@ -28,23 +28,24 @@ static bool is_from_systemd(const struct agent *agent, sd_bus_message *m)
     return agent->direct || (agent->owner != NULL && sender != NULL && streq(sender, agent->owner));
 }
 
-/* Explains systemd's word for a job's result (org.freedesktop.systemd1(5)). */
-static const char *result_text(const char *result)
+/* The error for the result of a start job (org.freedesktop.systemd1(5)). The caller owns it. */
+static char *start_error(const char *result)
 {
     static const struct {
         const char *result, *text;
     } map[] = {
-        {"assert", " (an Assert...= of its file is not met on this host)"},
-        {"canceled", " (it was stopped meanwhile)"},
-        {"dependency", " (a unit that it requires did not start)"},
-        {"timeout", " (it took too long)"},
-        {"unsupported", " (systemd on this host does not support this type of unit)"},
+        {"assert", "an Assert...= of its unit file is not met on this host"},
+        {"canceled", "start was canceled by a stop"},
+        {"dependency", "a unit that it requires did not start"},
+        {"failed", FAILURE_UNEXPLAINED},
+        {"timeout", "start timed out"},
+        {"unsupported", "systemd on this host does not support this type of unit"},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(map); i++)
         if (streq(result, map[i].result))
-            return map[i].text;
-    return "";
+            return xstrdup(map[i].text);
+    return xasprintf("start job ended with the result '%s'", result);
 }
 
 static void start_job_removed(struct agent *agent, struct local_unit *unit, const char *result)
@@ -52,10 +53,10 @@ static void start_job_removed(struct agent *agent, struct local_unit *unit, cons
     _cleanup_(freep) char *error = NULL;
 
     if (!streq(result, "done")) {
-        error = xasprintf("its start job ended with '%s'%s", result, result_text(result));
+        error = start_error(result);
         agent_unit_log(unit, LOG_WARNING, "%s", error);
         agent_unit_set_error(agent, unit, error);
-        if (result_text(result)[0] == '\0' || streq(result, "timeout"))
+        if (streq(result, "failed") || streq(result, "timeout"))
             failure_reason_ask(agent, unit, unit->asked_us);
     }
     if (!unit->signalled) /* The unit was active already, so no signal had its states. */

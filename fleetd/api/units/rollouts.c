@@ -387,17 +387,19 @@ static int fill_change(const struct api_request *request, const struct wish *wis
     return 0;
 }
 
-/* "uid 0 on node1 has paused it: lunch". The caller owns it. */
+/* "paused by root on node1: lunch". The caller owns it. */
 static char *make_reason(const struct api_request *request, const struct wish *wish)
 {
     static const char *const words[] = {
-        [FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE] = "paused it",
-        [FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME] = "resumed it",
-        [FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK] = "rolled it back",
+        [FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE] = "paused",
+        [FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME] = "resumed",
+        [FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK] = "rolled back",
     };
     _cleanup_(freep) char *user = api_describe_user(request);
+    const bool is_root = request->caller.kind == ACCESS_LOCAL && request->caller.uid == 0;
 
-    return xasprintf("%s has %s%s%s", user, words[wish->step], wish->message[0] != '\0' ? ": " : "",
+    return xasprintf("%s by %s%s%s%s", words[wish->step], is_root ? "root" : "",
+                     is_root ? user + strlen("uid 0") : user, wish->message[0] != '\0' ? ": " : "",
                      wish->message);
 }
 

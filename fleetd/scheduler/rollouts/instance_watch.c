@@ -124,6 +124,9 @@ static char *with_machine(const struct scheduler *scheduler, const struct schedu
 {
     if (status->machine_id[0] == '\0' || status->outcome == OUTCOME_WAITING || status->names_machine)
         return xstrdup(status->reason);
+    if (status->outcome == OUTCOME_FAILED)
+        return xasprintf("failed on %s (%s)", scheduler_hostname(scheduler, status->machine_id),
+                         status->reason);
     return xasprintf("on %s: %s", scheduler_hostname(scheduler, status->machine_id), status->reason);
 }
 
@@ -171,7 +174,11 @@ static void observe_trouble(const struct scheduler *scheduler, const struct inst
         scheduler_unit_fate(scheduler, instance->host, instance->unit, instance->generation,
                             &watch->due_ms) == FATE_OPEN &&
         watch->attempts < INSTANCE_ATTEMPTS_MAX) {
-        set_state(watch, INSTANCE_STARTING, TAKE_PTR(why)); /* systemd may start it again. */
+        /* systemd may start it again. If that is decided in a moment, the cause is told then, and once. */
+        set_state(watch, INSTANCE_STARTING,
+                  outcome == OUTCOME_FAILED && watch->due_ms != UINT64_MAX
+                      ? xstrdup("it has failed; checking whether systemd restarts it")
+                      : TAKE_PTR(why));
         return;
     }
     if (outcome == OUTCOME_UNPLACED &&

@@ -46,7 +46,7 @@ WantedBy=multi-user.target
 # What differs from run to run, and the word that stands for it in a comparison.
 VARIABLE = [
     # On a busy machine, systemd's explanation of a failure may reach the journal too late for the agent's report.
-    (r": (Failed at step EXEC .*? directory|Control process exited, \S+ status=\S+)", ""),
+    (r"Failed at step EXEC .*? directory|Control process exited, \S+ status=\d+/\w+", "start failed"),
     (r"\b(\w{3} )?\d{4}-\d\d-\d\d[ T]\d\d:\d\d(:\d\d)?(Z| UTC)?", "TIME"),
     (r"\b[0-9a-f]{7,}\b", "ID"),
     (r"\b(change|index|term) \d+", "POSITION"),

@@ -322,7 +322,8 @@ static void a_pause_says_who_and_why(void **state)
         "{\"units\":[\"" WEB "\"],\"action\":\"pause\",\"message\":\"lunch\"}");
     assert_int_equal(world->status, 204);
     ask(world, "GET", V1 "/rollouts", NULL);
-    assert_has(world, " has paused it: lunch\"");
+    assert_has(world, "\"paused by ");
+    assert_has(world, ": lunch\"");
     assert_has(world, "\"waitsFor\":\"\"");
 }
 
