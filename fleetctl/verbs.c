@@ -120,7 +120,8 @@ const struct verb verbs[] = {
      0, ANY, NULL, LIST, false, verb_list_machines},
     {"list-members", VERBS_MACHINES, "", "List voters, non-voters and the leader",
      "Fields: machine, hostname, role, leader, state, preference, spread (the default), address, server, "
-     "data. Pending membership changes and their reasons are printed on stderr.",
+     "data (whether the machine has, or may get, the cluster's data and CA key). Pending membership changes "
+     "and their reasons are printed on stderr.",
      0, 0, NULL, LIST, false, verb_list_members},
     {"list-rollouts", VERBS_UPDATES, "[UNIT|PATTERN...]", "List rolling updates and their progress",
      "Fields: unit, revision, state, progress, changed, reason (the default), user, message, labels.", 0, ANY,
@@ -131,7 +132,8 @@ const struct verb verbs[] = {
      0, ANY, NULL, LIST | OPTION_LABEL, false, verb_list_runs},
     {"list-services", VERBS_SERVICES, "[SERVICE|PATTERN...]", "List announced services and their addresses",
      "Lists the services that units declare with Announce=, and the addresses of the machines where they are "
-     "active. Fields: service, ports, active, addresses (the default), dns, units.",
+     "active. Fields: service, ports, active, addresses, units (the default), dns, address (also a default "
+     "if service_network is set).",
      0, ANY, NULL, LIST | OPTION_LABEL, false, verb_list_services},
     {"list-settings", VERBS_CLUSTER, "", "List cluster settings",
      "Fields: name, value, default, limits, meaning (all but limits are the default).", 0, 0, NULL, LIST,

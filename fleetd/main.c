@@ -37,8 +37,10 @@ static int repair(const struct options *options)
     const struct recovery how = {.only_show = options->show, .confirmed = options->yes};
     struct config config;
     struct err err = {0};
-    int r = config_load(options->config_file, &config, &err);
+    int r;
 
+    journal_open();
+    r = config_load(options->config_file, &config, &err);
     if (r < 0) {
         fprintf(stderr, "%s\n", err_text(&err, r));
         return EXIT_FAILURE;

@@ -173,7 +173,7 @@ static void explain_absence(const struct voters_view *view, struct strbuf *to)
         if (!candidate->voter || candidate->order == 0 || candidate->self ||
             !(candidate->machine->lost || candidate->machine->gone))
             continue;
-        strbuf_addf(to, "%s%s is away for ", to->size > 0 ? "; " : "", candidate_name(candidate));
+        strbuf_addf(to, "%s%s has been down for ", to->size > 0 ? "; " : "", candidate_name(candidate));
         add_time(to, candidate->machine->away_ms);
         if (candidate->machine->gone) {
             strbuf_addf(to,

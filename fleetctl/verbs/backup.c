@@ -223,9 +223,10 @@ static int write_file(struct ctl *ctl, const char *path, struct backup_header *r
 static void print_header(FILE *stream, const char *what, const char *path, const struct backup_header *header)
 {
     fprintf(stream,
-            "%s %s: %" PRIu64 " units, %" PRIu64 " machines, as of %s (change %" PRIu64
+            "%s %s: %" PRIu64 " unit%s, %" PRIu64 " machine%s, as of %s (change %" PRIu64
             "), cluster %s, by %s (fleet %s)\n",
-            path, what, header->units, header->machines, header->made, header->changes, header->cluster,
+            path, what, header->units, header->units == 1 ? "" : "s", header->machines,
+            header->machines == 1 ? "" : "s", header->made, header->changes, header->cluster,
             header->host[0] != '\0' ? header->host : "its leader", header->version);
 }
 

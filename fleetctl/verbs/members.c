@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
@@ -101,10 +102,10 @@ static const struct listing_field fields[] = {
 static const struct listing members = {
     fields, ARRAY_SIZE(fields), "machine,hostname,role,leader,state,preference,spread", member_to_json};
 
-/* Explains which hosts may get a copy of the data. */
-static void explain_data(bool promoted_only)
+/* Explains the field "data", if it is shown. */
+static void explain_data(const struct ctl *ctl, bool promoted_only)
 {
-    if (!isatty(STDOUT_FILENO))
+    if (!isatty(STDOUT_FILENO) || ctl->options.fields == NULL || strstr(ctl->options.fields, "data") == NULL)
         return;
     print_error("Voters and standbys store the cluster's data, including the private key of its certificate "
                 "authority: root on these machines has full control of the cluster.");
@@ -131,7 +132,7 @@ int verb_list_members(struct ctl *ctl, const struct strlist *args)
     fflush(stdout);
     if (ctl_api_text(reply, "doing")[0] != '\0')
         print_error("Voters: %s", ctl_api_text(reply, "doing"));
-    explain_data(streq(ctl_api_text(reply, "trusted"), "promoted"));
+    explain_data(ctl, streq(ctl_api_text(reply, "trusted"), "promoted"));
     return r;
 }
 

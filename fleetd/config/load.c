@@ -221,7 +221,7 @@ static int load(const char *file, struct config *ret, bool strict, struct err *e
     config_init(&config);
     r = load_file(&loader, file != NULL ? file : CONFIG_FILE_DEFAULT, err);
     if (r == -ENOENT && file == NULL) {
-        log_info("No provided or default config file found - proceeding without");
+        log_info("No configuration file found: using the defaults");
         r = 0;
     }
     if (r >= 0)

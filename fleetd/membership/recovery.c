@@ -101,10 +101,10 @@ static void print_amounts(const struct registry *registry)
 
     id_to_hex(registry_cluster_id(registry), CLUSTER_ID_SIZE, cluster);
     printf("Cluster:        %s\n", cluster);
-    printf("Contents:       %zu units, %zu machines, change %" PRIu64 ", recovered %" PRIu64
-           " times before\n",
-           registry_unit_count(registry), registry_machine_count(registry), registry_version(registry),
-           registry_history(registry)->recoveries);
+    printf("Contents:       %zu unit%s, %zu machine%s, change %" PRIu64 ", earlier recoveries: %" PRIu64 "\n",
+           registry_unit_count(registry), registry_unit_count(registry) == 1 ? "" : "s",
+           registry_machine_count(registry), registry_machine_count(registry) == 1 ? "" : "s",
+           registry_version(registry), registry_history(registry)->recoveries);
 }
 
 /* ---- a majority is gone ---- */

@@ -107,8 +107,8 @@ static int refuse_role(const struct access_caller *caller, enum pki_role needed,
                        "uid %u is neither root nor in the group that may use the API here "
                        "(api_socket_group in fleet.conf)",
                        caller->uid);
-    return err_set(err, -EACCES, "this needs the role %s, and %s is %s%s", pki_role_name(needed), who,
-                   pki_role_name(caller->role),
+    return err_set(err, -EACCES, "this needs the role %s, but %s has the role %s%s", pki_role_name(needed),
+                   who, pki_role_name(caller->role),
                    caller->kind == ACCESS_OPEN ? " (api_http_role in fleet.conf)" : "");
 }
 

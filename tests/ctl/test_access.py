@@ -146,8 +146,9 @@ def test_a_certificate_is_made(b: Bench) -> None:
 
 def test_nothing_is_left_of_one_that_is_not_made(b: Bench) -> None:
     failed = "Error creating a certificate for laptop: "
-    b.fake.on("POST", "/client-certificates", status=403, message="this needs the role admin, and uid 1000 is viewer")
-    b.expect(["client-cert", "laptop", "--role=admin"], 1, "", failed + "this needs the role admin, and uid 1000 is viewer\n")
+    b.fake.on("POST", "/client-certificates", status=403, message="this needs the role admin, but uid 1000 has the role viewer")
+    b.expect(["client-cert", "laptop", "--role=admin"], 1, "",
+             failed + "this needs the role admin, but uid 1000 has the role viewer\n")
     assert not os.path.exists(os.path.join(b.folder, "laptop.pem"))
     b.fake.rules = []
     b.fake.on("POST", "/client-certificates", json=LISTED[0])

@@ -933,7 +933,7 @@ def test_backup_is_fetched_in_pieces(b: Bench) -> None:
     b.fake.on("GET", "/backup", json=BACKUP)
     b.fake.on("GET", "/backup/0123456789abcdef", json=backup_piece(0, b"01234"), times=1)
     b.fake.on("GET", "/backup/0123456789abcdef", json=backup_piece(5, b"56789"), times=1)
-    says = (f"3 units, 1 machines, as of 2026-07-29T12:00:03Z (change 77), cluster {'c' * 32}, by node1 (fleet 2.0)\n")
+    says = (f"3 units, 1 machine, as of 2026-07-29T12:00:03Z (change 77), cluster {'c' * 32}, by node1 (fleet 2.0)\n")
     old = open(path, "w")  # Whatever has that name is replaced, whoever has it open.
     b.expect(["backup", path], 0, f"{path} written: {says}", "")
     assert os.fstat(old.fileno()).st_nlink == 0
@@ -1234,7 +1234,7 @@ def test_who_may_get_a_copy_of_the_data(b: Bench) -> None:
                  "n1\tkept\nn2\tallowed\nn3\tunpromoted\nn4\tnever\n", "")
         main, terminal = os.openpty()
         try:
-            ctl = b.start("list-members", stdout=terminal)
+            ctl = b.start("list-members", "--fields=hostname,data", stdout=terminal)
             said = ctl.communicate(timeout=60)[1]
         finally:
             os.close(terminal)

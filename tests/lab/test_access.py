@@ -76,7 +76,8 @@ def test_roles_of_clients(cluster: Cluster) -> None:
         for path in (admin, operator, viewer):
             listed = remote(cluster, two, to, path, "list-machines", "--no-legend")
             assert listed.returncode == 0 and listed.stdout.count("\n") == 3, listed
-        assert_refused(remote(cluster, two, to, viewer, "start", unit), "this needs the role operator, and client viewer is viewer")
+        assert_refused(remote(cluster, two, to, viewer, "start", unit),
+                       "this needs the role operator, but client viewer has the role viewer")
         assert_done(remote(cluster, two, to, operator, "start", unit))
         assert_refused(remote(cluster, two, to, viewer, "cordon", one.name), "needs the role operator")
         assert_done(remote(cluster, two, to, operator, "cordon", one.name))
@@ -84,7 +85,7 @@ def test_roles_of_clients(cluster: Cluster) -> None:
         for verb in (["set", "failure_limit_burst=3"], ["join-token"], ["client-cert", "evil", "--role=admin"],
                      ["revoke-client-cert", "admin"]):
             assert_refused(remote(cluster, two, to, operator, *verb),
-                           "this needs the role admin, and client operator is operator")
+                           "this needs the role admin, but client operator has the role operator")
         assert_done(remote(cluster, two, to, admin, "set", "failure_limit_burst=3"))
         token = remote(cluster, two, to, admin, "join-token", "--ttl=1min")
         assert token.stdout.startswith("fleet1."), token
@@ -257,7 +258,7 @@ def test_users_of_the_unix_socket(cluster: Cluster) -> None:
     wait_until(lambda: one.run(["stat", "-c", "%G %a", "/run/fleet.sock"]).stdout, 20, "the socket to be open",
                accept=lambda s: s == "fleet 666\n")
     assert_done(as_user(one, [], "list-units"))
-    assert_refused(as_user(one, [], "destroy", "web.service"), "this needs the role operator, and uid 65534 is viewer")
+    assert_refused(as_user(one, [], "destroy", "web.service"), "this needs the role operator, but uid 65534 has the role viewer")
     assert_done(as_user(one, ["4711"], "destroy", "web.service"))
     [refusal] = entries(one, "MESSAGE_ID=c9b6fdfacc3648fbbcdf8ba0f583f3a4")
     assert refusal["FLEET_CALLER"] == "uid 65534" and refusal["FLEET_METHOD"] == "POST", refusal

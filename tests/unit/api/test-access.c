@@ -381,7 +381,7 @@ static void test_reasons(void **state)
                  "fleet.conf)\"");
     caller = local(VIEWER);
     try_it(world, &caller, VOTER, "PATCH", V1 "/settings", NULL);
-    assert_error(world, 403, "this needs the role admin, and uid 1000 is viewer\"");
+    assert_error(world, 403, "this needs the role admin, but uid 1000 has the role viewer\"");
     caller = machine(WORKER);
     try_it(world, &caller, VOTER, "GET", V1 "/units", NULL);
     assert_error(world, 403, "the certificate of machine " WORKER " gives no access to the API");
@@ -472,7 +472,7 @@ static void test_a_certificate_is_what_it_says(void **state)
     assert_int_equal(try_it(world, &caller, WORKER, "GET", V1 "/units", NULL), 200);
     assert_int_equal(try_it(world, &caller, VOTER, "DELETE", V1 "/units/x.service", NULL), 404);
     assert_int_equal(try_it(world, &caller, VOTER, "PATCH", V1 "/settings", "{}"), 403);
-    assert_error(world, 403, "this needs the role admin, and client laptop is operator\"");
+    assert_error(world, 403, "this needs the role admin, but client laptop has the role operator\"");
     set_setting(world, "host_role", "viewer");
     assert_int_equal(try_it(world, &caller, WORKER, "DELETE", V1 "/units/x.service", NULL), 403);
     /* A host that invents a client. */
@@ -881,11 +881,12 @@ static void test_a_refusal_is_written_down(void **state)
     assert_int_equal(lines.count, 1);
     assert_string_equal(lines.items[0],
                         "DELETE /fleet/v1/units/x?<0>forged by test (viewer) through machine " VOTER
-                        ": this needs the role operator, and uid 1000 is viewer");
+                        ": this needs the role operator, but uid 1000 has the role viewer");
     assert_string_equal(field("MESSAGE_ID"), "c9b6fdfacc3648fbbcdf8ba0f583f3a4");
     assert_string_equal(field("FLEET_STATUS"), "403");
     assert_string_equal(field("FLEET_PATH"), "/fleet/v1/units/x?<0>forged");
-    assert_string_equal(field("FLEET_REASON"), "this needs the role operator, and uid 1000 is viewer");
+    assert_string_equal(field("FLEET_REASON"),
+                        "this needs the role operator, but uid 1000 has the role viewer");
 }
 
 static void test_refusals_do_not_drown_the_journal(void **state)

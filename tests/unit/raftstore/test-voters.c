@@ -823,7 +823,8 @@ static void test_a_lost_voter_is_replaced_after_the_grace_time(void **state)
 
     f.life[1] = LIFE_LOST;
     says(&f, 3, VOTERS_NOTHING,
-         "two is away for 3 min: after 5 min another machine gets its vote, if there is one; 2 of 3 voters "
+         "two has been down for 3 min: after 5 min another machine gets its vote, if there is one; 2 of 3 "
+         "voters "
          "answer: "
          "if one more is lost, the cluster accepts no changes until one is back");
     f.life[1] = LIFE_GONE;
@@ -943,7 +944,8 @@ static void test_lost_voters_are_dropped_in_pairs(void **state)
                       .part = {PART_VOTER, PART_VOTER, PART_VOTER, PART_VOTER, PART_VOTER}};
 
     says(&f, 5, VOTERS_NOTHING,
-         "five is away for 3 min, and no other machine can take its vote: add one, or remove it (fleetctl "
+         "five has been down for 3 min, and no other machine can take its vote: add one, or remove it "
+         "(fleetctl "
          "remove-machine)");
     f.life[3] = LIFE_GONE;
     becomes(&f, 5, 5, SERVER_STANDBY);
@@ -1132,7 +1134,8 @@ static void test_an_untrusted_host_gets_no_copy(void **state)
     says(&f, 3, VOTERS_NOTHING, "");
     f.life[2] = LIFE_GONE;
     says(&f, 3, VOTERS_NOTHING,
-         "three is away for 3 min, and no other machine can take its vote: promote one (fleetctl promote), "
+         "three has been down for 3 min, and no other machine can take its vote: promote one (fleetctl "
+         "promote), "
          "or remove it (fleetctl remove-machine); 2 of 3 voters answer: if one more is lost, the cluster "
          "accepts no changes until one is back");
     f.untrusted[3] = false; /* An administrator has promoted it. */
