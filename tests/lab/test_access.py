@@ -15,7 +15,7 @@ from testing import lab_test
 
 # Three hosts, one vote: the first votes, another stands by, and the third has none of the cluster's data.
 CONF = {"api_listen": "0.0.0.0:49153", "voters": "1"}
-PEER = Path(__file__).with_name("fleet_peer.py")
+PEER = Path(__file__).parent / "harness/fleet_peer.py"
 
 
 def endpoint(host: Host) -> str:
@@ -205,7 +205,7 @@ def test_a_host_reads_only_its_own_share(cluster: Cluster) -> None:
     assert entries(one, "MESSAGE_ID=c9b6fdfacc3648fbbcdf8ba0f583f3a4", f"FLEET_CALLER=machine {outsider.machine_id}")
 
     # As root there, by its own fleetd.
-    assert_refused(cluster.ctl(outsider, "list-units", check=False), f"through host {outsider.name}", "host_role")
+    assert_refused(cluster.ctl(outsider, "list-units", check=False), f"machine {outsider.name} does not hold", "host_role")
     assert_done(remote(cluster, one, one, admin, "list-units"))
     give(one, outsider, admin)
     assert_refused(remote(cluster, one, outsider, admin, "list-units"), "host_role")
