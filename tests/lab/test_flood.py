@@ -27,7 +27,7 @@ from witness import fleetd_pid, lives, wait_once_each
 ALONE = True
 API_PORT = 49153
 CONF = {"api_listen": f"0.0.0.0:{API_PORT}", "agent_ttl": "3s"}
-FLOOD = Path(__file__).with_name("flood.py")
+FLOOD = Path(__file__).parent / "harness/flood.py"
 KEPT = [f"kept@{number}.service" for number in range(5)]
 RATE = 190  # Connections a second, on all three hosts together: 10,000 in a minute, with something to spare.
 COSTLY_RATE = 30  # Connections a second to the leader, each with a message of up to 512 KiB.

@@ -12,7 +12,7 @@ from test_recovery import members_of, start_jobs
 from testing import lab_test
 from witness import assert_stays, lives, of_host
 
-PROGRAM = Path(__file__).with_name("impostor.py")
+PROGRAM = Path(__file__).parent / "harness/impostor.py"
 TTL_S = 3
 
 
