@@ -192,7 +192,7 @@ def test_a_machine_without_room_fails_no_job(cluster: Cluster) -> None:
         [run] = wait_results(cluster, full, "roomy", "succeeded")
         assert run["machineID"] == other.machine_id, run
         said = cluster.ctl(other, "run", "--wait", f"--machine={full.name}", "--deadline=5s", "true", check=False).stderr
-        assert f"waits: it cannot start on {full.name}" in said, said
+        assert f"waits: cannot start on {full.name}" in said, said
     finally:
         full.systemctl("stop", "fleetd")
         full.run(["umount", units])
