@@ -244,7 +244,7 @@ void voters_explain(const struct voters_view *view, struct voters_plan *plan)
     if (text.size == 0 && changed != NULL)
         strbuf_addf(&text, "%s %s", candidate_name(changed),
                     plan->role == SERVER_REMOVED ? "needs no copy of the data any more"
-                                                 : "becomes a standby for the voters");
+                                                 : "gets a copy of the data, so that it can replace a voter");
     explain_absence(view, &text);
     explain_taken_addresses(view, &text);
     explain_untrusted(view, &text);

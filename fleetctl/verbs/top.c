@@ -86,14 +86,15 @@ static void draw(const struct live *live)
         [TOP_CPU] = "CPU", [TOP_MEMORY] = "memory", [TOP_TIME] = "time", [TOP_NAME] = "name"};
     _cleanup_(json_decrefp) json_t *rows = top_rows(live->machines, live->args, live->order);
     _cleanup_(freep) char *tables = NULL, *text = NULL;
+    const size_t machines = json_array_size(json_object_get(rows, "machines")),
+                 units = json_array_size(json_object_get(rows, "units"));
     size_t lines, columns;
 
     terminal_size(&lines, &columns);
     tables = top_text(rows, true, lines > 2 ? lines - 2 : 1);
-    text = xasprintf(
-        "%zu machines, %zu units, by %s%s\n%s\n%s", json_array_size(json_object_get(rows, "machines")),
-        json_array_size(json_object_get(rows, "units")), keys[live->order.key],
-        live->order.reverse ? ", reversed" : "", live->err.text[0] != '\0' ? live->err.text : KEYS, tables);
+    text = xasprintf("%zu machine%s, %zu unit%s, by %s%s\n%s\n%s", machines, machines == 1 ? "" : "s", units,
+                     units == 1 ? "" : "s", keys[live->order.key], live->order.reverse ? ", reversed" : "",
+                     live->err.text[0] != '\0' ? live->err.text : KEYS, tables);
     terminal_draw(text);
 }
 

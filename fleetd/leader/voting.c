@@ -238,7 +238,7 @@ static const char *role_text(enum server_role role)
 {
     switch (role) {
     case SERVER_VOTER: return "becomes a voter";
-    case SERVER_STANDBY: return "becomes a standby for the voters";
+    case SERVER_STANDBY: return "becomes a standby";
     default: return "leaves the consensus";
     }
 }

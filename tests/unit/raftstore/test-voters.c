@@ -793,7 +793,7 @@ static void test_from_one_to_three(void **state)
     says(&f, 5, VOTERS_NOTHING, "");
     f.count = 2;
     f.life[1] = LIFE_ALIVE;
-    says(&f, 5, VOTERS_CHANGE, "two becomes a standby for the voters");
+    says(&f, 5, VOTERS_CHANGE, "two gets a copy of the data, so that it can replace a voter");
     becomes(&f, 5, 2, SERVER_STANDBY);
     f.ready[1] = true;
     says(&f, 5, VOTERS_NOTHING, "");
