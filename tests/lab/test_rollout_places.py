@@ -27,7 +27,7 @@ def test_content_without_enough_machines_is_refused(cluster: Cluster) -> None:
     cluster.ctl(one, "apply", write(cluster, "web@.service", Replicas="6"))
     before = lives(cluster.hosts, "web@*")
     for option, value, reason in (("ReserveMemory", "600M", "it needs 600M of memory"), ("Conflicts", "web@*", "conflicts with web@"),
-                                  ("MaxPer", "machine=1", "MaxPer=machine=1"), ("GatherBy", "typo", "has no typo")):
+                                  ("MaxPer", "machine=1", "MaxPer=machine=1"), ("GatherBy", "typo", 'no metadata key "typo"')):
         path = write(cluster, "web@.service", "/bin/sleep 9999", Replicas="6", **{option: value})
         refused = cluster.ctl(one, "apply", path, check=False)
         assert refused.returncode == 1 and "would be stopped" in refused.stderr and reason in refused.stderr, refused

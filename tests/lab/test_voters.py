@@ -158,7 +158,7 @@ def test_only_promoted_hosts_get_a_copy_where_hosts_do_not_administer(cluster: C
     lost = named(cluster, next(name for name in voters(cluster, leader) if name not in (leader.name, one.name)))
     lost.power_cut()
     wait_until(lambda: doing(cluster, one), 30, "list-members to name the way out",
-               accept=lambda said: f"{lost.name} is away" in said and "promote one (fleetctl promote)" in said)
+               accept=lambda said: f"{lost.name} has been down" in said and "promote one (fleetctl promote)" in said)
     assert_stays(lambda: [members(cluster, one)[host.name]["role"] for host in strangers], 3, "that no stranger has a copy")
     assert [data(host) for host in strangers] == ["unpromoted"] * 2
 

@@ -91,7 +91,7 @@ class Host:
         """What to execute on this machine so that 'argv' is executed in the host, in the host's cgroup."""
         # Its cgroup, so that a freeze or a power cut reaches it too; one that systemd does not manage.
         group = self.cgroup / "lab.enter"
-        script = 'mkdir "$0" 2>/dev/null; echo $$ > "$0/cgroup.procs" && exec "$@"'
+        script = '[ -d "$0" ] || mkdir "$0" 2>/dev/null; echo $$ > "$0/cgroup.procs" && exec "$@"'
         return ["sh", "-c", script, str(group), "nsenter", "-t", str(self.pid1), "-m", "-p", "-C", "-u", "-i", "-n",
                 "--", *map(str, argv)]
 

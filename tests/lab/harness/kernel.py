@@ -21,7 +21,10 @@ T = TypeVar("T")
 T_co = TypeVar("T_co", covariant=True)
 
 REMOVE_DEADLINE_S = 30.0  # For processes to end and devices to be let go.
-POLL_INTERVAL_S = 0.02
+# A probe starts processes, and several tests share the processors. So wait_until() pauses for a fifth of the time that it
+# has waited, within these bounds.
+POLL_INTERVAL_MIN_S = 0.02
+POLL_INTERVAL_MAX_S = 0.25
 
 # The programs of an administrator, also where they are not in an ordinary user's path.
 os.environ["PATH"] = os.environ.get("PATH", "/usr/bin:/bin") + ":/usr/sbin:/sbin"
@@ -47,7 +50,8 @@ def wait_until(probe: Probe[T], deadline_s: float, what: str, accept: Callable[[
     seen last, so let 'probe' return something worth reading and 'accept' judge it. Time in which the machine itself stood
     still does not count (patience.py).
     """
-    end = patience.now() + deadline_s
+    begin = patience.now()
+    end = begin + deadline_s
     while True:
         try:
             value = probe()
@@ -60,7 +64,7 @@ def wait_until(probe: Probe[T], deadline_s: float, what: str, accept: Callable[[
             seen = f"{type(error).__name__}: {error}"
         if patience.now() >= end:
             raise TimeoutError(f"waited {deadline_s:g} s for: {what}; last seen: {seen}")
-        time.sleep(POLL_INTERVAL_S)
+        time.sleep(min(max((patience.now() - begin) / 5, POLL_INTERVAL_MIN_S), POLL_INTERVAL_MAX_S))
 
 
 # --- System calls that Python 3.11 does not offer --------------------------------------------------------------------

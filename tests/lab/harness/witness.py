@@ -83,7 +83,7 @@ def assert_stays(probe: Callable[[], T], seconds: float, what: str) -> None:
     while time.monotonic() < end:
         now = probe()
         assert now == first, f"{what} changed: {first!r} became {now!r}"
-        time.sleep(0.1)
+        time.sleep(min(seconds / 5, 0.25))
 
 
 def assert_nothing_bounced(cluster: Cluster, before: dict[str, list[Life]]) -> None:
