@@ -371,7 +371,10 @@ def main() -> int:
         run_on_release(arguments)
 
     plan = []
-    for path in sorted(HERE.glob("test_*.py")):
+    paths = sorted(HERE.glob("test_*.py"))
+    if arguments.patterns and all(re.match(r"test_\w+:", pattern) for pattern in arguments.patterns):
+        paths = [path for path in paths if any(pattern.startswith(f"{path.stem}:") for pattern in arguments.patterns)]
+    for path in paths:
         module = load(path)
         tests = [(name, function) for name, function in tests_of(module) if is_due(f"{path.stem}:{name}", function, arguments)]
         if tests and arguments.only in (None, "alone" if is_alone(module) else "together"):

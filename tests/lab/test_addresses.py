@@ -136,7 +136,7 @@ def start_all(cluster: Cluster, conf: dict[str, str]) -> None:
         host.systemctl("restart", "fleetd")
 
 
-@lab_test(hosts=4, spare=1, conf=CONF, deadline_s=240)
+@lab_test(hosts=4, spare=1, conf=CONF, deadline_s=240, long=True)
 def test_all_voters_have_moved(cluster: Cluster) -> None:
     """They say what is wrong, and what to do; and that does it, also for a host that joins later."""
     jobs = start_jobs(cluster, NAMES)

@@ -522,7 +522,7 @@ def test_a_restart_happens_exactly_once_also_when_the_agent_is_killed(lab: Lab) 
     probe.quit()
 
 
-@lab_test(hosts=1, deadline_s=120)
+@lab_test(hosts=1, deadline_s=120, long=True)
 def test_300_units_start_as_fast_as_systemd_starts_them(lab: Lab) -> None:
     probe, rounds = Probe(lab), []
     probe.host.write("/run/floor.service", SLEEP)

@@ -262,7 +262,7 @@ def remembered(host: Host, prefix: str) -> set[str]:
     return {name for name, record in last.items() if name.startswith(prefix) and record != "-"}
 
 
-@lab_test(deadline_s=240)
+@lab_test(deadline_s=240, long=True)
 def test_1000_units_destroyed_at_once_leave_nothing(cluster: Cluster) -> None:
     before = start_afresh(cluster)
     one = cluster.hosts[0]

@@ -75,7 +75,7 @@ def change_often(host: Host, times: int, deadline_s: float) -> int:
     return len(done)
 
 
-@lab_test(hosts=5, conf=CONF, deadline_s=180)
+@lab_test(hosts=5, conf=CONF, deadline_s=180, long=True)
 def test_a_repeated_request_is_not_applied_again(cluster: Cluster) -> None:
     """A host hears nothing, and sends a client's request again when nobody can remember it any more."""
     cluster.wait_voters(5)

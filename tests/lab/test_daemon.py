@@ -280,7 +280,7 @@ def test_what_needs_a_restart_says_so(cluster: Cluster) -> None:
     reload(cluster, one)
 
 
-@lab_test(deadline_s=120)
+@lab_test(deadline_s=120, long=True)
 def test_a_hundred_reloads_under_load(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     before, pid = lives(cluster.hosts, "kept@*"), fleetd_pid(one)

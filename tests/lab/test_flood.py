@@ -338,7 +338,7 @@ def costly(cluster: Cluster, pairs: int, seconds: float, slower: float) -> None:
     assert {host: fleetd_pid(host) for host in cluster.hosts} == pids
 
 
-@lab_test(hosts=5, spare=2, conf=CONF, deadline_s=180)
+@lab_test(hosts=5, spare=2, conf=CONF, deadline_s=180, long=True)
 def test_costly_messages_of_a_stranger(cluster: Cluster) -> None:
     costly(cluster, 3, 4.0, SLOWER_BRIEFLY)
 
@@ -348,7 +348,7 @@ def test_costly_messages_of_a_stranger_for_a_minute(cluster: Cluster) -> None:
     costly(cluster, 16, 4.0, SLOWER)
 
 
-@lab_test(hosts=5, spare=2, conf=CONF, deadline_s=240)
+@lab_test(hosts=5, spare=2, conf=CONF, deadline_s=240, long=True)
 def test_flood_for_ten_seconds(cluster: Cluster) -> None:
     flood(cluster, 3, 4.0, SLOWER_BRIEFLY)
 

@@ -146,12 +146,12 @@ def grow_and_kill(cluster: Cluster, killed: Sequence[str]) -> None:
           f"voters after {patience.now() - begin:.1f} s")
 
 
-@lab_test(hosts=3, spare=2, conf=CONF, deadline_s=120)
+@lab_test(hosts=3, spare=2, conf=CONF, deadline_s=120, long=True)
 def test_the_second_voter_is_killed_at_its_promotion(cluster: Cluster) -> None:
     grow_and_kill(cluster, ["second"])
 
 
-@lab_test(hosts=3, spare=2, conf=CONF, deadline_s=120)
+@lab_test(hosts=3, spare=2, conf=CONF, deadline_s=120, long=True)
 def test_the_leader_is_killed_at_the_promotion_of_the_second(cluster: Cluster) -> None:
     grow_and_kill(cluster, ["leader"])
 
@@ -161,7 +161,7 @@ def test_both_are_killed_at_the_promotion_of_the_second(cluster: Cluster) -> Non
     grow_and_kill(cluster, ["leader", "second"])
 
 
-@lab_test(hosts=3, spare=2, conf=CONF, deadline_s=120)
+@lab_test(hosts=3, spare=2, conf=CONF, deadline_s=120, long=True)
 def test_the_second_voter_is_cut_off_at_its_promotion(cluster: Cluster) -> None:
     """It goes on, and still knows a leader when that one asks it for the vote that it does not know of."""
     one, second, third, running = start_growing(cluster, slow="leader")
@@ -209,7 +209,7 @@ def test_the_leader_is_killed_on_the_way_from_three_voters_to_two(cluster: Clust
     shrink_and_kill(cluster, 2)
 
 
-@lab_test(hosts=3, conf=CONF, deadline_s=120)
+@lab_test(hosts=3, conf=CONF, deadline_s=120, long=True)
 def test_the_leader_is_killed_on_the_way_from_two_voters_to_one(cluster: Cluster) -> None:
     shrink_and_kill(cluster, 1)
 

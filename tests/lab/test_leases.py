@@ -186,7 +186,7 @@ def test_a_leader_that_does_not_know_that_it_is_deposed(cluster: Cluster) -> Non
         assert_alone(cluster.hosts, before)
 
 
-@lab_test(deadline_s=90)
+@lab_test(deadline_s=90, long=True)
 def test_one_way_cuts(cluster: Cluster) -> None:
     for is_deaf in (True, False):
         before = start_all(cluster)
@@ -250,7 +250,7 @@ def test_a_drop_in_of_an_older_fleetd(cluster: Cluster) -> None:
     assert lives(cluster.hosts, "leased@*") == before
 
 
-@lab_test(deadline_s=60)
+@lab_test(deadline_s=60, long=True)
 def test_many_at_once_need_no_reload(cluster: Cluster) -> None:
     """The token is new with every start, and systemd has to read it; but a reload for it would take its time."""
     def reloads() -> list[int]:
@@ -337,7 +337,7 @@ def is_changed_behind_its_back(cluster: Cluster, unit: str) -> tuple[Host, Life]
     return home, old
 
 
-@lab_test(deadline_s=120)
+@lab_test(deadline_s=120, long=True)
 def test_a_change_that_a_host_did_not_hear_of(cluster: Cluster) -> None:
     unit = "changed.service"
     home, old = is_changed_behind_its_back(cluster, unit)

@@ -88,7 +88,7 @@ def test_another_leader_goes_on(cluster: Cluster) -> None:
     assert loads(cluster) == [4, 4, 4]
 
 
-@lab_test(hosts=4, spare=1, deadline_s=120)
+@lab_test(hosts=4, spare=1, deadline_s=120, long=True)
 def test_a_new_machine_gets_units_by_itself(cluster: Cluster) -> None:
     one, late = cluster.hosts[0], cluster.lab.hosts[3]
     start_web(cluster, 8)

@@ -81,7 +81,7 @@ def copy_file(source: Host, target: Host, path: str) -> None:
     (target.root / path.lstrip("/")).write_bytes((source.root / path.lstrip("/")).read_bytes())
 
 
-@lab_test(hosts=4, spare=1, deadline_s=180, conf=CONF)
+@lab_test(hosts=4, spare=1, deadline_s=180, conf=CONF, long=True)
 def test_backup_of_10000_units_under_load_and_restored_elsewhere(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     leader = cluster.wait_leader()
@@ -252,7 +252,7 @@ def join_again(cluster: Cluster, host: Host, through: Host) -> None:
     host.systemctl("start", "fleetd")
 
 
-@lab_test(hosts=5, deadline_s=240, conf=CONF | {"voters": "3"})
+@lab_test(hosts=5, deadline_s=240, conf=CONF | {"voters": "3"}, long=True)
 def test_two_of_three_voters_gone_for_good(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     standby = wait_until(lambda: members_of(cluster, cluster.hosts[0], "standby"), 20, "a standby",

@@ -51,7 +51,7 @@ def test_a_program_that_ends_at_once(cluster: Cluster) -> None:
     assert_nothing_bounced(cluster, before)
 
 
-@lab_test(deadline_s=120)
+@lab_test(deadline_s=120, long=True)
 def test_a_configuration_that_cannot_be_used(cluster: Cluster) -> None:
     """fleetd ends later then: it has asked for the port each time. And the leader's fleetd is the one that is dead."""
     before = start_jobs(cluster, NAMES)
@@ -77,7 +77,7 @@ def test_data_that_are_damaged(cluster: Cluster) -> None:
     assert_nothing_bounced(cluster, before)
 
 
-@lab_test(deadline_s=120)
+@lab_test(deadline_s=120, long=True)
 def test_a_fleetd_that_takes_long_to_start(cluster: Cluster) -> None:
     """It has taken the port over from the stand-in, and cannot say anything before it has read its data."""
     before = start_jobs(cluster, NAMES)
@@ -96,7 +96,7 @@ def test_a_fleetd_that_takes_long_to_start(cluster: Cluster) -> None:
     assert_nothing_bounced(cluster, before)
 
 
-@lab_test(deadline_s=120)
+@lab_test(deadline_s=120, long=True)
 def test_the_host_loses_its_power_then(cluster: Cluster) -> None:
     before = start_jobs(cluster, NAMES)
     host = cluster.others_of(cluster.wait_leader())[0]
@@ -131,7 +131,7 @@ def test_a_host_that_is_booted_without_fleetd(cluster: Cluster) -> None:
     cluster.wait_ready(3)
 
 
-@lab_test(deadline_s=120)
+@lab_test(deadline_s=120, long=True)
 def test_a_host_whose_fleetd_was_stopped_and_does_not_start_any_more(cluster: Cluster) -> None:
     """It is booted so fast that nobody misses it, and refuses connections as it may if fleetd was stopped."""
     start_jobs(cluster, NAMES)
