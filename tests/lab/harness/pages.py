@@ -58,7 +58,7 @@ VARIABLE = [
     (r"[ \t]+", " "),
 ]
 # Which details a progress line catches depends on timing, and so does the part of a journal that is shown after a failure.
-PROGRESS = re.compile(r"(?P<step>\S+: \d+ of \d+ [^;]*);.*")
+PROGRESS = re.compile(r"(?P<step>\S+\.\w+: \d+ of \d+ [^;]*)(;.*)?")
 JOURNAL = re.compile(r"\w{3} [ \d]\d \d\d:\d\d:\d\d node\d .*")
 
 
