@@ -114,6 +114,7 @@ def test_upgrade_of_a_cluster_of_packages(lab: Lab) -> None:
         source = Path(folder) / "fleet"
         unpack(LEVEL_1, source)
         shutil.copytree(TOP / "debian", source / "debian")
+        (source / "debian" / "fleetd.docs").write_text("README.md\n")  # Its pages had other names.
         rules = source / "debian" / "rules"
         rules.write_text(re.sub(r"(-pfleetd fleetd\.service) [^#]*\Z", r"\1\n", rules.read_text()))  # It had no other services.
         for name in ("package", "setup", "sources"):

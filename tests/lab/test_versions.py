@@ -179,7 +179,7 @@ def test_upgrade_under_load(lab: Lab) -> None:
     lead_from(cluster, two)  # An old leader, with a new follower.
     check_units(cluster, running)
     lead_from(cluster, one)  # A new leader, with old followers.
-    assert "waits until" in waits_for(cluster, one)
+    assert "are unavailable until" in waits_for(cluster, one)
     refused = cluster.ctl(one, "set", "failure_limit_burst=3", check=False)
     assert refused.returncode == 1 and "fleet 2.1.0 or newer" in refused.stderr, refused
     switch(cluster, two, new)
@@ -189,7 +189,7 @@ def test_upgrade_under_load(lab: Lab) -> None:
     lead_from(cluster, two)
     switch(cluster, one, new)
     lead_from(cluster, two)
-    assert f"waits until {three.name} (2.0.0) is upgraded" in waits_for(cluster, two)
+    assert f"unavailable until {three.name} (2.0.0) is upgraded" in waits_for(cluster, two)
     lead_from(cluster, three)
     switch(cluster, three, new)
     check_units(cluster, running)
@@ -206,7 +206,7 @@ def test_upgrade_under_load(lab: Lab) -> None:
     three.systemctl("restart", "fleetd")
     leader = cluster.wait_leader(other_than=three, deadline_s=20)
     wait_until(lambda: leader.journal("fleetd.service", 200), 20, f"{leader.name} to say that {three.name} is too old",
-               accept=lambda text: re.search("feature level 0, and the cluster is at [1-9]", text) is not None)
+               accept=lambda text: re.search("feature level 0, (and the cluster is at|but the cluster requires level) [1-9]", text) is not None)
     check_units(cluster, running)
     switch(cluster, three, new)
     check_units(cluster, running)
