@@ -206,7 +206,7 @@ def test_upgrade_under_load(lab: Lab) -> None:
     three.systemctl("restart", "fleetd")
     leader = cluster.wait_leader(other_than=three, deadline_s=20)
     wait_until(lambda: leader.journal("fleetd.service", 200), 20, f"{leader.name} to say that {three.name} is too old",
-               accept=lambda text: re.search("feature level 0, (and the cluster is at|but the cluster requires level) [1-9]", text) is not None)
+               accept=lambda text: re.search("feature level 0, and the cluster is at [1-9]", text) is not None)
     check_units(cluster, running)
     switch(cluster, three, new)
     check_units(cluster, running)
