@@ -769,8 +769,8 @@ static void test_listen_unix(void **state)
     assert_int_equal(stat(path, &st), 0);
     assert_int_equal(st.st_mode & 07777, 0660);
     close(fd);
-    fd = http_listen_unix(path, http_find_group("root"), false,
-                          NULL); /* The socket file is stale now, and is replaced. */
+    /* The socket file is stale now, and is replaced. Only root may give it a group other than its own. */
+    fd = http_listen_unix(path, geteuid() == 0 ? http_find_group("root") : getegid(), false, NULL);
     assert_true(fd >= 0);
     assert_int_equal(http_server_add(w->server, fd, NULL), 0);
     unlink(path);

@@ -615,8 +615,10 @@ static void give_small_disk(struct cluster *c)
     const char *directory = c->servers[0].directory;
     int r;
 
-    if (geteuid() != 0)
-        fail_msg("this test mounts a small file system, and so needs root");
+    if (geteuid() != 0) {
+        print_message("this test mounts a small file system, and so needs root\n");
+        skip();
+    }
     r = mount_for_ourselves(c->directory);
     if (r < 0)
         fail_msg("no mount namespace of our own: %s", strerror(-r));
