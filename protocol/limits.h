@@ -44,7 +44,8 @@
 #define API_WAITED_UNITS_MAX         200000u             /* Units in all waiting requests together. */
 #define UNIT_ANSWER_MAX              (256u * 1024)       /* Bytes of a host's answer to one question. */
 #define HOST_QUESTIONS_MAX           40u                 /* At once for a host; answers fit CONN_QUEUE_MAX. */
-#define HOST_CURSOR_MAX              512u                /* Bytes of a position in a journal. */
+#define PIPE_CHUNK_MAX               UNIT_ANSWER_MAX /* Bytes of a job's input or output in one message. */
+#define HOST_CURSOR_MAX              512u            /* Bytes of a position in a journal. */
 #define API_HOSTS_ASKED_MAX          64u /* Hosts asked for one request. Their answers fit into a frame. */
 #define API_HOSTS_ASKED_BYTES_MAX    (2u * 1024 * 1024) /* Bytes of their answers together. */
 #define API_UNITS_ASKED_MAX          128u               /* Units in the questions of one request. */

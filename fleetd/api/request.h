@@ -46,6 +46,7 @@ struct api_backup;
 struct api_cluster_pages;
 struct api_cluster_wait;
 struct api_hosts;
+struct api_pipe;
 struct api_wait;
 struct api_wait_name;
 
@@ -129,6 +130,7 @@ struct api {
     unsigned next_restart;
     struct api_backup *backups;  /* API_BACKUPS_MAX of them, or NULL. */
     struct api_hosts *following; /* Requests that follow a journal. */
+    struct api_pipe *pipes;      /* Open exchanges with the pipes of jobs. */
     struct api_cluster_wait *cluster_waits;
     struct api_cluster_pages *cluster_pages;
     uint64_t cluster_pause_ms; /* Until then, no request gets a newer state that it has waited for. */

@@ -35,6 +35,7 @@ static const struct quota_limit limits[QUOTA_RESOURCES] = {
     [QUOTA_HOST_QUERIES] = {"open queries to this machine", .all = HOST_QUESTIONS_MAX,
                             .ordinary = HOST_QUESTIONS_MAX - 4, .unprivileged = 28,
                             .unprivileged_machine = 24, .client = 20},
+    [QUOTA_PIPE_WAITS] = {"waiting pipes on this machine", .all = 16},
 };
 
 const struct quota_limit *quota_limit(enum quota_resource resource)

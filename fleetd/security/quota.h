@@ -42,6 +42,7 @@ enum quota_resource {
     QUOTA_REQUESTS,       /* Open at the leader, including their proposals and barriers. */
     QUOTA_WAITED_UNITS,   /* In all open POST /wait. */
     QUOTA_HOST_QUERIES,   /* Open at one machine. */
+    QUOTA_PIPE_WAITS,     /* Those of them that wait for the output of a job's pipe. */
     QUOTA_RESOURCES,
 };
 
