@@ -56,9 +56,12 @@ static void test_a_part_of_each_resource_is_reserved(void **state)
     for (enum quota_resource resource = 0; resource < QUOTA_RESOURCES; resource++) {
         struct quota_claim claims[64] = {0}, claim = {0};
         struct quota quota = {0};
-        const size_t count = exhaust(&quota, resource, claims);
         uint64_t used = 0;
+        size_t count;
 
+        if (resource == QUOTA_PIPE_WAITS) /* Only operators use pipes. */
+            continue;
+        count = exhaust(&quota, resource, claims);
         for (size_t i = 0; i < count; i++)
             used += claims[i].amount;
         assert_in_range(used, quota_limit(resource)->client + 1, quota_limit(resource)->unprivileged);
