@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "base/alloc.h"
+#include "base/cleanup.h"
 #include "base/str.h"
 #include "units/name.h"
 #include "units/xfleet.h"
@@ -36,6 +37,35 @@ struct timer_options timer_options_read(const struct unit_file *file)
             options.has_calendar = true;
     }
     return options;
+}
+
+void timer_add_times(const struct unit_file *file, const char *option, struct strlist *to)
+{
+    size_t first = 0;
+
+    for (size_t i = 0; i < file->count; i++)
+        if (streq(file->options[i].section, "Timer") && is_time(file->options[i].name) &&
+            file->options[i].value[0] == '\0')
+            first = i + 1;
+    for (size_t i = first; i < file->count; i++)
+        if (streq(file->options[i].section, "Timer") && streq(file->options[i].name, option))
+            strlist_add(to, file->options[i].value);
+}
+
+bool timer_has_same_times(const struct unit_file *a, const struct unit_file *b, const char *option)
+{
+    _cleanup_(strlist_done) struct strlist of_a = {0}, of_b = {0};
+
+    timer_add_times(a, option, &of_a);
+    timer_add_times(b, option, &of_b);
+    if (of_a.count != of_b.count)
+        return false;
+    strlist_sort(&of_a);
+    strlist_sort(&of_b);
+    for (size_t i = 0; i < of_a.count; i++)
+        if (!streq(of_a.items[i], of_b.items[i]))
+            return false;
+    return true;
 }
 
 char *timer_starts(const struct unit_file *file, const char *name)

@@ -39,7 +39,10 @@ struct agent_unit {
     uint64_t stop_ms;
     bool job;        /* RunOnce=yes: its success is noted, and it is not started again for the same launch. */
     uint64_t launch; /* The generation since which the cluster wants a new run. */
+    /* Of a loaded unit: the generation of the last request to stop it. 0: each new generation is one. */
+    uint64_t stop;
     struct agent_timer timer; /* Of a timer: from where it goes on. */
+    uint64_t calendar_ms;     /* Of a timer: when its OnCalendar= was last changed; 0: never. */
     const char *environment;  /* Of a service: further variables, a line for each; "": none. */
 };
 

@@ -160,6 +160,9 @@ static void fill_share_unit(const struct leader *leader, const char *machine_id,
     ret->token = unit->token;
     ret->job = unit->requirements->job.run_once;
     ret->launch = unit->runs.launch;
+    if (registry_level(store_registry(leader->store)) >= FEATURE_LEVEL_KEEP_RUNS)
+        ret->stop = unit->runs.stop > 0 ? unit->runs.stop : 1;
+    ret->calendar_wall_ms = unit->runs.calendar_wall_ms;
     fill_timer(leader, unit, ret, ret_timer);
     /* A machine that keeps the unit only until it is active elsewhere must not act on a change. But it goes
      * on with one that it could not carry out yet. */

@@ -63,6 +63,8 @@ static unsigned level_of_changes(const Fleet__ChangeMachines *command)
 
 static unsigned level_of_unit(const Fleet__UnitChange *change)
 {
+    if (change->keep_run)
+        return FEATURE_LEVEL_KEEP_RUNS;
     if (change->runs || change->if_generation != 0)
         return FEATURE_LEVEL_JOBS;
     if (change->places)

@@ -38,6 +38,8 @@
 #define FEATURE_LEVEL_JOBS 6u
 /* A client certificate may have the role "scheduler". */
 #define FEATURE_LEVEL_SCHEDULER_ROLE 7u
+/* The registry tells a stop from other changes of a unit, and records when a timer's schedule changed. */
+#define FEATURE_LEVEL_KEEP_RUNS 8u
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */

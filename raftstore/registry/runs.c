@@ -10,7 +10,9 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "raftstore/registry/contents.h"
 #include "raftstore/registry/state.h"
+#include "units/timer.h"
 
 static const uint8_t no_invocation[INVOCATION_SIZE];
 
@@ -125,6 +127,19 @@ void registry_timer_start(struct registry_runs *runs, uint64_t wall_ms)
 {
     if (runs->timer.planned_wall_ms > wall_ms + TIMER_AHEAD_MS)
         forget_last_run(runs, (struct registry_timer){.triggered_wall_ms = wall_ms});
+}
+
+void registry_timer_change(const struct registry *registry, struct registry_unit *unit,
+                           const struct registry_content *content)
+{
+    _cleanup_(unit_file_freep) struct unit_file *before = NULL, *after = NULL;
+
+    if (registry->level < FEATURE_LEVEL_KEEP_RUNS || !str_has_suffix(unit->name, ".timer"))
+        return;
+    before = registry_content_parse(unit->content);
+    after = registry_content_parse(content);
+    if (!timer_has_same_times(before, after, "OnCalendar"))
+        unit->runs.calendar_wall_ms = registry->wall_ms;
 }
 
 /* Whether the machine has told how the run has ended that its timer started then. */

@@ -63,11 +63,16 @@ struct registry_runs {
     /* The registry's version when the unit got new content, or a user has started it. A run for an older
      * generation says nothing about this launch. */
     uint64_t launch;
+    /* The registry's version when a user last stopped the unit; 0: never. Other changes of a loaded unit
+     * leave its present run alone. */
+    uint64_t stop;
     unsigned failures;            /* The runs of this launch that have failed. */
     uint64_t first_start_wall_ms; /* For ExpireSec=; 0: it was never started. */
     /* Of a timer: its last run, and the one before. If 'timer_before' is newer, the timer has forgotten it.
      */
     struct registry_timer timer, timer_before;
+    /* Of a timer: when its OnCalendar= was last changed; 0: never. Earlier times are no missed runs. */
+    uint64_t calendar_wall_ms;
 };
 
 const char *run_result_to_string(enum run_result result); /* "succeeded"; "" for RUN_NONE. */

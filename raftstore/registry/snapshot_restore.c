@@ -128,6 +128,8 @@ static int restore_runs(struct registry_unit *unit, const Fleet__SnapshotUnit *m
     runs->finished = registry_run_result_of(message->finished);
     runs->finished_wall_ms = message->finished_wall_ms;
     runs->launch = message->launch;
+    runs->stop = message->stop;
+    runs->calendar_wall_ms = message->calendar_wall_ms;
     runs->failures = message->failures;
     runs->first_start_wall_ms = message->first_start_wall_ms;
     runs->timer = timer_from(message->timer);

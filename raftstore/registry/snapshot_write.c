@@ -120,6 +120,8 @@ static void add_unit(struct strbuf *to, const struct registry_unit *unit)
     message.finished = registry_run_result_message(unit->runs.finished);
     message.finished_wall_ms = unit->runs.finished_wall_ms;
     message.launch = unit->runs.launch;
+    message.stop = unit->runs.stop;
+    message.calendar_wall_ms = unit->runs.calendar_wall_ms;
     message.failures = unit->runs.failures;
     message.first_start_wall_ms = unit->runs.first_start_wall_ms;
     fill_timer(&unit->runs.timer, &timer, &message.timer);

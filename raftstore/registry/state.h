@@ -152,6 +152,9 @@ void registry_run_interrupt(struct registry *registry, const Fleet__Placement *p
 /* A user starts the timer. If its last run is ahead of the leader's clock by more than TIMER_AHEAD_MS, it was
  * by a wrong clock, and is forgotten. Otherwise every machine would wait until then. */
 void registry_timer_start(struct registry_runs *runs, uint64_t wall_ms);
+/* The unit is about to get this unit file. Records the time if it is a timer with another OnCalendar=. */
+void registry_timer_change(const struct registry *registry, struct registry_unit *unit,
+                           const struct registry_content *content);
 Fleet__RunResult registry_run_result_message(enum run_result result);
 enum run_result registry_run_result_of(Fleet__RunResult message);
 /* Appends a copy, and forgets the oldest run if there are too many. Gives it the next number, unless it has a

@@ -111,6 +111,7 @@ static void change_replicas(struct registry *registry, const struct registry_uni
     copy.desired = change->desired;
     copy.restart = change->restart && !change->roll;
     copy.again = change->again;
+    copy.keep_run = change->keep_run;
     for (size_t i = 0; i < template->replicas.number_count; i++) {
         _cleanup_(freep) char *name = registry_replica_name(template->name, template->replicas.numbers[i]);
 

@@ -234,6 +234,7 @@ static bool unit_set_text(struct registry *registry, struct registry_unit *unit,
         registry_content_put(registry, content);
         return false;
     }
+    registry_timer_change(registry, unit, content);
     registry_content_put(registry, unit->content);
     unit->content = content;
     unit->handover = false; /* The previous machines run an outdated content. */
@@ -273,6 +274,13 @@ static void unit_launch(struct registry *registry, struct registry_unit *unit)
         unit->runs.first_start_wall_ms = registry->wall_ms;
 }
 
+static bool is_stop(const struct registry *registry, const struct registry_unit *unit,
+                    const Fleet__UnitChange *change)
+{
+    return registry->level >= FEATURE_LEVEL_KEEP_RUNS && unit->desired != UNIT_STATE_LOADED &&
+           change->desired == FLEET__DESIRED_STATE__DESIRED_LOADED && !change->keep_run;
+}
+
 void registry_unit_change(struct registry *registry, const Fleet__UnitChange *change)
 {
     struct registry_unit *unit = (struct registry_unit *)registry_unit(registry, change->name);
@@ -295,6 +303,8 @@ void registry_unit_change(struct registry *registry, const Fleet__UnitChange *ch
     }
     if (change->set != 0)
         unit->set = change->set;
+    if (is_stop(registry, unit, change))
+        unit->runs.stop = registry->version;
     if (unit_set_desired(unit, change->desired))
         changed = true;
     /* The unit gets a new generation without a change. A machine that runs the unit has carried it out

@@ -267,13 +267,50 @@ static void a_start_ends_the_wait_for_a_time_by_a_wrong_clock(void **state)
     assert_int_equal(unit->runs.timer.planned_wall_ms, 0);
 }
 
+/* The caller frees the result. */
+static struct registry *through_snapshot(struct registry *registry)
+{
+    struct registry_snapshot *snapshot = registry_snapshot_new(registry);
+    struct registry *copy = registry_new();
+    struct strbuf bytes = {0};
+
+    for (size_t i = 0; i < snapshot->count; i++)
+        strbuf_add_bytes(&bytes, snapshot->pieces[i].base, snapshot->pieces[i].size);
+    registry_snapshot_free(registry, snapshot);
+    assert_int_equal(registry_restore(copy, bytes.text, bytes.size, NULL), 0);
+    strbuf_done(&bytes);
+    return copy;
+}
+
+static void a_new_revision_is_no_stop(void **state)
+{
+    _cleanup_(registry_freep) struct registry *registry = with_unit(JOB, FEATURE_LEVEL), *copy = NULL;
+    uint64_t stop;
+
+    change(registry, JOB, NULL, FLEET__DESIRED_STATE__DESIRED_LOADED);
+    stop = registry_version(registry);
+    change(registry, JOB, "[Service]\nType=simple\n", FLEET__DESIRED_STATE__DESIRED_LOADED);
+    place(registry, JOB, ID_B, false);
+    copy = through_snapshot(registry);
+    assert_int_equal(registry_unit(copy, JOB)->runs.stop, stop);
+}
+
+static void only_a_new_schedule_is_recorded(void **state)
+{
+    _cleanup_(registry_freep) struct registry *registry = with_unit(TIMER, FEATURE_LEVEL), *copy = NULL;
+    uint64_t changed_ms;
+
+    change(registry, TIMER, "[Timer]\nOnCalendar=09:00\nOnCalendar=10:00\n", LAUNCHED);
+    changed_ms = 1000 * registry_version(registry);
+    change(registry, TIMER, "[Timer]\nOnCalendar=10:00\nOnCalendar=09:00\nPersistent=yes\n", LAUNCHED);
+    copy = through_snapshot(registry);
+    assert_int_equal(registry_unit(copy, TIMER)->runs.calendar_wall_ms, changed_ms);
+}
+
 static void snapshots_have_the_latest_runs(void **state)
 {
-    _cleanup_(registry_freep) struct registry *registry = with_unit(JOB, FEATURE_LEVEL),
-                                              *copy = registry_new();
+    _cleanup_(registry_freep) struct registry *registry = with_unit(JOB, FEATURE_LEVEL), *copy = NULL;
     const struct registry_unit *unit = registry_unit(registry, JOB);
-    struct registry_snapshot *snapshot;
-    struct strbuf bytes = {0};
 
     for (unsigned i = 1; i <= RUNS_MAX + 2; i++) {
         char invocation[INVOCATION_SIZE + 1];
@@ -285,13 +322,7 @@ static void snapshots_have_the_latest_runs(void **state)
         record(registry, &run);
     }
     assert_int_equal(unit->runs.count, RUNS_MAX);
-    snapshot = registry_snapshot_new(registry);
-    for (size_t i = 0; i < snapshot->count; i++)
-        strbuf_add_bytes(&bytes, snapshot->pieces[i].base, snapshot->pieces[i].size);
-    registry_snapshot_free(registry, snapshot);
-    assert_int_equal(registry_restore(copy, bytes.text, bytes.size, NULL), 0);
-    strbuf_done(&bytes);
-
+    copy = through_snapshot(registry);
     unit = registry_unit(copy, JOB);
     assert_int_equal(unit->runs.items[0].number, 3);
     assert_null(registry_run(unit, 2));
@@ -306,6 +337,8 @@ static void older_hosts_reach_the_same_registry(void **state)
 
     assert_int_equal(registry_unit(registry, JOB)->runs.launch, 0);
     assert_int_equal(registry_unit(registry, JOB)->runs.first_start_wall_ms, 0);
+    change(registry, JOB, NULL, FLEET__DESIRED_STATE__DESIRED_LOADED);
+    assert_int_equal(registry_unit(registry, JOB)->runs.stop, 0);
 }
 
 int main(void)
@@ -317,6 +350,8 @@ int main(void)
         cmocka_unit_test(the_cluster_moves_a_job_and_its_success_counts),
         cmocka_unit_test(a_timer_forgets_an_interrupted_run),
         cmocka_unit_test(a_start_ends_the_wait_for_a_time_by_a_wrong_clock),
+        cmocka_unit_test(a_new_revision_is_no_stop),
+        cmocka_unit_test(only_a_new_schedule_is_recorded),
         cmocka_unit_test(snapshots_have_the_latest_runs),
         cmocka_unit_test(older_hosts_reach_the_same_registry),
     };
