@@ -176,6 +176,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/jobs/runs.c fleetd/agent/jobs/runs.h \
 	fleetd/agent/jobs/systemd_runs.c fleetd/agent/jobs/systemd_runs.h \
 	fleetd/agent/jobs/timer_rules.c fleetd/agent/jobs/timer_rules.h \
+	fleetd/agent/jobs/timer_stamp.c fleetd/agent/jobs/timer_stamp.h \
 	fleetd/agent/jobs/timers.c fleetd/agent/jobs/timers.h \
 	fleetd/agent/lease/lease.c fleetd/agent/lease/lease.h \
 	fleetd/agent/lease/page.c fleetd/agent/lease/page.h \

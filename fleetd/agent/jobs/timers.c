@@ -3,26 +3,19 @@
 
 #include "fleetd/agent/jobs/timers.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "base/file.h"
 #include "base/log.h"
 #include "base/str.h"
 #include "base/times.h"
+#include "fleetd/agent/jobs/timer_stamp.h"
 #include "fleetd/agent/local_unit.h"
 #include "fleetd/agent/systemd/call.h"
 #include "fleetd/agent/systemd/jobs.h"
 #include "units/timer.h"
-
-#define STAMPS "/var/lib/systemd/timers"
 
 static bool is_timer(const struct local_unit *unit)
 {
@@ -73,75 +66,6 @@ void agent_timer_want(struct agent *agent, struct local_unit *unit, const struct
     }
 }
 
-/* ---- systemd's stamp files (systemd.timer(5), Persistent=) ---- */
-
-/* The caller owns the path; NULL: there is none. */
-static char *stamps_directory(const struct agent *agent)
-{
-    const char *data = getenv("XDG_DATA_HOME"), *home = getenv("HOME");
-
-    if (!agent->user)
-        return xstrdup(STAMPS);
-    if (data != NULL && data[0] != '\0')
-        return xasprintf("%s/systemd/timers", data);
-    return home != NULL ? xasprintf("%s/.local/share/systemd/timers", home) : NULL;
-}
-
-static char *stamp_path(const struct agent *agent, const struct local_unit *unit)
-{
-    _cleanup_(freep) char *directory = stamps_directory(agent);
-
-    return directory != NULL ? xasprintf("%s/stamp-%s", directory, unit->name) : NULL;
-}
-
-/* The time of the stamp file; 0: it is of an earlier placement of the unit. A file without a token is
- * systemd's alone, and counts. */
-static uint64_t read_stamp(const char *path, uint64_t token)
-{
-    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
-    char text[32] = "";
-    struct stat st;
-
-    if (fd < 0 || fstat(fd, &st) < 0 || !S_ISREG(st.st_mode) || read(fd, text, sizeof text - 1) < 0 ||
-        (text[0] != '\0' && strtoull(text, NULL, 10) != token) || st.st_mtim.tv_sec < 0)
-        return 0;
-    return (uint64_t)st.st_mtim.tv_sec * 1000 + (uint64_t)st.st_mtim.tv_nsec / 1000000;
-}
-
-static int make_directories(const char *path)
-{
-    _cleanup_(freep) char *parent = xstrdup(path);
-    char *slash = strrchr(parent, '/');
-    int r = file_make_directory(path);
-
-    if (r != -ENOENT || slash == NULL || slash == parent)
-        return r;
-    *slash = '\0';
-    r = make_directories(parent);
-    return r < 0 ? r : file_make_directory(path);
-}
-
-static int write_stamp(const struct agent *agent, const char *path, uint64_t token, uint64_t ms)
-{
-    _cleanup_(freep) char *directory = stamps_directory(agent);
-    const struct timespec time = {.tv_sec = (time_t)(ms / 1000), .tv_nsec = (long)(ms % 1000 * 1000000)};
-    const struct timespec times[2] = {time, time};
-    _cleanup_(closep) int fd = -1;
-    char text[32];
-    int r = make_directories(directory);
-
-    if (r < 0)
-        return r;
-    fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0644);
-    if (fd < 0)
-        return -errno;
-    snprintf(text, sizeof text, "%" PRIu64 "\n", token);
-    r = file_write_all(fd, text, strlen(text));
-    if (r >= 0 && futimens(fd, times) < 0)
-        r = -errno;
-    return r;
-}
-
 /* ---- the start ---- */
 
 static void hold(struct agent *agent, struct local_unit *unit, uint64_t until_ms, uint64_t now)
@@ -156,14 +80,12 @@ static void hold(struct agent *agent, struct local_unit *unit, uint64_t until_ms
     agent_unit_pause(agent, unit, until_ms - now + 1);
 }
 
-static void set_stamp(struct agent *agent, struct local_unit *unit, const char *path, uint64_t ms)
+static void set_stamp(struct agent *agent, struct local_unit *unit, uint64_t ms)
 {
-    int r = write_stamp(agent, path, unit->token, ms);
+    struct err err = {0};
 
-    if (r < 0)
-        agent_unit_log(unit, LOG_WARNING, "cannot write %s, so a run may be missed or repeated: %s%s", path,
-                       strerror(-r),
-                       r == -EROFS ? " (fleetd can write there after 'systemctl restart fleetd')" : "");
+    if (timer_stamp_write(agent->user, unit->name, unit->token, ms, &err) < 0)
+        agent_unit_log(unit, LOG_WARNING, "%s", err.text);
 }
 
 /* Whether the unit that the timer starts is about to be loaded for a new generation. The agent stops it then,
@@ -181,7 +103,7 @@ static bool is_being_loaded(const struct agent *agent, const char *name)
 
 bool agent_timer_prepare(struct agent *agent, struct local_unit *unit)
 {
-    _cleanup_(freep) char *starts = NULL, *path = NULL;
+    _cleanup_(freep) char *starts = NULL;
     const struct timer_options options = options_of(unit, &starts);
     const uint64_t now = wall_ms();
     struct agent_timer last;
@@ -191,8 +113,9 @@ bool agent_timer_prepare(struct agent *agent, struct local_unit *unit)
         return false; /* The timer stays dirty until then. */
     if (!options.has_calendar)
         return true;
-    path = options.persistent ? stamp_path(agent, unit) : NULL;
-    last = timer_last_run(last_run(&unit->timer), path != NULL ? read_stamp(path, unit->token) : 0, now);
+    last =
+        timer_last_run(last_run(&unit->timer),
+                       options.persistent ? timer_stamp_read(agent->user, unit->name, unit->token) : 0, now);
     start = timer_start_from(&last, now);
     if (streq(unit->active_state, "active") && (start.hold_ms != 0 || unit->timer.ahead)) {
         /* systemd forgets the timer before the next start. After a restart it would go on from the last one.
@@ -210,8 +133,8 @@ bool agent_timer_prepare(struct agent *agent, struct local_unit *unit)
     unit->timer.stamp_ms = start.stamp_ms;
     if (last.planned_ms > last_run(&unit->timer)->planned_ms)
         set_seen(agent, unit, &last); /* It could not be reported before. */
-    if (start.stamp_ms != 0 && path != NULL)
-        set_stamp(agent, unit, path, start.stamp_ms);
+    if (start.stamp_ms != 0 && options.persistent)
+        set_stamp(agent, unit, start.stamp_ms);
     return true;
 }
 
