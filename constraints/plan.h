@@ -56,7 +56,8 @@ struct plan_unit {
     uint64_t launch;    /* Of a job: jobs wait in this order, and then by name. */
     const char *awaits; /* Of a job: why it cannot start yet, and so takes no machine; NULL: it can. */
     struct plan_recheck recheck; /* It has new content, which its machine must fit. */
-    bool outdated;               /* A rollout is yet to update it. */
+    bool has_ended; /* A job that has ended once: it does not bind the units that name it in MachineOf. */
+    bool outdated;  /* A rollout is yet to update it. */
 };
 
 /* Names and ids are unique. */
@@ -65,6 +66,7 @@ struct plan_facts {
     size_t machine_count;
     const struct plan_unit *units;
     size_t unit_count;
+    const struct strlist *destroyed_jobs; /* They count as jobs that have ended. May be NULL. */
 };
 
 struct plan_change {

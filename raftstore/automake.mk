@@ -50,6 +50,7 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/contents.c raftstore/registry/contents.h \
 	raftstore/registry/events.c raftstore/registry/events.h \
 	raftstore/registry/feature_level.c raftstore/registry/feature_level.h \
+	raftstore/registry/job_state.c raftstore/registry/job_state.h \
 	raftstore/registry/machines.c \
 	raftstore/registry/new_history.c \
 	raftstore/registry/peers.c raftstore/registry/peers.h \

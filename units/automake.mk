@@ -3,6 +3,7 @@ noinst_LIBRARIES += units/libunits.a
 units_libunits_a_SOURCES = \
 	units/calendar.c units/calendar.h \
 	units/check.c units/check.h \
+	units/dependencies.c units/dependencies.h \
 	units/exec_line.c units/exec_line.h \
 	units/file.c units/file.h \
 	units/instances.c units/instances.h \

@@ -31,7 +31,7 @@ int unit_check(const char *name, const struct unit_file *file, struct err *err)
     r = requirements_check(requirements, err);
     if (r == 0 && requirements->stop_ms > 0)
         r = requirements_check_leased_name(name, err);
-    if (r == 0 && requirements->service.announces)
+    if (r == 0 && (requirements->service.announces || requirements->era >= REQUIREMENTS_NEEDED_JOBS))
         r = check_services(name, file, err);
     return r;
 }

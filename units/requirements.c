@@ -132,6 +132,8 @@ static void read_instance_words(struct reader *rd, const char *line)
             strchr(words.items[i], '%') != NULL &&
             (rd->name == NULL || (unit_name_is_template(rd->name) && unit_name_text_varies(words.items[i])));
 
+        if (rd->option == XFLEET_NEEDS && service_need_is_job(word) && rd->r->era < REQUIREMENTS_NEEDED_JOBS)
+            rd->r->era = REQUIREMENTS_NEEDED_JOBS;
         if (!is_open)
             parse_value(rd, word);
     }
@@ -205,6 +207,7 @@ struct requirements *requirements_new(const struct unit_file *file, const char *
     read_stop_timeout(rd.r, file);
     reservation_read_limits(&rd.r->reservation, file);
     job_read_service(&rd.r->job, file);
+    dependencies_read(&rd.r->dependencies, file, name);
     rd.r->timer_starts = timer_starts(file, name);
     rd.r->timer_persists = timer_options_read(file).persistent;
     if (rd.r->job.run_once)
@@ -234,6 +237,7 @@ void requirements_free(struct requirements *r)
     free(r->restrictions);
     placement_done(&r->placement);
     service_done(&r->service);
+    dependencies_done(&r->dependencies);
     free(r->timer_starts);
     free(r);
 }

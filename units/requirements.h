@@ -18,6 +18,7 @@
 
 #include "base/cleanup.h"
 #include "base/str.h"
+#include "units/dependencies.h"
 #include "units/file.h"
 #include "units/job.h"
 #include "units/placement.h"
@@ -46,8 +47,9 @@ struct requirements_metadata {
 /* When fleet has learned options without which an older version would place the unit wrongly. */
 enum requirements_era {
     REQUIREMENTS_FIRST,
-    REQUIREMENTS_PLACEMENT, /* FEATURE_LEVEL_PLACEMENT */
-    REQUIREMENTS_JOBS,      /* FEATURE_LEVEL_JOBS */
+    REQUIREMENTS_PLACEMENT,   /* FEATURE_LEVEL_PLACEMENT */
+    REQUIREMENTS_JOBS,        /* FEATURE_LEVEL_JOBS */
+    REQUIREMENTS_NEEDED_JOBS, /* FEATURE_LEVEL_NEEDED_JOBS */
 };
 
 struct requirements_error {
@@ -79,6 +81,7 @@ struct requirements {
     struct reservation reservation;
     struct job_rules job;
     struct service_rules service;
+    struct dependencies dependencies;
     char *timer_starts;        /* Of a timer: the unit that it starts; NULL: it is none. */
     bool timer_persists;       /* It has Persistent=yes. */
     enum requirements_era era; /* Of its newest options. */

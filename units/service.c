@@ -110,17 +110,24 @@ bool service_name_is_valid(const char *name)
     return true;
 }
 
+bool service_need_is_job(const char *word)
+{
+    return str_has_suffix(word, ".service");
+}
+
 const char *service_parse_need(struct requirements *r, const char *value)
 {
-    _cleanup_(freep) char *name = lower(value, strlen(value));
+    const bool is_job = service_need_is_job(value);
+    _cleanup_(freep) char *name = is_job ? xstrdup(value) : lower(value, strlen(value));
+    struct strlist *list = is_job ? &r->service.jobs : &r->service.needs;
 
-    if (!service_name_is_valid(name))
-        return "expected the name of a service, as in Needs=redis for redis.service";
-    if (strlist_has(&r->service.needs, name))
+    if (is_job ? unit_name_check(name, NULL) < 0 : !service_name_is_valid(name))
+        return "expected a service, as in Needs=redis, or a job, as in Needs=migrate.service";
+    if (strlist_has(list, name))
         return NULL;
-    if (r->service.needs.count >= NEEDED_SERVICES_MAX)
-        return "a unit needs at most " TEXT_OF_VALUE(NEEDED_SERVICES_MAX) " services";
-    strlist_add(&r->service.needs, name);
+    if (r->service.needs.count + r->service.jobs.count >= NEEDED_SERVICES_MAX)
+        return "a unit needs at most " TEXT_OF_VALUE(NEEDED_SERVICES_MAX) " services and jobs";
+    strlist_add(list, name);
     return NULL;
 }
 
@@ -132,6 +139,7 @@ void service_done(struct service_rules *service)
         free(service->ports[i].name);
     free(service->ports);
     strlist_done(&service->needs);
+    strlist_done(&service->jobs);
     *service = (struct service_rules){0};
 }
 
@@ -184,6 +192,8 @@ int service_check_unit(const struct service_rules *service, const char *unit, st
                        "Announce: %s cannot have a DNS name: a name has up to 63 letters, digits, \"-\" and "
                        "\"_\", and is not \"machine\"",
                        unit);
+    if (strlist_has(&service->jobs, unit))
+        return err_set(err, -EINVAL, "Needs=%s: a unit cannot wait for itself", unit);
     if (name != NULL && service->announces && strlist_has(&service->needs, name))
         return err_set(err, -EINVAL, "Needs=%s: the unit announces this service itself", name);
     for (size_t i = 0; i < service->port_count; i++)

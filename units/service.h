@@ -30,12 +30,16 @@ struct service_rules {
     bool announces; /* There is an Announce=, though perhaps not a valid one. */
     struct announced_port *ports;
     size_t port_count, port_capacity;
-    struct strlist needs;
+    struct strlist needs; /* The services in Needs=. */
+    struct strlist jobs;  /* The jobs in Needs=: unit names. */
 };
 
 /* Parsers for the table in options.h. */
 const char *service_parse_announce(struct requirements *r, const char *value);
 const char *service_parse_need(struct requirements *r, const char *value);
+
+/* Whether a word of Needs= names a job instead of a service. */
+bool service_need_is_job(const char *word);
 
 void service_done(struct service_rules *service);
 

@@ -44,6 +44,8 @@ struct agent_unit {
     struct agent_timer timer; /* Of a timer: from where it goes on. */
     uint64_t calendar_ms;     /* Of a timer: when its OnCalendar= was last changed; 0: never. */
     const char *environment;  /* Of a service: further variables, a line for each; "": none. */
+    char *const *jobs;        /* The jobs in its Requires= and Wants= (jobs/placeholder.h). */
+    size_t job_count;
 };
 
 /* The state of one unit on this host. Valid during the callback. */

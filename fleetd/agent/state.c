@@ -55,6 +55,7 @@ void agent_unit_free(struct agent *agent, struct local_unit *unit)
     free(unit->name);
     free(unit->text);
     free(unit->environment);
+    strlist_done(&unit->jobs);
     free(unit->file_text);
     free(unit->error);
     free(unit->skipped);

@@ -87,6 +87,7 @@ struct local_unit {
     struct agent_dropin dropin;     /* The drop-in beside the file. */
     struct agent_file_id dropin_id; /* Like file_id, for the drop-in. */
     char *environment;              /* The variables that the leader has sent; NULL: none. */
+    struct strlist jobs;            /* As in struct agent_unit. */
     bool has_environment;           /* There is a drop-in for them (environment.h). */
     struct agent_record record;     /* What the state file says of the unit. */
     uint64_t written_us, asked_us;  /* When the file was written, and a start requested (CLOCK_MONOTONIC). */

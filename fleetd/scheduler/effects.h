@@ -15,6 +15,7 @@ enum proposal_kind {
     PROPOSAL_ROLLOUTS,   /* Steps of rollouts (rollouts/rollouts.h). */
     PROPOSAL_RUNS,       /* Ended runs of jobs and timers (jobs/runs.h). */
     PROPOSAL_TIMER_JOBS, /* Jobs of timers that are loaded or started again (jobs/timer_jobs.h). */
+    PROPOSAL_STARTS,     /* First starts of units that wait for others (discovery/starts.h). */
     PROPOSAL_ADDRESSES,  /* Addresses of services (discovery/addresses.h). */
     PROPOSAL_LEASE,      /* The longest lease (liveness/leases.h). */
     /* Machines that are lost, or back. This kind is never in flight and needs no scheduler_proposal_done():

@@ -65,6 +65,8 @@ static unsigned level_of_unit(const Fleet__UnitChange *change)
 {
     if (change->keep_run)
         return FEATURE_LEVEL_KEEP_RUNS;
+    if (change->needs_jobs || change->keeps_result)
+        return FEATURE_LEVEL_NEEDED_JOBS;
     if (change->runs || change->if_generation != 0)
         return FEATURE_LEVEL_JOBS;
     if (change->places)
@@ -94,6 +96,9 @@ static unsigned level_of_units(const Fleet__ChangeUnits *command)
 
 static unsigned level_of_rollouts(const Fleet__ChangeRollouts *command)
 {
+    for (size_t i = 0; i < command->n_changes; i++)
+        if (command->changes[i]->for_needs)
+            return FEATURE_LEVEL_NEEDED_JOBS;
     for (size_t i = 0; i < command->n_changes; i++)
         if (command->changes[i]->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_NOTE ||
             command->changes[i]->n_failed > 0)
@@ -130,6 +135,7 @@ unsigned level_of_command(const Fleet__Command *command)
         return command->add_client->role == CLIENT_ROLE_SCHEDULER ? FEATURE_LEVEL_SCHEDULER_ROLE : 1;
     case FLEET__COMMAND__BODY_SCHEDULE: return level_of_schedule(command->schedule);
     case FLEET__COMMAND__BODY_RECORD_RUNS:
+        return command->record_runs->n_starts > 0 ? FEATURE_LEVEL_NEEDED_JOBS : FEATURE_LEVEL_JOBS;
     case FLEET__COMMAND__BODY_ASSIGN_ADDRESSES: return FEATURE_LEVEL_JOBS;
     case FLEET__COMMAND__BODY_CHANGE_ROLLOUTS: return level_of_rollouts(command->change_rollouts);
     case FLEET__COMMAND__BODY__NOT_SET:

@@ -40,6 +40,8 @@
 #define FEATURE_LEVEL_SCHEDULER_ROLE 7u
 /* The registry tells a stop from other changes of a unit, and records when a timer's schedule changed. */
 #define FEATURE_LEVEL_KEEP_RUNS 8u
+/* Units and rollouts wait for jobs (job_state.h), and the registry knows which units have run. */
+#define FEATURE_LEVEL_NEEDED_JOBS 8u
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */

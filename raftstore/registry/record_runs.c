@@ -37,6 +37,16 @@ static void record_timer(struct registry *registry, const Fleet__TimerRun *messa
     strlist_add(&registry->changes.units, unit->name);
 }
 
+static void record_start(struct registry *registry, const Fleet__UnitStart *message)
+{
+    struct registry_unit *unit = (struct registry_unit *)registry_unit(registry, message->unit);
+
+    if (unit == NULL || unit->desired != UNIT_STATE_LAUNCHED || unit->runs.launch != message->launch)
+        return;
+    unit->has_run = true;
+    strlist_add(&registry->changes.units, unit->name);
+}
+
 int registry_apply_record_runs(struct registry *registry, const Fleet__RecordRuns *command)
 {
     registry->version++;
@@ -44,5 +54,7 @@ int registry_apply_record_runs(struct registry *registry, const Fleet__RecordRun
         record_run(registry, command->runs[i]);
     for (size_t i = 0; i < command->n_timers; i++)
         record_timer(registry, command->timers[i]);
+    for (size_t i = 0; i < command->n_starts; i++)
+        record_start(registry, command->starts[i]);
     return 0;
 }

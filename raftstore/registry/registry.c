@@ -232,6 +232,7 @@ void registry_clear(struct registry *registry)
         registry_machine_remove(registry, registry->machines);
     while (registry->destroyed != NULL)
         registry_forget_destroyed(registry, registry->destroyed);
+    strlist_done(&registry->destroyed_jobs);
     registry_events_clear(registry);
     registry_security_clear(registry);
     registry_clients_clear(registry);

@@ -98,6 +98,9 @@ struct registry_unit {
     uint64_t placed_wall_ms;
     struct registry_replicas replicas; /* Of a template. */
     struct registry_runs runs;
+    /* A machine has started the unit since it became launched, so it no longer waits for its Needs= without a
+     * limit. Recorded only for units that wait for others. */
+    bool has_run;
     uint64_t set; /* Units of one folder that are applied together have the same; 0: none. */
     /* The newest one last. Replicas have none, but their template has. */
     struct registry_revision *revisions;

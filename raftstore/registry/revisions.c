@@ -221,6 +221,7 @@ void registry_rollout_set_state(struct registry *registry, struct registry_unit 
     const bool was_open = registry_rollout(unit) != NULL;
 
     newest->unfinished = false;
+    newest->paused_for_needs = 0;
     if (newest->state != state) {
         newest->state = state;
         newest->changed_wall_ms = wall_ms;

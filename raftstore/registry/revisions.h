@@ -66,6 +66,9 @@ struct registry_revision {
      * rollout had got no further, and how many updated instances had been healthy together. */
     uint64_t stalled_ms;
     unsigned good;
+    /* The registry's version when the rollout paused for its Needs=; 0: it has not. The leader continues it.
+     */
+    uint64_t paused_for_needs;
     struct registry_reached *reached; /* For an open rollout of a global unit; sorted by machine. */
     size_t reached_count, reached_capacity;
 };

@@ -25,7 +25,14 @@ static int check_state(struct registry *registry, const struct registry_unit *un
     const struct registry_revision *rollout = registry_rollout(unit);
     const enum rollout_state state = rollout != NULL ? rollout->state : ROLLOUT_NONE;
     const bool goes_on = state == ROLLOUT_RUNNING || (rollout != NULL && rollout->unfinished);
+    const bool waits_for_needs = rollout != NULL && rollout->paused_for_needs != 0;
 
+    /* A user's pause keeps the leader from continuing the rollout. */
+    if (waits_for_needs && change->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE)
+        return 0;
+    if (!waits_for_needs && change->for_needs && change->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME)
+        return registry_refuse(registry, -ESTALE,
+                               "the rollout of unit %s is not paused for its Needs=", unit->name);
     switch (change->step) {
     case FLEET__ROLLOUT_STEP__ROLLOUT_STEP_UPDATE:
     case FLEET__ROLLOUT_STEP__ROLLOUT_STEP_DONE:
@@ -162,11 +169,14 @@ static void apply_change(struct registry *registry, const Fleet__RolloutChange *
         break;
     case FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE:
         registry_rollout_set_state(registry, unit, ROLLOUT_PAUSED, change->reason, wall_ms);
+        newest->paused_for_needs = change->for_needs ? registry->version : 0;
         note_failed(unit, change);
         break;
     case FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME:
-        newest->since = registry->version;
-        newest->resumed = true;
+        if (!change->for_needs) {
+            newest->since = registry->version;
+            newest->resumed = true;
+        }
         registry_rollout_set_state(registry, unit, ROLLOUT_RUNNING, change->reason, wall_ms);
         break;
     case FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK: go_back(registry, unit, change, command, wall_ms); break;

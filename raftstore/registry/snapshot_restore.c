@@ -102,6 +102,7 @@ static int restore_revision(struct registry *registry, struct registry_unit *uni
                                     .reason = message->reason,
                                     .failed = {.items = message->failed, .count = message->n_failed},
                                     .stalled_ms = message->stalled_ms,
+                                    .paused_for_needs = message->paused_for_needs,
                                     .good = message->good});
     return 0;
 }
@@ -171,6 +172,7 @@ static int restore_unit(struct registry *registry, const Fleet__SnapshotUnit *me
     for (size_t i = 0; i < message->n_replica_numbers; i++)
         registry_replicas_add_number(&unit->replicas, message->replica_numbers[i]);
     unit->set = message->set;
+    unit->has_run = message->has_run;
     free(unit->reason);
     unit->reason = xstrdup(message->reason);
     for (size_t i = 0; i < message->n_revisions && r == 0; i++)
@@ -377,6 +379,8 @@ static int restore_all(struct registry *registry, Fleet__SnapshotHeader *header,
     registry->version = header->version;
     registry->level = header->level;
     registry->lease_ms = header->lease_ms;
+    for (size_t i = 0; i < header->n_destroyed_jobs; i++)
+        strlist_add(&registry->destroyed_jobs, header->destroyed_jobs[i]);
     r = restore_settings(registry, header, reader->err);
     if (r >= 0)
         r = restore_contents(registry, reader, header->contents);

@@ -52,6 +52,7 @@ static void fill_revision(const struct registry_revision *revision, Fleet__Snaps
     ret->n_failed = revision->failed.count;
     ret->stalled_ms = revision->stalled_ms;
     ret->good = revision->good;
+    ret->paused_for_needs = revision->paused_for_needs;
 }
 
 /* Leaves '*field' NULL if the timer has not run. */
@@ -110,6 +111,7 @@ static void add_unit(struct strbuf *to, const struct registry_unit *unit)
     message.reached_versions = versions;
     message.n_reached = message.n_reached_versions = reached_count;
     message.set = unit->set;
+    message.has_run = unit->has_run;
     for (size_t i = 0; i < unit->runs.count; i++) {
         registry_run_message(&unit->runs.items[i], &runs[i]);
         run_list[i] = &runs[i];
@@ -418,6 +420,8 @@ static uint8_t *make_header(const struct registry *registry, bool for_backup, co
     message.join_tokens = for_backup ? 0 : HASH_COUNT(registry->join_tokens);
     message.removed = for_backup ? 0 : HASH_COUNT(registry->removed);
     message.clients = for_backup ? 0 : HASH_COUNT(registry->clients);
+    message.destroyed_jobs = registry->destroyed_jobs.items;
+    message.n_destroyed_jobs = registry->destroyed_jobs.count;
     message.events = registry->event_count;
     message.addresses = HASH_COUNT(registry->addresses);
     authorities.issuing = &issuing;

@@ -47,6 +47,7 @@ struct registry {
     struct registry_machine *machines;
     struct request *requests;         /* Oldest first: uthash keeps the order of insertion. */
     struct destroyed_unit *destroyed; /* Oldest first. */
+    struct strlist destroyed_jobs;    /* Those that had succeeded (job_state.h). Oldest first. */
     struct registry_event *events;    /* Oldest first. */
     size_t event_count;
     struct registry_authorities authorities;

@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/job_state.h"
 #include "raftstore/registry/replicas.h"
 #include "raftstore/registry/state.h"
 #include "raftstore/registry/surplus.h"
@@ -112,6 +113,7 @@ static void change_replicas(struct registry *registry, const struct registry_uni
     copy.restart = change->restart && !change->roll;
     copy.again = change->again;
     copy.keep_run = change->keep_run;
+    copy.keeps_result = change->keeps_result;
     for (size_t i = 0; i < template->replicas.number_count; i++) {
         _cleanup_(freep) char *name = registry_replica_name(template->name, template->replicas.numbers[i]);
 
@@ -306,6 +308,8 @@ int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUn
 
         if (registry_unit_check_change(registry, change) < 0)
             continue;
+        if (change->destroy)
+            registry_keep_success(registry, change->name);
         about.at_once = change->at_once;
         about.canary = change->canary;
         now.roll = false; /* Without a history there is no rollout that would bring the change. */
@@ -317,5 +321,6 @@ int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUn
         if (i + 1 == command->n_changes || !streq(command->changes[i + 1]->name, change->name))
             note_event(registry, change, before, &about, wall_ms);
     }
+    registry_forget_unused_successes(registry);
     return 0;
 }

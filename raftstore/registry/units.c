@@ -216,6 +216,7 @@ static bool unit_set_desired(struct registry_unit *unit, Fleet__DesiredState des
     if (desired == FLEET__DESIRED_STATE__DESIRED_UNCHANGED || state == unit->desired)
         return false;
     unit->desired = state;
+    unit->has_run = false;
     unit->handover = false;
     /* The next start is a new one anyway. */
     if (state != UNIT_STATE_LAUNCHED)
@@ -319,7 +320,8 @@ void registry_unit_change(struct registry *registry, const Fleet__UnitChange *ch
     if (!changed)
         return;
     registry_unit_touch(registry, unit);
-    unit_launch(registry, unit);
+    if (!change->keeps_result || unit->desired != UNIT_STATE_INACTIVE)
+        unit_launch(registry, unit);
 }
 
 /* Every machine that had an older content has now carried out this one, or has stopped the unit. */

@@ -113,6 +113,7 @@ void api_change_describe(const struct registry *registry, const struct requireme
 
     change->places = era >= REQUIREMENTS_PLACEMENT;
     change->runs = era >= REQUIREMENTS_JOBS;
+    change->needs_jobs = era >= REQUIREMENTS_NEEDED_JOBS;
     if (unit_name_is_template(change->name) && requirements != NULL && requirements->has_replicas &&
         registry_level(registry) >= FEATURE_LEVEL_REPLICAS)
         change->file_replicas = requirements->replicas + 1;

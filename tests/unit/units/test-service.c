@@ -62,7 +62,7 @@ static void test_continuation_lines(void **state)
 
 #define PORT "expected a port up to 65535, as in Announce=8080, Announce=http:8080 or Announce=dns:53/udp"
 #define NAME "a port name has 1 to 15 letters, digits and \"-\", with at least one letter"
-#define NEED "expected the name of a service, as in Needs=redis for redis.service"
+#define NEED "expected a service, as in Needs=redis, or a job, as in Needs=migrate.service"
 
 static void test_invalid_values(void **state)
 {
@@ -79,7 +79,8 @@ static void test_invalid_values(void **state)
         {"Announce=80 80/tcp", "Announce=\"80/tcp\": the port is announced twice"},
         {"Announce=a:80 a:81", "Announce=\"a:81\": the name is announced twice"},
         {"Announce=80 81", "Announce=\"81\": a second port needs a name, as in Announce=admin:8081"},
-        {"Needs=redis.service", "Needs=\"redis.service\": " NEED},
+        {"Needs=redis.socket", "Needs=\"redis.socket\": " NEED},
+        {"Needs=.service", "Needs=\".service\": " NEED},
         {"Needs=-a", "Needs=\"-a\": " NEED},
     };
 
@@ -162,6 +163,8 @@ static void test_one_unit(void **state)
         {"my.app.service", "Needs=redis", 0},
         {"web.service", "Announce=80\nNeeds=web", -EINVAL},
         {"web.service", "Announce=80\nNeeds=db", 0},
+        {"web.service", "Needs=db Migrate@1.service", 0},
+        {"web.service", "Needs=web.service", -EINVAL},
         {"cache.service", "Announce=redis:6379\nNeeds=redis", -EINVAL},
         {"web@.service", "Announce=80%i\nNeeds=web", -EINVAL},
     };
