@@ -167,8 +167,10 @@ static void fill_share_unit(const struct leader *leader, const char *machine_id,
     /* A machine that keeps the unit only until it is active elsewhere must not act on a change. But it goes
      * on with one that it could not carry out yet. */
     if (!unit->requirements->global && !streq(unit->target, machine_id) && report != NULL) {
-        ret->generation = report->generation;
-        if (report->hash[0] != '\0' && streq(report->result, "done")) {
+        const bool is_job_running = report->launched && report_has_run(report);
+
+        ret->generation = is_job_running ? report->asked : report->generation;
+        if (report->hash[0] != '\0' && (is_job_running || streq(report->result, "done"))) {
             ret->hash = report->hash;
             return;
         }

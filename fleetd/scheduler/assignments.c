@@ -7,6 +7,7 @@
 
 #include "fleetd/scheduler/discovery/needs.h"
 #include "fleetd/scheduler/discovery/withdrawal.h"
+#include "fleetd/scheduler/jobs/moves.h"
 #include "fleetd/scheduler/jobs/runs.h"
 #include "fleetd/scheduler/liveness/holders.h"
 #include "fleetd/scheduler/liveness/leases.h"
@@ -131,7 +132,7 @@ static uint64_t wanted_generation(const struct scheduler *scheduler, const struc
     if (unit == NULL || host->removed)
         return 0;
     /* The old machine keeps the generation that this leader has assigned to it, if any. */
-    if (scheduler_hands_over(scheduler, host, unit))
+    if (scheduler_hands_over(scheduler, host, unit) || scheduler_finishes_run(scheduler, host, unit))
         return host_is_assigned(host, unit->name, 0) ? host_assigned_generation(host, unit->name)
                                                      : unit->generation;
     return scheduler_machine_wants(scheduler, host->id, unit) ? scheduler_generation_on(host, unit) : 0;
@@ -308,7 +309,8 @@ void scheduler_send_held_shares(struct scheduler *scheduler, struct effects *out
 
 /* ---- the following shares ---- */
 
-/* Marks the peers (MachineOf) of marked units: they may have waited for their followers. */
+/* Marks the peers (MachineOf) of marked units, and the services of marked timers: they may have waited for
+ * the marked units. */
 static void mark_peers(struct scheduler *scheduler)
 {
     for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next) {
@@ -316,6 +318,8 @@ static void mark_peers(struct scheduler *scheduler)
 
         for (size_t i = 0; unit != NULL && i < unit->requirements->machine_of.count; i++)
             scheduler_mark(scheduler, unit->requirements->machine_of.items[i]);
+        if (unit != NULL && unit->requirements->timer_starts != NULL)
+            scheduler_mark(scheduler, unit->requirements->timer_starts);
     }
 }
 

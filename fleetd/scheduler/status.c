@@ -246,6 +246,8 @@ static char *waiting_text(const struct scheduler *scheduler, const struct regist
     if (holder != NULL && holder->removed)
         return xasprintf("waiting for the removed machine %s to stop the unit",
                          scheduler_hostname(scheduler, holder->id));
+    if (holder != NULL && scheduler_finishes_run(scheduler, holder, unit))
+        return xasprintf("waiting for its last run on %s to end", scheduler_hostname(scheduler, holder->id));
     if (holder != NULL)
         return xasprintf("waiting for %s to stop the unit", scheduler_hostname(scheduler, holder->id));
     if (peer != NULL)

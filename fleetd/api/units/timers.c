@@ -51,7 +51,8 @@ static void add_timer(struct listing *listing, const struct registry_unit *unit,
 {
     const struct scheduler_report *report =
         scheduler_report(api_scheduler(listing->request), machine_id, unit->name);
-    const struct registry_timer *last = unit->requirements->global ? NULL : &unit->runs.timer;
+    const struct registry_timer known = scheduler_timer_run(api_scheduler(listing->request), unit);
+    const struct registry_timer *last = known.planned_wall_ms != 0 ? &known : NULL;
     _cleanup_(freep) char *reason = NULL;
     char key[PAGE_KEY_MAX + 1];
     json_t *json;

@@ -5,6 +5,10 @@
 
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/jobs/runs.h"
+#include "fleetd/scheduler/jobs/timers.h"
+
+/* A run that begins so soon after the one before was overdue. */
+#define BACK_TO_BACK_MS 1000u
 
 /* Whether the time is over that a drain leaves to running jobs. A machine that is shut down leaves them all
  * that it has. */
@@ -15,20 +19,90 @@ static bool is_time_over(const struct scheduler *scheduler, const struct registr
     return host == NULL || (host->shutdown == SHUTDOWN_NONE && host->drain_due_ms == UINT64_MAX);
 }
 
+/* Whether the machine is drained, and its running jobs have had their time. */
+static bool is_past_deadline(const struct scheduler *scheduler, const struct host *host)
+{
+    const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
+
+    return machine != NULL && machine->availability == MACHINE_DRAINING && host->shutdown == SHUTDOWN_NONE &&
+           host->drain_due_ms == UINT64_MAX;
+}
+
+/* Whether a timer starts the unit again as soon as a run has ended, so that there is no pause to wait for. */
+static bool runs_back_to_back(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct scheduler_run *present = &scheduler_report(scheduler, unit->target, unit->name)->present_run;
+    const struct registry_run *last = registry_last_run(unit);
+
+    return present->planned_wall_ms != 0 && last != NULL && last->end_wall_ms != 0 &&
+           streq(last->machine_id, unit->target) &&
+           present->begin_wall_ms < last->end_wall_ms + BACK_TO_BACK_MS;
+}
+
 bool scheduler_keeps_job(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
     return scheduler_has_open_run(scheduler, unit->name) ||
-           (scheduler_is_at_work(scheduler, unit) && !is_time_over(scheduler, unit));
+           (scheduler_is_at_work(scheduler, unit) && !is_time_over(scheduler, unit) &&
+            !runs_back_to_back(scheduler, unit));
 }
 
 bool scheduler_interrupts(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
     const struct host *host = host_find(scheduler->hosts, unit->target);
+    const bool may_finish = host != NULL && host->state == MACHINE_READY && !host->removed &&
+                            host->shutdown == SHUTDOWN_NONE && !is_past_deadline(scheduler, host);
 
+    if (unit->requirements->timer_starts != NULL)
+        return may_finish ? scheduler_timer_lacks_run(scheduler, unit)
+                          : scheduler_timer_is_interrupted(scheduler, unit);
     return scheduler_is_job(unit) && unit->desired == UNIT_STATE_LAUNCHED && unit->target[0] != '\0' &&
            registry_level(scheduler->registry) >= FEATURE_LEVEL_JOBS && scheduler_run_of_try(unit) == NULL &&
            !scheduler_cannot_start(scheduler, unit) &&
-           (host == NULL || !host->called || host_may_run(host, unit->name));
+           (host == NULL || !host->called || host_may_run(host, unit->name)) &&
+           !(may_finish && scheduler_is_at_work(scheduler, unit));
+}
+
+/* ---- the last run on a previous machine ---- */
+
+/* Whether a timer that is leaving the host may still start the unit there. */
+static bool has_leaving_timer(const struct scheduler *scheduler, const struct host *host, const char *service)
+{
+    for (const struct host_report *entry = host->reports; entry != NULL; entry = entry->hh.next) {
+        const struct registry_unit *timer =
+            str_has_suffix(entry->unit, ".timer") ? registry_unit(scheduler->registry, entry->unit) : NULL;
+
+        if (timer != NULL && !timer->requirements->global && !streq(timer->target, host->id) &&
+            streq(timer->requirements->timer_starts, service))
+            return true;
+    }
+    return false;
+}
+
+/* Whether a user has stopped or restarted the unit since the host last acted on it. */
+static bool is_told_to_end(const struct registry_unit *unit, const struct scheduler_report *report)
+{
+    const uint64_t done = report->generation > report->asked ? report->generation : report->asked;
+
+    return unit->desired == UNIT_STATE_INACTIVE || unit->runs.stop > done || unit->restart > done;
+}
+
+bool scheduler_finishes_run(const struct scheduler *scheduler, const struct host *host,
+                            const struct registry_unit *unit)
+{
+    const struct scheduler_report *report;
+    const struct host *target;
+
+    if (unit->requirements->global || !strlist_has(&unit->previous_machines, host->id))
+        return false;
+    report = host_report(host, unit->name);
+    target = host_find(scheduler->hosts, unit->target);
+    if (report == NULL || host->state == MACHINE_LOST || host_is_letting_go(host, unit->name) ||
+        is_past_deadline(scheduler, host) || is_told_to_end(unit, report) ||
+        (target != NULL && host_may_have(target, unit->name)))
+        return false;
+    if (report_is_down(report) || !report_has_run(report))
+        return has_leaving_timer(scheduler, host, unit->name);
+    return scheduler_is_job(unit) || !report->launched || report->present_run.planned_wall_ms != 0;
 }
 
 /* ---- drains ---- */

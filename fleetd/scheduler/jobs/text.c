@@ -45,9 +45,15 @@ char *scheduler_job_text(const struct scheduler *scheduler, const struct registr
     if (scheduler_is_at_work(scheduler, unit) && scheduler_is_drained(scheduler, unit) &&
         scheduler_keeps_job(scheduler, unit))
         return last_run_text(scheduler, host);
+    report = host_report(host, unit->name);
+    if (scheduler_is_at_work(scheduler, unit) && report->generation < unit->generation &&
+        !streq(report->hash, unit->content->hash))
+        return xasprintf(
+            "waiting for the run of the previous revision on %s to end (to interrupt it: fleetctl "
+            "stop %s)",
+            scheduler_hostname(scheduler, host->id), unit->name);
     if (!scheduler_is_job(unit) || unit->desired != UNIT_STATE_LAUNCHED)
         return NULL;
-    report = host_report(host, unit->name);
     if (report != NULL && report->generation >= unit->generation && !report_is_down(report))
         return xasprintf("failed on %s; systemd is restarting it there",
                          scheduler_hostname(scheduler, host->id)); /* Restart= */

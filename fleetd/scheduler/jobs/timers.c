@@ -91,20 +91,6 @@ void scheduler_forget_timers(struct scheduler *scheduler)
         remove_open(scheduler, scheduler->jobs->open_timers);
 }
 
-struct registry_timer scheduler_timer_run(const struct scheduler *scheduler, const struct registry_unit *unit)
-{
-    const struct open_timer *open = find_open(scheduler, unit->name);
-    struct registry_timer run = unit->runs.timer;
-
-    if (!str_has_suffix(unit->name, ".timer") || unit->requirements->global)
-        return (struct registry_timer){0};
-    if (open != NULL && registry_timer_is_new(&unit->runs, &open->run))
-        run = open->run;
-    if (run.triggered_wall_ms == 0) /* It has never run. */
-        run.triggered_wall_ms = unit->runs.first_start_wall_ms;
-    return run;
-}
-
 char *scheduler_timer_text(const char *hostname, const struct scheduler_report *report)
 {
     _cleanup_(freep) char *time = wall_format(report->timer_held_wall_ms);
@@ -124,26 +110,76 @@ static const struct registry_unit *job_of(const struct registry *registry, const
     return job != NULL && job->requirements->job.run_once && !job->requirements->global ? job : NULL;
 }
 
-bool scheduler_timer_is_interrupted(const struct scheduler *scheduler, const struct registry_unit *timer)
+/* The job's newest run for this trigger of its timer; NULL: none has ended. The run may have been on another
+ * machine: the timer has moved since. A timer never goes on before its last trigger, so the clocks can be
+ * compared. */
+static const struct registry_run *run_of_trigger(const struct registry_unit *job,
+                                                 const struct registry_timer *trigger)
 {
-    const struct registry_runs *runs = &timer->runs;
-    const struct registry_unit *job;
-
-    if (!str_has_suffix(timer->name, ".timer") || timer->requirements->global ||
-        timer->desired != UNIT_STATE_LAUNCHED ||
-        runs->timer.planned_wall_ms <= runs->timer_before.planned_wall_ms)
-        return false;
-    job = job_of(scheduler->registry, timer);
-    if (job == NULL)
-        return false;
     for (size_t i = job->runs.count; i-- > 0;) {
         const struct registry_run *run = &job->runs.items[i];
 
-        /* The run may have been on another machine: the timer has moved since. A timer never goes on before
-         * its last trigger, so the clocks can be compared. */
-        if (run->planned_wall_ms == runs->timer.planned_wall_ms ||
-            run->end_wall_ms >= runs->timer.triggered_wall_ms)
-            return run->result == RUN_INTERRUPTED;
+        if (run->planned_wall_ms == trigger->planned_wall_ms ||
+            run->end_wall_ms >= trigger->triggered_wall_ms)
+            return run;
     }
-    return true;
+    return NULL;
+}
+
+/* The job that the timer has started last, unless the timer has forgotten that; NULL: none. */
+static const struct registry_unit *started_job(const struct scheduler *scheduler,
+                                               const struct registry_unit *timer)
+{
+    if (timer->requirements->global || timer->desired != UNIT_STATE_LAUNCHED ||
+        timer->runs.timer.planned_wall_ms <= timer->runs.timer_before.planned_wall_ms)
+        return NULL;
+    return job_of(scheduler->registry, timer);
+}
+
+bool scheduler_timer_is_interrupted(const struct scheduler *scheduler, const struct registry_unit *timer)
+{
+    const struct registry_unit *job = started_job(scheduler, timer);
+    const struct registry_run *run = job != NULL ? run_of_trigger(job, &timer->runs.timer) : NULL;
+
+    return job != NULL && (run == NULL || run->result == RUN_INTERRUPTED);
+}
+
+bool scheduler_timer_lacks_run(const struct scheduler *scheduler, const struct registry_unit *timer)
+{
+    const struct registry_unit *job = started_job(scheduler, timer);
+
+    return job != NULL && run_of_trigger(job, &timer->runs.timer) == NULL &&
+           !scheduler_is_at_work(scheduler, job);
+}
+
+/* Whether the timer has forgotten its last run to repeat it, and that run has come to its end after all. A
+ * run far in the future was forgotten because of a wrong clock. */
+static bool has_ended_after_all(const struct scheduler *scheduler, const struct registry_unit *timer)
+{
+    const struct registry_timer *forgotten = &timer->runs.timer_before;
+    const struct registry_unit *job = job_of(scheduler->registry, timer);
+    const uint64_t wall_ms = scheduler->now_ms + (uint64_t)scheduler->wall_offset_ms;
+    const struct registry_run *run;
+
+    if (job == NULL || forgotten->planned_wall_ms <= timer->runs.timer.planned_wall_ms ||
+        forgotten->planned_wall_ms > wall_ms + TIMER_AHEAD_MS)
+        return false;
+    run = run_of_trigger(job, forgotten);
+    return run != NULL && run->result != RUN_INTERRUPTED;
+}
+
+struct registry_timer scheduler_timer_run(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct open_timer *open = find_open(scheduler, unit->name);
+    struct registry_timer run = unit->runs.timer;
+
+    if (!str_has_suffix(unit->name, ".timer") || unit->requirements->global)
+        return (struct registry_timer){0};
+    if (has_ended_after_all(scheduler, unit))
+        run = unit->runs.timer_before;
+    if (open != NULL && registry_timer_is_new(&unit->runs, &open->run))
+        run = open->run;
+    if (run.triggered_wall_ms == 0) /* It has never run. */
+        run.triggered_wall_ms = unit->runs.first_start_wall_ms;
+    return run;
 }

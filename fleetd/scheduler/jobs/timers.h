@@ -16,6 +16,10 @@ void scheduler_forget_timers(struct scheduler *scheduler);
 /* Why the machine holds the timer (timer_held_wall_ms). The caller owns the text. */
 char *scheduler_timer_text(const char *hostname, const struct scheduler_report *report);
 
-/* Whether the timer has started a job (RunOnce=yes) that has not ended, as far as the registry knows. If the
- * timer's machine is given up, the timer forgets this run, and so repeats it elsewhere. */
+/* Whether the timer has started a job (RunOnce=yes) that has not come to its end, as far as the registry
+ * knows. A timer that leaves its machine then forgets this run, and so repeats it elsewhere. If the run's end
+ * is recorded before the next machine gets the timer, scheduler_timer_run() has the run again. */
 bool scheduler_timer_is_interrupted(const struct scheduler *scheduler, const struct registry_unit *timer);
+
+/* Whether the timer has elapsed, and its machine has reported neither the begin nor the end of the job. */
+bool scheduler_timer_lacks_run(const struct scheduler *scheduler, const struct registry_unit *timer);

@@ -10,7 +10,6 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/jobs/moves.h"
 #include "fleetd/scheduler/jobs/runs.h"
-#include "fleetd/scheduler/jobs/timers.h"
 #include "fleetd/scheduler/jobs/tries.h"
 #include "fleetd/scheduler/liveness/holders.h"
 #include "fleetd/scheduler/moves/drain.h"
@@ -66,8 +65,7 @@ static Fleet__Placement *add_placement(struct scheduler *scheduler, struct sched
     placement->former_gone = may_forget_previous(scheduler, unit);
     placement->handover = handover;
     placement->leased = stays && scheduler_becomes_leased(scheduler, unit);
-    placement->interrupts =
-        !stays && (scheduler_interrupts(scheduler, unit) || scheduler_timer_is_interrupted(scheduler, unit));
+    placement->interrupts = !stays && scheduler_interrupts(scheduler, unit);
     PROPOSAL_APPEND(&schedule->body, placements) = placement;
     return placement;
 }

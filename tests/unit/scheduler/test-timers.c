@@ -38,27 +38,56 @@ static void elapses(struct world *w, const char *name, unsigned hour)
     deliver_report(w, m, report);
 }
 
-/* The job that it has started for this hour has succeeded. */
-static void succeeds(struct world *w, const char *name, unsigned hour)
+static Fleet__Run *run_new(struct world *w, unsigned hour)
 {
-    struct machine *m = machine_of(w, name);
-    Fleet__UnitReport *report = report_new(item_of(m, "job.service"), false, m->shares_taken);
     const uint8_t invocation[INVOCATION_SIZE] = {(uint8_t)hour};
     Fleet__Run *run = NEW0(Fleet__Run);
 
     fleet__run__init(run);
     run->unit = xstrdup("job.service");
     run->invocation = (ProtobufCBinaryData){sizeof invocation, xmemdup(invocation, sizeof invocation)};
-    run->result = FLEET__RUN_RESULT__RUN_RESULT_SUCCEEDED;
     run->machine_id = xstrdup("");
     run->reason = xstrdup("");
     run->hash = xstrdup(registry_unit(w->registry, "job.service")->content->hash);
     run->planned_wall_ms = (uint64_t)hour * HOUR;
+    return run;
+}
+
+/* The job that it has started for this hour is running. */
+static void works(struct world *w, const char *name, unsigned hour, uint64_t begin_ms)
+{
+    struct machine *m = machine_of(w, name);
+    Fleet__UnitReport *report;
+
+    strcpy(item_of(m, "job.service")->active, "activating");
+    item_of(m, "job.service")->run = 0;
+    report = report_new(item_of(m, "job.service"), false, m->shares_taken);
+    report->present_run = run_new(w, hour);
+    report->present_run->begin_wall_ms = begin_ms;
+    deliver_report(w, m, report);
+}
+
+static void ends(struct world *w, const char *name, unsigned hour, Fleet__RunResult result)
+{
+    struct machine *m = machine_of(w, name);
+    struct item *item = item_of(m, "job.service");
+    Fleet__Run *run = run_new(w, hour);
+    Fleet__UnitReport *report;
+
+    strcpy(item->active, "inactive");
+    report = report_new(item, false, m->shares_taken);
+    run->result = result;
+    run->generation = item->wanted;
     run->end_wall_ms = (uint64_t)hour * HOUR + 2000;
     report->ended_runs = NEW0(Fleet__Run *);
     report->ended_runs[0] = run;
     report->n_ended_runs = 1;
     deliver_report(w, m, report);
+}
+
+static void succeeds(struct world *w, const char *name, unsigned hour)
+{
+    ends(w, name, hour, FLEET__RUN_RESULT__RUN_RESULT_SUCCEEDED);
 }
 
 /* The timer runs on "a", and has run for the first two hours. */
@@ -70,6 +99,7 @@ static void running(struct world *w, const char *job)
     user_submits(w, "job.service", job, LOADED);
     user_submits(w, "job.timer", TIMER, LAUNCHED);
     assert_string_equal(placed_on(w, "job.timer"), "a");
+    reports(w, "a", "job.service", "inactive");
     reports(w, "a", "job.timer", "active");
     elapses(w, "a", 1);
     succeeds(w, "a", 1);
@@ -124,6 +154,133 @@ static void a_service_that_is_no_job_is_not(void **state)
     world_done(&w);
 }
 
+/* The planned time after which the timer's next machine goes on. */
+static uint64_t resumes_from(struct world *w)
+{
+    return scheduler_timer_run(w->scheduler, registry_unit(w->registry, "job.timer")).planned_wall_ms;
+}
+
+static void drains(struct world *w, uint64_t wait_ms)
+{
+    Fleet__MachineChange change = FLEET__MACHINE_CHANGE__INIT, *list[] = {&change};
+    Fleet__ChangeMachines body = FLEET__CHANGE_MACHINES__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    change.machine_id = machine_of(w, "a")->id;
+    change.availability = DRAINING;
+    change.drain_wait_ms = wait_ms;
+    body.changes = list;
+    body.n_changes = 1;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_MACHINES;
+    command.change_machines = &body;
+    command.wall_ms = 3 * (uint64_t)HOUR;
+    applies(w, &command);
+}
+
+/* The drain is decided after the timer's report, and before that of its job. */
+static void drained_as_it_elapses(struct world *w)
+{
+    running(w, JOB);
+    drains(w, HOUR);
+    assert_string_equal(placed_on(w, "job.timer"), "b");
+    assert_false(is_assigned(w, "a", "job.timer"));
+    assert_true(is_assigned(w, "a", "job.service"));
+}
+
+static void a_run_that_begins_with_a_drain_finishes_and_is_not_repeated(void **state)
+{
+    struct world w;
+
+    drained_as_it_elapses(&w);
+    works(&w, "a", 2, 2 * (uint64_t)HOUR + 1000);
+    lets_go(&w, "a", "job.timer");
+    assert_true(is_assigned(&w, "a", "job.service"));
+    assert_string_equal(reason_of(&w, "job.service"), "waiting for its last run on host-a to end");
+    succeeds(&w, "a", 2);
+    assert_false(is_assigned(&w, "a", "job.service"));
+    lets_go(&w, "a", "job.service");
+    assert_true(is_assigned(&w, "b", "job.timer"));
+    assert_int_equal(resumes_from(&w), 2 * HOUR);
+    assert_int_equal(registry_unit(w.registry, "job.service")->runs.count, 2);
+    world_done(&w);
+}
+
+/* For example, the job was waiting for a unit that it requires. */
+static void a_run_that_a_drain_keeps_from_beginning_is_repeated(void **state)
+{
+    struct world w;
+
+    drained_as_it_elapses(&w);
+    lets_go(&w, "a", "job.timer");
+    assert_false(is_assigned(&w, "a", "job.service"));
+    lets_go(&w, "a", "job.service");
+    assert_int_equal(resumes_from(&w), HOUR);
+    world_done(&w);
+}
+
+static void the_deadline_or_a_user_ends_a_last_run(void **state)
+{
+    for (unsigned by_user = 0; by_user < 2; by_user++) {
+        struct world w;
+
+        drained_as_it_elapses(&w);
+        works(&w, "a", 2, 2 * (uint64_t)HOUR + 1000);
+        lets_go(&w, "a", "job.timer");
+        if (by_user)
+            user_destroys(&w, "job.service");
+        else
+            advance(&w, HOUR);
+        assert_false(is_assigned(&w, "a", "job.service"));
+        world_done(&w);
+    }
+}
+
+static void a_run_that_a_user_has_stopped_is_not_repeated(void **state)
+{
+    struct world w;
+
+    running(&w, JOB);
+    ends(&w, "a", 2, FLEET__RUN_RESULT__RUN_RESULT_INTERRUPTED);
+    drains(&w, HOUR);
+    assert_string_equal(placed_on(&w, "job.timer"), "b");
+    assert_int_equal(resumes_from(&w), 2 * HOUR);
+    world_done(&w);
+}
+
+static void a_drain_gets_past_runs_without_a_pause(void **state)
+{
+    struct world w;
+
+    running(&w, JOB);
+    succeeds(&w, "a", 2);
+    elapses(&w, "a", 3);
+    works(&w, "a", 3, 2 * (uint64_t)HOUR + 2001);
+    drains(&w, HOUR);
+    assert_false(is_assigned(&w, "a", "job.timer"));
+    lets_go(&w, "a", "job.timer");
+    assert_true(is_assigned(&w, "a", "job.service"));
+    assert_int_equal(resumes_from(&w), 3 * HOUR);
+    world_done(&w);
+}
+
+static void a_revision_for_another_machine_waits_for_the_run(void **state)
+{
+    struct world w;
+
+    running(&w, JOB);
+    works(&w, "a", 2, 2 * (uint64_t)HOUR + 1000);
+    user_submits(&w, "job.service", JOB "MachineID=cccccccc\n", LOADED);
+    assert_string_equal(placed_on(&w, "job.service"), "c");
+    lets_go(&w, "a", "job.timer");
+    assert_true(is_assigned(&w, "a", "job.service"));
+    assert_false(is_assigned(&w, "c", "job.service"));
+    succeeds(&w, "a", 2);
+    lets_go(&w, "a", "job.service");
+    assert_true(is_assigned(&w, "c", "job.timer"));
+    assert_int_equal(resumes_from(&w), 2 * HOUR);
+    world_done(&w);
+}
+
 /* A machine that joins has missed nothing. */
 static void a_global_timer_is_left_to_its_machines(void **state)
 {
@@ -144,6 +301,12 @@ int main(void)
         cmocka_unit_test(a_lost_job_is_repeated),
         cmocka_unit_test(a_job_that_has_ended_is_not),
         cmocka_unit_test(a_service_that_is_no_job_is_not),
+        cmocka_unit_test(a_run_that_begins_with_a_drain_finishes_and_is_not_repeated),
+        cmocka_unit_test(a_run_that_a_drain_keeps_from_beginning_is_repeated),
+        cmocka_unit_test(the_deadline_or_a_user_ends_a_last_run),
+        cmocka_unit_test(a_run_that_a_user_has_stopped_is_not_repeated),
+        cmocka_unit_test(a_drain_gets_past_runs_without_a_pause),
+        cmocka_unit_test(a_revision_for_another_machine_waits_for_the_run),
         cmocka_unit_test(a_global_timer_is_left_to_its_machines),
     };
 

@@ -151,6 +151,11 @@ bool scheduler_is_at_work(const struct scheduler *scheduler, const struct regist
     return unit->requirements->job.run_once;
 }
 
+struct registry_timer scheduler_timer_run(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    return unit->requirements->global ? (struct registry_timer){0} : unit->runs.timer;
+}
+
 static const struct fake_status *find_status(const struct scheduler *scheduler, const char *unit)
 {
     for (size_t i = 0; i < scheduler->status_count; i++)
