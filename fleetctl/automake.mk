@@ -8,10 +8,15 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/options.c fleetctl/options.h \
 	fleetctl/verbs.c fleetctl/verbs.h \
 	fleetctl/changes/apply_files.c fleetctl/changes/apply_files.h \
+	fleetctl/changes/apply_request.c fleetctl/changes/apply_request.h \
 	fleetctl/changes/change.c fleetctl/changes/change.h \
 	fleetctl/changes/cluster_units.c fleetctl/changes/cluster_units.h \
+	fleetctl/changes/dropin_files.c fleetctl/changes/dropin_files.h \
+	fleetctl/changes/file_warnings.c fleetctl/changes/file_warnings.h \
 	fleetctl/changes/local_files.c fleetctl/changes/local_files.h \
 	fleetctl/changes/triggers.c fleetctl/changes/triggers.h \
+	fleetctl/changes/unit_directory.c fleetctl/changes/unit_directory.h \
+	fleetctl/changes/unit_like.c fleetctl/changes/unit_like.h \
 	fleetctl/changes/unit_plan.c fleetctl/changes/unit_plan.h \
 	fleetctl/changes/unit_questions.c fleetctl/changes/unit_questions.h \
 	fleetctl/client/api.c fleetctl/client/api.h \

@@ -60,8 +60,9 @@ const struct verb verbs[] = {
     {"destroy", VERBS_UNITS, "UNIT|PATTERN...", "Stop units and remove them from the cluster", NULL, 1, ANY,
      "No units given", WAIT | OPTION_LABEL, false, verb_destroy},
     {"diff", VERBS_UPDATES, "FILE|DIR...", "Compare local unit files with the stored ones",
-     "Exit status: 0 if there are no differences, 1 if there are, 2 on error.", 1, ANY, "No files given", 0,
-     false, verb_diff},
+     "Reads the files and warns as \"apply\" does, and lists the units that it would restart. Exit status: 0 "
+     "if there are no differences, 1 if there are, 2 on error.",
+     1, ANY, "No files given", OPTION_APPLY | OPTION_AT_ONCE | OPTION_MESSAGE, false, verb_diff},
     {"drain", VERBS_MACHINES, "MACHINE...", "Cordon machines and move their units away",
      "Each unit starts on its new machine before it stops on the old one. Global units stay. A unit that "
      "fits on no other machine also stays, and is listed with the reason. A running service with "
@@ -256,10 +257,10 @@ const struct verb verbs[] = {
      "No machines given", OPTION_FULL, false, verb_undrain},
     {"unload", VERBS_UNITS, "UNIT|PATTERN...", "Stop units and remove them from their machines", NULL, 1, ANY,
      "No units given", WAIT | OPTION_LABEL, false, verb_unload},
-    {"verify", VERBS_UNITS, "FILE...", "Check unit files without contacting the cluster",
-     "Reports the errors for which \"submit\" would refuse a file: its name, its syntax and its [X-Fleet] "
-     "options.",
-     1, ANY, "No units given", 0, true, verb_verify},
+    {"verify", VERBS_UNITS, "FILE|DIR...", "Check unit files",
+     "Reads the files and warns as \"apply\" does. Exits with 1 if a file has an error. Needs no cluster; if "
+     "one responds, also lists the units that \"apply\" would restart.",
+     1, ANY, "No units given", OPTION_APPLY | OPTION_AT_ONCE | OPTION_MESSAGE, true, verb_verify},
     {"version", VERBS_OWN, "", "Show the version of fleetctl", NULL, 0, ANY, NULL, 0, true, verb_version},
 };
 

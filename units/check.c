@@ -5,6 +5,8 @@
 
 #include <errno.h>
 
+#include "base/alloc.h"
+#include "units/name.h"
 #include "units/options.h"
 #include "units/requirements.h"
 
@@ -17,6 +19,24 @@ static int check_services(const char *name, const struct unit_file *file, struct
     for (size_t i = 0; i < own->error_count && r == 0; i++)
         if (xfleet_row(own->errors[i].option)->syntax == XFLEET_INSTANCE_WORDS)
             return err_set(err, -EINVAL, "%s", own->errors[i].text);
+    return r;
+}
+
+int unit_check_replica(const char *template, const struct unit_file *file, unsigned number, struct err *err)
+{
+    const char *dot = strrchr(template, '.');
+    _cleanup_(freep) char *name = xasprintf("%.*s%u%s", (int)(dot - template), template, number, dot);
+    const int r = check_services(name, file, err);
+
+    return r < 0 ? err_prefix(err, r, "replica %s", name) : 0;
+}
+
+static int check_replicas(const char *name, const struct unit_file *file, unsigned count, struct err *err)
+{
+    int r = 0;
+
+    for (unsigned number = 1; number <= count && r == 0 && unit_name_is_template(name); number++)
+        r = unit_check_replica(name, file, number, err);
     return r;
 }
 
@@ -33,5 +53,7 @@ int unit_check(const char *name, const struct unit_file *file, struct err *err)
         r = requirements_check_leased_name(name, err);
     if (r == 0 && (requirements->service.announces || requirements->era >= REQUIREMENTS_NEEDED_JOBS))
         r = check_services(name, file, err);
+    if (r == 0 && requirements->service.announces)
+        r = check_replicas(name, file, requirements->replicas, err);
     return r;
 }

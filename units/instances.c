@@ -35,7 +35,7 @@ static void add(const char *unit, struct strlist *ret)
         strlist_add(ret, unit);
 }
 
-static void add_words(const char *name, const char *value, struct strlist *ret)
+void instances_split_names(const char *name, const char *value, struct strlist *ret)
 {
     _cleanup_(freep) char *copy = xstrdup(value);
     char *state;
@@ -43,14 +43,25 @@ static void add_words(const char *name, const char *value, struct strlist *ret)
     for (char *p = copy; (p = strstr(p, "\\\n")) != NULL;) /* Joins lines. */
         *p = ' ';
     for (char *word = strtok_r(copy, " \t\r\n\"'", &state); word != NULL;
-         word = strtok_r(NULL, " \t\r\n\"'", &state)) {
-        _cleanup_(freep) char *unit = NULL;
+         word = strtok_r(NULL, " \t\r\n\"'", &state))
+        if (strlen(word) < UNIT_NAME_MAX)
+            strlist_take(ret, unit_name_expand(name, word));
+}
 
-        if (strlen(word) >= UNIT_NAME_MAX)
-            continue;
-        unit = unit_name_expand(name, word);
-        add(unit, ret);
-    }
+static void add_words(const char *name, const char *value, struct strlist *ret)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    instances_split_names(name, value, &names);
+    for (size_t i = 0; i < names.count; i++)
+        add(names.items[i], ret);
+}
+
+void instances_find_aliases(const struct unit_file *file, const char *name, struct strlist *ret)
+{
+    for (size_t i = 0; i < file->count; i++)
+        if (streq(file->options[i].section, "Install") && streq(file->options[i].name, "Alias"))
+            instances_split_names(name, file->options[i].value, ret);
 }
 
 static bool accepts(const struct unit_file *file)
@@ -63,30 +74,41 @@ static bool accepts(const struct unit_file *file)
     return xfleet_is_true(value) || strcasecmp(value, "y") == 0;
 }
 
-/* Adds the service of the same name, which a timer, path or socket starts if its file names no unit. */
-static void add_service(const struct unit_file *file, const char *name, struct strlist *ret)
+char *instances_activated(const struct unit_file *file, const char *name)
 {
-    _cleanup_(freep) char *service = NULL;
+    static const struct {
+        const char *suffix, *section, *option;
+    } types[] = {{".socket", "Socket", "Service"}, {".timer", "Timer", "Unit"}, {".path", "Path", "Unit"}};
     struct unit_name_parts parts;
+    const char *unit = "";
+    size_t type = 0;
 
     if (unit_name_split(name, &parts) < 0)
-        return;
+        return NULL;
+    while (type < ARRAY_SIZE(types) && !streq(types[type].suffix, parts.suffix))
+        type++;
+    if (type == ARRAY_SIZE(types))
+        return NULL;
     if (streq(parts.suffix, ".socket") && accepts(file))
-        service = xasprintf("%.*s@.service", (int)parts.prefix_size, name);
-    else if ((streq(parts.suffix, ".socket") && unit_file_get(file, "Socket", "Service") == NULL) ||
-             (streq(parts.suffix, ".timer") && unit_file_get(file, "Timer", "Unit") == NULL) ||
-             (streq(parts.suffix, ".path") && unit_file_get(file, "Path", "Unit") == NULL))
-        service = xasprintf("%.*s.service", (int)parts.name_size, name);
-    if (service != NULL)
-        add(service, ret);
+        return xasprintf("%.*s@.service", (int)parts.prefix_size, name);
+    for (size_t i = 0; i < file->count; i++)
+        if (streq(file->options[i].section, types[type].section) &&
+            streq(file->options[i].name, types[type].option))
+            unit = file->options[i].value;
+    return unit[0] != '\0' && strlen(unit) < UNIT_NAME_MAX
+               ? unit_name_expand(name, unit)
+               : xasprintf("%.*s.service", (int)parts.name_size, name);
 }
 
 void instances_find(const struct unit_file *file, const char *name, struct strlist *ret)
 {
+    _cleanup_(freep) char *activated = instances_activated(file, name);
+
     for (size_t i = 0; i < file->count; i++)
         if (starts_units(&file->options[i]))
             add_words(name, file->options[i].value, ret);
-    add_service(file, name, ret);
+    if (activated != NULL)
+        add(activated, ret);
 }
 
 char *instances_template(const char *instance)

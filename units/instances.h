@@ -14,5 +14,14 @@
  * the host can replace (%H) are left out. */
 void instances_find(const struct unit_file *file, const char *name, struct strlist *ret);
 
+/* Appends the unit names in the value of a dependency of the unit 'name', with its specifiers replaced. */
+void instances_split_names(const char *name, const char *value, struct strlist *ret);
+
+/* Appends the names of the unit's Alias= in [Install]. */
+void instances_find_aliases(const struct unit_file *file, const char *name, struct strlist *ret);
+
+/* The unit that a timer, path or socket unit activates; NULL for other types. The caller owns it. */
+char *instances_activated(const struct unit_file *file, const char *name);
+
 /* Returns the template of one of these names, which may be a template itself. The caller owns it. */
 char *instances_template(const char *instance);

@@ -179,21 +179,24 @@ static bool has_lower_max_per(const struct requirements *before, const struct re
 /* clang-format off */
 static const struct xfleet_row rows[XFLEET_OPTION_COUNT] = {
     [XFLEET_MACHINE_ID] =
-        {"MachineID", NULL, XFLEET_QUOTED, parse_machine_id, .era = FIRST, .restricts = true},
+        {"MachineID", NULL, XFLEET_QUOTED, parse_machine_id, .era = FIRST, .restricts = true, .names_machine = true},
     [XFLEET_CONDITION_MACHINE_ID] =
-        {"X-ConditionMachineID", NULL, XFLEET_QUOTED, parse_condition_id, .era = FIRST, .restricts = true},
+        {"X-ConditionMachineID", NULL, XFLEET_QUOTED, parse_condition_id, .era = FIRST, .restricts = true,
+         .names_machine = true},
     [XFLEET_CONDITION_MACHINE_BOOT_ID] =
-        {"X-ConditionMachineBootID", NULL, XFLEET_QUOTED, parse_condition_boot_id, .era = FIRST, .restricts = true},
+        {"X-ConditionMachineBootID", NULL, XFLEET_QUOTED, parse_condition_boot_id, .era = FIRST, .restricts = true,
+         .names_machine = true},
     [XFLEET_MACHINE_OF] =
-        {"MachineOf", "X-ConditionMachineOf", XFLEET_QUOTED, parse_machine_of, .era = FIRST, .restricts = true},
+        {"MachineOf", "X-ConditionMachineOf", XFLEET_QUOTED, parse_machine_of, .era = FIRST, .restricts = true,
+         .is_list = true},
     [XFLEET_METADATA] =
         {"MachineMetadata", "X-ConditionMachineMetadata", XFLEET_QUOTED, parse_metadata, .era = FIRST,
-         .restricts = true},
+         .restricts = true, .is_list = true},
     [XFLEET_CONFLICTS] =
         {"Conflicts", "X-Conflicts", XFLEET_PATTERNS, parse_conflicts, .era = FIRST, .restricts = true,
-         .is_stricter = has_new_conflicts},
+         .is_stricter = has_new_conflicts, .is_list = true},
     [XFLEET_REPLACES] =
-        {"Replaces", NULL, XFLEET_QUOTED, parse_replaces, .era = FIRST, .restricts = true},
+        {"Replaces", NULL, XFLEET_QUOTED, parse_replaces, .era = FIRST, .restricts = true, .is_list = true},
     [XFLEET_GLOBAL] =
         {"Global", NULL, XFLEET_QUOTED, parse_global, .era = FIRST},
     [XFLEET_FAILURE_BURST] =
@@ -217,17 +220,18 @@ static const struct xfleet_row rows[XFLEET_OPTION_COUNT] = {
     [XFLEET_UPDATE_CANARY] =
         {"UpdateCanary", NULL, XFLEET_LINE, update_parse_canary, .era = FIRST},
     [XFLEET_LABELS] =
-        {"Labels", NULL, XFLEET_WORDS, placement_parse_label, .era = PLACEMENT},
+        {"Labels", NULL, XFLEET_WORDS, placement_parse_label, .era = PLACEMENT, .is_list = true},
     [XFLEET_MAX_PER] =
         {"MaxPer", NULL, XFLEET_WORDS, placement_parse_max_per, .era = PLACEMENT, .restricts = true,
-         .is_stricter = has_lower_max_per},
+         .is_stricter = has_lower_max_per, .is_list = true, .for_instances = true},
     [XFLEET_SPREAD_BY] =
-        {"SpreadBy", NULL, XFLEET_WORDS, placement_parse_spread_by, .era = PLACEMENT},
+        {"SpreadBy", NULL, XFLEET_WORDS, placement_parse_spread_by, .era = PLACEMENT, .is_list = true,
+         .for_instances = true},
     [XFLEET_GATHER_BY] =
         {"GatherBy", NULL, XFLEET_WORDS, placement_parse_gather_by, .era = PLACEMENT, .restricts = true,
-         .is_stricter = has_new_gather_by},
+         .is_stricter = has_new_gather_by, .is_list = true, .for_instances = true},
     [XFLEET_PREFER] =
-        {"Prefer", NULL, XFLEET_WORDS, placement_parse_prefer, .era = PLACEMENT},
+        {"Prefer", NULL, XFLEET_WORDS, placement_parse_prefer, .era = PLACEMENT, .is_list = true},
     [XFLEET_SCHEDULER] =
         {"Scheduler", NULL, XFLEET_ONE_WORD, placement_parse_scheduler, .era = PLACEMENT},
     [XFLEET_RESERVE_MEMORY] =
@@ -241,9 +245,9 @@ static const struct xfleet_row rows[XFLEET_OPTION_COUNT] = {
     [XFLEET_REMOVE_AFTER] =
         {"RemoveAfterSec", NULL, XFLEET_LINE, job_parse_remove_after, .era = JOBS},
     [XFLEET_ANNOUNCE] =
-        {"Announce", NULL, XFLEET_INSTANCE_WORDS, service_parse_announce, .era = JOBS},
+        {"Announce", NULL, XFLEET_INSTANCE_WORDS, service_parse_announce, .era = JOBS, .is_list = true},
     [XFLEET_NEEDS] =
-        {"Needs", NULL, XFLEET_INSTANCE_WORDS, service_parse_need, .era = JOBS},
+        {"Needs", NULL, XFLEET_INSTANCE_WORDS, service_parse_need, .era = JOBS, .is_list = true},
 };
 /* clang-format on */
 

@@ -29,7 +29,10 @@ struct xfleet_row {
     /* Reads one value. Returns NULL, or a static text that says what is wrong with the value. */
     const char *(*parse)(struct requirements *r, const char *value);
     enum requirements_era era;
-    bool restricts; /* It decides on which machines a job fits, so it is part of the job queue's key. */
+    bool is_list;       /* Each line adds values. Otherwise one line counts, and a drop-in replaces it. */
+    bool names_machine; /* MachineID= or a deprecated form of it. Of all their lines, one counts. */
+    bool for_instances; /* It has an effect only among the instances of a template. */
+    bool restricts;     /* It decides on which machines a job fits, so it is part of the job queue's key. */
     /* Only for an option that is checked when a unit is placed, and not afterwards: whether a rollout from
      * 'before' to 'after' must check it again. */
     bool (*is_stricter)(const struct requirements *before, const struct requirements *after);

@@ -10,8 +10,7 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 
-/* "systemd --dump-configuration-items" of the versions 252 and 257. An option that is in both sections for
- * the sake of older files belongs to [Unit]. */
+/* "systemd --dump-configuration-items" of the versions 252 and 257. */
 static const char unit_names[] =
     "After AllowIsolate AssertACPower AssertArchitecture AssertCPUFeature AssertCPUPressure "
     "AssertCPUs AssertCapability AssertControlGroupController AssertCredential "
@@ -38,57 +37,116 @@ static const char unit_names[] =
     "StartLimitInterval StartLimitIntervalSec StopPropagatedFrom StopWhenUnneeded SuccessAction "
     "SuccessActionExitStatus SurviveFinalKillSignal Upholds Wants WantsMountsFor";
 static const char service_names[] =
-    "AllowedCPUs AllowedMemoryNodes AmbientCapabilities AppArmorProfile BPFProgram BindLogSockets "
-    "BindPaths BindReadOnlyPaths BlockIOAccounting BlockIODeviceWeight BlockIOReadBandwidth "
-    "BlockIOWeight BlockIOWriteBandwidth BusName CPUAccounting CPUAffinity CPUQuota CPUQuotaPeriodSec "
-    "CPUSchedulingPolicy CPUSchedulingPriority CPUSchedulingResetOnFork CPUShares CPUWeight "
-    "CacheDirectory CacheDirectoryMode CapabilityBoundingSet ConfigurationDirectory "
-    "ConfigurationDirectoryMode CoredumpFilter CoredumpReceive DefaultMemoryLow DefaultMemoryMin "
-    "DefaultStartupMemoryLow Delegate DelegateSubgroup DeviceAllow DevicePolicy DisableControllers "
-    "DynamicUser Environment EnvironmentFile ExecCondition ExecPaths ExecReload ExecSearchPath "
-    "ExecStart ExecStartPost ExecStartPre ExecStop ExecStopPost ExitType ExtensionDirectories "
-    "ExtensionImagePolicy ExtensionImages FileDescriptorStoreMax FileDescriptorStorePreserve "
-    "FinalKillSignal Group GuessMainPID IOAccounting IODeviceLatencyTargetSec IODeviceWeight "
-    "IOReadBandwidthMax IOReadIOPSMax IOSchedulingClass IOSchedulingPriority IOWeight "
-    "IOWriteBandwidthMax IOWriteIOPSMax IPAccounting IPAddressAllow IPAddressDeny IPCNamespacePath "
-    "IPEgressFilterPath IPIngressFilterPath IgnoreSIGPIPE ImportCredential InaccessibleDirectories "
-    "InaccessiblePaths KeyringMode KillMode KillSignal LimitAS LimitCORE LimitCPU LimitDATA "
-    "LimitFSIZE LimitLOCKS LimitMEMLOCK LimitMSGQUEUE LimitNICE LimitNOFILE LimitNPROC LimitRSS "
-    "LimitRTPRIO LimitRTTIME LimitSIGPENDING LimitSTACK LoadCredential LoadCredentialEncrypted "
-    "LockPersonality LogExtraFields LogFilterPatterns LogLevelMax LogNamespace LogRateLimitBurst "
-    "LogRateLimitIntervalSec LogsDirectory LogsDirectoryMode ManagedOOMMemoryPressure "
+    "BusName ExecCondition ExecReload ExecStart ExecStartPost ExecStartPre ExecStop ExecStopPost ExitType "
+    "FileDescriptorStoreMax FileDescriptorStorePreserve GuessMainPID NonBlocking NotifyAccess OOMPolicy "
+    "OpenFile PIDFile PermissionsStartOnly ReloadSignal RemainAfterExit Restart RestartForceExitStatus "
+    "RestartMaxDelaySec RestartMode RestartPreventExitStatus RestartSec RestartSteps "
+    "RootDirectoryStartOnly RuntimeMaxSec RuntimeRandomizedExtraSec Sockets SuccessExitStatus "
+    "TimeoutAbortSec TimeoutSec TimeoutStartFailureMode TimeoutStartSec TimeoutStopFailureMode "
+    "TimeoutStopSec Type USBFunctionDescriptors USBFunctionStrings WatchdogSec";
+/* systemd.exec(5) and systemd.kill(5). */
+static const char process_names[] =
+    "AmbientCapabilities AppArmorProfile BindLogSockets BindPaths BindReadOnlyPaths CPUAffinity "
+    "CPUSchedulingPolicy CPUSchedulingPriority CPUSchedulingResetOnFork CacheDirectory CacheDirectoryMode "
+    "CapabilityBoundingSet ConfigurationDirectory ConfigurationDirectoryMode CoredumpFilter DynamicUser "
+    "Environment EnvironmentFile ExecPaths ExecSearchPath ExtensionDirectories ExtensionImagePolicy "
+    "ExtensionImages FinalKillSignal Group IOSchedulingClass IOSchedulingPriority IPCNamespacePath "
+    "IgnoreSIGPIPE ImportCredential InaccessibleDirectories InaccessiblePaths KeyringMode KillMode "
+    "KillSignal LimitAS LimitCORE LimitCPU LimitDATA LimitFSIZE LimitLOCKS LimitMEMLOCK LimitMSGQUEUE "
+    "LimitNICE LimitNOFILE LimitNPROC LimitRSS LimitRTPRIO LimitRTTIME LimitSIGPENDING LimitSTACK "
+    "LoadCredential LoadCredentialEncrypted LockPersonality LogExtraFields LogFilterPatterns LogLevelMax "
+    "LogNamespace LogRateLimitBurst LogRateLimitIntervalSec LogsDirectory LogsDirectoryMode "
+    "MemoryDenyWriteExecute MemoryKSM MountAPIVFS MountFlags MountImagePolicy MountImages NUMAMask "
+    "NUMAPolicy NetworkNamespacePath Nice NoExecPaths NoNewPrivileges OOMScoreAdjust PAMName "
+    "PassEnvironment Personality PrivateDevices PrivateIPC PrivateMounts PrivateNetwork PrivatePIDs "
+    "PrivateTmp PrivateUsers ProcSubset ProtectClock ProtectControlGroups ProtectHome ProtectHostname "
+    "ProtectKernelLogs ProtectKernelModules ProtectKernelTunables ProtectProc ProtectSystem "
+    "ReadOnlyDirectories ReadOnlyPaths ReadWriteDirectories ReadWritePaths RemoveIPC RestartKillSignal "
+    "RestrictAddressFamilies RestrictFileSystems RestrictNamespaces RestrictRealtime RestrictSUIDSGID "
+    "RootDirectory RootEphemeral RootHash RootHashSignature RootImage RootImageOptions RootImagePolicy "
+    "RootVerity RuntimeDirectory RuntimeDirectoryMode RuntimeDirectoryPreserve SELinuxContext SecureBits "
+    "SendSIGHUP SendSIGKILL SetCredential SetCredentialEncrypted SetLoginEnvironment SmackProcessLabel "
+    "StandardError StandardInput StandardInputData StandardInputText StandardOutput StateDirectory "
+    "StateDirectoryMode SupplementaryGroups SyslogFacility SyslogIdentifier SyslogLevel SyslogLevelPrefix "
+    "SystemCallArchitectures SystemCallErrorNumber SystemCallFilter SystemCallLog TTYColumns TTYPath "
+    "TTYReset TTYRows TTYVHangup TTYVTDisallocate TemporaryFileSystem TimeoutCleanSec TimerSlackNSec "
+    "UMask UnsetEnvironment User UtmpIdentifier UtmpMode WatchdogSignal WorkingDirectory";
+/* systemd.resource-control(5). */
+static const char resource_names[] =
+    "AllowedCPUs AllowedMemoryNodes BPFProgram BlockIOAccounting BlockIODeviceWeight BlockIOReadBandwidth "
+    "BlockIOWeight BlockIOWriteBandwidth CPUAccounting CPUQuota CPUQuotaPeriodSec CPUShares CPUWeight "
+    "CoredumpReceive DefaultMemoryLow DefaultMemoryMin DefaultStartupMemoryLow Delegate DelegateSubgroup "
+    "DeviceAllow DevicePolicy DisableControllers IOAccounting IODeviceLatencyTargetSec IODeviceWeight "
+    "IOReadBandwidthMax IOReadIOPSMax IOWeight IOWriteBandwidthMax IOWriteIOPSMax IPAccounting "
+    "IPAddressAllow IPAddressDeny IPEgressFilterPath IPIngressFilterPath ManagedOOMMemoryPressure "
     "ManagedOOMMemoryPressureDurationSec ManagedOOMMemoryPressureLimit ManagedOOMPreference "
-    "ManagedOOMSwap MemoryAccounting MemoryDenyWriteExecute MemoryHigh MemoryKSM MemoryLimit "
-    "MemoryLow MemoryMax MemoryMin MemoryPressureThresholdSec MemoryPressureWatch MemorySwapMax "
-    "MemoryZSwapMax MemoryZSwapWriteback MountAPIVFS MountFlags MountImagePolicy MountImages NFTSet "
-    "NUMAMask NUMAPolicy NetworkNamespacePath Nice NoExecPaths NoNewPrivileges NonBlocking "
-    "NotifyAccess OOMPolicy OOMScoreAdjust OpenFile PAMName PIDFile PassEnvironment "
-    "PermissionsStartOnly Personality PrivateDevices PrivateIPC PrivateMounts PrivateNetwork "
-    "PrivatePIDs PrivateTmp PrivateUsers ProcSubset ProtectClock ProtectControlGroups ProtectHome "
-    "ProtectHostname ProtectKernelLogs ProtectKernelModules ProtectKernelTunables ProtectProc "
-    "ProtectSystem ReadOnlyDirectories ReadOnlyPaths ReadWriteDirectories ReadWritePaths ReloadSignal "
-    "RemainAfterExit RemoveIPC Restart RestartForceExitStatus RestartKillSignal RestartMaxDelaySec "
-    "RestartMode RestartPreventExitStatus RestartSec RestartSteps RestrictAddressFamilies "
-    "RestrictFileSystems RestrictNamespaces RestrictNetworkInterfaces RestrictRealtime "
-    "RestrictSUIDSGID RootDirectory RootDirectoryStartOnly RootEphemeral RootHash RootHashSignature "
-    "RootImage RootImageOptions RootImagePolicy RootVerity RuntimeDirectory RuntimeDirectoryMode "
-    "RuntimeDirectoryPreserve RuntimeMaxSec RuntimeRandomizedExtraSec SELinuxContext SecureBits "
-    "SendSIGHUP SendSIGKILL SetCredential SetCredentialEncrypted SetLoginEnvironment Slice "
-    "SmackProcessLabel SocketBindAllow SocketBindDeny Sockets StandardError StandardInput "
-    "StandardInputData StandardInputText StandardOutput StartupAllowedCPUs StartupAllowedMemoryNodes "
-    "StartupBlockIOWeight StartupCPUShares StartupCPUWeight StartupIOWeight StartupMemoryHigh "
-    "StartupMemoryLow StartupMemoryMax StartupMemorySwapMax StartupMemoryZSwapMax StateDirectory "
-    "StateDirectoryMode SuccessExitStatus SupplementaryGroups SyslogFacility SyslogIdentifier "
-    "SyslogLevel SyslogLevelPrefix SystemCallArchitectures SystemCallErrorNumber SystemCallFilter "
-    "SystemCallLog TTYColumns TTYPath TTYReset TTYRows TTYVHangup TTYVTDisallocate TasksAccounting "
-    "TasksMax TemporaryFileSystem TimeoutAbortSec TimeoutCleanSec TimeoutSec TimeoutStartFailureMode "
-    "TimeoutStartSec TimeoutStopFailureMode TimeoutStopSec TimerSlackNSec Type UMask "
-    "USBFunctionDescriptors USBFunctionStrings UnsetEnvironment User UtmpIdentifier UtmpMode "
-    "WatchdogSec WatchdogSignal WorkingDirectory";
+    "ManagedOOMSwap MemoryAccounting MemoryHigh MemoryLimit MemoryLow MemoryMax MemoryMin "
+    "MemoryPressureThresholdSec MemoryPressureWatch MemorySwapMax MemoryZSwapMax MemoryZSwapWriteback "
+    "NFTSet RestrictNetworkInterfaces Slice SocketBindAllow SocketBindDeny StartupAllowedCPUs "
+    "StartupAllowedMemoryNodes StartupBlockIOWeight StartupCPUShares StartupCPUWeight StartupIOWeight "
+    "StartupMemoryHigh StartupMemoryLow StartupMemoryMax StartupMemorySwapMax StartupMemoryZSwapMax "
+    "TasksAccounting TasksMax";
+static const char socket_names[] =
+    "Accept Backlog BindIPv6Only BindToDevice Broadcast DeferAcceptSec DirectoryMode ExecStartPost "
+    "ExecStartPre ExecStopPost ExecStopPre FileDescriptorName FlushPending FreeBind IPTOS IPTTL KeepAlive "
+    "KeepAliveIntervalSec KeepAliveProbes KeepAliveTimeSec ListenDatagram ListenFIFO ListenMessageQueue "
+    "ListenNetlink ListenSequentialPacket ListenSpecial ListenStream ListenUSBFunction Mark "
+    "MaxConnections MaxConnectionsPerSource MessageQueueMaxMessages MessageQueueMessageSize NoDelay "
+    "PassCredentials PassFileDescriptorsToExec PassPacketInfo PassSecurity PipeSize PollLimitBurst "
+    "PollLimitIntervalSec Priority ReceiveBuffer RemoveOnStop ReusePort SELinuxContextFromNet SendBuffer "
+    "Service SmackLabel SmackLabelIPIn SmackLabelIPOut SocketGroup SocketMode SocketProtocol SocketUser "
+    "Symlinks TCPCongestion TimeoutSec Timestamping Transparent TriggerLimitBurst TriggerLimitIntervalSec "
+    "Writable";
+static const char mount_names[] =
+    "DirectoryMode ForceUnmount LazyUnmount Options ReadWriteOnly SloppyOptions TimeoutSec Type What "
+    "Where";
+static const char swap_names[] = "Options Priority TimeoutSec What";
+static const char automount_names[] = "DirectoryMode ExtraOptions TimeoutIdleSec Where";
+static const char timer_names[] =
+    "AccuracySec DeferReactivation FixedRandomDelay OnActiveSec OnBootSec OnCalendar OnClockChange "
+    "OnStartupSec OnTimezoneChange OnUnitActiveSec OnUnitInactiveSec Persistent RandomizedDelaySec "
+    "RemainAfterElapse Unit WakeSystem";
+static const char path_names[] =
+    "DirectoryMode DirectoryNotEmpty MakeDirectory PathChanged PathExists PathExistsGlob PathModified "
+    "TriggerLimitBurst TriggerLimitIntervalSec Unit";
+static const char install_names[] = "Alias Also DefaultInstance RequiredBy UpheldBy WantedBy";
+/* Options of [Unit] that [Service] accepts for the sake of older files. */
+static const char old_service_names[] =
+    "FailureAction RebootArgument StartLimitAction StartLimitBurst StartLimitInterval";
 
-static const struct {
-    const char *section, *names;
-} sections[] = {{"Unit", unit_names}, {"Service", service_names}};
+#define LISTS_MAX 4
+
+static const struct section {
+    const char *name;
+    const char *suffix; /* Of the only type of units that has it; NULL: all have it. */
+    const char *lists[LISTS_MAX];
+} sections[] = {
+    {"Unit", NULL, {unit_names}},
+    {"Service", ".service", {service_names, process_names, resource_names, old_service_names}},
+    {"Socket", ".socket", {socket_names, process_names, resource_names}},
+    {"Mount", ".mount", {mount_names, process_names, resource_names}},
+    {"Swap", ".swap", {swap_names, process_names, resource_names}},
+    {"Automount", ".automount", {automount_names}},
+    {"Timer", ".timer", {timer_names}},
+    {"Path", ".path", {path_names}},
+    {"Slice", ".slice", {resource_names}},
+    {"Target", ".target", {NULL}},
+    {"Device", ".device", {NULL}},
+    {"Install", NULL, {install_names}},
+};
+
+static const struct section *find_section(const char *name)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(sections); i++)
+        if (streq(sections[i].name, name))
+            return &sections[i];
+    return NULL;
+}
+
+static bool is_for(const struct section *section, const char *unit)
+{
+    return section->suffix == NULL || str_has_suffix(unit, section->suffix);
+}
 
 /* Finds the next word from 'p' on. Returns its end, or NULL if there is none. */
 static const char *next_word(const char **p)
@@ -97,15 +155,82 @@ static const char *next_word(const char **p)
     return **p != '\0' ? *p + strcspn(*p, " ") : NULL;
 }
 
-const char *systemd_option_section(const char *name)
+static bool has_option(const struct section *section, const char *name)
 {
     const size_t size = strlen(name);
 
+    if (size == 0 || strchr(name, ' ') != NULL)
+        return false;
+    for (size_t i = 0; i < LISTS_MAX && section->lists[i] != NULL; i++)
+        for (const char *p = section->lists[i]; (p = strstr(p, name)) != NULL; p++)
+            if ((p == section->lists[i] || p[-1] == ' ') && (p[size] == ' ' || p[size] == '\0'))
+                return true;
+    return false;
+}
+
+/* Replaces *best by an option of the section that is nearer to 'name' than *least. */
+static void find_nearer(const struct section *section, const char *name, unsigned *least, char **best)
+{
+    for (size_t i = 0; i < LISTS_MAX && section->lists[i] != NULL; i++)
+        for (const char *p = section->lists[i], *end; (end = next_word(&p)) != NULL; p = end) {
+            _cleanup_(freep) char *word = xstrndup(p, (size_t)(end - p));
+
+            if (!str_is_nearer(name, word, least))
+                continue;
+            free(*best);
+            *best = TAKE_PTR(word);
+        }
+}
+
+bool systemd_section_exists(const char *unit, const char *section)
+{
+    const struct section *found = find_section(section);
+
+    return found != NULL && is_for(found, unit);
+}
+
+const char *systemd_section_resembles(const char *unit, const char *section)
+{
+    unsigned least = UINT_MAX;
+    const char *best = NULL;
+
     for (size_t i = 0; i < ARRAY_SIZE(sections); i++)
-        for (const char *p = sections[i].names, *end; (end = next_word(&p)) != NULL; p = end)
-            if ((size_t)(end - p) == size && memcmp(p, name, size) == 0)
-                return sections[i].section;
+        if (is_for(&sections[i], unit) && str_is_nearer(section, sections[i].name, &least))
+            best = sections[i].name;
+    return best;
+}
+
+bool systemd_option_exists(const char *section, const char *name)
+{
+    const struct section *found = find_section(section);
+
+    return found != NULL && has_option(found, name);
+}
+
+const char *systemd_option_home(const char *unit, const char *name)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(sections); i++)
+        if (is_for(&sections[i], unit) && has_option(&sections[i], name))
+            return sections[i].name;
     return NULL;
+}
+
+char *systemd_option_resembles_in(const char *section, const char *name)
+{
+    const struct section *found = find_section(section);
+    unsigned least = UINT_MAX;
+    char *best = NULL;
+
+    if (found != NULL)
+        find_nearer(found, name, &least, &best);
+    return best;
+}
+
+const char *systemd_option_section(const char *name)
+{
+    const char *section = systemd_option_home(".service", name);
+
+    return section != NULL && !streq(section, "Install") ? section : NULL;
 }
 
 char *systemd_option_resembles(const char *name)
@@ -113,14 +238,7 @@ char *systemd_option_resembles(const char *name)
     unsigned least = UINT_MAX;
     char *best = NULL;
 
-    for (size_t i = 0; i < ARRAY_SIZE(sections); i++)
-        for (const char *p = sections[i].names, *end; (end = next_word(&p)) != NULL; p = end) {
-            _cleanup_(freep) char *word = xstrndup(p, (size_t)(end - p));
-
-            if (!str_is_nearer(name, word, &least))
-                continue;
-            free(best);
-            best = TAKE_PTR(word);
-        }
+    find_nearer(find_section("Unit"), name, &least, &best);
+    find_nearer(find_section("Service"), name, &least, &best);
     return best;
 }

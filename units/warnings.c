@@ -12,6 +12,7 @@
 #include "units/options.h"
 #include "units/requirements.h"
 #include "units/selector.h"
+#include "units/systemd_option.h"
 #include "units/text.h"
 #include "units/xfleet.h"
 
@@ -278,7 +279,7 @@ static char *suggest(const struct finder *f, enum xfleet_option kind, const char
         text = write_words(option, &corrected);
     else if (corrected.count == 1 && kind != XFLEET_METADATA)
         text = xasprintf("did you mean %s?", corrected.items[0]);
-    else if (kind <= XFLEET_CONDITION_MACHINE_BOOT_ID)
+    else if (xfleet_row(kind)->names_machine)
         text = write_lines("MachineMetadata=hostname", &corrected);
     else
         text = write_lines(option, &corrected);
@@ -383,7 +384,7 @@ static bool check_first(struct finder *f, enum xfleet_option kind, const struct 
     const char *first = unit_file_get(f->file, XFLEET_SECTION, option->name);
     _cleanup_(freep) char *quoted = NULL;
 
-    if (kind > XFLEET_CONDITION_MACHINE_BOOT_ID || first == option->value || streq(first, option->value))
+    if (!xfleet_row(kind)->names_machine || first == option->value || streq(first, option->value))
         return false;
     quoted = quote_option(option);
     warn(f, option, xasprintf("%s is ignored: only the first one counts", quoted),
@@ -406,8 +407,7 @@ static void check_option(struct finder *f, enum xfleet_option kind, const struct
     _cleanup_(freep) char *quoted = NULL;
     const char *fault;
 
-    if (kind >= XFLEET_MAX_PER && kind <= XFLEET_GATHER_BY && f->name != NULL &&
-        !unit_name_is_instance(f->example))
+    if (xfleet_row(kind)->for_instances && f->name != NULL && !unit_name_is_instance(f->example))
         warn(f, option,
              xasprintf("%s= has no effect: it applies to the instances of a template", option->name),
              xstrdup("write it in the file of a template, NAME@"));
@@ -462,6 +462,57 @@ static bool is_first_of_section(const struct unit_file *file, size_t index)
     return true;
 }
 
+/* Whether systemd may read the next line as a part of this option, although fleet's parser does not: the
+ * value ends in a backslash, or in a comment between continuation lines. */
+static bool is_continued(const struct unit_option *option)
+{
+    const char *line = strrchr(option->value, '\n');
+
+    return str_has_suffix(option->value, "\\") ||
+           (line != NULL && strspn(line + 1 + strspn(line + 1, " \t"), "#;") > 0);
+}
+
+static void check_section(struct finder *f, const struct unit_option *option)
+{
+    const char *meant = systemd_section_resembles(f->example, option->section);
+
+    warn(f, option, xasprintf("the section [%s] is ignored", option->section),
+         meant != NULL ? xasprintf("did you mean [%s]?", meant)
+                       : xasprintf("a %s unit has no such section", strrchr(f->example, '.')));
+}
+
+static char *suggest_option(const struct finder *f, const struct unit_option *option)
+{
+    const char *section = systemd_option_home(f->example, option->name),
+               *ours = xfleet_resembles(option->name);
+    _cleanup_(freep) char *theirs = systemd_option_resembles_in(option->section, option->name);
+
+    if (section != NULL)
+        return xasprintf("it belongs in [%s]", section);
+    if (theirs != NULL)
+        return xasprintf("did you mean %s=?", theirs);
+    if (ours != NULL)
+        return xasprintf("did you mean %s= in [" XFLEET_SECTION "]?", ours);
+    return xstrdup("systemd " SYSTEMD_OPTIONS_VERSION " has no such option");
+}
+
+/* Warns about a section or an option that systemd does not know. It ignores those that begin with "X-". */
+static void check_spelling(struct finder *f, size_t index)
+{
+    const struct unit_option *option = &f->file->options[index];
+
+    if (f->name == NULL || str_has_prefix(option->section, "X-") || str_has_prefix(option->name, "X-") ||
+        (index > 0 && is_continued(&option[-1])))
+        return;
+    if (!systemd_section_exists(f->example, option->section)) {
+        if (index == 0 || !streq(option[-1].section, option->section))
+            check_section(f, option);
+    } else if (!systemd_option_exists(option->section, option->name)) {
+        warn(f, option, xasprintf("%s= in [%s] is ignored", option->name, option->section),
+             suggest_option(f, option));
+    }
+}
+
 static void check_elsewhere(struct finder *f, size_t index)
 {
     const struct unit_option *option = &f->file->options[index];
@@ -481,6 +532,8 @@ static void check_elsewhere(struct finder *f, size_t index)
 
         warn(f, option, xasprintf("%s: systemd ignores it, so the unit has no limit", quoted),
              xstrdup("write a size such as 300M or 1.5G, without \"B\" and without a comment after it"));
+    } else {
+        check_spelling(f, index);
     }
 }
 

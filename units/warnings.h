@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Warnings about [X-Fleet] options that have no effect, or another effect than their author had in mind:
+/* Warnings about options that have no effect, or another effect than their author had in mind:
  * misspelled names, and values in the notation of other programs. The first fleet accepted such files, so
  * these are no errors. What requirements_check() refuses is not repeated here. Pure. */
 #pragma once

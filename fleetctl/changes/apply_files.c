@@ -3,7 +3,6 @@
 
 #include "fleetctl/changes/apply_files.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,60 +13,148 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/utf8.h"
-#include "fleetctl/ctl.h"
+#include "fleetctl/changes/dropin_files.h"
+#include "fleetctl/changes/file_warnings.h"
+#include "fleetctl/changes/unit_directory.h"
 #include "fleetctl/output/output.h"
+#include "units/directory/dropins.h"
 #include "units/name.h"
+#include "units/requirements.h"
 
-static void dir_closep(DIR **dir)
+/* The objects are indexes, which keep the cost linear in the number of files. */
+struct reader {
+    struct apply_files *files;
+    json_t *paths;         /* Unit name -> the path of its file. */
+    json_t *aliases;       /* Directory, with a slash or "" -> unit_directory_aliases(). */
+    json_t *used;          /* The real paths of the directories that were read. */
+    json_t *said;          /* For local_file_warn(). */
+    struct strlist others; /* The paths of the entries that are no unit files. */
+    int result;
+};
+
+static void reader_done(struct reader *rd)
 {
-    if (*dir != NULL)
-        closedir(*dir);
+    json_decref(rd->paths);
+    json_decref(rd->aliases);
+    json_decref(rd->used);
+    json_decref(rd->said);
+    strlist_done(&rd->others);
 }
 
-static const struct apply_file *find(const struct apply_files *files, const char *name)
+static void report(struct reader *rd, int r, const struct err *err)
 {
-    for (size_t i = 0; i < files->count; i++)
-        if (streq(files->items[i].name, name))
-            return &files->items[i];
-    return NULL;
+    if (r >= 0)
+        return;
+    print_error("%s", err_text(err, r));
+    rd->result = -EINVAL;
 }
 
-static int add_file(struct apply_files *files, const char *path, int folder, struct err *err)
+static void leave_out(const char *path, const char *why)
 {
-    const char *slash = strrchr(path, '/');
-    _cleanup_(freep) char *name = unit_name_mangle(path);
-    _cleanup_(local_file_freep) struct local_file *local = NULL;
-    const struct apply_file *same = find(files, name);
-    int r = unit_name_check(name, err);
+    print_error("WARNING: %s: ignored: %s", path, why);
+}
 
-    if (r < 0)
-        return err_prefix(err, r, "%s", path);
-    if (same != NULL && streq(same->local->path, path))
-        return 0;
-    if (same != NULL)
-        return err_set(err, -EINVAL, "%s and %s are both unit %s", same->local->path, path, name);
-    r = local_file_read(path, &local, err);
+static void mark_used(struct reader *rd, const char *path)
+{
+    _cleanup_(freep) char *real = realpath(path, NULL);
+
+    if (real != NULL)
+        json_object_set_new_nocheck(rd->used, real, json_true());
+}
+
+static bool is_used(const struct reader *rd, const char *path)
+{
+    _cleanup_(freep) char *real = realpath(path, NULL);
+
+    return real != NULL && json_object_get(rd->used, real) != NULL;
+}
+
+/* ---- units ---- */
+
+static void file_done(struct apply_file *file)
+{
+    free(file->name);
+    local_file_free(file->local);
+    strlist_done(&file->links);
+    free(file->start.added);
+    free(file->start.problem);
+}
+
+static void find_links(struct reader *rd, const char *path, const char *name, struct strlist *ret)
+{
+    _cleanup_(freep) char *directory = local_file_template_path(path, "");
+    const json_t *link;
+    size_t i;
+
+    if (json_object_get(rd->aliases, directory) == NULL) {
+        _cleanup_(strlist_done) struct strlist names = {0};
+
+        dropin_files_list(directory[0] != '\0' ? directory : ".", &names);
+        json_object_set_new_nocheck(rd->aliases, directory, unit_directory_aliases(path, &names));
+    }
+    json_array_foreach (json_object_get(json_object_get(rd->aliases, directory), name), i, link)
+        strlist_add(ret, json_string_value(link));
+}
+
+static int read_unit(struct reader *rd, const char *path, struct apply_file *file, struct err *err)
+{
+    int r = unit_name_check(file->name, err);
+
+    if (r == 0) {
+        find_links(rd, path, file->name, &file->links);
+        r = dropin_files_read_unit(path, file->name, &file->links, &file->local, err);
+    }
     if (r == -ENOENT) {
         _cleanup_(freep) char *misnamed = local_file_misnamed(path);
 
-        return err_set(err, r, "there is no file %s%s", path, misnamed);
+        return err_set(err, r, "%s: %s%s", path, strerror(ENOENT), misnamed);
     }
-    if (r >= 0)
-        r = local_file_check(local, name, err);
     if (r < 0)
         return err_prefix(err, r, "%s", path);
-    local_file_warn(local, slash != NULL ? slash + 1 : path, name);
+    for (size_t i = 0; i < file->local->directories.count; i++)
+        mark_used(rd, file->local->directories.items[i]);
+    r = local_file_check(file->local, file->name, err);
+    return r < 0 ? err_prefix(err, r, "%s%s", path, file->local->parts.count > 0 ? " with its drop-ins" : "")
+                 : 0;
+}
+
+static int add_unit(struct reader *rd, const char *path, const char *name, int folder, struct err *err)
+{
+    _cleanup_(file_done) struct apply_file file = {.name = xstrdup(name), .folder = folder};
+    const char *other = json_string_value(json_object_get(rd->paths, name));
+    struct apply_files *files = rd->files;
+    int r;
+
+    if (other != NULL && streq(other, path))
+        return 0;
+    if (other != NULL && !files->may_repeat)
+        return err_set(err, -EINVAL, "%s and %s are both unit %s", other, path, name);
+    json_object_set_new_nocheck(rd->paths, name, json_string_nocheck(path));
+    r = read_unit(rd, path, &file, err);
+    if (r < 0)
+        return r;
+    if (other != NULL) {
+        local_file_warn(file.local, path, name, rd->said);
+        return 0;
+    }
+    file.start.is_implicit = unit_name_is_instance(name) && !str_has_suffix(path, name);
     GROW(files->items, files->capacity, files->count + 1);
-    files->items[files->count++] =
-        (struct apply_file){.name = TAKE_PTR(name), .folder = folder, .local = TAKE_PTR(local)};
+    files->items[files->count++] = file;
+    file = (struct apply_file){0};
     return 0;
 }
 
-/* Whether a folder's entry is meant as a unit file. Its name may still be wrong. */
-static bool is_unit_file(const char *name)
+/* An alias stands for its unit. */
+static int add_file(struct reader *rd, const char *path, int folder, struct err *err)
 {
-    return name[0] != '.' && strrchr(name, '.') != NULL && unit_name_may_end_in(name);
+    _cleanup_(freep) char *name = unit_name_mangle(path),
+                          *unit = unit_name_check(name, NULL) == 0 ? unit_directory_alias_of(path) : NULL,
+                          *target = unit != NULL ? local_file_template_path(path, unit) : NULL;
+
+    return unit != NULL ? add_unit(rd, target, unit, folder, err) : add_unit(rd, path, name, folder, err);
 }
+
+/* ---- directories ---- */
 
 /* The path within a git checkout, as "./prod/units", which is the same in every clone. The top of a checkout
  * has its own name. Any other folder has its whole path. */
@@ -99,38 +186,123 @@ static int add_folder_name(struct apply_files *files, const char *path, struct e
     return 0;
 }
 
-static int add_folder(struct apply_files *files, const char *path, struct err *err)
+static bool is_replica(const char *template_path, const char *template, const char *instance)
 {
-    const int folder = (int)files->folders.count;
-    _cleanup_(dir_closep) DIR *dir = opendir(path);
-    _cleanup_(strlist_done) struct strlist names = {0};
-    const struct dirent *entry;
-    int result = 0;
+    _cleanup_(local_file_freep) struct local_file *local = NULL;
+    _cleanup_(requirements_freep) struct requirements *r = NULL;
+    struct unit_name_parts parts;
 
-    if (dir == NULL)
-        return err_set(err, -EIO, "%s: %s", path, strerror(errno));
-    result = add_folder_name(files, path, err);
-    if (result < 0)
-        return result;
-    while ((entry = readdir(dir)) != NULL)
-        if (is_unit_file(entry->d_name))
-            strlist_add(&names, entry->d_name);
-    strlist_sort(&names);
-    if (names.count == 0)
-        return err_set(err, -EINVAL, "%s has no unit files", path);
-    for (size_t i = 0; i < names.count; i++) {
-        const size_t size = strlen(path);
-        _cleanup_(freep) char *file =
-            xasprintf("%s%s%s", path, path[size - 1] == '/' ? "" : "/", names.items[i]);
-        struct err why = {0};
-        const int r = add_file(files, file, folder, &why);
+    if (unit_name_split(instance, &parts) < 0 || strspn(parts.instance, "0123456789") < parts.instance_size ||
+        dropin_files_read_unit(template_path, template, NULL, &local, NULL) < 0)
+        return false;
+    r = requirements_new(local->file, NULL);
+    return r->has_replicas;
+}
 
-        if (r == 0)
-            continue;
-        print_error("%s", err_text(&why, r));
-        result = r;
+/* An instance that has drop-ins, but only its template's file, needs a unit of its own. 'path' is that of an
+ * entry that may be their directory. */
+static int add_instance(struct reader *rd, const char *path, int folder, struct err *err)
+{
+    _cleanup_(freep) char *name = dropin_stem_of(strrchr(path, '/') + 1),
+                          *template = name != NULL ? unit_name_template(name) : NULL,
+                          *file = template != NULL ? local_file_template_path(path, template) : NULL,
+                          *own = template != NULL ? local_file_template_path(path, name) : NULL;
+
+    if (file == NULL || access(own, F_OK) == 0 || access(file, F_OK) < 0 || dropin_files_is_masked(file))
+        return 0;
+    if (!is_replica(file, template, name))
+        return add_unit(rd, file, name, folder, err);
+    leave_out(path, "all replicas have the unit file of their template: use %i there");
+    mark_used(rd, path);
+    return 0;
+}
+
+static int add_entry(struct reader *rd, const char *path, int folder, struct err *err)
+{
+    struct stat st;
+
+    if (!unit_directory_is_unit(strrchr(path, '/') + 1)) {
+        strlist_add(&rd->others, path);
+        return add_instance(rd, path, folder, err);
     }
-    return result < 0 ? err_set(err, result, "%s: nothing was changed", path) : 0;
+    if (!dropin_files_is_masked(path) || stat(path, &st) < 0)
+        return add_file(rd, path, folder, err);
+    /* A failed download or a full disk must not destroy a unit. */
+    if (rd->files->prunes && S_ISREG(st.st_mode))
+        return err_set(err, -EINVAL, "%s is empty: to prune its unit, remove the file", path);
+    leave_out(path, S_ISREG(st.st_mode) ? "it is masked (an empty file)" : "it is masked");
+    return 0;
+}
+
+static int add_folder(struct reader *rd, const char *path, struct err *err)
+{
+    const int folder = (int)rd->files->folders.count;
+    const char *slash = str_has_suffix(path, "/") ? "" : "/";
+    _cleanup_(strlist_done) struct strlist names = {0};
+    bool has_units = false, failed = false;
+    int r = dropin_files_list(path, &names);
+
+    if (r < 0)
+        return err_set(err, -EIO, "%s: %s", path, strerror(-r));
+    r = add_folder_name(rd->files, path, err);
+    if (r < 0)
+        return r;
+    mark_used(rd, path);
+    for (size_t i = 0; i < names.count; i++) {
+        _cleanup_(freep) char *entry = xasprintf("%s%s%s", path, slash, names.items[i]);
+        struct err why = {0};
+
+        r = add_entry(rd, entry, folder, &why);
+        report(rd, r, &why);
+        failed = failed || r < 0;
+        has_units = has_units || (unit_directory_is_unit(names.items[i]) && !dropin_files_is_masked(entry));
+    }
+    if (failed)
+        return err_set(err, -EINVAL, "%s: nothing was changed", path);
+    return has_units ? 0 : err_set(err, -EINVAL, "%s has no unit files", path);
+}
+
+/* ---- arguments ---- */
+
+static bool has_unit_files(const char *directory)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    dropin_files_list(directory, &names);
+    for (size_t i = 0; i < names.count; i++)
+        if (unit_directory_is_unit(names.items[i]))
+            return true;
+    return false;
+}
+
+/* A shell's "units/" with a star names the directories of drop-ins, too. */
+static bool is_part_of_unit(const char *directory)
+{
+    _cleanup_(freep) char *copy = xstrdup(directory), *stem = NULL;
+    const char *slash;
+
+    if (str_has_suffix(copy, "/"))
+        copy[strlen(copy) - 1] = '\0';
+    slash = strrchr(copy, '/');
+    stem = dropin_stem_of(slash != NULL ? slash + 1 : copy);
+    return stem != NULL && (strchr(stem, '.') != NULL || !has_unit_files(directory));
+}
+
+static int add_argument(struct reader *rd, const char *arg, struct err *err)
+{
+    _cleanup_(freep) char *path = unit_name_mangle_path(arg);
+    struct stat st;
+
+    if (stat(arg, &st) < 0 || !S_ISDIR(st.st_mode))
+        return add_file(rd, path, -1, err);
+    if (is_part_of_unit(arg)) {
+        strlist_add(&rd->others, arg);
+        return 0;
+    }
+    /* "web" means web.service, too, beside a directory "web" with the program. */
+    if (stat(path, &st) == 0 && S_ISREG(st.st_mode) && !has_unit_files(arg))
+        return add_file(rd, path, -1, err);
+    return add_folder(rd, arg, err);
 }
 
 static int compare_files(const void *a, const void *b)
@@ -138,65 +310,81 @@ static int compare_files(const void *a, const void *b)
     return strcmp(((const struct apply_file *)a)->name, ((const struct apply_file *)b)->name);
 }
 
+static void find_starters(struct apply_files *files)
+{
+    _cleanup_(freep) struct starts_unit **units = xcalloc(files->count, sizeof(struct starts_unit *));
+
+    for (size_t i = 0; i < files->count; i++) {
+        units[i] = &files->items[i].start;
+        units[i]->name = files->items[i].name;
+        units[i]->file = files->items[i].local->file;
+    }
+    files->starts = starts_new(units, files->count);
+}
+
+static void warn(const struct reader *rd)
+{
+    for (size_t i = 0; i < rd->others.count; i++) {
+        const char *path = rd->others.items[i];
+        _cleanup_(freep) char *why = is_used(rd, path) ? NULL : unit_directory_why_unused(path);
+
+        if (why != NULL)
+            leave_out(path, why);
+    }
+    for (size_t i = 0; i < rd->files->count; i++)
+        file_warnings_print(rd->files, &rd->files->items[i], rd->said);
+}
+
 int apply_files_read(struct apply_files *files, const struct strlist *args)
 {
-    int result = 0;
+    _cleanup_(reader_done) struct reader rd = {.files = files,
+                                               .paths = json_object(),
+                                               .aliases = json_object(),
+                                               .used = json_object(),
+                                               .said = json_object()};
 
     for (size_t i = 0; i < args->count; i++) {
-        _cleanup_(freep) char *path = unit_name_mangle_path(args->items[i]);
         struct err err = {0};
-        struct stat st;
-        int r;
 
-        if (stat(args->items[i], &st) == 0 && S_ISDIR(st.st_mode))
-            r = add_folder(files, args->items[i], &err);
-        else
-            r = add_file(files, path, -1, &err);
-        if (r == 0)
-            continue;
-        print_error("%s", err_text(&err, r));
-        result = -EINVAL;
+        report(&rd, add_argument(&rd, args->items[i], &err), &err);
     }
     if (files->count > 1)
         qsort(files->items, files->count, sizeof *files->items, compare_files);
-    return result;
+    find_starters(files);
+    warn(&rd);
+    if (rd.result == 0 && files->count == 0) {
+        print_error("No unit files given: name the unit file, and its drop-ins are read with it");
+        return -EINVAL;
+    }
+    return rd.result;
+}
+
+void apply_files_place(struct apply_files *files, bool may_add)
+{
+    starts_place(files->starts, may_add);
+    for (size_t i = 0; i < files->count; i++) {
+        const struct apply_file *file = &files->items[i];
+
+        local_file_update_hash(file->local);
+        if (file->start.problem != NULL)
+            print_error("WARNING: %s: %s", file->local->path, file->start.problem);
+    }
+}
+
+const struct apply_file *apply_files_find(const struct apply_files *files, const char *name)
+{
+    const struct apply_file key = {.name = (char *)name};
+
+    return files->count > 0 ? bsearch(&key, files->items, files->count, sizeof key, compare_files) : NULL;
 }
 
 void apply_files_done(struct apply_files *files)
 {
-    for (size_t i = 0; i < files->count; i++) {
-        free(files->items[i].name);
-        local_file_free(files->items[i].local);
-    }
+    starts_free(files->starts);
+    for (size_t i = 0; i < files->count; i++)
+        file_done(&files->items[i]);
     free(files->items);
     strlist_done(&files->folders);
     strlist_done(&files->origins);
     *files = (struct apply_files){0};
-}
-
-/* The unit that a timer or path unit starts: Unit=, or the service of the same name. The caller owns it. */
-static char *triggered_by(const struct apply_file *file)
-{
-    const char *dot = strrchr(file->name, '.'), *unit = NULL;
-    const struct unit_file *text = file->local->file;
-
-    if (!streq(dot, ".timer") && !streq(dot, ".path"))
-        return NULL;
-    for (size_t i = 0; i < text->count; i++)
-        if (streq(text->options[i].name, "Unit") &&
-            (streq(text->options[i].section, "Timer") || streq(text->options[i].section, "Path")))
-            unit = text->options[i].value;
-    return unit != NULL ? unit_name_expand(file->name, unit)
-                        : xasprintf("%.*s.service", (int)(dot - file->name), file->name);
-}
-
-const char *apply_files_trigger(const struct apply_files *files, const char *name)
-{
-    for (size_t i = 0; i < files->count; i++) {
-        _cleanup_(freep) char *unit = triggered_by(&files->items[i]);
-
-        if (unit != NULL && streq(unit, name))
-            return files->items[i].name;
-    }
-    return NULL;
 }

@@ -1,27 +1,38 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The unit files that "apply" and "diff" are given: files, and all unit files of folders. */
+/* The units that "apply", "diff" and "verify" are given: files, and directories as systemd reads them
+ * (docs/design/apply.md). */
 #pragma once
 
 #include "base/str.h"
 #include "fleetctl/changes/local_files.h"
+#include "units/directory/starts.h"
 
 struct apply_file {
     char *name; /* The unit's. */
     int folder; /* Its index in 'folders'; -1: the file is an argument itself. */
     struct local_file *local;
+    struct strlist links; /* The names of the links to it, which are its aliases. */
+    struct starts_unit start;
 };
 
 struct apply_files {
+    bool may_repeat;          /* Set by the caller: a second file for a unit is checked, and is no error. */
+    bool prunes;              /* Set by the caller: the unit of a file that is left out would be destroyed. */
     struct apply_file *items; /* By name. */
     size_t count, capacity;
     struct strlist folders; /* The names of the folders among the arguments. */
     struct strlist origins; /* For each folder: "HOST:PATH". */
+    struct starts *starts;
 };
 
-/* Reads and checks all files. Prints every error, and returns -EINVAL if there are any. In a folder, hidden
- * files and those that do not end in a unit's type are left out. */
+/* Reads and checks all files. Prints every error, and returns -EINVAL if there are any. Warns about mistakes
+ * in the files, and about everything in a directory that looks like a unit or a part of one and is left out.
+ */
 int apply_files_read(struct apply_files *files, const struct strlist *args);
 void apply_files_done(struct apply_files *files);
 
-/* The timer or path unit among the files that starts this unit, so that nothing else is to do so; or NULL. */
-const char *apply_files_trigger(const struct apply_files *files, const char *name);
+/* Completes the files by starts_place(), and warns about its problems. */
+void apply_files_place(struct apply_files *files, bool may_add);
+
+/* NULL: there is no such unit among the files. */
+const struct apply_file *apply_files_find(const struct apply_files *files, const char *name);

@@ -24,6 +24,8 @@ void local_file_free(struct local_file *s)
         return;
     unit_file_free(s->file);
     unit_warnings_done(&s->notes);
+    strlist_done(&s->parts);
+    strlist_done(&s->directories);
     free(s->path);
     free(s);
 }
@@ -82,10 +84,18 @@ int local_file_check(const struct local_file *s, const char *name, struct err *e
     return r < 0 ? r : unit_check(name, file, err);
 }
 
+void local_file_update_hash(struct local_file *s)
+{
+    size_t size;
+    _cleanup_(freep) char *stored = unit_file_serialize(s->file, &size);
+
+    unit_hash(stored, size, s->hash);
+}
+
 int local_file_read(const char *path, struct local_file **ret, struct err *err)
 {
     _cleanup_(local_file_freep) struct local_file *s = NULL;
-    _cleanup_(freep) char *text = NULL, *stored = NULL;
+    _cleanup_(freep) char *text = NULL;
     size_t size;
     int r;
 
@@ -97,28 +107,35 @@ int local_file_read(const char *path, struct local_file **ret, struct err *err)
     r = unit_file_read(text, size, &s->file, &s->notes, err);
     if (r < 0)
         return r;
-    stored = unit_file_serialize(s->file, &size);
-    unit_hash(stored, size, s->hash);
+    local_file_update_hash(s);
     *ret = TAKE_PTR(s);
     return 0;
 }
 
-void local_file_print_warnings(const struct unit_warnings *warnings, const char *subject)
+void local_file_print_warnings(const struct local_file *s, const struct unit_warnings *warnings,
+                               const char *subject, json_t *said)
 {
     for (size_t i = 0; i < warnings->count; i++) {
-        _cleanup_(freep) char *text = unit_warning_text(&warnings->items[i]);
+        struct unit_warning warning = warnings->items[i];
+        const size_t part = warning.line / LOCAL_FILE_PART_LINES;
+        _cleanup_(freep) char *text = NULL, *line = NULL;
 
-        print_error("WARNING: %s: %s", subject, text);
+        warning.line %= LOCAL_FILE_PART_LINES;
+        text = unit_warning_text(&warning);
+        line = xasprintf("%s: %s", part > 0 ? s->parts.items[part - 1] : subject, text);
+        if (json_object_get(said, line) == NULL)
+            print_error("WARNING: %s", line);
+        json_object_set_new_nocheck(said, line, json_true());
     }
 }
 
-void local_file_warn(const struct local_file *s, const char *subject, const char *name)
+void local_file_warn(const struct local_file *s, const char *subject, const char *name, json_t *said)
 {
     struct unit_warnings warnings = {0};
 
-    local_file_print_warnings(&s->notes, subject);
+    local_file_print_warnings(s, &s->notes, subject, said);
     unit_warnings_find(s->file, name, &warnings);
-    local_file_print_warnings(&warnings, subject);
+    local_file_print_warnings(s, &warnings, subject, said);
     unit_warnings_done(&warnings);
 }
 

@@ -2,15 +2,24 @@
 /* Unit files on this computer's disk. */
 #pragma once
 
+#include <jansson.h>
+
 #include "base/cleanup.h"
 #include "base/err.h"
+#include "base/str.h"
 #include "units/file.h"
 #include "units/warnings.h"
+
+/* In options and warnings, line L of part N (from 1) has the number N * LOCAL_FILE_PART_LINES + L. */
+#define LOCAL_FILE_PART_LINES (UNIT_FILE_SIZE_MAX + 2u)
+#define LOCAL_FILE_PARTS_MAX  1000
 
 struct local_file {
     char *path;
     struct unit_file *file;
     struct unit_warnings notes; /* Of unit_file_read(). */
+    struct strlist parts;       /* The paths of its drop-ins (dropin_files.h). */
+    struct strlist directories; /* The paths of the directories that belong to it. */
     char hash[UNIT_HASH_SIZE];
 };
 
@@ -18,16 +27,21 @@ struct local_file {
  * errors have a text ("line N: why"). */
 int local_file_read(const char *path, struct local_file **ret, struct err *err);
 
+/* Call it after a change of 'file'. */
+void local_file_update_hash(struct local_file *s);
+
 /* Checks whether the server will accept the file as the unit 'name': the rules of [X-Fleet], and whether
  * JSON can carry the text. */
 int local_file_check(const struct local_file *s, const char *name, struct err *err);
 
 /* Warns on standard error about options that most likely do not mean what their author wants
- * (units/warnings.h). 'subject' begins each line; 'name' is the unit's. */
-void local_file_warn(const struct local_file *s, const char *subject, const char *name);
+ * (units/warnings.h). Each line begins with 'subject', or with the path of a drop-in; 'name' is the unit's.
+ * The object 'said' remembers the lines, so that a drop-in of many units is reported once. */
+void local_file_warn(const struct local_file *s, const char *subject, const char *name, json_t *said);
 
-/* Prints warnings like local_file_warn(). */
-void local_file_print_warnings(const struct unit_warnings *warnings, const char *subject);
+/* Prints other warnings about the file in the same way. */
+void local_file_print_warnings(const struct local_file *s, const struct unit_warnings *warnings,
+                               const char *subject, json_t *said);
 
 void local_file_free(struct local_file *s);
 DEFINE_FREEP(struct local_file, local_file)

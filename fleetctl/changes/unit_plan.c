@@ -6,9 +6,11 @@
 #include <errno.h>
 #include <stdarg.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetctl/changes/dropin_files.h"
 #include "fleetctl/output/output.h"
 #include "units/name.h"
 #include "units/requirements.h"
@@ -49,7 +51,7 @@ static void __attribute__((format(printf, 2, 3))) say(struct strlist *lines, con
 static int read_source(const char *path, const char *name, struct local_file **ret, struct err *err)
 {
     _cleanup_(local_file_freep) struct local_file *source = NULL;
-    int r = local_file_read(path, &source, err);
+    int r = dropin_files_read_unit(path, name, NULL, &source, err);
 
     if (r < 0)
         return r == -ENOENT ? 0 : err_prefix(err, r, "failed getting Unit(%s) from file", path);
@@ -76,6 +78,24 @@ static int refuse_template(const char *name, struct err *err)
         name, (int)(strchr(name, '@') + 1 - name), name, strrchr(name, '.'));
 }
 
+/* An instance with drop-ins of its own gets them together with the local template, as its own file. */
+static int read_template(struct unit_plan_item *item, struct err *err)
+{
+    _cleanup_(local_file_freep) struct local_file *own = NULL;
+    int r = read_source(item->template_path, item->template_name, &item->local_template, err);
+
+    if (r < 0 || item->local_template == NULL)
+        return r;
+    r = dropin_files_read_unit(item->template_path, item->name, NULL, &own, err);
+    if (r < 0 || own->directories.count == item->local_template->directories.count)
+        return r;
+    r = local_file_check(own, item->name, err);
+    if (r < 0)
+        return err_prefix(err, r, "%s", item->path);
+    item->local = TAKE_PTR(own);
+    return 0;
+}
+
 static int read_item(const struct unit_plan *c, struct unit_plan_item *item, struct err *err)
 {
     int r = unit_name_check(item->name, err);
@@ -90,26 +110,20 @@ static int read_item(const struct unit_plan *c, struct unit_plan_item *item, str
         return 0;
     item->template_path = local_file_template_path(item->path, item->template_name);
     /* The template is not used if the instance has its own file, so errors in it do not matter. */
-    return item->local != NULL
-               ? 0
-               : read_source(item->template_path, item->template_name, &item->local_template, err);
+    return item->local != NULL ? 0 : read_template(item, err);
 }
 
-/* Warns once for each file, even if several instances share a template. */
-static void warn_of_item(const struct unit_plan *c, size_t index)
+static void warn_of_item(const struct unit_plan_item *item, json_t *said)
 {
-    const struct unit_plan_item *item = &c->items[index];
     const struct local_file *source = item->local != NULL ? item->local : item->local_template;
     const char *name = item->local != NULL ? item->name : item->template_name;
-    _cleanup_(freep) char *subject = xasprintf("Unit %s", name);
+    _cleanup_(freep) char *subject = source != NULL ? xasprintf("Unit %s", name) : NULL,
+                          *dropins = xasprintf("%s.d", item->path);
 
-    if (source == NULL)
-        return;
-    for (size_t i = 0; item->local == NULL && i < index; i++)
-        if (c->items[i].local == NULL && c->items[i].local_template != NULL &&
-            streq(c->items[i].template_path, item->template_path))
-            return;
-    local_file_warn(source, subject, name);
+    if (source != NULL)
+        local_file_warn(source, subject, name, said);
+    else if (access(dropins, F_OK) == 0)
+        print_error("WARNING: %s: ignored: the unit's file is not beside it", dropins);
 }
 
 static const struct unit_plan_item *find_item(const struct unit_plan *c, const char *name)
@@ -140,6 +154,7 @@ static int add_item(struct unit_plan *c, const char *arg, struct err *err)
 
 int unit_plan_read(struct unit_plan *c, const struct strlist *args)
 {
+    _cleanup_(json_decrefp) json_t *said = json_object();
     int result = 0;
 
     for (size_t i = 0; i < args->count; i++) {
@@ -152,7 +167,7 @@ int unit_plan_read(struct unit_plan *c, const struct strlist *args)
         }
     }
     for (size_t i = 0; i < c->count && result == 0; i++)
-        warn_of_item(c, i);
+        warn_of_item(&c->items[i], said);
     return result;
 }
 

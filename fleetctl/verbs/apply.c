@@ -2,100 +2,17 @@
 /* apply: makes units as their files say. The server compares; only what differs is changed. */
 #include <config.h>
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/cleanup.h"
-#include "fleetctl/changes/apply_files.h"
-#include "fleetctl/changes/change.h"
+#include "fleetctl/changes/apply_request.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/client/ssh.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/wait/rollout.h"
 #include "fleetctl/wait/wait.h"
-#include "units/name.h"
-#include "units/requirements.h"
-
-#define LEVEL_ROLLOUTS 4 /* The feature level of fleet 2.4.0. */
-
-/* An older fleetd does not know "apply": it would change all instances at once, and start stopped units. */
-static int check_level(struct ctl *ctl, struct err *err)
-{
-    _cleanup_(json_decrefp) json_t *level = NULL;
-    const int r = ctl_read(ctl, "level", &level, err);
-
-    if (r < 0 && r != -ENOENT)
-        return r;
-    if (json_integer_value(json_object_get(level, "level")) >= LEVEL_ROLLOUTS)
-        return 0;
-    return err_set(
-        err, -EPROTO,
-        "apply requires fleet 2.4.0 or newer on all machines (fleetctl list-machines shows the older ones)");
-}
-
-/* The state of a new unit. What a timer or a path unit starts is not started by "apply"; a template without
- * replicas cannot be. */
-static const char *state_of(const struct apply_files *files, const struct apply_file *file)
-{
-    _cleanup_(requirements_freep) struct requirements *r = requirements_new(file->local->file, NULL);
-
-    if (unit_name_is_template(file->name) && !r->has_replicas)
-        return "";
-    return apply_files_trigger(files, file->name) != NULL ? "loaded" : "launched";
-}
-
-static json_t *make_changes(const struct apply_files *files)
-{
-    json_t *changes = json_array();
-
-    for (size_t i = 0; i < files->count; i++) {
-        const struct apply_file *file = &files->items[i];
-        json_t *change =
-            json_pack("{s:s, s:s, s:b, s:o}", "name", file->name, "desiredState", state_of(files, file),
-                      "apply", 1, "options", cluster_units_write_options(file->local->file));
-
-        if (file->folder >= 0)
-            json_object_set_new(change, "folder", json_integer(file->folder));
-        json_array_append_new(changes, change);
-    }
-    return changes;
-}
-
-static json_t *array_of(const struct strlist *texts)
-{
-    json_t *array = json_array();
-
-    for (size_t i = 0; i < texts->count; i++)
-        json_array_append_new(array, json_string(texts->items[i]));
-    return array;
-}
-
-/* The members of the request besides the units. */
-static int make_more(const struct ctl_options *o, json_t *more)
-{
-    char *end;
-    unsigned long long index;
-
-    if (o->message != NULL)
-        json_object_set_new(more, "message", json_string(o->message));
-    if (o->at_once)
-        json_object_set_new(more, "allAtOnce", json_true());
-    if (o->prune)
-        json_object_set_new(more, "prune", json_true());
-    if (o->if_unchanged == NULL)
-        return 0;
-    errno = 0;
-    index = strtoull(o->if_unchanged, &end, 10);
-    if (o->if_unchanged[0] < '0' || o->if_unchanged[0] > '9' || *end != '\0' || errno != 0) {
-        print_error("fleetctl apply: --if-unchanged: \"%s\" is not an index printed by --dry-run",
-                    o->if_unchanged);
-        return -EINVAL;
-    }
-    json_object_set_new(more, "ifVersion", json_integer((json_int_t)index));
-    return 0;
-}
 
 static bool is_destroyed(const json_t *unit)
 {
@@ -143,31 +60,58 @@ static void print_command(const struct ctl *ctl, const struct strlist *args, jso
                version, line.text);
 }
 
-static void print_plan(const struct change_request *c)
+/* Says what fleetctl has added to a file that is new or has changed. */
+static void print_additions(const struct apply_files *files, const json_t *unit)
 {
+    const struct apply_file *file = apply_files_find(files, ctl_api_text(unit, "name"));
+
+    if (file == NULL || streq(ctl_api_text(unit, "action"), "unchanged"))
+        return;
+    for (size_t i = 0; i < file->links.count; i++)
+        print_line("Unit %s has the alias %s", file->name, file->links.items[i]);
+    if (file->start.added != NULL)
+        print_line("Unit %s gets %s, because systemd starts units only on its own host", file->name,
+                   file->start.added);
+}
+
+/* Prints why an unchanged unit does not run. Returns false if it has failed: a repeated command must not
+ * succeed where the first one did not. */
+static bool print_trouble(const json_t *unit)
+{
+    const char *failure = ctl_api_text(unit, "failure");
+
+    fflush(stdout);
+    if (failure[0] != '\0')
+        print_error("Unit %s (to retry: fleetctl start %s)", failure, ctl_api_text(unit, "name"));
+    else if (ctl_api_text(unit, "waiting")[0] != '\0')
+        print_error("Unit %s", ctl_api_text(unit, "waiting"));
+    return failure[0] == '\0';
+}
+
+/* Returns the exit status that the real request would have, as far as that is known before a unit starts. */
+static int print_plan(const struct ctl *ctl, const struct apply_request *request)
+{
+    bool good = true;
     const json_t *unit;
     size_t i;
 
-    json_array_foreach (c->replies, i, unit) {
-        const char *action = ctl_api_text(unit, "action");
+    json_array_foreach (request->change.replies, i, unit) {
+        const char *action = ctl_api_text(unit, "action"), *state = ctl_api_text(unit, "desiredState");
 
-        print_line("Unit %s would be %s", ctl_api_text(unit, "name"),
-                   is_destroyed(unit)           ? "destroyed: its file was removed"
-                   : streq(action, "unchanged") ? "left unchanged"
-                                                : action);
+        if (!is_destroyed(unit))
+            print_line("Unit %s would be %s%s", ctl_api_text(unit, "name"),
+                       streq(action, "unchanged") ? "left unchanged" : action,
+                       streq(action, "created") && streq(state, "loaded") ? " and loaded, but not started"
+                                                                          : "");
+        apply_request_print_effect(unit);
+        print_additions(&request->files, unit);
         print_replicas(unit);
+        if (apply_request_print_unplaced(request, unit) && !streq(state, "loaded") && !ctl->options.no_block)
+            good = false;
+        if (json_object_get(unit, "revision") == NULL && !streq(state, "loaded"))
+            good = print_trouble(unit) && good;
     }
-}
-
-/* Each request prunes what it does not name: with two, each would destroy the units of the other. */
-static int check_prune(const struct ctl *ctl, const json_t *changes, struct err *err)
-{
-    if (!ctl->options.prune || change_fits(changes))
-        return 0;
-    return err_set(err, -EINVAL,
-                   "--prune supports at most %d unit files with a total of %d KB: omit it, and destroy old "
-                   "units by name",
-                   CHANGE_UNITS_MAX, CHANGE_BYTES_MAX / 1024);
+    return good ? CTL_EXIT_DONE : CTL_EXIT_FAILED;
 }
 
 /* Lists the units that --prune is about to destroy, and adds them to 'pruned'. */
@@ -192,7 +136,8 @@ static int announce_pruned(struct ctl *ctl, const struct change_request *c, json
 /* The unit is loaded, and 'apply' leaves it so. */
 static void print_loaded(const struct apply_files *files, const char *name, bool unchanged)
 {
-    const char *trigger = apply_files_trigger(files, name);
+    const struct apply_file *file = apply_files_find(files, name);
+    const char *trigger = file != NULL ? file->start.starter : NULL;
 
     if (trigger != NULL)
         print_line("Unit %s is %s: %s starts it", name, unchanged ? "unchanged" : "stored but not started",
@@ -203,18 +148,10 @@ static void print_loaded(const struct apply_files *files, const char *name, bool
                              : "stored but not started");
 }
 
-/* Returns false if the unit has failed: a repeated command must not succeed where the first one did not. */
 static bool print_unchanged(const json_t *unit)
 {
-    const char *name = ctl_api_text(unit, "name"), *failure = ctl_api_text(unit, "failure");
-
-    print_line("Unit %s is unchanged", name);
-    fflush(stdout);
-    if (failure[0] != '\0')
-        print_error("Unit %s (to retry: fleetctl start %s)", failure, name);
-    else if (ctl_api_text(unit, "waiting")[0] != '\0')
-        print_error("Unit %s", ctl_api_text(unit, "waiting"));
-    return failure[0] == '\0';
+    print_line("Unit %s is unchanged", ctl_api_text(unit, "name"));
+    return print_trouble(unit);
 }
 
 /* Prints what happens to each unit, and collects what to wait for. Returns the exit status for unchanged
@@ -235,6 +172,7 @@ static int sort_replies(const struct apply_files *files, const json_t *replies, 
             strlist_add(destroyed, name);
             continue;
         }
+        print_additions(files, unit);
         print_replicas(unit);
         if (revision != NULL)
             json_object_set(revisions, name, revision);
@@ -302,35 +240,30 @@ static int follow(struct ctl *ctl, const struct apply_files *files, const json_t
 
 int verb_apply(struct ctl *ctl, const struct strlist *args)
 {
-    _cleanup_(apply_files_done) struct apply_files files = {0};
-    _cleanup_(json_decrefp) json_t *changes = NULL, *more = json_object(), *replies = json_array(),
-                                   *pruned = json_array();
-    struct change_request c = {.more = more, .dry_run = ctl->options.dry_run, .replies = replies};
+    _cleanup_(apply_request_done) struct apply_request request = {0};
+    _cleanup_(json_decrefp) json_t *pruned = json_array();
+    const bool dry_run = ctl->options.dry_run;
     struct err err = {0};
-    int r;
+    json_int_t level = 0;
+    int r, code = apply_request_read(&request, ctl, args);
 
-    if (make_more(&ctl->options, more) < 0)
-        return CTL_EXIT_USAGE;
-    if (apply_files_read(&files, args) < 0)
-        return CTL_EXIT_FAILED;
-    json_object_set_new(more, "folders", array_of(&files.folders));
-    json_object_set_new(more, "origins", array_of(&files.origins));
-    c.units = changes = make_changes(&files);
-    r = check_prune(ctl, changes, &err);
+    if (code != CTL_EXIT_DONE)
+        return code;
+    r = apply_request_read_level(ctl, &level, &err);
     if (r == 0)
-        r = check_level(ctl, &err);
-    if (r == 0 && ctl->options.prune && !c.dry_run)
-        r = announce_pruned(ctl, &c, pruned, &err);
+        r = apply_request_prepare(&request, ctl, level, &err);
+    if (r == 0 && ctl->options.prune && !dry_run)
+        r = announce_pruned(ctl, &request.change, pruned, &err);
     if (r == 0)
-        r = change_send(ctl->api, &c, &err);
+        r = apply_request_send(&request, ctl, dry_run, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error applying units");
     /* A new leader that answers for the lost one does not know what the request has pruned. */
-    if (json_array_size(replies) == json_array_size(changes))
-        json_array_extend(replies, pruned);
-    if (!c.dry_run)
-        return follow(ctl, &files, replies);
-    print_plan(&c);
-    print_command(ctl, args, c.version);
-    return CTL_EXIT_DONE;
+    if (json_array_size(request.change.replies) == json_array_size(request.units))
+        json_array_extend(request.change.replies, pruned);
+    if (!dry_run)
+        return follow(ctl, &request.files, request.change.replies);
+    code = print_plan(ctl, &request);
+    print_command(ctl, args, request.change.version);
+    return code;
 }

@@ -12,7 +12,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "fleetctl/changes/apply_files.h"
+#include "fleetctl/changes/apply_request.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
@@ -96,24 +96,37 @@ static int compare(struct cluster_units *stored, const struct apply_file *file)
     return run_diff(label, unit != NULL ? old_text : "", file->local->path, text);
 }
 
+static int worse(int a, int b)
+{
+    return a > b ? a : b;
+}
+
 int verb_diff(struct ctl *ctl, const struct strlist *args)
 {
-    _cleanup_(apply_files_done) struct apply_files files = {0};
+    _cleanup_(apply_request_done) struct apply_request request = {0};
     _cleanup_(cluster_units_done) struct cluster_units stored = {0};
     struct err err = {0};
+    json_int_t level = 0;
+    const json_t *unit;
     int code = DIFF_SAME, r;
+    size_t i;
 
-    if (apply_files_read(&files, args) < 0)
+    if (apply_request_read(&request, ctl, args) != CTL_EXIT_DONE)
         return DIFF_FAILED;
-    r = cluster_units_init(&stored, ctl, files.count, &err);
+    r = apply_request_read_level(ctl, &level, &err);
+    if (r == 0)
+        r = cluster_units_init(&stored, ctl, request.files.count, &err);
     if (r < 0) {
         ctl_fail(&err, r, "Error retrieving units");
         return DIFF_FAILED;
     }
-    for (size_t i = 0; i < files.count; i++) {
-        const int one = compare(&stored, &files.items[i]);
-
-        code = one > code ? one : code;
+    apply_request_preview(&request, ctl, level);
+    for (i = 0; i < request.files.count; i++)
+        code = worse(code, compare(&stored, &request.files.items[i]));
+    json_array_foreach (request.change.replies, i, unit) {
+        apply_request_print_effect(unit);
+        if (json_is_true(json_object_get(unit, "destroyed")))
+            code = worse(code, DIFF_OTHER);
     }
     return code;
 }

@@ -11,7 +11,7 @@
 #include "base/cleanup.h"
 #include "fleetctl/changes/change.h"
 #include "fleetctl/changes/cluster_units.h"
-#include "fleetctl/changes/local_files.h"
+#include "fleetctl/changes/dropin_files.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/wait/rollout.h"
@@ -90,8 +90,8 @@ static void compare_file(struct restart *m, const char *path, const json_t *unit
     _cleanup_(local_file_freep) struct local_file *source = NULL;
     char hash[UNIT_HASH_SIZE];
 
-    if (local_file_read(path, &source, NULL) == -ENOENT && template_path != NULL)
-        local_file_read(template_path, &source, NULL);
+    if (dropin_files_read_unit(path, name, NULL, &source, NULL) == -ENOENT && template_path != NULL)
+        dropin_files_read_unit(template_path, name, NULL, &source, NULL);
     cluster_units_hash(unit, hash);
     if (source == NULL || streq(source->hash, hash) || strlist_has(&m->changed, source->path))
         return;

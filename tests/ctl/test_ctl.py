@@ -23,6 +23,7 @@ from typing import Any
 import fake_fleetd
 import test_access
 import test_completions
+import test_directories
 import test_habits
 import test_hostile
 import test_labels
@@ -1380,8 +1381,8 @@ def main() -> int:
     signal.signal(signal.SIGINT, signal.default_int_handler)
     bench = Bench(sys.argv[1])
     passed, failed = 0, 0
-    modules = (test_access, test_completions, test_habits, test_hostile, test_labels, test_membership, test_rebalance,
-               test_remote, test_retry, test_rollouts, test_rules, test_run, test_runs, test_top)
+    modules = (test_access, test_completions, test_directories, test_habits, test_hostile, test_labels, test_membership,
+               test_rebalance, test_remote, test_retry, test_rollouts, test_rules, test_run, test_runs, test_top)
     tests = {**globals(), **{name: value for module in modules for name, value in vars(module).items()}}
     for name, test in sorted(tests.items()):
         if not name.startswith("test_") or not callable(test) or (sys.argv[2:] and not any(part in name for part in sys.argv[2:])):

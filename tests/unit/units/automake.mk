@@ -6,6 +6,7 @@ UNIT_TESTS += \
 	tests/unit/units/test-placement \
 	tests/unit/units/test-reading \
 	tests/unit/units/test-requirements \
+	tests/unit/units/test-restart \
 	tests/unit/units/test-selector \
 	tests/unit/units/test-service \
 	tests/unit/units/test-unit-file \

@@ -14,7 +14,6 @@
 #include "base/str.h"
 #include "units/calendar.h"
 #include "units/job_warnings.h"
-#include "units/port_warnings.h"
 
 static bool has_summer_time(const char *zone)
 {
@@ -146,37 +145,12 @@ static void test_jobs(void **state)
     assert_said("a.service", ONESHOT "Nice=19\n", "a.timer", "[Timer]\nOnCalendar=05:00\n", NULL);
 }
 
-static void test_replicas_with_one_port(void **state)
-{
-    static const struct {
-        const char *name, *text;
-        size_t count;
-    } cases[] = {
-        {"web@.service", "[X-Fleet]\nReplicas=2\nAnnounce=http:80\n", 1},
-        {"web@.service", "[X-Fleet]\nReplicas=2\nAnnounce=http:80\nMaxPer=machine=1\n", 0},
-        {"web@.service", "[X-Fleet]\nReplicas=2\nAnnounce=http:80\nConflicts=web@*\n", 0},
-        {"web@.service", "[X-Fleet]\nReplicas=2\nAnnounce=http:8%i\n", 0},
-        {"web@.service", "[X-Fleet]\nReplicas=1\nAnnounce=http:80\n", 0},
-        {"web.service", "[X-Fleet]\nAnnounce=http:80\n", 0},
-    };
-
-    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
-        _cleanup_(unit_file_freep) struct unit_file *file = parse(cases[i].text);
-        struct unit_warnings warnings = {0};
-
-        port_warnings_find(file, cases[i].name, &warnings);
-        assert_int_equal(warnings.count, cases[i].count);
-        unit_warnings_done(&warnings);
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_calendars),
         cmocka_unit_test(test_pairs),
         cmocka_unit_test(test_jobs),
-        cmocka_unit_test(test_replicas_with_one_port),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,234 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/changes/apply_request.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "fleetctl/changes/cluster_units.h"
+#include "fleetctl/output/output.h"
+#include "units/name.h"
+#include "units/requirements.h"
+
+/* Below this feature level, fleetd does not know "apply": it would change all instances at once, and start
+ * stopped units. */
+#define LEVEL_ROLLOUTS 4
+/* Below this one, a unit that an earlier "apply" has launched stays so, and would run on each new machine. */
+#define LEVEL_EVENTS 8
+
+/* ---- building ---- */
+
+/* The members of the request besides the units. */
+static int read_options(const struct ctl_options *o, json_t *more)
+{
+    char *end;
+    unsigned long long index;
+
+    if (o->message != NULL)
+        json_object_set_new(more, "message", json_string(o->message));
+    if (o->at_once)
+        json_object_set_new(more, "allAtOnce", json_true());
+    if (o->prune)
+        json_object_set_new(more, "prune", json_true());
+    if (o->if_unchanged == NULL)
+        return 0;
+    errno = 0;
+    index = strtoull(o->if_unchanged, &end, 10);
+    if (o->if_unchanged[0] < '0' || o->if_unchanged[0] > '9' || *end != '\0' || errno != 0) {
+        print_error("fleetctl apply: --if-unchanged: \"%s\" is not an index printed by --dry-run",
+                    o->if_unchanged);
+        return -EINVAL;
+    }
+    json_object_set_new(more, "ifVersion", json_integer((json_int_t)index));
+    return 0;
+}
+
+static json_t *array_of(const struct strlist *texts)
+{
+    json_t *array = json_array();
+
+    for (size_t i = 0; i < texts->count; i++)
+        json_array_append_new(array, json_string(texts->items[i]));
+    return array;
+}
+
+/* The state of a new unit. A template without replicas cannot be started. */
+static const char *state_of(const struct apply_file *file)
+{
+    _cleanup_(requirements_freep) struct requirements *r = requirements_new(file->local->file, NULL);
+
+    if (unit_name_is_template(file->name) && !r->has_replicas)
+        return "";
+    if (file->start.starter != NULL)
+        return "loaded";
+    return file->start.is_implicit ? "" : "launched";
+}
+
+static json_t *make_units(const struct apply_files *files)
+{
+    json_t *units = json_array();
+
+    for (size_t i = 0; i < files->count; i++) {
+        const struct apply_file *file = &files->items[i];
+        json_t *unit = json_pack("{s:s, s:s, s:b, s:o}", "name", file->name, "desiredState", state_of(file),
+                                 "apply", 1, "options", cluster_units_write_options(file->local->file));
+
+        if (file->folder >= 0)
+            json_object_set_new(unit, "folder", json_integer(file->folder));
+        json_array_append_new(units, unit);
+    }
+    return units;
+}
+
+/* Each request prunes what it does not name: with two, each would destroy the units of the other. */
+static int refuse_prune(struct err *err)
+{
+    return err_set(err, -EINVAL,
+                   "--prune supports at most %d unit files with a total of %d KB: omit it, and destroy old "
+                   "units by name",
+                   CHANGE_UNITS_MAX, CHANGE_BYTES_MAX / 1024);
+}
+
+int apply_request_read(struct apply_request *request, const struct ctl *ctl, const struct strlist *args)
+{
+    struct err err = {0};
+
+    request->change.more = json_object();
+    request->change.replies = json_array();
+    if (read_options(&ctl->options, request->change.more) < 0)
+        return CTL_EXIT_USAGE;
+    request->files.prunes = ctl->options.prune;
+    if (apply_files_read(&request->files, args) < 0)
+        return CTL_EXIT_FAILED;
+    if (ctl->options.prune && request->files.count > CHANGE_UNITS_MAX)
+        return ctl_fail(&err, refuse_prune(&err), "Error applying units");
+    json_object_set_new(request->change.more, "folders", array_of(&request->files.folders));
+    json_object_set_new(request->change.more, "origins", array_of(&request->files.origins));
+    return CTL_EXIT_DONE;
+}
+
+void apply_request_done(struct apply_request *request)
+{
+    apply_files_done(&request->files);
+    json_decref(request->units);
+    json_decref(request->change.more);
+    json_decref(request->change.replies);
+}
+
+int apply_request_read_level(struct ctl *ctl, json_int_t *ret, struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *level = NULL;
+    struct err why = {0};
+    const int r = ctl_read(ctl, "level", &level, &why);
+
+    if (r < 0 && r != -ENOENT)
+        return err_set(err, r, "%s", err_text(&why, r));
+    *ret = json_integer_value(json_object_get(level, "level"));
+    return 0;
+}
+
+int apply_request_prepare(struct apply_request *request, const struct ctl *ctl, json_int_t level,
+                          struct err *err)
+{
+    apply_files_place(&request->files, level == APPLY_LEVEL_UNKNOWN || level >= LEVEL_EVENTS);
+    request->change.units = request->units = make_units(&request->files);
+    request->is_whole = change_fits(request->units);
+    if (ctl->options.prune && !request->is_whole)
+        return refuse_prune(err);
+    if (level >= LEVEL_ROLLOUTS)
+        return 0;
+    return err_set(
+        err, -EPROTO,
+        "apply requires fleet 2.4.0 or newer on all machines (fleetctl list-machines shows the older ones)");
+}
+
+/* ---- sending ---- */
+
+static void print_warnings(const json_t *replies)
+{
+    const json_t *unit, *warning;
+    size_t i, j;
+
+    json_array_foreach (replies, i, unit)
+        json_array_foreach (json_object_get(unit, "warnings"), j, warning)
+            if (json_is_string(warning))
+                print_error("WARNING: %s: %s", ctl_api_text(unit, "name"), json_string_value(warning));
+}
+
+/* An earlier version, or "start", has made a unit of a link. It would run beside the unit, and take its name
+ * on a host that has both. */
+static int check_aliases(const struct apply_files *files, struct ctl *ctl, struct err *err)
+{
+    for (size_t i = 0; i < files->count && !ctl->options.prune; i++)
+        for (size_t j = 0; j < files->items[i].links.count; j++) {
+            const char *alias = files->items[i].links.items[j];
+
+            if (ctl_api_get(ctl->api, "units", alias, NULL, NULL) == 0)
+                return err_set(err, -EEXIST,
+                               "%s is an alias of %s, but the cluster has a unit of this name: destroy that "
+                               "unit, or replace the link by a copy",
+                               alias, files->items[i].name);
+        }
+    return 0;
+}
+
+int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_run, struct err *err)
+{
+    int r = check_aliases(&request->files, ctl, err);
+
+    if (r < 0)
+        return r;
+    request->change.dry_run = dry_run;
+    r = change_send(ctl->api, &request->change, err);
+    print_warnings(request->change.replies);
+    return r;
+}
+
+/* ---- a dry run ---- */
+
+void apply_request_print_effect(const json_t *unit)
+{
+    const char *name = ctl_api_text(unit, "name");
+    const json_int_t count = json_integer_value(json_object_get(unit, "restarts"));
+
+    if (count > 0 && unit_name_is_template(name))
+        print_line("Unit %s would be restarted (%" JSON_INTEGER_FORMAT " %s)", name, count,
+                   count == 1 ? "replica" : "replicas");
+    else if (count > 0)
+        print_line("Unit %s would be restarted", name);
+    if (json_is_true(json_object_get(unit, "runsAgain")))
+        print_line("Unit %s would run again", name);
+    if (json_is_true(json_object_get(unit, "destroyed")))
+        print_line("Unit %s would be destroyed: its file was removed", name);
+}
+
+bool apply_request_print_unplaced(const struct apply_request *request, const json_t *unit)
+{
+    const char *why = ctl_api_text(unit, "unplaced");
+
+    /* Each part of a larger request is planned without the units of the others. */
+    if (why[0] == '\0' || !request->is_whole)
+        return false;
+    fflush(stdout);
+    print_error("Unit %s", why);
+    return true;
+}
+
+void apply_request_preview(struct apply_request *request, struct ctl *ctl, json_int_t level)
+{
+    struct err err = {0};
+    const json_t *unit;
+    size_t i;
+    int r = apply_request_prepare(request, ctl, level, &err);
+
+    if (r == -EPROTO || ctl->stale)
+        return;
+    if (r == 0)
+        r = apply_request_send(request, ctl, true, &err);
+    if (r < 0)
+        print_error("WARNING: a dry run of apply fails: %s", err_text(&err, r));
+    json_array_foreach (request->change.replies, i, unit)
+        apply_request_print_unplaced(request, unit);
+}

@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The request of "apply", from the arguments to the response. "apply --dry-run", "diff" and "verify" send the
+ * same one as a dry run, so all four read, warn and refuse alike. */
+#pragma once
+
+#include "fleetctl/changes/apply_files.h"
+#include "fleetctl/changes/change.h"
+#include "fleetctl/ctl.h"
+
+#define APPLY_LEVEL_UNKNOWN (-1)
+
+struct apply_request {
+    struct apply_files files;
+    json_t *units;
+    bool is_whole;                /* The units fit into one HTTP request. */
+    struct change_request change; /* Its members are owned here. */
+};
+
+/* Reads the options and the files, without the cluster. Prints all errors and warnings. Returns an enum
+ * ctl_exit. */
+int apply_request_read(struct apply_request *request, const struct ctl *ctl, const struct strlist *args);
+void apply_request_done(struct apply_request *request);
+
+/* Completes the files and the request for a cluster of this feature level, or for the newest one. Fails with
+ * a text if the request cannot be sent; the files are complete even then. */
+int apply_request_prepare(struct apply_request *request, const struct ctl *ctl, json_int_t level,
+                          struct err *err);
+
+/* Reads the cluster's feature level; 0 if fleetd is too old to tell. Fails like ctl_read(). */
+int apply_request_read_level(struct ctl *ctl, json_int_t *ret, struct err *err);
+
+/* Sends the request, sets change.replies, and prints the cluster's warnings. Fails like change_send(). */
+int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_run, struct err *err);
+
+/* Prints that the unit of a dry run's response would be restarted, run again or destroyed, if it would. */
+void apply_request_print_effect(const json_t *unit);
+
+/* Prints an error if the unit of a dry run's response would find no machine. Returns whether it did. */
+bool apply_request_print_unplaced(const struct apply_request *request, const json_t *unit);
+
+/* For "diff" and "verify", whose exit status is about the files: prepares the request, and sends it as
+ * a dry run if the cluster can take it. A failure is a warning. */
+void apply_request_preview(struct apply_request *request, struct ctl *ctl, json_int_t level);

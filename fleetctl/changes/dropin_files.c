@@ -1,0 +1,178 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/changes/dropin_files.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <jansson.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "base/alloc.h"
+#include "fleetctl/changes/unit_like.h"
+#include "units/directory/dropins.h"
+#include "units/instances.h"
+#include "units/name.h"
+
+int dropin_files_list(const char *directory, struct strlist *ret)
+{
+    DIR *dir = opendir(directory);
+    const struct dirent *entry;
+
+    if (dir == NULL)
+        return -errno;
+    while ((entry = readdir(dir)) != NULL)
+        if (entry->d_name[0] != '.' && entry->d_name[0] != '#' && !str_has_suffix(entry->d_name, "~"))
+            strlist_add(ret, entry->d_name);
+    closedir(dir);
+    strlist_sort(ret);
+    return 0;
+}
+
+bool dropin_files_is_masked(const char *path)
+{
+    struct stat st;
+
+    return stat(path, &st) == 0 && (S_ISCHR(st.st_mode) || (S_ISREG(st.st_mode) && st.st_size == 0));
+}
+
+/* Finds the entries of the unit's directories with this suffix. Of several with one name, the first counts.
+ * Sets their names, sorted, and name -> path in 'paths'. */
+static int find_entries(struct local_file *unit, const struct strlist *stems, const char *suffix,
+                        struct strlist *names, json_t *paths, struct err *err)
+{
+    for (size_t i = 0; i < stems->count; i++) {
+        _cleanup_(freep) char *own = xasprintf("%s%s", stems->items[i], suffix),
+                              *directory = local_file_template_path(unit->path, own);
+        _cleanup_(strlist_done) struct strlist found = {0};
+        const int r = dropin_files_list(directory, &found);
+
+        if (r == -ENOENT || r == -ENOTDIR || r == -ENAMETOOLONG)
+            continue;
+        if (r < 0)
+            return err_set(err, -EIO, "%s: %s", directory, strerror(-r));
+        strlist_add(&unit->directories, directory);
+        for (size_t j = 0; j < found.count; j++) {
+            _cleanup_(freep) char *path = xasprintf("%s/%s", directory, found.items[j]);
+
+            if (json_object_get(paths, found.items[j]) != NULL)
+                continue;
+            json_object_set_new_nocheck(paths, found.items[j], json_string_nocheck(path));
+            strlist_add(names, found.items[j]);
+        }
+    }
+    strlist_sort(names);
+    return 0;
+}
+
+/* Returns what is added to the lines of the part. */
+static unsigned add_part(struct local_file *unit, const char *path)
+{
+    strlist_add(&unit->parts, path);
+    return (unsigned)unit->parts.count * LOCAL_FILE_PART_LINES;
+}
+
+static void leave_out(struct local_file *unit, const char *path, const char *why)
+{
+    unit_warnings_add(&unit->notes, add_part(unit, path), xstrdup("ignored"), xstrdup(why));
+}
+
+static int merge_dropin(struct local_file *unit, const char *path, struct err *err)
+{
+    _cleanup_(local_file_freep) struct local_file *dropin = NULL;
+    unsigned offset;
+    int r;
+
+    if (!str_has_suffix(path, ".conf")) {
+        if (unit_like_file(path))
+            leave_out(unit, path, "the name of a drop-in must end in .conf");
+        return 0;
+    }
+    r = local_file_read(path, &dropin, err);
+    if (r == -ENOENT)
+        return err_set(err, -EIO, "%s: it is a link to a missing file", path);
+    if (r < 0)
+        return err_prefix(err, r, "%s", path);
+    offset = add_part(unit, path);
+    dropin_merge(unit->file, dropin->file, offset);
+    for (size_t i = 0; i < dropin->notes.count; i++) {
+        struct unit_warning *note = &dropin->notes.items[i];
+
+        unit_warnings_add(&unit->notes, note->line + offset, TAKE_PTR(note->what),
+                          TAKE_PTR(note->suggestion));
+    }
+    return 0;
+}
+
+/* Only the entry's name counts, so a link that git has checked out as a plain file works, too. */
+static void merge_dependency(struct local_file *unit, const char *option, const char *name, const char *path)
+{
+    struct stat st;
+
+    if (stat(path, &st) == 0 && S_ISCHR(st.st_mode))
+        return;
+    if (unit_name_check_stored(name, NULL) == 0)
+        unit_file_add(unit->file, "Unit", option, name);
+    else if (unit_like_file(path))
+        leave_out(unit, path, "its name is not that of a unit");
+}
+
+static int merge_directories(struct local_file *unit, const struct strlist *stems, const char *suffix,
+                             const char *option, struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *paths = json_object();
+    _cleanup_(strlist_done) struct strlist names = {0};
+    int r = find_entries(unit, stems, suffix, &names, paths, err);
+
+    for (size_t i = 0; i < names.count && r == 0; i++) {
+        const char *path = json_string_value(json_object_get(paths, names.items[i]));
+
+        if (unit->parts.count >= LOCAL_FILE_PARTS_MAX)
+            return err_set(err, -E2BIG, "it has more than %d drop-ins", LOCAL_FILE_PARTS_MAX);
+        if (option == NULL)
+            r = merge_dropin(unit, path, err);
+        else
+            merge_dependency(unit, option, names.items[i], path);
+    }
+    return r;
+}
+
+/* Finds the unit's other names, and makes those of 'links' a part of its file. */
+static void find_aliases(struct unit_file *file, const char *name, const struct strlist *links,
+                         struct strlist *aliases)
+{
+    instances_find_aliases(file, name, aliases);
+    for (size_t i = 0; links != NULL && i < links->count; i++)
+        if (!strlist_has(aliases, links->items[i])) {
+            strlist_add(aliases, links->items[i]);
+            unit_file_add(file, "Install", "Alias", links->items[i]);
+        }
+}
+
+int dropin_files_read_unit(const char *path, const char *name, const struct strlist *links,
+                           struct local_file **ret, struct err *err)
+{
+    static const struct {
+        const char *suffix, *option;
+    } kinds[] = {{".d", NULL}, {".wants", "Wants"}, {".requires", "Requires"}, {".upholds", "Upholds"}};
+    _cleanup_(local_file_freep) struct local_file *unit = NULL;
+    _cleanup_(strlist_done) struct strlist aliases = {0}, stems = {0};
+    int r = local_file_read(path, &unit, err);
+
+    if (r < 0)
+        return r;
+    /* Drop-ins make no unit of a file that is masked, or is no unit file. */
+    if (unit->file->count > 0) {
+        find_aliases(unit->file, name, links, &aliases);
+        dropin_stems(name, &aliases, &stems);
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
+        r = merge_directories(unit, &stems, kinds[i].suffix, kinds[i].option, err);
+        if (r < 0)
+            return r;
+    }
+    local_file_update_hash(unit);
+    *ret = TAKE_PTR(unit);
+    return 0;
+}

@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/changes/unit_directory.h"
+
+#include <limits.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetctl/changes/local_files.h"
+#include "fleetctl/changes/unit_like.h"
+#include "units/directory/dropins.h"
+#include "units/name.h"
+
+#define LINKS_MAX 40 /* In a row, as in the kernel. */
+
+static const char *name_of(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+
+    return slash != NULL ? slash + 1 : path;
+}
+
+bool unit_directory_is_unit(const char *name)
+{
+    return strrchr(name, '.') != NULL && unit_name_may_end_in(name);
+}
+
+static bool is_same_file(const char *a, const char *b)
+{
+    struct stat x, y;
+
+    return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
+}
+
+static bool can_be_alias(const char *alias, const char *unit)
+{
+    const char *type = strrchr(alias, '.');
+
+    return type != NULL && str_has_suffix(unit, type) &&
+           unit_name_is_template(alias) == unit_name_is_template(unit) &&
+           unit_name_is_instance(alias) == unit_name_is_instance(unit);
+}
+
+/* The last name in the chain of links that the directory has for the same file is the unit's own. */
+char *unit_directory_alias_of(const char *path)
+{
+    _cleanup_(freep) char *step = xstrdup(path), *unit = NULL;
+    char target[PATH_MAX];
+    ssize_t size;
+
+    for (size_t i = 0; i < LINKS_MAX && (size = readlink(step, target, sizeof target - 1)) > 0; i++) {
+        _cleanup_(freep) char *before = TAKE_PTR(step), *sibling = NULL;
+
+        target[size] = '\0';
+        step = target[0] == '/' ? xstrdup(target) : local_file_template_path(before, target);
+        sibling = local_file_template_path(path, name_of(step));
+        if (can_be_alias(name_of(path), name_of(step)) && is_same_file(path, sibling)) {
+            free(unit);
+            unit = xstrdup(name_of(step));
+        }
+    }
+    return unit != NULL && !streq(unit, name_of(path)) ? TAKE_PTR(unit) : NULL;
+}
+
+json_t *unit_directory_aliases(const char *path, const struct strlist *names)
+{
+    json_t *aliases = json_object();
+
+    for (size_t i = 0; i < names->count; i++) {
+        _cleanup_(freep) char *link = local_file_template_path(path, names->items[i]),
+                              *unit = unit_name_check(names->items[i], NULL) == 0
+                                          ? unit_directory_alias_of(link)
+                                          : NULL;
+
+        if (unit == NULL)
+            continue;
+        if (json_object_get(aliases, unit) == NULL)
+            json_object_set_new_nocheck(aliases, unit, json_array());
+        json_array_append_new(json_object_get(aliases, unit), json_string(names->items[i]));
+    }
+    return aliases;
+}
+
+static char *why_directory_is_unused(const char *path)
+{
+    _cleanup_(freep) char *stem = dropin_stem_of(name_of(path));
+
+    if (stem != NULL)
+        return xstrdup("it belongs to none of the units that are applied from this directory");
+    return unit_like_directory(path) ? xstrdup("subdirectories are not searched, and its name is not that of "
+                                               "a unit with .d")
+                                     : NULL;
+}
+
+char *unit_directory_why_unused(const char *path)
+{
+    const char *type = unit_like_type(name_of(path));
+    struct stat st;
+
+    if (stat(path, &st) == 0 && S_ISDIR(st.st_mode))
+        return why_directory_is_unused(path);
+    if (!unit_like_file(path))
+        return NULL;
+    if (type != NULL)
+        return xasprintf("its name does not end in a unit type: did you mean %s?", type);
+    if (str_has_suffix(path, ".conf"))
+        return xstrdup("a drop-in belongs in the directory of its unit, such as web.service.d");
+    return xstrdup("its name does not end in a unit type, such as .service");
+}

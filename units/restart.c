@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "units/restart.h"
+
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "units/name.h"
+#include "units/requirements.h"
+
+/* Options and sections that begin with "X-" count: people change them to force a restart. */
+static bool is_inside(const struct unit_option *option)
+{
+    if (streq(option->section, "Unit"))
+        return !streq(option->name, "Description") && !streq(option->name, "Documentation");
+    return !streq(option->section, XFLEET_SECTION) && !streq(option->section, "Install");
+}
+
+static int compare_options(const void *a, const void *b)
+{
+    const struct unit_option *x = a, *y = b;
+    const int r = strcmp(x->section, y->section);
+
+    return r != 0 ? r : (x->line > y->line) - (x->line < y->line);
+}
+
+/* Returns the options that processes see, as a text for comparison. The caller owns it. */
+static char *inside_text(const struct unit_file *file)
+{
+    _cleanup_(unit_file_freep) struct unit_file *inside = unit_file_new();
+
+    for (size_t i = 0; i < file->count; i++) {
+        const struct unit_option *option = &file->options[i];
+        _cleanup_(freep) char *value = xfleet_join_lines(option->value);
+
+        if (is_inside(option)) {
+            unit_file_add(inside, option->section, option->name, value);
+            inside->options[inside->count - 1].line = (unsigned)i;
+        }
+    }
+    if (inside->count > 1)
+        qsort(inside->options, inside->count, sizeof *inside->options, compare_options);
+    return unit_file_serialize(inside, NULL);
+}
+
+enum unit_difference unit_difference(const struct unit_file *before, const struct unit_file *after)
+{
+    _cleanup_(freep) char *old = NULL, *new = NULL;
+
+    if (requirements_only_differ(before, after))
+        return UNIT_DIFFERS_NOT;
+    old = inside_text(before);
+    new = inside_text(after);
+    return streq(old, new) ? UNIT_DIFFERS_OUTSIDE : UNIT_DIFFERS_INSIDE;
+}
+
+bool unit_needs_restart(const char *name, const struct unit_file *before, const struct unit_file *after)
+{
+    _cleanup_(requirements_freep) struct requirements *old = requirements_new(before, name),
+                                                      *new = requirements_new(after, name);
+
+    return unit_name_restarts(name) &&
+           ((old->stop_ms == 0 && new->stop_ms > 0) || unit_difference(before, after) == UNIT_DIFFERS_INSIDE);
+}

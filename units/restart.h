@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Whether a new unit file needs a restart. The agent, the rollouts and a dry run all decide it here. Pure. */
+#pragma once
+
+#include <stdbool.h>
+
+#include "units/file.h"
+
+enum unit_difference {
+    UNIT_DIFFERS_NOT,     /* To systemd: at most [X-Fleet] differs. */
+    UNIT_DIFFERS_OUTSIDE, /* In nothing that processes see: Description=, Documentation=, [Install], comments,
+                             and the order of sections. A reload of systemd applies it. */
+    UNIT_DIFFERS_INSIDE,  /* In anything else. */
+};
+
+enum unit_difference unit_difference(const struct unit_file *before, const struct unit_file *after);
+
+/* Whether a running unit is restarted for the new file: it differs inside and is no target or slice, or it
+ * gets OnDisconnect=stop and must run under a lease. */
+bool unit_needs_restart(const char *name, const struct unit_file *before, const struct unit_file *after);
