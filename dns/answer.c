@@ -204,11 +204,17 @@ static bool put_nearest(struct writer *w, const struct record *record, size_t si
 
 static bool put_named(struct writer *w, const struct record *record, size_t size, const char *name)
 {
+    const size_t active_count = record->instance_count + record->leaving_count;
+    size_t end = active_count + record->starting_count;
     bool fits = true;
 
-    for (size_t i = 0; i < record->instance_count + record->leaving_count && fits; i++)
-        if (strcasecmp(record->instances[i].told->instance, name) == 0)
-            fits = put_instance(w, &record->instances[i], size, false);
+    for (size_t i = 0; i < end && fits; i++) {
+        if (strcasecmp(record->instances[i].told->instance, name) != 0)
+            continue;
+        fits = put_instance(w, &record->instances[i], size, false);
+        if (i < active_count) /* Clients stay with the old copy until the new one is active. */
+            end = active_count;
+    }
     return fits;
 }
 
@@ -223,8 +229,7 @@ static bool put_addresses(struct writer *w, const struct query *query, const str
     case ZONE_ANY:
         if (record->address.size == 0)
             return put_one(w, record, size, random);
-        return record->address.size != size || record->instance_count == 0 ||
-               put_address(w, NS_HFIXEDSZ, &record->address, COUNT_ANSWER);
+        return record->address.size != size || put_address(w, NS_HFIXEDSZ, &record->address, COUNT_ANSWER);
     case ZONE_NEAREST: return put_nearest(w, record, size, random);
     case ZONE_ALL:
     case ZONE_MACHINE: return put_all(w, record, size, random);

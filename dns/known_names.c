@@ -14,7 +14,7 @@
 struct name {
     char *text;
     struct record *record; /* NULL: fleetd has not answered yet. */
-    uint64_t asked_ms;
+    uint64_t added_ms, asked_ms;
     UT_hash_handle hh;
 };
 
@@ -77,12 +77,21 @@ int known_names_look_up(struct known_names *names, const char *text, uint64_t no
             return -ENOSPC;
         name = NEW0(struct name);
         name->text = xstrdup(text);
+        name->added_ms = now;
         HASH_ADD_KEYPTR(hh, names->all, name->text, strlen(name->text), name);
         strlist_add(added, text);
     }
     name->asked_ms = now;
     *ret = name->record;
     return 0;
+}
+
+uint64_t known_names_age_ms(const struct known_names *names, const char *text, uint64_t now)
+{
+    struct name *name;
+
+    HASH_FIND_STR(names->all, text, name);
+    return name != NULL ? now - name->added_ms : 0;
 }
 
 void known_names_told(struct known_names *names, const Fleet__ServiceRecord *told)

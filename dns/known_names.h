@@ -26,6 +26,9 @@ void known_names_free(struct known_names *names);
 int known_names_look_up(struct known_names *names, const char *name, uint64_t now, const struct record **ret,
                         struct strlist *added);
 
+/* The time since the first look-up of a name; 0 for an unknown name. */
+uint64_t known_names_age_ms(const struct known_names *names, const char *name, uint64_t now);
+
 /* Keeps what fleetd said. Records of names that nobody has looked up are ignored. */
 void known_names_told(struct known_names *names, const Fleet__ServiceRecord *told);
 

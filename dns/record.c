@@ -104,17 +104,21 @@ static void add_instance(struct record_instance *instance, const Fleet__ServiceI
 
 struct record *record_new(const Fleet__ServiceRecord *told, const char *machine_id)
 {
+    const size_t active_count = told->n_instances + told->n_leaving;
     struct record *record = NEW0(struct record);
 
     record->told = decode_copy(told);
     record->address = read_address(told->address);
     record->instance_count = told->n_instances;
     record->leaving_count = told->n_leaving;
-    record->instances = xcalloc(told->n_instances + told->n_leaving + 1, sizeof *record->instances);
+    record->starting_count = told->n_starting;
+    record->instances = xcalloc(active_count + told->n_starting + 1, sizeof *record->instances);
     for (size_t i = 0; i < told->n_instances; i++)
         add_instance(&record->instances[i], record->told->instances[i], machine_id);
     for (size_t i = 0; i < told->n_leaving; i++)
         add_instance(&record->instances[told->n_instances + i], record->told->leaving[i], machine_id);
+    for (size_t i = 0; i < told->n_starting; i++)
+        add_instance(&record->instances[active_count + i], record->told->starting[i], machine_id);
     name_targets(record);
     mark_repeated(record);
     return record;
@@ -124,7 +128,7 @@ void record_free(struct record *record)
 {
     if (record == NULL)
         return;
-    for (size_t i = 0; i < record->instance_count + record->leaving_count; i++) {
+    for (size_t i = 0; i < record->instance_count + record->leaving_count + record->starting_count; i++) {
         free(record->instances[i].addresses);
         free(record->instances[i].target);
     }

@@ -31,7 +31,8 @@ struct record {
     struct record_address address; /* The service address. */
     struct record_instance *instances;
     size_t instance_count;
-    size_t leaving_count; /* Further ones behind them, which only their own names find. */
+    size_t leaving_count;  /* Further ones behind them, which only their own names find. */
+    size_t starting_count; /* Behind those: their own names find them if no active one has the name. */
 };
 
 /* 'told' is copied. 'machine_id' is this machine's. */

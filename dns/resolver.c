@@ -183,7 +183,8 @@ int resolver_answer(struct resolver *resolver, const uint8_t *packet, size_t siz
         return (int)answer_error(&query, zone, r == -EXDEV ? ns_r_refused : ns_r_nxdomain, to, limit);
     if (*name.record != '\0') {
         record = find(resolver, &name, &r);
-        if (record == NULL && r == ns_r_noerror && !client->last)
+        if (record == NULL && r == ns_r_noerror && !client->last &&
+            known_names_age_ms(resolver->names, name.record, uv_now(resolver->loop)) < RESOLVER_WAIT_MS)
             return -EAGAIN;
         if (record == NULL)
             return (int)answer_error(&query, zone, ns_r_servfail, to, limit);

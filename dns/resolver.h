@@ -6,6 +6,9 @@
  *            --> new: a waiter --> fleetd answers, or the time is over: the transport asks again, for the
  * last time
  *
+ * Resolvers repeat a query that has failed. So once a name has had its time, further queries for it fail at
+ * once, until fleetd has answered.
+ *
  * A known name is answered for as long as this process lives, whatever happens to fleetd. */
 #pragma once
 

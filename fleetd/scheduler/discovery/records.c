@@ -24,7 +24,8 @@
 
 enum presence {
     ABSENT,
-    LEAVING, /* It is active, but only for now. */
+    STARTING, /* It is not active yet. */
+    LEAVING,  /* It is active, but only for now. */
     PRESENT,
 };
 
@@ -33,6 +34,16 @@ static bool may_be_active(const struct host *host, const struct registry_unit *u
 {
     return host_is_unknown(host) && !unit->requirements->global && unit->desired == UNIT_STATE_LAUNCHED &&
            streq(unit->target, host->id);
+}
+
+/* True from the assignment on, because the unit may look up its name before the machine has reported. */
+static bool is_starting(const struct host *host, const struct registry_unit *unit,
+                        const struct scheduler_report *report)
+{
+    const uint64_t assigned = host_assigned_generation(host, unit->name);
+
+    return assigned != 0 && unit->desired == UNIT_STATE_LAUNCHED &&
+           (report == NULL || report->generation < assigned || streq(report->active_state, "activating"));
 }
 
 static enum presence presence_on(const struct scheduler *scheduler, const struct registry_unit *unit,
@@ -44,9 +55,11 @@ static enum presence presence_on(const struct scheduler *scheduler, const struct
         report == NULL ? may_be_active(host, unit)
                        : streq(report->active_state, "active") || streq(report->active_state, "reloading");
 
-    if (!active || machine == NULL || host->state == MACHINE_LOST || host->shutdown == SHUTDOWN_READY ||
+    if (machine == NULL || host->state == MACHINE_LOST || host->shutdown == SHUTDOWN_READY ||
         host_is_letting_go(host, unit->name) || host_has_stray(host, unit->name))
         return ABSENT;
+    if (!active)
+        return is_starting(host, unit, report) ? STARTING : ABSENT;
     if (host->state == MACHINE_MISSING || scheduler_drain_cause(scheduler, machine) != NULL ||
         host_withdrawn_ms(host, unit->name) != 0 ||
         (report != NULL && host_assigned_generation(host, unit->name) > report->generation) ||
@@ -120,7 +133,7 @@ static bool has_place(const struct scheduler *scheduler, const struct service *s
 
 static bool has_called(const struct place *place, const struct place *other)
 {
-    return place->host->state != MACHINE_EXPECTED;
+    return place->presence != STARTING && place->host->state != MACHINE_EXPECTED;
 }
 
 bool service_is_active(const struct scheduler *scheduler, const struct service *service)
@@ -304,6 +317,27 @@ static Fleet__ServiceInstance *new_unit_instance(const struct scheduler *schedul
     return instance;
 }
 
+/* They need no ports, and get the space that the active instances have left: the record has 'bytes' so far.
+ */
+static void fill_starting(const struct scheduler *scheduler, const struct place_list *list, size_t bytes,
+                          Fleet__ServiceRecord *record)
+{
+    record->starting = xcalloc(list->count, sizeof *record->starting);
+    for (size_t i = 0; i < list->count && bytes < RECORD_BYTES_MAX; i++) {
+        const struct place *place = &list->items[i];
+        Fleet__ServiceInstance *instance;
+        struct unit_name_parts parts;
+
+        if (place->presence != STARTING || unit_name_split(place->unit->name, &parts) < 0 ||
+            parts.instance_size == 0)
+            continue;
+        instance = new_instance(scheduler->registry, registry_machine(scheduler->registry, place->host->id));
+        instance->instance = xstrndup(parts.instance, parts.instance_size);
+        bytes += fleet__service_instance__get_packed_size(instance);
+        record->starting[record->n_starting++] = instance;
+    }
+}
+
 static void fill_service(const struct scheduler *scheduler, const struct service *service,
                          Fleet__ServiceRecord *record)
 {
@@ -328,8 +362,11 @@ static void fill_service(const struct scheduler *scheduler, const struct service
     record->instances = xcalloc(list.count, sizeof *record->instances);
     record->leaving = xcalloc(list.count, sizeof *record->leaving);
     for (size_t i = 0; i < list.count && bytes < RECORD_BYTES_MAX; i++) {
-        Fleet__ServiceInstance *instance = new_unit_instance(scheduler, service->name, &list.items[i]);
+        Fleet__ServiceInstance *instance;
 
+        if (list.items[i].presence == STARTING)
+            continue;
+        instance = new_unit_instance(scheduler, service->name, &list.items[i]);
         if (address != NULL)
             set_groups(&groups, instance);
         bytes += fleet__service_instance__get_packed_size(instance);
@@ -338,6 +375,7 @@ static void fill_service(const struct scheduler *scheduler, const struct service
         else
             record->leaving[record->n_leaving++] = instance;
     }
+    fill_starting(scheduler, &list, bytes, record);
     free(list.items);
 }
 

@@ -83,6 +83,15 @@ static struct record *make_record(const char *name)
         record.n_instances--;
         record.leaving = leaving;
         record.n_leaving = 1;
+    } else if (streq(name, "peer")) { /* peer@1 moves from node1 to node4, and peer@2 starts. */
+        add_instance(&record, &instances[0], "1", "a", "node1", one, 1);
+        add_instance(&record, &instances[1], "1", "d", "node4", four, 1);
+        add_instance(&record, &instances[2], "2", HERE, "node2", two, 1);
+        record.n_instances = 1;
+        record.starting = &list[1];
+        record.n_starting = 2;
+    } else if (streq(name, "stopped")) {
+        record.address = "10.96.0.8";
     } else if (streq(name, "virtual")) {
         record.address = "10.96.0.7";
         add_instance(&record, &instances[0], "1", "a", "node1", one, 2);
@@ -225,7 +234,14 @@ static void test_names(void **state)
         {"node2.example.com.machine.fleet.internal", ns_t_a, 0, "NOERROR 10.0.0.2"},
         {"virtual.fleet.internal", ns_t_a, 0, "NOERROR 10.96.0.7"},
         {"all.virtual.fleet.internal", ns_t_a, 0, "NOERROR 10.0.0.1"},
+        {"stopped.fleet.internal", ns_t_a, 0, "NOERROR 10.96.0.8"},
+        {"1.peer.fleet.internal", ns_t_a, 0, "NOERROR 10.0.0.1"},
+        {"2.peer.fleet.internal", ns_t_a, 0, "NOERROR 10.0.0.2"},
+        {"peer.fleet.internal", ns_t_a, 1, "NOERROR 10.0.0.1"},
+        {"all.peer.fleet.internal", ns_t_a, 0, "NOERROR 10.0.0.1"},
         /* What exists has an empty answer, and not "no such name". */
+        {"all.stopped.fleet.internal", ns_t_a, 0, "NOERROR | SOA fleet.internal 1"},
+        {"_http._tcp.stopped.fleet.internal", ns_t_srv, 0, "NOERROR | SOA fleet.internal 1"},
         {"virtual.fleet.internal", ns_t_aaaa, 0, "NOERROR | SOA fleet.internal 1"},
         {"9.web.fleet.internal", ns_t_a, 0, "NOERROR | SOA fleet.internal 1"},
         {"3.web.fleet.internal", ns_t_aaaa, 0, "NOERROR | SOA fleet.internal 1"},
@@ -475,6 +491,8 @@ static void test_the_first_look_up_waits(void **state)
         uv_run(&loop, UV_RUN_ONCE);
     assert_true(db.last);
     assert_int_equal(ask_resolver(resolver, "db.fleet.internal", true), ns_r_servfail);
+    assert_int_equal(ask_resolver(resolver, "db.fleet.internal", false), ns_r_servfail); /* A retry. */
+    assert_int_equal(ask_resolver(resolver, "all.db.fleet.internal", false), ns_r_servfail);
 
     messages = 0;
     resolver_connected(resolver); /* A new fleetd hears all of them again. */

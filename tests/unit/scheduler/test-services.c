@@ -46,9 +46,9 @@ static void test_a_record_follows_the_states(void **state)
     watches(&w, "c", "web");
     assert_knows(&w, "c", "web", "none");
     user_submits(&w, "web@1.service", SITE_ON_A, LAUNCHED);
-    assert_knows(&w, "c", "web", "");
+    assert_knows(&w, "c", "web", " [a]"); /* The process may run before the first report arrives. */
     reports(&w, "a", "web@1.service", "activating");
-    assert_knows(&w, "c", "web", "");
+    assert_knows(&w, "c", "web", " [a]");
     reports(&w, "a", "web@1.service", "active");
     assert_knows(&w, "c", "web", "a");
     reports(&w, "a", "web@1.service", "deactivating");
@@ -56,6 +56,25 @@ static void test_a_record_follows_the_states(void **state)
     user_destroys(&w, "web@1.service");
     assert_knows(&w, "c", "web", "none");
     assert_knows(&w, "a", "web", "?"); /* It does not watch the name. */
+    world_done(&w);
+}
+
+static void test_an_instance_has_its_own_name_while_it_starts(void **state)
+{
+    struct world w;
+
+    two_instances(&w);
+    reports(&w, "b", "web@2.service", "activating"); /* Restart= */
+    assert_knows(&w, "c", "web", "a [b]");
+    reports(&w, "b", "web@2.service", "failed");
+    assert_knows(&w, "c", "web", "a");
+    user_stops(&w, "web@2.service");
+    assert_knows(&w, "c", "web", "a");
+    lets_go(&w, "b", "web@2.service");
+    user_starts(&w, "web@2.service");
+    assert_knows(&w, "c", "web", "a [b]");
+    user_submits(&w, "web.service", SITE_ON_A, LAUNCHED); /* It has no name of its own. */
+    assert_knows(&w, "c", "web", "a [b]");
     world_done(&w);
 }
 
@@ -459,6 +478,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_record_follows_the_states),
+        cmocka_unit_test(test_an_instance_has_its_own_name_while_it_starts),
         cmocka_unit_test(test_an_instance_is_withdrawn_before_it_stops),
         cmocka_unit_test(test_a_withdrawn_instance_may_stay),
         cmocka_unit_test(test_an_unknown_service_stops_at_once),

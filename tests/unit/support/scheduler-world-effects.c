@@ -411,6 +411,11 @@ static void learn(struct machine *m, const Fleet__ServiceRecord *record)
         add_machines(&text, record->leaving, record->n_leaving);
         strbuf_add(&text, ")");
     }
+    if (record->n_starting > 0) {
+        strbuf_add(&text, " [");
+        add_machines(&text, record->starting, record->n_starting);
+        strbuf_add(&text, "]");
+    }
     for (size_t i = 0; i < m->names.count; i++)
         if (str_has_prefix(m->names.items[i], prefix)) {
             free(m->names.items[i]);
