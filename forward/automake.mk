@@ -7,7 +7,8 @@ forward_libforward_a_SOURCES = \
 	forward/nft.c forward/nft.h \
 	forward/packet.c forward/packet.h \
 	forward/pools.c forward/pools.h \
-	forward/rules.c forward/rules.h
+	forward/rules.c forward/rules.h \
+	forward/table_watch.c forward/table_watch.h
 
 libexec_PROGRAMS += forward/fleet-forward
 forward_fleet_forward_SOURCES = forward/main.c

@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <systemd/sd-id128.h>
 #include <unistd.h>
 
 #include <uthash.h>
@@ -18,6 +19,7 @@
 #include "forward/kernel.h"
 #include "forward/nft.h"
 #include "forward/rules.h"
+#include "forward/table_watch.h"
 #include "net/fleetd_link.h"
 #include "protocol/decode.h"
 
@@ -31,23 +33,31 @@
 /* A change of many services costs one look at all connections. */
 #define REVIEW_MS 50u
 
+#define ROUTE_CHECK_MS 5000u
+
 struct service {
     char *address;
     char *rules;                  /* The last ones that were sent to the kernel; NULL: none. */
     Fleet__ServiceRecord *record; /* The last one; NULL: none. */
     bool served;  /* The kernel has rules for it, perhaps from an earlier run of this program. */
     bool watched; /* fleetd tells its changes. */
+    bool changed; /* Its connections are to be reviewed. */
     UT_hash_handle hh;
 };
 
 struct forwarder {
     struct fleetd_link *link;
     struct kernel *kernel;
+    struct table_watch *table_watch;
     struct nft *nft;
+    char machine_id[SD_ID128_STRING_MAX];
     struct network network; /* Without a family: there is none to serve. */
     char *network_text;     /* NULL: fleetd has not told it yet. */
     struct service *services;
     uv_timer_t review; /* Of the connections that exist. */
+    uv_timer_t route_check;
+    bool restoring; /* nft has not finished the last restoration, or the first installation. */
+    bool damaged;   /* Rules may have been deleted since the last restoration began. */
 };
 
 /* A command whose outcome is open. */
@@ -134,11 +144,12 @@ static bool has_instance(Fleet__ServiceInstance *const *instances, size_t count,
 }
 
 /* A connection to an instance that is gone, as far as no work is lost: its client still tries to connect, or
- * sends datagrams. A TCP connection that was answered is left to its two ends. */
+ * sends datagrams. A TCP connection that was answered is left to its two ends. The record does not have the
+ * address of a local container, so datagrams to one are balanced again whenever its service changes. */
 static bool is_over(const struct flow *flow, void *data)
 {
     const struct service *service = service_find(data, flow->service);
-    const Fleet__ServiceRecord *record = service != NULL ? service->record : NULL;
+    const Fleet__ServiceRecord *record = service != NULL && service->changed ? service->record : NULL;
 
     if (record == NULL || (flow->answered && !flow->udp) ||
         has_instance(record->instances, record->n_instances, flow))
@@ -153,6 +164,15 @@ static void on_review(uv_timer_t *timer)
 
     if (r < 0)
         log_debug("Cannot list the kernel's tracked connections: %s", strerror(-r));
+    for (struct service *service = self->services; service != NULL; service = service->hh.next)
+        service->changed = false;
+}
+
+static void review_soon(struct forwarder *self, struct service *service)
+{
+    service->changed = true;
+    if (!uv_is_active((uv_handle_t *)&self->review))
+        uv_timer_start(&self->review, on_review, REVIEW_MS, 0);
 }
 
 /* ---- rules ---- */
@@ -173,8 +193,8 @@ static void on_served(bool works, const char *answer, void *data)
     on_done(works, answer, NULL);
     if (works && service != NULL)
         watch(ticket->forwarder, service);
-    if (!uv_is_active((uv_handle_t *)&ticket->forwarder->review))
-        uv_timer_start(&ticket->forwarder->review, on_review, REVIEW_MS, 0);
+    if (service != NULL)
+        review_soon(ticket->forwarder, service);
     free(ticket->address);
     free(ticket);
 }
@@ -190,10 +210,12 @@ static void send_rules(struct forwarder *self, const struct service *service)
 static void serve(struct forwarder *self, const Fleet__ServiceRecord *record)
 {
     struct service *service = service_find(self, record->address);
-    char *rules = rules_serve(&self->network, record);
+    char *rules = rules_serve(&self->network, record, self->machine_id);
 
     if (service == NULL)
         service = service_add(self, record->address);
+    if (service->record != NULL && service->record->n_leaving > 0)
+        review_soon(self, service); /* The end of a leaving instance changes no rule. */
     decode_free(service->record);
     service->record = decode_copy(record);
     if (service->rules != NULL && streq(rules, service->rules)) {
@@ -234,21 +256,11 @@ static void on_asked(const char *address, void *data)
         watch(self, service_add(self, address));
 }
 
-static void on_table_lost(void *data)
-{
-    struct forwarder *self = data;
+/* ---- the table ---- */
 
-    if (self->network.family == 0)
-        return;
-    log_notice("The nftables rules for service addresses were deleted: restoring them");
-    nft_send(self->nft, rules_begin(&self->network), on_done, NULL);
-    for (const struct service *service = self->services; service != NULL; service = service->hh.next)
-        if (service->rules != NULL)
-            send_rules(self, service);
-}
+static void on_damage(void *data);
 
-/* ---- the network ---- */
-
+/* The table may have further addresses: of an earlier run, or of a saved ruleset. */
 static void on_listed(bool works, const char *answer, void *data)
 {
     struct forwarder *self = data;
@@ -264,6 +276,42 @@ static void on_listed(bool works, const char *answer, void *data)
         watch(self, service);
         free(address);
     }
+    self->restoring = false;
+    if (self->damaged)
+        on_damage(self);
+}
+
+static void install(struct forwarder *self)
+{
+    self->restoring = true;
+    self->damaged = false;
+    nft_send(self->nft, rules_begin(&self->network), on_done, NULL);
+    for (const struct service *service = self->services; service != NULL; service = service->hh.next)
+        if (service->rules != NULL)
+            send_rules(self, service);
+    nft_send(self->nft, rules_list(&self->network), on_listed, self);
+}
+
+static void on_damage(void *data)
+{
+    struct forwarder *self = data;
+
+    self->damaged = true;
+    if (self->restoring || self->network.family == 0)
+        return;
+    log_notice(
+        "The nftables ruleset was reloaded, or rules for service addresses were deleted: restoring them");
+    install(self);
+}
+
+/* ---- the network ---- */
+
+static void on_route_check(uv_timer_t *timer)
+{
+    const struct forwarder *self = timer->data;
+
+    if (self->network.family != 0 && kernel_restore_route(&self->network))
+        log_notice("The route to the service network was deleted: restored it");
 }
 
 static void begin(struct forwarder *self, const char *text)
@@ -288,8 +336,8 @@ static void begin(struct forwarder *self, const char *text)
     if (kernel_add_route(&network, &err) < 0)
         log_warn("%s", err.text); /* Only hosts without a default route need it. */
     self->network = network;
-    nft_send(self->nft, rules_begin(&network), on_done, NULL);
-    nft_send(self->nft, rules_list(&network), on_listed, self);
+    uv_timer_start(&self->route_check, on_route_check, ROUTE_CHECK_MS, ROUTE_CHECK_MS);
+    install(self);
 }
 
 static void on_ended(bool works, const char *answer, void *data)
@@ -357,14 +405,19 @@ static void read_network(struct forwarder *self)
 int forwarder_new(uv_loop_t *loop, const char *socket, struct err *err)
 {
     static const struct fleetd_link_callbacks link_callbacks = {on_connected, on_records};
-    static const struct kernel_callbacks kernel_callbacks = {on_asked, on_table_lost};
     struct forwarder *self = NEW0(struct forwarder);
+    sd_id128_t id;
     int r = nft_new(loop, &self->nft, err);
 
+    if (sd_id128_get_machine(&id) >= 0)
+        sd_id128_to_string(id, self->machine_id);
     uv_timer_init(loop, &self->review);
-    self->review.data = self;
+    uv_timer_init(loop, &self->route_check);
+    self->review.data = self->route_check.data = self;
     if (r >= 0)
-        r = kernel_new(loop, &kernel_callbacks, self, &self->kernel, err);
+        r = kernel_new(loop, on_asked, self, &self->kernel, err);
+    if (r >= 0)
+        r = table_watch_new(loop, on_damage, self, &self->table_watch, err);
     if (r < 0)
         return r;
     self->link = fleetd_link_new(loop, socket, &link_callbacks, self);

@@ -10,7 +10,6 @@
 #include <string.h>
 
 #include <libmnl/libmnl.h>
-#include <linux/netfilter/nf_tables.h>
 #include <linux/netfilter/nfnetlink.h>
 #include <linux/netfilter/nfnetlink_log.h>
 #include <linux/rtnetlink.h>
@@ -23,8 +22,12 @@
 
 #define PACKET_HEAD 40u /* Bytes: an IPv6 header. */
 
+/* Marks the route as ours, so that debian/fleetd.prerm finds it. rt_protos of iproute2 leaves this one free.
+ */
+#define ROUTE_PROTOCOL 177u
+
 struct kernel {
-    const struct kernel_callbacks *callbacks;
+    kernel_on_asked *on_asked;
     void *data;
     struct mnl_socket *socket;
     uv_poll_t poll;
@@ -39,17 +42,7 @@ static int on_packet_attribute(const struct nlattr *attribute, void *data)
 
     if (mnl_attr_get_type(attribute) == NFULA_PAYLOAD &&
         packet_target(mnl_attr_get_payload(attribute), mnl_attr_get_payload_len(attribute), address))
-        kernel->callbacks->on_asked(address, kernel->data);
-    return MNL_CB_OK;
-}
-
-static int on_table_attribute(const struct nlattr *attribute, void *data)
-{
-    const struct kernel *kernel = data;
-
-    if (mnl_attr_get_type(attribute) == NFTA_TABLE_NAME &&
-        mnl_attr_validate(attribute, MNL_TYPE_NUL_STRING) >= 0 && streq(mnl_attr_get_str(attribute), "fleet"))
-        kernel->callbacks->on_table_lost(kernel->data);
+        kernel->on_asked(address, kernel->data);
     return MNL_CB_OK;
 }
 
@@ -57,8 +50,6 @@ static int on_message(const struct nlmsghdr *message, void *data)
 {
     if (message->nlmsg_type == (NFNL_SUBSYS_ULOG << 8 | NFULNL_MSG_PACKET))
         return mnl_attr_parse(message, sizeof(struct nfgenmsg), on_packet_attribute, data);
-    if (message->nlmsg_type == (NFNL_SUBSYS_NFTABLES << 8 | NFT_MSG_DELTABLE))
-        return mnl_attr_parse(message, sizeof(struct nfgenmsg), on_table_attribute, data);
     return MNL_CB_OK;
 }
 
@@ -71,6 +62,8 @@ static void on_readable(uv_poll_t *poll, int status, int events)
     /* What did not fit into the socket's buffer is lost: a client that was not reported tries again. */
     if (size > 0)
         mnl_cb_run(buffer, (size_t)size, 0, 0, on_message, kernel);
+    if (status < 0) /* libuv stops a handle whose socket has had an error, such as an overflow. */
+        uv_poll_start(poll, UV_READABLE, on_readable);
 }
 
 /* ---- the socket ---- */
@@ -110,13 +103,12 @@ static int ask_for_reports(struct mnl_socket *socket)
     return ask(socket, message);
 }
 
-int kernel_new(uv_loop_t *loop, const struct kernel_callbacks *callbacks, void *data, struct kernel **ret,
-               struct err *err)
+int kernel_new(uv_loop_t *loop, kernel_on_asked *on_asked, void *data, struct kernel **ret, struct err *err)
 {
     struct kernel *kernel = NEW0(struct kernel);
-    int group = NFNLGRP_NFTABLES, r;
+    int r;
 
-    kernel->callbacks = callbacks;
+    kernel->on_asked = on_asked;
     kernel->data = data;
     kernel->socket = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC);
     if (kernel->socket == NULL || mnl_socket_bind(kernel->socket, 0, MNL_SOCKET_AUTOPID) < 0)
@@ -124,8 +116,6 @@ int kernel_new(uv_loop_t *loop, const struct kernel_callbacks *callbacks, void *
     r = ask_for_reports(kernel->socket);
     if (r < 0)
         return err_set(err, r, "cannot subscribe to netfilter's packet log: %s", strerror(-r));
-    if (mnl_socket_setsockopt(kernel->socket, NETLINK_ADD_MEMBERSHIP, &group, sizeof group) < 0)
-        return err_set(err, -errno, "cannot subscribe to nftables changes: %s", strerror(errno));
     uv_poll_init(loop, &kernel->poll, mnl_socket_get_fd(kernel->socket));
     kernel->poll.data = kernel;
     uv_poll_start(&kernel->poll, UV_READABLE, on_readable);
@@ -152,8 +142,9 @@ static int change_route(const struct network *network, uint16_t type, uint16_t f
         .rtm_family = (uint8_t)network->family,
         .rtm_dst_len = (uint8_t)network->prefix,
         .rtm_table = RT_TABLE_MAIN,
-        .rtm_protocol = RTPROT_STATIC,
-        .rtm_scope = v4 ? RT_SCOPE_LINK : RT_SCOPE_UNIVERSE,
+        .rtm_protocol = ROUTE_PROTOCOL,
+        /* The source address has at least the route's scope, so it is never that of fleet0. */
+        .rtm_scope = RT_SCOPE_UNIVERSE,
         .rtm_type = RTN_UNICAST,
     };
     mnl_attr_put(message, RTA_DST, v4 ? 4 : 16, network->bytes);
@@ -168,6 +159,11 @@ int kernel_add_route(const struct network *network, struct err *err)
     int r = change_route(network, RTM_NEWROUTE, NLM_F_CREATE | NLM_F_REPLACE);
 
     return r < 0 ? err_set(err, r, "cannot add a route to the service network: %s", strerror(-r)) : 0;
+}
+
+bool kernel_restore_route(const struct network *network)
+{
+    return change_route(network, RTM_NEWROUTE, NLM_F_CREATE | NLM_F_EXCL) == 0;
 }
 
 void kernel_remove_route(const struct network *network)

@@ -19,7 +19,7 @@
 /* nft says nothing when a command has worked. So each is followed by a question whose answer is always one
  * line. */
 #define QUESTION "describe ip ttl\n"
-#define REPLY    "payload expression"
+#define REPLY    "payload expression, datatype"
 
 struct command {
     char *text;
@@ -77,16 +77,13 @@ void nft_send(struct nft *nft, char *text, nft_done *done, void *data)
 
 /* ---- answers ---- */
 
-/* The reply to QUESTION, if the answer is complete; NULL: it is not. */
+/* The reply to QUESTION, if its line is complete; NULL: it is not. If nft was built with readline, it also
+ * repeats its input, and a prompt follows the reply. */
 static char *find_reply(const struct strbuf *answer)
 {
-    char *line = answer->text + answer->size - 1;
+    char *reply = strstr(answer->text, REPLY);
 
-    if (*line != '\n')
-        return NULL;
-    while (line > answer->text && line[-1] != '\n')
-        line--;
-    return str_has_prefix(line, REPLY) ? line : NULL;
+    return reply != NULL && strchr(reply, '\n') != NULL ? reply : NULL;
 }
 
 static void finish(struct nft *nft)

@@ -55,11 +55,34 @@ static void add_refusal(struct strbuf *to, const char *family, const char *chain
     add_rule(to, family, chain, "reject");
 }
 
+/* Deletes a chain, whether or not it exists. */
+static void delete_chain(struct strbuf *to, const char *family, const char *name)
+{
+    add_chain(to, family, name, "");
+    strbuf_addf(to, "delete chain %s fleet %s; ", family, name);
+}
+
+/* The two nat chains of a hook: before and after those of container engines, which have the priority -100. */
+static void add_translation(struct strbuf *to, const char *family, const char *range, const char *hook)
+{
+    _cleanup_(freep) char *first = xasprintf("%s_first", hook), *last = xasprintf("%s_last", hook);
+    _cleanup_(freep) char *first_how = xasprintf("nat hook %s priority -190", hook);
+    _cleanup_(freep) char *last_how = xasprintf("nat hook %s priority 1000", hook);
+
+    delete_chain(to, family, hook); /* Versions before 2.8 have only this one. */
+    add_chain(to, family, first, first_how);
+    strbuf_addf(to, "add rule %1$s fleet %2$s %1$s daddr vmap @services; ", family, first);
+    add_chain(to, family, last, last_how);
+    strbuf_addf(to,
+                "add rule %1$s fleet %2$s ct original %1$s daddr %3$s %1$s daddr != %3$s "
+                "meta l4proto { tcp, udp } dnat to %1$s daddr : th dport; ",
+                family, last, range);
+}
+
 char *rules_begin(const struct network *network)
 {
     const char *family = family_of(network), *type = type_of(network);
     _cleanup_(freep) char *range = network_format(network),
-                          *served = xasprintf("%s daddr vmap @services", family),
                           *unknown = xasprintf("%s daddr %s jump unknown_service", family, range),
                           *report = xasprintf("%s daddr != @refused limit rate 100/second log group %u drop",
                                               family, RULES_LOG_GROUP),
@@ -72,10 +95,9 @@ char *rules_begin(const struct network *network)
                 "add table %1$s fleet; add map %1$s fleet services { type %2$s : verdict; }; "
                 "add set %1$s fleet refused { type %2$s; flags timeout; timeout " REFUSED_FOR "; }; ",
                 family, type);
-    add_chain(&text, family, "output", "nat hook output priority -100");
-    add_rule(&text, family, "output", served);
-    add_chain(&text, family, "prerouting", "nat hook prerouting priority -100");
-    add_rule(&text, family, "prerouting", served);
+    delete_chain(&text, family, RULES_MARKER_CHAIN);
+    add_translation(&text, family, range, "output");
+    add_translation(&text, family, range, "prerouting");
     add_chain(&text, family, "postrouting", "nat hook postrouting priority 100");
     add_rule(&text, family, "postrouting", back);
     add_chain(&text, family, "unknown_service", "");
@@ -106,31 +128,84 @@ static const char *address_in(const struct network *network, const Fleet__Servic
     return NULL;
 }
 
-/* Sends new connections to the pool's ports to one of its targets. */
-static void add_pool(struct strbuf *to, const struct network *network, const char *chain,
-                     const struct pool *pool)
+/* The entries of a map from random numbers to targets. */
+struct choice {
+    struct strbuf entries;
+    size_t count;
+};
+
+static void choice_done(struct choice *choice)
 {
-    _cleanup_(freep) char *ports = strlist_join(&pool->ports, ", ");
-    _cleanup_(strbuf_done) struct strbuf targets = {0};
-    const bool several = pool->ports.count > 1;
-    size_t count = 0;
-
-    for (size_t i = 0; i < pool->target_count; i++) {
-        const char *address = address_in(network, pool->targets[i].instance);
-
-        if (address != NULL) {
-            strbuf_addf(&targets, "%s%zu : %s . %" PRIu32, count > 0 ? ", " : "", count, address,
-                        pool->targets[i].port);
-            count++;
-        }
-    }
-    if (count > 0)
-        strbuf_addf(to, "add rule %s fleet %s %s dport %s%s%s dnat to numgen random mod %zu map { %s }; ",
-                    family_of(network), chain, pool->udp ? "udp" : "tcp", several ? "{ " : "", ports,
-                    several ? " }" : "", count, targets.text);
+    strbuf_done(&choice->entries);
 }
 
-char *rules_serve(const struct network *network, const Fleet__ServiceRecord *record)
+/* 'address' is NULL in a map of ports. */
+static void choice_add(struct choice *choice, const char *address, uint32_t port)
+{
+    strbuf_addf(&choice->entries, "%s%zu : ", choice->count > 0 ? ", " : "", choice->count);
+    if (address != NULL)
+        strbuf_addf(&choice->entries, "%s . ", address);
+    strbuf_addf(&choice->entries, "%" PRIu32, port);
+    choice->count++;
+}
+
+static void add_choice(struct strbuf *to, const struct choice *choice)
+{
+    strbuf_addf(to, "numgen random mod %zu map { %s }", choice->count, choice->entries.text);
+}
+
+static void add_dnat(struct strbuf *to, const char *head, const char *condition, const struct choice *choice)
+{
+    strbuf_addf(to, "%s %sdnat to ", head, condition);
+    add_choice(to, choice);
+    strbuf_add(to, "; ");
+}
+
+/* The beginning of a rule for the pool's ports. */
+static char *head_of(const struct network *network, const char *chain, const struct pool *pool)
+{
+    _cleanup_(freep) char *ports = strlist_join(&pool->ports, ", ");
+    const bool several = pool->ports.count > 1;
+
+    return xasprintf("add rule %s fleet %s %s dport %s%s%s", family_of(network), chain,
+                     pool->udp ? "udp" : "tcp", several ? "{ " : "", ports, several ? " }" : "");
+}
+
+/* Sends new connections to the pool's ports to one of its targets. */
+static void add_pool(struct strbuf *to, const struct network *network, const char *chain,
+                     const struct pool *pool, const char *machine_id)
+{
+    _cleanup_(freep) char *head = head_of(network, chain, pool);
+    _cleanup_(choice_done) struct choice all = {0}, local = {0}, remote = {0};
+    const char *own_address = NULL;
+
+    for (size_t i = 0; i < pool->target_count; i++) {
+        const struct pool_target *target = &pool->targets[i];
+        const char *address = address_in(network, target->instance);
+
+        if (address == NULL)
+            continue;
+        choice_add(&all, address, target->port);
+        if (streq(target->instance->machine_id, machine_id)) {
+            own_address = address;
+            choice_add(&local, NULL, target->port);
+        } else {
+            choice_add(&remote, address, target->port);
+        }
+    }
+    if (own_address != NULL) {
+        if (pool->udp) /* Rewriting its port would give a datagram without a checksum a wrong one. */
+            add_dnat(to, head, "udp checksum 0 ", &all);
+        strbuf_addf(to, "%s numgen random mod %zu < %zu %s daddr set %s %s dport set ", head, all.count,
+                    local.count, family_of(network), own_address, pool->udp ? "udp" : "tcp");
+        add_choice(to, &local);
+        strbuf_add(to, " accept; ");
+    }
+    if (remote.count > 0)
+        add_dnat(to, head, "", &remote);
+}
+
+char *rules_serve(const struct network *network, const Fleet__ServiceRecord *record, const char *machine_id)
 {
     const char *family = family_of(network);
     _cleanup_(freep) char *chain = chain_of(network, record->address);
@@ -142,7 +217,7 @@ char *rules_serve(const struct network *network, const Fleet__ServiceRecord *rec
     add_chain(&text, family, chain, "");
     pools_init(&pools, record);
     for (size_t i = 0; i < pools.count; i++)
-        add_pool(&text, network, chain, &pools.items[i]);
+        add_pool(&text, network, chain, &pools.items[i], machine_id);
     add_refusal(&text, family, chain);
     strbuf_addf(&text, "add element %s fleet services { %s : goto %s }", family, record->address, chain);
     return strbuf_take(&text);
@@ -156,11 +231,13 @@ char *rules_refuse(const struct network *network, const char *address, bool serv
 
     if (chain == NULL)
         return NULL;
-    if (served)
+    if (served) { /* Another program may have deleted them, and only what exists can be deleted. */
+        add_chain(&text, family, chain, "");
         strbuf_addf(&text,
-                    "delete element %1$s fleet services { %2$s }; flush chain %1$s fleet %3$s; "
-                    "delete chain %1$s fleet %3$s; ",
+                    "add element %1$s fleet services { %2$s : goto %3$s }; "
+                    "delete element %1$s fleet services { %2$s }; delete chain %1$s fleet %3$s; ",
                     family, address, chain);
+    }
     strbuf_addf(&text, "add element %s fleet refused { %s }", family, address);
     return strbuf_take(&text);
 }

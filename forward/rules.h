@@ -4,7 +4,12 @@
  *
  * The table "fleet" has a map from each address to a chain, and the chain sends a new connection to one of
  * the instances, at random. A connection to an address of the network that is not in the map is reported and
- * dropped: the client tries again a second later, and by then the address is known (kernel.h). */
+ * dropped: the client tries again a second later, and by then the address is known (kernel.h).
+ *
+ * The kernel translates a connection's destination only once, and a container engine publishes a port by such
+ * a translation. So for an instance on this host, the chain only rewrites the first packet to the host's
+ * address and port. The nat chains of other tables see that packet next, and may translate the connection. If
+ * none does, our last nat chain translates it to the destination of the rewritten packet. */
 #pragma once
 
 #include <stdbool.h>
@@ -14,12 +19,15 @@
 
 #define RULES_LOG_GROUP 7077u /* Of the reports. */
 
+/* rules_begin() creates and deletes this chain before it deletes anything else (table_watch.h). */
+#define RULES_MARKER_CHAIN "marker"
+
 /* The caller owns these texts. rules_begin() makes the table, or renews all of it but the services. */
 char *rules_begin(const struct network *network);
 char *rules_end(const struct network *network);
 
-/* The service at record->address has these instances now. */
-char *rules_serve(const struct network *network, const Fleet__ServiceRecord *record);
+/* The service at record->address has these instances now. 'machine_id' is this machine's. */
+char *rules_serve(const struct network *network, const Fleet__ServiceRecord *record, const char *machine_id);
 /* No service has the address: for a moment, connections to it are refused without a further report. 'served':
  * it had rules. */
 char *rules_refuse(const struct network *network, const char *address, bool served);

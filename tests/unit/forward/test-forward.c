@@ -56,7 +56,7 @@ static void test_a_service(void **state)
     record.address = "10.96.0.5";
     record.instances = instances;
     record.n_instances = 3;
-    rules = rules_serve(&network, &record);
+    rules = rules_serve(&network, &record, "here");
     assert_string_equal(rules,
                         "add chain ip fleet service_0a600005; flush chain ip fleet service_0a600005; "
                         "add rule ip fleet service_0a600005 tcp dport 80 dnat to numgen random mod 2 map "
@@ -67,11 +67,41 @@ static void test_a_service(void **state)
                         "add rule ip fleet service_0a600005 reject; "
                         "add element ip fleet services { 10.96.0.5 : goto service_0a600005 }");
     record.n_instances = 0;
-    idle = rules_serve(&network, &record);
+    idle = rules_serve(&network, &record, "here");
     assert_null(strstr(idle, "dnat"));
     record.address = "10.96.0.5 }; flush ruleset";
-    strange = rules_serve(&network, &record);
+    strange = rules_serve(&network, &record, "here");
     assert_null(strange);
+}
+
+/* Two of three connections go to the two local instances, and other tables may translate those. */
+static void test_local_instances_are_not_translated(void **state)
+{
+    const struct network network = network_of("10.96.0.0/16");
+    Fleet__ServicePort ports[] = {port_of(81, false), port_of(82, false), port_of(83, false)}, *lists[3];
+    char *addresses[] = {"10.0.0.1", "10.0.0.2", "10.0.0.1"};
+    Fleet__ServiceInstance instances[3], *list[3];
+    Fleet__ServiceRecord record = FLEET__SERVICE_RECORD__INIT;
+    _cleanup_(freep) char *rules = NULL;
+
+    for (size_t i = 0; i < 3; i++) {
+        list[i] = &instances[i];
+        lists[i] = &ports[i];
+        ports[i].group = 1;
+        fleet__service_instance__init(list[i]);
+        list[i]->machine_id = i == 1 ? "there" : "here";
+        list[i]->addresses = &addresses[i];
+        list[i]->ports = &lists[i];
+        list[i]->n_addresses = list[i]->n_ports = 1;
+    }
+    record.address = "10.96.0.5";
+    record.instances = list;
+    record.n_instances = 3;
+    rules = rules_serve(&network, &record, "here");
+    assert_non_null(strstr(rules, "tcp dport { 81, 82, 83 } numgen random mod 3 < 2 ip daddr set 10.0.0.1 "
+                                  "tcp dport set numgen random mod 2 map { 0 : 81, 1 : 83 } accept; "
+                                  "add rule ip fleet service_0a600005 tcp dport { 81, 82, 83 } "
+                                  "dnat to numgen random mod 1 map { 0 : 10.0.0.2 . 82 }; "));
 }
 
 #define INSTANCES_MAX 200
@@ -106,7 +136,7 @@ static char *rules_for(unsigned rows[][2], size_t count, bool older_leader)
     record.address = "10.96.0.5";
     record.instances = list;
     record.n_instances = count;
-    return rules_serve(&network, &record);
+    return rules_serve(&network, &record, "here");
 }
 
 #define TO_ONE(a)    " dnat to numgen random mod 1 map { 0 : 10.0.0.1 . " #a " }"
@@ -193,6 +223,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_service),
+        cmocka_unit_test(test_local_instances_are_not_translated),
         cmocka_unit_test(test_a_port_for_each_instance),
         cmocka_unit_test(test_each_instance_is_listed_once),
         cmocka_unit_test(test_served_addresses_are_found_again),

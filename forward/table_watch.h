@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Notices when another program deletes something from the nftables table "fleet".
+ *
+ * The kernel reports each change of the ruleset with the netlink port of the program that made it. Our own
+ * nft identifies its port by deleting RULES_MARKER_CHAIN (rules.h). A large reload overflows the socket; the
+ * lost reports count as a deletion. */
+#pragma once
+
+#include <uv.h>
+
+#include "base/err.h"
+
+struct table_watch;
+
+typedef void table_watch_on_damage(void *data);
+
+int table_watch_new(uv_loop_t *loop, table_watch_on_damage *on_damage, void *data, struct table_watch **ret,
+                    struct err *err);
