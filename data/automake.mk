@@ -36,6 +36,10 @@ uninstall-hook:
 systemdsystemunit_DATA = data/installed/fleetd.service data/installed/fleet-dns.service \
 	data/installed/fleet-forward.service data/installed/fleet-lease.service data/installed/fleet-resolver.service data/installed/fleet-stand-in.service
 dist_systemdsystemunit_DATA = data/fleetd.socket data/fleet-forward.path data/fleet-resolver.path
+fleetddropindir = $(systemdsystemunitdir)/fleetd.service.d
+dist_fleetddropin_DATA = data/fleetd.service.d/masked.conf
+networkdir = $(prefix)/lib/systemd/network
+dist_network_DATA = data/network/00-fleet.network
 dist_libexec_SCRIPTS = data/fleet-resolver
 CLEANFILES += $(systemdsystemunit_DATA)
 data/installed/fleet-%.service: data/fleet-%.service Makefile

@@ -41,3 +41,15 @@ enum name_source name_source_of(const char *nsswitch, bool has_interface)
     strlist_done(&sources);
     return source;
 }
+
+bool name_source_uses_resolved(const char *nsswitch, const char *resolv_conf)
+{
+    _cleanup_(strlist_done) struct strlist sources = {0}, lines = {0};
+
+    read_hosts(nsswitch, &sources);
+    strlist_add_split(&lines, resolv_conf, '\n');
+    for (size_t i = 0; i < lines.count; i++)
+        if (str_has_prefix(lines.items[i], "nameserver") && strstr(lines.items[i], "127.0.0.53") != NULL)
+            return true;
+    return strlist_has(&sources, "resolve");
+}

@@ -13,3 +13,6 @@ enum name_source {
 /* 'nsswitch': the text of nsswitch.conf(5). 'has_interface': fleet-resolver has made its interface for
  * resolved. */
 enum name_source name_source_of(const char *nsswitch, bool has_interface);
+
+/* Whether programs query systemd-resolved, by the texts of nsswitch.conf(5) and resolv.conf(5). */
+bool name_source_uses_resolved(const char *nsswitch, const char *resolv_conf);

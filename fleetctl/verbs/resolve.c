@@ -25,7 +25,7 @@
 #define SRV_FIXED_SIZE 6 /* Priority, weight and port, in front of the target. */
 #define HOST_WAIT_S    5 /* resolved asks a server that hangs for minutes. */
 #define NSSWITCH       "/etc/nsswitch.conf"
-#define NSSWITCH_MAX   16384u
+#define CONFIG_MAX     16384u
 #define INTERFACE      "/sys/class/net/fleet0" /* Of data/fleet-resolver. */
 #define RESOLVED       "/run/systemd/resolve/io.systemd.Resolve"
 #define MODULE_NEEDED  "\"fleet [!UNAVAIL=return]\" in front of \"dns\" in the line \"hosts:\" of " NSSWITCH
@@ -60,14 +60,30 @@ static int ask_host(const char *name)
     return r;
 }
 
-static enum name_source find_source(void)
+/* A file that cannot be read counts as empty. */
+static void read_config(const char *path, char text[CONFIG_MAX])
 {
-    _cleanup_(closep) int fd = open(NSSWITCH, O_RDONLY | O_CLOEXEC);
-    char text[NSSWITCH_MAX];
-    ssize_t size = fd >= 0 ? read(fd, text, sizeof text - 1) : 0;
+    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
+    const ssize_t size = fd >= 0 ? read(fd, text, CONFIG_MAX - 1) : 0;
 
     text[size > 0 ? size : 0] = '\0';
-    return name_source_of(text, access(INTERFACE, F_OK) == 0);
+}
+
+static enum name_source find_source(void)
+{
+    char nsswitch[CONFIG_MAX];
+
+    read_config(NSSWITCH, nsswitch);
+    return name_source_of(nsswitch, access(INTERFACE, F_OK) == 0);
+}
+
+static bool uses_resolved(void)
+{
+    char nsswitch[CONFIG_MAX], resolv_conf[CONFIG_MAX];
+
+    read_config(NSSWITCH, nsswitch);
+    read_config(_PATH_RESCONF, resolv_conf);
+    return name_source_uses_resolved(nsswitch, resolv_conf);
 }
 
 /* For people, and for the key "source" in JSON. */
@@ -84,7 +100,7 @@ static const char *what_is_missing(enum name_source source)
 {
     if (source == NAME_SOURCE_MODULE)
         return "libnss_fleet.so.2 is not in the library search path (ldconfig -p)";
-    if (source == NAME_SOURCE_RESOLVED)
+    if (source == NAME_SOURCE_RESOLVED && !uses_resolved())
         return "they do not use systemd-resolved: /etc/resolv.conf must be a link to "
                "/run/systemd/resolve/stub-resolv.conf";
     return access(RESOLVED, F_OK) == 0 ? "systemd-resolved is running, but is not configured for fleet-dns: "

@@ -196,7 +196,11 @@ with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as s, open("/root/asked", 
 def bring_resolved(host: Host) -> None:
     """By the files of its package: its scripts would change the resolv.conf of a machine that installs it."""
     with tempfile.TemporaryDirectory() as folder:
-        done = subprocess.run(["apt-get", "-q", "download", "systemd-resolved"], cwd=folder, capture_output=True, text=True)
+        apt = ["apt-get", "-q"]
+        if not any(Path("/var/lib/apt/lists").glob("*_Packages*")):  # The files of another release (release.py).
+            apt += ["-o", f"Dir::State::Lists={folder}", "-o", f"Dir::Cache={folder}", "-o", "APT::Sandbox::User=root"]
+            subprocess.run([*apt, "update"], capture_output=True)
+        done = subprocess.run([*apt, "download", "systemd-resolved"], cwd=folder, capture_output=True, text=True)
         packages = list(Path(folder).glob("systemd-resolved_*.deb"))
         if done.returncode != 0 or not packages:
             raise NotHere(f"systemd-resolved cannot be downloaded: {done.stderr.strip()[-200:]}")

@@ -264,6 +264,7 @@ def install_names(host: Host, build: Path) -> None:
     host.install(build / "fleetctl/fleetctl", "/usr/bin/fleetctl")
     host.install(build / "forward/fleet-forward", "/usr/libexec/fleet-forward")
     host.install(DATA / "fleet-resolver", "/usr/libexec/fleet-resolver")
+    host.install(DATA / "network/00-fleet.network", "/usr/lib/systemd/network/00-fleet.network", 0o644)
     host.install(DATA / "sysusers.d/fleet.conf", "/usr/lib/sysusers.d/fleet.conf", 0o644)
     host.run(["systemd-sysusers", "/usr/lib/sysusers.d/fleet.conf"])
     for unit in ("fleet-dns.service", "fleet-forward.service", "fleet-forward.path", "fleet-resolver.service",
