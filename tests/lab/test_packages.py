@@ -82,10 +82,16 @@ def test_packages_from_the_first_to_the_last(lab: Lab) -> None:
     # Names work at once, too.
     assert run(three, f"getent ahostsv4 {one.name}.machine.fleet.internal").stdout.startswith(f"{one.ip} ")
 
-    # Installing the same package again restarts fleetd, and no unit. The packages fleetd and fleetctl can be installed together.
+    run(one, "fleetctl set service_network=10.96.0.0/16")
+    wait_until(lambda: run(three, "getent ahostsv4 web.fleet.internal", check=False).stdout, 15, "the service address",
+               accept=lambda found: found.startswith("10.96."))
+
+    # Installing the same package again restarts fleet's programs, and no unit. fleetd and fleetctl can be installed together.
     [unit] = three.run(["systemctl", "list-units", "--plain", "--no-legend", "web@*"]).stdout.split()[:1]
     pid, fleetd = three.main_pid(unit), three.main_pid("fleetd.service")
+    helpers = {name: three.main_pid(name) for name in ("fleet-dns.service", "fleet-forward.service")}
     run(three, "dpkg -i fleetd_*.deb fleetctl_*.deb")
+    assert all(three.main_pid(name) not in (0, old) for name, old in helpers.items()), helpers
     wait_until(lambda: three.main_pid("fleetd.service"), 10, "a new fleetd", accept=lambda now: now not in (0, fleetd))
     Cluster(lab).wait_ready(3)
     assert three.main_pid(unit) == pid
@@ -101,6 +107,9 @@ def test_packages_from_the_first_to_the_last(lab: Lab) -> None:
     assert files_of_fleet(three) == before
     assert "fleet" not in three.read("/etc/nsswitch.conf")
     assert run(three, "find /var/lib/fleet /etc/fleet -mindepth 1", check=False).stdout == ""
+    for listing in ("systemctl list-units --state=active,failed --no-legend 'fleet*'", "pgrep -l '^fleet'", "nft list tables | grep fleet",
+                    "ip route show 10.96.0.0/16", "ls /run/fleet.sock /run/fleet/names.* /run/fleet/service-network"):
+        assert run(three, listing, check=False).stdout == "", listing
 
 
 @lab_test(hosts=3, deadline_s=3000, long=True)
@@ -116,7 +125,9 @@ def test_upgrade_of_a_cluster_of_packages(lab: Lab) -> None:
         shutil.copytree(TOP / "debian", source / "debian")
         (source / "debian" / "fleetd.docs").write_text("README.md\n")  # Its pages had other names.
         rules = source / "debian" / "rules"
-        rules.write_text(re.sub(r"(-pfleetd fleetd\.service) [^#]*\Z", r"\1\n", rules.read_text()))  # It had no other services.
+        # It had no other services.
+        rules.write_text(re.sub(r"\tdh_installsystemd -pfleetd --no-restart-after-upgrade[^#]*\Z",
+                                "\tdh_installsystemd -pfleetd fleetd.service\n", rules.read_text()))
         for name in ("package", "setup", "sources"):
             shutil.copy2(TOP / "tools" / name, source / "tools" / name)
         build_packages(old, source)
