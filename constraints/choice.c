@@ -14,28 +14,36 @@
 
 #define COPIES_MAX 1000 /* As many replicas as a template may have. */
 
-static bool is_avoided(const struct planner *p, uint32_t id, uint32_t machine)
+static bool avoids_any(const struct plan_unit *unit)
+{
+    return unit->avoided_count > 0 || unit->last_resort != NULL;
+}
+
+/* 0: the unit does not avoid the machine. It takes a machine with a higher number only if no other fits. */
+static uint32_t avoidance(const struct planner *p, uint32_t id, uint32_t machine)
 {
     const struct plan_unit *unit = p->cluster.units[id].facts;
 
+    if (unit->last_resort != NULL && streq(unit->last_resort, p->cluster.machines[machine]->id))
+        return 2;
     for (size_t i = 0; i < unit->avoided_count; i++)
         if (streq(unit->avoided[i], p->cluster.machines[machine]->id))
-            return true;
-    return false;
+            return 1;
+    return 0;
 }
 
 /* ---- units that are placed by load alone ---- */
 
 static uint32_t least_loaded(const struct planner *p, uint32_t id)
 {
-    const bool may_avoid = p->cluster.units[id].facts->avoided_count > 0;
+    const bool may_avoid = avoids_any(p->cluster.units[id].facts);
     uint32_t best = NONE;
     size_t best_load = 0;
-    bool best_avoided = false;
+    uint32_t best_avoided = 0;
 
     for (uint32_t m = 0; m < p->cluster.machine_count; m++) { /* Sorted by id. */
         size_t load = planner_load(p, m);
-        bool avoided = may_avoid && is_avoided(p, id, m);
+        uint32_t avoided = may_avoid ? avoidance(p, id, m) : 0;
 
         if ((best == NONE || avoided < best_avoided || (avoided == best_avoided && load < best_load)) &&
             planner_fit(p, id, m) == FIT_YES) {
@@ -55,7 +63,7 @@ static uint32_t score_item(const struct planner *p, uint32_t id, uint32_t machin
     const size_t share = CHOICE_SPREAD + p->spread.spread_count;
 
     if (index == 0)
-        return unit->facts->avoided_count > 0 && is_avoided(p, id, machine);
+        return avoids_any(unit->facts) ? avoidance(p, id, machine) : 0;
     if (index == 1)
         return p->spread.preferred_count > 0 ? spread_unmet(p, machine) : 0;
     if (index < share)
@@ -129,7 +137,7 @@ static uint32_t best_score(struct planner *p, uint32_t id)
 {
     const struct cluster_unit *unit = &p->cluster.units[id];
     const bool quick = unit->reserves && !unit->job && !p->packing && p->spread.spread_count <= 1 &&
-                       p->spread.preferred_count == 0 && unit->facts->avoided_count == 0;
+                       p->spread.preferred_count == 0 && !avoids_any(unit->facts);
     struct choice_score score, best_score;
     uint32_t best = NONE;
 

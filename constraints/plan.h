@@ -39,16 +39,25 @@ struct plan_machine {
     struct plan_capacity capacity;
 };
 
+/* A copy of a unit reserves what its own revision says. If the unit is placed on its machine, it replaces the
+ * copy.
+ */
+struct plan_copy {
+    const char *machine; /* Its id. */
+    const struct requirements *requirements;
+};
+
 struct plan_unit {
     const char *name;
     const struct requirements *requirements; /* Read with the unit's name. */
     enum unit_state desired;
     const char *const *avoided; /* Ids of machines that are only taken if no other fits; may be NULL. */
     size_t avoided_count;
-    /* Ids of machines that run the unit until it is active elsewhere: what it has reserved there is not free
-     * yet. None of them is its target. */
-    const char *const *holders;
-    size_t holder_count;
+    const char *last_resort; /* The id of a machine that comes even after those; NULL: none. */
+    /* The copies with revisions of their own: those that run until the unit is active elsewhere, the kept one
+     * first, or the held back ones of a global unit. None is on the unit's target. */
+    const struct plan_copy *copies;
+    size_t copy_count;
     const char
         *home; /* The id of a machine that runs the unit already: its place, if it fits there; NULL: none. */
     const char *target; /* The id of its machine, which need not be in the facts; NULL: not placed. */

@@ -246,7 +246,7 @@ static void apply_globals(struct planner *p, uint32_t machine)
                        find_conflict_in_set(p, id) == NONE;
 
         if (applies != p->applies[i * p->cluster.machine_count + machine])
-            room_reserve(p, id, machine, applies ? 1 : -1);
+            room_occupy(p, id, machine, applies ? 1 : -1);
         p->applies[i * p->cluster.machine_count + machine] = applies;
         room->global_count += applies;
         if (applies)
@@ -496,18 +496,6 @@ static void take_timers_along(struct planner *p)
 
 /* --- Life --- */
 
-static void reserve_for_copies(struct planner *p, uint32_t id)
-{
-    const struct plan_unit *unit = p->cluster.units[id].facts;
-
-    for (size_t i = 0; i < unit->holder_count; i++) {
-        const uint32_t machine = cluster_find_machine(&p->cluster, unit->holders[i]);
-
-        if (machine != NONE && room_counts(p, id))
-            room_reserve(p, id, machine, 1);
-    }
-}
-
 /* Puts each unit on its machine in the facts. */
 static void put_units(struct planner *p)
 {
@@ -518,7 +506,7 @@ static void put_units(struct planner *p)
         uint32_t machine;
 
         place->machine = place->origin = NONE;
-        reserve_for_copies(p, i);
+        room_reserve_copies(p, i);
         if (facts->target == NULL)
             continue;
         name = fit_machine_name(facts->target);

@@ -29,7 +29,7 @@ bool planner_moves_alone(const struct planner *p, uint32_t id)
 {
     const struct cluster_unit *unit = &p->cluster.units[id];
 
-    return !unit->facts->pinned && !unit->external && !unit->job && unit->facts->holder_count == 0 &&
+    return !unit->facts->pinned && !unit->external && !unit->job && unit->facts->copy_count == 0 &&
            unit->peers.count == 0 && unit->followers.count == 0 && unit->replaces.count == 0 &&
            unit->service == NONE && unit->timers.count == 0;
 }
@@ -39,8 +39,7 @@ void planner_put(struct planner *p, uint32_t id, uint32_t machine)
     assert(p->places[id].machine == NONE);
     p->places[id].machine = machine;
     id_list_add(&p->rooms[machine].units, id);
-    if (room_counts(p, id) && !room_has_copy(p, id, machine))
-        room_reserve(p, id, machine, 1);
+    room_occupy(p, id, machine, 1);
     domains_count(p, id, machine, 1);
 }
 
@@ -50,8 +49,7 @@ void planner_take(struct planner *p, uint32_t id)
 
     assert(machine != NONE);
     p->places[id].machine = NONE;
-    if (room_counts(p, id) && !room_has_copy(p, id, machine))
-        room_reserve(p, id, machine, -1);
+    room_occupy(p, id, machine, -1);
     domains_count(p, id, machine, -1);
 }
 

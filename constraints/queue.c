@@ -115,7 +115,7 @@ static bool make_key(const struct planner *p, uint32_t id, struct strbuf *key)
     const struct cluster_unit *unit = &p->cluster.units[id];
     const struct requirements *r = unit->facts->requirements;
 
-    if (unit->peers.count + unit->replaces.count + unit->replaced_by.count + unit->facts->holder_count > 0 ||
+    if (unit->peers.count + unit->replaces.count + unit->replaced_by.count + unit->facts->copy_count > 0 ||
         p->places[id].origin != NONE)
         return false;
     for (size_t i = 0; i < 2; i++) { /* Options of systemd reserve memory, too. */

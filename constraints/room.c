@@ -26,28 +26,52 @@ uint64_t room_memory(const struct planner *p, uint32_t unit, uint32_t machine)
     return reservation_memory(reservation_of(p, unit), capacity_of(p, machine)->installed);
 }
 
-bool room_has_copy(const struct planner *p, uint32_t unit, uint32_t machine)
+static const struct reservation *copy_on(const struct planner *p, uint32_t unit, uint32_t machine)
 {
     const struct plan_unit *facts = p->cluster.units[unit].facts;
 
-    for (size_t i = 0; i < facts->holder_count; i++)
-        if (streq(facts->holders[i], p->cluster.machines[machine]->id))
-            return true;
-    return false;
+    for (size_t i = 0; i < facts->copy_count; i++)
+        if (streq(facts->copies[i].machine, p->cluster.machines[machine]->id))
+            return &facts->copies[i].requirements->reservation;
+    return NULL;
 }
 
-/* Whether what the unit needs is reserved on the machine already. */
-static bool is_reserved(const struct planner *p, uint32_t unit, uint32_t machine)
+static bool is_on(const struct planner *p, uint32_t unit, uint32_t machine)
 {
-    return p->places[unit].machine == machine || room_has_copy(p, unit, machine);
+    return p->places[unit].machine == machine;
+}
+
+const struct reservation *room_held(const struct planner *p, uint32_t unit, uint32_t machine)
+{
+    if (p->cluster.units[unit].global)
+        return NULL;
+    return is_on(p, unit, machine) ? reservation_of(p, unit) : copy_on(p, unit, machine);
+}
+
+static void reserve(struct planner *p, const struct reservation *reservation, uint32_t machine, int by)
+{
+    p->reserved[machine].memory +=
+        (int64_t)reservation_memory(reservation, capacity_of(p, machine)->installed) * by;
+    p->reserved[machine].cpu += (int64_t)reservation->cpu * by;
+}
+
+void room_reserve_copies(struct planner *p, uint32_t unit)
+{
+    const struct plan_unit *facts = p->cluster.units[unit].facts;
+
+    for (size_t i = 0; i < facts->copy_count && !p->cluster.units[unit].global; i++) {
+        const uint32_t machine = cluster_find_machine(&p->cluster, facts->copies[i].machine);
+
+        if (machine != NONE)
+            reserve(p, &facts->copies[i].requirements->reservation, machine, 1);
+    }
 }
 
 void room_reserve(struct planner *p, uint32_t unit, uint32_t machine, int by)
 {
     struct reserved *reserved = &p->reserved[machine];
 
-    reserved->memory += (int64_t)room_memory(p, unit, machine) * by;
-    reserved->cpu += (int64_t)reservation_of(p, unit)->cpu * by;
+    reserve(p, reservation_of(p, unit), machine, by);
     if (!p->cluster.units[unit].job)
         return;
     reserved->job_memory += (int64_t)room_memory(p, unit, machine) * by;
@@ -56,18 +80,35 @@ void room_reserve(struct planner *p, uint32_t unit, uint32_t machine, int by)
     reserved->plain_jobs += p->cluster.units[unit].reserves ? 0 : (uint32_t)by;
 }
 
+void room_occupy(struct planner *p, uint32_t unit, uint32_t machine, int by)
+{
+    const struct cluster_unit *occupant = &p->cluster.units[unit];
+    const struct reservation *copy = copy_on(p, unit, machine);
+
+    if (copy != NULL && occupant->global) {
+        reserve(p, copy, machine, by);
+        return;
+    }
+    if (copy != NULL)
+        reserve(p, copy, machine, -by);
+    if (occupant->reserves || occupant->job)
+        room_reserve(p, unit, machine, by);
+}
+
 int64_t room_free_memory(const struct planner *p, uint32_t unit, uint32_t machine)
 {
-    const int64_t own = is_reserved(p, unit, machine) ? (int64_t)room_memory(p, unit, machine) : 0;
+    const struct plan_capacity *capacity = capacity_of(p, machine);
+    const struct reservation *held = room_held(p, unit, machine);
 
-    return (int64_t)capacity_of(p, machine)->memory - p->reserved[machine].memory + own;
+    return (int64_t)capacity->memory - p->reserved[machine].memory +
+           (held != NULL ? (int64_t)reservation_memory(held, capacity->installed) : 0);
 }
 
 static int64_t free_cpu(const struct planner *p, uint32_t unit, uint32_t machine)
 {
-    const int64_t own = is_reserved(p, unit, machine) ? reservation_of(p, unit)->cpu : 0;
+    const struct reservation *held = room_held(p, unit, machine);
 
-    return (int64_t)capacity_of(p, machine)->cpu - p->reserved[machine].cpu + own;
+    return (int64_t)capacity_of(p, machine)->cpu - p->reserved[machine].cpu + (held != NULL ? held->cpu : 0);
 }
 
 /* How many more jobs the machine takes for which their number counts, if the job is one of them. */
@@ -77,7 +118,7 @@ static uint32_t free_slots(const struct planner *p, uint32_t unit, uint32_t mach
     const struct reserved *reserved = &p->reserved[machine];
     const uint32_t all = capacity->known && capacity->cpus > 0 ? capacity->cpus : 1,
                    others = (capacity->known ? reserved->plain_jobs : reserved->jobs) -
-                            (is_reserved(p, unit, machine) ? 1 : 0);
+                            (is_on(p, unit, machine) ? 1 : 0);
 
     return all > others ? all - others : 0;
 }
@@ -130,7 +171,7 @@ uint32_t room_job_score(const struct planner *p, uint32_t unit, uint32_t machine
     if (!capacity_of(p, machine)->known)
         return UINT32_MAX;
     if (!p->cluster.units[unit].reserves)
-        return p->reserved[machine].jobs - is_reserved(p, unit, machine);
+        return p->reserved[machine].jobs - is_on(p, unit, machine);
     return (uint32_t)(1e6 *
                       (share_of(room_free_memory(p, unit, machine) - (int64_t)room_memory(p, unit, machine),
                                 p->most_memory) +
@@ -159,7 +200,7 @@ void room_begin(struct planner *p, uint32_t unit)
 
     p->need = (struct need){.unit = unit,
                             .machine = p->places[unit].machine,
-                            .has_copies = p->cluster.units[unit].facts->holder_count > 0,
+                            .has_copies = p->cluster.units[unit].facts->copy_count > 0,
                             .memory = (int64_t)reservation_memory(r, 0),
                             .cpu = r->cpu,
                             .relative = r->memory[0].permyriad + r->memory[1].permyriad > 0};

@@ -10,18 +10,19 @@
 /* Before the others. */
 void room_init(struct planner *p);
 
-/* Whether a copy of the unit runs there until it is active elsewhere. What the unit needs is reserved for it,
- * and free for the unit itself, should it stay. */
-bool room_has_copy(const struct planner *p, uint32_t unit, uint32_t machine);
-
-/* The unit is on the machine from now on ('by' is 1), or not any more (-1). */
+/* Reserves what the unit's own revision needs ('by' is 1), or releases it (-1). */
 void room_reserve(struct planner *p, uint32_t unit, uint32_t machine, int by);
 
-/* Whether the unit reserves something, or is a job. */
-static inline bool room_counts(const struct planner *p, uint32_t unit)
-{
-    return p->cluster.units[unit].reserves || p->cluster.units[unit].job;
-}
+/* Reserves what the previous copies of the unit need. */
+void room_reserve_copies(struct planner *p, uint32_t unit);
+
+/* The unit is on the machine from now on ('by' is 1), or not any more (-1). It takes the place of its
+ * previous copy there. A global unit reserves what its copy on that machine needs. */
+void room_occupy(struct planner *p, uint32_t unit, uint32_t machine, int by);
+
+/* What the unit has reserved on the machine, itself or by a previous copy; NULL: nothing. That is free for
+ * the unit. */
+const struct reservation *room_held(const struct planner *p, uint32_t unit, uint32_t machine);
 
 /* FIT_YES, FIT_MEMORY, FIT_CPU or FIT_JOBS. What the unit itself has reserved there does not count. */
 enum fit room_fit(const struct planner *p, uint32_t unit, uint32_t machine);
@@ -53,10 +54,13 @@ static inline uint32_t room_share(const struct planner *p, uint32_t machine)
     const struct reserved *reserved = &p->reserved[machine];
     const struct need *need = &p->need;
     int64_t own = need->relative ? (int64_t)room_memory(p, need->unit, machine) : need->memory;
-    const bool there =
-        need->machine == machine || (need->has_copies && room_has_copy(p, need->unit, machine));
-    double memory = (double)(reserved->memory + (there ? 0 : own)) * reserved->per_byte,
-           cpu = (double)(reserved->cpu + (there ? 0 : need->cpu)) * reserved->per_cpu,
+    const struct reservation *held =
+        need->machine == machine || need->has_copies ? room_held(p, need->unit, machine) : NULL;
+    const int64_t held_memory =
+        held != NULL ? (int64_t)reservation_memory(held, p->cluster.machines[machine]->capacity.installed)
+                     : 0;
+    double memory = (double)(reserved->memory + own - held_memory) * reserved->per_byte,
+           cpu = (double)(reserved->cpu + need->cpu - (held != NULL ? held->cpu : 0)) * reserved->per_cpu,
            most = memory > cpu ? memory : cpu;
 
     return (uint32_t)(most > reserved->least ? most : reserved->least);

@@ -21,8 +21,8 @@ static uint32_t gathered_value(const struct planner *p, const struct domain *dom
 /* The value of the machine that still runs the unit, if no other value has fewer instances; or 0. */
 static uint32_t kept_value(const struct planner *p, const struct domain *domain)
 {
-    const uint32_t machine =
-                       cluster_find_machine(&p->cluster, p->cluster.units[p->spread.unit].facts->holders[0]),
+    const uint32_t machine = cluster_find_machine(&p->cluster,
+                                                  p->cluster.units[p->spread.unit].facts->copies[0].machine),
                    own = machine != NONE ? domain->value_of[machine] : 0;
 
     for (uint32_t value = 1; value < domain->value_count; value++)
@@ -48,8 +48,8 @@ void spread_begin(struct planner *p, uint32_t unit)
 
     domains_select_template(p, unit);
     *s = (struct spread){.unit = unit,
-                         .starts_first = p->cluster.units[unit].facts->holder_count > 0 &&
-                                         p->places[unit].machine == NONE,
+                         .starts_first =
+                             p->cluster.units[unit].facts->copy_count > 0 && p->places[unit].machine == NONE,
                          .machines = domains_get(p, DOMAIN_MACHINE),
                          .limit_count = rules->limit_count,
                          .spread_count = rules->spread_by.count,

@@ -231,6 +231,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/status.c fleetd/scheduler/status.h \
 	fleetd/scheduler/templates.c fleetd/scheduler/templates.h \
 	fleetd/scheduler/turn.c fleetd/scheduler/turn.h \
+	fleetd/scheduler/copies.c fleetd/scheduler/copies.h \
 	fleetd/scheduler/discovery/addresses.c fleetd/scheduler/discovery/addresses.h \
 	fleetd/scheduler/discovery/index.c fleetd/scheduler/discovery/index.h \
 	fleetd/scheduler/discovery/needs.c fleetd/scheduler/discovery/needs.h \
@@ -255,6 +256,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/moves/failure_limit.c fleetd/scheduler/moves/failure_limit.h \
 	fleetd/scheduler/moves/handover.c fleetd/scheduler/moves/handover.h \
 	fleetd/scheduler/moves/handover_failure.c fleetd/scheduler/moves/handover_failure.h \
+	fleetd/scheduler/moves/kept_copy.c fleetd/scheduler/moves/kept_copy.h \
 	fleetd/scheduler/moves/rebalance.c fleetd/scheduler/moves/rebalance.h \
 	fleetd/scheduler/moves/shutdown.c fleetd/scheduler/moves/shutdown.h \
 	fleetd/scheduler/moves/start_result.c fleetd/scheduler/moves/start_result.h \
@@ -266,7 +268,6 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/placement/recheck.c fleetd/scheduler/placement/recheck.h \
 	fleetd/scheduler/placement/trial_plan.c \
 	fleetd/scheduler/rollouts/deadline.c fleetd/scheduler/rollouts/deadline.h \
-	fleetd/scheduler/rollouts/global_units.c fleetd/scheduler/rollouts/global_units.h \
 	fleetd/scheduler/rollouts/instance_watch.c fleetd/scheduler/rollouts/instance_watch.h \
 	fleetd/scheduler/rollouts/instances.c fleetd/scheduler/rollouts/instances.h \
 	fleetd/scheduler/rollouts/rollouts.c fleetd/scheduler/rollouts/rollouts.h \

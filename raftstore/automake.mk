@@ -48,6 +48,7 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/addresses.c raftstore/registry/addresses.h \
 	raftstore/registry/clients.c raftstore/registry/clients.h \
 	raftstore/registry/contents.c raftstore/registry/contents.h \
+	raftstore/registry/copies.c raftstore/registry/copies.h \
 	raftstore/registry/events.c raftstore/registry/events.h \
 	raftstore/registry/feature_level.c raftstore/registry/feature_level.h \
 	raftstore/registry/job_state.c raftstore/registry/job_state.h \

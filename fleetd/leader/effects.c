@@ -144,49 +144,35 @@ static void fill_timer(const struct leader *leader, const struct registry_unit *
     ret->timer = ret_timer;
 }
 
-/* Describes a unit of a share. The text is left out if the host has it. */
+/* Describes a unit of a share. The text is left out if the host has it. 'environments' gets the text that
+ * 'ret' borrows. */
 static void fill_share_unit(const struct leader *leader, const char *machine_id,
-                            const struct registry_unit *unit, Fleet__ShareUnit *ret,
-                            Fleet__TimerRun *ret_timer)
+                            const struct registry_unit *unit, struct strlist *environments,
+                            Fleet__ShareUnit *ret, Fleet__TimerRun *ret_timer)
 {
     const struct scheduler_report *report = scheduler_report(leader->scheduler, machine_id, unit->name);
     struct scheduler_part part;
 
+    scheduler_part(leader->scheduler, machine_id, unit, &part);
     fleet__share_unit__init(ret);
     ret->name = unit->name;
-    ret->hash = (char *)unit->content->hash;
+    ret->hash = (char *)part.hash;
     ret->desired = wire_state(unit->desired);
-    ret->generation = unit->generation;
+    ret->generation = part.generation;
+    ret->restart = part.restart;
+    ret->stop_ms = part.stop_ms;
     ret->token = unit->token;
-    ret->job = unit->requirements->job.run_once;
+    ret->job = part.requirements->job.run_once;
     ret->launch = unit->runs.launch;
     if (registry_level(store_registry(leader->store)) >= FEATURE_LEVEL_KEEP_RUNS)
         ret->stop = unit->runs.stop > 0 ? unit->runs.stop : 1;
     ret->calendar_wall_ms = unit->runs.calendar_wall_ms;
     fill_timer(leader, unit, ret, ret_timer);
-    /* A machine that keeps the unit only until it is active elsewhere must not act on a change. But it goes
-     * on with one that it could not carry out yet. */
-    if (!unit->requirements->global && !streq(unit->target, machine_id) && report != NULL) {
-        const bool is_job_running = report->launched && report_has_run(report);
-
-        ret->generation = is_job_running ? report->asked : report->generation;
-        if (report->hash[0] != '\0' && (is_job_running || streq(report->result, "done"))) {
-            ret->hash = report->hash;
-            return;
-        }
-    }
-    ret->restart = unit->restart;
-    ret->stop_ms = unit->requirements->stop_ms;
-    if (scheduler_part(leader->scheduler, machine_id, unit, &part)) {
-        ret->generation = part.generation;
-        ret->restart = part.restart;
-    }
-    if (part.hash != NULL) {
-        ret->hash = (char *)part.hash;
-        if (part.content != NULL)
-            ret->text = text_of(part.content);
-    } else if (report == NULL || !streq(report->hash, unit->content->hash)) {
-        ret->text = text_of(unit->content);
+    if (report == NULL || !streq(report->hash, part.hash))
+        ret->text = text_of(part.content);
+    if (part.requirements->service.needs.count > 0) {
+        strlist_take(environments, scheduler_environment(leader->scheduler, part.requirements));
+        ret->environment = environments->items[environments->count - 1];
     }
 }
 
@@ -269,11 +255,7 @@ static void do_share(struct leader *leader, const struct effect *effect)
             first = used;
             bytes = 0;
         }
-        fill_share_unit(leader, effect->machine_id, unit, &units[used], &timers[used]);
-        if (unit->requirements->service.needs.count > 0) {
-            strlist_take(&environments, scheduler_environment(leader->scheduler, unit));
-            units[used].environment = environments.items[environments.count - 1];
-        }
+        fill_share_unit(leader, effect->machine_id, unit, &environments, &units[used], &timers[used]);
         list[used] = &units[used];
         bytes += fleet__share_unit__get_packed_size(&units[used]);
         used++;

@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/discovery/needs.h"
 #include "fleetd/scheduler/discovery/withdrawal.h"
 #include "fleetd/scheduler/jobs/moves.h"
@@ -14,7 +15,6 @@
 #include "fleetd/scheduler/moves/handover.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/placement/recheck.h"
-#include "fleetd/scheduler/rollouts/global_units.h"
 #include "fleetd/scheduler/templates.h"
 
 /* How many followers, and followers of followers (MachineOf), are checked. Groups are small. */
@@ -172,6 +172,7 @@ static void add_to_share(struct scheduler *scheduler, struct host *host, const s
                          struct effect *share)
 {
     uint64_t generation = wanted_generation(scheduler, host, unit);
+    struct scheduler_part part;
 
     if (generation == 0 || host_is_assigned(host, unit->name, generation))
         return;
@@ -183,11 +184,17 @@ static void add_to_share(struct scheduler *scheduler, struct host *host, const s
     if (!host_is_assigned(host, unit->name, 0) && !scheduler_hands_over(scheduler, host, unit) &&
         must_wait(scheduler, host, unit))
         return;
-    if (waits_for_turn(scheduler, host, unit->name, unit) ||
+    scheduler_part(scheduler, host->id, unit, &part);
+    /* An older revision does not wait for what only the new one needs. */
+    if (waits_for_turn(scheduler, host, unit->name,
+                       part.content == unit->content || part.requirements->service.needs.count > 0 ? unit
+                                                                                                   : NULL) ||
         scheduler_awaits_withdrawal(scheduler, host, unit->name))
         return;
     scheduler_end_need(scheduler, unit->name);
-    host_assign(host, unit, generation);
+    host_assign(host, unit->name, part.requirements, generation);
+    if (scheduler_hands_over(scheduler, host, unit))
+        host_hand_over(host, unit->name);
     strlist_add(&share->names, unit->name);
 }
 
@@ -202,7 +209,6 @@ static void add_leaving_units(struct scheduler *scheduler, struct host *host, st
             host_unassign(host, entry->unit);
         } else if (scheduler_hands_over(scheduler, host, unit)) {
             add_to_share(scheduler, host, unit, share);
-            host_hand_over(host, entry->unit);
         }
     }
 }

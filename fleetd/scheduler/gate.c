@@ -72,7 +72,7 @@ void gate_answer(struct scheduler *scheduler, struct host *host, struct effects 
 
 static bool is_listed(const struct registry_unit *unit, const struct host *host)
 {
-    return streq(unit->target, host->id) || strlist_has(&unit->previous_machines, host->id);
+    return streq(unit->target, host->id) || registry_previous_on(unit, host->id) != NULL;
 }
 
 /* A machine that was given up may tell how the runs have ended that were recorded as interrupted. After a

@@ -267,13 +267,14 @@ static struct assignment *assignment_get(struct host *host, const char *unit)
     return assignment;
 }
 
-void host_assign(struct host *host, const struct registry_unit *unit, uint64_t generation)
+void host_assign(struct host *host, const char *unit, const struct requirements *requirements,
+                 uint64_t generation)
 {
-    struct assignment *assignment = assignment_get(host, unit->name);
-    const struct strlist *conflicts = &unit->requirements->conflicts;
+    struct assignment *assignment = assignment_get(host, unit);
+    const struct strlist *conflicts = &requirements->conflicts;
 
     assert(generation != 0);
-    host_adopt_stray(host, unit->name);
+    host_adopt_stray(host, unit);
     assignment->generation = generation;
     assignment->share = host->share_count + 1;
     assignment->withdrawn_ms = 0;
@@ -281,7 +282,7 @@ void host_assign(struct host *host, const struct registry_unit *unit, uint64_t g
     strlist_done(&assignment->conflicts);
     for (size_t i = 0; i < conflicts->count; i++)
         strlist_add(&assignment->conflicts, conflicts->items[i]);
-    assignment->reservation = unit->requirements->reservation;
+    assignment->reservation = requirements->reservation;
 }
 
 void host_unassign(struct host *host, const char *unit)

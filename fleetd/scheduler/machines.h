@@ -162,8 +162,9 @@ void host_forget_unit(struct host *host, const char *unit);
 /* Whether the host was told to have this generation of the unit (0: any), and not to let go of it since. */
 bool host_is_assigned(const struct host *host, const char *unit, uint64_t generation);
 uint64_t host_assigned_generation(const struct host *host, const char *unit); /* 0: none. */
-/* Notes that the next share assigns the unit. */
-void host_assign(struct host *host, const struct registry_unit *unit, uint64_t generation);
+/* Notes that the next share assigns the unit, with a revision that has these requirements. */
+void host_assign(struct host *host, const char *unit, const struct requirements *requirements,
+                 uint64_t generation);
 /* Notes that the host must let go of the unit. Holds until the host reports the unit as gone. */
 void host_unassign(struct host *host, const char *unit);
 /* Notes that the host keeps the unit for now, and must let go of it soon. Holds until a newer generation is

@@ -152,8 +152,9 @@ static void expect_targets(struct scheduler *scheduler, uint64_t now_ms)
         if (units[i]->target[0] != '\0')
             host_get(&scheduler->hosts, units[i]->target, now_ms);
     for (size_t i = 0; i < count; i++)
-        for (size_t j = 0; j < units[i]->previous_machines.count; j++)
-            host_get(&scheduler->hosts, units[i]->previous_machines.items[j], now_ms);
+        for (const struct registry_copy *copy = registry_first_previous(units[i]); copy != NULL;
+             copy = registry_next_copy(copy))
+            host_get(&scheduler->hosts, copy->machine_id, now_ms);
 }
 
 /* Adds removed machines that may not have stopped units that were destroyed since: a new unit with such a
@@ -176,6 +177,7 @@ void scheduler_lead(struct scheduler *scheduler, uint64_t term, uint64_t now_ms,
     scheduler_step_down(scheduler);
     scheduler->leads = true;
     scheduler->term = term;
+    scheduler->first_version = registry_version(scheduler->registry);
     scheduler->now_ms = now_ms;
     scheduler->gather_until_ms = now_ms + SCHEDULER_GATHER_MS;
     expect_targets(scheduler, now_ms);

@@ -189,14 +189,14 @@ const struct scheduler_report *scheduler_report(const struct scheduler *schedule
 struct registry_timer scheduler_timer_run(const struct scheduler *scheduler,
                                           const struct registry_unit *unit);
 
-/* What a machine is told of a global unit during its rollout (rollouts/global_units.h). */
+/* What a machine is told of its copy of a unit (copies.h). Borrowed until the next change. */
 struct scheduler_part {
-    const char *hash;                       /* NULL: it gets the newest content. */
-    const struct registry_content *content; /* That with the hash; NULL: the machine has it. */
-    uint64_t generation, restart;
+    const char *hash;
+    const struct registry_content *content; /* That with the hash; NULL: only the machine has it. */
+    const struct requirements *requirements;
+    uint64_t generation, restart, stop_ms;
 };
-/* False: the machine gets the unit as it is in the registry. */
-bool scheduler_part(const struct scheduler *scheduler, const char *machine_id,
+void scheduler_part(const struct scheduler *scheduler, const char *machine_id,
                     const struct registry_unit *unit, struct scheduler_part *ret);
 
 /* Whether the machine reports the unit, and was assigned it. */
@@ -267,9 +267,9 @@ bool scheduler_instance(const struct scheduler *scheduler, const char *unit, con
  * host leads. The caller frees it with fleet__service_record__free_unpacked(). */
 Fleet__ServiceRecord *scheduler_service(const struct scheduler *scheduler, const char *name);
 
-/* REDIS_SERVICE_HOST=redis.fleet.internal and so on for the services that the unit needs, a line for each;
+/* REDIS_SERVICE_HOST=redis.fleet.internal and so on for the services that a copy needs, a line for each;
  * "": none. The caller owns the text. */
-char *scheduler_environment(const struct scheduler *scheduler, const struct registry_unit *unit);
+char *scheduler_environment(const struct scheduler *scheduler, const struct requirements *requirements);
 /* The job's place in the queue for a machine, and why it waits; NULL: it is not in the queue. Borrowed until
  * the next change. */
 const struct plan_pending *scheduler_queued_job(const struct scheduler *scheduler, const char *unit);

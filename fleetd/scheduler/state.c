@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "fleetd/scheduler/rollouts/state.h"
 #include "raftstore/registry/security.h"
 
 /* ---- marks ---- */
@@ -63,14 +64,20 @@ void scheduler_mark_held(struct scheduler *scheduler, const struct host *host)
         scheduler_mark(scheduler, assignment->unit);
 }
 
+/* A rollout shows why such a unit has no machine, and that depends on all of them. */
+static bool is_watched_unplaced(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    return unit->target[0] == '\0' && scheduler_watch_of(scheduler, unit->name) != NULL;
+}
+
 void scheduler_mark_host(struct scheduler *scheduler, const struct host *host)
 {
     size_t count;
     const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
 
     for (size_t i = 0; i < count; i++)
-        if (units[i]->requirements->global || streq(units[i]->target, host->id) ||
-            scheduler_is_previous(units[i], host) || scheduler_needs_lease(units[i]))
+        if (registry_copy_on(units[i], host->id) != NULL || units[i]->was_global ||
+            scheduler_needs_lease(units[i]) || is_watched_unplaced(scheduler, units[i]))
             scheduler_mark(scheduler, units[i]->name);
     scheduler_mark_held(scheduler, host);
     scheduler->plan_wanted = true;
@@ -108,6 +115,7 @@ void scheduler_free_decision(struct decision *decision)
     plan_free(decision->plan);
     free(decision->units);
     free(decision->avoided);
+    free(decision->copies);
     strlist_done(&decision->awaits);
     free(decision->labels);
     free(decision->machines);
@@ -245,7 +253,7 @@ const struct registry_unit *scheduler_service_of(const struct scheduler *schedul
 bool scheduler_is_previous(const struct registry_unit *unit, const struct host *host)
 {
     return (unit->was_global && !streq(unit->target, host->id)) ||
-           strlist_has(&unit->previous_machines, host->id);
+           registry_previous_on(unit, host->id) != NULL;
 }
 
 bool scheduler_needs_lease(const struct registry_unit *unit)

@@ -38,7 +38,9 @@ struct decision {
     struct plan_machine *machines;
     struct plan_label *labels;
     struct plan_unit *units;
-    const char **avoided;  /* Machine ids that units avoid, unit by unit. */
+    const char **avoided;     /* Machine ids that units avoid, unit by unit. */
+    struct plan_copy *copies; /* Unit by unit. */
+    size_t copy_count, copy_capacity;
     struct strlist awaits; /* The texts of plan_unit.awaits. */
     struct plan_facts facts;
     struct plan *plan;
@@ -59,6 +61,7 @@ struct scheduler {
     uint64_t now_ms;        /* The time of the latest input. */
     int64_t wall_offset_ms; /* This host's wall clock, less its monotonic one. */
     uint64_t term;
+    uint64_t first_version; /* The registry's, when this leader began. */
     struct proposal proposals[PROPOSAL_KINDS];
 
     struct host *hosts; /* Sorted by id. */

@@ -11,6 +11,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/scheduler/assignments.h"
+#include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/discovery/needs.h"
 #include "fleetd/scheduler/jobs/moves.h"
 #include "fleetd/scheduler/jobs/runs.h"
@@ -25,7 +26,6 @@
 #include "fleetd/scheduler/moves/handover.h"
 #include "fleetd/scheduler/moves/start_result.h"
 #include "fleetd/scheduler/placement/plan.h"
-#include "fleetd/scheduler/rollouts/global_units.h"
 #include "fleetd/scheduler/rollouts/state.h"
 #include "fleetd/scheduler/separated_units.h"
 
@@ -286,8 +286,13 @@ static char *waiting_text(const struct scheduler *scheduler, const struct regist
  */
 static const struct host *previous_host(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    for (size_t i = 0; i < unit->previous_machines.count; i++) {
-        const struct host *host = host_find(scheduler->hosts, unit->previous_machines.items[i]);
+    const struct host *keeper = scheduler_keeper(scheduler, unit);
+
+    if (keeper != NULL && keeper->shutdown != SHUTDOWN_READY)
+        return keeper;
+    for (const struct registry_copy *copy = registry_in_handover(unit) ? registry_first_previous(unit) : NULL;
+         copy != NULL; copy = registry_next_copy(copy)) {
+        const struct host *host = host_find(scheduler->hosts, copy->machine_id);
 
         if (host != NULL && host->state != MACHINE_LOST && host->shutdown != SHUTDOWN_READY &&
             host_may_have(host, unit->name))
@@ -331,7 +336,7 @@ static void status_settled(struct scheduler_status *status, const struct schedul
 {
     const struct plan_change *move =
         scheduler_is_drained(scheduler, unit) ? scheduler_drain_move(scheduler, unit->name) : NULL;
-    const struct host *old = unit->handover ? previous_host(scheduler, unit) : NULL;
+    const struct host *old = previous_host(scheduler, unit);
     const struct host *lost = scheduler_lost_holder(scheduler, unit, NULL);
     _cleanup_(freep) char *kept = kept_by_job_text(scheduler, unit);
 
@@ -368,19 +373,29 @@ static void status_settled(struct scheduler_status *status, const struct schedul
         set_outcome(status, outcome, xstrdup(unit->reason));
 }
 
+static const char *old_copy_text(const struct host *keeper, const struct registry_unit *unit)
+{
+    const struct scheduler_report *report = host_report(keeper, unit->name);
+
+    if (keeper->state != MACHINE_READY)
+        return "was last seen";
+    if (report != NULL && report_is_up(report))
+        return "still runs";
+    return report != NULL && report->generation > 0 ? "is down" : "is about to start again";
+}
+
 static char *placed_failure_text(struct scheduler_status *status, const struct scheduler *scheduler,
                                  const struct registry_unit *unit, const struct host *host,
                                  const struct scheduler_report *report)
 {
     _cleanup_(freep) char *text = scheduler_failure_text(scheduler, host->id, unit, report);
-    const struct host *old = unit->handover ? previous_host(scheduler, unit) : NULL;
+    const struct host *old = scheduler_keeper(scheduler, unit);
 
     status->names_machine = old != NULL;
     status->includes_error = !scheduler_has_ended(unit, report);
     if (old != NULL)
-        return xasprintf("failed on %s (%s); the old copy still runs on %s",
-                         scheduler_hostname(scheduler, host->id), text,
-                         scheduler_hostname(scheduler, old->id));
+        return xasprintf("failed on %s (%s); the old copy %s on %s", scheduler_hostname(scheduler, host->id),
+                         text, old_copy_text(old, unit), scheduler_hostname(scheduler, old->id));
     if (scheduler_avoids(scheduler, unit, host->id) != NULL)
         return xasprintf("%s; there is no other suitable machine where it has not failed recently", text);
     return TAKE_PTR(text);
@@ -629,6 +644,8 @@ struct scheduler_status *scheduler_status_new(const struct scheduler *scheduler,
         status_unwanted(status, scheduler, name, OUTCOME_INACTIVE);
     else if (unit->requirements->global)
         status_global(status, scheduler, unit);
+    else if (scheduler->leads && !scheduler->placing_off && scheduler_must_fall_back(scheduler, unit))
+        set_outcome(status, OUTCOME_WAITING, xstrdup("about to go back to its old revision"));
     else if (unit->target[0] != '\0')
         status_placed(status, scheduler, unit);
     else if (unit->requirements->placement.scheduler != NULL)

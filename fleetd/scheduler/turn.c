@@ -157,6 +157,7 @@ void scheduler_end_turn(struct scheduler *scheduler, uint64_t now_ms, struct eff
     scheduler_update_shares(scheduler, out);
     scheduler_shutdown_release(scheduler, out);
     scheduler_drive_rollouts(scheduler, out);
+    scheduler_review_kept_copies(scheduler);
     scheduler_assign_addresses(scheduler, out);
     scheduler_review_timer_jobs(scheduler, out);
     scheduler_send_services(scheduler, out);

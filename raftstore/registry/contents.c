@@ -43,10 +43,19 @@ struct registry_content *registry_content_get(struct registry *registry, const v
     return content;
 }
 
+const struct registry_content *registry_content_ref(const struct registry_content *content)
+{
+    if (content != NULL)
+        ((struct registry_content *)content)->references++;
+    return content;
+}
+
 void registry_content_put(struct registry *registry, const struct registry_content *borrowed)
 {
     struct registry_content *content = (struct registry_content *)borrowed;
 
+    if (content == NULL)
+        return;
     assert(content->references > 0);
     if (--content->references > 0)
         return;

@@ -100,6 +100,9 @@ static unsigned level_of_rollouts(const Fleet__ChangeRollouts *command)
         if (command->changes[i]->for_needs)
             return FEATURE_LEVEL_NEEDED_JOBS;
     for (size_t i = 0; i < command->n_changes; i++)
+        if (command->changes[i]->n_kept > 0)
+            return FEATURE_LEVEL_COPIES;
+    for (size_t i = 0; i < command->n_changes; i++)
         if (command->changes[i]->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_NOTE ||
             command->changes[i]->n_failed > 0)
             return FEATURE_LEVEL_NOTES;
@@ -108,6 +111,10 @@ static unsigned level_of_rollouts(const Fleet__ChangeRollouts *command)
 
 static unsigned level_of_schedule(const Fleet__Schedule *command)
 {
+    for (size_t i = 0; i < command->n_placements; i++)
+        if (command->placements[i]->kept != NULL || command->placements[i]->falls_back ||
+            command->placements[i]->excused)
+            return FEATURE_LEVEL_COPIES;
     for (size_t i = 0; i < command->n_placements; i++)
         if (command->placements[i]->interrupts || command->placements[i]->again)
             return FEATURE_LEVEL_JOBS;

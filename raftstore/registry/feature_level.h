@@ -42,6 +42,8 @@
 #define FEATURE_LEVEL_KEEP_RUNS 8u
 /* Units and rollouts wait for jobs (job_state.h), and the registry knows which units have run. */
 #define FEATURE_LEVEL_NEEDED_JOBS 8u
+/* The registry records the revision of each copy that is to run (copies.h). */
+#define FEATURE_LEVEL_COPIES 8u
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */

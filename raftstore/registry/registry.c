@@ -64,8 +64,13 @@ static int apply_set_lease(struct registry *registry, const Fleet__SetLease *com
 
 static int apply_set_level(struct registry *registry, const Fleet__SetLevel *command)
 {
+    const bool had_copies = registry->level >= FEATURE_LEVEL_COPIES;
+
     registry->version++;
     set_level(registry, command->level);
+    /* Nothing has recorded why units are without a machine, and an upgrade must not fail their rollouts. */
+    for (struct registry_unit *unit = registry->units; unit != NULL && !had_copies; unit = unit->hh.next)
+        registry_unit_excuse(registry, unit);
     registry->changes.machines = true;
     return 0;
 }

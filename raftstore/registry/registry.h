@@ -21,6 +21,7 @@
 #include "protocol/fleet.pb-c.h"
 #include "protocol/history.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/copies.h"
 #include "raftstore/registry/events.h"
 #include "raftstore/registry/feature_level.h"
 #include "raftstore/registry/revisions.h"
@@ -35,7 +36,6 @@
 #define SNAPSHOT_FORMAT     2u /* 1 as long as the cluster has feature level 0. */
 #define CLUSTER_ID_SIZE     16
 #define REQUEST_ID_SIZE     16
-#define MACHINE_ID_SIZE     33 /* 32 hex digits and a NUL. */
 #define FINGERPRINT_SIZE    32 /* SHA-256 of a certificate. */
 #define JOIN_TOKEN_ID_BYTES 17 /* 16 hex digits and a NUL. */
 
@@ -71,15 +71,14 @@ struct registry_unit {
     struct strlist instances; /* The instances that systemd makes for this unit (units/instances.h). */
     enum unit_state desired;
     char target[MACHINE_ID_SIZE]; /* The machine on which the unit is placed; "": none. */
-    /* Machines that had the unit before and may still run it; never the target, and none twice. A lost
-     * machine may still run it, too. Another machine gets the unit only after these have stopped it. The
-     * leader knows which of them have; a new leader waits for their sessions. */
-    struct strlist previous_machines;
-    /* The unit was a global unit before, so every machine counts as a previous one. */
+    /* Where the unit is to run, and where it may still run. No previous copy is on the target. The leader
+     * knows which previous copies have stopped; a new leader waits for the sessions of their machines. */
+    struct registry_copies copies;
+    /* The unit was a global unit before, so every machine may have a previous copy. */
     bool was_global;
-    /* A planned move: the previous machines keep the unit running until it is active on its target. It ends
-     * when they have stopped the unit. */
-    bool handover;
+    /* The unit has no machine, and its revision is not the reason: it had none before its update either, or
+     * it lost its machine later. That is no failure of its rollout. */
+    bool excused;
     /* The longest time that any copy which may still run needs to stop when its lease ends. The content may
      * have changed since that copy was started. 0: no copy has OnDisconnect=stop. */
     uint64_t stop_ms;

@@ -89,57 +89,55 @@ const struct registry_unit *registry_rollout_instance(const struct registry *reg
     return registry_unit(registry, name);
 }
 
-/* The place of the machine among those that the rollout has reached, or where it belongs. */
-static size_t find_reached(const struct registry_revision *revision, const char *machine_id)
+const struct registry_unit *registry_history_owner(const struct registry *registry,
+                                                   const struct registry_unit *unit)
 {
-    size_t first = 0, end = revision->reached_count;
+    const struct registry_unit *template = registry_replica_template(registry, unit->name);
 
-    while (first < end) {
-        const size_t middle = first + (end - first) / 2;
-
-        if (strcmp(revision->reached[middle].machine_id, machine_id) < 0)
-            first = middle + 1;
-        else
-            end = middle;
-    }
-    return first;
+    return template != NULL ? template : unit;
 }
 
-static bool has_reached(const struct registry_revision *revision, size_t index, const char *machine_id)
+const struct registry_content *registry_find_content(const struct registry *registry,
+                                                     const struct registry_unit *unit, const char *hash)
 {
-    return index < revision->reached_count && streq(revision->reached[index].machine_id, machine_id);
-}
+    const struct registry_unit *owner;
 
-/* The rollout of a global unit that goes from machine to machine, or NULL. */
-static const struct registry_revision *find_global_rollout(const struct registry_unit *unit)
-{
-    const struct registry_revision *rollout = unit->requirements->global ? registry_rollout(unit) : NULL;
-
-    return rollout != NULL && !rollout->at_once && rollout->state != ROLLOUT_DONE ? rollout : NULL;
-}
-
-uint64_t registry_reached_version(const struct registry_unit *unit, const char *machine_id)
-{
-    const struct registry_revision *rollout = find_global_rollout(unit);
-    const size_t index = rollout != NULL ? find_reached(rollout, machine_id) : 0;
-
-    return rollout != NULL && has_reached(rollout, index, machine_id) ? rollout->reached[index].version : 0;
-}
-
-bool registry_is_held_back(const struct registry_unit *unit, const char *machine_id)
-{
-    return find_global_rollout(unit) != NULL && registry_reached_version(unit, machine_id) == 0;
-}
-
-const struct registry_content *registry_held_content(const struct registry_unit *unit)
-{
-    const struct registry_revision *rollout = registry_rollout(unit), *healthy = registry_last_healthy(unit);
-
-    if (rollout == NULL || rollout->back)
+    if (streq(unit->content->hash, hash))
         return unit->content;
-    return healthy != NULL             ? healthy->content
-           : unit->revision_count >= 2 ? unit->revisions[unit->revision_count - 2].content
-                                       : unit->content;
+    owner = registry_history_owner(registry, unit);
+    for (size_t i = owner->revision_count; i-- > 0;)
+        if (streq(owner->revisions[i].content->hash, hash))
+            return owner->revisions[i].content;
+    for (const struct registry_copy *copy = registry_first_copy(unit); copy != NULL;
+         copy = registry_next_copy(copy))
+        if (copy->content != NULL && streq(copy->content->hash, hash))
+            return copy->content;
+    return NULL;
+}
+
+const struct registry_content *registry_content_on(const struct registry *registry,
+                                                   const struct registry_unit *unit, const char *machine_id,
+                                                   const char *hash)
+{
+    const struct registry_content *reported =
+        hash[0] != '\0' ? registry_find_content(registry, unit, hash) : NULL;
+    const struct registry_copy *copy = reported == NULL ? registry_copy_on(unit, machine_id) : NULL;
+
+    if (reported != NULL)
+        return reported;
+    return copy != NULL && copy->content != NULL ? copy->content : unit->content;
+}
+
+const struct registry_revision *registry_revision_with(const struct registry *registry,
+                                                       const struct registry_unit *unit,
+                                                       const struct registry_content *content)
+{
+    const struct registry_unit *owner = registry_history_owner(registry, unit);
+
+    for (size_t i = owner->revision_count; i-- > 0;)
+        if (owner->revisions[i].content == content)
+            return &owner->revisions[i];
+    return NULL;
 }
 
 bool registry_is_outdated(const struct registry_revision *revision, const struct registry_unit *instance)
@@ -150,10 +148,23 @@ bool registry_is_outdated(const struct registry_revision *revision, const struct
 
 /* ---- changes ---- */
 
-static void forget_reached(struct registry_revision *revision)
+/* If a global unit is rolled out machine by machine: the content that the machines most likely had before. */
+static const struct registry_content *presumed_content(const struct registry_unit *unit)
 {
-    while (revision->reached_count > 0)
-        free(revision->reached[--revision->reached_count].machine_id);
+    const struct registry_revision *rollout = unit->requirements->global ? registry_rollout(unit) : NULL;
+
+    if (rollout == NULL || rollout->at_once || rollout->state == ROLLOUT_DONE)
+        return NULL;
+    if (rollout->back)
+        return unit->content;
+    if (registry_last_healthy(unit) != NULL)
+        return registry_last_healthy(unit)->content;
+    return unit->revision_count >= 2 ? unit->revisions[unit->revision_count - 2].content : unit->content;
+}
+
+void registry_update_copies(struct registry *registry, struct registry_unit *unit)
+{
+    registry_copies_update(registry, unit, presumed_content(unit));
 }
 
 static void revision_done(struct registry *registry, struct registry_revision *revision)
@@ -163,8 +174,6 @@ static void revision_done(struct registry *registry, struct registry_revision *r
     free(revision->message);
     free(revision->reason);
     strlist_done(&revision->failed);
-    forget_reached(revision);
-    free(revision->reached);
 }
 
 static void remove_revision(struct registry *registry, struct registry_unit *unit, size_t index)
@@ -175,10 +184,43 @@ static void remove_revision(struct registry *registry, struct registry_unit *uni
     unit->revision_count--;
 }
 
-/* Forgets the oldest revision, but not the one that a rollback would bring back. */
+/* Whether an instance of the unit has the content, or one of its copies does. */
+static bool is_in_use(const struct registry *registry, const struct registry_unit *unit,
+                      const struct registry_content *content)
+{
+    const struct registry_unit *instance;
+
+    for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++) {
+        if (instance->content == content)
+            return true;
+        for (const struct registry_copy *copy = registry_first_copy(instance); copy != NULL;
+             copy = registry_next_copy(copy))
+            if (copy->content == content)
+                return true;
+    }
+    return false;
+}
+
+/* The history keeps the revision that a rollback would bring back, and a revision for each content in use. */
+static bool must_keep(const struct registry *registry, const struct registry_unit *unit,
+                      const struct registry_revision *revision)
+{
+    return revision == registry_revision_before(unit) ||
+           (registry->level >= FEATURE_LEVEL_COPIES &&
+            revision == registry_revision_with(registry, unit, revision->content) &&
+            is_in_use(registry, unit, revision->content));
+}
+
 static void forget_oldest(struct registry *registry, struct registry_unit *unit)
 {
-    remove_revision(registry, unit, registry_revision_before(unit) == &unit->revisions[0] ? 1 : 0);
+    size_t index = 0;
+
+    while (unit->revision_count > REVISIONS_MAX && index + 1 < unit->revision_count) {
+        if (must_keep(registry, unit, &unit->revisions[index]))
+            index++;
+        else
+            remove_revision(registry, unit, index);
+    }
 }
 
 void registry_revisions_clear(struct registry *registry, struct registry_unit *unit)
@@ -204,14 +246,10 @@ struct registry_revision *registry_revision_add(struct registry *registry, struc
     revision->reason = xstrdup(what->reason);
     revision->failed = (struct strlist){0};
     strlist_copy(&revision->failed, &what->failed);
-    revision->reached = NULL;
-    revision->reached_count = revision->reached_capacity = 0;
-    ((struct registry_content *)revision->content)->references++;
+    registry_content_ref(revision->content);
     if (registry_rollout(unit) != NULL)
         DL_APPEND2(registry->rollouts, unit, rollout_prev, rollout_next);
-    while (unit->revision_count > REVISIONS_MAX)
-        forget_oldest(registry, unit);
-    return &unit->revisions[unit->revision_count - 1];
+    return revision;
 }
 
 void registry_rollout_set_state(struct registry *registry, struct registry_unit *unit,
@@ -228,8 +266,6 @@ void registry_rollout_set_state(struct registry *registry, struct registry_unit 
     }
     registry_set_string(&newest->reason, reason);
     strlist_done(&newest->failed);
-    if (state != ROLLOUT_RUNNING && state != ROLLOUT_PAUSED)
-        forget_reached(newest);
     if (was_open && registry_rollout(unit) == NULL)
         DL_DELETE2(registry->rollouts, unit, rollout_prev, rollout_next);
     strlist_add(&registry->changes.units, unit->name);
@@ -239,24 +275,6 @@ void registry_rollout_start_anew(struct registry_unit *unit)
 {
     if (unit->requirements->global)
         unit->revisions[unit->revision_count - 1].at_once = true;
-}
-
-void registry_rollout_reach(struct registry *registry, struct registry_unit *unit, const char *machine_id,
-                            uint64_t version)
-{
-    struct registry_revision *rollout = (struct registry_revision *)find_global_rollout(unit);
-    const size_t index = rollout != NULL ? find_reached(rollout, machine_id) : 0;
-
-    if (rollout == NULL)
-        return;
-    if (!has_reached(rollout, index, machine_id)) {
-        GROW(rollout->reached, rollout->reached_capacity, rollout->reached_count + 1);
-        memmove(&rollout->reached[index + 1], &rollout->reached[index],
-                (rollout->reached_count++ - index) * sizeof *rollout->reached);
-        rollout->reached[index].machine_id = xstrdup(machine_id);
-    }
-    rollout->reached[index].version = version;
-    strlist_add(&registry->changes.units, unit->name);
 }
 
 void registry_rollout_leave_unfinished(struct registry *registry, struct registry_unit *unit)
@@ -302,5 +320,7 @@ void registry_revision_begin(struct registry *registry, struct registry_unit *un
     revision.wall_ms = revision.changed_wall_ms = wall_ms;
     revision.since = registry->version;
     registry_revision_add(registry, unit, &revision);
+    registry_copies_hold_back(registry, unit);
+    forget_oldest(registry, unit);
     strlist_add(&registry->changes.units, unit->name);
 }

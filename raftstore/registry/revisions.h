@@ -10,8 +10,8 @@
  *                         v  | resume                          ^      with an earlier unit file.
  *                        PAUSED ---rollback--------------------'
  *
- * A global unit has its new revision at once, but the leader holds it back from the machines that the rollout
- * has not reached.
+ * A global unit has its new revision at once, but its copies are held back until the rollout reaches
+ * their machines (copies.h).
  *
  * A newer revision ends the rollout of the one before it, as REPLACED. A rollout that is DONE may have left
  * out instances on unreachable machines: they are updated when these machines are back. */
@@ -23,7 +23,7 @@
 
 #include "base/str.h"
 
-#define REVISIONS_MAX 10u /* For each unit. */
+#define REVISIONS_MAX 10u /* For each unit. There are more only while copies run the older ones. */
 
 struct registry;
 struct registry_content;
@@ -37,12 +37,6 @@ enum rollout_state {
     ROLLOUT_FAILED,
     ROLLOUT_REPLACED,
     ROLLOUT_STATE_COUNT,
-};
-
-/* A machine that the rollout of a global unit has reached. */
-struct registry_reached {
-    char *machine_id;
-    uint64_t version; /* The registry's, when it did so last. */
 };
 
 struct registry_revision {
@@ -69,8 +63,6 @@ struct registry_revision {
     /* The registry's version when the rollout paused for its Needs=; 0: it has not. The leader continues it.
      */
     uint64_t paused_for_needs;
-    struct registry_reached *reached; /* For an open rollout of a global unit; sorted by machine. */
-    size_t reached_count, reached_capacity;
 };
 
 /* NULL: the unit has no history, because it was stored before the cluster had this feature level. */
@@ -96,13 +88,22 @@ const struct registry_content *registry_wanted_content(const struct registry_uni
 /* The instances that the unit's rollout updates: number 'index', from 0; NULL behind the last one. */
 const struct registry_unit *registry_rollout_instance(const struct registry *registry,
                                                       const struct registry_unit *unit, size_t index);
-/* When the open rollout of a global unit has reached the machine; 0: it has not, or there is no such rollout.
- */
-uint64_t registry_reached_version(const struct registry_unit *unit, const char *machine_id);
-/* Whether there is such a rollout, and it has not reached the machine. */
-bool registry_is_held_back(const struct registry_unit *unit, const char *machine_id);
-/* What such a machine gets if it has nothing of the unit yet. */
-const struct registry_content *registry_held_content(const struct registry_unit *unit);
+
+/* The unit that has the history of this one: its template if it is a replica, or else itself. */
+const struct registry_unit *registry_history_owner(const struct registry *registry,
+                                                   const struct registry_unit *unit);
+/* The content with this hash, if the unit, one of its copies or one of its revisions has it; or NULL. */
+const struct registry_content *registry_find_content(const struct registry *registry,
+                                                     const struct registry_unit *unit, const char *hash);
+/* The content of the unit on a machine that reports this hash ("": none): the reported one if it is known, or
+ * else that of its copy, or else the unit's own. */
+const struct registry_content *registry_content_on(const struct registry *registry,
+                                                   const struct registry_unit *unit, const char *machine_id,
+                                                   const char *hash);
+/* The newest revision in the unit's history with this content, or NULL. */
+const struct registry_revision *registry_revision_with(const struct registry *registry,
+                                                       const struct registry_unit *unit,
+                                                       const struct registry_content *content);
 
 /* Whether the rollout still has to update the instance. */
 bool registry_is_outdated(const struct registry_revision *revision, const struct registry_unit *instance);

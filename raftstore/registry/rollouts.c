@@ -71,40 +71,70 @@ static int check_change(struct registry *registry, const Fleet__RolloutChange *c
     return check_state(registry, unit, change);
 }
 
-/* 'name': an instance, or the machine of a global unit. */
-static void update_instance(struct registry *registry, const struct registry_unit *unit, const char *name,
-                            bool start_first)
+static void update_global(struct registry *registry, struct registry_unit *unit, const char *machine_id)
 {
-    const struct registry_revision *rollout = registry_rollout(unit);
-    struct registry_unit *instance = (struct registry_unit *)registry_unit(registry, name);
     Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT;
 
-    if (rollout == NULL)
-        return;
-    change.again = true;
-    if (unit->requirements->global && rollout->at_once) {
+    if (registry_rollout(unit)->at_once) {
         change.name = unit->name; /* All machines have the content, and some have failed with it. */
+        change.again = true;
         registry_unit_change(registry, &change);
         return;
     }
-    if (unit->requirements->global) {
-        registry_rollout_reach(registry, (struct registry_unit *)unit, name, registry->version);
-        return;
-    }
-    if (instance == NULL || (instance != unit && registry_replica_template(registry, name) != unit))
-        return; /* It was destroyed since. */
+    registry_copies_reach(registry, unit, machine_id, registry->version);
+    strlist_add(&registry->changes.units, unit->name);
+}
+
+static void give_content(struct registry *registry, struct registry_unit *instance,
+                         const struct registry_revision *rollout)
+{
+    const bool had_no_machine = instance->target[0] == '\0' && !registry_in_handover(instance) &&
+                                registry_is_outdated(rollout, instance);
+    Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT;
+
     change.name = instance->name;
+    change.again = true;
     change.has_text = true;
     change.text = registry_text_of(rollout->content);
     change.restart = rollout->restart > 0 && instance->desired == UNIT_STATE_LAUNCHED;
     registry_unit_change(registry, &change);
     registry_unit_touch(registry, instance); /* Even if it has the content: it is tried again. */
+    if (had_no_machine)
+        registry_unit_excuse(registry, instance);
+}
+
+/* Updates the step's instance number 'index'. */
+static void update_instance(struct registry *registry, const struct registry_unit *unit,
+                            const Fleet__RolloutChange *change, size_t index)
+{
+    const char *name = change->instances[index];
+    const Fleet__KeptCopy *kept = index < change->n_kept ? change->kept[index] : NULL;
+    struct registry_unit *instance = (struct registry_unit *)registry_unit(registry, name);
+    const struct registry_content *old;
+
+    if (instance == NULL || (instance != unit && registry_replica_template(registry, name) != unit))
+        return; /* It was destroyed since. */
+    old = registry_content_ref(kept != NULL ? registry_find_content(registry, instance, kept->hash) : NULL);
+    give_content(registry, instance, registry_rollout(unit));
     if (instance->requirements->global && instance->target[0] != '\0') {
-        registry_unit_hand_over(instance); /* An earlier content was global. All machines run it now. */
-        instance->handover = false;
-    } else if (start_first && instance->desired == UNIT_STATE_LAUNCHED) {
-        registry_unit_hand_over(instance);
+        registry_unit_unplace(registry,
+                              instance); /* An earlier content was global. All machines run it now. */
+    } else if (change->start_first && instance->desired == UNIT_STATE_LAUNCHED) {
+        registry_unit_unplace(registry, instance);
+        registry_copies_hand_over(registry, instance, kept, old);
     }
+    registry_content_put(registry, old);
+}
+
+/* After a resume, all instances must prove the revision, also those that had it before the rollout. These are
+ * not to blame for having no machine. */
+static void excuse_untouched(struct registry *registry, const struct registry_unit *unit)
+{
+    const struct registry_unit *instance;
+
+    for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++)
+        if (!registry_rollout(unit)->resumed && instance->generation < registry_rollout(unit)->since)
+            registry_unit_excuse(registry, (struct registry_unit *)instance);
 }
 
 /* Of the newest revision, whose state has just changed. */
@@ -144,12 +174,13 @@ static void end_rollout(struct registry *registry, struct registry_unit *unit,
                         const Fleet__RolloutChange *change, uint64_t wall_ms)
 {
     /* Machines must not get an older generation than the one that they were told. */
-    if (registry_newest_revision(unit)->reached_count > 0)
+    if (registry_reached_count(unit) > 0)
         registry_unit_touch(registry, unit);
     registry_rollout_set_state(registry, unit, ROLLOUT_DONE, change->reason, wall_ms);
     note_failed(unit, change);
     if (change->unfinished)
         registry_rollout_leave_unfinished(registry, unit);
+    registry_update_copies(registry, unit);
 }
 
 static void apply_change(struct registry *registry, const Fleet__RolloutChange *change,
@@ -160,8 +191,12 @@ static void apply_change(struct registry *registry, const Fleet__RolloutChange *
 
     newest->stalled_ms = change->stalled_ms; /* Every other step is a new beginning. */
     newest->good = change->good;
-    for (size_t i = 0; i < change->n_instances; i++)
-        update_instance(registry, unit, change->instances[i], change->start_first);
+    for (size_t i = 0; i < change->n_instances && registry_rollout(unit) != NULL; i++) {
+        if (unit->requirements->global)
+            update_global(registry, unit, change->instances[i]);
+        else
+            update_instance(registry, unit, change, i);
+    }
     switch (change->step) {
     case FLEET__ROLLOUT_STEP__ROLLOUT_STEP_DONE:
         newest->healthy = newest->healthy || change->healthy;
@@ -174,6 +209,7 @@ static void apply_change(struct registry *registry, const Fleet__RolloutChange *
         break;
     case FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME:
         if (!change->for_needs) {
+            excuse_untouched(registry, unit);
             newest->since = registry->version;
             newest->resumed = true;
         }

@@ -78,7 +78,8 @@ static int restore_revision(struct registry *registry, struct registry_unit *uni
     struct registry_content *content;
 
     HASH_FIND_STR(registry->contents, message->hash, content);
-    if (content == NULL || message->number == 0 || unit->revision_count >= REVISIONS_MAX ||
+    if (content == NULL || message->number == 0 ||
+        (unit->revision_count >= REVISIONS_MAX && registry->level < FEATURE_LEVEL_COPIES) ||
         registry_rollout(unit) != NULL || (before != NULL && before->number >= message->number))
         return err_set(err, -EBADMSG, "the snapshot has an invalid history of unit %s", unit->name);
     registry_revision_add(
@@ -138,6 +139,34 @@ static int restore_runs(struct registry_unit *unit, const Fleet__SnapshotUnit *m
     return 0;
 }
 
+static int restore_copy(struct registry *registry, struct registry_unit *unit,
+                        const Fleet__SnapshotCopy *message, struct err *err)
+{
+    const enum copy_role role = (enum copy_role)message->role;
+    const bool may_run = role <= COPY_BEING_REPLACED, is_previous = role >= COPY_BEING_REPLACED;
+    struct registry_content *content;
+
+    HASH_FIND_STR(registry->contents, message->hash, content);
+    if ((unsigned)role >= COPY_ROLE_COUNT || strlen(message->machine_id) >= MACHINE_ID_SIZE ||
+        (content == NULL ? !is_previous || message->hash[0] != '\0' : !may_run) ||
+        (is_previous && streq(message->machine_id, unit->target)))
+        return err_set(err, -EBADMSG, "the snapshot has an invalid copy of unit %s", unit->name);
+    registry_copy_set(registry, registry_copy_add(unit, message->machine_id, role), role, content,
+                      message->generation);
+    return 0;
+}
+
+/* From a snapshot below FEATURE_LEVEL_COPIES. */
+static void restore_old_copies(struct registry *registry, struct registry_unit *unit,
+                               const Fleet__SnapshotUnit *message)
+{
+    for (size_t i = 0; i < message->n_former_targets; i++)
+        registry_copy_add(unit, message->former_targets[i],
+                          message->handover ? COPY_BEING_REPLACED : COPY_STOPPING);
+    for (size_t i = 0; i < message->n_reached && i < message->n_reached_versions; i++)
+        registry_copies_reach(registry, unit, message->reached[i], message->reached_versions[i]);
+}
+
 static int restore_unit(struct registry *registry, const Fleet__SnapshotUnit *message, struct err *err)
 {
     struct registry_content *content;
@@ -154,9 +183,7 @@ static int restore_unit(struct registry *registry, const Fleet__SnapshotUnit *me
     unit = registry_unit_add(registry, message->name, content);
     unit->desired = registry_state_of(message->desired);
     strcpy(unit->target, message->target);
-    for (size_t i = 0; i < message->n_former_targets; i++)
-        strlist_add(&unit->previous_machines, message->former_targets[i]);
-    unit->handover = message->handover;
+    unit->excused = message->excused;
     unit->generation = message->generation;
     unit->token = message->token;
     unit->restart = message->restart;
@@ -177,8 +204,10 @@ static int restore_unit(struct registry *registry, const Fleet__SnapshotUnit *me
     unit->reason = xstrdup(message->reason);
     for (size_t i = 0; i < message->n_revisions && r == 0; i++)
         r = restore_revision(registry, unit, message->revisions[i], err);
-    for (size_t i = 0; i < message->n_reached && i < message->n_reached_versions && r == 0; i++)
-        registry_rollout_reach(registry, unit, message->reached[i], message->reached_versions[i]);
+    for (size_t i = 0; i < message->n_copies && r == 0; i++)
+        r = restore_copy(registry, unit, message->copies[i], err);
+    registry_update_copies(registry, unit);
+    restore_old_copies(registry, unit, message);
     return r < 0 ? r : restore_runs(unit, message, err);
 }
 

@@ -64,13 +64,76 @@ static void fill_timer(const struct registry_timer *timer, Fleet__TimerRun *mess
     *field = timer->triggered_wall_ms != 0 ? message : NULL;
 }
 
-static void add_unit(struct strbuf *to, const struct registry_unit *unit)
+/* The lists of a unit's message. The texts are borrowed. */
+struct unit_lists {
+    Fleet__SnapshotRevision *revisions, **revision_list;
+    Fleet__SnapshotCopy *copies, **copy_list;
+    char **previous, **reached;
+    uint64_t *versions;
+};
+
+static void unit_lists_done(struct unit_lists *lists)
 {
-    const struct registry_revision *newest = registry_newest_revision(unit);
-    const size_t reached_count = newest != NULL ? newest->reached_count : 0;
-    _cleanup_(freep) char **reached = xcalloc(reached_count, sizeof *reached);
-    _cleanup_(freep) uint64_t *versions = xcalloc(reached_count, sizeof *versions);
-    Fleet__SnapshotRevision revisions[REVISIONS_MAX], *revision_list[REVISIONS_MAX];
+    free(lists->revisions);
+    free(lists->revision_list);
+    free(lists->copies);
+    free(lists->copy_list);
+    free(lists->previous);
+    free(lists->reached);
+    free(lists->versions);
+}
+
+static void fill_revisions(const struct registry_unit *unit, struct unit_lists *lists,
+                           Fleet__SnapshotUnit *ret)
+{
+    lists->revisions = xcalloc(unit->revision_count, sizeof *lists->revisions);
+    ret->revisions = lists->revision_list = xcalloc(unit->revision_count, sizeof(Fleet__SnapshotRevision *));
+    for (size_t i = 0; i < unit->revision_count; i++) {
+        fill_revision(&unit->revisions[i], &lists->revisions[i]);
+        ret->revisions[ret->n_revisions++] = &lists->revisions[i];
+    }
+}
+
+/* The numbers of the roles are the same in both enums. */
+static void fill_copies(const struct registry_unit *unit, struct unit_lists *lists, Fleet__SnapshotUnit *ret)
+{
+    lists->copies = xcalloc(unit->copies.count, sizeof *lists->copies);
+    ret->copies = lists->copy_list = xcalloc(unit->copies.count, sizeof(Fleet__SnapshotCopy *));
+    for (const struct registry_copy *copy = registry_first_copy(unit); copy != NULL;
+         copy = registry_next_copy(copy)) {
+        Fleet__SnapshotCopy *message = &lists->copies[ret->n_copies];
+
+        fleet__snapshot_copy__init(message);
+        message->machine_id = (char *)copy->machine_id;
+        message->role = (Fleet__CopyRole)copy->role;
+        message->hash = (char *)(copy->content != NULL ? copy->content->hash : "");
+        message->generation = copy->generation;
+        ret->copies[ret->n_copies++] = message;
+    }
+}
+
+/* For hosts below FEATURE_LEVEL_COPIES. At those levels, the copies have nothing that these fields lack. */
+static void fill_old_copies(const struct registry_unit *unit, struct unit_lists *lists,
+                            Fleet__SnapshotUnit *ret)
+{
+    ret->handover = registry_in_handover(unit);
+    ret->former_targets = lists->previous = xcalloc(unit->copies.count, sizeof *lists->previous);
+    ret->reached = lists->reached = xcalloc(unit->copies.count, sizeof *lists->reached);
+    ret->reached_versions = lists->versions = xcalloc(unit->copies.count, sizeof *lists->versions);
+    for (const struct registry_copy *copy = registry_first_copy(unit); copy != NULL;
+         copy = registry_next_copy(copy)) {
+        if (copy->role >= COPY_BEING_REPLACED) {
+            ret->former_targets[ret->n_former_targets++] = (char *)copy->machine_id;
+        } else if (registry_reached_copy(unit, copy->machine_id) != NULL) {
+            ret->reached[ret->n_reached++] = (char *)copy->machine_id;
+            ret->reached_versions[ret->n_reached_versions++] = copy->generation;
+        }
+    }
+}
+
+static void add_unit(struct strbuf *to, const struct registry *registry, const struct registry_unit *unit)
+{
+    _cleanup_(unit_lists_done) struct unit_lists lists = {0};
     Fleet__SnapshotUnit message = FLEET__SNAPSHOT_UNIT__INIT;
     Fleet__Run runs[RUNS_MAX], *run_list[RUNS_MAX];
     Fleet__TimerRun timer, timer_before;
@@ -80,9 +143,11 @@ static void add_unit(struct strbuf *to, const struct registry_unit *unit)
     message.hash = (char *)unit->content->hash;
     message.desired = registry_desired_of(unit->desired);
     message.target = (char *)unit->target;
-    message.former_targets = unit->previous_machines.items;
-    message.n_former_targets = unit->previous_machines.count;
-    message.handover = unit->handover;
+    message.excused = unit->excused;
+    if (registry->level >= FEATURE_LEVEL_COPIES)
+        fill_copies(unit, &lists, &message);
+    else
+        fill_old_copies(unit, &lists, &message);
     message.generation = unit->generation;
     message.token = unit->token;
     message.restart = unit->restart;
@@ -99,17 +164,7 @@ static void add_unit(struct strbuf *to, const struct registry_unit *unit)
     message.file_replicas = unit->replicas.file;
     message.replica_numbers = unit->replicas.numbers;
     message.n_replica_numbers = unit->replicas.number_count;
-    for (size_t i = 0; i < unit->revision_count; i++) {
-        fill_revision(&unit->revisions[i], &revisions[i]);
-        revision_list[i] = &revisions[i];
-    }
-    for (size_t i = 0; i < reached_count; i++) {
-        reached[i] = newest->reached[i].machine_id;
-        versions[i] = newest->reached[i].version;
-    }
-    message.reached = reached;
-    message.reached_versions = versions;
-    message.n_reached = message.n_reached_versions = reached_count;
+    fill_revisions(unit, &lists, &message);
     message.set = unit->set;
     message.has_run = unit->has_run;
     for (size_t i = 0; i < unit->runs.count; i++) {
@@ -128,8 +183,6 @@ static void add_unit(struct strbuf *to, const struct registry_unit *unit)
     message.first_start_wall_ms = unit->runs.first_start_wall_ms;
     fill_timer(&unit->runs.timer, &timer, &message.timer);
     fill_timer(&unit->runs.timer_before, &timer_before, &message.timer_before);
-    message.revisions = revision_list;
-    message.n_revisions = unit->revision_count;
     record.record_case = FLEET__SNAPSHOT_RECORD__RECORD_UNIT;
     record.unit = &message;
     add_record(to, &record);
@@ -452,7 +505,7 @@ static struct registry_snapshot *snapshot_take(struct registry *registry, bool f
     size_t head_size, tail_size;
 
     for (struct registry_unit *unit = registry->units; unit != NULL; unit = unit->hh.next)
-        add_unit(&tail, unit);
+        add_unit(&tail, registry, unit);
     for (struct registry_machine *machine = registry->machines; machine != NULL; machine = machine->hh.next)
         add_machine(&tail, machine);
     for (struct request *request = registry->requests; request != NULL && !for_backup;

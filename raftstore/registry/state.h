@@ -99,10 +99,40 @@ uint8_t *registry_pack_record(const Fleet__SnapshotRecord *record, size_t *ret_s
 /* ---- contents.c ---- */
 
 /* registry_content_get() returns a reference to the content with this text, and creates the content if
- * necessary. registry_content_put() releases the reference. */
+ * necessary. registry_content_ref() takes another reference, and registry_content_put() releases one. Both
+ * accept NULL. */
 struct registry_content *registry_content_get(struct registry *registry, const void *text, size_t size);
+const struct registry_content *registry_content_ref(const struct registry_content *content);
 void registry_content_put(struct registry *registry, const struct registry_content *content);
 ProtobufCBinaryData registry_text_of(const struct registry_content *content); /* Borrowed. */
+
+/* ---- copies.c ---- */
+
+/* Returns the machine's copy; a previous one or not, as 'role' says. Adds it if it is missing. */
+const struct registry_copy *registry_copy_add(struct registry_unit *unit, const char *machine_id,
+                                              enum copy_role role);
+/* A previous copy must remain one, and so must any other. */
+void registry_copy_set(struct registry *registry, const struct registry_copy *copy, enum copy_role role,
+                       const struct registry_content *content, uint64_t generation);
+void registry_copy_remove(struct registry *registry, const struct registry_copy *copy);
+
+/* The previous copy that 'kept' names runs on with 'content', and the others stop. 'kept' NULL: the leader
+ * chooses among them by their reports. */
+void registry_copies_hand_over(struct registry *registry, struct registry_unit *unit,
+                               const Fleet__KeptCopy *kept, const struct registry_content *content);
+void registry_copies_end_handover(struct registry *registry, struct registry_unit *unit);
+void registry_copies_forget_previous(struct registry *registry, struct registry_unit *unit);
+
+/* The work of registry_update_copies(). 'presumed': a global unit is being rolled out, and machines without a
+ * recorded revision have this content; NULL: there is no such rollout. */
+void registry_copies_update(struct registry *registry, struct registry_unit *unit,
+                            const struct registry_content *presumed);
+/* A global unit is about to get a new revision: each machine keeps the one that it has. */
+void registry_copies_hold_back(struct registry *registry, struct registry_unit *unit);
+/* The rollout of a global unit updates this machine in this version of the registry. */
+void registry_copies_reach(struct registry *registry, struct registry_unit *unit, const char *machine_id,
+                           uint64_t version);
+void registry_copies_clear(struct registry *registry, struct registry_unit *unit);
 
 /* ---- units.c ---- */
 
@@ -124,9 +154,10 @@ void registry_unit_change(struct registry *registry, const Fleet__UnitChange *ch
 void registry_unit_touch(struct registry *registry, struct registry_unit *unit);
 /* The job has ended for good: it is inactive from now on. */
 void registry_unit_finish(struct registry *registry, struct registry_unit *unit, enum run_result result);
-/* Takes the unit's machine away from it, if it has one. Its previous machines run it until it is active on
- * another one. */
-void registry_unit_hand_over(struct registry_unit *unit);
+/* Takes the unit's machine away from it, if it has one. Its copy there stops. */
+void registry_unit_unplace(struct registry *registry, struct registry_unit *unit);
+/* Sets 'excused' if the unit waits for a machine, and no previous copy runs in its place. */
+void registry_unit_excuse(const struct registry *registry, struct registry_unit *unit);
 
 int registry_apply_schedule(struct registry *registry, const Fleet__Schedule *command, uint64_t wall_ms);
 
@@ -172,7 +203,7 @@ int registry_apply_record_runs(struct registry *registry, const Fleet__RecordRun
 /* ---- revisions.c ---- */
 
 void registry_revisions_clear(struct registry *registry, struct registry_unit *unit);
-/* Appends a copy, and forgets the oldest revisions if there are too many. */
+/* Appends a duplicate of 'what'. */
 struct registry_revision *registry_revision_add(struct registry *registry, struct registry_unit *unit,
                                                 const struct registry_revision *what);
 /* The unit gets a newer revision, which ends a rollout that is under way. Sets its number and its times.
@@ -185,9 +216,9 @@ void registry_rollout_set_state(struct registry *registry, struct registry_unit 
 
 /* The unit did not run when its newest revision was stored: no machine has an older content to keep. */
 void registry_rollout_start_anew(struct registry_unit *unit);
-/* The rollout of a global unit has reached this machine in this version of the registry. */
-void registry_rollout_reach(struct registry *registry, struct registry_unit *unit, const char *machine_id,
-                            uint64_t version);
+/* Makes the current and held back copies agree with the unit's target, content and rollout. Called after each
+ * change of these. */
+void registry_update_copies(struct registry *registry, struct registry_unit *unit);
 
 /* The rollout is DONE, but some instances are to be updated later. */
 void registry_rollout_leave_unfinished(struct registry *registry, struct registry_unit *unit);

@@ -67,15 +67,17 @@ static const struct registry_content *content_of_new(const struct registry_unit 
     return healthy != NULL ? healthy->content : template->content;
 }
 
-/* A new replica need not be restarted by the rollout of a restart. */
-static void count_as_restarted(struct registry *registry, const struct registry_unit *template,
-                               const char *name)
+/* A replica that is added during a rollout need not be restarted by it, and does not fail it by finding no
+ * machine. */
+static void join_rollout(struct registry *registry, const struct registry_unit *template, const char *name)
 {
     const struct registry_revision *rollout = registry_rollout(template);
     struct registry_unit *unit = find_unit(registry, name);
 
     if (rollout != NULL && unit->desired == UNIT_STATE_LAUNCHED)
         unit->restart = rollout->restart;
+    if (rollout != NULL && rollout->since < registry->version)
+        registry_unit_excuse(registry, unit);
 }
 
 static void add_missing(struct registry *registry, struct registry_unit *template)
@@ -96,7 +98,7 @@ static void add_missing(struct registry *registry, struct registry_unit *templat
             continue;
         change.name = name;
         registry_unit_change(registry, &change);
-        count_as_restarted(registry, template, name);
+        join_rollout(registry, template, name);
         registry_replicas_add_number(&template->replicas, number);
     }
 }
@@ -237,6 +239,7 @@ void registry_change_content(struct registry *registry, const Fleet__UnitChange 
         registry_revision_begin(registry, find_unit(registry, change->name), &revision, false, wall_ms);
     if (is_new && !was_launched)
         registry_rollout_start_anew(find_unit(registry, change->name));
+    registry_update_copies(registry, find_unit(registry, change->name));
     if (content != NULL)
         registry_content_put(registry, content);
 }

@@ -49,7 +49,7 @@ void registry_unit_remove(struct registry *registry, struct registry_unit *unit)
     registry_content_put(registry, unit->content);
     requirements_free(unit->requirements);
     strlist_done(&unit->instances);
-    strlist_done(&unit->previous_machines);
+    registry_copies_clear(registry, unit);
     free(unit->replicas.numbers);
     registry_runs_done(&unit->runs);
     free(unit->reason);
@@ -63,8 +63,7 @@ bool registry_may_have_had(const struct registry *registry, const char *name, co
     const struct destroyed_unit *destroyed;
 
     if (unit != NULL)
-        return unit->was_global || unit->requirements->global || streq(unit->target, machine_id) ||
-               strlist_has(&unit->previous_machines, machine_id);
+        return unit->was_global || registry_copy_on(unit, machine_id) != NULL;
     HASH_FIND_STR(registry->destroyed, name, destroyed);
     return destroyed != NULL && (destroyed->was_global || strlist_has(&destroyed->machines, machine_id));
 }
@@ -109,12 +108,16 @@ struct destroyed_unit *registry_remember_destroyed(struct registry *registry, co
 
 static void unit_destroy(struct registry *registry, struct registry_unit *unit)
 {
+    struct strlist machines = {0};
     struct destroyed_unit *destroyed;
 
+    for (const struct registry_copy *copy = registry_first_previous(unit); copy != NULL;
+         copy = registry_next_copy(copy))
+        strlist_add(&machines, copy->machine_id);
     if (unit->target[0] != '\0')
-        strlist_add(&unit->previous_machines, unit->target);
-    if (unit->previous_machines.count > 0 || unit->was_global || unit->requirements->global) {
-        destroyed = registry_remember_destroyed(registry, unit->name, &unit->previous_machines);
+        strlist_add(&machines, unit->target);
+    if (machines.count > 0 || unit->was_global || unit->requirements->global) {
+        destroyed = registry_remember_destroyed(registry, unit->name, &machines);
         destroyed->stop_ms = unit->stop_ms;
         destroyed->was_global = unit->was_global || unit->requirements->global;
         destroyed->leased = unit->leased;
@@ -145,8 +148,8 @@ static void unit_inherit(struct registry *registry, struct registry_unit *unit)
     HASH_FIND_STR(registry->destroyed, unit->name, destroyed);
     if (destroyed == NULL)
         return;
-    unit->previous_machines = destroyed->machines;
-    destroyed->machines = (struct strlist){0};
+    for (size_t i = 0; i < destroyed->machines.count; i++)
+        registry_copy_add(unit, destroyed->machines.items[i], COPY_STOPPING);
     unit->was_global = destroyed->was_global;
     if (destroyed->stop_ms > unit->stop_ms)
         unit->stop_ms = destroyed->stop_ms;
@@ -178,7 +181,7 @@ int registry_unit_check_change(struct registry *registry, const Fleet__UnitChang
 
 static bool has_previous_machines(const struct registry_unit *unit)
 {
-    return unit->previous_machines.count > 0 || unit->was_global;
+    return registry_first_previous(unit) != NULL || unit->was_global;
 }
 
 /* As long as an older copy may run somewhere, the time that it needs to stop counts, too. */
@@ -190,26 +193,39 @@ static void unit_update_stop_ms(struct registry_unit *unit)
         unit->stop_ms = unit->requirements->stop_ms;
 }
 
-static void unit_set_target(struct registry_unit *unit, const char *target, const char *reason)
+static void unit_set_target(struct registry *registry, struct registry_unit *unit, const char *target,
+                            const char *reason)
 {
+    const struct registry_copy *there;
+
     if (unit->target[0] != '\0')
-        strlist_add(&unit->previous_machines, unit->target);
-    unit->handover = false;
+        registry_copy_add(unit, unit->target, COPY_STOPPING);
+    registry_copies_end_handover(registry, unit);
     registry_copy_id(unit->target, target);
-    strlist_remove(&unit->previous_machines, unit->target);
-    free(unit->reason);
-    unit->reason = xstrdup(reason);
+    there = registry_previous_on(unit, unit->target);
+    if (there != NULL)
+        registry_copy_remove(registry, there);
+    unit->excused = false;
+    registry_set_string(&unit->reason, reason);
 }
 
-void registry_unit_hand_over(struct registry_unit *unit)
+void registry_unit_unplace(struct registry *registry, struct registry_unit *unit)
 {
     if (unit->target[0] != '\0')
-        unit_set_target(unit, "", "");
-    unit->handover = unit->previous_machines.count > 0;
+        unit_set_target(registry, unit, "", "");
+    registry_update_copies(registry, unit);
+}
+
+void registry_unit_excuse(const struct registry *registry, struct registry_unit *unit)
+{
+    if (registry->level >= FEATURE_LEVEL_COPIES && unit->desired != UNIT_STATE_INACTIVE &&
+        unit->target[0] == '\0' && !unit->requirements->global && !registry_in_handover(unit))
+        unit->excused = true;
 }
 
 /* Sets the desired state. An inactive unit has no target. Returns whether anything changed. */
-static bool unit_set_desired(struct registry_unit *unit, Fleet__DesiredState desired)
+static bool unit_set_desired(struct registry *registry, struct registry_unit *unit,
+                             Fleet__DesiredState desired)
 {
     enum unit_state state = registry_state_of(desired);
 
@@ -217,12 +233,12 @@ static bool unit_set_desired(struct registry_unit *unit, Fleet__DesiredState des
         return false;
     unit->desired = state;
     unit->has_run = false;
-    unit->handover = false;
+    registry_copies_end_handover(registry, unit);
     /* The next start is a new one anyway. */
     if (state != UNIT_STATE_LAUNCHED)
         unit->restart = 0;
     if (state == UNIT_STATE_INACTIVE)
-        unit_set_target(unit, "", "");
+        unit_set_target(registry, unit, "", "");
     return true;
 }
 
@@ -238,7 +254,8 @@ static bool unit_set_text(struct registry *registry, struct registry_unit *unit,
     registry_timer_change(registry, unit, content);
     registry_content_put(registry, unit->content);
     unit->content = content;
-    unit->handover = false; /* The previous machines run an outdated content. */
+    unit->excused = false;
+    registry_copies_end_handover(registry, unit); /* The previous copies have an outdated content. */
     unit->was_global = unit->was_global || unit->requirements->global;
     unit_read_content(unit);
     unit_update_stop_ms(unit);
@@ -249,12 +266,13 @@ static bool unit_set_text(struct registry *registry, struct registry_unit *unit,
 void registry_unit_touch(struct registry *registry, struct registry_unit *unit)
 {
     unit->generation = registry->version;
+    registry_update_copies(registry, unit);
     strlist_add(&registry->changes.units, unit->name);
 }
 
 void registry_unit_finish(struct registry *registry, struct registry_unit *unit, enum run_result result)
 {
-    unit_set_desired(unit, FLEET__DESIRED_STATE__DESIRED_INACTIVE);
+    unit_set_desired(registry, unit, FLEET__DESIRED_STATE__DESIRED_INACTIVE);
     registry_unit_touch(registry, unit);
     unit->runs.finished = result;
     unit->runs.finished_wall_ms = registry->wall_ms;
@@ -306,14 +324,14 @@ void registry_unit_change(struct registry *registry, const Fleet__UnitChange *ch
         unit->set = change->set;
     if (is_stop(registry, unit, change))
         unit->runs.stop = registry->version;
-    if (unit_set_desired(unit, change->desired))
+    if (unit_set_desired(registry, unit, change->desired))
         changed = true;
     /* The unit gets a new generation without a change. A machine that runs the unit has carried it out
      * already; any other machine starts the unit. */
     if (change->again && unit->desired == UNIT_STATE_LAUNCHED)
         changed = true;
     if (change->restart) {
-        unit_set_desired(unit, FLEET__DESIRED_STATE__DESIRED_LAUNCHED);
+        unit_set_desired(registry, unit, FLEET__DESIRED_STATE__DESIRED_LAUNCHED);
         unit->restart = registry->version;
         changed = true;
     }
@@ -340,11 +358,11 @@ static void place_unit(struct registry *registry, struct registry_unit *unit,
     if (placement->former_gone) {
         unit->leased = unit->leased || (unit->target[0] == '\0' && has_previous_machines(unit));
         unit->was_global = false;
-        strlist_done(&unit->previous_machines);
+        registry_copies_forget_previous(registry, unit);
     }
     unit_update_stop_ms(unit);
     if (unit->target[0] != '\0' && streq(unit->target, placement->to)) {
-        unit->handover = false; /* The target stays the same. */
+        registry_copies_end_handover(registry, unit); /* The target stays the same. */
         if (placement->leased)
             unit_set_leased(unit);
         if (placement->again) {
@@ -361,8 +379,8 @@ static void place_unit(struct registry *registry, struct registry_unit *unit,
                                      .user = (char *)"",
                                      .reason = placement->reason,
                                  });
-    unit_set_target(unit, placement->to, placement->reason);
-    unit->handover = placement->handover && unit->target[0] != '\0' && unit->previous_machines.count > 0;
+    unit_set_target(registry, unit, placement->to, placement->reason);
+    unit->excused = placement->excused;
     unit->generation = registry->version;
     unit_update_lease(registry, unit);
     if (unit->target[0] != '\0') {
@@ -371,11 +389,50 @@ static void place_unit(struct registry *registry, struct registry_unit *unit,
     }
 }
 
+/* The instance is as before its update, so a paused rollout has not reached it. The reason for the pause may
+ * name the old copy, and is replaced. */
+static void fall_back(struct registry *registry, struct registry_unit *unit, const char *reason)
+{
+    const struct registry_unit *owner = registry_history_owner(registry, unit);
+    struct registry_revision *rollout = (struct registry_revision *)registry_rollout(owner);
+    const ProtobufCBinaryData text = registry_text_of(registry_kept_copy(unit)->content);
+
+    unit_set_text(registry, unit, &text);
+    unit->restart = 0;
+    if (rollout == NULL || rollout->state != ROLLOUT_PAUSED)
+        return;
+    free(rollout->reason);
+    rollout->reason = xasprintf("%s: %s", unit->name, reason);
+    strlist_add(&registry->changes.units, owner->name);
+}
+
+static void apply_placement(struct registry *registry, struct registry_unit *unit,
+                            const Fleet__Placement *placement, uint64_t wall_ms)
+{
+    const Fleet__KeptCopy *kept = placement->kept;
+    const bool moves = placement->to[0] != '\0' && !streq(unit->target, placement->to);
+    const struct registry_content *old =
+        registry_content_ref(kept != NULL ? registry_find_content(registry, unit, kept->hash) : NULL);
+
+    if (placement->falls_back)
+        fall_back(registry, unit, placement->reason);
+    place_unit(registry, unit, placement, wall_ms);
+    /* Below the level that names the kept copy, a handover lasts only from one move to the next placement. */
+    if (placement->handover && (kept != NULL || moves))
+        registry_copies_hand_over(registry, unit, kept, old);
+    registry_content_put(registry, old);
+    registry_update_copies(registry, unit);
+    strlist_add(&registry->changes.units, unit->name);
+}
+
 /* Whether the unit has changed since the leader decided on this placement. */
 static bool is_outdated(const struct registry_unit *unit, const Fleet__Placement *placement)
 {
+    const struct registry_copy *kept = unit != NULL ? registry_kept_copy(unit) : NULL;
+
     return unit == NULL || unit->generation != placement->if_generation ||
-           unit->desired == UNIT_STATE_INACTIVE || !streq(unit->target, placement->from);
+           unit->desired == UNIT_STATE_INACTIVE || !streq(unit->target, placement->from) ||
+           (placement->falls_back && (kept == NULL || !streq(kept->machine_id, placement->to)));
 }
 
 /* The placements of a decision depend on each other: one unit makes room for another, or follows it. So one
@@ -395,10 +452,8 @@ int registry_apply_schedule(struct registry *registry, const Fleet__Schedule *co
         const Fleet__Placement *placement = command->placements[i];
         struct registry_unit *unit = (struct registry_unit *)registry_unit(registry, placement->unit);
 
-        if (is_outdated(unit, placement)) /* The command names the unit twice. */
-            continue;
-        place_unit(registry, unit, placement, wall_ms);
-        strlist_add(&registry->changes.units, unit->name);
+        if (!is_outdated(unit, placement)) /* The command may name the unit twice. */
+            apply_placement(registry, unit, placement, wall_ms);
     }
     return 0;
 }

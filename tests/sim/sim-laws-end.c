@@ -23,7 +23,7 @@ static const char *check_unit_on(const struct registry_unit *unit, const struct 
     bool runs;
 
     /* The unit fails on its new host, so the old host keeps it. */
-    if (!here && unit->handover && strlist_has(&unit->previous_machines, host->machine_id))
+    if (!here && registry_in_handover(unit) && registry_previous_on(unit, host->machine_id) != NULL)
         return NULL;
     if (!here)
         return there != NULL && (there->text != NULL || there->running)

@@ -137,7 +137,7 @@ static bool may_leave(const struct registry_unit *unit, const char *reason, cons
         return true;
     if (sim_unit_stops(unit) && laws.hosts[host->index].hung_term == term)
         return true;
-    if (unit->handover)
+    if (registry_in_handover(unit))
         return true; /* It could not run there, and still runs where it was. */
     if (unit->name[0] == 'f' || sim_is_job(unit->name) || str_has_prefix(reason, "could not run on "))
         return sim_assigned(host, unit->name)->failed_ms > 0;

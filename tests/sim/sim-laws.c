@@ -174,8 +174,12 @@ static uint64_t digest_of(struct registry *registry)
         digest = checksum_text(digest, units[i]->content->hash);
         digest = checksum_text(digest, units[i]->target);
         digest = checksum_text(digest, units[i]->reason);
-        for (size_t j = 0; j < units[i]->previous_machines.count; j++)
-            digest = checksum_text(digest, units[i]->previous_machines.items[j]);
+        for (const struct registry_copy *copy = registry_first_copy(units[i]); copy != NULL;
+             copy = registry_next_copy(copy)) {
+            digest = checksum_text(digest, copy->machine_id);
+            digest = checksum_text(digest, copy->content != NULL ? copy->content->hash : "");
+            digest = (digest ^ copy->generation << 8 ^ copy->role << 1 ^ units[i]->excused) * 31;
+        }
         for (size_t j = 0; j < units[i]->revision_count; j++) {
             digest = checksum_text(digest, units[i]->revisions[j].content->hash);
             digest = (digest ^ units[i]->revisions[j].number << 8 ^ units[i]->revisions[j].state) * 31;
@@ -417,7 +421,7 @@ static void note_version(const char *name)
     *version = (struct version){.version = registry_version(laws.truth), .exists = unit != NULL};
     if (unit != NULL) {
         version->desired = unit->desired;
-        version->handover = unit->handover;
+        version->handover = registry_in_handover(unit);
         version->stops = sim_unit_stops(unit);
         version->restart = unit->restart;
         version->launch = unit->runs.launch;

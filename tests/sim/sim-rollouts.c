@@ -139,20 +139,24 @@ static bool is_named(const Fleet__RolloutChange *change, const char *unit)
 }
 
 /* The machines of a global unit that are being updated, besides those that the step names. */
-static size_t count_machines(const struct registry_unit *unit, const struct registry_revision *rollout,
-                             const Fleet__RolloutChange *change)
+static size_t count_machines(const struct registry_unit *unit, const Fleet__RolloutChange *change)
 {
     size_t count = 0;
 
-    for (size_t i = 0; i < rollout->reached_count; i++) {
-        const struct sim_host *host = sim_host_by_id(rollout->reached[i].machine_id);
-        const struct registry_machine *machine = registry_machine(laws.truth, host->machine_id);
-        const struct host_facts *facts = &laws.hosts[sim_original_index(host)];
+    for (const struct registry_copy *copy = registry_first_copy(unit); copy != NULL;
+         copy = registry_next_copy(copy)) {
+        const struct registry_machine *machine = registry_machine(laws.truth, copy->machine_id);
+        const struct sim_host *host;
+        const struct host_facts *facts;
 
+        if (registry_reached_copy(unit, copy->machine_id) != copy)
+            continue;
+        host = sim_host_by_id(copy->machine_id);
+        facts = &laws.hosts[sim_original_index(host)];
         /* A machine that was lost, or has joined anew, is not being updated. */
         count += machine != NULL && machine->registered && unit->desired == UNIT_STATE_LAUNCHED &&
                  facts->lost_ms < sim_assigned(host, unit->name)->at_ms &&
-                 facts->joined_version < rollout->reached[i].version && !is_named(change, host->machine_id) &&
+                 facts->joined_version < copy->generation && !is_named(change, host->machine_id) &&
                  !has_run_on(host, unit->name, sim_history_of(unit->name)->rolled);
     }
     return count;
@@ -174,7 +178,7 @@ void sim_check_rollout(const Fleet__RolloutChange *change)
         rollout->number != change->revision || policy->on_failure == UPDATE_ON_FAILURE_CONTINUE)
         return;
     if (unit->requirements->global)
-        trying += count_machines(unit, rollout, change);
+        trying += count_machines(unit, change);
     for (size_t i = 0;
          !unit->requirements->global && (instance = registry_rollout_instance(laws.truth, unit, i)) != NULL;
          i++)
@@ -184,7 +188,7 @@ void sim_check_rollout(const Fleet__RolloutChange *change)
     if (trying > policy->parallel)
         sim_fail("law 12: %zu instances of %s are updated at a time, not %u", trying, unit->name,
                  policy->parallel);
-    if (unit->requirements->global && rollout->reached_count == 0)
+    if (unit->requirements->global && registry_reached_count(unit) == 0)
         sim_history_of(unit->name)->rolled = rollout->since;
     for (size_t i = 0; i < change->n_instances && !unit->requirements->global; i++)
         sim_history_of(change->instances[i])->rolled = registry_version(laws.truth) + 1;
@@ -217,8 +221,9 @@ static const char *told_state(const struct sim_host *leader, const struct regist
 /* Whether the instance runs nowhere, and the leader has no reason to believe that it does. */
 static bool is_unavailable(const struct sim_host *leader, const struct registry_unit *instance)
 {
-    return instance->desired == UNIT_STATE_LAUNCHED && instance->target[0] != '\0' && !instance->handover &&
-           !has_process(instance->name) && !streq(told_state(leader, instance), "active") &&
+    return instance->desired == UNIT_STATE_LAUNCHED && instance->target[0] != '\0' &&
+           !registry_in_handover(instance) && !has_process(instance->name) &&
+           !streq(told_state(leader, instance), "active") &&
            scheduler_machine_state(leader->scheduler, instance->target) != MACHINE_HUNG;
 }
 

@@ -224,6 +224,16 @@ static bool is_of(const Fleet__ChangeMachines *changes, const char *machine_id)
     return false;
 }
 
+/* Whether the unit is placed on one of the machines, or is being handed over from one. */
+static bool is_on_any(const Fleet__ChangeMachines *changes, const struct registry_unit *unit)
+{
+    for (const struct registry_copy *copy = registry_first_copy(unit); copy != NULL;
+         copy = registry_next_copy(copy))
+        if (!unit->requirements->global && copy->role != COPY_STOPPING && is_of(changes, copy->machine_id))
+            return true;
+    return false;
+}
+
 /* Answers with the units on the machines, for clients that wait until a machine is empty. */
 static void made_available(struct api_request *request, const struct registry_result *result)
 {
@@ -238,7 +248,7 @@ static void made_available(struct api_request *request, const struct registry_re
     names = json_array();
     jobs = json_array();
     for (size_t i = 0; i < count; i++) {
-        if (units[i]->target[0] == '\0' || !is_of(request->work, units[i]->target))
+        if (!is_on_any(request->work, units[i]))
             continue;
         json_array_append_new(names, http_json_text(units[i]->name));
         if (scheduler_is_at_work(api_scheduler(request), units[i]))

@@ -71,7 +71,7 @@ static bool has_unit(const struct api_request *request, const struct registry_un
     return scheduler_machine_state(scheduler, machine_id) == MACHINE_LOST &&
            unit->desired != UNIT_STATE_INACTIVE &&
            (scheduler_machine_had(scheduler, machine_id, unit->name) ||
-            strlist_has(&unit->previous_machines, machine_id));
+            registry_previous_on(unit, machine_id) != NULL);
 }
 
 static const char *cursor_of(const struct api_hosts *hosts, const char *machine_id)

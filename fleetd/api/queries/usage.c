@@ -83,11 +83,24 @@ static uint64_t copy_count(const json_t *from, json_t *to, const char *key)
     return count;
 }
 
+/* What the unit's copy on the machine reserves. */
+static const struct reservation *reservation_on(const struct asked *asked, const struct registry_unit *unit)
+{
+    const struct api_request *request = asked->usage->request;
+    const struct scheduler_report *report =
+        scheduler_report(api_scheduler(request), asked->machine_id, unit->name);
+    const bool is_current = registry_copy_on(unit, asked->machine_id)->role == COPY_CURRENT;
+    const struct registry_content *content = registry_content_on(
+        api_registry(request), unit, asked->machine_id, report != NULL && !is_current ? report->hash : "");
+
+    return &registry_requirements(unit, content)->reservation;
+}
+
 /* 'unit' NULL: the cluster does not have it there any more. 'measured' NULL: it has no processes. */
 static void add_unit(struct asked *asked, const char *name, const struct registry_unit *unit,
                      const json_t *measured)
 {
-    const struct reservation *reservation = unit != NULL ? &unit->requirements->reservation : NULL;
+    const struct reservation *reservation = unit != NULL ? reservation_on(asked, unit) : NULL;
     const uint64_t memory = unit != NULL ? reservation_memory(reservation, asked->installed) : 0;
     json_t *json;
 
@@ -124,6 +137,13 @@ static int compare_id(const void *id, const void *asked)
     return strcmp(id, ((const struct asked *)asked)->machine_id);
 }
 
+/* As in the plan, a previous copy reserves something during a handover, until it is gone. */
+static bool reserves(const struct scheduler *scheduler, const struct registry_copy *copy)
+{
+    return copy->content != NULL || (copy->role != COPY_STOPPING &&
+                                     scheduler_machine_has(scheduler, copy->machine_id, copy->unit->name));
+}
+
 /* One pass over all units is enough for all machines. */
 static void add_units(struct usage *usage)
 {
@@ -132,16 +152,19 @@ static void add_units(struct usage *usage)
     const struct registry_unit *const *units = registry_units(api_registry(usage->request), &count);
 
     for (size_t i = 0; i < count && usage->count > 0; i++) {
-        struct asked *asked;
-
         if (units[i]->desired == UNIT_STATE_INACTIVE)
             continue;
         for (size_t j = 0; j < usage->count && units[i]->requirements->global; j++)
             if (scheduler_machine_wants(scheduler, usage->asked[j].machine_id, units[i]))
                 add_placed(&usage->asked[j], units[i]);
-        asked = bsearch(units[i]->target, usage->asked, usage->count, sizeof *usage->asked, compare_id);
-        if (asked != NULL)
-            add_placed(asked, units[i]);
+        for (const struct registry_copy *copy = registry_first_copy(units[i]);
+             copy != NULL && !units[i]->requirements->global; copy = registry_next_copy(copy)) {
+            struct asked *asked =
+                bsearch(copy->machine_id, usage->asked, usage->count, sizeof *usage->asked, compare_id);
+
+            if (asked != NULL && reserves(scheduler, copy))
+                add_placed(asked, units[i]);
+        }
     }
 }
 

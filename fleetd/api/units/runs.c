@@ -159,14 +159,15 @@ static void add_waiting(struct listing *listing, const struct registry_unit *uni
 
 static void add_unit(struct listing *listing, const struct registry_unit *unit)
 {
+    const struct registry_copy *first = registry_first_previous(unit);
     struct registry_run run;
     bool runs = false;
 
     for (size_t i = 0; i < unit->runs.count; i++)
         add_run(listing, unit, unit->runs.items[i].number, &unit->runs.items[i]);
-    for (size_t i = 0; i < unit->previous_machines.count; i++)
-        if (api_run_goes_on(listing->request, unit, unit->previous_machines.items[i], &run))
-            add_run(listing, unit, ORDER_ON_PREVIOUS + (uint32_t)i, &run);
+    for (const struct registry_copy *copy = first; copy != NULL; copy = registry_next_copy(copy))
+        if (api_run_goes_on(listing->request, unit, copy->machine_id, &run))
+            add_run(listing, unit, ORDER_ON_PREVIOUS + (uint32_t)(copy - first), &run);
     if (unit->target[0] != '\0' && api_run_goes_on(listing->request, unit, unit->target, &run)) {
         add_run(listing, unit, ORDER_ON_TARGET, &run);
         runs = true;

@@ -9,9 +9,23 @@
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
 
+/* Why the machine has the unit, and which revision it reports. */
+static void set_copy(json_t *json, const struct registry *registry, const struct registry_unit *unit,
+                     const char *machine_id, const struct scheduler_report *report)
+{
+    const struct registry_copy *copy = registry_copy_on(unit, machine_id);
+    const struct registry_revision *revision =
+        registry_revision_with(registry, unit, registry_find_content(registry, unit, report->hash));
+
+    http_json_set_text(json, "copy", copy_role_to_string(copy != NULL ? copy->role : COPY_STOPPING));
+    if (revision != NULL)
+        http_json_set_count(json, "revision", revision->number);
+}
+
 static json_t *state_json(const struct registry *registry, const char *unit, const char *machine_id,
                           const struct scheduler_report *report)
 {
+    const struct registry_unit *known = registry_unit(registry, unit);
     json_t *json = json_object();
 
     http_json_set_text(json, "name", unit);
@@ -24,7 +38,9 @@ static json_t *state_json(const struct registry *registry, const char *unit, con
     http_json_set_text(json, "result", report->result);
     http_json_set_text(json, "error", report->error);
     http_json_set_text(json, "skipped", report->skipped);
-    api_labels_set(json, registry_unit(registry, unit));
+    if (known != NULL)
+        set_copy(json, registry, known, machine_id, report);
+    api_labels_set(json, known);
     return json;
 }
 

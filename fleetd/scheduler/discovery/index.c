@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/copies.h"
 #include "raftstore/registry/addresses.h"
 
 /* ---- services ---- */
@@ -126,6 +127,7 @@ void service_forget_unit(struct scheduler *scheduler, struct service_unit *unit)
 {
     forget_links(scheduler, unit);
     HASH_DEL(scheduler->services->units, unit);
+    strlist_done(&unit->older_names);
     free(unit->name);
     free(unit);
 }
@@ -149,6 +151,8 @@ static void add_links(struct scheduler *scheduler, struct service_unit *unit,
     _cleanup_(strlist_done) struct strlist names = {0};
 
     service_add_names(rules, unit->name, &names);
+    for (size_t i = 0; i < unit->older_names.count; i++)
+        strlist_add(&names, unit->older_names.items[i]);
     unit->announces = new_links(scheduler, unit, &names);
     unit->announce_count = names.count;
     for (size_t i = 0; i < unit->announce_count; i++)
@@ -175,11 +179,63 @@ static void mark_environments(struct scheduler *scheduler, const struct service_
     }
 }
 
+static void add_older_names(const struct registry_unit *unit, const struct registry_content *content,
+                            struct strlist *to)
+{
+    _cleanup_(strlist_done) struct strlist names = {0}, own = {0};
+
+    if (content == NULL || content == unit->content)
+        return;
+    service_add_names(&registry_requirements(unit, content)->service, unit->name, &names);
+    service_add_names(&unit->requirements->service, unit->name, &own);
+    for (size_t i = 0; i < names.count; i++)
+        if (!strlist_has(&own, names.items[i]) && !strlist_has(to, names.items[i]))
+            strlist_add(to, names.items[i]);
+}
+
+/* The names that the unit's own content lacks, and that one of its copies has or one of its machines reports.
+ */
+static void find_older_names(const struct scheduler *scheduler, const struct registry_unit *unit,
+                             struct strlist *ret)
+{
+    const bool is_everywhere = unit->requirements->global || unit->was_global;
+    const struct registry_content *last = NULL;
+
+    for (const struct registry_copy *copy = registry_first_copy(unit); copy != NULL;
+         copy = registry_next_copy(copy)) {
+        const struct host *host = host_find(scheduler->hosts, copy->machine_id);
+
+        add_older_names(unit, host != NULL ? scheduler_content_on(scheduler, host, unit) : copy->content,
+                        ret);
+    }
+    for (const struct host *host = is_everywhere ? scheduler->hosts : NULL; host != NULL;
+         host = host->hh.next) {
+        const struct registry_content *content = scheduler_content_on(scheduler, host, unit);
+
+        if (content != last)
+            add_older_names(unit, content, ret);
+        last = content;
+    }
+    strlist_sort(ret);
+}
+
+static bool is_indexed(const struct service_unit *unit, const char *hash, const struct strlist *older_names)
+{
+    if (unit == NULL || unit->destroyed || !streq(unit->hash, hash) ||
+        unit->older_names.count != older_names->count)
+        return false;
+    for (size_t i = 0; i < older_names->count; i++)
+        if (!streq(unit->older_names.items[i], older_names->items[i]))
+            return false;
+    return true;
+}
+
 void service_index_unit(struct scheduler *scheduler, const char *name)
 {
     const struct registry_unit *known = registry_unit(scheduler->registry, name);
     const struct service_rules *rules = known != NULL ? &known->requirements->service : NULL;
     struct service_unit *unit = service_unit_find(scheduler, name);
+    _cleanup_(strlist_done) struct strlist older_names = {0};
 
     if (known == NULL) {
         if (unit == NULL || unit->destroyed)
@@ -190,11 +246,12 @@ void service_index_unit(struct scheduler *scheduler, const char *name)
         mark_environments(scheduler, unit);
         return;
     }
-    if (unit != NULL && !unit->destroyed && streq(unit->hash, known->content->hash))
+    find_older_names(scheduler, known, &older_names);
+    if (is_indexed(unit, known->content->hash, &older_names))
         return;
     if (unit != NULL)
         mark_environments(scheduler, unit);
-    if (rules->port_count == 0 && rules->needs.count == 0) {
+    if (rules->port_count == 0 && older_names.count == 0 && rules->needs.count == 0) {
         if (unit != NULL)
             service_forget_unit(scheduler, unit);
         return;
@@ -207,6 +264,8 @@ void service_index_unit(struct scheduler *scheduler, const char *name)
     forget_links(scheduler, unit);
     unit->destroyed = false;
     memcpy(unit->hash, known->content->hash, sizeof unit->hash);
+    strlist_done(&unit->older_names);
+    strlist_copy(&unit->older_names, &older_names);
     add_links(scheduler, unit, rules);
     mark_environments(scheduler, unit);
 }

@@ -13,6 +13,8 @@
 struct service_unit {
     char *name;
     char hash[UNIT_HASH_SIZE]; /* Of the content that was read. */
+    struct strlist
+        older_names; /* The services that only older revisions announce, which machines still have. */
     bool destroyed;
     struct service_link *announces, *needs;
     size_t announce_count, need_count;
@@ -88,7 +90,7 @@ struct services {
         due_ms; /* When a service that is held back must be looked at again; UINT64_MAX: there is none. */
 };
 
-/* The registry's unit of this name was created, changed or destroyed. */
+/* The registry's unit of this name was created, changed or destroyed, or a machine has reported it. */
 void service_index_unit(struct scheduler *scheduler, const char *name);
 void service_index_all(struct scheduler *scheduler); /* Units. */
 void service_index_clear(struct scheduler *scheduler);

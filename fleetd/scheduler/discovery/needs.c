@@ -35,7 +35,7 @@ const char *scheduler_awaited_service(const struct scheduler *scheduler, const s
     const struct service_unit *known =
         unit->requirements->service.needs.count > 0 ? service_unit_find(scheduler, unit->name) : NULL;
     const struct scheduler_report *report = host_report(host, unit->name);
-    const bool moves = known != NULL && (known->has_run || unit->previous_machines.count > 0);
+    const bool moves = known != NULL && (known->has_run || registry_first_previous(unit) != NULL);
 
     if (known == NULL || unit->desired != UNIT_STATE_LAUNCHED || (report != NULL && report->launched) ||
         (known->has_run && host_is_assigned(host, unit->name, 0)) ||
@@ -209,9 +209,9 @@ static void add_ports(const struct scheduler *scheduler, const struct service *s
     }
 }
 
-char *scheduler_environment(const struct scheduler *scheduler, const struct registry_unit *unit)
+char *scheduler_environment(const struct scheduler *scheduler, const struct requirements *requirements)
 {
-    const struct strlist *needs = &unit->requirements->service.needs;
+    const struct strlist *needs = &requirements->service.needs;
     _cleanup_(freep) char *domain =
         needs->count > 0 ? registry_setting_text(scheduler->registry, SETTING_DNS_DOMAIN) : NULL;
     struct strbuf text = {0};

@@ -11,6 +11,7 @@
 #include "base/hostname.h"
 #include "base/network.h"
 #include "base/numbering.h"
+#include "fleetd/scheduler/copies.h"
 #include "raftstore/registry/addresses.h"
 #include "units/name.h"
 
@@ -71,6 +72,7 @@ static enum presence presence_on(const struct scheduler *scheduler, const struct
 struct place {
     const struct registry_unit *unit;
     const struct host *host;
+    const struct service_rules *rules; /* Of the revision that runs there. */
     enum presence presence;
 };
 
@@ -79,15 +81,25 @@ struct place_list {
     size_t count, capacity, present;
 };
 
-static void add_place(const struct scheduler *scheduler, const struct registry_unit *unit,
-                      const struct host *host, struct place_list *list)
+static bool announces(const struct service_rules *rules, const char *unit, const struct service *service)
+{
+    for (size_t i = 0; i < rules->port_count; i++)
+        if (service_has_port(service->name, unit, &rules->ports[i]))
+            return true;
+    return false;
+}
+
+static void add_place(const struct scheduler *scheduler, const struct service *service,
+                      const struct registry_unit *unit, const struct host *host, struct place_list *list)
 {
     const enum presence presence = host != NULL ? presence_on(scheduler, unit, host) : ABSENT;
+    const struct service_rules *rules =
+        presence != ABSENT ? &scheduler_requirements_on(scheduler, host, unit)->service : NULL;
 
-    if (presence == ABSENT)
+    if (rules == NULL || !announces(rules, unit->name, service))
         return;
     GROW(list->items, list->capacity, list->count + 1);
-    list->items[list->count++] = (struct place){unit, host, presence};
+    list->items[list->count++] = (struct place){unit, host, rules, presence};
     list->present += presence == PRESENT;
 }
 
@@ -96,18 +108,17 @@ static bool is_everywhere(const struct registry_unit *unit)
     return unit->requirements->global || unit->was_global;
 }
 
-static void add_places(const struct scheduler *scheduler, const struct registry_unit *unit,
-                       struct place_list *list)
+static void add_places(const struct scheduler *scheduler, const struct service *service,
+                       const struct registry_unit *unit, struct place_list *list)
 {
     if (is_everywhere(unit)) {
         for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
-            add_place(scheduler, unit, host, list);
+            add_place(scheduler, service, unit, host, list);
         return;
     }
-    if (unit->target[0] != '\0')
-        add_place(scheduler, unit, host_find(scheduler->hosts, unit->target), list);
-    for (size_t i = 0; i < unit->previous_machines.count; i++)
-        add_place(scheduler, unit, host_find(scheduler->hosts, unit->previous_machines.items[i]), list);
+    for (const struct registry_copy *copy = registry_first_copy(unit); copy != NULL;
+         copy = registry_next_copy(copy))
+        add_place(scheduler, service, unit, host_find(scheduler->hosts, copy->machine_id), list);
 }
 
 /* Whether any instance of the service fits the question. */
@@ -122,7 +133,7 @@ static bool has_place(const struct scheduler *scheduler, const struct service *s
         const struct registry_unit *known = registry_unit(scheduler->registry, link->unit->name);
 
         if (known != NULL)
-            add_places(scheduler, known, &list);
+            add_places(scheduler, service, known, &list);
         for (size_t i = 0; i < list.count && !found; i++)
             found = fits(&list.items[i], other);
         list.count = 0;
@@ -168,10 +179,11 @@ bool service_is_unknown(const struct scheduler *scheduler, const struct service 
 
         if (known == NULL)
             continue;
-        if ((is_everywhere(known) && scheduler->expecting) || is_awaited(scheduler, known->target))
+        if (is_everywhere(known) && scheduler->expecting)
             return true;
-        for (size_t i = 0; i < known->previous_machines.count; i++)
-            if (is_awaited(scheduler, known->previous_machines.items[i]))
+        for (const struct registry_copy *copy = registry_first_copy(known); copy != NULL;
+             copy = registry_next_copy(copy))
+            if (is_awaited(scheduler, copy->machine_id))
                 return true;
     }
     return false;
@@ -208,32 +220,52 @@ static Fleet__ServicePort *new_port(const struct announced_port *announced, uint
     return port;
 }
 
-/* Lists the ports of all stored units of the service, each number of a group once. */
-static void fill_announced(const struct scheduler *scheduler, const struct service *service,
-                           struct numbering *groups, Fleet__ServiceRecord *record)
+/* The ports that a service's address accepts, while they are being listed. */
+struct announced {
+    const struct service *service;
+    struct numbering *groups, listed;
+    Fleet__ServiceRecord *record;
+    size_t capacity;
+};
+
+static void add_announced(struct announced *to, const char *unit, const struct service_rules *rules)
 {
-    _cleanup_(numbering_done) struct numbering listed = {0};
-    size_t capacity = 0;
+    Fleet__ServiceRecord *record = to->record;
+
+    for (size_t i = 0; i < rules->port_count && record->n_announced < RECORD_PORTS_MAX; i++) {
+        const struct announced_port *port = &rules->ports[i];
+        _cleanup_(freep) char *key = NULL;
+        unsigned group;
+
+        if (!service_has_port(to->service->name, unit, port))
+            continue;
+        group = group_of(to->groups, unit, port->name, port->udp);
+        key = xasprintf("%u %u", group, port->port);
+        if (numbering_intern(&to->listed, key) <= record->n_announced)
+            continue;
+        GROW(record->announced, to->capacity, record->n_announced + 1);
+        record->announced[record->n_announced++] = new_port(port, group);
+    }
+}
+
+/* Lists the ports of all stored units of the service, and of the older revisions that still run: each number
+ * of a group once. */
+static void fill_announced(const struct scheduler *scheduler, const struct service *service,
+                           const struct place_list *places, struct numbering *groups,
+                           Fleet__ServiceRecord *record)
+{
+    struct announced announced = {.service = service, .groups = groups, .record = record};
 
     for (const struct service_link *link = service->announcers; link != NULL; link = link->next) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, link->unit->name);
-        const size_t count = unit != NULL ? unit->requirements->service.port_count : 0;
 
-        for (size_t i = 0; i < count && record->n_announced < RECORD_PORTS_MAX; i++) {
-            const struct announced_port *port = &unit->requirements->service.ports[i];
-            _cleanup_(freep) char *key = NULL;
-            unsigned group;
-
-            if (!service_has_port(service->name, unit->name, port))
-                continue;
-            group = group_of(groups, unit->name, port->name, port->udp);
-            key = xasprintf("%u %u", group, port->port);
-            if (numbering_intern(&listed, key) <= record->n_announced)
-                continue;
-            GROW(record->announced, capacity, record->n_announced + 1);
-            record->announced[record->n_announced++] = new_port(port, group);
-        }
+        if (unit != NULL)
+            add_announced(&announced, unit->name, &unit->requirements->service);
     }
+    for (size_t i = 0; i < places->count; i++)
+        if (places->items[i].rules != &places->items[i].unit->requirements->service)
+            add_announced(&announced, places->items[i].unit->name, places->items[i].rules);
+    numbering_done(&announced.listed);
 }
 
 /* ---- the record ---- */
@@ -313,7 +345,7 @@ static Fleet__ServiceInstance *new_unit_instance(const struct scheduler *schedul
     instance->unit = xstrdup(place->unit->name);
     if (unit_name_split(place->unit->name, &parts) == 0)
         instance->instance = xstrndup(parts.instance, parts.instance_size);
-    add_ports(instance, service, &place->unit->requirements->service);
+    add_ports(instance, service, place->rules);
     return instance;
 }
 
@@ -352,11 +384,11 @@ static void fill_service(const struct scheduler *scheduler, const struct service
         if (known == NULL)
             continue;
         record->exists = true;
-        add_places(scheduler, known, &list);
+        add_places(scheduler, service, known, &list);
     }
     if (address != NULL) {
         record->address = xstrdup(address);
-        fill_announced(scheduler, service, &groups, record);
+        fill_announced(scheduler, service, &list, &groups, record);
         bytes = fleet__service_record__get_packed_size(record);
     }
     record->instances = xcalloc(list.count, sizeof *record->instances);

@@ -57,6 +57,9 @@ void scheduler_note_services(struct scheduler *scheduler)
 {
     struct service *service;
 
+    /* A machine may have reported another revision, with other names. */
+    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
+        service_index_unit(scheduler, mark->unit);
     scheduler_note_withdrawals(scheduler);
     scheduler_note_needs(scheduler);
     mark_services(scheduler);
@@ -77,9 +80,7 @@ static bool concerns(const struct scheduler *scheduler, const struct service_uni
 {
     const struct registry_unit *known = registry_unit(scheduler->registry, unit->name);
 
-    return known != NULL &&
-           (known->requirements->global || known->was_global || streq(known->target, machine_id) ||
-            strlist_has(&known->previous_machines, machine_id));
+    return known != NULL && registry_may_have_had(scheduler->registry, known->name, machine_id);
 }
 
 static void mark_name(struct scheduler *scheduler, const char *name)

@@ -92,7 +92,7 @@ bool scheduler_finishes_run(const struct scheduler *scheduler, const struct host
     const struct scheduler_report *report;
     const struct host *target;
 
-    if (unit->requirements->global || !strlist_has(&unit->previous_machines, host->id))
+    if (unit->requirements->global || registry_previous_on(unit, host->id) == NULL)
         return false;
     report = host_report(host, unit->name);
     target = host_find(scheduler->hosts, unit->target);

@@ -123,8 +123,12 @@ static bool may_run_on_lease(const struct scheduler *scheduler, const struct hos
 
 bool scheduler_previous_are_done(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    if (unit->previous_machines.count == 0 && !unit->was_global)
+    if (registry_first_previous(unit) == NULL && !unit->was_global)
         return true;
+    /* The kept copy is started again if it has gone, and an old revision may be needed to fall back to. */
+    if (registry_kept_copy(unit) != NULL &&
+        (scheduler_keeper(scheduler, unit) != NULL || scheduler_keeps_old_revision(unit)))
+        return false;
     for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
         if (!scheduler_is_previous(unit, host))
             continue;
@@ -138,7 +142,7 @@ bool scheduler_previous_are_done(const struct scheduler *scheduler, const struct
 
 bool scheduler_previous_are_forgettable(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    if (unit->previous_machines.count == 0 && !unit->was_global)
+    if (registry_first_previous(unit) == NULL && !unit->was_global)
         return true;
     for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
         if (scheduler_is_previous(unit, host) && may_run_without_lease(scheduler, host, unit))
@@ -209,7 +213,7 @@ const struct host *scheduler_holder(const struct scheduler *scheduler, const str
         if (host->state != MACHINE_LOST && !streq(host->id, machine_id) && host_may_have(host, unit->name) &&
             !scheduler_may_start_beside(scheduler, host, unit) && !scheduler_lease_runs_out(host, unit))
             return host;
-    if (unit->handover)
+    if (registry_in_handover(unit))
         return NULL; /* The previous machines may keep the unit for now. */
     /* A previous machine that has not called this leader yet may still have the unit. */
     for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)

@@ -133,7 +133,8 @@ static void handle_report(struct scheduler *scheduler, const struct host *host, 
         scheduler_count_failure(scheduler, host, unit, out);
     if (unit == NULL || !scheduler_needs_update(scheduler, unit))
         return;
-    if (unit->handover && somebody_waits(scheduler)) { /* Perhaps for the memory of the old copy. */
+    if (registry_in_handover(unit) &&
+        somebody_waits(scheduler)) { /* Perhaps for the memory of the old copy. */
         scheduler_forget_plan(scheduler);
         scheduler->plan_wanted = true;
     } else if (scheduler->updates_due_ms == UINT64_MAX) {

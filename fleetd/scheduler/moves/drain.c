@@ -10,6 +10,7 @@
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/jobs/moves.h"
 #include "fleetd/scheduler/moves/failure_limit.h"
+#include "fleetd/scheduler/moves/handover.h"
 #include "fleetd/scheduler/placement/plan.h"
 
 /* How many plans are made, at most, until they agree on which units leave and which stay. Mostly it takes
@@ -111,6 +112,14 @@ static void keep_together(const struct scheduler *scheduler, struct drain *drain
     }
 }
 
+/* A revision that keeps failing does not get the machine of the old copy. */
+static bool is_worth_trying(const struct scheduler *scheduler, const struct registry_unit *unit,
+                            const char *to)
+{
+    return scheduler_avoids(scheduler, unit, to) == NULL &&
+           !(scheduler_keeps_old_revision(unit) && streq(registry_kept_copy(unit)->machine_id, to));
+}
+
 /* Units on a machine that does not answer stay until it does, or is lost: what runs there is not known, or
  * cannot be stopped. Units that are about to be restarted stay, too: otherwise they would begin on both
  * machines. A job is being changed for as long as it runs, and begins elsewhere only when it has stopped. */
@@ -123,8 +132,8 @@ static bool can_leave(const struct scheduler *scheduler, const struct plan_chang
            (scheduler_is_job(unit) || scheduler_is_at_work(scheduler, unit) ||
             !scheduler_is_being_changed(scheduler, unit)) &&
            !scheduler_keeps_job(scheduler, unit) &&
-           (scheduler_is_drained(scheduler, unit) || (scheduler_leaves_failing(scheduler, unit) &&
-                                                      scheduler_avoids(scheduler, unit, change->to) == NULL));
+           (scheduler_is_drained(scheduler, unit) ||
+            (scheduler_leaves_failing(scheduler, unit) && is_worth_trying(scheduler, unit, change->to)));
 }
 
 static struct drain *plan_moves(const struct scheduler *scheduler, const bool *stays,

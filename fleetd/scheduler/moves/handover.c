@@ -31,8 +31,6 @@ bool scheduler_may_hand_over(const struct scheduler *scheduler, const struct reg
            !scheduler_needs_lease(unit);
 }
 
-/* Whether the unit does not run there any more, or is being stopped: it failed, or another leader had told
- * the host to stop it. Then it is not started there again. */
 static bool is_down(const struct host *host, const char *unit)
 {
     const struct scheduler_report *report = host_report(host, unit);
@@ -40,22 +38,29 @@ static bool is_down(const struct host *host, const char *unit)
     return report != NULL && !report_is_up(report);
 }
 
-/* Whether the host is one of the unit's previous machines, and has not begun to stop the unit. */
-static bool may_run_on(const struct host *host, const struct registry_unit *unit)
+/* Whether the copy runs on. A copy without a recorded revision cannot be started again, so it counts only
+ * until it is down, or its host has begun to stop it. */
+static bool runs_on(const struct host *host, const struct registry_copy *copy)
 {
-    return host->state != MACHINE_LOST && strlist_has(&unit->previous_machines, host->id) &&
-           host_may_have(host, unit->name) && !host_is_letting_go(host, unit->name) &&
-           !is_down(host, unit->name);
+    const char *name = copy->unit->name;
+
+    if (copy->role != COPY_BEING_REPLACED || host == NULL || host->state == MACHINE_LOST)
+        return false;
+    if (copy->content != NULL)
+        return !host->removed;
+    return host_may_have(host, name) && !host_is_letting_go(host, name) && !is_down(host, name);
 }
 
-/* The one previous machine that keeps the unit: there are several if the unit was moved again before the
- * first move was complete. */
-static const struct host *find_keeper(const struct scheduler *scheduler, const struct registry_unit *unit)
+/* If no leader has named the kept copy, there are several candidates after a second move. */
+const struct host *scheduler_keeper(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
     const struct host *keeper = NULL;
 
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
-        if (!may_run_on(host, unit))
+    for (const struct registry_copy *copy = registry_first_previous(unit); copy != NULL;
+         copy = registry_next_copy(copy)) {
+        const struct host *host = host_find(scheduler->hosts, copy->machine_id);
+
+        if (!runs_on(host, copy))
             continue;
         if (is_active_on(host, unit->name))
             return host;
@@ -67,7 +72,7 @@ static const struct host *find_keeper(const struct scheduler *scheduler, const s
 
 const struct host *scheduler_home(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    const struct host *keeper = unit->handover ? find_keeper(scheduler, unit) : NULL;
+    const struct host *keeper = scheduler_keeper(scheduler, unit);
     const struct scheduler_report *report = keeper != NULL ? host_report(keeper, unit->name) : NULL;
 
     return report != NULL && is_active_on(keeper, unit->name) && streq(report->hash, unit->content->hash) &&
@@ -103,7 +108,7 @@ bool scheduler_handover_is_done(const struct scheduler *borrowed, const struct r
 
 bool scheduler_cannot_take_over(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    const struct host *host = unit->handover ? host_find(scheduler->hosts, unit->target) : NULL;
+    const struct host *host = registry_in_handover(unit) ? host_find(scheduler->hosts, unit->target) : NULL;
     uint64_t due_ms;
 
     return host != NULL && must_avoid(scheduler, unit, host) &&
@@ -119,26 +124,89 @@ void scheduler_review_handovers(struct scheduler *scheduler)
     if (is_due)
         scheduler->handovers_due_ms = UINT64_MAX;
     for (size_t i = 0; i < count && (scheduler->rollouts->has_proven || is_due); i++)
-        if (units[i]->handover)
+        if (registry_in_handover(units[i]))
             scheduler_mark(scheduler, units[i]->name);
     scheduler->rollouts->has_proven = false;
 }
 
+/* A recorded copy stops only when the registry says so. Otherwise the next leader would start it again. */
 bool scheduler_hands_over(const struct scheduler *scheduler, const struct host *host,
                           const struct registry_unit *unit)
 {
-    return unit->handover && may_run_on(host, unit) && !scheduler_handover_is_done(scheduler, unit) &&
-           find_keeper(scheduler, unit) == host;
+    return scheduler_keeper(scheduler, unit) == host &&
+           (registry_kept_copy(unit) != NULL || !scheduler_handover_is_done(scheduler, unit));
 }
 
 bool scheduler_is_handed_over(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    return unit->handover && find_keeper(scheduler, unit) != NULL &&
-           !scheduler_handover_is_done(scheduler, unit);
+    return scheduler_keeper(scheduler, unit) != NULL && !scheduler_handover_is_done(scheduler, unit);
 }
 
 bool scheduler_may_start_beside(const struct scheduler *scheduler, const struct host *host,
                                 const struct registry_unit *unit)
 {
-    return strlist_has(&unit->previous_machines, host->id) && scheduler_is_handed_over(scheduler, unit);
+    return registry_previous_on(unit, host->id) != NULL && scheduler_is_handed_over(scheduler, unit);
+}
+
+/* ---- falling back ---- */
+
+bool scheduler_keeps_old_revision(const struct registry_unit *unit)
+{
+    const struct registry_copy *kept = registry_kept_copy(unit);
+
+    return kept != NULL && (kept->content != unit->content || kept->generation < unit->restart);
+}
+
+static enum rollout_state rollout_state_of(const struct scheduler *scheduler,
+                                           const struct registry_unit *unit)
+{
+    const struct registry_revision *rollout =
+        registry_rollout(registry_history_owner(scheduler->registry, unit));
+
+    return rollout != NULL ? rollout->state : ROLLOUT_NONE;
+}
+
+/* A running rollout would update the unit again at once. A restart without a rollout would be lost. */
+bool scheduler_may_fall_back(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    enum rollout_state state;
+
+    if (!scheduler_keeps_old_revision(unit) || scheduler_handover_is_done(scheduler, unit))
+        return false;
+    state = rollout_state_of(scheduler, unit);
+    return state == ROLLOUT_PAUSED ||
+           (state != ROLLOUT_RUNNING && registry_kept_copy(unit)->content != unit->content);
+}
+
+const char *scheduler_kept_copy_threat(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const char *id = registry_kept_copy(unit)->machine_id;
+    const struct registry_machine *machine = registry_machine(scheduler->registry, id);
+
+    if (machine == NULL || !machine->registered)
+        return "was removed";
+    return scheduler_machine_state(scheduler, id) == MACHINE_LOST ? "is lost"
+                                                                  : scheduler_drain_cause(scheduler, machine);
+}
+
+/* Whether the current copy cannot take the place of the kept one. A paused rollout waits for no start. */
+static bool is_no_substitute(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct host *host = host_find(scheduler->hosts, unit->target);
+    const struct scheduler_report *report = host != NULL ? host_report(host, unit->name) : NULL;
+
+    if (host == NULL || host->state != MACHINE_READY)
+        return host == NULL || host->state == MACHINE_LOST;
+    if (rollout_state_of(scheduler, unit) == ROLLOUT_PAUSED)
+        return !is_active_on(host, unit->name);
+    return report != NULL && report->generation >= unit->generation &&
+           (report_is_failing(report) || report_outcome(unit->desired, report) == OUTCOME_FAILED ||
+            scheduler_has_ended(unit, report));
+}
+
+bool scheduler_must_fall_back(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    return scheduler_may_fall_back(scheduler, unit) &&
+           (unit->target[0] == '\0' ||
+            (scheduler_kept_copy_threat(scheduler, unit) != NULL && is_no_substitute(scheduler, unit)));
 }

@@ -8,6 +8,9 @@
  * If the unit is placed on C before it is active on B, A still runs it, and B stops it at once. If it fails
  * on B, it avoids B, and goes to C or back to A.
  *
+ * If the copy on A has an older revision and must leave A while the new one does not work, the unit falls
+ * back: the copy on A is the current one again, and moves like any other.
+ *
  * "Active" means for a second (start_result.h), and in a rollout for UpdateWatchSec=.
  *
  * There is no handover, and the old machine lets go of the unit first, as in every other move, if the unit is
@@ -22,6 +25,9 @@ bool scheduler_may_hand_over(const struct scheduler *scheduler, const struct reg
 
 /* Whether the unit's Conflicts= matches its own name, and so those of other instances. */
 bool scheduler_conflicts_with_itself(const struct registry_unit *unit);
+
+/* The host of the copy that is being replaced; NULL: there is none, or that host is lost. */
+const struct host *scheduler_keeper(const struct scheduler *scheduler, const struct registry_unit *unit);
 
 /* Whether the host is to run the unit on for now, although the unit is placed on another machine. */
 bool scheduler_hands_over(const struct scheduler *scheduler, const struct host *host,
@@ -45,3 +51,13 @@ void scheduler_review_handovers(struct scheduler *scheduler);
 /* Whether the unit has failed on its new machine, while it still runs on the old one and could go back. It
  * does not avoid the new one yet. */
 bool scheduler_cannot_take_over(const struct scheduler *scheduler, const struct registry_unit *unit);
+
+/* ---- falling back ---- */
+
+/* Whether the registry has a kept copy that lacks the unit's revision, or its latest restart. */
+bool scheduler_keeps_old_revision(const struct registry_unit *unit);
+/* Whether such a copy could become the current one again, and whether it must. */
+bool scheduler_may_fall_back(const struct scheduler *scheduler, const struct registry_unit *unit);
+bool scheduler_must_fall_back(const struct scheduler *scheduler, const struct registry_unit *unit);
+/* Why the kept copy cannot stay on its machine: "is lost", "is being drained"; NULL: it can. Static. */
+const char *scheduler_kept_copy_threat(const struct scheduler *scheduler, const struct registry_unit *unit);

@@ -129,7 +129,8 @@ static bool has_units(const struct scheduler *scheduler, const struct host *host
     const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
 
     for (size_t i = 0; i < count; i++)
-        if (streq(units[i]->target, host->id))
+        if (streq(units[i]->target, host->id) ||
+            (scheduler_keeper(scheduler, units[i]) == host && scheduler_may_fall_back(scheduler, units[i])))
             return true;
     return false;
 }
@@ -169,7 +170,8 @@ static void log_staying_units(const struct scheduler *scheduler, const struct ho
 
         if (streq(units[i]->target, host->id))
             why = staying_reason(scheduler, units[i]);
-        else if (host_may_have(host, units[i]->name) && units[i]->handover && has_failed(scheduler, units[i]))
+        else if (host_may_have(host, units[i]->name) && registry_in_handover(units[i]) &&
+                 has_failed(scheduler, units[i]))
             why = xasprintf("it failed on %s", scheduler_hostname(scheduler, units[i]->target));
         if (why != NULL)
             effects_add_log(out, NEWS_STAYS, LOG_WARNING, host->id, units[i]->name, why,

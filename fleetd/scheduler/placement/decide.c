@@ -14,6 +14,7 @@
 #include "fleetd/scheduler/liveness/holders.h"
 #include "fleetd/scheduler/moves/drain.h"
 #include "fleetd/scheduler/moves/handover.h"
+#include "fleetd/scheduler/moves/kept_copy.h"
 #include "fleetd/scheduler/moves/rebalance.h"
 #include "fleetd/scheduler/placement/external.h"
 #include "fleetd/scheduler/placement/plan.h"
@@ -25,7 +26,7 @@
 #define SCHEDULE_BYTES (COMMAND_MAX / 2)
 
 /* The estimated size of one placement besides the unit's name and the reason: two machine ids, a number, and
- * framing. */
+ * framing. A kept copy adds less than that, and so fits into the command's other half. */
 #define PLACEMENT_BYTES (2 * MACHINE_ID_SIZE + 32)
 
 /* A command that is being built. */
@@ -38,8 +39,20 @@ struct schedule {
  */
 static bool may_forget_previous(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    return (unit->previous_machines.count == 0 || !scheduler_has_open_run(scheduler, unit->name)) &&
+    return (registry_first_previous(unit) == NULL || !scheduler_has_open_run(scheduler, unit->name)) &&
            scheduler_previous_are_forgettable(scheduler, unit);
+}
+
+/* Whether a unit that loses its machine does so for another reason than its revision: it has run there, or
+ * the machine is gone. */
+static bool is_excused(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct scheduler_report *report = scheduler_report(scheduler, unit->target, unit->name);
+    const struct host *host = host_find(scheduler->hosts, unit->target);
+
+    return registry_level(scheduler->registry) >= FEATURE_LEVEL_COPIES &&
+           (host == NULL || host->removed || host->state != MACHINE_READY ||
+            (report != NULL && report->generation >= unit->generation));
 }
 
 /* Returns NULL if the command is full. The rest is decided when its outcome is known. */
@@ -64,6 +77,8 @@ static Fleet__Placement *add_placement(struct scheduler *scheduler, struct sched
     placement->if_generation = unit->generation;
     placement->former_gone = may_forget_previous(scheduler, unit);
     placement->handover = handover;
+    placement->kept = handover ? scheduler_name_kept_copy(scheduler, unit, !stays) : NULL;
+    placement->excused = to == NULL && is_excused(scheduler, unit);
     placement->leased = stays && scheduler_becomes_leased(scheduler, unit);
     placement->interrupts = !stays && scheduler_interrupts(scheduler, unit);
     PROPOSAL_APPEND(&schedule->body, placements) = placement;
@@ -74,7 +89,46 @@ static Fleet__Placement *add_placement(struct scheduler *scheduler, struct sched
  */
 static bool continues_handover(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    return unit->handover && !scheduler_previous_are_done(scheduler, unit);
+    return registry_in_handover(unit) && !scheduler_previous_are_done(scheduler, unit);
+}
+
+static bool add_fall_back(struct scheduler *scheduler, struct schedule *schedule,
+                          const struct registry_unit *unit)
+{
+    _cleanup_(freep) char *reason = scheduler_fall_back_reason(scheduler, unit);
+    Fleet__Placement *placement =
+        add_placement(scheduler, schedule, unit, registry_kept_copy(unit)->machine_id, reason, false);
+
+    if (placement != NULL)
+        placement->falls_back = true;
+    return placement != NULL;
+}
+
+/* Whether a silent machine would accept the unit if it answered. Soon it answers, or does not count any more.
+ */
+static bool awaits_machine(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+        if ((host->state == MACHINE_EXPECTED || host->state == MACHINE_SUSPECTED) &&
+            plan_allows(scheduler_plan(scheduler), unit->name, host->id))
+            return true;
+    return false;
+}
+
+/* A new revision replaces the old copy on its own machine only as a last resort, and only in a running
+ * rollout. */
+static bool add_move(struct scheduler *scheduler, struct schedule *schedule, const struct registry_unit *unit,
+                     const char *to, const char *reason, bool handover)
+{
+    const bool replaces =
+        to != NULL && scheduler_keeps_old_revision(unit) && streq(to, registry_kept_copy(unit)->machine_id);
+
+    if (scheduler_may_fall_back(scheduler, unit) &&
+        (to == NULL || replaces || (unit->target[0] != '\0' && scheduler_must_fall_back(scheduler, unit))))
+        return add_fall_back(scheduler, schedule, unit);
+    if (replaces && awaits_machine(scheduler, unit))
+        return true;
+    return add_placement(scheduler, schedule, unit, to, reason, handover) != NULL;
 }
 
 /* Adds the changes of the plan or, if there are none, the planned moves: those assume that the plan was
@@ -87,8 +141,8 @@ static bool add_moves(struct scheduler *scheduler, struct schedule *schedule)
     for (size_t i = 0; i < plan->change_count; i++) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, plan->changes[i].unit);
 
-        if (!add_placement(scheduler, schedule, unit, plan->changes[i].to, plan->changes[i].reason,
-                           continues_handover(scheduler, unit)))
+        if (!add_move(scheduler, schedule, unit, plan->changes[i].to, plan->changes[i].reason,
+                      continues_handover(scheduler, unit)))
             return false;
     }
     drain = plan->change_count == 0 ? scheduler_drain(scheduler) : NULL;
@@ -99,8 +153,8 @@ static bool add_moves(struct scheduler *scheduler, struct schedule *schedule)
             drain->leaves[i] ? scheduler_leave_reason(scheduler, unit, change) : NULL;
 
         if (drain->leaves[i] &&
-            !add_placement(scheduler, schedule, unit, change->to, reason,
-                           continues_handover(scheduler, unit) || scheduler_may_hand_over(scheduler, unit)))
+            !add_move(scheduler, schedule, unit, change->to, reason,
+                      continues_handover(scheduler, unit) || scheduler_may_hand_over(scheduler, unit)))
             return false;
     }
     return true;
@@ -125,9 +179,21 @@ bool scheduler_needs_update(const struct scheduler *scheduler, const struct regi
 {
     if (unit->target[0] == '\0')
         return false;
-    return (unit->handover && scheduler_previous_are_done(scheduler, unit)) ||
-           scheduler_becomes_leased(scheduler, unit) ||
-           ((unit->previous_machines.count > 0 || unit->was_global) && may_forget_previous(scheduler, unit));
+    return (registry_in_handover(unit) && scheduler_previous_are_done(scheduler, unit)) ||
+           scheduler_kept_copy_has_changed(scheduler, unit) || scheduler_becomes_leased(scheduler, unit) ||
+           ((registry_first_previous(unit) != NULL || unit->was_global) &&
+            may_forget_previous(scheduler, unit));
+}
+
+void scheduler_review_kept_copies(struct scheduler *scheduler)
+{
+    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, mark->unit);
+
+        if (unit != NULL && (scheduler_must_fall_back(scheduler, unit) ||
+                             (unit->target[0] != '\0' && scheduler_kept_copy_has_changed(scheduler, unit))))
+            scheduler->plan_wanted = true;
+    }
 }
 
 /* Adds what other schedulers ask for. Planned moves were decided without that, so it waits for the next
@@ -165,27 +231,35 @@ static bool is_moved(const struct schedule *schedule, size_t moves, const char *
     return false;
 }
 
-/* Adds the updates about units that the command does not move, and the jobs that are tried again where they
- * are.
- */
+/* Adds the update about a unit that the command does not move, or the next attempt of a job where it is.
+ * Returns false if the command is full. */
+static bool add_update(struct scheduler *scheduler, struct schedule *schedule, size_t moves,
+                       const struct registry_unit *unit)
+{
+    _cleanup_(freep) char *again = scheduler_try_reason(scheduler, unit);
+    const bool falls_back = scheduler_must_fall_back(scheduler, unit);
+    Fleet__Placement *placement;
+
+    if ((again == NULL && !falls_back && !scheduler_needs_update(scheduler, unit)) ||
+        is_moved(schedule, moves, unit->name))
+        return true;
+    if (falls_back)
+        return add_fall_back(scheduler, schedule, unit);
+    placement = add_placement(scheduler, schedule, unit, unit->target, again != NULL ? again : unit->reason,
+                              continues_handover(scheduler, unit));
+    if (placement != NULL)
+        placement->again = again != NULL;
+    return placement != NULL;
+}
+
 static void add_updates(struct scheduler *scheduler, struct schedule *schedule)
 {
     size_t count, moves = schedule->body.n_placements;
     const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
 
-    for (size_t i = 0; i < count; i++) {
-        _cleanup_(freep) char *again = scheduler_try_reason(scheduler, units[i]);
-        Fleet__Placement *placement;
-
-        if ((again == NULL && !scheduler_needs_update(scheduler, units[i])) ||
-            is_moved(schedule, moves, units[i]->name))
-            continue;
-        placement = add_placement(scheduler, schedule, units[i], units[i]->target,
-                                  again != NULL ? again : units[i]->reason, false);
-        if (placement == NULL)
+    for (size_t i = 0; i < count; i++)
+        if (!add_update(scheduler, schedule, moves, units[i]))
             return;
-        placement->again = again != NULL;
-    }
 }
 
 /* Keeps a line for the journal until the placement is stored. */

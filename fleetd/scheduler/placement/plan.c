@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/discovery/needs.h"
 #include "fleetd/scheduler/jobs/moves.h"
 #include "fleetd/scheduler/liveness/holders.h"
@@ -34,13 +35,12 @@ static const char *unavailable_text(const struct scheduler *scheduler, const str
                                    : "the machine does not answer at the moment";
 }
 
-/* Whether the plan counts what the unit needs on the machine: it is placed there, or is handed over to
- * another one (plan_unit.holders). */
+/* Whether the plan counts what the unit needs on the machine. It counts all copies but those that stop. */
 static bool is_in_plan(const struct registry_unit *unit, const char *machine_id)
 {
-    return unit != NULL && unit->desired != UNIT_STATE_INACTIVE &&
-           (unit->requirements->global || streq(unit->target, machine_id) ||
-            (unit->handover && strlist_has(&unit->previous_machines, machine_id)));
+    const struct registry_copy *copy = unit != NULL ? registry_copy_on(unit, machine_id) : NULL;
+
+    return copy != NULL && unit->desired != UNIT_STATE_INACTIVE && copy->role != COPY_STOPPING;
 }
 
 /* Takes away what units still use that the machine has to stop. */
@@ -54,9 +54,10 @@ static void take_leaving(const struct scheduler *scheduler, const char *machine_
     for (const struct assignment *old = host->assignments; old != NULL; old = old->hh.next) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, old->unit);
         const struct scheduler_report *report = host_report(host, old->unit);
-        const struct reservation *reservation = old->reservation.memory_option == NULL && unit != NULL
-                                                    ? &unit->requirements->reservation
-                                                    : &old->reservation;
+        const struct reservation *reservation =
+            old->reservation.memory_option == NULL && unit != NULL
+                ? &scheduler_requirements_on(scheduler, host, unit)->reservation
+                : &old->reservation;
         uint64_t memory;
 
         if (is_in_plan(unit, machine_id) || (report != NULL && report_is_down(report)) ||
@@ -92,15 +93,14 @@ static void add_machines(const struct scheduler *scheduler, bool drained, struct
     decision->facts.machine_count = count;
 }
 
-/* The machines that run the unit until it is active elsewhere, and so are no places for it; unless it can
- * stay at home. */
-static const struct strlist *kept_by(const struct scheduler *scheduler, const struct registry_unit *unit)
+/* The first of the previous copies whose machines the unit avoids: an updated instance looks for another
+ * machine than those that it has had. NULL: it has a machine, or can stay at home. */
+static const struct registry_copy *first_avoided(const struct scheduler *scheduler,
+                                                 const struct registry_unit *unit)
 {
-    static const struct strlist none;
-
-    return unit->handover && unit->target[0] == '\0' && scheduler_home(scheduler, unit) == NULL
-               ? &unit->previous_machines
-               : &none;
+    return registry_in_handover(unit) && unit->target[0] == '\0' && scheduler_home(scheduler, unit) == NULL
+               ? registry_first_previous(unit)
+               : NULL;
 }
 
 static void add_avoided(const struct scheduler *scheduler, const struct registry_unit *const *units,
@@ -110,7 +110,7 @@ static void add_avoided(const struct scheduler *scheduler, const struct registry
     size_t used = 0, count = scheduler->avoided_count;
 
     for (size_t i = 0; i < decision->facts.unit_count; i++)
-        count += kept_by(scheduler, units[i])->count;
+        count += registry_in_handover(units[i]) ? units[i]->copies.count : 0;
     decision->avoided = xcalloc(count, sizeof *decision->avoided);
     for (size_t i = 0; count > 0 && i < decision->facts.unit_count; i++) {
         struct plan_unit *unit = &decision->units[i];
@@ -119,10 +119,65 @@ static void add_avoided(const struct scheduler *scheduler, const struct registry
         LL_FOREACH (scheduler_failures(scheduler, unit->name), failing)
             if (failing->avoided)
                 decision->avoided[used++] = failing->machine_id;
-        for (size_t j = 0; j < kept_by(scheduler, units[i])->count; j++)
-            decision->avoided[used++] = kept_by(scheduler, units[i])->items[j];
+        for (const struct registry_copy *copy = first_avoided(scheduler, units[i]); copy != NULL;
+             copy = registry_next_copy(copy))
+            decision->avoided[used++] = copy->machine_id;
         unit->avoided_count = (size_t)(decision->avoided + used - unit->avoided);
     }
+}
+
+static void add_copy(const struct scheduler *scheduler, const struct host *host,
+                     const struct registry_unit *unit, struct decision *decision)
+{
+    GROW(decision->copies, decision->copy_capacity, decision->copy_count + 1);
+    decision->copies[decision->copy_count++] =
+        (struct plan_copy){host->id, scheduler_requirements_on(scheduler, host, unit)};
+}
+
+/* Adds the unit's copies that are not current, the kept one first. */
+static void add_copies_of(const struct scheduler *scheduler, const struct registry_unit *unit,
+                          struct decision *decision)
+{
+    const struct host *keeper = scheduler_keeper(scheduler, unit), *host;
+
+    for (host = registry_is_held_back(unit, "") ? scheduler->hosts : NULL; host != NULL; host = host->hh.next)
+        if (scheduler_holds_back(host, unit))
+            add_copy(scheduler, host, unit, decision);
+    if (!registry_in_handover(unit) || scheduler_previous_are_done(scheduler, unit))
+        return;
+    if (keeper != NULL)
+        add_copy(scheduler, keeper, unit, decision);
+    for (const struct registry_copy *copy = registry_first_previous(unit); copy != NULL;
+         copy = registry_next_copy(copy)) {
+        host = host_find(scheduler->hosts, copy->machine_id);
+        if (host != NULL && host != keeper && (host_is_unknown(host) || host_may_have(host, unit->name)))
+            add_copy(scheduler, host, unit, decision);
+    }
+}
+
+static void add_copies(const struct scheduler *scheduler, const struct registry_unit *const *units,
+                       struct decision *decision)
+{
+    size_t used = 0;
+
+    for (size_t i = 0; i < decision->facts.unit_count; i++) {
+        const size_t before = decision->copy_count;
+
+        add_copies_of(scheduler, units[i], decision);
+        decision->units[i].copy_count = decision->copy_count - before;
+    }
+    for (size_t i = 0; used < decision->copy_count; i++) { /* The array does not move any more. */
+        decision->units[i].copies = decision->copies + used;
+        used += decision->units[i].copy_count;
+    }
+}
+
+/* The machine of the old copy, if the unit would stop that copy by going there. */
+static const char *last_resort(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct host *keeper = scheduler_keeper(scheduler, unit);
+
+    return keeper != NULL && scheduler_home(scheduler, unit) == NULL ? keeper->id : NULL;
 }
 
 /* Whether the unit is to leave the machine where it keeps failing, if it fits elsewhere. */
@@ -172,10 +227,7 @@ static void add_units(const struct scheduler *scheduler, bool drained, const boo
             .name = units[i]->name,
             .requirements = units[i]->requirements,
             .desired = units[i]->desired,
-            .holders = (const char *const *)units[i]->previous_machines.items,
-            .holder_count = units[i]->handover && !scheduler_previous_are_done(scheduler, units[i])
-                                ? units[i]->previous_machines.count
-                                : 0,
+            .last_resort = last_resort(scheduler, units[i]),
             .home = home != NULL ? home->id : NULL,
             .target = away ? NULL : planned_target(scheduler, units[i]),
             .launch = units[i]->runs.launch,
@@ -189,6 +241,7 @@ static void add_units(const struct scheduler *scheduler, bool drained, const boo
     decision->facts.units = decision->units;
     decision->facts.unit_count = count;
     add_avoided(scheduler, units, decision);
+    add_copies(scheduler, units, decision);
 }
 
 struct decision *scheduler_gather_facts(const struct scheduler *scheduler, bool drained, const bool *stays)

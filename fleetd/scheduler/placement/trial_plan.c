@@ -48,7 +48,8 @@ static struct decision *decide_with(const struct scheduler *scheduler, const str
         struct plan_unit *unit = find_unit(decision, changes[i].unit->name);
 
         assert(unit != NULL);
-        unit->holder_count = 0;
+        if (!unit->requirements->global)
+            unit->copy_count = 0;
         if (changes[i].requirements == NULL) {
             unit->desired = UNIT_STATE_INACTIVE;
             continue;

@@ -143,20 +143,25 @@ static enum unit_outcome find_trouble(const struct scheduler *scheduler, const s
     return status->outcome;
 }
 
-/* Whether the instance has no machine because that was lost, and not because of its content. */
-static bool has_lost_its_machine(const struct scheduler *scheduler, const struct registry_unit *unit)
+/* An instance that fitted on a machine with the new content, or on none with the old one, says nothing of the
+ * new one if it fits on none now. Below FEATURE_LEVEL_COPIES the registry does not record that. Then a leader
+ * blames only what it has seen itself. */
+static bool is_excused(const struct scheduler *scheduler, const struct instance *instance,
+                       const struct instance_watch *watch)
 {
-    for (size_t i = 0; i < unit->previous_machines.count; i++) {
-        const struct host *host = host_find(scheduler->hosts, unit->previous_machines.items[i]);
+    const struct registry_unit *unit = instance->unit;
 
-        if (host != NULL && host->state == MACHINE_LOST)
+    if (instance->outdated || instance->had_it)
+        return true;
+    if (registry_level(scheduler->registry) >= FEATURE_LEVEL_COPIES)
+        return unit->excused;
+    for (const struct registry_copy *copy = registry_first_previous(unit); copy != NULL;
+         copy = registry_next_copy(copy))
+        if (scheduler_machine_state(scheduler, copy->machine_id) == MACHINE_LOST)
             return true;
-    }
-    return false;
+    return watch->placed || watch->state == INSTANCE_UNPLACED || unit->generation <= scheduler->first_version;
 }
 
-/* An instance that fitted on a machine with the new content, or on none with the old one, says nothing of the
- * new one if it fits on none now. */
 static void observe_trouble(const struct scheduler *scheduler, const struct instance *instance,
                             struct instance_watch *watch)
 {
@@ -181,9 +186,7 @@ static void observe_trouble(const struct scheduler *scheduler, const struct inst
                       : TAKE_PTR(why));
         return;
     }
-    if (outcome == OUTCOME_UNPLACED &&
-        (instance->outdated || instance->had_it || watch->placed || watch->state == INSTANCE_UNPLACED ||
-         has_lost_its_machine(scheduler, instance->unit)))
+    if (outcome == OUTCOME_UNPLACED && is_excused(scheduler, instance, watch))
         set_state(watch, INSTANCE_UNPLACED, TAKE_PTR(why));
     else if ((!failed || ended) && watch->attempts >= INSTANCE_ATTEMPTS_MAX)
         set_state(watch, INSTANCE_FAILED,
@@ -266,7 +269,7 @@ static void observe_outdated(const struct scheduler *scheduler, const struct ins
 {
     const struct registry_unit *unit = instance->unit;
     /* During a handover, another machine than its own runs the instance. */
-    const bool moves = !unit->requirements->global && (unit->handover || unit->target[0] == '\0');
+    const bool moves = !unit->requirements->global && (registry_in_handover(unit) || unit->target[0] == '\0');
 
     watch->generation = watch->run = watch->up_ms = 0;
     watch->attempts = 0;

@@ -7,7 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/times.h"
-#include "fleetd/scheduler/rollouts/global_units.h"
+#include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/rollouts/instance_watch.h"
 #include "fleetd/scheduler/rollouts/state.h"
 #include "fleetd/scheduler/rollouts/tied_updates.h"
@@ -69,7 +69,8 @@ static void add_unit(struct review *r, const struct registry_unit *unit)
     const struct instance_watch *watch = observe(r, &instance, "", false);
     struct rollout_instance *added = add_instance(r, watch);
 
-    if (unit->handover && r->view->policy.start_first && !instance.outdated && watch->state != INSTANCE_GOOD)
+    if (registry_in_handover(unit) && r->view->policy.start_first && !instance.outdated &&
+        watch->state != INSTANCE_GOOD)
         strlist_add(&r->scheduler->rollouts->unproven, unit->name);
     added->name = added->target = unit->name;
     added->outdated = instance.outdated || wants_another_try(r, watch, unit->generation);

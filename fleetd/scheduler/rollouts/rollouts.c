@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/times.h"
 #include "fleetd/scheduler/moves/handover.h"
+#include "fleetd/scheduler/moves/kept_copy.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/placement/recheck.h"
 #include "fleetd/scheduler/rollouts/deadline.h"
@@ -179,7 +180,7 @@ static bool starts_first(const struct review *r, const struct rollout_instance *
         return false;
     /* It is not up on its new machine. Whatever the new content says, the old copy runs until another one is
      * up. */
-    if (scheduler_is_handed_over(r->scheduler, unit))
+    if (scheduler_is_handed_over(r->scheduler, unit) || scheduler_keeps_old_revision(unit))
         return true;
     if (!r->view->policy.start_first || !instance_runs(r->scheduler, unit) ||
         plan_follower(scheduler_plan(r->scheduler), unit->name, 0) != NULL)
@@ -189,24 +190,41 @@ static bool starts_first(const struct review *r, const struct rollout_instance *
                                              r->rollout->content->text_size);
 }
 
+/* Names the instance's kept copy. The step has one for each instance or none, so a new step begins if that
+ * changes. 'change' is the step so far, or NULL. */
+static Fleet__RolloutChange *add_start_first(const struct review *r, const struct registry_unit *unit,
+                                             Fleet__RolloutChange *change, struct steps *steps)
+{
+    Fleet__KeptCopy *kept = scheduler_name_kept_copy(r->scheduler, unit, true);
+
+    if (change == NULL || (change->n_kept > 0) != (kept != NULL))
+        change = add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_UPDATE, "");
+    change->start_first = true;
+    add_instance(change, unit->name, steps);
+    if (kept != NULL) {
+        PROPOSAL_APPEND(change, kept) = kept;
+        steps->bytes += fleet__kept_copy__get_packed_size(kept) + 3;
+    }
+    return change;
+}
+
 static void add_updates(const struct review *r, const struct rollout_step *step, struct steps *steps)
 {
-    for (int first = 0; first <= 1; first++) {
-        Fleet__RolloutChange *change = NULL;
+    Fleet__RolloutChange *in_place = NULL, *start_first = NULL;
 
-        for (size_t i = 0; i < step->update_count; i++) {
-            const struct rollout_instance *instance = &r->instances[step->update[i]];
+    for (size_t i = 0; i < step->update_count; i++) {
+        const struct rollout_instance *instance = &r->instances[step->update[i]];
+        const struct registry_unit *unit = registry_unit(r->scheduler->registry, instance->target);
 
-            if (starts_first(r, instance) != (first == 1))
-                continue;
-            if (change == NULL)
-                change = add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_UPDATE, "");
-            change->start_first = first == 1;
-            add_instance(change, instance->target, steps);
-            if (!r->unit->requirements->global)
-                scheduler_note_update(r->scheduler, registry_unit(r->scheduler->registry, instance->target),
-                                      r->rollout);
+        if (!r->unit->requirements->global)
+            scheduler_note_update(r->scheduler, unit, r->rollout);
+        if (starts_first(r, instance)) {
+            start_first = add_start_first(r, unit, start_first, steps);
+            continue;
         }
+        if (in_place == NULL)
+            in_place = add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_UPDATE, "");
+        add_instance(in_place, instance->target, steps);
     }
 }
 

@@ -6,25 +6,16 @@
 #include "base/alloc.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/rollouts/instance_watch.h"
-#include "raftstore/registry/replicas.h"
-
-/* The unit whose rollout updates this one. */
-static const struct registry_unit *find_root(const struct scheduler *scheduler,
-                                             const struct registry_unit *unit)
-{
-    const struct registry_unit *template = registry_replica_template(scheduler->registry, unit->name);
-
-    return template != NULL ? template : unit;
-}
 
 /* The other unit's rollout, if both are updated together; or NULL. */
 static const struct registry_revision *find_tied_rollout(const struct scheduler *scheduler,
                                                          const struct registry_unit *unit,
                                                          const struct registry_unit *other)
 {
-    const struct registry_revision *own = registry_rollout(find_root(scheduler, unit)),
+    const struct registry_revision *own = registry_rollout(registry_history_owner(scheduler->registry, unit)),
                                    *rollout = other != NULL && !other->requirements->global
-                                                  ? registry_rollout(find_root(scheduler, other))
+                                                  ? registry_rollout(
+                                                        registry_history_owner(scheduler->registry, other))
                                                   : NULL;
 
     return own != NULL && rollout != NULL && rollout->state != ROLLOUT_DONE && rollout->since == own->since
@@ -98,7 +89,7 @@ const struct registry_unit *scheduler_tied_follower(const struct scheduler *sche
         return NULL;
     while ((follower = next_follower(scheduler, unit, index, ret_rollout)) != NULL)
         if ((*ret_rollout)->state == ROLLOUT_RUNNING && registry_is_outdated(*ret_rollout, follower)) {
-            *ret_root = find_root(scheduler, follower);
+            *ret_root = registry_history_owner(scheduler->registry, follower);
             return follower;
         }
     return NULL;

@@ -346,7 +346,7 @@ static void test_becomes_global(void **state)
          name++) {
         unit = registry_unit(world->registry, *name);
         assert_string_equal(unit->target, "");
-        assert_true(strlist_has(&unit->previous_machines, ID_A));
+        assert_non_null(registry_previous_on(unit, ID_A));
         assert_int_equal(unit->desired, UNIT_STATE_LAUNCHED);
     }
 }

@@ -59,7 +59,7 @@ static void test_a_move(void **state)
     assert_int_equal(world->status, 204);
     assert_string_equal(web(world)->target, ID_B);
     assert_string_equal(web(world)->reason, "it has less to do (an unknown client)");
-    assert_true(web(world)->handover); /* host-a runs it until it is active on host-b. */
+    assert_true(registry_in_handover(web(world))); /* host-a runs it until it is active on host-b. */
     proposals = world->proposals;
     ask(world, "POST", V1 "/rebalance", ASK("web.service", ID_B)); /* Asked twice, moved once. */
     assert_int_equal(world->status, 204);
@@ -73,7 +73,7 @@ static void test_a_move_without_a_handover(void **state)
     world->scheduler.moves[0] = world->scheduler.moves[1];
     ask(world, "POST", V1 "/rebalance", ASK("db.service", ID_B));
     assert_int_equal(world->status, 204);
-    assert_false(registry_unit(world->registry, "db.service")->handover);
+    assert_false(registry_in_handover(registry_unit(world->registry, "db.service")));
 }
 
 static void test_only_the_next_move_can_be_made(void **state)

@@ -214,11 +214,11 @@ static void test_entities(void **state)
          "~{\"currentState\":\"launched\",\"desiredState\":\"launched\","},
         {"4.4", "GET @/units/a.service", 200, "~\"machineID\":\"" ID_A "\",\"name\":\"a.service\""},
         {"4.4", "GET @/state/a.service", 200,
-         "{\"generation\":7,\"hash\":\"abc\",\"machineID\":\"" ID_A
+         "{\"copy\":\"current\",\"generation\":7,\"hash\":\"abc\",\"machineID\":\"" ID_A
          "\",\"name\":\"a.service\",\"result\":\"done\",\"systemdActiveState\":\"active\","
          "\"systemdLoadState\":\"loaded\",\"systemdSubState\":\"running\"}"},
         {"4.3", "GET @/state?machineID=&unitName=g.service&machineID=" ID_B, 200,
-         "~{\"states\":[{\"generation\":7,\"hash\":\"abc\",\"machineID\":\"" ID_A
+         "~{\"states\":[{\"copy\":\"current\",\"generation\":7,\"hash\":\"abc\",\"machineID\":\"" ID_A
          "\",\"name\":\"g.service\""},
         {"4.3", "GET @/state?machineID=" ID_B "&unitName=g.service", 200, "~\"machineID\":\"" ID_B "\""},
         {"4.3", "GET @/state?machineID=" ID_B "&unitName=a.service", 200, "{}"},

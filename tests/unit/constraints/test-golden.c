@@ -44,9 +44,9 @@ static void free_scenario(struct scenario *s)
         requirements_free((struct requirements *)s->units[i].requirements);
         free((char *)s->units[i].name);
         free((char *)s->units[i].target);
-        if (s->units[i].holder_count > 0)
-            free((char *)s->units[i].holders[0]);
-        free((char **)s->units[i].holders);
+        if (s->units[i].copy_count > 0)
+            free((char *)s->units[i].copies[0].machine);
+        free((struct plan_copy *)s->units[i].copies);
     }
     free(s->machines);
     free(s->units);
@@ -62,6 +62,8 @@ static void end_unit(struct scenario *s)
         return;
     unit = &s->units[s->unit_count - 1];
     unit->requirements = requirements_new(s->file, unit->name);
+    if (unit->copy_count > 0)
+        ((struct plan_copy *)unit->copies)->requirements = unit->requirements;
     unit_file_free(TAKE_PTR(s->file));
 }
 
@@ -117,11 +119,11 @@ static bool read_unit(struct scenario *s, const struct strlist *words)
     unit = &s->units[s->unit_count++];
     *unit = (struct plan_unit){.name = xstrdup(words->items[1]), .pinned = streq(extra, "pinned")};
     if (str_has_prefix(extra, "held=")) {
-        const char **holders = NEW0(const char *);
+        struct plan_copy *copy = NEW0(struct plan_copy);
 
-        holders[0] = xstrdup(extra + strlen("held="));
-        unit->holders = holders;
-        unit->holder_count = 1;
+        copy->machine = xstrdup(extra + strlen("held="));
+        unit->copies = copy;
+        unit->copy_count = 1;
     }
     if (str_has_prefix(extra, "launch="))
         unit->launch = strtoull(extra + strlen("launch="), NULL, 10);

@@ -666,7 +666,7 @@ static void test_a_store_with_rollouts(void **state)
     assert_true(registry_unit(log.registry, "web@2.service")->content != web->content);
     agent = registry_newest_revision(registry_unit(log.registry, "agent.service"));
     assert_int_equal(agent->state, ROLLOUT_PAUSED);
-    assert_int_equal(agent->reached_count, 1);
+    assert_int_equal(registry_reached_count(registry_unit(log.registry, "agent.service")), 1);
     assert_non_null(strstr(agent->reason, "it has failed on node1"));
     db = registry_newest_revision(registry_unit(log.registry, "db.service"));
     assert_int_equal(db->number, 3);

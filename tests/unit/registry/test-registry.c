@@ -155,17 +155,18 @@ static void place_clean(struct registry *registry, const char *unit, const char 
 /* Checks the list of previous machines in its order; NULL ends the arguments. */
 static void assert_former(const struct registry_unit *unit, ...)
 {
+    const struct registry_copy *copy = registry_first_previous(unit);
     const char *id;
-    size_t i = 0;
     va_list ap;
 
     va_start(ap, unit);
     while ((id = va_arg(ap, const char *)) != NULL) {
-        assert_true(i < unit->previous_machines.count);
-        assert_string_equal(unit->previous_machines.items[i++], id);
+        assert_non_null(copy);
+        assert_string_equal(copy->machine_id, id);
+        copy = registry_next_copy(copy);
     }
     va_end(ap);
-    assert_int_equal(i, unit->previous_machines.count);
+    assert_null(copy);
 }
 
 static int register_machine(struct registry *registry, const char *id, const char *key, const char *value)

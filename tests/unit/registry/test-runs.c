@@ -204,7 +204,7 @@ static void the_cluster_moves_a_job_and_its_success_counts(void **state)
     assert_int_equal(unit->runs.count, 1);
     assert_int_equal(registry_last_run(unit)->result, RUN_SUCCEEDED);
     assert_int_equal(unit->desired, UNIT_STATE_INACTIVE);
-    assert_true(strlist_has(&unit->previous_machines, ID_B));
+    assert_non_null(registry_previous_on(unit, ID_B));
 }
 
 static void record_timer(struct registry *registry, uint64_t planned_ms)

@@ -289,7 +289,7 @@ static void check_settled(struct world *w)
             continue; /* It fits nowhere: scheduler_places_all() has tried. */
         if (streq(outcome, "waiting") || streq(outcome, "failed"))
             fail_msg("%s: %s (%s)", units[i]->name, outcome, reason_of(w, units[i]->name));
-        if (units[i]->handover || scheduler_drain_move(w->scheduler, units[i]->name) != NULL)
+        if (registry_in_handover(units[i]) || scheduler_drain_move(w->scheduler, units[i]->name) != NULL)
             fail_msg("%s has not left its old machine for good", units[i]->name);
     }
     assert_null(w->scheduler->failing);

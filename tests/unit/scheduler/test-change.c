@@ -180,7 +180,7 @@ static void returns_after_its_confirmed_loss(struct world *w)
     is_confirmed_lost(w, "a");
     reports(w, "b", "x.service", "active");
     advance(w, TTL_MS);
-    assert_int_equal(registry_unit(w->registry, "x.service")->previous_machines.count, 0);
+    assert_null(registry_first_previous(registry_unit(w->registry, "x.service")));
     user_stops(w, "x.service");
     lets_go(w, "b", "x.service");
     opens_session(w, "a");
@@ -247,7 +247,7 @@ static void test_a_leased_copy_is_not_noted(void **state)
     assert_moves(&w);
     reports(&w, "b", "x.service", "active");
     advance(&w, TTL_MS);
-    assert_int_equal(registry_unit(w.registry, "x.service")->previous_machines.count, 0);
+    assert_null(registry_first_previous(registry_unit(w.registry, "x.service")));
     opens_session(&w, "a");
     assert_false(registry_machine(w.registry, machine_of(&w, "a")->id)->unlisted);
     world_done(&w);
@@ -441,14 +441,14 @@ static void test_former_machines_are_forgotten(void **state)
     advance(&w, LONG_MS);
     reports(&w, "b", "x.service", "active");
     advance(&w, LONG_MS);
-    assert_int_equal(registry_unit(w.registry, "x.service")->previous_machines.count, 1);
+    assert_non_null(registry_first_previous(registry_unit(w.registry, "x.service")));
     opens_session(&w, "a");
     advance(&w, TTL_MS);
-    assert_int_equal(registry_unit(w.registry, "x.service")->previous_machines.count, 1);
+    assert_non_null(registry_first_previous(registry_unit(w.registry, "x.service")));
     world_forget(&w);
     lets_go(&w, "a", "x.service");
     advance(&w, TTL_MS);
-    assert_int_equal(registry_unit(w.registry, "x.service")->previous_machines.count, 0);
+    assert_null(registry_first_previous(registry_unit(w.registry, "x.service")));
     assert_int_equal(w.schedules, 1);
     assert_int_equal(w.moves, 0);
     world_done(&w);

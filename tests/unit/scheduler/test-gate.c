@@ -430,7 +430,6 @@ static void test_a_job_does_not_move_before_its_run_is_proposed(void **state)
 /* The job succeeds just when it is moved. The next leader must know which machine can tell that. */
 static void test_a_machine_stays_listed_until_its_run_is_recorded(void **state)
 {
-    const struct strlist *previous;
     struct world w;
 
     begin(&w);
@@ -439,13 +438,12 @@ static void test_a_machine_stays_listed_until_its_run_is_recorded(void **state)
     begins(&w, "a", "job.service");
     becomes(&w, "a", DRAINING);
     assert_string_equal(placed_on(&w, "job.service"), "b");
-    previous = &registry_unit(w.registry, "job.service")->previous_machines;
     w.hold_runs = true;
     says(&w, "c", runs_claim(&w, "own.service", 1));
     job_ends(&w, "a", "job.service", FLEET__RUN_RESULT__RUN_RESULT_SUCCEEDED);
     lets_go(&w, "a", "job.service");
     advance(&w, TTL_MS);
-    assert_true(strlist_has(previous, machine_of(&w, "a")->id));
+    assert_non_null(registry_previous_on(registry_unit(w.registry, "job.service"), machine_of(&w, "a")->id));
     held_runs_end(&w, true);
     advance(&w, TTL_MS);
     assert_int_equal(registry_unit(w.registry, "job.service")->runs.finished, RUN_SUCCEEDED);

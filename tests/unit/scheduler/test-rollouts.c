@@ -138,7 +138,7 @@ static void start_first_moves(void **state)
     user_applies(&w, WEB, OTHER "[X-Fleet]\nReplicas=1\nUpdateWatchSec=5\nUpdateOrder=start-first\n");
     unit = registry_unit(w.registry, "web@1.service");
     assert_string_equal(placed_on(&w, "web@1.service"), "b");
-    assert_true(unit->handover);
+    assert_true(registry_in_handover(unit));
     assert_true(is_assigned(&w, "a", "web@1.service")); /* It runs the old content until "b" is ready. */
     reports(&w, "b", "web@1.service", "active");
     advance(&w, 4000);

@@ -405,7 +405,8 @@ static void test_a_stop_waits_for_nobody_who_stays(void **state)
 
 static void assert_environment(const struct world *w, const char *unit, const char *expected)
 {
-    _cleanup_(freep) char *text = scheduler_environment(w->scheduler, registry_unit(w->registry, unit));
+    _cleanup_(freep) char *text =
+        scheduler_environment(w->scheduler, registry_unit(w->registry, unit)->requirements);
 
     assert_string_equal(text, expected);
 }

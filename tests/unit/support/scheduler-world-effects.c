@@ -95,7 +95,8 @@ static void check_alone(struct world *w, const struct machine *to, const char *n
 {
     const struct registry_unit *unit = registry_unit(w->registry, name);
 
-    if (unit->requirements->global || may_have(to, name))
+    if (unit->requirements->global || may_have(to, name) ||
+        (registry_kept_copy(unit) != NULL && streq(registry_kept_copy(unit)->machine_id, to->id)))
         return;
     for (size_t i = 0; i < MACHINES_ALL; i++) {
         const struct machine *m = &w->machines[i];
@@ -104,9 +105,9 @@ static void check_alone(struct world *w, const struct machine *to, const char *n
         /* check_leases() covers this. */
         if (m == to || !may_have(m, name) || state == MACHINE_LOST || m->given_up ||
             (state == MACHINE_HUNG && !may_run_unleased(m, name)) ||
-            (m->called_term != w->term && !strlist_has(&unit->previous_machines, m->id)) ||
+            (m->called_term != w->term && registry_previous_on(unit, m->id) == NULL) ||
             host_find(w->scheduler->hosts, m->id) == NULL ||
-            (unit->handover && strlist_has(&unit->previous_machines, m->id)))
+            (registry_in_handover(unit) && registry_previous_on(unit, m->id) != NULL))
             continue;
         fail_msg("%llu: %s is given to %.1s while %.1s (%s) may have it", (unsigned long long)w->now_ms, name,
                  to->id, m->id, machine_state_to_string(state));
@@ -156,14 +157,6 @@ static struct machine *machine_by_id(struct world *w, const char *id)
     return w->unchecked ? NULL : machine_of(w, id);
 }
 
-static uint64_t generation_for(const struct world *w, const char *machine_id, const char *name)
-{
-    const struct registry_unit *unit = registry_unit(w->registry, name);
-    struct scheduler_part part;
-
-    return scheduler_part(w->scheduler, machine_id, unit, &part) ? part.generation : unit->generation;
-}
-
 static void do_share(struct world *w, const struct effect *effect)
 {
     struct machine *m = machine_by_id(w, effect->machine_id);
@@ -184,6 +177,7 @@ static void do_share(struct world *w, const struct effect *effect)
     mail->stop_ms = xcalloc(effect->names.count, sizeof *mail->stop_ms);
     for (size_t i = 0; i < effect->names.count; i++) {
         const char *name = effect->names.items[i];
+        struct scheduler_part part;
 
         assert_true(i == 0 || strcmp(effect->names.items[i - 1], name) < 0);
         check_alone(w, m, name);
@@ -191,7 +185,10 @@ static void do_share(struct world *w, const struct effect *effect)
         if (scheduler_needs_lease(registry_unit(w->registry, name)) && !may_have(m, name))
             check_leases(w, m, registry_unit(w->registry, name));
         strlist_add(&mail->names, name);
-        mail->generations[i] = generation_for(w, effect->machine_id, name);
+        scheduler_part(w->scheduler, effect->machine_id, registry_unit(w->registry, name), &part);
+        if (w->hashes)
+            strlist_add(&mail->hashes, part.hash);
+        mail->generations[i] = part.generation;
         mail->stop_ms[i] = registry_unit(w->registry, name)->requirements->stop_ms;
     }
     for (size_t i = 0; i < effect->removed.count; i++)
@@ -251,14 +248,15 @@ void change_machine(struct world *w, Fleet__MachineChange *change)
     applies(w, &command);
 }
 
-/* The law of shutdowns: no unit moves to a machine that has announced its shutdown. */
+/* The law of shutdowns: no unit moves to a machine that has announced its shutdown. One that falls back is
+ * there already. */
 static void check_shutdowns(struct world *w, const Fleet__Placement *placement)
 {
     for (size_t i = 0; i < MACHINES_ALL; i++) {
         const struct machine *m = &w->machines[i];
 
         if (m->session != 0 && m->called_term == w->term && m->shuts_down && streq(placement->to, m->id) &&
-            !streq(placement->from, m->id))
+            !streq(placement->from, m->id) && !placement->falls_back)
             fail_msg("%llu: %s goes to %.1s, which is being shut down", (unsigned long long)w->now_ms,
                      placement->unit, m->id);
     }

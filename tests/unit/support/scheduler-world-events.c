@@ -290,7 +290,7 @@ void reports(struct world *w, const char *name, const char *unit, const char *ac
     struct item *item = carries_out(w, m, unit);
     const struct registry_unit *stored = registry_unit(w->registry, unit);
 
-    if (streq(active, "active") && stored != NULL && !stored->requirements->global)
+    if (streq(active, "active") && stored != NULL && !stored->requirements->global && !w->hashes)
         strcpy(item->hash, stored->content->hash);
     strcpy(item->active, active);
     strcpy(item->result, "done");

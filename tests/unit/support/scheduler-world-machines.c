@@ -65,6 +65,7 @@ bool may_have(const struct machine *m, const char *unit)
 void mail_free(struct mail *mail)
 {
     strlist_done(&mail->names);
+    strlist_done(&mail->hashes);
     strlist_done(&mail->removed);
     free(mail->generations);
     free(mail->stop_ms);
@@ -170,6 +171,8 @@ void receive_share(struct world *w, struct machine *m, const struct mail *mail)
             want(w, m, mail->removed.items[i], 0, 0);
     for (size_t i = 0; i < mail->names.count; i++)
         want(w, m, mail->names.items[i], mail->generations[i], mail->stop_ms[i]);
+    for (size_t i = 0; i < mail->hashes.count; i++)
+        strcpy(item_of(m, mail->names.items[i])->wanted_hash, mail->hashes.items[i]);
     for (size_t i = 0; mail->complete && i < m->count; i++)
         if (!strlist_has(&mail->names, m->items[i].unit))
             want(w, m, m->items[i].unit, 0, 0);
@@ -180,6 +183,8 @@ void carry_out_item(struct item *item)
     item->carried_out = item->wanted;
     item->unleased = item->wants_unleased;
     item->launched = true;
+    if (item->wanted_hash[0] != '\0')
+        strcpy(item->hash, item->wanted_hash);
 }
 
 bool agent_works(struct world *w, struct machine *m)

@@ -170,7 +170,7 @@ void advance_probing(struct world *w, const char *name, bool accepts, uint64_t m
 
 bool is_handed_over(struct world *w, const char *unit)
 {
-    return registry_unit(w->registry, unit)->handover;
+    return registry_in_handover(registry_unit(w->registry, unit));
 }
 
 bool is_assigned(struct world *w, const char *name, const char *unit)

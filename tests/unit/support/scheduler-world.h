@@ -32,6 +32,7 @@ struct item {
     uint64_t busy_until_ms;    /* When the agent is done with the unit, if agents work by themselves. */
     const char *error;         /* NULL: none. */
     char hash[UNIT_HASH_SIZE]; /* Of its file; "": unknown. */
+    char wanted_hash[UNIT_HASH_SIZE]; /* The assigned one, if the world has 'hashes'. */
 };
 
 /* A unit that somebody waits for. */
@@ -42,7 +43,7 @@ struct watched {
 
 /* A message on its way: a share to the machine, or a report to the leader. */
 struct mail {
-    struct strlist names, removed;
+    struct strlist names, hashes, removed;
     uint64_t *generations, *stop_ms; /* For each of 'names'. */
     uint64_t number;
     bool complete;
@@ -79,6 +80,7 @@ struct world {
     uint64_t now_ms, term, sessions;
     struct machine machines[MACHINES_ALL];
     bool slow;           /* Messages and agents take a random time. */
+    bool hashes;         /* Machines get and report the hash that each share names. */
     unsigned failing;    /* If agents work by themselves, one of that many starts fails; 0: none. */
     unsigned level;      /* The feature level of machines that register. */
     bool unchecked;      /* There are many machines that are not in 'machines', and no laws are checked. */

@@ -1,0 +1,124 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/copies.h"
+
+const struct registry_content *scheduler_content_on(const struct scheduler *scheduler,
+                                                    const struct host *host, const struct registry_unit *unit)
+{
+    const struct scheduler_report *report = host_report(host, unit->name);
+
+    return registry_content_on(scheduler->registry, unit, host->id, report != NULL ? report->hash : "");
+}
+
+const struct requirements *scheduler_requirements_on(const struct scheduler *scheduler,
+                                                     const struct host *host,
+                                                     const struct registry_unit *unit)
+{
+    return registry_requirements(unit, scheduler_content_on(scheduler, host, unit));
+}
+
+/* Whether the host has what the rollout brings: a rollback finds machines that never had anything else. */
+static bool is_up_to_date(const struct host *host, const struct registry_unit *unit)
+{
+    const struct registry_revision *rollout = registry_rollout(unit);
+    const struct scheduler_report *report = host_report(host, unit->name);
+
+    return report != NULL && rollout->restart == 0 && streq(report->hash, rollout->content->hash);
+}
+
+bool scheduler_holds_back(const struct host *host, const struct registry_unit *unit)
+{
+    return registry_is_held_back(unit, host->id) && !is_up_to_date(host, unit);
+}
+
+uint64_t scheduler_generation_on(const struct host *host, const struct registry_unit *unit)
+{
+    const struct registry_copy *reached = registry_reached_copy(unit, host->id);
+
+    if (scheduler_holds_back(host, unit))
+        return registry_copy_on(unit, host->id)->generation;
+    return reached != NULL && reached->generation > unit->generation ? reached->generation : unit->generation;
+}
+
+/* ---- what a machine is told ---- */
+
+static void set_content(const struct registry_unit *unit, const struct registry_content *content,
+                        struct scheduler_part *part)
+{
+    part->content = content;
+    part->hash = content->hash;
+    part->requirements = registry_requirements(unit, content);
+    part->stop_ms = part->requirements->stop_ms;
+}
+
+/* The host keeps the unit file that it reports, even if the registry does not have that file any more. */
+static void keep_reported(const struct scheduler *scheduler, const struct host *host,
+                          const struct registry_unit *unit, struct scheduler_part *part)
+{
+    const char *hash = host_report(host, unit->name)->hash;
+
+    set_content(unit, scheduler_content_on(scheduler, host, unit), part);
+    if (streq(part->hash, hash))
+        return;
+    part->content = NULL;
+    part->hash = hash;
+    part->stop_ms = 0;
+}
+
+static void describe_global(const struct scheduler *scheduler, const struct host *host,
+                            const struct registry_unit *unit, struct scheduler_part *part)
+{
+    const struct registry_revision *rollout = registry_rollout(unit);
+    const struct registry_copy *reached = registry_reached_copy(unit, host->id);
+    const struct scheduler_report *report = host_report(host, unit->name);
+
+    part->generation = scheduler_generation_on(host, unit);
+    if (reached != NULL && rollout->restart > 0 && reached->generation > unit->restart)
+        part->restart = reached->generation;
+    if (!scheduler_holds_back(host, unit))
+        return;
+    /* The rollout's restart is held back, too, but not a later restart of all machines by a user. */
+    if (unit->restart == rollout->restart)
+        part->restart = 0;
+    else if (unit->restart > part->generation)
+        part->restart = part->generation;
+    if (report != NULL && report->hash[0] != '\0')
+        keep_reported(scheduler, host, unit, part);
+    else
+        set_content(unit, registry_copy_on(unit, host->id)->content, part);
+}
+
+/* A machine that keeps the unit only until it is active elsewhere must not act on a change. But without a
+ * recorded revision, it goes on with one that it could not carry out yet. */
+static void describe_previous(const struct scheduler *scheduler, const struct host *host,
+                              const struct registry_unit *unit, struct scheduler_part *part)
+{
+    const struct registry_copy *copy = registry_previous_on(unit, host->id);
+    const struct scheduler_report *report = host_report(host, unit->name);
+    const bool is_job_running = report != NULL && report->launched && report_has_run(report);
+
+    if (report != NULL)
+        part->generation = is_job_running ? report->asked : report->generation;
+    if (report != NULL && report->hash[0] != '\0' && (is_job_running || streq(report->result, "done"))) {
+        keep_reported(scheduler, host, unit, part);
+        part->restart = 0;
+    } else if (copy != NULL && copy->content != NULL) {
+        set_content(unit, copy->content, part);
+        part->generation = copy->generation;
+        part->restart = 0;
+    }
+}
+
+void scheduler_part(const struct scheduler *scheduler, const char *machine_id,
+                    const struct registry_unit *unit, struct scheduler_part *ret)
+{
+    const struct host *host = host_find(scheduler->hosts, machine_id);
+
+    *ret = (struct scheduler_part){.generation = unit->generation, .restart = unit->restart};
+    set_content(unit, unit->content, ret);
+    if (host != NULL && unit->requirements->global)
+        describe_global(scheduler, host, unit, ret);
+    else if (host != NULL && !streq(unit->target, machine_id))
+        describe_previous(scheduler, host, unit, ret);
+}

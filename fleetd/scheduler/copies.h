@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The copies of a unit (raftstore/registry/copies.h), together with what their machines report.
+ *
+ * The registry says what a machine is to run. The machine may still have an earlier revision, and a registry
+ * below FEATURE_LEVEL_COPIES does not record the revisions of all copies. So a copy that is not the current
+ * one keeps the unit file that its machine reports, and gets the recorded one if the machine has none. */
+#pragma once
+
+#include "fleetd/scheduler/state.h"
+
+/* The revision that the host runs of the unit, or is about to start, and what it requires. Borrowed until the
+ * registry changes. */
+const struct registry_content *scheduler_content_on(const struct scheduler *scheduler,
+                                                    const struct host *host,
+                                                    const struct registry_unit *unit);
+const struct requirements *scheduler_requirements_on(const struct scheduler *scheduler,
+                                                     const struct host *host,
+                                                     const struct registry_unit *unit);
+
+/* Whether the host keeps an earlier revision of a global unit, because the rollout has not reached it. */
+bool scheduler_holds_back(const struct host *host, const struct registry_unit *unit);
+
+/* The generation that the host is to carry out of a unit that is wanted there. */
+uint64_t scheduler_generation_on(const struct host *host, const struct registry_unit *unit);
