@@ -66,11 +66,23 @@ tests_sim_test_sim_SOURCES = \
 	tests/sim/sim-runs.c \
 	tests/sim/sim-store.c \
 	tests/sim/sim-systemd.c tests/sim/sim-systemd.h \
+	tests/sim/sim-timers.c \
 	tests/sim/sim-tmpfs.c \
 	tests/sim/sim-usage.c \
 	tests/sim/sim-users.c \
 	tests/sim/sim-uv.c \
 	tests/sim/sim.c tests/sim/sim.h \
+	tests/sim/sim-swarm.h tests/sim/swarm/swarm.h \
+	tests/sim/swarm/client.c \
+	tests/sim/swarm/commands.c \
+	tests/sim/swarm/drafts.c \
+	tests/sim/swarm/law-commands.c \
+	tests/sim/swarm/law-copies.c \
+	tests/sim/swarm/law-leader.c \
+	tests/sim/swarm/law-revisions.c \
+	tests/sim/swarm/law-runs.c \
+	tests/sim/swarm/run.c \
+	tests/sim/swarm/world.c \
 	fleetd/api_service.c fleetd/cluster.c fleetd/daemon.c fleetd/metrics_source.c fleetd/reload.c fleetd/status.c
 tests_sim_test_sim_LDFLAGS = \
 	-Wl,--wrap=now_ms -Wl,--wrap=wall_ms -Wl,--wrap=getrandom -Wl,--wrap=downlink_send \

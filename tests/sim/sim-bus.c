@@ -33,6 +33,7 @@ sd_bus_slot *sd_bus_slot_unref(sd_bus_slot *slot)
     if (--slot->references > 0)
         return NULL;
     free(slot->member);
+    free(slot->arg0);
     free(slot);
     return NULL;
 }
@@ -58,7 +59,8 @@ static void deliver_signal(struct bus *bus, sd_bus_message *m)
     struct sd_bus_slot *slot, *next;
 
     DL_FOREACH_SAFE (bus->sd->matches, slot, next)
-        if (!slot->dead && streq(slot->member, m->member))
+        if (!slot->dead && streq(slot->member, m->member) &&
+            (slot->arg0 == NULL || streq(slot->arg0, m->values[0].text)))
             slot->handler(m, slot->data, NULL);
 }
 
@@ -113,14 +115,21 @@ sd_bus_message *sim_signal_new(const char *member)
     return m;
 }
 
+/* The value behind 'key', which ends in a quote; NULL: there is none. The caller owns it. */
+static char *match_value(const char *match, const char *key)
+{
+    const char *at = strstr(match, key);
+
+    return at != NULL ? xstrndup(at + strlen(key), strcspn(at + strlen(key), "'")) : NULL;
+}
+
 int sd_bus_add_match_async(sd_bus *bus, sd_bus_slot **slot, const char *match,
                            sd_bus_message_handler_t handler, sd_bus_message_handler_t installed, void *data)
 {
-    const char *member = strstr(match, "member='") + strlen("member='");
-
     *slot = NEW0(sd_bus_slot);
     **slot = (sd_bus_slot){.references = 1, .handler = handler, .data = data};
-    (*slot)->member = xstrndup(member, strcspn(member, "'"));
+    (*slot)->member = match_value(match, "member='");
+    (*slot)->arg0 = match_value(match, "arg0='");
     (*slot)->references++; /* The reference of 'matches'. */
     DL_APPEND(bus->matches, *slot);
     return 0;

@@ -53,7 +53,7 @@ static void call_job(struct systemd *systemd, const sd_bus_message *m, sd_bus_me
     struct sim_unit *unit = sim_systemd_unit(systemd->host, m->values[0].text);
     _cleanup_(freep) char *path = NULL;
     uint32_t id;
-    bool is_there = unit != NULL && ((unit->text != NULL && unit->linked) || unit->loaded_hash[0] != '\0');
+    bool is_there = unit != NULL && sim_unit_is_found(unit);
 
     if (!is_there) {
         fail(reply, SYSTEMD ".NoSuchUnit", xasprintf("Unit %s not found.", m->values[0].text));
@@ -72,7 +72,11 @@ static void call_job(struct systemd *systemd, const sd_bus_message *m, sd_bus_me
 
 static void do_job(struct systemd *systemd, const sd_bus_message *m, int job)
 {
-    sim_unit_job(systemd, sim_systemd_unit(systemd->host, m->values[0].text), job);
+    struct sim_unit *unit = sim_systemd_unit(systemd->host, m->values[0].text);
+
+    if (job == SIM_JOB_RESTART || (job == SIM_JOB_START && unit->job != SIM_JOB_START))
+        unit->triggered_for_wall_ms = 0;
+    sim_unit_job(systemd, unit, job);
 }
 
 static void call_list(struct systemd *systemd, const sd_bus_message *m, sd_bus_message *reply)
@@ -88,7 +92,7 @@ static void call_list(struct systemd *systemd, const sd_bus_message *m, sd_bus_m
         /* A recorder is listed after its job. Here it takes no time, so it has the job's states. */
         unit =
             sim_systemd_get(systemd, m->values[i - str_has_prefix(m->values[i].text, RECORDER_PREFIX)].text);
-        found = (unit->text != NULL && unit->linked) || unit->loaded_hash[0] != '\0';
+        found = sim_unit_is_found(unit);
 
         sim_message_add_text(reply, m->values[i].text);
         sim_message_add_text(reply, "");
@@ -177,8 +181,7 @@ static bool answer_for_any(const struct systemd *systemd, const char *property, 
         sim_message_add_text(reply, systemd->tries_job ? "oneshot" : "simple");
     else if (streq(property, "RuntimeDirectoryPreserve"))
         sim_message_add_text(reply, "no");
-    else if (streq(property, "NFileDescriptorStore") || streq(property, "RefuseManualStart") ||
-             streq(property, "InactiveExitTimestamp"))
+    else if (streq(property, "NFileDescriptorStore") || streq(property, "RefuseManualStart"))
         sim_message_add_number(reply, 0);
     else
         return false;
@@ -210,6 +213,8 @@ static void call_get(struct systemd *systemd, const sd_bus_message *m, sd_bus_me
     unit = sim_systemd_get(systemd, base_name(m->path));
     if (streq(m->values[1].text, "NeedDaemonReload")) {
         sim_message_add_number(reply, needs_reload(unit));
+    } else if (streq(m->values[1].text, "InactiveExitTimestamp")) {
+        sim_message_add_number(reply, unit->began_wall_ms * 1000);
     } else if (streq(m->values[1].text, "InvocationID")) {
         sim_message_add_number(reply, unit->run);
     } else {
@@ -220,10 +225,8 @@ static void call_get(struct systemd *systemd, const sd_bus_message *m, sd_bus_me
 
 static void call_get_all(struct systemd *systemd, const sd_bus_message *m, sd_bus_message *reply)
 {
-    if (!str_has_suffix(m->path, ".timer"))
-        return;
-    sim_message_add_text(reply, "LastTriggerUSec");
-    sim_message_add_number(reply, sim_systemd_get(systemd, base_name(m->path))->elapsed_wall_ms * 1000);
+    if (str_has_suffix(m->path, ".timer"))
+        sim_timer_add_properties(sim_systemd_get(systemd, base_name(m->path)), reply);
 }
 
 static void call_reset(struct systemd *systemd, struct sim_unit *unit)

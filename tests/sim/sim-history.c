@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <config.h>
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,9 +10,18 @@
 #include "tests/sim/sim-laws.h"
 #include "units/requirements.h"
 
+/* The requirements of a content for one unit. */
+struct rules {
+    char *unit;
+    struct requirements *requirements;
+    struct rules *next;
+};
+
 struct content {
     char hash[UNIT_HASH_SIZE];
+    char *text;
     struct unit_file *file;
+    struct rules *rules;
     UT_hash_handle hh;
 };
 
@@ -26,6 +36,21 @@ void sim_history_begin(void)
     contents = NULL;
 }
 
+static void free_content(struct content *content)
+{
+    while (content->rules != NULL) {
+        struct rules *rules = content->rules;
+
+        content->rules = rules->next;
+        requirements_free(rules->requirements);
+        free(rules->unit);
+        free(rules);
+    }
+    unit_file_free(content->file);
+    free(content->text);
+    free(content);
+}
+
 void sim_history_end(void)
 {
     struct history *history, *next_history;
@@ -34,8 +59,7 @@ void sim_history_end(void)
 
     HASH_ITER (hh, contents, content, next_content) {
         HASH_DEL(contents, content);
-        unit_file_free(content->file);
-        free(content);
+        free_content(content);
     }
     HASH_ITER (hh, histories, history, next_history) {
         HASH_DEL(histories, history);
@@ -52,7 +76,12 @@ void sim_history_end(void)
 
 bool sim_is_global(const char *unit)
 {
-    return unit[0] == 'g';
+    return sim_history_of(unit)->is_global;
+}
+
+bool sim_is_job(const char *unit)
+{
+    return sim_history_of(unit)->is_job;
 }
 
 struct history *sim_history_of(const char *unit)
@@ -77,10 +106,10 @@ ssize_t sim_history_index(const struct history *history, uint64_t version)
     return i;
 }
 
-bool sim_version_wants(const struct version *version, const char *unit, const struct sim_host *host)
+bool sim_version_wants(const struct version *version, const struct sim_host *host)
 {
     return version->exists && version->desired == UNIT_STATE_LAUNCHED &&
-           (sim_is_global(unit) || streq(version->target, host->machine_id));
+           (version->rules->global || streq(version->target, host->machine_id));
 }
 
 struct assigned *sim_assigned(const struct sim_host *host, const char *unit)
@@ -106,17 +135,40 @@ static struct content *find_content(const char *hash)
     return content;
 }
 
-void sim_note_content(const struct registry_unit *unit)
+void sim_note_content(const char *hash, const char *text)
 {
-    struct content *content = find_content(unit->content->hash);
+    struct content *content = find_content(hash);
 
     if (content != NULL)
         return;
     content = NEW0(struct content);
-    memcpy(content->hash, unit->content->hash, sizeof content->hash);
-    if (unit_file_parse(unit->content->text, strlen(unit->content->text), &content->file, NULL) < 0)
-        sim_fail("a content in the registry cannot be read");
+    snprintf(content->hash, sizeof content->hash, "%s", hash);
+    content->text = xstrdup(text);
+    if (unit_file_parse(text, strlen(text), &content->file, NULL) < 0)
+        sim_fail("a unit file cannot be read");
     HASH_ADD_STR(contents, hash, content);
+}
+
+const char *sim_content_text(const char *hash)
+{
+    const struct content *content = find_content(hash);
+
+    return content != NULL ? content->text : "";
+}
+
+const struct requirements *sim_rules(const char *hash, const char *unit)
+{
+    struct content *content = find_content(hash);
+    struct rules *rules;
+
+    assert(content != NULL);
+    for (rules = content->rules; rules != NULL; rules = rules->next)
+        if (streq(rules->unit, unit))
+            return rules->requirements;
+    rules = NEW0(struct rules);
+    *rules = (struct rules){xstrdup(unit), requirements_new(content->file, unit), content->rules};
+    content->rules = rules;
+    return rules->requirements;
 }
 
 bool sim_same_content(const char *hash, const char *other)

@@ -278,6 +278,8 @@ void http_reply(struct http_request *http, unsigned status, const char *content_
 
     if (status >= 400 && !request->host->dead)
         sim_note(request->host, "client: %u %.*s", status, size < 160 ? (int)size : 160, (const char *)body);
+    request->reply = body;
+    request->reply_size = size;
     answer(request, request->host->dead ? 0 : status);
 }
 

@@ -84,11 +84,6 @@ void deed_end_job(const struct sim_deed *deed)
 
 /* ---- laws ---- */
 
-bool sim_is_job(const char *unit)
-{
-    return unit[0] == 'j';
-}
-
 /* The launch for which a process was started with this generation; 0: unknown. */
 static uint64_t launch_at(const struct history *history, uint64_t generation)
 {
@@ -138,6 +133,8 @@ void sim_law_job_started(const struct sim_host *host, const struct sim_unit *uni
     struct history *history = sim_history_of(unit->name);
     const uint64_t launch = launch_at(history, unit->generation);
 
+    if (unit->triggered_for_wall_ms != 0)
+        return;
     if (sim_fleetd_acts(host)) /* Otherwise nobody may see how it ends. */
         note_begun(history, launch, host);
     if (launch == 0 || laws.hosts[sim_original_index(host)].doubled)
@@ -162,7 +159,7 @@ void sim_law_job_succeeded(const struct sim_host *host, const struct sim_unit *u
     struct history *history = sim_history_of(unit->name);
     const uint64_t launch = launch_at(history, unit->since_generation);
 
-    if (launch == 0)
+    if (launch == 0 || unit->triggered_for_wall_ms != 0)
         return;
     if (history->done_launch == launch && !is_copy(host, &sim.hosts[history->done_index]) &&
         !was_given_up(host, history) && !was_given_up(&sim.hosts[history->done_index], history))

@@ -8,18 +8,29 @@
 #include "base/alloc.h"
 #include "tests/sim/sim-laws.h"
 
+#define PEERS_DEPTH_MAX 8u
+
 static char verdict[512];
 
 #define UNLIKE(...) (snprintf(verdict, sizeof verdict, __VA_ARGS__), verdict)
 
 /* ---- units ---- */
 
+/* Whether the registry wants the unit on the host. */
+static bool is_wanted_on(const struct registry_unit *unit, const struct sim_host *host)
+{
+    if (unit->desired == UNIT_STATE_INACTIVE)
+        return false;
+    if (!unit->requirements->global)
+        return streq(unit->target, host->machine_id);
+    return sim_global_applies(unit, host);
+}
+
 /* Whether the host has the unit as it should: NULL, or what is wrong. */
 static const char *check_unit_on(const struct registry_unit *unit, const struct sim_host *host)
 {
     const struct sim_unit *there = sim_systemd_unit(host, unit->name);
-    bool here = unit->desired != UNIT_STATE_INACTIVE &&
-                (sim_is_global(unit->name) || streq(unit->target, host->machine_id));
+    const bool here = is_wanted_on(unit, host);
     bool runs;
 
     /* The unit fails on its new host, so the old host keeps it. */
@@ -35,6 +46,8 @@ static const char *check_unit_on(const struct registry_unit *unit, const struct 
                                                     : UNLIKE("%s is not on %s", unit->name, host->name);
     if (there == NULL || there->text == NULL || !streq(there->hash, unit->content->hash))
         return UNLIKE("%s is not on %s", unit->name, host->name);
+    if (there->triggered_for_wall_ms != 0)
+        return NULL; /* Its timer starts it. */
     if (there->job != SIM_JOB_NONE)
         return UNLIKE("%s has a job on %s", unit->name, host->name);
     if (unit->desired == UNIT_STATE_LOADED)
@@ -65,10 +78,27 @@ static size_t open_count(void)
 /* Whether the unit fits on some machine for certain. */
 static bool has_a_place(const struct registry_unit *unit)
 {
-    const struct registry_unit *replacer = sim_replacer_of(unit->name);
-    bool driven = replacer != NULL && replacer->desired != UNIT_STATE_INACTIVE;
+    const struct requirements *rules = unit->requirements;
 
-    return strchr("prsfj", unit->name[0]) != NULL && open_count() > (driven ? 1u : 0u);
+    return !rules->global && rules->restrictions == NULL && rules->reservation.memory_option == NULL &&
+           rules->timer_starts == NULL && !rules->service.announces && !sim_has_conflict(unit, NULL) &&
+           !sim_is_replaced(unit, NULL) && open_count() > 0;
+}
+
+/* Whether the unit, or one that is co-located with it, may wait without an end: for a service that it needs,
+ * or for an external scheduler. */
+static bool may_wait(const struct registry_unit *unit, unsigned depth)
+{
+    const struct requirements *rules = unit != NULL && depth < PEERS_DEPTH_MAX ? unit->requirements : NULL;
+
+    if (rules == NULL)
+        return false;
+    for (size_t i = 0; i < rules->machine_of.count; i++)
+        if (may_wait(registry_unit(laws.truth, rules->machine_of.items[i]), depth + 1))
+            return true;
+    return rules->service.needs.count > 0 || rules->placement.scheduler != NULL ||
+           (rules->timer_starts != NULL &&
+            may_wait(registry_unit(laws.truth, rules->timer_starts), depth + 1));
 }
 
 /* Whether the host may vote at the end, when all hosts run. */
@@ -94,13 +124,13 @@ static const char *check_unit(const struct sim_host *leader, const struct regist
         scheduler_status_new(leader->scheduler, unit->name);
     const char *fault = NULL;
 
-    if (status->outcome == OUTCOME_WAITING && no_voter_may_place(leader))
+    if (status->outcome == OUTCOME_WAITING && (no_voter_may_place(leader) || may_wait(unit, 0)))
         return NULL;
     if (status->outcome == OUTCOME_WAITING)
         return UNLIKE("%s is waiting: %s", unit->name, status->reason);
     if (unit->desired != UNIT_STATE_INACTIVE && unit->target[0] == '\0' && has_a_place(unit))
         return UNLIKE("%s is nowhere", unit->name);
-    if (unit->desired != UNIT_STATE_INACTIVE && sim_is_replaced(unit->name, unit->target))
+    if (unit->target[0] != '\0' && sim_is_replaced(unit, unit->target))
         return UNLIKE("%s is where it is replaced", unit->name);
     for (unsigned i = 0; i < sim.host_count && fault == NULL; i++)
         fault = sim.hosts[i].is_copy ? NULL : check_unit_on(unit, &sim.hosts[i]);

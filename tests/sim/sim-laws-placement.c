@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Laws 6 and 7: where units are placed, and why they may be moved. */
+/* Laws 6 and 7: where units are placed, and why they may be moved. The rules of fleet.unit(5) are written
+ * here a second time, so that no law depends on the planner. */
 #include <config.h>
 
 #include <string.h>
@@ -7,119 +8,179 @@
 #include "base/alloc.h"
 #include "tests/sim/sim-laws.h"
 
-/* The unit that every "m" has in its MachineOf. */
-#define PEER "p0.service"
+/* ---- the rules ---- */
 
-static bool has_role(const char *machine_id, const char *role)
+static const char *label_of(const char *machine_id, const char *key)
 {
     const struct registry_machine *machine = registry_machine(laws.truth, machine_id);
 
     for (size_t i = 0; machine != NULL && i < machine->label_count; i++)
-        if (streq(machine->labels[i].key, "role") && streq(machine->labels[i].value, role))
-            return true;
-    return false;
+        if (streq(machine->labels[i].key, key))
+            return machine->labels[i].value;
+    return NULL;
 }
 
-bool sim_unit_stops(const struct registry_unit *unit)
+static bool meets(const struct requirements_metadata *wanted, const char *value)
 {
-    return strstr(unit->content->text, SIM_STOPS) != NULL;
+    if (value != NULL && strlist_has(&wanted->excluded, value))
+        return false;
+    return wanted->values.count + wanted->patterns.count == 0 ||
+           (value != NULL &&
+            (strlist_has(&wanted->values, value) || requirements_glob_any(&wanted->patterns, value)));
 }
 
-/* The unit that replaces this one: the "r" with the number of a "p". "": there is none. */
-static const char *replacer_name(const char *unit)
+bool sim_machine_matches(const struct requirements *rules, const struct sim_host *host)
 {
-    static char name[] = "r0.service";
-
-    name[1] = unit[1];
-    return unit[0] == 'p' && strlen(unit) == strlen(name) ? name : "";
+    if (rules->has_machine_id && !streq(rules->machine_id, host->machine_id) &&
+        !streq(rules->machine_id, host->name))
+        return false;
+    for (size_t i = 0; i < rules->metadata_count; i++)
+        if (!meets(&rules->metadata[i], label_of(host->machine_id, rules->metadata[i].key)))
+            return false;
+    return true;
 }
 
-const struct registry_unit *sim_replacer_of(const char *unit)
+bool sim_conflict(const char *name, const struct requirements *rules, const char *other,
+                  const struct requirements *other_rules)
 {
-    return registry_unit(laws.truth, replacer_name(unit));
+    return !streq(name, other) && (requirements_glob_any(&rules->conflicts, other) ||
+                                   requirements_glob_any(&other_rules->conflicts, name));
 }
 
-bool sim_is_replaced(const char *unit, const char *machine_id)
+static bool conflict(const struct registry_unit *unit, const struct registry_unit *other)
 {
-    const struct registry_unit *replacer = sim_replacer_of(unit);
-
-    return machine_id[0] != '\0' && replacer != NULL && replacer->desired != UNIT_STATE_INACTIVE &&
-           streq(replacer->target, machine_id);
+    return sim_conflict(unit->name, unit->requirements, other->name, other->requirements);
 }
 
-/* Whether the text of a "w", or the name of a "t@", requires the role db, not web. */
-static bool wants_db(const struct registry_unit *unit)
+static bool replaces(const struct registry_unit *unit, const struct registry_unit *other)
 {
-    return unit->name[0] == 't' ? strstr(unit->name, "@db.") != NULL
-                                : strstr(unit->content->text, "role=db") != NULL;
+    return unit != other && requirements_glob_any(&unit->requirements->replaces, other->name);
 }
 
-static bool has_role_for(const char *machine_id, const struct registry_unit *unit)
+static bool is_replaced_by(const struct registry_unit *unit, const struct registry_unit *other)
 {
-    return has_role(machine_id, wants_db(unit) ? "db" : "web");
+    return replaces(other, unit);
 }
 
-static const char *conflicting(const char *unit, const char *machine_id)
+/* A unit on the machine that has this relation to 'unit'; 'machine_id' NULL: on any machine, or on none. */
+static const struct registry_unit *find_related(const struct registry_unit *unit, const char *machine_id,
+                                                bool (*is_related)(const struct registry_unit *unit,
+                                                                   const struct registry_unit *other))
 {
     size_t count;
     const struct registry_unit *const *units = registry_units(laws.truth, &count);
 
     for (size_t i = 0; i < count; i++)
-        if (units[i]->name[0] == 'c' && !streq(units[i]->name, unit) && streq(units[i]->target, machine_id))
-            return units[i]->name;
+        if (units[i]->desired != UNIT_STATE_INACTIVE &&
+            (machine_id == NULL || streq(units[i]->target, machine_id)) && is_related(unit, units[i]))
+            return units[i];
     return NULL;
 }
 
-static bool peer_is_on(const char *machine_id)
+bool sim_unit_stops(const struct registry_unit *unit)
 {
-    const struct registry_unit *peer = registry_unit(laws.truth, PEER);
-
-    return peer != NULL && streq(peer->target, machine_id);
+    return unit->requirements->stop_ms > 0;
 }
 
-static bool is_asking_for_role(const struct registry_unit *unit)
+bool sim_is_replaced(const struct registry_unit *unit, const char *machine_id)
 {
-    return unit->name[0] == 'w' || unit->name[0] == 't';
+    return find_related(unit, machine_id, is_replaced_by) != NULL;
+}
+
+bool sim_has_conflict(const struct registry_unit *unit, const char *machine_id)
+{
+    return find_related(unit, machine_id, conflict) != NULL;
+}
+
+static bool follows(const struct requirements *rules)
+{
+    return rules->machine_of.count > 0 || rules->timer_starts != NULL;
+}
+
+bool sim_global_applies(const struct registry_unit *unit, const struct sim_host *host)
+{
+    return sim_machine_matches(unit->requirements, host) && !sim_has_conflict(unit, host->machine_id);
 }
 
 /* ---- law 6 ---- */
 
-/* Whether the replacing unit was there when the leader may have made its decision. */
-static bool was_replaced(const struct registry_unit *unit)
+void sim_note_places(void)
 {
-    const struct history *history = sim_history_of(replacer_name(unit->name));
+    const uint64_t version = registry_version(laws.truth);
+    size_t count;
+    const struct registry_unit *const *units = registry_units(laws.truth, &count);
 
-    if (sim_is_replaced(unit->name, unit->target))
-        return true;
-    for (size_t i = 0; i + 1 < history->count; i++)
-        if (history->versions[i].desired != UNIT_STATE_INACTIVE &&
-            streq(history->versions[i].target, unit->target) &&
-            history->versions[i + 1].version > unit->generation)
-            return true;
-    return false;
+    laws.has_failure_limit |= registry_setting_number(laws.truth, SETTING_FAILURE_LIMIT_BURST) > 0;
+    laws.may_rebalance |= registry_setting_number(laws.truth, SETTING_REBALANCE_MOVES_PER_HOUR) > 0;
+    for (unsigned i = 0; i < sim.host_count; i++) {
+        const struct registry_machine *machine = registry_machine(laws.truth, sim.hosts[i].machine_id);
+
+        if (machine != NULL && machine->availability == MACHINE_DRAINING)
+            laws.hosts[i].drained_version = version;
+    }
+    for (size_t i = 0; i < count; i++) {
+        const struct registry_unit *unit = units[i];
+
+        if (unit->target[0] != '\0' &&
+            (!sim_machine_matches(unit->requirements, sim_host_by_id(unit->target)) ||
+             sim_has_conflict(unit, unit->target) || sim_is_replaced(unit, unit->target)))
+            sim_history_of(unit->name)->misplaced_version = version;
+        for (unsigned j = 0; unit->requirements->global && j < sim.host_count; j++)
+            if (!sim_global_applies(unit, &sim.hosts[j]))
+                sim_assigned(&sim.hosts[j], unit->name)->unfit_version = version;
+    }
 }
 
-/* Whether the same decision places the replacing unit there. */
+void sim_law_shut_down(const struct sim_host *host)
+{
+    laws.hosts[host->index].drained_version = registry_version(laws.truth);
+}
+
+/* Whether the same decision places a unit there that replaces this one. */
 static bool brings_replacer(const Fleet__Schedule *schedule, const struct registry_unit *unit)
 {
-    const struct registry_unit *replacer = sim_replacer_of(unit->name);
+    for (size_t i = 0; i < schedule->n_placements; i++) {
+        const struct registry_unit *other = registry_unit(laws.truth, schedule->placements[i]->unit);
 
-    for (size_t i = 0; replacer != NULL && i < schedule->n_placements; i++)
-        if (streq(schedule->placements[i]->unit, replacer->name) &&
-            streq(schedule->placements[i]->to, unit->target))
+        if (other != NULL && replaces(other, unit) && streq(schedule->placements[i]->to, unit->target))
             return true;
+    }
     return false;
 }
 
-/* Whether the leader moves this unit by itself, which it may. It moves no other one with it. */
+/* Whether the unit is moved to balance the load. Only its co-located units move with it. */
 static bool is_rebalanced(const Fleet__Schedule *schedule, const Fleet__Placement *placement)
 {
-    for (size_t i = 0; i < schedule->n_placements; i++)
-        if (schedule->placements[i] != placement &&
-            !streq(schedule->placements[i]->from, schedule->placements[i]->to))
+    for (size_t i = 0; i < schedule->n_placements; i++) {
+        const Fleet__Placement *other = schedule->placements[i];
+        const struct registry_unit *unit = registry_unit(laws.truth, other->unit);
+
+        if (other != placement && !streq(other->from, other->to) && unit != NULL &&
+            !follows(unit->requirements))
             return false;
-    return placement->to[0] != '\0' && str_has_prefix(placement->reason, "rebalanced; ") &&
-           registry_setting_number(laws.truth, SETTING_REBALANCE_MOVES_PER_HOUR) > 0;
+    }
+    return placement->to[0] != '\0' && str_has_prefix(placement->reason, "rebalanced") && laws.may_rebalance;
+}
+
+static bool is_machine_given_up(const struct registry_unit *unit, uint64_t term)
+{
+    const struct sim_host *host = sim_host_by_id(unit->target);
+    const struct host_facts *facts = &laws.hosts[host->index];
+
+    return (facts->lost_term == term && facts->lost_ms > 0) || host->lies ||
+           registry_machine(laws.truth, unit->target) == NULL || facts->removed_version >= unit->generation ||
+           facts->joined_version > unit->generation || facts->drained_version >= unit->generation ||
+           host->shutdown != SIM_UP || (sim_unit_stops(unit) && facts->hung_term == term);
+}
+
+/* Whether a rollout has just given the unit a revision with rules that count only when a unit is placed. */
+static bool is_checked_again(const struct registry_unit *unit)
+{
+    const struct requirements *rules = unit->requirements;
+
+    return sim_history_of(unit->name)->rolled >= unit->generation &&
+           (rules->reservation.memory_option != NULL || rules->reservation.cpu > 0 ||
+            rules->placement.limit_count + rules->placement.gather_by.count > 0);
 }
 
 /* Called before the command is applied. A reason that held when the leader decided is enough, even if it
@@ -127,27 +188,18 @@ static bool is_rebalanced(const Fleet__Schedule *schedule, const Fleet__Placemen
 static bool may_leave(const struct registry_unit *unit, const char *reason, const Fleet__Schedule *schedule,
                       uint64_t term)
 {
-    const struct sim_host *host = sim_host_by_id(unit->target);
+    const struct requirements *rules = unit->requirements;
+    const bool moves_on_failure =
+        rules->job.run_once || str_has_prefix(reason, "could not run on ") ||
+        (rules->has_failure_limit ? rules->failure_burst > 0 : laws.has_failure_limit);
 
-    if ((laws.hosts[host->index].lost_term == term && laws.hosts[host->index].lost_ms > 0) || host->lies ||
-        registry_machine(laws.truth, unit->target) == NULL ||
-        laws.hosts[host->index].removed_version >= unit->generation ||
-        laws.hosts[host->index].joined_version > unit->generation ||
-        laws.hosts[host->index].drained_version >= unit->generation || host->shutdown != SIM_UP)
-        return true;
-    if (sim_unit_stops(unit) && laws.hosts[host->index].hung_term == term)
-        return true;
     if (registry_in_handover(unit))
         return true; /* It could not run there, and still runs where it was. */
-    if (unit->name[0] == 'f' || sim_is_job(unit->name) || str_has_prefix(reason, "could not run on "))
-        return sim_assigned(host, unit->name)->failed_ms > 0;
-    if (unit->name[0] == 'p')
-        return was_replaced(unit) || brings_replacer(schedule, unit);
-    if (is_asking_for_role(unit))
-        return laws.hosts[host->index].lacking_version[wants_db(unit)] >= unit->generation;
-    if (unit->name[0] == 'c')
-        return conflicting(unit->name, unit->target) != NULL;
-    return unit->name[0] == 'm';
+    return is_machine_given_up(unit, term) ||
+           (moves_on_failure && sim_assigned(sim_host_by_id(unit->target), unit->name)->failed_ms > 0) ||
+           sim_history_of(unit->name)->misplaced_version >= unit->generation ||
+           brings_replacer(schedule, unit) || follows(rules) || rules->placement.scheduler != NULL ||
+           is_checked_again(unit);
 }
 
 void sim_check_schedule(const Fleet__Schedule *schedule, uint64_t term)
@@ -158,47 +210,21 @@ void sim_check_schedule(const Fleet__Schedule *schedule, uint64_t term)
 
         sim_note(NULL, "    decided: %s %.8s > %.8s: %s", placement->unit, placement->from, placement->to,
                  placement->reason);
-        if (sim_is_job(placement->unit) && placement->handover)
-            sim_fail("law 15: the job %s is handed over", placement->unit);
-        if (unit == NULL || unit->generation != placement->if_generation || unit->target[0] == '\0' ||
-            streq(unit->target, placement->to))
+        if (unit == NULL || unit->generation != placement->if_generation)
             continue;
+        if (unit->requirements->job.run_once && placement->handover)
+            sim_fail("law 15: the job %s is handed over", placement->unit);
+        if (unit->target[0] == '\0' || streq(unit->target, placement->to))
+            continue;
+        if (brings_replacer(schedule, unit))
+            sim_history_of(unit->name)->misplaced_version = registry_version(laws.truth) + 1;
         if (!is_rebalanced(schedule, placement) && !may_leave(unit, placement->reason, schedule, term))
             sim_fail("law 6: %s is moved away from %s without a reason", unit->name,
                      sim_host_by_id(unit->target)->name);
     }
 }
 
-void sim_law_shut_down(const struct sim_host *host)
-{
-    laws.hosts[host->index].drained_version = registry_version(laws.truth);
-}
-
-void sim_note_machines(void)
-{
-    for (unsigned i = 0; i < sim.host_count; i++) {
-        const struct registry_machine *machine = registry_machine(laws.truth, sim.hosts[i].machine_id);
-
-        if (machine != NULL && machine->availability == MACHINE_DRAINING)
-            laws.hosts[i].drained_version = registry_version(laws.truth);
-        for (unsigned db = 0; db < 2; db++)
-            if (!has_role(sim.hosts[i].machine_id, db ? "db" : "web"))
-                laws.hosts[i].lacking_version[db] = registry_version(laws.truth);
-    }
-}
-
 /* ---- law 7 ---- */
-
-void sim_check_place(const struct registry_unit *unit)
-{
-    const char *other;
-
-    if (unit->target[0] == '\0' || unit->desired == UNIT_STATE_INACTIVE)
-        return;
-    other = unit->name[0] == 'c' ? conflicting(unit->name, unit->target) : NULL;
-    if (other != NULL)
-        sim_fail("law 7: %s and %s are placed together", unit->name, other);
-}
 
 static bool has_changed(const char *unit, uint64_t since_version)
 {
@@ -215,18 +241,49 @@ static bool is_decided_with(const Fleet__Schedule *schedule, const char *unit)
     return false;
 }
 
+/* Whether each revision that 'other' has had since that version conflicts with the unit. Otherwise the leader
+ * may have decided before the conflict began. */
+static bool has_always_conflicted(const struct registry_unit *unit, const char *other, uint64_t since_version)
+{
+    const struct history *history = sim_history_of(other);
+    const ssize_t first = sim_history_index(history, since_version);
+
+    for (size_t i = first < 0 ? 0 : (size_t)first; i < history->count; i++)
+        if (history->versions[i].exists &&
+            !sim_conflict(unit->name, unit->requirements, other, history->versions[i].rules))
+            return false;
+    return true;
+}
+
+static void check_peers(const struct registry_unit *unit, const Fleet__Placement *placement,
+                        const Fleet__Schedule *schedule)
+{
+    for (size_t i = 0; i < unit->requirements->machine_of.count; i++) {
+        const char *name = unit->requirements->machine_of.items[i];
+        const struct registry_unit *peer = registry_unit(laws.truth, name);
+
+        if (peer != NULL && (peer->requirements->global || streq(peer->target, unit->target)))
+            continue;
+        if (!has_changed(name, placement->if_generation) ||
+            (is_decided_with(schedule, name) && peer != NULL &&
+             peer->generation == registry_version(laws.truth)))
+            sim_fail("law 7: %s is placed apart from %s", unit->name, name);
+    }
+}
+
 void sim_check_new_place(const Fleet__Placement *placement, const Fleet__Schedule *schedule)
 {
-    const struct registry_unit *unit = registry_unit(laws.truth, placement->unit);
+    const struct registry_unit *unit = registry_unit(laws.truth, placement->unit), *other;
+    const struct sim_host *host = sim_host_by_id(placement->to);
 
-    if (unit == NULL || placement->to[0] == '\0' || !streq(unit->target, placement->to) ||
-        unit->generation != registry_version(laws.truth))
+    if (unit == NULL || host == NULL || !streq(unit->target, placement->to) ||
+        streq(placement->from, placement->to) || unit->generation != registry_version(laws.truth))
         return;
-    if (unit->name[0] == 'm' && !peer_is_on(unit->target) &&
-        (is_decided_with(schedule, PEER) || !has_changed(PEER, placement->if_generation)))
-        sim_fail("law 7: %s is placed apart from " PEER, unit->name);
-    if (is_asking_for_role(unit) && !has_role_for(unit->target, unit) &&
-        laws.metadata_version < placement->if_generation &&
-        laws.hosts[sim_host_by_id(unit->target)->index].removed_version < placement->if_generation)
-        sim_fail("law 7: %s is placed where the role is another", unit->name);
+    other = find_related(unit, unit->target, conflict);
+    if (other != NULL && has_always_conflicted(unit, other->name, placement->if_generation))
+        sim_fail("law 7: %s and %s are placed together", unit->name, other->name);
+    check_peers(unit, placement, schedule);
+    if (!sim_machine_matches(unit->requirements, host) && laws.metadata_version < placement->if_generation &&
+        laws.hosts[host->index].removed_version < placement->if_generation)
+        sim_fail("law 7: %s is placed on %s, which does not match", unit->name, host->name);
 }

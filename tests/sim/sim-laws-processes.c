@@ -178,9 +178,9 @@ static bool is_to_run(const struct history *history, ssize_t i, const struct sim
 {
     const struct version *version = &history->versions[i];
 
-    return sim_version_wants(version, history->unit, host) ||
+    return sim_version_wants(version, host) ||
            (sim_is_global(history->unit) && i + 1 < (ssize_t)history->count &&
-            sim_version_wants(version + 1, history->unit, host));
+            sim_version_wants(version + 1, host));
 }
 
 /* A copy that starts units was taken in. Its leader may have lost its leadership before it could write that
@@ -220,6 +220,8 @@ void sim_law_started(struct sim_host *host, struct sim_unit *unit)
 {
     struct assigned *assigned = sim_assigned(host, unit->name);
 
+    if (unit->triggered_for_wall_ms != 0)
+        unit->generation = 0;
     unit->since_generation = assigned->began_generation = unit->generation;
     assigned->began_ms = sim.now_ms;
     if (!sim_is_global(unit->name))
@@ -243,8 +245,7 @@ static bool is_of_its_generation(const struct history *history, const struct sim
 static bool ends_process(const struct version *version, const struct sim_host *host,
                          const struct sim_unit *unit)
 {
-    return !sim_version_wants(version, unit->name, host) ||
-           !sim_same_content(version->hash, unit->running_hash) ||
+    return !sim_version_wants(version, host) || !sim_same_content(version->hash, unit->running_hash) ||
            version->restart > unit->since_generation || (version->stops && !unit->under_lease);
 }
 
@@ -258,6 +259,8 @@ void sim_law_stopping(struct sim_host *host, struct sim_unit *unit, bool restart
     unit->restarted_in = restart ? host->lives : 0; /* Set until systemd has answered. */
     if (laws.hosts[sim_original_index(host)].removed_version > unit->since_generation)
         return; /* A removed host stops everything. */
+    if (sim_assigned(host, unit->name)->unfit_version > unit->since_generation)
+        return;
     /* A host that cannot ask systemd does not report the unit as running, and must let go of it
      * (docs/design/leases.md). */
     if (unit->leased && host->bus_away_ms > BUS_PATIENCE_MS && sim.now_ms - host->bus_back_ms < TTL_MS_MAX)

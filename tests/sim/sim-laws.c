@@ -3,12 +3,6 @@
  * committed commands, bytes that have arrived), never against what fleetd believes. The one exception is a
  * leader's decision that a host is lost.
  *
- * The first letter of a unit's name tells what the unit's text requires, so that no law depends on the
- * planner: "p" nothing; "w" a machine with the role web; "c" conflicts with every other "c"; "m" the
- * machine of p0.service; "g" is global; "s" has OnDisconnect=stop (in most of its texts); "r" replaces the
- * "p" with its number; "f" fails on some hosts, and must then be tried on others; "t@web" and "t@db" a
- * machine with that role; "u@" and "v@" are templates with replicas; "j" is a job.
- *
  *  1. There is one history: at one version, every registry is the same, also after a snapshot and a
  *     restore.
  *  2. An acknowledged change (2xx) is in the history. A refused one (503) is not, and never will be. A
@@ -32,7 +26,7 @@
  *     that is being drained or shut down, or that the unit's text does not allow any more; off a host
  *     where the unit has failed, if it has a failure limit; or, with OnDisconnect=stop, off a host where
  *     fleetd has been silent for a ttl.
- *  7. No version places two conflicting units on one host, or a unit apart from the unit in its MachineOf.
+ *  7. No decision places two conflicting units on one host, or a unit apart from the unit in its MachineOf.
  *  8. A process under a lease has a larger fencing token than earlier ones on other hosts.
  *  9. A copy of a host, of its disk or of its machine id, is accepted only if the host has been silent.
  *     (Then the two share one name, and laws 4 and 8 do not apply to units that ran on either.)
@@ -54,7 +48,8 @@
  *
  * 16. What systemd refuses because of the host's state is never told as a failure of the unit.
  *
- * sim-liar-run.c has laws 17 to 20. sim_law_converged() checks the state after the faults. */
+ * sim-liar-run.c has laws 17 to 20, and swarm/swarm.h laws 21 to 25. sim_law_converged() checks the state
+ * after the faults. */
 #include <config.h>
 
 #include <arpa/inet.h>
@@ -426,12 +421,14 @@ static void note_version(const char *name)
         version->restart = unit->restart;
         version->launch = unit->runs.launch;
         sim_note_job(history, unit);
-        sim_note_content(unit);
+        sim_note_content(unit->content->hash, unit->content->text);
+        version->rules = sim_rules(unit->content->hash, name);
+        history->is_global = version->rules->global;
+        history->is_job = version->rules->job.run_once;
         memcpy(version->target, unit->target, sizeof version->target);
         memcpy(version->hash, unit->content->hash, sizeof version->hash);
         mark = strstr(unit->content->text, "MARK=");
         version->mark = mark != NULL ? strtoull(mark + strlen("MARK="), NULL, 10) : 0;
-        sim_check_place(unit);
     }
     check_mark(history);
 }
@@ -462,7 +459,7 @@ void sim_law_committed(const uint8_t *bytes, size_t size, uint64_t term)
     result = registry_apply(laws.truth, bytes, size);
     applied = result->status == 0;
     check_request(command, result);
-    sim_note_machines();
+    sim_note_places();
     sim_law_applied(NULL, laws.truth);
     if (command->body_case == FLEET__COMMAND__BODY_CHANGE_METADATA)
         laws.metadata_version = registry_version(laws.truth);
@@ -474,4 +471,6 @@ void sim_law_committed(const uint8_t *bytes, size_t size, uint64_t term)
         for (size_t i = 0; i < command->schedule->n_placements; i++)
             sim_check_new_place(command->schedule->placements[i], command->schedule);
     fleet__command__free_unpacked(command, NULL);
+    if (sim.observer != NULL)
+        sim.observer->committed();
 }

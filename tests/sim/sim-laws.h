@@ -17,7 +17,6 @@ struct host_facts {
     uint64_t removed_version;    /* Its last removal. */
     uint64_t joined_version;     /* When it last became a member. */
     uint64_t drained_version;    /* The last version in which it was drained or shut down. */
-    uint64_t lacking_version[2]; /* The last version in which it did not have the role "web", and "db". */
     bool doubled;                /* A copy was accepted, and the host ran on. */
 };
 
@@ -25,6 +24,8 @@ struct laws {
     struct registry *truth; /* All committed commands. */
     struct host_facts hosts[SIM_HOSTS_MAX];
     uint64_t metadata_version; /* The last change of metadata. */
+    bool has_failure_limit;    /* The cluster has had a default for FailureLimitBurst=. */
+    bool may_rebalance;        /* A user has asked for moves that balance the load, or has allowed them. */
 };
 
 extern struct laws laws;
@@ -38,6 +39,7 @@ struct version {
     bool stops; /* The text has OnDisconnect=stop. */
     uint64_t restart, launch;
     enum unit_state desired;
+    const struct requirements *rules; /* NULL: it does not exist. */
     char target[MACHINE_ID_SIZE], hash[UNIT_HASH_SIZE];
 };
 
@@ -45,8 +47,10 @@ struct history {
     char *unit;
     struct version *versions; /* Only those that have changed the unit. */
     size_t count, capacity;
-    uint64_t token;       /* The largest fencing token that any process of the unit had. */
-    unsigned token_index; /* The host of that process. */
+    bool is_global, is_job;     /* By its latest revision. */
+    uint64_t misplaced_version; /* The last version in which the rules did not allow its machine. */
+    uint64_t token;             /* The largest fencing token that any process of the unit had. */
+    unsigned token_index;       /* The host of that process. */
     /* Of a job: the last launch that has succeeded, and the host where it has; the last one whose success is
      * in the registry, and since which version. */
     uint64_t done_launch, success_launch, success_version;
@@ -65,10 +69,11 @@ struct history {
 
 /* A unit on a host. */
 struct assigned {
-    char *key;             /* "HOST/UNIT" */
-    uint64_t at_ms;        /* When the host was last told to have the unit. */
-    uint64_t told_version; /* The registry's version of the leader that told it. */
-    uint64_t failed_ms;    /* The last failure of the unit's process there; 0: none. */
+    char *key;              /* "HOST/UNIT" */
+    uint64_t at_ms;         /* When the host was last told to have the unit. */
+    uint64_t told_version;  /* The registry's version of the leader that told it. */
+    uint64_t unfit_version; /* Of a global unit: the last version in which it did not apply to the host. */
+    uint64_t failed_ms;     /* The last failure of the unit's process there; 0: none. */
     /* The last start of a process of the unit there, and the generation for which it was. */
     uint64_t began_ms, began_generation;
     UT_hash_handle hh;
@@ -82,8 +87,9 @@ ssize_t sim_history_index(const struct history *history, uint64_t version);
 struct assigned *sim_assigned(const struct sim_host *host, const char *unit); /* Added if it is missing. */
 bool sim_is_global(const char *unit);
 /* Whether the unit is to run on the host in that version. */
-bool sim_version_wants(const struct version *version, const char *unit, const struct sim_host *host);
-void sim_note_content(const struct registry_unit *unit);
+bool sim_version_wants(const struct version *version, const struct sim_host *host);
+/* What the content requires of this unit. Valid until the end of the run. */
+const struct requirements *sim_rules(const char *hash, const char *unit);
 /* Whether two contents differ at most in [X-Fleet]. */
 bool sim_same_content(const char *hash, const char *other);
 
@@ -112,14 +118,17 @@ const char *sim_unlisted_job(void);
 /* ---- sim-laws-placement.c ---- */
 
 bool sim_unit_stops(const struct registry_unit *unit); /* Its text has OnDisconnect=stop. */
-/* The unit that replaces a "p"; NULL: there is none. */
-const struct registry_unit *sim_replacer_of(const char *unit);
-/* Whether that unit is on the machine. If neither unit is placed, because every host is cordoned or drained,
- * they are not together. */
-bool sim_is_replaced(const char *unit, const char *machine_id);
-/* Checks a decision before it is applied; what it has changed; and each unit in the new version. */
+bool sim_machine_matches(const struct requirements *rules,
+                         const struct sim_host *host); /* Id and metadata. */
+bool sim_conflict(const char *name, const struct requirements *rules, const char *other,
+                  const struct requirements *other_rules);
+/* Whether a unit on the machine replaces this one, or conflicts with it. 'machine_id' NULL: any unit that is
+ * not inactive. */
+bool sim_is_replaced(const struct registry_unit *unit, const char *machine_id);
+bool sim_has_conflict(const struct registry_unit *unit, const char *machine_id);
+bool sim_global_applies(const struct registry_unit *unit, const struct sim_host *host);
+/* Checks a decision before it is applied, and what it has changed. */
 void sim_check_schedule(const Fleet__Schedule *schedule, uint64_t term);
 void sim_check_new_place(const Fleet__Placement *placement, const Fleet__Schedule *schedule);
-void sim_check_place(const struct registry_unit *unit);
-/* Notes which hosts are drained, and which roles they lack, in the present version. */
-void sim_note_machines(void);
+/* Notes which hosts are drained, and which units are misplaced, in the present version. */
+void sim_note_places(void);

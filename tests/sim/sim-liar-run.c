@@ -25,6 +25,7 @@
 #define START_MS 8000u /* systemd may take 3 s for a start, and the agent may have to repeat a call. */
 /* An election, the loss of the host, the wait for strays, and the end of a lease with the time to stop. */
 #define FAILOVER_MS (4 * SIM_TTL_MS + START_MS)
+#define TIMER_MS    5000u /* The period of the timer. */
 #define WINDOW_MS   10000u
 
 /* What a full budget pays for in one window. Honest hosts need a few commands, too. A rare message may cause
@@ -127,9 +128,9 @@ static void check_timer(const struct registry_unit *timer)
         sim_fail("law 19: the registry has a run of %s in the future", timer->name);
     if (!is_settled())
         return;
-    if (there == NULL || there->elapsed_wall_ms + SIM_TIMER_MS < now)
+    if (there == NULL || there->elapsed_wall_ms + TIMER_MS < now)
         sim_fail("law 19: %s has not elapsed in time", timer->name);
-    if (timer->runs.timer.planned_wall_ms + 2 * (uint64_t)SIM_TIMER_MS < now)
+    if (timer->runs.timer.planned_wall_ms + 2 * (uint64_t)TIMER_MS < now)
         sim_fail("law 19: the registry does not have the last run of %s", timer->name);
 }
 
@@ -217,7 +218,7 @@ static void set_up(void)
         submit(honest_units[i].name, honest_units[i].options);
     submit("x0.service", own);
     submit("x1.service", own);
-    sim_run_until(sim.now_ms + START_MS + SIM_TIMER_MS);
+    sim_run_until(sim.now_ms + START_MS + TIMER_MS);
     if (sim_is_server(run.liar))
         sim_fail("the liar takes part in consensus");
 }
@@ -244,7 +245,7 @@ static void play_round(unsigned round)
     victim = some_victim();
     sim_power_cut(victim);
     allow(FAILOVER_MS);
-    watch_for(FAILOVER_MS + SIM_TIMER_MS);
+    watch_for(FAILOVER_MS + TIMER_MS);
     sim_power_on(victim);
     allow(2 * (uint64_t)START_MS); /* Its global unit starts again. */
     watch_for(3 * (uint64_t)START_MS);

@@ -28,6 +28,7 @@
 #define ROLL_EVERY  7u  /* One seed of that many has rollouts. */
 #define JOB_EVERY   4u  /* One seed of that many has jobs. */
 
+/* The first letter of a name selects the options: add_options() in sim-users.c. */
 static const char *const some_units[] = {"p0", "p1", "p2", "p3", "w0",    "w1",  "c0", "c1",
                                          "c2", "m0", "m1", "g0", "s0",    "s1",  "s2", "s3",
                                          "r0", "r1", "f0", "f1", "t@web", "t@db"};
@@ -35,8 +36,6 @@ static const char *const some_units[] = {"p0", "p1", "p2", "p3", "w0",    "w1", 
 static struct sim_deed *deeds;
 static size_t deed_count;
 static uint64_t end_ms;
-static bool always_rolls;     /* Every seed has rollouts. */
-static bool always_jobs;      /* Every seed has jobs. */
 static uint64_t stretched_ms; /* The time over which deeds are spread; 0: one or two minutes. */
 
 /* ---- the menu ---- */
@@ -171,16 +170,6 @@ static bool members_leave(uint64_t seed)
     return seed % LEAVE_EVERY == 1 || stretched_ms > 0;
 }
 
-void sim_menu_roll(void)
-{
-    always_rolls = true;
-}
-
-void sim_menu_run_jobs(void)
-{
-    always_jobs = true;
-}
-
 /* Drawn after all other deeds, which so stay the same. */
 static void add_deeds(const struct kind *menu, size_t kind_count, unsigned host_count, uint64_t span_ms)
 {
@@ -206,9 +195,9 @@ size_t sim_menu_plan(uint64_t seed)
         draw(&deeds[i], kinds, ARRAY_SIZE(kinds), hosts_of(seed), span_ms);
     if (members_leave(seed))
         add_deeds(member_kinds, ARRAY_SIZE(member_kinds), hosts_of(seed), span_ms);
-    if (always_rolls || seed % ROLL_EVERY == 5)
+    if (seed % ROLL_EVERY == 5)
         add_deeds(rollout_kinds, ARRAY_SIZE(rollout_kinds), hosts_of(seed), span_ms);
-    if (always_jobs || seed % JOB_EVERY == 2)
+    if (seed % JOB_EVERY == 2)
         for (unsigned i = 0; i < 3; i++)
             add_deeds(job_kinds, ARRAY_SIZE(job_kinds), hosts_of(seed), span_ms);
     qsort(deeds, deed_count, sizeof *deeds, compare_deeds);

@@ -22,6 +22,11 @@ void sim_rollouts_begin(void)
 
 /* ---- deeds ---- */
 
+static bool is_global(const char *unit)
+{
+    return unit[0] == 'g';
+}
+
 static const char *unit_of(const struct sim_deed *deed)
 {
     static const char *const units[] = {"u@.service", "v@.service", "gr.service"};
@@ -44,14 +49,14 @@ void deed_apply(const struct sim_deed *deed)
                 programs[deed->variant]);
     strbuf_addf(&body, "{\"section\":\"Service\",\"name\":\"Environment\",\"value\":\"ROUND=%llu\"},",
                 (unsigned long long)++last_round);
-    if (sim_is_global(unit_of(deed)))
+    if (is_global(unit_of(deed)))
         strbuf_add(&body, "{\"section\":\"X-Fleet\",\"name\":\"Global\",\"value\":\"true\"},");
     else
         strbuf_addf(&body, "{\"section\":\"X-Fleet\",\"name\":\"Replicas\",\"value\":\"%llu\"},",
                     (unsigned long long)(deed->mask / 3 % 5));
-    strbuf_addf(&body, "{\"section\":\"X-Fleet\",\"name\":\"UpdateParallel\",\"value\":\"%llu\"},",
-                (unsigned long long)(1 + deed->mask / 15 % 2 +
-                                     (sim_is_global(unit_of(deed)) ? sim.host_count / 8 : 0)));
+    strbuf_addf(
+        &body, "{\"section\":\"X-Fleet\",\"name\":\"UpdateParallel\",\"value\":\"%llu\"},",
+        (unsigned long long)(1 + deed->mask / 15 % 2 + (is_global(unit_of(deed)) ? sim.host_count / 8 : 0)));
     strbuf_addf(&body, "{\"section\":\"X-Fleet\",\"name\":\"UpdateOnFailure\",\"value\":\"%s\"},",
                 on_failure[deed->mask / 30 % ARRAY_SIZE(on_failure)]);
     if (deed->variant == 4)
@@ -116,10 +121,11 @@ static bool has_content(const struct sim_host *host, const char *unit)
 static bool has_run_on(const struct sim_host *host, const char *unit, uint64_t version)
 {
     const struct assigned *there = sim_assigned(host, unit);
+    const uint64_t watch_ms = registry_unit(laws.truth, unit)->requirements->update.watch_ms;
     const uint64_t end_ms = there->failed_ms > there->began_ms ? there->failed_ms : sim.now_ms;
 
     return there->began_ms > 0 && (there->began_generation >= version || has_content(host, unit)) &&
-           end_ms - there->began_ms >= WATCH_MS * 4 / 5;
+           end_ms - there->began_ms >= watch_ms * 4 / 5;
 }
 
 static bool has_shown_itself(const char *instance)
@@ -162,6 +168,24 @@ static size_t count_machines(const struct registry_unit *unit, const Fleet__Roll
     return count;
 }
 
+/* UpdateParallel= as a number. A percentage counts all machines for a global unit: that is the most. */
+static size_t budget_of(const struct registry_unit *unit)
+{
+    return update_policy_parallel(&unit->requirements->update, unit->requirements->global
+                                                                   ? sim.host_count
+                                                                   : (unsigned)unit->replicas.number_count);
+}
+
+static void note_rolled(const struct registry_unit *unit, const Fleet__RolloutChange *change)
+{
+    const struct registry_revision *rollout = registry_rollout(unit);
+
+    if (unit->requirements->global && registry_reached_count(unit) == 0)
+        sim_history_of(unit->name)->rolled = rollout->since;
+    for (size_t i = 0; i < change->n_instances && !unit->requirements->global; i++)
+        sim_history_of(change->instances[i])->rolled = registry_version(laws.truth) + 1;
+}
+
 void sim_check_rollout(const Fleet__RolloutChange *change)
 {
     const struct registry_unit *unit = registry_unit(laws.truth, change->unit), *instance;
@@ -175,7 +199,7 @@ void sim_check_rollout(const Fleet__RolloutChange *change)
     sim_note(NULL, "    rollout: %s, revision %u, step %d%s: %s", change->unit, change->revision,
              change->step, names.text != NULL ? names.text : "", change->reason);
     if (change->step != FLEET__ROLLOUT_STEP__ROLLOUT_STEP_UPDATE || rollout == NULL ||
-        rollout->number != change->revision || policy->on_failure == UPDATE_ON_FAILURE_CONTINUE)
+        rollout->number != change->revision)
         return;
     if (unit->requirements->global)
         trying += count_machines(unit, change);
@@ -184,14 +208,12 @@ void sim_check_rollout(const Fleet__RolloutChange *change)
          i++)
         trying += sim_history_of(instance->name)->rolled > rollout->since &&
                   instance->desired == UNIT_STATE_LAUNCHED && !is_named(change, instance->name) &&
+                  (instance->target[0] != '\0' || (!rollout->resumed && !rollout->back)) &&
                   !has_shown_itself(instance->name);
-    if (trying > policy->parallel)
-        sim_fail("law 12: %zu instances of %s are updated at a time, not %u", trying, unit->name,
-                 policy->parallel);
-    if (unit->requirements->global && registry_reached_count(unit) == 0)
-        sim_history_of(unit->name)->rolled = rollout->since;
-    for (size_t i = 0; i < change->n_instances && !unit->requirements->global; i++)
-        sim_history_of(change->instances[i])->rolled = registry_version(laws.truth) + 1;
+    if (trying > budget_of(unit) && policy->on_failure != UPDATE_ON_FAILURE_CONTINUE)
+        sim_fail("law 12: %zu instances of %s are updated at a time, not %zu", trying, unit->name,
+                 budget_of(unit));
+    note_rolled(unit, change);
 }
 
 static bool has_process(const char *unit)
@@ -243,10 +265,10 @@ static void check_budget(const struct sim_host *leader, const struct registry *r
                  streq(told_state(leader, instance), "active");
         unavailable += is_unavailable(leader, instance);
     }
-    if (taken > 0 && taken + unavailable > unit->requirements->update.parallel)
+    if (taken > 0 && taken + unavailable > budget_of(unit))
         sim_fail(
-            "law 12: %zu instances of %s are taken down while %zu are unavailable, with UpdateParallel=%u",
-            taken, unit->name, unavailable, unit->requirements->update.parallel);
+            "law 12: %zu instances of %s are taken down while %zu are unavailable, with UpdateParallel=%zu",
+            taken, unit->name, unavailable, budget_of(unit));
 }
 
 void sim_law_proposed(const struct sim_host *leader, const struct registry *registry,

@@ -10,6 +10,7 @@
 #include <utlist.h>
 
 #include "base/alloc.h"
+#include "base/times.h"
 #include "protocol/limits.h"
 #include "tests/sim/sim-consensus.h"
 
@@ -66,7 +67,7 @@ void store_propose(struct store *store, const Fleet__Command *command, store_don
     const char *why = NULL;
 
     stamped.format = COMMAND_FORMAT;
-    stamped.wall_ms = sim.now_ms + (uint64_t)store->host->wall_offset_ms;
+    stamped.wall_ms = wall_ms();
     if (store->closing)
         why = "fleetd is stopping";
     else if (store->host->disk_full)

@@ -54,11 +54,22 @@ void sim_systemd_boot(struct sim_host *host)
     host->systemd->host = host;
 }
 
+static void change_state(const struct sim_host *host, struct sim_unit *unit, enum sim_state state)
+{
+    const enum sim_state before = unit->state;
+
+    unit->state = state;
+    if (sim.observer != NULL && state != before)
+        sim.observer->changed(host, unit, before);
+}
+
 void sim_systemd_off(struct sim_host *host)
 {
     struct systemd *systemd = TAKE_PTR(host->systemd);
     struct sim_unit *unit, *next;
 
+    LL_FOREACH (systemd->units, unit)
+        change_state(host, unit, SIM_INACTIVE);
     LL_FOREACH_SAFE (systemd->units, unit, next) {
         free(unit->name);
         free(unit->text);
@@ -85,6 +96,7 @@ const char *sim_sub_word(enum sim_state state)
 
 void sim_systemd_signal(struct systemd *systemd, const char *name, enum sim_state state, uint32_t run)
 {
+    const struct sim_unit *unit = sim_systemd_unit(systemd->host, name);
     sd_bus_message *m = sim_signal_new("PropertiesChanged");
 
     m->path = xasprintf(UNIT_PATH "/%s", name);
@@ -96,6 +108,10 @@ void sim_systemd_signal(struct systemd *systemd, const char *name, enum sim_stat
     if (run != 0) {
         sim_message_add_text(m, "InvocationID");
         sim_message_add_number(m, run);
+    }
+    if (unit != NULL) {
+        sim_message_add_text(m, "InactiveExitTimestamp");
+        sim_message_add_number(m, unit->began_wall_ms * 1000);
     }
     sim_bus_post(systemd, NULL, m);
 }
@@ -116,7 +132,15 @@ void sim_unit_set_state(struct systemd *systemd, struct sim_unit *unit, enum sim
 {
     if (unit->state == state)
         return;
-    unit->state = state;
+    if (unit->state == SIM_INACTIVE || unit->state == SIM_FAILED) {
+        unit->began_ms = state == SIM_ACTIVATING ? sim.now_ms : unit->began_ms;
+        unit->began_wall_ms = state == SIM_ACTIVATING ? wall_ms() : unit->began_wall_ms;
+    }
+    if (state == SIM_ACTIVE)
+        unit->active_ms = sim.now_ms;
+    if (unit->state == SIM_ACTIVE)
+        unit->left_active_ms = sim.now_ms;
+    change_state(systemd->host, unit, state);
     sim_systemd_signal(systemd, unit->name, state, unit->run);
 }
 
@@ -139,6 +163,11 @@ static void after(struct systemd *systemd, struct sim_unit *unit, uint64_t ms, s
 bool sim_unit_is_bound(const struct sim_unit *unit)
 {
     return unit->loaded_dropin.stop_ms > 0;
+}
+
+bool sim_unit_is_found(const struct sim_unit *unit)
+{
+    return (unit->text != NULL && unit->linked) || unit->loaded_hash[0] != '\0';
 }
 
 void sim_unit_load(struct sim_unit *unit)
@@ -168,6 +197,7 @@ static void end_process(struct systemd *systemd, struct sim_unit *unit, enum sim
     unit->running = false;
     unit->kill_ms = 0;
     sim_unit_set_state(systemd, unit, state);
+    sim_timer_service_ended(systemd, unit);
     sim_keeper_check(systemd); /* It may also wait for a unit that was bound to it until the last reload. */
 }
 
@@ -181,7 +211,7 @@ static void fail_process(struct systemd *systemd, struct sim_unit *unit)
  * as it was. */
 static bool is_pinned(const struct systemd *systemd, const struct sim_unit *unit)
 {
-    return ((unsigned)unit->name[1] + systemd->host->index) % 4 == 0;
+    return ((unsigned)unit->name[1] + systemd->host->index) % 4 == 0 || sim_timer_refers_to(systemd, unit);
 }
 
 void sim_unit_unload(struct systemd *systemd, struct sim_unit *unit)
@@ -206,6 +236,8 @@ static void on_oneshot_done(void *data, bool lost)
     if (!lost && step->unit->job_id == step->id) {
         if (sim_is_job(step->unit->name))
             sim_law_job_succeeded(step->systemd->host, step->unit);
+        if (sim.observer != NULL)
+            sim.observer->succeeded(step->systemd->host, step->unit);
         sim_job_done(step->systemd->host, step->unit);
         end_process(step->systemd, step->unit, SIM_INACTIVE);
         end_job(step->systemd, step->unit, "done");
@@ -227,44 +259,24 @@ bool sim_text_runs_on(const struct sim_host *host, const char *text)
     return !fails_on(host, text) && strstr(text, "oneshot") == NULL;
 }
 
-struct elapse {
-    struct systemd *systemd;
-    struct sim_unit *unit;
-    uint32_t run;
-};
-
-static void on_elapsed(void *data, bool lost)
+const char *sim_process_text(const struct sim_unit *unit)
 {
-    struct elapse *elapse = data;
-
-    if (lost || elapse->unit->state != SIM_ACTIVE || elapse->unit->run != elapse->run) {
-        free(elapse);
-        return;
-    }
-    elapse->unit->elapsed_wall_ms = wall_ms();
-    sim_systemd_signal(elapse->systemd, elapse->unit->name, SIM_ACTIVE, elapse->run);
-    sim_after(SIM_TIMER_MS, SIM_HOST, elapse->systemd->host, on_elapsed, elapse);
-}
-
-static void start_timer(struct systemd *systemd, struct sim_unit *unit)
-{
-    struct elapse *elapse = NEW0(struct elapse);
-
-    *elapse = (struct elapse){systemd, unit, unit->run};
-    sim_after(SIM_TIMER_MS - wall_ms() % SIM_TIMER_MS, SIM_HOST, systemd->host, on_elapsed, elapse);
+    return sim_content_text(unit->running_hash);
 }
 
 static void begin_process(struct systemd *systemd, struct sim_unit *unit)
 {
-    const char *text = unit->text != NULL ? unit->text : "", *work = strstr(text, SIM_WORK);
+    const char *text = sim_content_text(unit->starting_hash), *work = strstr(text, SIM_WORK);
 
     unit->running = true;
     unit->meddled = false;
-    unit->leased =
-        unit->starts_leased && strstr(text, SIM_STOPS) != NULL && unit->loaded_stamp == unit->stamp;
+    unit->leased = unit->starts_leased && unit->text != NULL && strstr(unit->text, SIM_STOPS) != NULL &&
+                   unit->loaded_stamp == unit->stamp;
     memcpy(unit->running_hash, unit->starting_hash, sizeof unit->running_hash);
     sim_note(systemd->host, "    %s runs", unit->name);
     sim_law_started(systemd->host, unit);
+    if (sim.observer != NULL)
+        sim.observer->began(systemd->host, unit);
     if (fails_on(systemd->host, text)) {
         fail_process(systemd, unit);
         end_job(systemd, unit, "failed");
@@ -276,7 +288,7 @@ static void begin_process(struct systemd *systemd, struct sim_unit *unit)
         sim_unit_set_state(systemd, unit, SIM_ACTIVE);
         end_job(systemd, unit, "done");
         if (str_has_suffix(unit->name, ".timer"))
-            start_timer(systemd, unit);
+            sim_timer_start(systemd, unit);
     }
 }
 

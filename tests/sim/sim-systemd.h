@@ -43,6 +43,7 @@ struct sd_bus_slot {
     sd_bus_message_handler_t handler;
     void *data;
     char *member; /* The signal that a match waits for. */
+    char *arg0;   /* The first argument of that signal; NULL: any. */
     struct sd_bus_slot *prev, *next;
 };
 
@@ -84,7 +85,8 @@ const char *sim_sub_word(enum sim_state state);                              /* 
 void sim_systemd_signal(struct systemd *systemd, const char *name, enum sim_state state, uint32_t run);
 
 void sim_unit_set_state(struct systemd *systemd, struct sim_unit *unit, enum sim_state state);
-void sim_unit_load(struct sim_unit *unit); /* systemd reads the unit's files. */
+bool sim_unit_is_found(const struct sim_unit *unit); /* systemd has loaded it, or can. */
+void sim_unit_load(struct sim_unit *unit);           /* systemd reads the unit's files. */
 void sim_unit_unload(struct systemd *systemd, struct sim_unit *unit);
 /* Begins a job, which replaces the unit's present one. Returns its id. */
 uint32_t sim_unit_job(struct systemd *systemd, struct sim_unit *unit, int job);
@@ -94,6 +96,13 @@ bool sim_unit_is_bound(const struct sim_unit *unit); /* To the keeper, as system
 void sim_systemd_keeper_is(struct systemd *systemd, bool active);
 /* The keeper has ended: stops the units that are bound to it. */
 void sim_systemd_unbind(struct systemd *systemd);
+
+/* ---- sim-timers.c ---- */
+
+void sim_timer_start(struct systemd *systemd, struct sim_unit *timer);
+void sim_timer_service_ended(struct systemd *systemd, const struct sim_unit *service);
+bool sim_timer_refers_to(const struct systemd *systemd, const struct sim_unit *service);
+void sim_timer_add_properties(const struct sim_unit *timer, sd_bus_message *reply);
 
 /* ---- sim-keeper.c ---- */
 

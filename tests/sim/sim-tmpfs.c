@@ -156,6 +156,7 @@ int agent_files_write(int fd, const char *name, const char *text, size_t size, b
     free(unit->text);
     unit->text = xstrndup(text, size);
     unit_hash(text, size, unit->hash);
+    sim_note_content(unit->hash, unit->text);
     unit->stamp += !keep_time;
     unit->leased = unit->leased && strstr(unit->text, SIM_STOPS) != NULL;
     return 0;

@@ -612,12 +612,14 @@ void sim_end(void)
 {
     struct queued item;
 
+    sim.observer = NULL;
     sim_total_ms += sim.now_ms;
     sim_total_host_ms += sim.now_ms * (sim.host_count - 1);
     for (unsigned i = 0; i < sim.host_count; i++) {
         sim_power_cut(&sim.hosts[i]);
         member_done(&sim.hosts[i].member);
         sim_runs_free(&sim.hosts[i]);
+        sim_stamps_free(&sim.hosts[i]);
         sim_uv_done(&sim.hosts[i]);
     }
     while (next_event(UINT64_MAX, &item))

@@ -6,13 +6,13 @@
  *      sim-uv.c         libuv: timers, idle and prepare handles on the virtual clock
  *      sim-net.c        connections between hosts, over links that can be cut; and sim-prober.c
  *      sim-consensus.c  raftstore/store.h: what Raft promises, and no more; with sim-log.c and sim-store.c
- *      sim-systemd.c    systemd, behind sd-bus; with sim-calls.c, sim-bus.c and sim-message.c
+ *      sim-systemd.c    systemd, behind sd-bus; with sim-calls.c, sim-bus.c, sim-message.c and sim-timers.c
  *      sim-keeper.c     the service that keeps the host's lease
  *      sim-tmpfs.c      the files in /run: unit files, drop-ins, the agent's records, the lease
  *      sim-host.c       HTTP clients, identity, membership file, clocks, randomness, sd_notify()
  *
- * sim.c has the clock and starts and stops hosts, sim-menu.c chooses the faults and requests of a run, and
- * sim-laws.c lists what must hold.
+ * sim.c has the clock and starts and stops hosts, sim-menu.c and swarm/ choose the faults and requests of a
+ * run, and sim-laws.c lists what must hold.
  *
  * Events are handled one at a time. An event belongs to a host's fleetd, to a host, or to nobody: it waits
  * while its owner is frozen, and is lost if its owner ends. The same seed gives the same run, byte for byte
@@ -50,6 +50,8 @@ struct systemd;
 struct tmpfs;
 struct disk;
 struct sim_run;
+struct sim_stamp;
+struct sim_observer;
 
 struct sim_host {
     unsigned index;
@@ -109,15 +111,17 @@ struct sim_host {
     bool has_member;
     struct systemd *systemd;
     struct tmpfs *tmpfs;
-    struct disk *disk;    /* The part of its data directory that belongs to consensus. */
-    struct sim_run *runs; /* The notes of ended runs. */
+    struct disk *disk;        /* The part of its data directory that belongs to consensus. */
+    struct sim_run *runs;     /* The notes of ended runs. */
+    struct sim_stamp *stamps; /* The stamp files of timers. */
 };
 
 struct sim {
     uint64_t seed, now_ms, chance;
     unsigned host_count;
     struct sim_host hosts[SIM_HOSTS_MAX];
-    struct sim_host *current; /* The host whose event is being handled; NULL: it is nobody's. */
+    struct sim_host *current;            /* The host whose event is being handled; NULL: it is nobody's. */
+    const struct sim_observer *observer; /* NULL: there is none. */
     bool members_leave;
     bool calm;    /* The faults are over. */
     bool sparing; /* A long run: ticks and heartbeats of consensus that change nothing make no events. */
@@ -268,19 +272,37 @@ struct sim_unit {
     uint64_t halfway_in; /* The life of the fleetd that has started the unit as the second half of a restart;
                             0: none. It may have been killed before it could write that down. */
     bool meddled;        /* An operator has stopped the unit, or it has died by itself. */
-    uint64_t elapsed_wall_ms; /* When a timer last elapsed; 0: it has not. */
+    uint64_t began_ms;   /* When it last left the state "inactive" or "failed". */
+    uint64_t began_wall_ms;             /* The same by the host's wall clock. */
+    uint64_t active_ms, left_active_ms; /* When it last became active, and when that ended. */
+    /* Of a service: the planned time for which its timer has started it last; 0: fleetd has started it. */
+    uint64_t triggered_for_wall_ms;
+    uint64_t elapsed_wall_ms; /* Of a timer: when it last elapsed; 0: it has not. */
+    uint64_t due_wall_ms;     /* Of a timer: its next planned time. */
+    bool awaits_service;      /* Of a timer: it has elapsed, and its service has not ended. */
     uint32_t job_id;
     enum { SIM_JOB_NONE, SIM_JOB_START, SIM_JOB_STOP, SIM_JOB_RESTART } job;
     struct sim_unit *next;
 };
 
 /* Parts of a unit's text that decide how it behaves. */
-#define SIM_STOPS    "OnDisconnect=stop"
-#define SIM_FALSE    "/bin/false"
-#define SIM_WORK     "WORK=" /* A oneshot with this in its text runs for so many milliseconds. */
-#define SIM_TIMER_MS 5000u   /* An active timer elapses at each multiple of this time, and starts nothing. */
+#define SIM_STOPS "OnDisconnect=stop"
+#define SIM_FALSE "/bin/false"
+#define SIM_WORK  "WORK=" /* A oneshot with this in its text runs for so many milliseconds. */
 /* It neither fails there nor finishes. */
 bool sim_text_runs_on(const struct sim_host *host, const char *text);
+
+/* The unit file that the unit's last process was started from. */
+const char *sim_process_text(const struct sim_unit *unit);
+
+/* Further laws, which follow a run. */
+struct sim_observer {
+    /* The unit has left the state 'before'. A power cut makes all units inactive. */
+    void (*changed)(const struct sim_host *host, const struct sim_unit *unit, enum sim_state before);
+    void (*began)(const struct sim_host *host, const struct sim_unit *unit);     /* It has a process now. */
+    void (*succeeded)(const struct sim_host *host, const struct sim_unit *unit); /* A oneshot ends well. */
+    void (*committed)(void); /* sim_truth() has a new version. */
+};
 
 void sim_systemd_boot(struct sim_host *host);
 void sim_systemd_off(struct sim_host *host);
@@ -293,6 +315,10 @@ void sim_systemd_meddle(struct sim_host *host, struct sim_unit *unit, bool dies)
 void sim_systemd_end_job(struct sim_host *host, struct sim_unit *unit, bool dies);
 /* Breaks the connection, for at least 'ms'. */
 void sim_systemd_hiccup(struct sim_host *host, uint64_t ms);
+
+/* ---- sim-timers.c ---- */
+
+void sim_stamps_free(struct sim_host *host);
 
 /* ---- sim-keeper.c ---- */
 
@@ -328,6 +354,8 @@ struct sim_request {
     struct http_query query;
     struct sim_host *host;
     char *path, *body;
+    const char *reply; /* The body of the response, during 'answered'. */
+    size_t reply_size;
     /* 'status' 0: there was no answer. */
     void (*answered)(struct sim_request *request, unsigned status, void *data);
     void *data;
@@ -356,7 +384,10 @@ void sim_law_applied(const struct sim_host *host, struct registry *registry); /*
 void sim_law_starting(struct sim_host *host, struct sim_unit *unit);
 void sim_law_stopping(struct sim_host *host, struct sim_unit *unit, bool restart);
 void sim_law_started(struct sim_host *host, struct sim_unit *unit); /* It has a process now. */
-bool sim_is_job(const char *unit);
+bool sim_is_job(const char *unit);                                  /* Its latest revision has RunOnce=yes. */
+/* Every unit file that the registry or a host has had, by its hash. Valid until the end of the run. */
+void sim_note_content(const char *hash, const char *text);
+const char *sim_content_text(const char *hash); /* "": there is none. */
 /* A process of a job begins, or ends well (sim-jobs.c). */
 void sim_law_job_started(const struct sim_host *host, const struct sim_unit *unit);
 void sim_law_job_stopped(const struct sim_host *host, const struct sim_unit *unit);
@@ -397,8 +428,6 @@ struct sim_deed;
 
 /* From now on, spreads the deeds of a seed over that time; 0: the usual time. */
 void sim_menu_stretch(uint64_t ms);
-void sim_menu_roll(void);     /* From now on every seed has rollouts. */
-void sim_menu_run_jobs(void); /* The same for jobs. */
 
 /* Draws the deeds of a seed, the number of hosts, and the time. Returns the number of deeds. */
 size_t sim_menu_plan(uint64_t seed);

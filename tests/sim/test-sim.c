@@ -8,10 +8,10 @@
  *
  * Before the seeds:
  *
- *      -r        every seed has rollouts; as the first option
- *      -j        every seed has jobs; as the first option
- *      -l        runs with a lying machine instead (sim-liar-run.c); as the first option
+ *      -w        swarm testing instead (swarm/)
+ *      -l        runs with a lying machine instead (sim-liar-run.c)
  *      -h HOURS  spreads the same faults over that many hours
+ *      -k        goes on after a seed that fails
  *      -v        the whole transcript
  *      -s        a hash of each transcript: two builds that print the same behave the same */
 #include <config.h>
@@ -33,6 +33,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "tests/sim/sim-liar.h"
+#include "tests/sim/sim-swarm.h"
 #include "tests/unit/support/effort.h"
 
 #define SEEDS_IN_CHECK 200u
@@ -68,6 +69,24 @@ static const struct {
     {7443, 10, "a lease and the time to stop, by a slow clock, outlast what a fast one waits for"},
 };
 
+/* A way to draw and run a seed. */
+struct mode {
+    const char *option;            /* With a space behind it. */
+    size_t (*plan)(uint64_t seed); /* NULL: it has no deeds to leave out. */
+    char *(*describe)(size_t deed);
+    bool (*run)(uint64_t seed, const uint8_t *mask);
+};
+
+static bool run_liar(uint64_t seed, const uint8_t *mask)
+{
+    return sim_liar_run(seed);
+}
+
+static const struct mode menu_mode = {"", sim_menu_plan, sim_menu_describe, sim_menu_run},
+                         swarm_mode = {"-w ", sim_swarm_plan, sim_swarm_describe, sim_swarm_run},
+                         liar_mode = {"-l ", NULL, NULL, run_liar};
+static const struct mode *mode = &menu_mode;
+
 static void print_transcript(void)
 {
     size_t first = sim.note_count > SIM_NOTES_MAX ? sim.note_count - SIM_NOTES_MAX : 0;
@@ -80,8 +99,8 @@ static void print_transcript(void)
 static void on_abort(int number)
 {
     print_transcript();
-    fprintf(stderr, "seed %llu: fleetd has aborted; again: tests/sim/test-sim %llu\n",
-            (unsigned long long)sim.seed, (unsigned long long)sim.seed);
+    fprintf(stderr, "seed %llu: fleetd has aborted; again: tests/sim/test-sim %s%llu\n",
+            (unsigned long long)sim.seed, mode->option, (unsigned long long)sim.seed);
     signal(number, SIG_DFL);
     raise(number);
 }
@@ -91,7 +110,8 @@ static void on_abort(int number)
 /* The broken law, as an exit code. */
 static int fault_code(void)
 {
-    return strncmp(sim.fault, "law ", 4) == 0 ? sim.fault[4] : 1;
+    return strncmp(sim.fault, "law ", 4) == 0 ? (int)strtol(sim.fault + 4, NULL, 10)
+                                              : 100 + sim.fault[0] % 100;
 }
 
 /* The run's result in the form of waitpid(); 0: all laws hold. */
@@ -105,7 +125,7 @@ static int outcome_with(uint64_t seed, const uint8_t *mask)
         if (freopen("/dev/null", "w", stderr) == NULL)
             _exit(0);
         alarm(RUN_SECONDS);
-        _exit(sim_menu_run(seed, mask) ? 0 : fault_code());
+        _exit(mode->run(seed, mask) ? 0 : fault_code());
     }
     return pid < 0 || waitpid(pid, &status, 0) != pid ? 0 : status;
 }
@@ -131,20 +151,22 @@ static void shrink(uint64_t seed, uint8_t *mask, size_t count)
         }
 }
 
-static void explain(uint64_t seed)
+/* 'verbose': prints the whole transcript of the shortest run. */
+static void explain(uint64_t seed, bool verbose)
 {
-    size_t count = sim_menu_plan(seed);
+    size_t count = mode->plan(seed);
     _cleanup_(freep) uint8_t *mask = xmalloc(count);
 
     memset(mask, 1, count);
     fprintf(stderr, "looking for what it takes...\n");
     shrink(seed, mask, count);
-    if (!sim_menu_run(seed, mask))
+    sim.verbose = verbose;
+    if (!mode->run(seed, mask) && !verbose)
         print_transcript();
     fprintf(stderr, "\nseed %llu fails with these alone:\n", (unsigned long long)seed);
-    sim_menu_plan(seed);
+    mode->plan(seed);
     for (size_t i = 0; i < count; i++) {
-        _cleanup_(freep) char *text = mask[i] ? sim_menu_describe(i) : NULL;
+        _cleanup_(freep) char *text = mask[i] ? mode->describe(i) : NULL;
 
         if (text != NULL)
             fprintf(stderr, "  %s\n", text);
@@ -240,15 +262,28 @@ static void test_seeds(void **state)
         run_or_fail(seed);
 }
 
-static void test_a_machine_that_lies(void **state)
+static void run_seeds(const struct mode *how, uint64_t count)
 {
-    for (uint64_t seed = 1; seed <= effort_part(LIAR_SEEDS); seed++) {
-        if (sim_liar_run(seed))
+    for (uint64_t seed = 1; seed <= count; seed++) {
+        if (how->run(seed, NULL))
             continue;
         print_transcript();
-        fail_msg("seed %llu: %s; again: tests/sim/test-sim -l %llu", (unsigned long long)seed, sim.fault,
-                 (unsigned long long)seed);
+        fail_msg("seed %llu: %s; again: tests/sim/test-sim %s%llu", (unsigned long long)seed, sim.fault,
+                 how->option, (unsigned long long)seed);
     }
+}
+
+static void test_a_machine_that_lies(void **state)
+{
+    run_seeds(&liar_mode, effort_part(LIAR_SEEDS));
+}
+
+static void test_the_swarm_draws_everything(void **state)
+{
+    _cleanup_(freep) char *option = sim_swarm_missing_option(), *command = sim_swarm_missing_command();
+
+    if (option != NULL || command != NULL)
+        fail_msg("%s", option != NULL ? option : command);
 }
 
 static void test_same_seed_same_run(void **state)
@@ -267,7 +302,7 @@ static void test_same_seed_same_run(void **state)
     }
 }
 
-int main(int argc, char **argv)
+static int run_as_test(void)
 {
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_clocks),
@@ -276,62 +311,71 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_hundred_hosts),
         cmocka_unit_test(test_seeds),
         cmocka_unit_test(test_a_machine_that_lies),
+        cmocka_unit_test(test_the_swarm_draws_everything),
     };
-    const bool lies = argc > 1 && strcmp(argv[1], "-l") == 0;
-    bool verbose, sums;
+    const int r = cmocka_run_group_tests(tests, NULL, NULL);
+
+    print_time();
+    return r;
+}
+
+struct arguments {
+    uint64_t first, last;
+    bool verbose, sums, goes_on;
+};
+
+static int run_range(const struct arguments *arguments)
+{
     _cleanup_(freep) char *time_text = NULL;
-    uint64_t first, last, hours = 0;
-    int r;
+    uint64_t failed = 0;
 
-    argc -= lies;
-    argv += lies;
-    if (argc > 1 && strcmp(argv[1], "-r") == 0) {
-        sim_menu_roll();
-        argc--;
-        argv++;
-    }
-    if (argc > 1 && strcmp(argv[1], "-j") == 0) {
-        sim_menu_run_jobs();
-        argc--;
-        argv++;
-    }
-    if (argc > 2 && strcmp(argv[1], "-h") == 0) {
-        hours = strtoull(argv[2], NULL, 10);
-        sim_menu_stretch(hours * HOUR_MS);
-        argc -= 2;
-        argv += 2;
-    }
-    verbose = argc > 1 && strcmp(argv[1], "-v") == 0;
-    sums = argc > 1 && strcmp(argv[1], "-s") == 0;
-    if (argc <= 1 + verbose + sums) {
-        r = cmocka_run_group_tests(tests, NULL, NULL);
-        print_time();
-        sim_menu_done();
-        return r;
-    }
-    argv += verbose + sums;
-    argc -= verbose + sums;
-    first = strtoull(argv[1], NULL, 10);
-    last = argc > 2 ? strtoull(argv[2], NULL, 10) : first;
     signal(SIGABRT, on_abort);
-    sim.verbose = verbose;
-    for (uint64_t seed = first; seed <= last; seed++) {
-        bool holds = lies ? sim_liar_run(seed) : sim_menu_run(seed, NULL);
+    sim.verbose = arguments->verbose;
+    for (uint64_t seed = arguments->first; seed <= arguments->last; seed++) {
+        const bool holds = mode->run(seed, NULL);
 
-        if (sums)
+        if (arguments->sums)
             printf("%llu %016llx\n", (unsigned long long)seed, (unsigned long long)sim.hash);
         if (holds)
             continue;
         fprintf(stderr, "seed %llu: %s\n", (unsigned long long)seed, sim.fault);
+        failed++;
+        if (arguments->goes_on)
+            continue;
         sim.verbose = false;
-        if (argc == 2 && lies)
+        if (arguments->first == arguments->last && mode->plan != NULL)
+            explain(seed, arguments->verbose);
+        else if (arguments->first == arguments->last)
             print_transcript();
-        else if (argc == 2)
-            explain(seed);
         return 1;
     }
     time_text = describe_time();
-    printf("%llu seeds hold: %s\n", (unsigned long long)(last - first + 1), time_text);
+    printf("%llu seeds hold: %s\n", (unsigned long long)(arguments->last - arguments->first + 1 - failed),
+           time_text);
+    return failed > 0;
+}
+
+int main(int argc, char **argv)
+{
+    struct arguments arguments = {0};
+    int option, r;
+
+    while ((option = getopt(argc, argv, "wlh:kvs")) != -1)
+        switch (option) {
+        case 'w': mode = &swarm_mode; break;
+        case 'l': mode = &liar_mode; break;
+        case 'h': sim_menu_stretch(strtoull(optarg, NULL, 10) * HOUR_MS); break;
+        case 'k': arguments.goes_on = true; break;
+        case 'v': arguments.verbose = true; break;
+        case 's': arguments.sums = true; break;
+        default: return 2;
+        }
+    if (optind < argc) {
+        arguments.first = strtoull(argv[optind], NULL, 10);
+        arguments.last = strtoull(argv[argc - 1], NULL, 10);
+    }
+    r = optind < argc ? run_range(&arguments) : run_as_test();
     sim_menu_done();
-    return 0;
+    sim_swarm_done();
+    return r;
 }

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Swarm testing (swarm/), as test-sim.c uses it. */
+#pragma once
+
+#include "tests/sim/sim.h"
+
+/* These four are like their namesakes for sim-menu.c. */
+size_t sim_swarm_plan(uint64_t seed);
+char *sim_swarm_describe(size_t deed);
+void sim_swarm_done(void);
+bool sim_swarm_run(uint64_t seed, const uint8_t *mask);
+
+/* What fleet has and the swarm cannot draw, with the place to add it; NULL: nothing. The caller owns the
+ * text. */
+char *sim_swarm_missing_option(void);
+char *sim_swarm_missing_command(void); /* A route that changes something, or a setting. */

@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Law 25: a change of leader changes no decision. In a cluster at rest, leadership is transferred, or the
+ * leader's fleetd is restarted or killed. Afterwards each unit and each rollout must be as before, and the
+ * same processes must run. */
+#include <config.h>
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "tests/sim/swarm/swarm.h"
+
+#define TAKEOVER_MS                                                                         \
+    (SIM_TTL_MS + 4000) /* An election, and the ttl that the new leader gives each machine. \
+                         */
+#define AFTER_MS    4000u
+#define DEADLINE_MS (9 * 60000u) /* Before this time, no rollout has reached its deadline. */
+
+static bool has_failed_somewhere(const struct registry_unit *unit)
+{
+    for (unsigned i = 0; i < swarm.host_count; i++)
+        if (sim_assigned(&sim.hosts[i], unit->name)->failed_ms > 0)
+            return true;
+    return false;
+}
+
+/* Whether the old leader would decide something, too, when its time comes. */
+static bool is_something_due(void)
+{
+    size_t count;
+    const struct registry_unit *const *units = registry_units(sim_truth(), &count);
+
+    for (size_t i = 0; i < count; i++) {
+        const struct requirements *rules = units[i]->requirements;
+        const bool is_retried = (rules->job.run_once && units[i]->desired == UNIT_STATE_LAUNCHED) ||
+                                rules->failure_burst > 0 || laws.has_failure_limit;
+
+        if (rules->job.expire_ms > 0 || rules->job.is_removed ||
+            (is_retried && has_failed_somewhere(units[i])))
+            return true;
+    }
+    return sim.now_ms > DEADLINE_MS;
+}
+
+/* Adds a line for each item of the list, with these fields. */
+static void add_items(struct strlist *lines, const char *path, const char *const keys[static 4])
+{
+    json_t *reply = swarm_get(path);
+    const json_t *item;
+    size_t i;
+
+    if (reply == NULL)
+        sim_fail("GET %s fails in a cluster at rest", path);
+    json_array_foreach (json_object_get(reply, path), i, item) {
+        _cleanup_(freep) char *line =
+            xasprintf("%s: %s is %s %.8s %.8s", path, swarm_text(item, keys[0]), swarm_text(item, keys[1]),
+                      swarm_text(item, keys[2]), swarm_text(item, keys[3]));
+
+        strlist_add(lines, line);
+    }
+    json_decref(reply);
+}
+
+static void describe(struct strlist *lines)
+{
+    add_items(lines, "rollouts", (const char *[]){"name", "state", "hash", "message"});
+    add_items(lines, "units", (const char *[]){"name", "desiredState", "hash", "machineID"});
+    for (unsigned i = 0; i < swarm.host_count; i++)
+        for (const struct sim_unit *unit = sim_systemd_units(&sim.hosts[i]); unit != NULL;
+             unit = unit->next) {
+            _cleanup_(freep) char *line =
+                xasprintf("%s: %s has had the process %u", sim.hosts[i].name, unit->name, unit->run);
+
+            if (unit->run != 0 && unit->triggered_for_wall_ms == 0 && unit->text != NULL &&
+                swarm_app_of(unit->name)->kind != APP_TIMED)
+                strlist_add(lines, line);
+        }
+}
+
+static void change_leader(uint64_t *chance)
+{
+    struct sim_deed deed = {.a = sim_leader()->index};
+
+    switch (swarm_draw(chance, 3)) {
+    case 0: sim_member_transfer(sim_leader(), NULL); break;
+    case 1: deed_restart(&deed); break;
+    default: deed_die(&deed);
+    }
+}
+
+/* A change that decides nothing, but makes the new leader look at everything again. */
+static void touch_machine(void)
+{
+    _cleanup_(freep) char *path = xasprintf("/%s/metadata/note", sim.hosts[0].machine_id),
+                          *value = xasprintf("%llu", (unsigned long long)sim.now_ms);
+
+    if (sim_leader() != NULL)
+        swarm_change(sim_leader(), (struct change){"PATCH", "machines",
+                                                   .body = json_pack("[{s:s, s:s, s:s}]", "op", "add", "path",
+                                                                     path, "value", value)});
+}
+
+void swarm_check_new_leader(uint64_t *chance)
+{
+    _cleanup_(strlist_done) struct strlist before = {0}, after = {0};
+
+    if (sim_leader() == NULL || is_something_due())
+        return;
+    describe(&before);
+    sim_note(NULL, "--- the leader changes");
+    swarm.restart_ms[sim_leader()->index] = sim.now_ms + TAKEOVER_MS;
+    change_leader(chance);
+    swarm_run_for(TAKEOVER_MS);
+    touch_machine();
+    swarm_run_for(AFTER_MS);
+    describe(&after);
+    for (size_t i = 0; i < before.count || i < after.count; i++)
+        if (i >= before.count || i >= after.count || !streq(before.items[i], after.items[i]))
+            sim_fail("law 25: before the change of leader \"%s\", and after it \"%s\"",
+                     i < before.count ? before.items[i] : "", i < after.count ? after.items[i] : "");
+}

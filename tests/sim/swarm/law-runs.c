@@ -1,0 +1,126 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Law 22: a job that has succeeded runs again only if a user asks for it, and a planned time whose run has
+ * succeeded, or is still going on, does not run again. */
+#include <config.h>
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <utlist.h>
+
+#include "base/alloc.h"
+#include "tests/sim/swarm/swarm.h"
+
+/* The last successful run of a unit. */
+struct success {
+    char unit[32], hash[UNIT_HASH_SIZE];
+    const struct sim_host *host;
+    uint64_t began_ms, ms, version;
+    uint64_t generation;      /* For which fleetd has started it. */
+    uint64_t planned_wall_ms; /* The newest planned time whose run has succeeded; 0: there is none. */
+    uint64_t begun_wall_ms;   /* The newest planned time whose run has begun. */
+    bool is_spent;            /* A user has asked for another run since. */
+    bool may_be_forgotten;    /* The host's disk was full. */
+    struct success *next;
+};
+
+static struct success *successes;
+
+void swarm_runs_begin(void)
+{
+    successes = NULL;
+}
+
+void swarm_runs_end(void)
+{
+    struct success *success, *next;
+
+    LL_FOREACH_SAFE (successes, success, next) {
+        free(success);
+    }
+}
+
+static struct success *success_of(const char *unit)
+{
+    struct success *success;
+
+    LL_FOREACH (successes, success)
+        if (streq(success->unit, unit))
+            return success;
+    success = NEW0(struct success);
+    snprintf(success->unit, sizeof success->unit, "%s", unit);
+    LL_PREPEND(successes, success);
+    return success;
+}
+
+uint64_t swarm_success_ms(const char *unit)
+{
+    return success_of(unit)->ms;
+}
+
+void swarm_runs_succeeded(const struct sim_host *host, const struct sim_unit *unit)
+{
+    struct success *success = success_of(unit->name);
+
+    memcpy(success->hash, swarm_revision_of(unit), sizeof success->hash);
+    success->host = host;
+    success->began_ms = unit->began_ms;
+    success->ms = sim.now_ms;
+    success->version = sim_truth_version();
+    success->generation = unit->since_generation;
+    success->is_spent = false;
+    success->may_be_forgotten = host->disk_full || (sim_is_job(unit->name) && unit->loaded_dropin.job == 0);
+    if (unit->triggered_for_wall_ms > success->planned_wall_ms)
+        success->planned_wall_ms = unit->triggered_for_wall_ms;
+}
+
+void swarm_runs_at_rest(void)
+{
+    struct success *success;
+
+    LL_FOREACH (successes, success)
+        success->is_spent =
+            success->is_spent || swarm_is_taken(swarm_app_of(success->unit), success->generation);
+}
+
+/* Whether the cluster may not have heard of the success in time: it has given up one of the two hosts. */
+static bool may_be_unknown(const struct success *success, const struct sim_host *host)
+{
+    const uint64_t since_ms = success->began_ms > SIM_TTL_MS ? success->began_ms - SIM_TTL_MS : 0;
+
+    return success->may_be_forgotten ||
+           (!swarm_is_quiet_since(since_ms) &&
+            (swarm_was_given_up(success->host, 0, 0) || swarm_was_given_up(host, 0, 0)));
+}
+
+static void check_planned(const struct sim_host *host, const struct sim_unit *unit, struct success *success)
+{
+    const uint64_t planned_ms = unit->triggered_for_wall_ms;
+
+    if (planned_ms > success->begun_wall_ms)
+        success->begun_wall_ms = planned_ms;
+    if (planned_ms <= success->planned_wall_ms && !may_be_unknown(success, host))
+        sim_fail("law 22: %s runs %s for a planned time that has run on %s", host->name, unit->name,
+                 success->host->name);
+}
+
+void swarm_runs_began(const struct sim_host *host, const struct sim_unit *unit)
+{
+    struct success *success = swarm_rules_of(unit)->job.ends ? success_of(unit->name) : NULL;
+    const struct app *app = swarm_app_of(unit->name);
+
+    if (success != NULL && unit->triggered_for_wall_ms != 0) {
+        check_planned(host, unit, success);
+        return;
+    }
+    if (success == NULL || success->ms == 0 || !swarm_rules_of(unit)->job.run_once || success->is_spent ||
+        app->expires || swarm_is_taken(app, success->generation) || may_be_unknown(success, host) ||
+        !sim_same_content(success->hash, unit->running_hash) ||
+        swarm_was_rolled(app, success->hash, success->generation))
+        return;
+    /* The leader repeats a run of a timer that was interrupted. */
+    if (success->begun_wall_ms <= success->planned_wall_ms)
+        sim_fail("law 22: %s runs %s again, which has succeeded on %s", host->name, unit->name,
+                 success->host->name);
+}

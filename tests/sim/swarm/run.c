@@ -1,0 +1,451 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A seed of the swarm. It chooses its apps, options, commands and faults, and then runs some rounds:
+ *
+ *      commands, and perhaps faults --> the faults end --> rest --> the laws of rest --> a new leader
+ *
+ * All deeds are drawn before the run begins, so that a run can be repeated without some of them. */
+#include <config.h>
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "tests/sim/sim-swarm.h"
+#include "tests/sim/swarm/swarm.h"
+
+#define ROUNDS_MAX 4u
+#define MENU_MAX   64u
+#define STEP_MS    250u
+#define STEADY_MS  1500u  /* After that long without a change, the leader knows what runs. */
+#define REST_MS    13000u /* Longer than UpdateWatchSec=, and than the first pause before a retry. */
+#define LONG_REST_MS                                                                                       \
+    35000u                 /* Longer than the wait for Needs=, and than the pause between automatic moves. \
+                            */
+#define RECOVERY_MS 20000u /* From the end of faults until every host has a session, or is lost. */
+#define SETTLE_MS   (6 * 60000u)
+#define DEADLINE_MS (25 * 60000u) /* A rollout, and its rollback, have reached their deadlines by then. */
+
+struct swarm swarm;
+
+struct step {
+    struct sim_deed deed; /* Its time counts from the beginning of the round. */
+    unsigned round;
+    bool is_fault;
+};
+
+static struct {
+    struct step *steps;
+    size_t count, capacity;
+    unsigned rounds;
+    uint64_t spans_ms[ROUNDS_MAX];
+    bool has_faults[ROUNDS_MAX];
+    uint64_t chance; /* For the choices between the rounds. */
+
+    struct sim_host *off; /* It stays off until the next round; may be NULL. */
+    uint64_t digest, changed_ms, checked_digest, term;
+} run;
+
+uint64_t swarm_draw(uint64_t *state, uint64_t below)
+{
+    uint64_t x = *state += 0x9e3779b97f4a7c15u; /* splitmix64 */
+
+    x = (x ^ x >> 30) * 0xbf58476d1ce4e5b9u;
+    x = (x ^ x >> 27) * 0x94d049bb133111ebu;
+    return (x ^ x >> 31) % below;
+}
+
+/* The first two characters of a name tell the apps apart. */
+struct app *swarm_app_of(const char *unit)
+{
+    for (unsigned i = 0; i < swarm.app_count; i++)
+        if (strncmp(swarm.apps[i].name, unit, 2) == 0)
+            return &swarm.apps[i];
+    sim_fail("no user has created %s", unit);
+}
+
+bool swarm_is_quiet_since(uint64_t ms)
+{
+    return swarm.trouble_ms <= ms;
+}
+
+/* ---- faults ---- */
+
+static void deed_stay_off(const struct sim_deed *deed)
+{
+    if (run.off != NULL || sim_voters() < 3)
+        return;
+    run.off = host_a(deed);
+    sim_power_cut(run.off);
+}
+
+static void deed_shut_down(const struct sim_deed *deed)
+{
+    struct sim_deed orderly = *deed;
+
+    orderly.mask |= 7; /* See deed_power_cut(). */
+    deed_power_cut(&orderly);
+}
+
+/* Copies of hosts, jumps of clocks and changed configurations are left to sim-menu.c. */
+static const struct kind faults[] = {
+    {"power-cut", 12, deed_power_cut},
+    {"stay-off", 6, deed_stay_off},
+    {"shut-down", 8, deed_shut_down},
+    {"kill", 6, deed_die},
+    {"restart", 6, deed_restart},
+    {"die-within", 6, deed_die_within},
+    {"freeze", 4, deed_freeze},
+    {"suspend", 3, deed_suspend},
+    {"isolate", 6, deed_isolate},
+    {"one-way", 3, deed_one_way},
+    {"split", 3, deed_split},
+    {"delay", 3, deed_delay},
+    {"loss", 3, deed_loss},
+    {"slow-disk", 2, deed_slow_disk},
+    {"full-disk", 2, deed_full_disk},
+    {"bus-breaks", 2, deed_bus_breaks},
+    {"operator-stops", 2, deed_operator_stops},
+    {"unit-dies", 4, deed_unit_dies},
+    {"keeper-dies", 2, deed_keeper_dies},
+    {"leader-dies", 8, deed_leader_dies},
+    {"leader-dies-within", 6, deed_leader_dies_within},
+    {"leader-is-cut-off", 4, deed_leader_is_cut_off},
+    {"leader-freezes", 4, deed_leader_freezes},
+    {"leader-is-slow", 3, deed_leader_is_slow},
+};
+
+/* ---- the plan ---- */
+
+struct menu {
+    const struct kind *kinds[MENU_MAX];
+    size_t count;
+    unsigned weight;
+};
+
+static void add_kind(struct menu *menu, const struct kind *kind)
+{
+    menu->kinds[menu->count++] = kind;
+    menu->weight += kind->weight;
+}
+
+static const struct kind *draw_kind(const struct menu *menu, uint64_t *chance)
+{
+    unsigned drawn = (unsigned)swarm_draw(chance, menu->weight);
+    size_t i = 0;
+
+    for (; drawn >= menu->kinds[i]->weight; i++)
+        drawn -= menu->kinds[i]->weight;
+    return menu->kinds[i];
+}
+
+static void choose_apps(uint64_t *chance)
+{
+    static const struct app all[] = {
+        {"a0.service", .kind = APP_SERVICE},
+        {"a1.service", .kind = APP_SERVICE},
+        {"u@.service", .kind = APP_TEMPLATE},
+        {"v@.service", .kind = APP_TEMPLATE},
+        {"g2.service", .kind = APP_GLOBAL},
+        {"j3.service", .kind = APP_JOB},
+        {"t4.service", "t4.timer", .kind = APP_TIMED},
+    };
+    const unsigned count = 1 + (unsigned)swarm_draw(chance, APPS_MAX);
+
+    for (size_t i = 0; i < ARRAY_SIZE(all); i++)
+        if (swarm_draw(chance, ARRAY_SIZE(all) - i) < count - swarm.app_count)
+            swarm.apps[swarm.app_count++] = all[i];
+}
+
+/* 'is_aligned': the deed happens just as timers elapse. */
+static struct step *add_step(unsigned round, const struct kind *kind, bool is_aligned, uint64_t *chance)
+{
+    static const uint64_t lengths_ms[] = {300, 2000, 6000, 14000, 30000};
+    struct step *step;
+    struct sim_deed *deed;
+
+    GROW(run.steps, run.capacity, run.count + 1);
+    step = &run.steps[run.count++];
+    *step = (struct step){.round = round, .deed.kind = kind};
+    deed = &step->deed;
+    deed->at_ms = swarm_draw(chance, run.spans_ms[round]);
+    if (is_aligned)
+        deed->at_ms += PERIOD_MS - deed->at_ms % PERIOD_MS - 20 + swarm_draw(chance, 120);
+    deed->a = (unsigned)swarm_draw(chance, swarm.host_count);
+    deed->b = (unsigned)swarm_draw(chance, swarm.host_count);
+    deed->variant = (unsigned)swarm_draw(chance, VARIANT_COUNT);
+    deed->mask = swarm_draw(chance, UINT64_MAX);
+    deed->ms = 50 + swarm_draw(chance, lengths_ms[swarm_draw(chance, ARRAY_SIZE(lengths_ms))]);
+    snprintf(deed->unit, sizeof deed->unit, "%s", swarm.apps[swarm_draw(chance, swarm.app_count)].name);
+    return step;
+}
+
+static void plan_round(unsigned round, const struct menu *commands, const struct menu *troubles,
+                       uint64_t *chance)
+{
+    const bool aligns = swarm.apps[swarm.app_count - 1].kind == APP_TIMED;
+
+    run.spans_ms[round] = PERIOD_MS * (1 + swarm_draw(chance, 4));
+    run.has_faults[round] = troubles->count > 0 && swarm_draw(chance, 3) > 0;
+    for (uint64_t left = round == 0 ? swarm_draw(chance, 4) : 1 + swarm_draw(chance, 10); left > 0; left--)
+        add_step(round, draw_kind(commands, chance), aligns && swarm_draw(chance, 2) == 0, chance);
+    for (uint64_t left = run.has_faults[round] ? 1 + swarm_draw(chance, 4) : 0; left > 0; left--)
+        add_step(round, draw_kind(troubles, chance), aligns && swarm_draw(chance, 2) == 0, chance)->is_fault =
+            true;
+}
+
+static int compare_steps(const void *x, const void *y)
+{
+    const struct step *a = x, *b = y;
+
+    if (a->round != b->round)
+        return a->round < b->round ? -1 : 1;
+    if (a->deed.at_ms != b->deed.at_ms)
+        return a->deed.at_ms < b->deed.at_ms ? -1 : 1;
+    return (a->deed.mask > b->deed.mask) - (a->deed.mask < b->deed.mask);
+}
+
+size_t sim_swarm_plan(uint64_t seed)
+{
+    uint64_t chance = seed * 0x2545f4914f6cdd1du;
+    struct menu commands = {0}, troubles = {0};
+
+    sim_swarm_done();
+    memset(&run, 0, sizeof run);
+    swarm = (struct swarm){.host_count = 2 + (unsigned)swarm_draw(&chance, 4)};
+    swarm.host_count += swarm.host_count == 2 && swarm_draw(&chance, 2) == 0;
+    choose_apps(&chance);
+    swarm_choose_options(&chance);
+    for (size_t i = 0; i < swarm_command_count; i++)
+        if (swarm_draw(&chance, swarm_commands[i].one_in) == 0)
+            add_kind(&commands, &swarm_commands[i].kind);
+    for (size_t i = 0; seed % 2 == 0 && i < ARRAY_SIZE(faults); i++)
+        if (swarm_draw(&chance, 4) == 0)
+            add_kind(&troubles, &faults[i]);
+    run.rounds = 2 + (unsigned)swarm_draw(&chance, ROUNDS_MAX - 1);
+    for (unsigned round = 0; round < run.rounds; round++)
+        plan_round(round, &commands, &troubles, &chance);
+    for (unsigned i = 0; i < swarm.app_count; i++) {
+        struct sim_deed *deed = &add_step(0, &swarm_commands[0].kind, false, &chance)->deed;
+
+        deed->at_ms = i;
+        snprintf(deed->unit, sizeof deed->unit, "%s", swarm.apps[i].name);
+    }
+    qsort(run.steps, run.count, sizeof *run.steps, compare_steps);
+    run.chance = chance;
+    return run.count;
+}
+
+void sim_swarm_done(void)
+{
+    free(TAKE_PTR(run.steps));
+}
+
+char *sim_swarm_describe(size_t index)
+{
+    const struct sim_deed *deed = &run.steps[index].deed;
+
+    return xasprintf("%3zu. round %u, %6.3f %s(%s, %u, %llu ms)", index, run.steps[index].round,
+                     (double)deed->at_ms / 1000, deed->kind->name, deed->unit, deed->variant,
+                     (unsigned long long)deed->ms);
+}
+
+/* ---- deeds ---- */
+
+/* A host on which the deed's app is active, if there is one, beginning at 'first'. */
+static unsigned find_busy_host(const struct sim_deed *deed, unsigned first)
+{
+    for (unsigned i = 0; i < swarm.host_count; i++) {
+        const struct sim_host *host = &sim.hosts[(first + i) % swarm.host_count];
+
+        for (const struct sim_unit *unit = sim_systemd_units(host); unit != NULL; unit = unit->next)
+            if (unit->state == SIM_ACTIVE && strncmp(unit->name, deed->unit, 2) == 0)
+                return host->index;
+    }
+    return first;
+}
+
+/* Most faults, and most commands about a machine, hit a host that runs something. */
+static void on_step(void *data, bool lost)
+{
+    const struct step *step = data;
+    struct sim_deed deed = step->deed;
+    unsigned *victim = step->is_fault ? &deed.a : &deed.b;
+
+    if (lost)
+        return;
+    if ((deed.mask >> 32) % 4 > 0)
+        *victim = find_busy_host(&deed, *victim);
+    if (step->is_fault)
+        swarm.trouble_ms = UINT64_MAX;
+    sim_note(host_a(&deed), "--- %s(h%02u, %s, %u, %llu ms)", deed.kind->name, deed.b, deed.unit,
+             deed.variant, (unsigned long long)deed.ms);
+    deed.kind->act(&deed);
+}
+
+/* ---- time ---- */
+
+void swarm_run_for(uint64_t ms)
+{
+    for (const uint64_t until_ms = sim.now_ms + ms; sim.now_ms < until_ms;) {
+        bool is_busy;
+        uint64_t digest;
+
+        sim_run_until(sim.now_ms + STEP_MS < until_ms ? sim.now_ms + STEP_MS : until_ms);
+        swarm_copies_look();
+        digest = swarm_digest(&is_busy) + sim_leader_term();
+        if (digest != run.digest || is_busy || sim_leader() == NULL)
+            run.changed_ms = sim.now_ms;
+        run.digest = digest;
+        if (sim.now_ms - run.changed_ms >= STEADY_MS && digest != run.checked_digest &&
+            swarm_is_quiet_since(sim.now_ms)) {
+            run.checked_digest = digest;
+            swarm_check_revisions();
+        }
+    }
+}
+
+static void end_faults(void)
+{
+    sim.calm = true;
+    if (swarm.trouble_ms != UINT64_MAX)
+        return;
+    sim_note(NULL, "--- faults are over");
+    swarm.trouble_ms = sim.now_ms + RECOVERY_MS;
+    for (unsigned i = 0; i < swarm.host_count; i++) {
+        sim.hosts[i].dies_in = 0;
+        sim_shutdown_give_up(&sim.hosts[i]);
+        sim_member_readmit(&sim.hosts[i]);
+        if (&sim.hosts[i] != run.off)
+            sim_power_on(&sim.hosts[i]);
+        sim_fleetd_start(&sim.hosts[i]);
+    }
+}
+
+static void switch_on(void)
+{
+    if (run.off == NULL)
+        return;
+    sim_power_on(TAKE_PTR(run.off));
+    swarm.trouble_ms = sim.now_ms + RECOVERY_MS;
+}
+
+static void wait_for_rest(void)
+{
+    const uint64_t until_ms = sim.now_ms + SETTLE_MS;
+    const uint64_t rest_ms = laws.may_rebalance || swarm.options[XFLEET_NEEDS] ? LONG_REST_MS : REST_MS;
+
+    for (run.changed_ms = sim.now_ms;
+         sim.now_ms - run.changed_ms < rest_ms || !swarm_is_quiet_since(sim.now_ms);) {
+        swarm_run_for(1000);
+        if (sim_leader() == NULL && swarm_is_quiet_since(sim.now_ms))
+            switch_on(); /* The others may have no majority. */
+        if (sim.now_ms > until_ms)
+            sim_fail("it does not come to rest");
+    }
+    sim_note(NULL, "--- at rest");
+    swarm_copies_at_rest();
+    swarm_runs_at_rest();
+    swarm_close_changes();
+}
+
+static void play_round(unsigned round, const uint8_t *mask)
+{
+    uint64_t end_ms = 0;
+
+    swarm_run_for(PERIOD_MS - sim.now_ms % PERIOD_MS);
+    sim_note(NULL, "--- round %u", round);
+    switch_on();
+    sim.calm = !run.has_faults[round];
+    for (size_t i = 0; i < run.count; i++) {
+        const struct sim_deed *deed = &run.steps[i].deed;
+        const uint64_t last_ms = deed->at_ms + deed->ms + (run.steps[i].is_fault ? 6000 : 0);
+
+        if (run.steps[i].round != round)
+            continue;
+        end_ms = last_ms > end_ms ? last_ms : end_ms;
+        if (mask == NULL || mask[i])
+            sim_after(deed->at_ms, SIM_NOBODY, NULL, on_step, &run.steps[i]);
+    }
+    swarm_run_for(end_ms + 1);
+    end_faults();
+    wait_for_rest();
+    if (round > 0)
+        swarm_check_new_leader(&run.chance);
+}
+
+/* ---- the run ---- */
+
+/* Whether the rollouts that still wait at the end are left to their deadlines, which takes long. An instance
+ * that waits for a service, or for an external scheduler, even has an hour. */
+static bool awaits_deadlines(void)
+{
+    return sim.seed % 16 < 2 && !swarm.options[XFLEET_NEEDS] && !swarm.options[XFLEET_SCHEDULER];
+}
+
+static void pause_rollouts(void)
+{
+    for (const struct registry_unit *unit = registry_first_rollout(sim_truth());
+         unit != NULL && sim_leader() != NULL && !awaits_deadlines(); unit = registry_next_rollout(unit))
+        if (registry_rollout(unit)->state == ROLLOUT_RUNNING) {
+            swarm_change(sim_leader(),
+                         (struct change){"POST", "rollouts",
+                                         json_pack("{s:[s], s:s}", "units", unit->name, "action", "pause"),
+                                         .app = swarm_app_of(unit->name)});
+            return;
+        }
+}
+
+static void check_end(void)
+{
+    const uint64_t begin_ms = sim.now_ms;
+    const char *fault;
+
+    if (run.off != NULL) {
+        switch_on();
+        wait_for_rest();
+    }
+    while ((fault = sim_law_converged()) != NULL) {
+        if (sim.now_ms - begin_ms > (awaits_deadlines() ? DEADLINE_MS : SETTLE_MS))
+            sim_fail("it does not come to the wanted state: %s", fault);
+        pause_rollouts();
+        swarm_run_for(2000);
+    }
+}
+
+static void on_first_power(void *data, bool lost)
+{
+    if (!lost)
+        sim_power_on(data);
+}
+
+bool sim_swarm_run(uint64_t seed, const uint8_t *mask)
+{
+    static const struct sim_observer observer = {swarm_copies_changed, swarm_runs_began, swarm_runs_succeeded,
+                                                 swarm_copies_committed};
+    static const char *const roles[] = {"db", "web", "web", NULL, "db"};
+    jmp_buf fails;
+
+    sim.fails = &fails;
+    sim_swarm_plan(seed);
+    sim_begin(seed, swarm.host_count + 1, 3);
+    sim.sparing = sim.members_leave = sim.calm = true;
+    sim.observer = &observer;
+    swarm_copies_begin();
+    swarm_runs_begin();
+    if (setjmp(fails) != 0)
+        return false; /* The run's memory is not freed: its state is broken. */
+    sim.hosts[swarm.host_count].is_copy = true;
+    for (unsigned i = 0; i < swarm.host_count; i++) {
+        sim.hosts[i].role = roles[i];
+        sim_after(i == 0 ? 0 : sim_random(2000), SIM_NOBODY, NULL, on_first_power, &sim.hosts[i]);
+    }
+    for (unsigned round = 0; round < run.rounds; round++)
+        play_round(round, mask);
+    check_end();
+    sim_end();
+    swarm_copies_end();
+    swarm_runs_end();
+    return true;
+}

@@ -1,0 +1,192 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Swarm testing: each seed enables a random subset of fleet's options and commands, and of the faults. Shared
+ * by the files of this directory only. tests/sim/README.md has the laws with their exceptions:
+ *
+ * 21. A service that had a healthy copy keeps one (law-copies.c).
+ * 22. A job that succeeded, or a planned time that ran, does not run again (law-runs.c).
+ * 23. Names, ports and reservations are those of the revision that each copy runs (law-revisions.c).
+ * 24. A command that reports success has made true what it was asked (law-commands.c).
+ * 25. A change of leader changes no decision (law-leader.c). */
+#pragma once
+
+#include <jansson.h>
+
+#include "tests/sim/sim-laws.h"
+#include "tests/sim/sim-menu.h"
+#include "units/xfleet.h"
+
+#define APPS_MAX   4u
+#define VALUE_SIZE 48u
+#define PERIOD_MS  10000u /* Each timer elapses at the multiples of this time, and some also in between. */
+
+enum app_kind {
+    APP_SERVICE = 1u << 0,
+    APP_TEMPLATE = 1u << 1, /* With replicas. */
+    APP_GLOBAL = 1u << 2,
+    APP_JOB = 1u << 3,
+    APP_TIMED = 1u << 4, /* A service with Type=oneshot, and its timer. */
+};
+
+/* A unit file, as the user has last edited it. */
+struct draft {
+    char values[XFLEET_OPTION_COUNT][VALUE_SIZE]; /* "": the option is not set. */
+    unsigned round;                               /* Tells the files apart; 0: there is none yet. */
+    const char *program, *memory_max;
+    unsigned work_ms, period_s;
+    bool installs, persists;
+};
+
+/* The changes that users have requested of one thing. */
+struct requests {
+    unsigned count;
+    unsigned open; /* They have no response yet, or their outcome is unknown. */
+};
+
+/* A unit file of the user's, with all its instances and its timer. */
+struct app {
+    const char *name;
+    const char *timer; /* NULL: it has none. */
+    enum app_kind kind;
+    struct draft draft;
+    struct requests requests;
+    /* The commands that may stop its copies or start it again: how many are open, and the registry's version
+     * after the last one. 0: there was none since the cluster was last at rest. */
+    unsigned open_takes;
+    uint64_t taken_version;
+    bool expires; /* A revision had ExpireSec= or RemoveAfterSec=. */
+};
+
+struct swarm {
+    /* What the seed has enabled. */
+    struct app apps[APPS_MAX];
+    unsigned app_count;
+    unsigned host_count; /* Without the host that is reserved for copies. */
+    bool options[XFLEET_OPTION_COUNT];
+    bool has_memory_max, has_install;
+    unsigned bad_of_8; /* So many of eight revisions fail, on all hosts or on some. */
+
+    unsigned last_round;
+    struct requests cluster; /* Changes of machines and settings. */
+    /* Until then a fault may still have effects; UINT64_MAX: faults go on. */
+    uint64_t trouble_ms;
+    uint64_t restart_ms[SIM_HOSTS_MAX]; /* The same for a restart of one fleetd. */
+    bool has_deadline; /* A drain had a short deadline, which ends the budget of planned moves. */
+    bool may_overfill; /* A revision was brought in a way that does not check the capacity. */
+};
+
+extern struct swarm swarm;
+
+/* ---- run.c ---- */
+
+/* 0 .. below - 1. Each deed has its own state, so that it stays the same if other deeds are left out. */
+uint64_t swarm_draw(uint64_t *state, uint64_t below);
+struct app *swarm_app_of(const char *unit);
+bool swarm_is_quiet_since(uint64_t ms); /* No fault has had an effect since. */
+/* Lets time pass, and looks at the copies. Not for an event. */
+void swarm_run_for(uint64_t ms);
+
+/* ---- world.c: what runs on the hosts ---- */
+
+/* The hash of the revision that the process runs. A file that differs only in [X-Fleet] needs no restart. */
+const char *swarm_revision_of(const struct sim_unit *process);
+const struct requirements *swarm_rules_of(const struct sim_unit *process);
+/* A digest of all unit files and processes, and of what the registry says about units. What timers start is
+ * left out. *ret_busy: a unit is starting or stopping. */
+uint64_t swarm_digest(bool *ret_busy);
+/* Whether the host was declared lost, or was removed, at that time or later. */
+bool swarm_was_given_up(const struct sim_host *host, uint64_t since_ms, uint64_t since_version);
+
+/* ---- drafts.c ---- */
+
+void swarm_choose_options(uint64_t *chance);
+/* Edits the app's unit file: the next revision. */
+void swarm_edit(struct app *app, uint64_t *chance);
+/* The "options" of the app's service or timer for the API. The caller owns them. */
+json_t *swarm_options(const struct app *app, bool timer);
+
+/* ---- commands.c ---- */
+
+struct command {
+    struct kind kind;
+    const char *route; /* "METHOD resource", with "/" behind the resource for an item. */
+    unsigned one_in;   /* One of so many seeds enables it. */
+};
+
+extern const struct command swarm_commands[];
+extern const size_t swarm_command_count;
+
+/* ---- client.c ---- */
+
+/* Called with the response of a 2xx status, which is {} if it has no body; otherwise with NULL. */
+typedef void swarm_answered(const json_t *reply, void *data);
+
+struct change {
+    const char *method, *path; /* The path is below /fleet/v1/. */
+    json_t *body;              /* The change owns it; may be NULL. */
+    struct app *app;           /* NULL: it is about machines or settings. */
+    bool takes;                /* It may stop the app's copies, or start them again. */
+    bool may_roll;             /* If the response names a rollout, the change itself has taken nothing. */
+    swarm_answered *answered;  /* May be NULL. */
+    void *data;
+};
+
+void swarm_change(struct sim_host *at, struct change change);
+/* A request that changes nothing. Takes ownership of 'body'. */
+void swarm_read(struct sim_host *at, const char *method, const char *path, json_t *body,
+                swarm_answered *answered, void *data);
+/* Asks the leader, and waits for the response. NULL: there is none. The caller owns it. Not for an event. */
+json_t *swarm_get(const char *path);
+const char *swarm_text(const json_t *object, const char *key); /* "": there is none. */
+bool swarm_begins_rollout(const json_t *reply);                /* Of POST /units. */
+/* The cluster is at rest, so each change with an unknown outcome has been applied, or never will be. */
+void swarm_close_changes(void);
+/* Whether a command may still stop, or start again, a process that was started for this generation. */
+bool swarm_is_taken(const struct app *app, uint64_t generation);
+
+/* ---- law-copies.c ---- */
+
+void swarm_copies_begin(void);
+void swarm_copies_end(void);
+void swarm_copies_look(void);
+void swarm_copies_changed(const struct sim_host *host, const struct sim_unit *unit, enum sim_state before);
+void swarm_copies_committed(void);
+void swarm_copies_at_rest(void);
+/* Whether a rollout has run since that generation that restarts the app, or brings another content. */
+bool swarm_was_rolled(const struct app *app, const char *hash, uint64_t generation);
+
+/* ---- law-runs.c ---- */
+
+void swarm_runs_begin(void);
+void swarm_runs_end(void);
+void swarm_runs_began(const struct sim_host *host, const struct sim_unit *unit);
+void swarm_runs_succeeded(const struct sim_host *host, const struct sim_unit *unit);
+void swarm_runs_at_rest(void);
+uint64_t swarm_success_ms(const char *unit); /* Of its last successful run; 0: there is none. */
+
+/* ---- law-revisions.c ---- */
+
+/* Called while nothing changes. Not for an event. */
+void swarm_check_revisions(void);
+
+/* ---- law-commands.c ---- */
+
+enum goal {
+    GOAL_STARTED,
+    GOAL_RESTARTED,
+    GOAL_STOPPED,
+    GOAL_LOADED,  /* Like stopped, but a run that a timer has begun goes on. */
+    GOAL_REMOVED, /* Unloaded or destroyed. */
+    GOAL_ROLLED_OUT,
+    GOAL_SCALED,
+    GOAL_DRAINED,
+};
+
+/* Sends the change, waits for its goal as fleetctl does, and checks a success. 'unit' is the unit to wait
+ * for; for a drain, 'about' is the host. */
+void swarm_pursue(struct sim_host *at, struct change change, enum goal goal, const char *unit,
+                  const struct sim_host *about);
+
+/* ---- law-leader.c ---- */
+
+/* Called at rest. Changes the leader, unless a decision waits for a time. Not for an event. */
+void swarm_check_new_leader(uint64_t *chance);
