@@ -62,12 +62,24 @@ static bool router_member(void *data)
 static uint64_t router_version(void *data)
 {
     const struct api_service *service = data;
-    struct uplink *uplink = worker_uplink(service->parts->worker);
-    const struct store *store = leader_store(service->parts->leader);
-    uint64_t latest = uplink != NULL ? uplink_version(uplink) : 0;
-    uint64_t own = store != NULL ? registry_version(store_registry(store)) : 0;
 
-    return latest > own ? latest : own;
+    return status_known_version(service->parts);
+}
+
+static unsigned router_level(void *data)
+{
+    const struct api_service *service = data;
+    const struct uplink *uplink = worker_uplink(service->parts->worker);
+    const struct store *store = leader_store(service->parts->leader);
+    const struct registry *registry = store != NULL ? store_registry(store) : NULL;
+
+    if (uplink == NULL || !uplink_is_open(uplink) || uplink_leader_level(uplink) >= FEATURE_LEVEL)
+        return FEATURE_LEVEL;
+    /* A copy of the data that has all the leader's changes knows the level exactly. */
+    if (registry != NULL && store_leader_address(store)[0] != '\0' && registry_version(registry) > 0 &&
+        registry_version(registry) >= uplink_version(uplink))
+        return registry_level(registry);
+    return uplink_leader_level(uplink);
 }
 
 static void answer_without_store(api_done *done, void *done_data)
@@ -193,6 +205,7 @@ int api_service_start(struct api_service *service, struct err *err)
         .trouble = router_trouble,
         .member = router_member,
         .version = router_version,
+        .level = router_level,
         .admit = router_admit,
         .local = router_local,
         .status = router_status,

@@ -82,9 +82,11 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/discovery_document.c \
 	fleetd/api/labels.c fleetd/api/labels.h \
 	fleetd/api/metrics.c fleetd/api/metrics.h \
+	fleetd/api/older_leader.c fleetd/api/older_leader.h \
 	fleetd/api/pages.c fleetd/api/pages.h \
 	fleetd/api/read_queue.c fleetd/api/read_queue.h \
 	fleetd/api/request.c fleetd/api/request.h \
+	fleetd/api/request_id.c fleetd/api/request_id.h \
 	fleetd/api/router.c fleetd/api/router.h \
 	fleetd/api/routes.c fleetd/api/routes.h \
 	fleetd/api/unit_turns.c fleetd/api/unit_turns.h \
@@ -116,6 +118,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/units/batch_check.c \
 	fleetd/api/units/batch_folders.c \
 	fleetd/api/units/batch_places.c \
+	fleetd/api/units/launch.c fleetd/api/units/launch.h \
 	fleetd/api/units/machine_of_cycle.c \
 	fleetd/api/units/needs_cycle.c \
 	fleetd/api/units/restart_compat.c fleetd/api/units/restart_compat.h \

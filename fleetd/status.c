@@ -138,6 +138,16 @@ static const char *role_word(const struct store *store)
     return store != NULL ? words[store_role(store)] : "none";
 }
 
+uint64_t status_known_version(const struct parts *parts)
+{
+    const struct uplink *uplink = worker_uplink(parts->worker);
+    const struct store *store = leader_store(parts->leader);
+    const uint64_t sent = uplink != NULL ? uplink_version(uplink) : 0;
+    const uint64_t own = store != NULL ? registry_version(store_registry(store)) : 0;
+
+    return sent > own ? sent : own;
+}
+
 char *status_json(const struct parts *parts)
 {
     const struct store *store = leader_store(parts->leader);
@@ -152,7 +162,7 @@ char *status_json(const struct parts *parts)
     if (local_machine_is_member(parts->machine))
         id_to_hex(local_machine_member(parts->machine)->cluster_id, CLUSTER_ID_SIZE, cluster);
     if (registry != NULL) {
-        registry_units(registry, &units);
+        units = registry_unit_count(registry);
         registry_machines(registry, &machines);
     }
     if (trouble == NULL)
@@ -167,6 +177,7 @@ char *status_json(const struct parts *parts)
                   (json_int_t)(registry != NULL ? registry_version(registry) : 0), "units", (json_int_t)units,
                   "machines", (json_int_t)machines, "session", worker_is_connected(parts->worker), "systemd",
                   agent_bus_connected(worker_agent(parts->worker)), "trouble", trouble);
+    json_object_set_new(body, "retrySince", json_integer((json_int_t)status_known_version(parts)));
     text = json_dumps(body, JSON_COMPACT | JSON_SORT_KEYS);
     json_decref(body);
     return text;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stdint.h>
 
 struct parts;
 struct status;
@@ -18,3 +19,6 @@ bool status_is_ready(const struct status *status);
 const char *status_line(const struct status *status); /* As systemd was told last. */
 
 char *status_json(const struct parts *parts); /* The caller owns it. */
+
+/* The latest version of the registry that this host knows, from its own copy or the leader; 0: none. */
+uint64_t status_known_version(const struct parts *parts);

@@ -1,7 +1,7 @@
 # What leaves a process: messages, limits, the format of a backup.
 noinst_LIBRARIES += protocol/libprotocol.a
 protocol_libprotocol_a_SOURCES = \
-	protocol/api_reasons.h \
+	protocol/api_headers.h protocol/api_reasons.h \
 	protocol/backup_file.c protocol/backup_file.h \
 	protocol/decode.c protocol/decode.h \
 	protocol/history.c protocol/history.h \

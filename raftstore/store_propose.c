@@ -198,25 +198,11 @@ static struct proposal *proposal_new(struct store *store, const Fleet__Command *
  * by the registry. */
 static bool must_wait(const struct store *store, const Fleet__Command *command, struct proposal *proposal)
 {
-    const unsigned level = level_of_command(command);
-    const char *what = command->body_case == FLEET__COMMAND__BODY_ADD_CLIENT ? "the role scheduler" : "this";
-
-    if (command->body_case == FLEET__COMMAND__BODY_CHANGE_UNITS) /* See level_of_command(). */
-        what = level == FEATURE_LEVEL_PLACEMENT
-                   ? "a unit file with labels, reservations, spread or another scheduler"
-               : level == FEATURE_LEVEL_ROLLOUTS ? "a rollout (fleetctl apply)"
-               : level == FEATURE_LEVEL_REPLICAS ? "a template with replicas"
-                                                 : "a unit file with a line of more than 2047 bytes (a "
-                                                   "backslash at a space continues it on the next line)";
-
-    if (level <= registry_level(store->registry))
+    if (level_of_command(command) <= registry_level(store->registry))
         return false;
     proposal->result.status = -EPROTO;
     proposal->result.version = registry_version(store->registry);
-    proposal->result.text =
-        xasprintf("%s waits until all hosts of the cluster run fleet %s or newer (fleetctl list-machines "
-                  "says which do not)",
-                  what, level_row(level)->version);
+    proposal->result.text = level_refusal(command);
     return true;
 }
 

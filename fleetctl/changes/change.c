@@ -98,37 +98,7 @@ int change_post(struct ctl_api *api, const json_t *units, json_t *generations, s
 
 bool change_try_again(int r, unsigned try)
 {
-    if ((r != -ENOENT && r != -EEXIST && r != -EINPROGRESS) || try >= CHANGE_TRIES_MAX)
+    if ((r != -ENOENT && r != -EEXIST) || try >= CHANGE_TRIES_MAX)
         return false;
     return pause_ms((uint64_t)CONFLICT_PAUSE_MS * try) == 0;
-}
-
-bool change_guard_has_changed(struct change_guard *guard, const char *name, const json_t *unit)
-{
-    _cleanup_(json_decrefp) json_t *now =
-        json_pack("[I, s, s]", json_integer_value(json_object_get(unit, "generation")),
-                  ctl_api_text(unit, "desiredState"), ctl_api_text(unit, "hash"));
-    const json_t *first = json_object_get(guard->first, name);
-
-    if (first != NULL)
-        return !json_equal(first, now);
-    if (guard->first == NULL)
-        guard->first = json_object();
-    json_object_set(guard->first, name, now);
-    return false;
-}
-
-int change_guard_check(const struct change_guard *guard, const char *name, struct err *err)
-{
-    if (!guard->uncertain)
-        return 0;
-    return err_set(err, -ESTALE,
-                   "outcome unknown: the leader did not respond, and unit %s has changed since; check its "
-                   "state before you repeat the command (fleetctl history %s)",
-                   name, name);
-}
-
-void change_guard_done(struct change_guard *guard)
-{
-    json_decref(TAKE_PTR(guard->first));
 }

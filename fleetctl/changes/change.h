@@ -36,21 +36,6 @@ void change_collect(const json_t *replies, const char *key, json_t *ret);
 int change_post(struct ctl_api *api, const json_t *units, json_t *generations, struct err *err);
 
 /* After try number 'try' (from 1) has failed with 'r': whether the command should read the stored units
- * and plan again. It should if somebody else has changed them meanwhile, or if the outcome is unknown.
+ * and plan again. It should if the request was refused because another client has changed them meanwhile.
  * Then waits a moment. */
 bool change_try_again(int r, unsigned try);
-
-/* Keeps a command's further tries from undoing what happened after its first one. {0} is a new one. */
-struct change_guard {
-    json_t *first;  /* Name -> the unit's generation, state and hash when it was first read. */
-    bool uncertain; /* Set by the caller: a request of the command had an unknown outcome. */
-};
-
-/* Whether 'unit' (NULL: it is not stored) differs from the first call with this name. */
-bool change_guard_has_changed(struct change_guard *guard, const char *name, const json_t *unit);
-
-/* For a changed unit that the command is about to change. If an earlier request may have been applied, the
- * unit's state may be a later change by somebody else, which must stand: fails with -ESTALE. */
-int change_guard_check(const struct change_guard *guard, const char *name, struct err *err);
-
-void change_guard_done(struct change_guard *guard);

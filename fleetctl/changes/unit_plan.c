@@ -30,7 +30,6 @@ void unit_plan_done(struct unit_plan *c)
     for (size_t i = 0; i < c->count; i++)
         item_done(&c->items[i]);
     free(c->items);
-    change_guard_done(&c->guard);
     cluster_units_done(&c->stored);
     json_decref(c->changes);
     strlist_done(&c->notes);
@@ -260,8 +259,8 @@ static void plan_same(struct unit_plan *c, struct unit_plan_item *item, const js
     item->global = cluster_units_is_global(unit);
     if (c->desired == UNIT_STATE_INACTIVE)
         return; /* submit does not change a stored unit. */
-    if (item->changed && has_wanted_state(c, unit))
-        return; /* Most likely an earlier try has done it. A job must not run twice. */
+    if (item->attempted && has_wanted_state(c, unit))
+        return; /* A job must not run twice. */
     change = add_change(c, item, NULL);
     /* As with systemctl, "start" starts the unit even if it has failed or was stopped. */
     if (c->desired == UNIT_STATE_LAUNCHED)
@@ -340,7 +339,6 @@ static int plan_item(struct unit_plan *c, struct unit_plan_item *item, struct er
     r = cluster_units_get(&c->stored, item->name, &unit, err);
     if (r < 0)
         return err_prefix(err, r, "error retrieving Unit(%s) from Registry", item->name);
-    item->changed = change_guard_has_changed(&c->guard, item->name, unit);
     if (unit == NULL && c->desired != UNIT_STATE_INACTIVE && unit_name_is_template(item->name) &&
         source != NULL && !file_has_replicas(source->file))
         return refuse_template(item->name, err);
@@ -361,7 +359,7 @@ static int plan_item(struct unit_plan *c, struct unit_plan_item *item, struct er
     return 0;
 }
 
-int unit_plan_compute(struct unit_plan *c, struct err *err)
+int unit_plan_compute(struct unit_plan *c, const json_t *applied, struct err *err)
 {
     int r;
 
@@ -372,11 +370,10 @@ int unit_plan_compute(struct unit_plan *c, struct err *err)
     c->changes = json_array();
     r = cluster_units_init(&c->stored, c->ctl, c->count, err);
     for (size_t i = 0; i < c->count && r == 0; i++) {
-        const size_t before = json_array_size(c->changes);
+        struct unit_plan_item *item = &c->items[i];
 
-        r = plan_item(c, &c->items[i], err);
-        if (r == 0 && c->items[i].changed && json_array_size(c->changes) > before)
-            r = change_guard_check(&c->guard, c->items[i].name, err);
+        item->attempted = item->attempted || item->created || json_object_get(applied, item->name) != NULL;
+        r = plan_item(c, item, err);
     }
     return r;
 }

@@ -20,7 +20,8 @@ struct unit_plan_item {
     char *template_name, *template_path;       /* Of its template; NULL: it is no instance. */
     struct local_file *local, *local_template; /* NULL: there is no such file. */
     bool created, global;                      /* Set by unit_plan_compute(). */
-    bool changed;                              /* The stored unit has changed since the first plan. */
+    /* An earlier attempt has changed the unit, or wanted to create it when another client did. */
+    bool attempted;
 };
 
 struct unit_plan {
@@ -28,7 +29,6 @@ struct unit_plan {
     enum unit_state desired; /* For submit inactive, for load loaded, for start launched. */
     struct unit_plan_item *items;
     size_t count, capacity;
-    struct change_guard guard;
     struct cluster_units stored;
     json_t *changes; /* For change_post(). */
     /* Lines for stderr and stdout, to be printed with the outcome. */
@@ -38,8 +38,9 @@ struct unit_plan {
 /* Reads the local files of the arguments. Prints all errors, and returns -EINVAL if there are any. */
 int unit_plan_read(struct unit_plan *c, const struct strlist *args);
 
-/* Reads the stored units, and sets 'changes', 'notes' and 'news'. Fails with -ENXIO if a unit is neither
- * stored nor a local file, like change_guard_check(), and like ctl_api_call(). */
-int unit_plan_compute(struct unit_plan *c, struct err *err);
+/* Reads the stored units, and sets 'changes', 'notes' and 'news'. 'applied' has the names of the units that
+ * earlier requests of the command have changed. Fails with -ENXIO if a unit is neither stored nor a local
+ * file, and like ctl_api_call(). */
+int unit_plan_compute(struct unit_plan *c, const json_t *applied, struct err *err);
 
 void unit_plan_done(struct unit_plan *c);

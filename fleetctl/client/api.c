@@ -10,10 +10,12 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/random.h>
 #include <sys/stat.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/hex.h"
 #include "base/log.h"
 #include "base/str.h"
 #include "fleetctl/client/certificates.h"
@@ -21,10 +23,23 @@
 #include "fleetctl/client/old_texts.h"
 #include "fleetctl/client/tunnel.h"
 #include "fleetctl/wait/retry.h"
+#include "protocol/api_headers.h"
 #include "protocol/api_reasons.h"
 
 #define API_PREFIX "fleet/v1/"
 #define LOGIN_MS   60000 /* Added for the first request through a tunnel: for a password. */
+
+#define KEY_SIZE 16 /* Random bytes in an idempotency key. */
+
+/* One request, which may need several attempts. */
+struct call {
+    const char *method, *path;
+    const json_t *body;
+    uint64_t extra_ms;
+    char key[2 * KEY_SIZE + 1]; /* By it fleetd recognises a repeated change; "": there is none. */
+    json_int_t since;           /* The registry's version before the first attempt. */
+    bool is_retry;              /* An earlier attempt may have been applied. */
+};
 
 struct ctl_api {
     CURL *easy;
@@ -40,6 +55,7 @@ struct ctl_api {
     int interrupt_fd;
     struct strbuf reply; /* For the present call. */
     bool reply_too_large;
+    long status;           /* Of the last response; 0: there was none. */
     char *reason, *detail; /* Of the last call's error; NULL: it had none. */
     char error[CURL_ERROR_SIZE];
 };
@@ -66,15 +82,10 @@ static size_t on_reply(char *bytes, size_t size, size_t count, void *data)
 
 static void prepare_handles(struct ctl_api *api)
 {
-    static const char *const headers[] = {"Content-Type: application/json", "Accept: application/json",
-                                          "Expect:"};
-
     curl_global_init(CURL_GLOBAL_DEFAULT);
     api->easy = curl_easy_init();
     api->multi = curl_multi_init();
     assert(api->easy != NULL && api->multi != NULL);
-    for (size_t i = 0; i < ARRAY_SIZE(headers); i++)
-        api->headers = curl_slist_append(api->headers, headers[i]);
 }
 
 int ctl_api_new(const struct ctl_options *o, struct ctl_api **ret, struct err *err)
@@ -131,24 +142,13 @@ void ctl_api_set_interrupt(struct ctl_api *api, int fd)
 
 /* ---- errors ---- */
 
-static bool is_write(const char *method, const char *path)
+static bool is_write(const char *method, const char *path, const json_t *body)
 {
-    static const char *const reads[] = {"wait", "statuses", "journals",
+    static const char *const reads[] = {"wait", "statuses", "journals", "output",
                                         "properties"}; /* They read, although they have a body. */
 
-    return STR_INDEX(reads, path) < 0 && !streq(method, "GET");
-}
-
-/* Whether a repeated command may act on units again: an order, a restart, a start, which runs a finished job
- * again, or a rollback to the previous content, which would undo the first one. */
-static bool does_it_twice(const char *path, const json_t *body)
-{
-    const json_t *first = json_array_get(json_object_get(body, "units"), 0);
-
-    return streq(path, "orders") || json_is_true(json_object_get(first, "restart")) ||
-           (streq(ctl_api_text(first, "desiredState"), "launched") &&
-            !json_is_true(json_object_get(first, "apply"))) ||
-           (streq(ctl_api_text(body, "action"), "rollback") && json_object_get(body, "toRevision") == NULL);
+    return STR_INDEX(reads, path) < 0 && !streq(method, "GET") &&
+           !json_is_true(json_object_get(body, "dryRun"));
 }
 
 /* Explains which group may use the socket. systemd-sysusers creates it, but may not have run since fleet
@@ -240,10 +240,7 @@ static int transport_error(struct ctl_api *api, CURLcode code, const char *metho
                            const json_t *body, uint64_t timeout_ms, struct err *err)
 {
     const char *where = api->endpoint.where;
-    const char *unknown = !is_write(method, path) ? ""
-                          : does_it_twice(path, body)
-                              ? "; the outcome is unknown"
-                              : "; the outcome is unknown, and it is safe to repeat the command";
+    const char *unknown = is_write(method, path, body) ? "; the outcome is unknown" : "";
 
     if (api->reply_too_large)
         return err_set(err, -EBADMSG, "the response from fleetd at %s is larger than %d MiB", where,
@@ -332,6 +329,11 @@ static int status_error(struct ctl_api *api, long status, const json_t *reply, c
                        api->endpoint.where);
     if (message[0] != '\0')
         return err_set(err, status_errno(status), "%s", message);
+    if (status == 404 && json_object_get(reply, "error") != NULL)
+        return err_set(err, status_errno(status),
+                       "fleetd at %s or its leader is older than this fleetctl, and does not support %s "
+                       "/" API_PREFIX "%.*s: upgrade all machines to fleet " PACKAGE_VERSION,
+                       api->endpoint.where, method, (int)strcspn(path, "?"), path);
     return err_set(err, status_errno(status),
                    "fleetd at %s responded to %s /" API_PREFIX "%s with status %ld", api->endpoint.where,
                    method, path, status);
@@ -371,12 +373,34 @@ static size_t on_body(char *buffer, size_t size, size_t count, void *data)
     return part;
 }
 
-static void set_request(struct ctl_api *api, const char *method, const char *url, const char *body,
+static void add_header(struct ctl_api *api, char *header)
+{
+    api->headers = curl_slist_append(api->headers, header);
+    assert(api->headers != NULL);
+    free(header);
+}
+
+static void set_headers(struct ctl_api *api, const struct call *call)
+{
+    static const char *const common[] = {"Content-Type: application/json", "Accept: application/json",
+                                         "Expect:"};
+
+    curl_slist_free_all(TAKE_PTR(api->headers));
+    for (size_t i = 0; i < ARRAY_SIZE(common); i++)
+        add_header(api, xstrdup(common[i]));
+    if (call->key[0] != '\0')
+        add_header(api, xasprintf(API_HEADER_KEY ": %s", call->key));
+    if (call->is_retry)
+        add_header(api, xasprintf(API_HEADER_RETRY ": %" JSON_INTEGER_FORMAT, call->since));
+}
+
+static void set_request(struct ctl_api *api, const struct call *call, const char *url, const char *body,
                         uint64_t timeout_ms)
 {
     CURL *easy = api->easy;
 
     curl_easy_reset(easy); /* This keeps the connection. */
+    set_headers(api, call);
     curl_easy_setopt(easy, CURLOPT_URL, url);
     curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http,https");
     curl_easy_setopt(easy, CURLOPT_PROXY, "");
@@ -387,7 +411,7 @@ static void set_request(struct ctl_api *api, const char *method, const char *url
     curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, api->error);
     curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_reply);
     curl_easy_setopt(easy, CURLOPT_WRITEDATA, api);
-    curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, method);
+    curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, call->method);
     set_way(api);
     if (body != NULL) {
         api->unsent = body;
@@ -398,6 +422,7 @@ static void set_request(struct ctl_api *api, const char *method, const char *url
     }
     api->error[0] = '\0';
     api->reply_too_large = false;
+    api->status = 0;
     free(TAKE_PTR(api->reason));
     free(TAKE_PTR(api->detail));
     strbuf_done(&api->reply);
@@ -439,6 +464,7 @@ static int take_reply(struct ctl_api *api, const char *method, const char *path,
     curl_off_t took_us = 0;
 
     curl_easy_getinfo(api->easy, CURLINFO_RESPONSE_CODE, &status);
+    api->status = status;
     curl_easy_getinfo(api->easy, CURLINFO_TOTAL_TIME_T, &took_us);
     log_debug("%s /" API_PREFIX "%s: %ld, %zu bytes, %lld ms", method, path, status, api->reply.size,
               (long long)took_us / 1000);
@@ -464,25 +490,24 @@ static void renew_handle(struct ctl_api *api)
     assert(api->easy != NULL);
 }
 
-static int call_once(struct ctl_api *api, const char *method, const char *path, const json_t *body,
-                     uint64_t extra_ms, json_t **ret, struct err *err)
+static int call_once(struct ctl_api *api, const struct call *call, json_t **ret, struct err *err)
 {
-    _cleanup_(freep) char *url = xasprintf("%s" API_PREFIX "%s", api->endpoint.base, path);
-    _cleanup_(freep) char *text = body != NULL ? json_dumps(body, JSON_COMPACT) : NULL;
+    _cleanup_(freep) char *url = xasprintf("%s" API_PREFIX "%s", api->endpoint.base, call->path);
+    _cleanup_(freep) char *text = call->body != NULL ? json_dumps(call->body, JSON_COMPACT) : NULL;
     const uint64_t login_ms = api->tunnel != NULL && !api->logged_in ? LOGIN_MS : 0;
-    const uint64_t timeout_ms = api->options->request_timeout_ms + extra_ms + login_ms;
+    const uint64_t timeout_ms = api->options->request_timeout_ms + call->extra_ms + login_ms;
     CURLcode code;
     int r;
 
-    set_request(api, method, url, text, timeout_ms);
+    set_request(api, call, url, text, timeout_ms);
     r = perform(api, &code, err);
     if (r == 0 && code != CURLE_OK) {
-        r = transport_error(api, code, method, path, body, timeout_ms, err);
+        r = transport_error(api, code, call->method, call->path, call->body, timeout_ms, err);
         renew_handle(api);
     }
     if (r == 0) {
         api->logged_in = api->answered = true;
-        r = take_reply(api, method, path, ret, err);
+        r = take_reply(api, call->method, call->path, ret, err);
     }
     strbuf_done(&api->reply);
     return r;
@@ -497,15 +522,14 @@ static uint64_t retry_after_ms(struct ctl_api *api)
     return seconds <= 0 ? RETRY_PAUSE_MS : seconds < INT_MAX ? (uint64_t)seconds * 1000 : UINT64_MAX;
 }
 
-int ctl_api_call(struct ctl_api *api, const char *method, const char *path, const json_t *body,
-                 uint64_t extra_ms, json_t **ret, struct err *err)
+static int call_patiently(struct ctl_api *api, const struct call *call, json_t **ret, struct err *err)
 {
     struct retry retry = {.limit_ms = api->options->request_timeout_ms};
 
     /* A request that got status 429 has had no effect, so even a change may be sent again. */
     for (;;) {
         struct err why = {0};
-        int r = call_once(api, method, path, body, extra_ms, ret, &why);
+        int r = call_once(api, call, ret, &why);
 
         if (r == 0)
             return 0;
@@ -516,6 +540,90 @@ int ctl_api_call(struct ctl_api *api, const char *method, const char *path, cons
             return r == -EINTR ? r : err_set(err, r, "%s", err_text(&why, r));
     }
 }
+
+/* ---- changes ---- */
+
+/* Whether the registry records the request, and so recognises a repetition. */
+static bool is_recorded(const struct call *call)
+{
+    static const char *const unrecorded[] = {"init", "join", "leadership", "orders"};
+
+    return is_write(call->method, call->path, call->body) && STR_INDEX(unrecorded, call->path) < 0;
+}
+
+/* Asks whether fleetd knows idempotency keys; an older one would ignore the header. Returns 1 and the
+ * registry's version, or 0, or the error of a fleetd that does not respond. */
+static int ask_for_keys(struct ctl_api *api, json_int_t *ret_version, struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *status = NULL;
+    struct err why = {0};
+    const int r = call_patiently(api, &(struct call){.method = "GET", .path = "status"}, &status, &why);
+    const json_t *version = json_object_get(status, "retrySince");
+
+    if (r < 0 && (api->status == 0 || r == -EAGAIN)) /* With -EAGAIN it is stopping. */
+        return err_set(err, r, "%s", err_text(&why, r));
+    *ret_version = json_integer_value(version);
+    return json_is_integer(version);
+}
+
+/* Whether the response to a retry tells the outcome of all attempts. Other errors arise before the leader
+ * looks for an earlier attempt. */
+static bool tells_outcome(const struct ctl_api *api, int r)
+{
+    return r == 0 || (api->status >= 400 && api->status != 403 && !ctl_api_is_transient(r));
+}
+
+/* Repeats a change whose outcome is unknown, until a response tells it or the request timeout has passed.
+ * Then it fails with 'unknown' and leaves 'err' alone. */
+static int repeat(struct ctl_api *api, struct call *call, int unknown, json_t **ret, struct err *err)
+{
+    struct retry retry = {.limit_ms = api->options->request_timeout_ms, .pause_ms = RETRY_PAUSE_MS};
+
+    call->is_retry = true;
+    while (retry_wait(&retry, unknown) == 0) {
+        struct err why = {0};
+        json_int_t version;
+        int r = ask_for_keys(api, &version, &why); /* fleetd may have been replaced. */
+
+        if (r == 0)
+            break;
+        if (r > 0) {
+            r = call_patiently(api, call, ret, &why);
+            if (tells_outcome(api, r))
+                return r < 0 ? err_set(err, r, "%s", err_text(&why, r)) : 0;
+        }
+        if (!ctl_api_is_transient(r) || r == -ENOLINK)
+            break;
+    }
+    return unknown;
+}
+
+static int call_change(struct ctl_api *api, struct call *call, json_t **ret, struct err *err)
+{
+    uint8_t key[KEY_SIZE];
+    struct err why = {0};
+    int r = ask_for_keys(api, &call->since, err);
+
+    if (r <= 0)
+        return r < 0 ? r : call_patiently(api, call, ret, err);
+    if (getrandom(key, sizeof key, 0) != (ssize_t)sizeof key)
+        return err_set(err, -EIO, "cannot get random numbers: %s", strerror(errno));
+    id_to_hex(key, sizeof key, call->key);
+    r = call_patiently(api, call, ret, &why);
+    if (ctl_api_is_unanswered(r))
+        r = repeat(api, call, r, ret, &why);
+    return r < 0 && r != -EINTR ? err_set(err, r, "%s", err_text(&why, r)) : r;
+}
+
+int ctl_api_call(struct ctl_api *api, const char *method, const char *path, const json_t *body,
+                 uint64_t extra_ms, json_t **ret, struct err *err)
+{
+    struct call call = {.method = method, .path = path, .body = body, .extra_ms = extra_ms};
+
+    return is_recorded(&call) ? call_change(api, &call, ret, err) : call_patiently(api, &call, ret, err);
+}
+
+/* ---- helpers ---- */
 
 char *ctl_api_escape(const char *s)
 {

@@ -28,7 +28,12 @@ void ctl_api_set_interrupt(struct ctl_api *api, int fd);
 
 /* Sends 'body' (NULL: none) to 'path' below /fleet/v1/, which is escaped already. Waits for the answer for
  * the request timeout and 'extra_ms'. *ret is the answer's object, or NULL without a body; the caller owns
- * it. 'ret' may be NULL. Error texts are complete sentences for people. Errors:
+ * it. 'ret' may be NULL.
+ *
+ * A change has an idempotency key, and is repeated here while its outcome is unknown, unless fleetd is too
+ * old to recognise it. A caller that sends it again makes a new change.
+ *
+ * Error texts are complete sentences for people. Errors:
  *
  *   -ENOENT       404: it does not exist
  *   -EEXIST       409: the stored state differs from what the request assumes

@@ -298,6 +298,8 @@ static int follow_round(struct follow *f, struct err *err)
     struct err why = {0};
     int r;
 
+    json_object_set_new(body, "hash", json_string(f->run->launch->hash));
+    json_object_set_new(body, "launchedBy", json_integer(f->run->launch->version));
     for (size_t i = 0; i < f->left.count; i++)
         json_array_append_new(json_object_get(body, "units"), json_string(f->left.items[i]));
     r = ctl_api_call(f->run->ctl->api, "POST", "output", body, wait_ms + ANSWER_MS, &reply, &why);

@@ -180,8 +180,7 @@ static int plan(struct restart *m, const json_t *generations, struct err *err)
     return r;
 }
 
-/* Sends the restarts. A repeated request would restart again, so nothing with an unknown outcome is
- * repeated, nor parts that were applied. */
+/* Sends the restarts. After a conflict, the parts that were applied are not sent again. */
 static int commit(struct restart *m, json_t *generations, struct err *err)
 {
     _cleanup_(json_decrefp) json_t *replies = json_array(), *more = json_object();
@@ -200,7 +199,7 @@ static int commit(struct restart *m, json_t *generations, struct err *err)
             change_collect(replies, "revision", m->revisions);
             change_collect(replies, "pausedRevision", m->paused);
         }
-        if (r == -EINPROGRESS || !change_try_again(r, try))
+        if (!change_try_again(r, try))
             return r;
     }
 }

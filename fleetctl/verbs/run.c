@@ -32,6 +32,7 @@ struct run {
     char *label; /* "run-1a2b3c4d" */
     struct strlist jobs;
     struct unit_file *file;
+    struct run_launch launch;
 };
 
 static void run_done(struct run *run)
@@ -171,16 +172,6 @@ static const char *stored_option(const json_t *unit, const char *name)
     return value;
 }
 
-/* Whether the stored unit is this one: an earlier request was carried out, although there was no answer.
- * Returns 1 or 0, or fails like ctl_api_call(). */
-static int is_ours(const struct run *run)
-{
-    _cleanup_(json_decrefp) json_t *unit = NULL;
-    const int r = ctl_api_get(run->ctl->api, "units", run->unit, &unit, NULL);
-
-    return r < 0 ? r : streq(stored_option(unit, "SyslogIdentifier"), run->label);
-}
-
 /* Reads what "run" has stored before. */
 static int find_earlier(struct run *run, struct err *err)
 {
@@ -201,42 +192,39 @@ static int find_earlier(struct run *run, struct err *err)
     run->label = xstrdup(stored_option(unit, "SyslogIdentifier"));
     if (run->label[0] == '\0')
         return err_set(err, -EINVAL, "%s was not created by \"fleetctl run\"", run->unit);
+    snprintf(run->launch.hash, sizeof run->launch.hash, "%s", ctl_api_text(unit, "hash"));
     add_jobs(run, atoi(stored_option(unit, "Replicas")));
     run->ctl->options.run.keep =
         run->ctl->options.run.keep || stored_option(unit, "RemoveAfterSec")[0] == '\0';
     return 0;
 }
 
-static int create(const struct run *run, json_t *generations, struct err *err)
+static int create(struct run *run, json_t *generations, struct err *err)
 {
     _cleanup_(json_decrefp) json_t *changes =
         json_pack("[{s:s, s:s, s:b, s:o}]", "name", run->unit, "desiredState", "launched", "ifAbsent", 1,
                   "options", cluster_units_write_options(run->file));
-    bool unknown = false;
+    _cleanup_(json_decrefp) json_t *replies = json_array();
+    struct change_request c = {.units = changes, .replies = replies};
+    const int r = change_send(run->ctl->api, &c, err);
 
-    for (unsigned try = 1;; try++) {
-        int r = change_post(run->ctl->api, changes, generations, err);
-
-        if (r == -EEXIST && unknown) {
-            const int ours = is_ours(run);
-
-            if (ours >= 0)
-                return ours ? 0 : r;
-        }
-        unknown |= ctl_api_is_unanswered(r);
-        if (ctl_api_is_unanswered(r) && change_try_again(-EINPROGRESS, try))
-            continue;
-        return r < 0 && unknown
-                   ? err_prefix(err, r, "if the request arrived, the command runs as unit %s", run->unit)
-                   : r;
-    }
+    if (ctl_api_is_unanswered(r))
+        return err_prefix(err, r, "if the request arrived, the command runs as unit %s", run->unit);
+    change_collect(replies, "generation", generations);
+    snprintf(run->launch.hash, sizeof run->launch.hash, "%s",
+             ctl_api_text(json_array_get(replies, 0), "hash"));
+    run->launch.version = c.version;
+    return r;
 }
 
-/* Removes the unit, and does not wait until the machines have. If that fails, RemoveAfterSec= removes it. */
+/* Removes the unit, and does not wait until the machines have. If that fails, RemoveAfterSec= removes it. A
+ * unit that another user has replaced or started again stays. */
 static void remove_unit(const struct run *run)
 {
-    _cleanup_(json_decrefp) json_t *changes = json_pack("[{s:s, s:b}]", "name", run->unit, "destroy", 1),
-                                   *generations = json_object();
+    _cleanup_(json_decrefp)
+        json_t *changes = json_pack("[{s:s, s:b, s:s, s:I}]", "name", run->unit, "destroy", 1, "ifHash",
+                                    run->launch.hash, "ifLaunchedBy", run->launch.version),
+               *generations = json_object();
     struct err err = {0};
 
     change_post(run->ctl->api, changes, generations, &err);
@@ -245,7 +233,7 @@ static void remove_unit(const struct run *run)
 static int wait_for_end(const struct run *run)
 {
     const struct run_follow follow = {
-        .ctl = run->ctl, .unit = run->unit, .label = run->label, .jobs = &run->jobs};
+        .ctl = run->ctl, .unit = run->unit, .label = run->label, .jobs = &run->jobs, .launch = &run->launch};
     bool ended;
     int code = run_follow(&follow, &ended);
 

@@ -40,7 +40,6 @@ struct removal {
     json_t *before;
     /* Not the first try: this command may have destroyed a missing unit. */
     bool again;
-    struct change_guard guard;
     int code; /* The worst exit code so far, without failed requests. */
 };
 
@@ -54,7 +53,6 @@ static void removal_done(struct removal *m)
     strlist_done(&m->triggers);
     json_decref(m->changes);
     json_decref(m->before);
-    change_guard_done(&m->guard);
 }
 
 /* Refuses a unit, and prints the reason once, even after several tries. */
@@ -136,21 +134,11 @@ static void say_unknown(const struct removal *m)
         print_error("Units not found in registry:%s", names.text);
 }
 
-/* Whether the unit is down as far as the command wants it, or further. */
-static bool is_down(const struct removal *m, const json_t *unit)
-{
-    const char *state = ctl_api_text(unit, "desiredState"), *wanted = actions[m->what].desired;
-
-    return unit == NULL || (wanted != NULL && (streq(state, wanted) || streq(state, "inactive")));
-}
-
 static int plan_unit(struct removal *m, struct cluster_units *stored, const char *name, struct err *err)
 {
     const json_t *unit;
     int r = cluster_units_get(stored, name, &unit, err);
 
-    if (r == 0 && change_guard_has_changed(&m->guard, name, unit) && !is_down(m, unit))
-        r = change_guard_check(&m->guard, name, err);
     if (r < 0)
         return r;
     if (unit == NULL)
@@ -216,7 +204,6 @@ static int commit(struct removal *m, const struct strlist *args, json_t *generat
         if (!m->again)
             say_unknown(m);
         r = change_post(m->ctl->api, m->changes, generations, err);
-        m->guard.uncertain |= ctl_api_is_unanswered(r);
         if (!change_try_again(r, try))
             return r;
     }

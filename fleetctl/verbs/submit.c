@@ -32,13 +32,12 @@ static int commit(struct unit_plan *c, json_t *generations)
 
     for (unsigned try = 1;; try++) {
         err = (struct err){0};
-        r = unit_plan_compute(c, &err);
+        r = unit_plan_compute(c, generations, &err);
         if (r < 0) {
-            ctl_fail(&err, r, "%s", actions[r == -ESTALE ? c->desired : UNIT_STATE_INACTIVE].failure);
+            ctl_fail(&err, r, "%s", actions[UNIT_STATE_INACTIVE].failure);
             return r == -ENXIO ? CTL_EXIT_NO_UNIT : CTL_EXIT_FAILED;
         }
         r = change_post(c->ctl->api, c->changes, generations, &err);
-        c->guard.uncertain |= ctl_api_is_unanswered(r);
         if (!change_try_again(r, try))
             break;
     }

@@ -6,7 +6,6 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
 
 #include <jansson.h>
 #include <uthash.h>
@@ -15,8 +14,11 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "fleetd/api/metrics.h"
+#include "fleetd/api/older_leader.h"
+#include "fleetd/api/request_id.h"
 #include "fleetd/http/json.h"
 #include "fleetd/security/audit.h"
+#include "protocol/api_headers.h"
 #include "protocol/api_reasons.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/registry.h"
@@ -38,7 +40,7 @@ struct pending {
     Fleet__ApiRequest message; /* Borrows from the request, 'labels' and 'request_id'. */
     Fleet__Caller caller;
     Fleet__Label *labels, **label_list;
-    uint8_t request_id[REQUEST_ID_SIZE];
+    struct request_id request_id;
     uint64_t deadline_ms; /* On the loop's clock. */
     bool lasting;         /* It has its own deadline once the leader has it. */
     bool once;            /* An order: never send it to a second leader. */
@@ -46,7 +48,7 @@ struct pending {
     bool congested;       /* It waits because the session is busy. */
     /* The JSON error with which the leader has refused the request; NULL: none. */
     char *refusal;
-    bool uncertain;      /* A lost leader may have carried it out. */
+    bool uncertain;      /* An earlier attempt may have been applied. */
     uint64_t version;    /* The registry's version before that. */
     uint64_t arrived_ms; /* On the loop's clock. */
     UT_hash_handle hh;
@@ -114,7 +116,7 @@ static void pending_fail(struct router *router, struct pending *pending, const c
         struct audit_event event =
             event_of(request, status, uncertain ? "its outcome is not known here" : why);
 
-        event.request_id = pending->request_id;
+        event.request_id = pending->request_id.bytes;
         audit_change(&event);
     }
     pending_free(router, pending);
@@ -140,7 +142,24 @@ static const char *trouble(struct router *router)
 
 /* ---- waiting ---- */
 
-static void pending_send(struct router *router, struct pending *pending)
+/* Refuses a change that an older leader would accept without understanding it. Returns whether it did. */
+static bool refuse_by_level(struct router *router, struct pending *pending)
+{
+    struct http_request *request = pending->request;
+    struct err err = {0};
+    struct audit_event event;
+
+    if (older_leader_check(&pending->message, router->callbacks.level(router->data), &err) >= 0)
+        return false;
+    event = event_of(request, 409, err.text);
+    audit_change(&event);
+    pending_free(router, pending);
+    reply_error(request, 409, err.text);
+    return true;
+}
+
+/* Sends the request if that is possible now. Returns false if it was refused instead, and is freed. */
+static bool pending_send(struct router *router, struct pending *pending)
 {
     const bool privileged = pki_role_includes(pending->request->caller->role, PKI_ROLE_OPERATOR);
     Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
@@ -148,7 +167,9 @@ static void pending_send(struct router *router, struct pending *pending)
     pending->congested = router->callbacks.queued(router->data) >
                          (privileged ? QUEUED_PRIVILEGED_MAX : QUEUED_UNPRIVILEGED_MAX);
     if (pending->congested)
-        return;
+        return true;
+    if (refuse_by_level(router, pending))
+        return false;
     if (!pending->uncertain)
         pending->version = router->callbacks.version(router->data);
     pending->message.sent_version = pending->uncertain ? pending->version : 0;
@@ -156,6 +177,7 @@ static void pending_send(struct router *router, struct pending *pending)
     message.message_case = FLEET__SESSION_UP__MESSAGE_API_REQUEST;
     message.api_request = &pending->message;
     pending->sent = router->callbacks.send(&message, router->data);
+    return true;
 }
 
 static void on_timer(uv_timer_t *timer);
@@ -183,8 +205,8 @@ static void on_timer(uv_timer_t *timer)
                          pending->sent ? "the last known leader does not respond" : trouble(router));
             continue;
         }
-        if (!pending->sent)
-            pending_send(router, pending);
+        if (!pending->sent && !pending_send(router, pending))
+            continue;
         unsent = unsent || !pending->sent;
         if (pending->deadline_ms < next_ms)
             next_ms = pending->deadline_ms;
@@ -237,19 +259,22 @@ static void fill_message(struct pending *pending)
     access_to_wire(request->caller, &pending->caller);
     message->caller = &pending->caller;
     if (api_request_changes(message))
-        message->request_id = (ProtobufCBinaryData){.len = REQUEST_ID_SIZE, .data = pending->request_id};
+        message->request_id =
+            (ProtobufCBinaryData){.len = REQUEST_ID_SIZE, .data = pending->request_id.bytes};
 }
 
-static struct pending *pending_new(struct router *router, struct http_request *request)
+static struct pending *pending_new(struct router *router, struct http_request *request,
+                                   const struct request_id *id)
 {
     struct pending *pending = NEW0(struct pending);
 
     pending->id = ++router->last_id;
     pending->request = request;
     request->owner = pending;
-    if (getrandom(pending->request_id, sizeof pending->request_id, 0) != (ssize_t)sizeof pending->request_id)
-        abort();
+    pending->request_id = *id;
     fill_message(pending);
+    pending->uncertain = id->is_retry && pending->message.request_id.len > 0;
+    pending->version = id->since_version;
     pending->lasting = api_request_lasts(&pending->message);
     pending->once = api_request_is_order(&pending->message);
     pending->arrived_ms = uv_now(router->loop);
@@ -363,6 +388,8 @@ void router_request(struct router *router, struct http_request *request)
 {
     const enum pki_role needed = api_role_needed(request->path, request->method, request->caller);
     struct pending *pending;
+    struct request_id id;
+    struct err err = {0};
 
     if (refuse(router, request, needed, is_about_host(request)))
         return;
@@ -375,13 +402,22 @@ void router_request(struct router *router, struct http_request *request)
                      "HOST:PORT --token-file FILE\" joins one");
         return;
     }
-    pending = pending_new(router, request);
+    if (request_id_of(request, &id, &err) < 0) {
+        reply_error(request, 400, err.text);
+        return;
+    }
+    pending = pending_new(router, request, &id);
+    if (pending->once && request->idempotency_key != NULL) {
+        pending_free(router, pending);
+        reply_error(request, 400, "an action is not recorded, so it cannot have the header " API_HEADER_KEY);
+        return;
+    }
     if (api_request_is_local(&pending->message)) {
         answer_here(router, pending);
         return;
     }
-    pending_send(router, pending);
-    check_within(router, pending->sent ? ROUTER_READ_MS : RETRY_MS);
+    if (pending_send(router, pending))
+        check_within(router, pending->sent ? ROUTER_READ_MS : RETRY_MS);
 }
 
 void router_gone(struct router *router, struct http_request *request)
@@ -414,6 +450,24 @@ static void retry(struct router *router, struct pending *pending, const Fleet__A
     check_within(router, RETRY_MS);
 }
 
+static void pass_on(struct router *router, struct http_request *request, const Fleet__ApiReply *reply)
+{
+    if (reply->status < 200 || reply->status > 599) {
+        reply_error(request, 502, "the leader's response is invalid; the leader may run a newer version");
+    } else if (router->callbacks.level(router->data) < FEATURE_LEVEL && older_leader_lacks_route(reply)) {
+        /* The status stays: by it, clients fall back to older routes. */
+        _cleanup_(freep) char *text =
+            xasprintf("the leader runs an older version of fleet, which does not support %s %s: finish the "
+                      "upgrade (fleetctl list-machines shows the older machines)",
+                      request->method, request->path);
+
+        reply_error(request, 404, text);
+    } else {
+        http_reply(request, reply->status, reply->content_type[0] != '\0' ? reply->content_type : NULL,
+                   reply->body.data, reply->body.len);
+    }
+}
+
 void router_reply(struct router *router, const Fleet__ApiReply *reply)
 {
     struct pending *pending;
@@ -437,14 +491,13 @@ void router_reply(struct router *router, const Fleet__ApiReply *reply)
         retry(router, pending, reply);
         return;
     }
-    request = pending->request;
-    pending_free(router, pending);
-    if (reply->status < 200 || reply->status > 599) {
-        reply_error(request, 502, "the leader's response is invalid; the leader may run a newer version");
+    if (reply->status == 503 && pending->uncertain) { /* Status 503 promises that nothing was changed. */
+        pending_fail(router, pending, "the next leader is not ready");
         return;
     }
-    http_reply(request, reply->status, reply->content_type[0] != '\0' ? reply->content_type : NULL,
-               reply->body.data, reply->body.len);
+    request = pending->request;
+    pending_free(router, pending);
+    pass_on(router, request, reply);
 }
 
 void router_connected(struct router *router)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Passes the API requests of this host's clients to the leader, and the answers back. Without a leader a
  * request waits for a short time. If the leader is lost, the request goes to the next leader with the same
- * request id, so a change is made only once.
+ * request id, so a change is made only once. A client can repeat a change in the same way (request_id.h).
  *
  * This host itself answers reads with stale=yes, /status, /metrics, wrong paths and methods, the
  * description of the API, and clients that lack the role (fleetd/security/access.h). For all other
@@ -30,6 +30,8 @@ struct router_callbacks {
     bool (*member)(void *data);         /* Whether this host belongs to a cluster. */
     /* The latest version of the registry that this host knows; 0: none. */
     uint64_t (*version)(void *data);
+    /* The cluster's feature level is at most this. FEATURE_LEVEL unless an older version leads. */
+    unsigned (*level)(void *data);
     /* Whether this caller has the role 'needed', as far as this host knows. 'here': this host answers the
      * request itself, so the leader will not check. Returns -EACCES with the reason. */
     int (*admit)(const struct access_caller *caller, enum pki_role needed, bool here, struct err *err,

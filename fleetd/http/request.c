@@ -13,6 +13,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"
+#include "protocol/api_headers.h"
 #include "protocol/limits.h"
 
 /* The body of a refused request is read up to this size, and dropped, so that the client reads the response.
@@ -115,9 +116,15 @@ static bool has_raw_nul(const struct exchange *p, const char *version)
     return at > behind && at - behind < HTTP_CONNECTION_MEMORY;
 }
 
+/* Returns the first such header, or NULL. It is valid as long as the request. */
+static const char *header_of(const struct exchange *p, const char *name)
+{
+    return MHD_lookup_connection_value(p->connection, MHD_HEADER_KIND, name);
+}
+
 static bool has_header(const struct exchange *p, const char *name)
 {
-    return MHD_lookup_connection_value(p->connection, MHD_HEADER_KIND, name) != NULL;
+    return header_of(p, name) != NULL;
 }
 
 /* Fills in the request, except its body. Refuses a target that is wrong or unclean. */
@@ -133,6 +140,8 @@ static void read_head(struct exchange *p, const char *method, const char *versio
     p->request.query_count = p->url.query_count;
     p->request.content_type = p->content_type;
     p->request.user_agent = p->user_agent != NULL ? p->user_agent : "";
+    p->request.idempotency_key = header_of(p, API_HEADER_KEY);
+    p->request.retry_since = header_of(p, API_HEADER_RETRY);
     p->request.peer = p->client->peer.text;
     p->request.caller = &p->client->peer.caller;
     if (has_raw_nul(p, version))

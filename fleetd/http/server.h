@@ -48,6 +48,8 @@ struct http_request {
     unsigned content_type_count;
     const char *user_agent; /* "" if there is none. */
     bool has_origin;        /* The request has the header "Origin". */
+    /* The headers of protocol/api_headers.h; NULL: the request has none. */
+    const char *idempotency_key, *retry_since;
     const void *body;
     size_t body_size;
     const char *peer; /* For the journal: "uid 0 pid 412" or "address:port". */

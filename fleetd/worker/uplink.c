@@ -56,8 +56,9 @@ struct uplink {
     char leader[ADDRESS_MAX + 1];  /* The leader's address, from Raft or a member; "": unknown. */
     char dialled[ADDRESS_MAX + 1]; /* The address that 'conn' was opened to. */
     uint64_t leader_term;
-    unsigned failures; /* Consecutive failures to reach the leader that Raft names. */
-    bool greeted;      /* In GREETING: the peer has answered. */
+    unsigned leader_level; /* The feature level of the peer's version. */
+    unsigned failures;     /* Consecutive failures to reach the leader that Raft names. */
+    bool greeted;          /* In GREETING: the peer has answered. */
     /* The leader has refused the session. Do not ask other members, and wait before the next attempt. */
     bool refused;
     bool named; /* Raft has named 'leader'. Then no other member is asked. */
@@ -221,6 +222,7 @@ static void on_open(struct conn *conn, const Fleet__Welcome *welcome, void *data
         return;
     }
     uplink->greeted = true;
+    uplink->leader_level = welcome->level;
     set_timer(uplink, INFORMED_MS);
     uplink_continue(uplink);
 }
@@ -517,6 +519,11 @@ size_t uplink_queued(const struct uplink *uplink)
 uint64_t uplink_version(const struct uplink *uplink)
 {
     return uplink->version;
+}
+
+unsigned uplink_leader_level(const struct uplink *uplink)
+{
+    return uplink->leader_level;
 }
 
 bool uplink_is_open(const struct uplink *uplink)

@@ -81,6 +81,8 @@ void uplink_continue(struct uplink *uplink);
 bool uplink_is_open(const struct uplink *uplink);
 /* The address of the leader whose session is open, or "". */
 const char *uplink_leader(const struct uplink *uplink);
+/* While the session is open: the highest feature level that the leader's version supports. */
+unsigned uplink_leader_level(const struct uplink *uplink);
 /* SessionOpen was sent, and the answer is yet to come. */
 bool uplink_is_opening(const struct uplink *uplink);
 /* Why the session is not open, as a text for people. */

@@ -5,6 +5,7 @@
 
 #include <assert.h>
 
+#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "raftstore/registry/clients.h"
 #include "units/file.h"
@@ -24,8 +25,8 @@ static const struct feature_level levels[] = {
     [6] = {"2.6.0", "one-off jobs (RunOnce=), unit expiry (ExpireSec=), timers that keep their last run "
                     "when they move, and service discovery (Announce=, Needs=)"},
     [7] = {"2.7.0", "client certificates for external schedulers (client-cert --role scheduler)"},
-    [8] = {"2.8.0", "a revision for each running copy, waiting for jobs (Needs=NAME.service), request ids "
-                    "from clients, and updates without a restart"},
+    [8] = {"2.8.0", "a revision for each running copy, waiting for jobs (Needs=NAME.service), "
+                    "and updates without a restart"},
 };
 
 _Static_assert(ARRAY_SIZE(levels) == FEATURE_LEVEL + 1, "each level has its row");
@@ -149,4 +150,38 @@ unsigned level_of_command(const Fleet__Command *command)
     case _FLEET__COMMAND__BODY__CASE_IS_INT_SIZE: break;
     }
     return 0; /* The registry refuses an unknown command. */
+}
+
+/* What makes a change of units need this level; NULL: only the level's row can say. See level_of_unit(). */
+static const char *feature_of_units(unsigned level)
+{
+    switch (level) {
+    case FEATURE_LEVEL_LINES:
+        return "a unit file with a line of more than 2047 bytes (a backslash at a space continues it on the "
+               "next line)";
+    case FEATURE_LEVEL_REPLICAS: return "a template with replicas";
+    case FEATURE_LEVEL_ROLLOUTS: return "a rollout (fleetctl apply)";
+    case FEATURE_LEVEL_PLACEMENT: return "a unit file with labels, reservations, spread or another scheduler";
+    case FEATURE_LEVEL_JOBS:
+        return "a job (fleetctl run, RunOnce=), a unit that expires (ExpireSec=) or service discovery "
+               "(Announce=, Needs=)";
+    default: return NULL;
+    }
+}
+
+char *level_refusal(const Fleet__Command *command)
+{
+    static const char hint[] = "fleetctl list-machines says which do not";
+    const unsigned level = level_of_command(command);
+    const char *feature = NULL;
+
+    if (command->body_case == FLEET__COMMAND__BODY_CHANGE_UNITS)
+        feature = feature_of_units(level);
+    else if (level == FEATURE_LEVEL_SCHEDULER_ROLE)
+        feature = "the role scheduler";
+    if (feature != NULL)
+        return xasprintf("%s waits until all hosts of the cluster run fleet %s or newer (%s)", feature,
+                         levels[level].version, hint);
+    return xasprintf("this waits until all hosts of the cluster run fleet %s or newer (%s), which adds: %s",
+                     levels[level].version, hint, levels[level].features);
 }

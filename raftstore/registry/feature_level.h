@@ -55,3 +55,6 @@ const struct feature_level *level_row(unsigned level);
 
 /* The lowest feature level at which the leader may propose this command. */
 unsigned level_of_command(const Fleet__Command *command);
+
+/* Says why a cluster below that level refuses the command. The caller owns the text. */
+char *level_refusal(const Fleet__Command *command);

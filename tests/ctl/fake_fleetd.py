@@ -91,6 +91,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         path = path[len(PREFIX):] if path.startswith(PREFIX) else "?" + path
         with fake.lock:
             fake.log.append((self.command, path, query, obj, size))
+            if "Idempotency-Key" in self.headers:
+                fake.keys.append((self.headers["Idempotency-Key"], self.headers.get("Fleet-Retry-Since")))
             rule = fake.match(self.command, path, query)
             if rule is not None:
                 rule["body"] = obj
@@ -140,6 +142,7 @@ class Fake:
         self.fates: dict[str, Json] = {}            # name -> entity of /wait, instead of what was asked for
         self.rules: list[Json] = []
         self.log: list[Request] = []
+        self.keys: list[tuple[str, str | None]] = []  # Idempotency-Key and Fleet-Retry-Since of each request with a key.
         self.version = 0
         self.page = 100
         self.old = False   # It knows nothing of "stop".

@@ -248,48 +248,25 @@ def test_others_changed_it_meanwhile(b: Bench) -> None:
     b.expect(["stop", "a"], 1, "", "Error stopping units: outcome unknown: the leader was lost\n")
 
 
-def test_destroy_with_unknown_outcome_that_was_done(b: Bench) -> None:
-    b.fake.add("a.service", SERVICE)
-    b.fake.on("POST", "/units", status=504, message="outcome unknown", times=1)
-    b.fake.on("GET", "/units/a.service", status=200, json=dict(b.fake.units["a.service"]), times=1)
-    del b.fake.units["a.service"]
-    b.expect(["destroy", "a", "never"], 4, "Destroyed a.service\n", "Unit never.service not found\n")
-
-
-def test_a_job_whose_start_was_done_is_not_run_again(b: Bench) -> None:
-    """Its first request has no answer, but was applied: the job has finished when fleetctl looks again."""
+def test_a_job_that_another_client_has_just_started_is_not_run_again(b: Bench) -> None:
     b.file("new.service", OTHER)
     b.fake.on("GET", "/units/new.service", status=404, message="unit does not exist", times=1)
-    b.fake.on("POST", "/units", status=504, message="outcome unknown", times=1)
     b.fake.add("new.service", OTHER, "launched")
     finished = {"desiredState": "inactive", "result": "succeeded"}
     b.fake.on("GET", "/units/new.service", json=b.fake.units["new.service"] | finished, times=1)
     b.expect(["start", "new"], 0, f"Unit new.service launched on {LEGEND}\n", "")
     assert [body["units"][0].get("again", False) for body in b.posted()] == [False], b.posted()
-    b.fake.log.clear()
-    b.fake.on("GET", "/units/new.service", json=dict(b.fake.units["new.service"]), times=1)
-    b.fake.on("POST", "/units", status=504, message="outcome unknown", times=1)
-    b.fake.units["new.service"]["generation"] += 1
-    b.expect(["start", "new"], 0, f"Unit new.service launched on {LEGEND}\n", "")
-    assert [body["units"][0].get("again", False) for body in b.posted()] == [True], b.posted()
-    b.fake.log.clear()
-    b.fake.on("POST", "/units", status=504, message="outcome unknown", times=1)  # This one was lost.
-    b.expect(["start", "new"], 0, f"Unit new.service launched on {LEGEND}\n", "")
-    assert [body["units"][0].get("again", False) for body in b.posted()] == [True, True], b.posted()
 
 
-def test_a_further_try_does_not_undo_a_later_change(b: Bench) -> None:
-    """The first request has no answer, but was applied. Then somebody else has put the unit back as it was."""
-    b.file("a.service", OTHER)
-    for command, state in ((["stop"], "launched"), (["unload"], "launched"), (["destroy"], "launched"), (["load"], "inactive"),
-                           (["start"], "loaded"), (["start", "--replace"], "launched"), (["submit", "--replace"], "inactive")):
-        b.fake.reset()
-        b.fake.add("a.service", SERVICE, state)
-        b.fake.on("GET", "/units/a.service", json=dict(b.fake.units["a.service"]), times=1)
-        b.fake.on("POST", "/units", status=504, message="outcome unknown", times=1)
-        b.fake.units["a.service"]["generation"] += 2
-        b.expect([*command, "a"], 1, "", ["unit a.service has changed since; check its state before you repeat the command"])
-        assert len(b.posted()) == 1, (command, b.posted())
+def test_a_conflict_in_a_later_request_does_not_start_the_first_units_again(b: Bench) -> None:
+    names = [f"u{i:04}.service" for i in range(1001)]
+    for name in names:
+        b.fake.add(name, OTHER, "launched")
+    for _ in range(3):  # Two dry runs, and the first request.
+        b.fake.on("POST", "/units", call=lambda body: {"units": [dict(u, generation=1) for u in body["units"]]}, times=1)
+    b.fake.on("POST", "/units", status=409, message="unit u1000.service has changed", times=1)
+    b.expect(["start", "--no-block", *names], 0, None, "")
+    assert [unit["name"] for unit in b.posted()[-1]["units"]] == ["u1000.service"]
 
 
 def test_a_unit_that_others_took_away_meanwhile(b: Bench) -> None:
@@ -404,19 +381,6 @@ def test_restart_is_not_asked_for_twice(b: Bench) -> None:
     b.expect(["restart", "a"], 0, [f"Unit a.service launched on {LEGEND}\n"], None)
 
 
-def test_restart_that_was_cut_off_is_not_called_safe_to_repeat(b: Bench) -> None:
-    b.fake.add("a.service", SERVICE, "launched")
-    b.fake.on("POST", "/units", close=True)
-    code, _, err = b.run("restart", "a")
-    assert code == 1 and "the outcome is unknown" in err and "safe" not in err, err
-    b.fake.on("POST", "/rollouts", close=True)
-    for verb in ("rollback", "start"):
-        code, _, err = b.run(verb, "a")
-        assert code == 1 and "the outcome is unknown" in err and "safe" not in err, err
-    code, _, err = b.run("stop", "a")
-    assert code == 1 and "the outcome is unknown, and it is safe to repeat the command" in err, err
-
-
 def test_restart_of_many_does_none_twice(b: Bench) -> None:
     """Somebody destroys a unit of the second request after the first one was applied."""
     names = [f"u{i:04}.service" for i in range(1001)]
@@ -514,7 +478,7 @@ def test_status_exit_codes(b: Bench) -> None:
     _, out, _ = b.expect(["status", "-o", "json", "good", "dead"], 3, None, "")
     assert [(u["name"], len(u["machines"])) for u in json.loads(out)] == [("good.service", 2), ("dead.service", 1)]
     b.fake.on("GET", "/status/good.service", status=404, message="", times=1)  # A leader that does not know the path.
-    b.expect(["status", "good"], 1, "", ["Error retrieving unit: ", "/status/good.service?lines=10 with status 404"])
+    b.expect(["status", "good"], 1, "", ["Error retrieving unit: ", "is older than this fleetctl, and does not support GET /fleet/v1/status/good.service: upgrade"])
 
 
 def test_status_without_a_leader(b: Bench) -> None:
@@ -1352,7 +1316,7 @@ def test_slow_server(b: Bench) -> None:
     b.file("n.service", SERVICE)
     b.fake.on("POST", "/units", sleep=20, status=500)
     b.expect(["--request-timeout=0.5", "submit", "n"], 1, "",
-             ["within 0.5 s; the outcome is unknown, and it is safe to repeat the command\n"])
+             ["within 0.5 s; the outcome is unknown\n"])
 
 
 def test_usage(b: Bench) -> None:

@@ -240,7 +240,7 @@ def test_leave_without_an_answer_that_was_not_heard(b: Bench) -> None:
 
 
 def test_leave_waits_for_fleetd(b: Bench) -> None:
-    b.fake.on("GET", "/status", json={"cluster": CLUSTER, "machineID": MACHINE}, times=3)
+    b.fake.on("GET", "/status", json={"cluster": CLUSTER, "machineID": MACHINE}, times=6)  # Also before each change.
     b.fake.on("GET", "/status", close=True, times=2)
     leaving(b)
     b.fake.on("DELETE", f"/machines/{MACHINE}", status=204)

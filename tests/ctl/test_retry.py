@@ -76,3 +76,60 @@ def test_run_tells_an_expired_job_by_the_reason(b: Bench) -> None:
         b.fake.on("POST", "/output", json={"units": [{"name": "x.service", "ended": True, "state": "gone"}]})
         fails(b, "/history/x.service", 404, 1, **error)
         b.expect(["run", "--wait", "--unit=x", "true"], code, "", [error.get("detail", "it was destroyed at noon")])
+
+
+CHANGES = [("/units", ["stop", "a"]), ("/units", ["destroy", "a"]), ("/units", ["start", "a"]), ("/units", ["restart", "a"]),
+           ("/units", ["run", "true"]), ("/rollouts", ["rollback", "a"])]
+
+
+def test_a_change_without_a_response_is_repeated_with_its_key(b: Bench) -> None:
+    keys = set()
+    for path, command in CHANGES:
+        b.fake.reset()
+        b.fake.add("a.service", SERVICE, "launched")
+        b.fake.on("GET", "/status", json={"retrySince": 7}, times=1)
+        b.fake.on("GET", "/status", json={"retrySince": 9})
+        b.fake.on("POST", path, close=True, times=1)
+        b.fake.on("POST", "/rollouts", status=204)
+        b.expect([*command[:1], "--no-block", *command[1:]], 0, None, None)
+        key = b.fake.keys[0][0]
+        assert b.fake.keys == [(key, None), (key, "7")], (command, b.fake.keys)
+        first, second = b.fake.requests("POST", path)
+        assert first == second, command
+        keys.add(key)
+    assert len(keys) == len(CHANGES)
+
+
+def test_a_change_is_not_repeated_to_a_fleetd_without_keys(b: Bench) -> None:
+    for path, command in CHANGES:
+        b.fake.reset()
+        b.fake.add("a.service", SERVICE, "launched")
+        b.fake.on("POST", path, close=True)
+        _, _, err = b.expect(command, 1, "", ["the outcome is unknown"])
+        assert "safe" not in err and len(b.fake.requests("POST", path)) == 1, (command, err)
+
+
+def test_a_change_is_not_repeated_after_an_upgrade_or_a_downgrade(b: Bench) -> None:
+    for before, after in (({}, {"retrySince": 7}), ({"retrySince": 7}, {})):
+        b.fake.reset()
+        b.fake.on("GET", "/status", json=before, times=1)
+        b.fake.on("GET", "/status", json=after)
+        b.fake.on("POST", "/units", close=True, times=1)
+        b.expect(["run", "true"], 1, "", ["the outcome is unknown"])
+        assert len(b.posted()) == 1, before
+
+
+def test_a_retry_that_does_not_reach_the_registry_leaves_the_outcome_unknown(b: Bench) -> None:
+    for status in (403, 503):
+        b.fake.reset()
+        b.fake.on("GET", "/status", json={"retrySince": 7})
+        b.fake.on("POST", "/units", status=504, message="outcome unknown: the leader was lost", times=1)
+        b.fake.on("POST", "/units", status=status, message="nothing was changed")
+        b.expect(["--request-timeout=1", "run", "true"], 1, "", ["outcome unknown: the leader was lost\n"])
+
+
+def test_the_refusal_of_a_retry_is_the_outcome(b: Bench) -> None:
+    b.fake.on("GET", "/status", json={"retrySince": 7})
+    b.fake.on("POST", "/units", close=True, times=1)
+    b.fake.on("POST", "/units", status=409, message="unit x.service: it exists already")
+    b.expect(["run", "--unit=x", "true"], 1, "", "Error running the command: unit x.service: it exists already\n")

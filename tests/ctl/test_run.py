@@ -134,10 +134,14 @@ def test_run_refuses_wrong_options(b: Bench) -> None:
     assert b.fake.log == []
 
 
+def destroyed(b: Bench) -> list[str]:
+    return [unit["name"] for unit in b.posted()[-1]["units"] if unit.get("destroy")]
+
+
 def test_run_waits_and_ends_as_the_command(b: Bench) -> None:
     ends(b, "failed", 3, [line("one"), line("  two"), line("three", _LINE_BREAK="eof")])
     b.expect(["run", "--wait", "-q", "x"], 3, "one\n  two\nthree", "")
-    assert b.posted()[-1]["units"] == [{"name": b.posted()[0]["units"][0]["name"], "destroy": True}]
+    assert destroyed(b) == [b.posted()[0]["units"][0]["name"]]
     _, _, err = b.expect(["run", "--wait", "x"], 3, None, ["Finished with result: failed on node1", "Service runtime: 2s 500ms"])
     assert err.startswith("Running as unit: run-"), err
 
@@ -217,18 +221,13 @@ def test_run_survives_a_lost_leader(b: Bench) -> None:
     b.expect(["run", "--wait", "-q", "x"], 0, "", "")
 
 
-def test_run_after_an_unknown_outcome(b: Bench) -> None:
-    """The first request was carried out, but its answer was lost: nothing runs twice, and nothing is refused."""
+def test_run_follows_and_removes_only_its_own_launch(b: Bench) -> None:
     ends(b)
-
-    def carry_out(body: Json) -> Json:
-        for unit in body["units"]:
-            b.fake.store(unit["name"], unit["options"], "launched")
-        return {}
-
-    b.fake.on("POST", "/units", times=1, call=carry_out, close=True)
-    b.fake.on("POST", "/units", times=1, status=504, message="outcome unknown")
-    b.expect(["run", "--wait", "-q", "x"], 0, "", None)
+    b.fake.on("POST", "/units", times=1, json={"version": 41, "units": [{"name": "x.service", "hash": "ab" * 20}]})
+    b.expect(["run", "--wait", "-q", "--unit=x", "true"], 0, "", "")
+    asked = b.fake.requests("POST", "/output")[0][3]
+    assert (asked["hash"], asked["launchedBy"]) == ("ab" * 20, 41), asked
+    assert b.posted()[-1]["units"] == [{"name": "x.service", "destroy": True, "ifHash": "ab" * 20, "ifLaunchedBy": 41}]
 
 
 def test_run_names_the_unit_that_may_run(b: Bench) -> None:
@@ -297,4 +296,4 @@ def test_run_an_array(b: Bench) -> None:
     assert unit["name"] == "x@.service"
     for option in ("Service.ExecStart=:echo %i %%d", "X-Fleet.Replicas=3", "X-Fleet.MaxPer=cluster=2"):
         assert option in options_of(b)
-    assert b.posted()[-1]["units"] == [{"name": "x@.service", "destroy": True}]
+    assert destroyed(b) == ["x@.service"]

@@ -15,6 +15,7 @@
 
 #include "fleetd/api/queries/ask.h"
 #include "fleetd/api/request.h"
+#include "fleetd/api/units/launch.h"
 
 struct api_hosts;
 
@@ -66,6 +67,7 @@ struct api_hosts {
     /* The request follows the output of jobs (output.h). It also waits while no host has them, and reads on
      * where they have run. */
     bool output;
+    struct api_launch launch;      /* Of these jobs. Borrows from 'body'. */
     uint64_t begin_ms;             /* The hosts are asked from then on; 0: at once. */
     struct strlist ended;          /* The jobs of which the answer has all output. */
     struct api_hosts *prev, *next; /* In api->following. */

@@ -20,17 +20,18 @@
 #define DETAILS_MAX 32 /* With more units, only those that have ended are in the answer. */
 
 /* Whether no further run follows by itself: a finished job is inactive. */
-static bool has_ended(const struct api_request *request, const char *name)
+static bool has_ended(const struct api_hosts *hosts, const char *name)
 {
-    const struct registry_unit *unit = registry_unit(api_registry(request), name);
+    const struct registry_unit *unit = api_launch_unit(&hosts->launch, api_registry(hosts->request), name);
 
-    return unit == NULL || unit->desired != UNIT_STATE_LAUNCHED;
+    return unit == NULL || unit->desired != UNIT_STATE_LAUNCHED ||
+           api_launch_final_run(&hosts->launch, unit) != NULL;
 }
 
 static bool one_has_ended(const struct api_hosts *hosts)
 {
     for (size_t i = 0; i < hosts->units.count; i++)
-        if (has_ended(hosts->request, hosts->units.items[i]))
+        if (has_ended(hosts, hosts->units.items[i]))
             return true;
     return false;
 }
@@ -47,9 +48,19 @@ static json_t *run_json(const struct api_request *request, const struct registry
     return json;
 }
 
-static json_t *unit_json(const struct api_request *request, const char *name)
+/* The name belongs to no unit, or to another one. */
+static json_t *gone_json(const char *name)
 {
-    const struct registry_unit *unit = registry_unit(api_registry(request), name);
+    return json_pack("{s:s, s:b, s:s}", "name", name, "waiting", 0, "state",
+                     unit_outcome_to_string(OUTCOME_GONE));
+}
+
+static json_t *unit_json(const struct api_hosts *hosts, const struct registry_unit *unit)
+{
+    const struct api_request *request = hosts->request;
+    const char *name = unit->name;
+    const struct registry_run *final = api_launch_final_run(&hosts->launch, unit);
+    const size_t run_count = final != NULL ? (size_t)(final - unit->runs.items) + 1 : unit->runs.count;
     _cleanup_(scheduler_status_freep) struct scheduler_status *status =
         scheduler_status_new(api_scheduler(request), name);
     const struct registry_machine *machine = registry_machine(api_registry(request), status->machine_id);
@@ -57,15 +68,16 @@ static json_t *unit_json(const struct api_request *request, const char *name)
     struct registry_run run;
 
     http_json_set_text(json, "name", name);
-    json_object_set_new(json, "waiting",
-                        json_boolean(unit != NULL && !has_ended(request, name) &&
-                                     !api_run_goes_on(request, unit, unit->target, &run)));
+    json_object_set_new(
+        json, "waiting",
+        json_boolean(!has_ended(hosts, name) && !api_run_goes_on(request, unit, unit->target, &run)));
     http_json_set_text(json, "state", unit_outcome_to_string(status->outcome));
-    http_json_set_text(json, "result", unit != NULL ? run_result_to_string(unit->runs.finished) : "");
+    http_json_set_text(json, "result",
+                       run_result_to_string(final != NULL ? final->result : unit->runs.finished));
     http_json_set_text(json, "machineID", status->machine_id);
     http_json_set_text(json, "hostname", machine != NULL ? machine->hostname : "");
     http_json_set_text(json, "reason", status->reason);
-    for (size_t i = 0; unit != NULL && i < unit->runs.count; i++)
+    for (size_t i = 0; i < run_count; i++)
         json_array_append_new(runs, run_json(request, unit, &unit->runs.items[i]));
     http_json_set_array(json, "runs", runs);
     return json;
@@ -79,11 +91,13 @@ static json_t *output_json(const struct api_hosts *hosts)
 
     for (size_t i = 0; i < hosts->units.count; i++) {
         const bool ended = strlist_has(&hosts->ended, hosts->units.items[i]);
+        const struct registry_unit *stored =
+            api_launch_unit(&hosts->launch, api_registry(hosts->request), hosts->units.items[i]);
         json_t *unit;
 
         if (!ended && hosts->units.count > DETAILS_MAX)
             continue;
-        unit = unit_json(hosts->request, hosts->units.items[i]);
+        unit = stored != NULL ? unit_json(hosts, stored) : gone_json(hosts->units.items[i]);
         json_object_set_new(unit, "ended", json_boolean(ended));
         json_array_append_new(units, unit);
     }
@@ -109,6 +123,10 @@ static int read_request(struct api_hosts *hosts, struct err *err)
         r = api_hosts_read_cursor(hosts, cursor, err);
     if (r >= 0)
         r = http_json_get_count(hosts->body, "waitMs", 0, &wait_ms, err);
+    if (r >= 0)
+        r = http_json_get_string(hosts->body, "hash", &hosts->launch.hash, err);
+    if (r >= 0)
+        r = http_json_get_count(hosts->body, "launchedBy", 0, &hosts->launch.version, err);
     if (r < 0)
         return r;
     if (identifier[0] == '\0')
@@ -134,7 +152,7 @@ static void ask_finally(struct api_hosts *hosts)
     char **units = hosts->units.items;
 
     for (size_t i = 0; i < hosts->units.count; i++)
-        if (has_ended(hosts->request, units[i])) {
+        if (has_ended(hosts, units[i])) {
             char *const ended = units[i];
 
             strlist_add(&hosts->ended, ended);

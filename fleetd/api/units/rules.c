@@ -105,8 +105,7 @@ int api_change_check_template(const struct registry_unit *before, const struct r
     return err_set(err, -EINVAL, "a template with replicas cannot become global: unload it first");
 }
 
-void api_change_describe(const struct registry *registry, const struct requirements *requirements,
-                         Fleet__UnitChange *change)
+void api_change_describe_options(const struct requirements *requirements, Fleet__UnitChange *change)
 {
     const enum requirements_era era =
         change->has_text && requirements != NULL ? requirements->era : REQUIREMENTS_FIRST;
@@ -114,6 +113,12 @@ void api_change_describe(const struct registry *registry, const struct requireme
     change->places = era >= REQUIREMENTS_PLACEMENT;
     change->runs = era >= REQUIREMENTS_JOBS;
     change->needs_jobs = era >= REQUIREMENTS_NEEDED_JOBS;
+}
+
+void api_change_describe(const struct registry *registry, const struct requirements *requirements,
+                         Fleet__UnitChange *change)
+{
+    api_change_describe_options(requirements, change);
     if (unit_name_is_template(change->name) && requirements != NULL && requirements->has_replicas &&
         registry_level(registry) >= FEATURE_LEVEL_REPLICAS)
         change->file_replicas = requirements->replicas + 1;

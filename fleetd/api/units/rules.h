@@ -46,6 +46,9 @@ int api_change_check_template(const struct registry_unit *before, const struct r
 void api_change_describe(const struct registry *registry, const struct requirements *requirements,
                          Fleet__UnitChange *change);
 
+/* The part of that which decides the feature level. It needs no registry. */
+void api_change_describe_options(const struct requirements *requirements, Fleet__UnitChange *change);
+
 /* Refuses to destroy a replica, because its template would create it again. */
 int api_change_check_replica(const struct registry *registry, const char *name, struct err *err);
 

@@ -10,6 +10,7 @@ API_TESTS = \
 	tests/unit/api/test-metrics \
 	tests/unit/api/test-quota \
 	tests/unit/api/test-rebalance \
+	tests/unit/api/test-retry \
 	tests/unit/api/test-runs \
 	tests/unit/api/test-services \
 	tests/unit/api/test-truth \

@@ -153,6 +153,11 @@ static uint64_t on_version(void *data)
     return ((struct wire *)data)->version;
 }
 
+static unsigned on_level(void *data)
+{
+    return ((struct wire *)data)->level;
+}
+
 static int on_admit(const struct access_caller *caller, enum pki_role needed, bool here, struct err *err,
                     void *data)
 {
@@ -206,6 +211,7 @@ int wire_setup(void **state)
         .trouble = on_trouble,
         .member = on_member,
         .version = on_version,
+        .level = on_level,
         .admit = on_admit,
         .local = on_local,
         .status = on_status,
@@ -222,6 +228,7 @@ int wire_setup(void **state)
     assert_non_null(mkdtemp(wire->dir));
     snprintf(wire->path, sizeof wire->path, "%s/s", wire->dir);
     assert_int_equal(uv_loop_init(&wire->loop), 0);
+    wire->level = FEATURE_LEVEL;
     wire->router = router_new(&wire->loop, &router_callbacks, wire);
     wire->http = http_server_new(&wire->loop, "fleetd/9.9", &http_callbacks, wire);
     fd = http_listen_unix(wire->path, HTTP_NO_GROUP, false, NULL);

@@ -33,6 +33,7 @@ struct wire {
     size_t waiting_count;
     unsigned asked;         /* Requests that the leader has got. */
     uint64_t version;       /* The registry's version that this host knows. */
+    unsigned level;         /* The cluster's feature level, as far as this host knows. */
     unsigned forged_status; /* The status that the leader answers; 0: the real one. */
     bool http_closed, router_closed;
     char dir[64], path[96];
