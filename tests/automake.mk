@@ -4,7 +4,7 @@ include tests/unit/automake.mk
 # feeds them the files of their corpus: so they are ordinary tests.
 check_PROGRAMS += $(FUZZ_TARGETS)
 FUZZ_TARGETS = \
-	tests/fuzz/fuzz-agent-state-file tests/fuzz/fuzz-api tests/fuzz/fuzz-snapshot-assembly tests/fuzz/fuzz-backup \
+	tests/fuzz/fuzz-agent-state-file tests/fuzz/fuzz-api tests/fuzz/fuzz-snapshot-assembly tests/fuzz/fuzz-backup tests/fuzz/fuzz-calendar \
 	tests/fuzz/fuzz-certificate-request tests/fuzz/fuzz-certificate tests/fuzz/fuzz-config tests/fuzz/fuzz-decode tests/fuzz/fuzz-dns \
 	tests/fuzz/fuzz-frame tests/fuzz/fuzz-glob tests/fuzz/fuzz-greeting tests/fuzz/fuzz-http \
 	tests/fuzz/fuzz-join-reply tests/fuzz/fuzz-join-request tests/fuzz/fuzz-join-token tests/fuzz/fuzz-member-file tests/fuzz/fuzz-names \

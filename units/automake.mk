@@ -1,7 +1,6 @@
 # Unit names, unit files, [X-Fleet]. Pure: base/ and, for SHA-1, nettle.
 noinst_LIBRARIES += units/libunits.a
 units_libunits_a_SOURCES = \
-	units/calendar.c units/calendar.h \
 	units/check.c units/check.h \
 	units/dependencies.c units/dependencies.h \
 	units/directory/dropins.c units/directory/dropins.h \
@@ -19,6 +18,9 @@ units_libunits_a_SOURCES = \
 	units/requirements.c units/requirements.h \
 	units/reservation.c units/reservation.h \
 	units/restart.c units/restart.h \
+	units/schedule/calendar.c units/schedule/calendar.h \
+	units/schedule/cron.c units/schedule/cron.h \
+	units/schedule/schedule.c units/schedule/schedule.h \
 	units/selector.c units/selector.h \
 	units/service.c units/service.h \
 	units/state.c units/state.h \

@@ -9,6 +9,7 @@
 #include "units/name.h"
 #include "units/options.h"
 #include "units/requirements.h"
+#include "units/schedule/schedule.h"
 
 /* Values of Announce= and Needs= may have specifiers, which only the unit's name makes complete. */
 static int check_services(const char *name, const struct unit_file *file, struct err *err)
@@ -55,5 +56,7 @@ int unit_check(const char *name, const struct unit_file *file, struct err *err)
         r = check_services(name, file, err);
     if (r == 0 && requirements->service.announces)
         r = check_replicas(name, file, requirements->replicas, err);
+    if (r == 0 && str_has_suffix(name, ".timer"))
+        r = schedule_check(file, 0, err);
     return r;
 }

@@ -8,12 +8,10 @@
 
 #include "base/alloc.h"
 #include "base/str.h"
-#include "units/calendar.h"
 #include "units/name.h"
 #include "units/requirements.h"
+#include "units/schedule/schedule.h"
 #include "units/xfleet.h"
-
-#define CHANGE_HOURS 0xfu /* Clocks are changed between 00:00 and 04:00. */
 
 static const struct unit_option *last_option(const struct unit_file *file, const char *section,
                                              const char *name)
@@ -41,35 +39,6 @@ static bool is_yes(const struct unit_file *file, const char *section, const char
 }
 
 /* ---- timers ---- */
-
-static void check_calendar(const struct unit_option *option, const struct job_surroundings *around,
-                           struct unit_warnings *ret)
-{
-    struct calendar_hours read;
-
-    if (option->value[0] == '\0')
-        return;
-    if (!calendar_read_hours(option->value, &read)) {
-        /* With specifiers, continuation lines or tabs, systemd may read another text. */
-        if (strpbrk(option->value, "%\\\t") == NULL)
-            unit_warnings_add(
-                ret, option->line, xasprintf("OnCalendar=%s is not a calendar expression", option->value),
-                xstrdup("write one such as \"Mon 06:00\"; \"systemd-analyze calendar\" checks it"));
-        return;
-    }
-    /* A timer that elapses every hour does so again soon. */
-    if ((read.hours & CHANGE_HOURS) != 0 && read.hours != CALENDAR_ALL_HOURS &&
-        (read.zone == NULL || around->has_summer_time(read.zone)))
-        unit_warnings_add(
-            ret, option->line,
-            xasprintf("OnCalendar=%s: where clocks change to summer time between 00:00 and 04:00, the run of "
-                      "that day can be skipped",
-                      option->value),
-            read.zone == NULL
-                ? xasprintf("write OnCalendar=%s UTC, or choose a time from 04:00 on", option->value)
-                : xstrdup("write the time in UTC, or choose one from 04:00 on"));
-    free(read.zone);
-}
 
 static bool repeats(const struct unit_file *timer)
 {
@@ -170,9 +139,8 @@ void job_warnings_find(const struct unit_file *file, const char *name, const str
     _cleanup_(requirements_freep) struct requirements *r = requirements_new(file, name);
     const bool timer = str_has_suffix(name, ".timer");
 
-    for (size_t i = 0; i < file->count && timer; i++)
-        if (streq(file->options[i].section, "Timer") && streq(file->options[i].name, "OnCalendar"))
-            check_calendar(&file->options[i], around, ret);
+    if (timer)
+        schedule_warnings_find(file, around, ret);
     check_job(file, r, ret);
     if (around->other != NULL && timer)
         check_pair(file, file, name, around->other, around->other_name, ret);

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "units/file.h"
 #include "units/warnings.h"
@@ -15,6 +16,8 @@ struct job_surroundings {
     const struct unit_file *other; /* NULL: how both fit together is checked with the other one. */
     /* Whether clocks are changed there in the course of the year. */
     bool (*has_summer_time)(const char *zone);
+    bool (*lacks_zone)(const char *zone); /* Whether this host has no such time zone. May be NULL. */
+    uint64_t now_wall_ms;                 /* 0: unknown. */
 };
 
 /* Appends to 'ret'. 'name' is the unit's. */

@@ -4,7 +4,6 @@
 
 #include <stdbool.h>
 
-#include "base/str.h"
 #include "units/file.h"
 
 struct timer_options {
@@ -15,10 +14,11 @@ struct timer_options {
 /* All false for any other unit. */
 struct timer_options timer_options_read(const struct unit_file *file);
 
-/* Appends the values that count of one option with times, such as "OnCalendar", in the order of the file. */
-void timer_add_times(const struct unit_file *file, const char *option, struct strlist *to);
+/* The next option with a time, such as OnCalendar= or OnBootSec=, that no empty value removes. 'after' is
+ * NULL for the first one. Returns NULL after the last one. */
+const struct unit_option *timer_next_time(const struct unit_file *file, const struct unit_option *after);
 
-/* Whether both files have the same values of that option, in any order. */
+/* Whether both files have the same values of one such option, in any order. */
 bool timer_has_same_times(const struct unit_file *a, const struct unit_file *b, const char *option);
 
 /* The unit that the timer starts: Unit=, or the service of the same name. NULL: 'name' is no timer. The

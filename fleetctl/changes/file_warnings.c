@@ -4,6 +4,7 @@
 #include "fleetctl/changes/file_warnings.h"
 
 #include "base/alloc.h"
+#include "base/times.h"
 #include "fleetctl/changes/dropin_files.h"
 #include "fleetctl/output/timestamp.h"
 #include "units/job_warnings.h"
@@ -45,7 +46,9 @@ static void warn_of_jobs(const struct apply_files *files, const struct apply_fil
     struct job_surroundings around = {.other_name =
                                           given != NULL || read != NULL ? other_name : file->start.starter,
                                       .other = read != NULL ? read->file : NULL,
-                                      .has_summer_time = moment_has_summer_time};
+                                      .has_summer_time = moment_has_summer_time,
+                                      .lacks_zone = moment_lacks_zone,
+                                      .now_wall_ms = wall_ms()};
     struct unit_warnings warnings = {0};
 
     if (given != NULL && str_has_suffix(file->name, ".timer"))

@@ -9,11 +9,14 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "base/times.h"
+
+#define ZONES "/usr/share/zoneinfo"
 
 #define USEC 1000000ull
 
@@ -189,6 +192,16 @@ bool moment_has_summer_time(const char *zone)
         unsetenv("TZ");
     tzset();
     return changes;
+}
+
+bool moment_lacks_zone(const char *zone)
+{
+    _cleanup_(freep) char *path = xasprintf(ZONES "/%s", zone);
+
+    tzset();
+    /* systemd also takes the abbreviations of the host's own zone. */
+    return access(ZONES "/UTC", F_OK) == 0 && access(path, F_OK) < 0 && strcasecmp(zone, tzname[0]) != 0 &&
+           strcasecmp(zone, tzname[1]) != 0;
 }
 
 char *moment_span(uint64_t seconds)

@@ -18,5 +18,8 @@ char *moment_span(uint64_t seconds);
 /* Whether clocks are changed in the time zone ("Europe/Berlin") in the course of a year. */
 bool moment_has_summer_time(const char *zone);
 
+/* Whether this host has a database of time zones, and the zone is not in it. */
+bool moment_lacks_zone(const char *zone);
+
 /* Returns "Thu 2026-11-26 14:10:41 UTC", like systemctl; "" for 0 and less. The caller owns it. */
 char *moment_text(int64_t usec);

@@ -1,4 +1,5 @@
 UNIT_TESTS += \
+	tests/unit/units/test-calendar \
 	tests/unit/units/test-exec-line \
 	tests/unit/units/test-instances \
 	tests/unit/units/test-job-warnings \

@@ -12,12 +12,16 @@
 
 #include "base/alloc.h"
 #include "base/str.h"
-#include "units/calendar.h"
 #include "units/job_warnings.h"
 
 static bool has_summer_time(const char *zone)
 {
     return streq(zone, "Europe/Berlin");
+}
+
+static bool lacks_zone(const char *zone)
+{
+    return streq(zone, "Europe/Berlinn");
 }
 
 static struct unit_file *parse(const char *text)
@@ -35,7 +39,8 @@ static void assert_said(const char *name, const char *text, const char *other_na
 {
     _cleanup_(unit_file_freep) struct unit_file *file = parse(text),
                                                 *second = other != NULL ? parse(other) : NULL;
-    const struct job_surroundings around = {other != NULL ? other_name : NULL, second, has_summer_time};
+    const struct job_surroundings around = {other != NULL ? other_name : NULL, second, has_summer_time,
+                                            lacks_zone, UINT64_C(1300000000000)};
     struct unit_warnings warnings = {0};
 
     job_warnings_find(file, name, &around, &warnings);
@@ -91,12 +96,31 @@ static void test_calendars(void **state)
 
         assert_said("a.timer", text, NULL, NULL, table[i].warned ? "line 2: OnCalendar=" : NULL);
     }
-    assert_said("a.timer", "[Timer]\nOnCalendar=bogus\n", NULL, NULL, "is not a calendar expression");
-    assert_said("a.timer", "[Timer]\nOnCalendar=bogus 02:30\n", NULL, NULL, "is not a calendar expression");
-    assert_said("a.timer", "[Timer]\nOnCalendar=no time\n", NULL, NULL, "is not a calendar expression");
-    assert_said("a.timer", "[Timer]\nOnCalendar=25:00\n", NULL, NULL, "is not a calendar expression");
     assert_said("a.timer", "[Timer]\nOnCalendar=daily\n", NULL, NULL, "write OnCalendar=daily UTC, or");
     assert_said("a.service", "[Timer]\nOnCalendar=daily\n", NULL, NULL, NULL);
+}
+
+static void test_times_that_surprise(void **state)
+{
+    static const char *const rows[][2] = {
+        {"OnCalendar=05:00\nOnCalendar=*-02-30", "line 3: OnCalendar=*-02-30 never elapses"},
+        {"OnCalendar=2010-01-01", "its date has passed"},
+        {"OnCalendar=05:00 Europe/Berlinn", "the time zone \"Europe/Berlinn\""},
+        {"OnCalendar=05:00\nOnBootSec=1min", "line 3: OnBootSec= elapses again whenever the timer moves"},
+        {"OnCalendar=05:00\nOnStartupSec=1min", "line 3: OnStartupSec= elapses again"},
+        {"OnCalendar=05:00\nOnBootSec=1min\n[X-Fleet]\nGlobal=yes", NULL},
+        {"OnBootSec=1min\nOnBootSec=\nOnCalendar=05:00", NULL},
+        {"OnBootSec=1min\nOnUnitActiveSec=1h", NULL},
+        {"OnUnitActiveSec=1h", "line 2: OnUnitActiveSec= counts from the last run"},
+        {"OnCalendar=05:00\nRandomizedOffsetSec=1h", "line 3: RandomizedOffsetSec= differs"},
+        {"OnCalendar=05:00\nRandomizedOffsetSec=1h\n[X-Fleet]\nGlobal=yes", NULL},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        _cleanup_(freep) char *text = xasprintf("[Timer]\n%s\n", rows[i][0]);
+
+        assert_said("a.timer", text, NULL, NULL, rows[i][1]);
+    }
 }
 
 static void test_pairs(void **state)
@@ -149,6 +173,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_calendars),
+        cmocka_unit_test(test_times_that_surprise),
         cmocka_unit_test(test_pairs),
         cmocka_unit_test(test_jobs),
     };
