@@ -265,11 +265,14 @@ static void a_drain_gets_past_runs_without_a_pause(void **state)
 
 static void a_revision_for_another_machine_waits_for_the_run(void **state)
 {
+    uint64_t generation;
     struct world w;
 
     running(&w, JOB);
     works(&w, "a", 2, 2 * (uint64_t)HOUR + 1000);
+    generation = item_of(machine_of(&w, "a"), "job.service")->wanted;
     user_submits(&w, "job.service", JOB "MachineID=cccccccc\n", LOADED);
+    assert_int_equal(item_of(machine_of(&w, "a"), "job.service")->wanted, generation);
     assert_string_equal(placed_on(&w, "job.service"), "c");
     lets_go(&w, "a", "job.timer");
     assert_true(is_assigned(&w, "a", "job.service"));
