@@ -101,6 +101,14 @@ LISTING_TEXT_CELL(cell_active, "systemdActiveState")
 LISTING_TEXT_CELL(cell_sub, "systemdSubState")
 LISTING_TEXT_CELL(cell_result, "result")
 LISTING_TEXT_CELL(cell_error, "error")
+LISTING_TEXT_CELL(cell_copy, "copy")
+
+static char *cell_revision(struct ctl *ctl, const json_t *entity)
+{
+    const json_int_t revision = json_integer_value(json_object_get(entity, "revision"));
+
+    return revision > 0 ? xasprintf("%" JSON_INTEGER_FORMAT, revision) : xstrdup("");
+}
 
 static char *cell_machine(struct ctl *ctl, const json_t *entity)
 {
@@ -115,20 +123,25 @@ static char *cell_state_hash(struct ctl *ctl, const json_t *entity)
 static json_t *state_to_json(struct ctl *ctl, const json_t *entity)
 {
     const json_t *machine = ctl_machine(ctl, ctl_api_text(entity, "machineID"));
+    json_t *json =
+        json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:o}", "unit",
+                  ctl_api_text(entity, "name"), "load", ctl_api_text(entity, "systemdLoadState"), "active",
+                  ctl_api_text(entity, "systemdActiveState"), "sub", ctl_api_text(entity, "systemdSubState"),
+                  "machine", ctl_api_text(entity, "machineID"), "ip", ctl_api_text(machine, "primaryIP"),
+                  "hostname", ctl_api_text(machine, "hostname"), "hash", ctl_api_text(entity, "hash"),
+                  "result", ctl_api_text(entity, "result"), "error", ctl_api_text(entity, "error"), "labels",
+                  cluster_units_labels(entity));
 
-    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:o}", "unit",
-                     ctl_api_text(entity, "name"), "load", ctl_api_text(entity, "systemdLoadState"), "active",
-                     ctl_api_text(entity, "systemdActiveState"), "sub",
-                     ctl_api_text(entity, "systemdSubState"), "machine", ctl_api_text(entity, "machineID"),
-                     "ip", ctl_api_text(machine, "primaryIP"), "hostname", ctl_api_text(machine, "hostname"),
-                     "hash", ctl_api_text(entity, "hash"), "result", ctl_api_text(entity, "result"), "error",
-                     ctl_api_text(entity, "error"), "labels", cluster_units_labels(entity));
+    json_object_set_new(json, "revision",
+                        json_integer(json_integer_value(json_object_get(entity, "revision"))));
+    json_object_set_new(json, "copy", json_string(ctl_api_text(entity, "copy")));
+    return json;
 }
 
 static const struct listing_field state_fields[] = {
-    {"unit", cell_name},     {"load", cell_load},       {"active", cell_active},
-    {"sub", cell_sub},       {"machine", cell_machine}, {"hash", cell_state_hash},
-    {"result", cell_result}, {"error", cell_error},     {"labels", listing_labels},
+    {"unit", cell_name},        {"load", cell_load},         {"active", cell_active}, {"sub", cell_sub},
+    {"machine", cell_machine},  {"hash", cell_state_hash},   {"result", cell_result}, {"error", cell_error},
+    {"labels", listing_labels}, {"revision", cell_revision}, {"copy", cell_copy},
 };
 
 static const struct listing states = {state_fields, ARRAY_SIZE(state_fields), "unit,machine,active,sub",

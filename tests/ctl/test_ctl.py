@@ -1073,12 +1073,14 @@ def test_lists_to_the_byte(b: Bench) -> None:
     b.expect(["list-machines", "--no-legend", "--full", "--fields", "machine"], 0,
              "aaaaaaaa0000000000000000000000aa\nbbbbbbbb0000000000000000000000bb\n", "")
     b.fake.states = [{"name": "hello.service", "hash": "0123456789" * 4, "machineID": "aaaaaaaa0000000000000000000000aa",
-                      "systemdLoadState": "loaded", "systemdActiveState": "active", "systemdSubState": "running"},
+                      "systemdLoadState": "loaded", "systemdActiveState": "active", "systemdSubState": "running",
+                      "revision": 12, "copy": "held-back"},
                      {"name": "z.service", "machineID": "c" * 32, "systemdActiveState": "failed"}]
     b.expect(["list-units"], 0, "UNIT\t\tMACHINE\t\t\tACTIVE\tSUB\n"
              "hello.service\taaaaaaaa.../10.0.0.1\tactive\trunning\nz.service\tcccccccc...\t\tfailed\t-\n", "")
     b.expect(["list-units", "--no-legend", "--fields", "unit,load,hash"], 0,
              "hello.service\tloaded\t0123456\nz.service\t-\t-\n", "")
+    b.expect(["list-units", "--no-legend", "--fields", "revision,copy"], 0, "12\theld-back\n-\t-\n", "")
     b.fake.add("g.service", "[X-Fleet]\nGlobal=true\n[Unit]\nDescription=About all\n", "launched")
     b.fake.add("p.service", SERVICE, "launched", machine="aaaaaaaa0000000000000000000000aa")
     b.expect(["list-unit-files", "--fields", "unit,dstate,state,target,global,desc"], 0,
@@ -1103,7 +1105,7 @@ def test_list_fields_are_checked_first(b: Bench) -> None:
     for fields, wrong in (("unit,Machine", "Machine"), ("unit,,sub", ""), ("unit,", "")):
         b.expect(["list-units", "--fields", fields], 2, "",
                  f'Invalid key in output format: "{wrong}" '
-                 "(valid keys: unit, load, active, sub, machine, hash, result, error, labels)\n")
+                 "(valid keys: unit, load, active, sub, machine, hash, result, error, labels, revision, copy)\n")
     assert b.fake.log == []
 
 

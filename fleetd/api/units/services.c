@@ -26,6 +26,28 @@ static int compare_announcers(const void *a, const void *b)
     return r != 0 ? r : strcmp(x->unit->name, y->unit->name);
 }
 
+/* The content of the copy, if it is an older one than the unit's; or NULL. */
+static const struct registry_content *older_content(const struct registry_copy *copy)
+{
+    return copy->content != copy->unit->content ? copy->content : NULL;
+}
+
+/* The services of the unit, and those of the older revisions that its copies run. Each is added once. */
+static void add_names(const struct registry_unit *unit, struct strlist *names)
+{
+    service_add_names(&unit->requirements->service, unit->name, names);
+    for (const struct registry_copy *copy = registry_first_copy(unit); copy != NULL;
+         copy = registry_next_copy(copy)) {
+        _cleanup_(strlist_done) struct strlist older = {0};
+
+        if (older_content(copy) != NULL)
+            service_add_names(&registry_requirements(unit, copy->content)->service, unit->name, &older);
+        for (size_t i = 0; i < older.count; i++)
+            if (!strlist_has(names, older.items[i]))
+                strlist_add(names, older.items[i]);
+    }
+}
+
 /* Sorted by service. */
 static struct announcer *find_announcers(const struct registry *registry, const struct selector *selector,
                                          size_t *ret_count)
@@ -38,7 +60,7 @@ static struct announcer *find_announcers(const struct registry *registry, const 
         _cleanup_(strlist_done) struct strlist names = {0};
 
         if (api_labels_fit(selector, units[i]))
-            service_add_names(&units[i]->requirements->service, units[i]->name, &names);
+            add_names(units[i], &names);
         GROW(list, capacity, used + names.count);
         for (size_t j = 0; j < names.count; j++)
             list[used++] = (struct announcer){xstrdup(names.items[j]), units[i]};
@@ -98,6 +120,16 @@ static void add_instances(const struct registry *registry, const struct selector
             json_array_append_new(to, instance_json(instances[i], leaving));
 }
 
+static void add_ports_of(const struct announcer *announcer, const struct registry_content *content,
+                         json_t *ports)
+{
+    const struct service_rules *rules = &registry_requirements(announcer->unit, content)->service;
+
+    for (size_t i = 0; i < rules->port_count; i++)
+        if (service_has_port(announcer->service, announcer->unit->name, &rules->ports[i]))
+            add_port(ports, port_json(rules->ports[i].name, rules->ports[i].port, rules->ports[i].udp));
+}
+
 /* 'count' units announce the service. */
 static json_t *service_json(const struct api_request *request, const struct selector *selector,
                             const struct announcer *announcers, size_t count)
@@ -110,12 +142,13 @@ static json_t *service_json(const struct api_request *request, const struct sele
 
     for (size_t i = 0; i < count; i++) {
         const struct registry_unit *unit = announcers[i].unit;
-        const struct service_rules *rules = &unit->requirements->service;
 
         json_array_append_new(units, http_json_text(unit->name));
-        for (size_t j = 0; j < rules->port_count; j++)
-            if (service_has_port(announcers->service, unit->name, &rules->ports[j]))
-                add_port(ports, port_json(rules->ports[j].name, rules->ports[j].port, rules->ports[j].udp));
+        add_ports_of(&announcers[i], unit->content, ports);
+        for (const struct registry_copy *copy = registry_first_copy(unit); copy != NULL;
+             copy = registry_next_copy(copy))
+            if (older_content(copy) != NULL)
+                add_ports_of(&announcers[i], copy->content, ports);
     }
     add_instances(registry, selector, record->instances, record->n_instances, false, instances);
     add_instances(registry, selector, record->leaving, record->n_leaving, true, instances);
