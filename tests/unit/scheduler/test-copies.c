@@ -371,6 +371,95 @@ static void the_history_keeps_a_revision_in_use(void **state)
     world_done(&w);
 }
 
+static void step_updates(struct world *w, unsigned number)
+{
+    _cleanup_(freep) char *name = xasprintf("web@%u.service", number);
+    Fleet__RolloutChange change = FLEET__ROLLOUT_CHANGE__INIT, *list[] = {&change};
+    Fleet__ChangeRollouts body = FLEET__CHANGE_ROLLOUTS__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    change.unit = (char *)WEB;
+    change.revision = newest(w)->number;
+    change.instances = &name;
+    change.n_instances = 1;
+    body.changes = list;
+    body.n_changes = 1;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_ROLLOUTS;
+    command.change_rollouts = &body;
+    applies(w, &command);
+}
+
+/* A registry that is restored from a snapshot has the same copies and revisions. */
+static void assert_restores(struct world *w, const char *name)
+{
+    struct registry_snapshot *snapshot = registry_snapshot_new(w->registry);
+    struct registry *restored = registry_new();
+    _cleanup_(strbuf_done) struct strbuf bytes = {0};
+    const struct registry_unit *unit = registry_unit(w->registry, name), *other;
+
+    for (size_t i = 0; i < snapshot->count; i++)
+        strbuf_add_bytes(&bytes, snapshot->pieces[i].base, snapshot->pieces[i].size);
+    registry_snapshot_free(w->registry, snapshot);
+    assert_int_equal(registry_restore(restored, bytes.text, bytes.size, NULL), 0);
+    other = registry_unit(restored, name);
+    assert_int_equal(other->revision_count, unit->revision_count);
+    assert_int_equal(other->excused, unit->excused);
+    assert_int_equal(other->copies.count, unit->copies.count);
+    for (size_t i = 0; i < unit->copies.count; i++) {
+        const struct registry_copy *a = &unit->copies.items[i], *b = &other->copies.items[i];
+
+        assert_string_equal(a->machine_id, b->machine_id);
+        assert_int_equal(a->role, b->role);
+        assert_int_equal(a->generation, b->generation);
+        assert_string_equal(a->content != NULL ? a->content->hash : "",
+                            b->content != NULL ? b->content->hash : "");
+    }
+    registry_free(restored);
+}
+
+static void the_history_grows_if_all_revisions_are_in_use(void **state)
+{
+    struct world w;
+
+    three_replicas(&w, FIRST);
+    user_scales(&w, WEB, REVISIONS_MAX + 3);
+    may_place(&w, false); /* The leader takes no steps. */
+    for (unsigned i = 1; i <= REVISIONS_MAX + 2; i++) {
+        _cleanup_(freep) char *text = xasprintf(PLAIN "Environment=N=%u\n" REPLICAS, i);
+
+        user_applies(&w, WEB, text);
+        step_updates(&w, i);
+    }
+    assert_int_equal(registry_unit(w.registry, WEB)->revision_count, REVISIONS_MAX + 3);
+    assert_restores(&w, WEB);
+    user_scales(&w, WEB, 1);
+    user_applies(&w, WEB, SECOND);
+    assert_int_equal(registry_unit(w.registry, WEB)->revision_count, REVISIONS_MAX);
+    assert_non_null(registry_revision(registry_unit(w.registry, WEB), 2));
+    world_done(&w);
+}
+
+/* Below the level, a host that gets a snapshot must not know less than one that has applied the log. */
+static void snapshots_have_all_copies(void **state)
+{
+    for (unsigned level = FEATURE_LEVEL_COPIES - 1; level <= FEATURE_LEVEL_COPIES; level++) {
+        struct world w;
+
+        pause_at(&w, level, PLAIN START_FIRST, BAD START_FIRST);
+        user_changes_rollout(&w, UNIT, RESUME);
+        assert_restores(&w, UNIT);
+        world_done(&w);
+        begin_at(&w, level, PLAIN EVERYWHERE);
+        user_applies(&w, UNIT, OTHER EVERYWHERE "UpdateCanary=2\n");
+        run_for(&w, 12000);
+        assert_restores(&w, UNIT);
+        user_applies(&w, UNIT, BAD EVERYWHERE);
+        run_for(&w, 3000);
+        assert_restores(&w, UNIT);
+        world_done(&w);
+    }
+}
+
 /* ---- reservations ---- */
 
 static uint64_t reserved_mib(struct world *w, const char *name)
@@ -497,6 +586,7 @@ static void assert_survives_a_new_leader(struct world *w)
 {
     all_report(w, "active");
     advance(w, 2000);
+    assert_restores(w, "web@1.service");
     new_leader(w);
     all_report(w, "active");
     advance(w, 2000);
@@ -582,6 +672,8 @@ int main(void)
         cmocka_unit_test(a_replaced_copy_is_not_started_again),
         cmocka_unit_test(an_upgrade_records_the_old_revision),
         cmocka_unit_test(the_history_keeps_a_revision_in_use),
+        cmocka_unit_test(the_history_grows_if_all_revisions_are_in_use),
+        cmocka_unit_test(snapshots_have_all_copies),
         cmocka_unit_test(each_copy_reserves_what_its_revision_says),
         cmocka_unit_test(a_held_back_copy_reserves_what_its_revision_says),
         cmocka_unit_test(a_held_back_copy_starts_with_its_revision),
