@@ -74,6 +74,13 @@ uint32_t cluster_find_machine(const struct cluster *c, const char *id)
     return i < c->machine_count && streq(c->machines[i]->id, id) ? (uint32_t)i : NONE;
 }
 
+uint32_t cluster_find_home(const struct cluster *c, uint32_t unit)
+{
+    const char *home = c->units[unit].facts->home;
+
+    return home != NULL ? cluster_find_machine(c, home) : NONE;
+}
+
 /* --- Patterns --- */
 
 static void match_pattern(struct cluster *c, struct pattern *p)
@@ -305,6 +312,25 @@ static void read_placement(struct cluster_unit *unit)
         unit->job || unit->reserves || placement_relates(&r->placement) || r->placement.preferred.count > 0;
 }
 
+static void find_peers(struct cluster *c, const struct plan_facts *facts, uint32_t id)
+{
+    struct cluster_unit *unit = &c->units[id];
+    const struct strlist *names = &unit->facts->requirements->machine_of;
+
+    for (size_t i = 0; i < names->count; i++) {
+        const uint32_t peer = cluster_find_unit(c, names->items[i]);
+
+        if (peer != NONE
+                ? c->units[peer].facts->has_ended
+                : facts->destroyed_jobs != NULL && strlist_has(facts->destroyed_jobs, names->items[i]))
+            continue;
+        strlist_add(&unit->peer_names, names->items[i]);
+        id_list_add(&unit->peers, peer);
+        if (peer != NONE && unit->active && c->units[peer].active)
+            id_list_add(&c->units[peer].followers, id);
+    }
+}
+
 void cluster_init(struct cluster *c, const struct plan_facts *facts)
 {
     assert(facts->unit_count < NONE / 2 && facts->machine_count < NONE);
@@ -333,17 +359,8 @@ void cluster_init(struct cluster *c, const struct plan_facts *facts)
             c->units[i].global_index = (uint32_t)c->globals.count;
             id_list_add(&c->globals, i);
         }
-    for (uint32_t i = 0; i < c->unit_count; i++) {
-        const struct strlist *names = &c->units[i].facts->requirements->machine_of;
-
-        for (size_t j = 0; j < names->count; j++) {
-            uint32_t peer = cluster_find_unit(c, names->items[j]);
-
-            id_list_add(&c->units[i].peers, peer);
-            if (peer != NONE && c->units[i].active && c->units[peer].active)
-                id_list_add(&c->units[peer].followers, i);
-        }
-    }
+    for (uint32_t i = 0; i < c->unit_count; i++)
+        find_peers(c, facts, i);
     find_services(c);
     index_patterns(c);
     find_circles(c);
@@ -364,6 +381,7 @@ static void free_patterns(struct pattern **table)
 void cluster_done(struct cluster *c)
 {
     for (size_t i = 0; i < c->unit_count; i++) {
+        strlist_done(&c->units[i].peer_names);
         free(c->units[i].peers.items);
         free(c->units[i].followers.items);
         free(c->units[i].timers.items);

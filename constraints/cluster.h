@@ -7,6 +7,7 @@
 #include <stdint.h>
 #include <uthash.h>
 
+#include "base/str.h"
 #include "constraints/plan.h"
 
 #define NONE UINT32_MAX
@@ -42,9 +43,10 @@ struct cluster_unit {
     bool reserves; /* Memory or CPU. */
     bool job;      /* It runs once (RunOnce=yes), and is to run now. */
     bool weighs;   /* It is a job, reserves something, or has rules for the spread of its instances. */
-    uint32_t global_index;    /* Its index in 'globals', if it is global. */
-    struct id_list peers;     /* The units of its MachineOf, in order; NONE if a unit does not exist. */
-    struct id_list followers; /* If it is active: active units that have it in their MachineOf. */
+    uint32_t global_index;     /* Its index in 'globals', if it is global. */
+    struct strlist peer_names; /* The units of its MachineOf, except jobs that have ended. */
+    struct id_list peers;      /* The same, in the same order; NONE if a unit does not exist. */
+    struct id_list followers;  /* If it is active: active units that have it in their MachineOf. */
     /* Of a timer: the unit that it starts, if they are to share a machine where both fit (find_services()).
      * NONE: none. */
     uint32_t service;
@@ -70,6 +72,7 @@ void cluster_init(struct cluster *c, const struct plan_facts *facts);
 void cluster_done(struct cluster *c);
 
 /* These return an index, or NONE. */
+uint32_t cluster_find_home(const struct cluster *c, uint32_t unit); /* plan_unit.home, or NONE. */
 uint32_t cluster_find_machine(const struct cluster *c, const char *id);
 uint32_t cluster_find_unit(const struct cluster *c, const char *name);
 

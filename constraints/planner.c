@@ -99,7 +99,7 @@ static void evict_unfit(struct planner *p, uint32_t machine)
 static void evict_without_peer(struct planner *p, uint32_t id, uint32_t machine, struct id_list *gone)
 {
     const struct cluster_unit *unit = &p->cluster.units[id];
-    const struct strlist *names = &unit->facts->requirements->machine_of;
+    const struct strlist *names = &unit->peer_names;
 
     for (size_t i = 0; i < unit->peers.count; i++)
         if (!planner_has(p, unit->peers.items[i], machine)) {
@@ -345,8 +345,7 @@ static uint32_t machine_of_timer(const struct planner *p, uint32_t id)
 /* The machine that runs the unit already, if the unit fits there; or NONE. After planner_mark(). */
 static uint32_t machine_at_home(const struct planner *p, uint32_t id)
 {
-    const char *home = p->cluster.units[id].facts->home;
-    const uint32_t machine = home != NULL ? cluster_find_machine(&p->cluster, home) : NONE;
+    const uint32_t machine = cluster_find_home(&p->cluster, id);
 
     return machine != NONE && planner_fit(p, id, machine) == FIT_YES ? machine : NONE;
 }

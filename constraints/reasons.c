@@ -22,7 +22,7 @@ static uint32_t missing_peer(const struct planner *p, uint32_t id, uint32_t mach
 
     for (uint32_t i = 0; i < unit->peers.count; i++)
         if (!planner_has(p, unit->peers.items[i], machine)) {
-            *ret_name = unit->facts->requirements->machine_of.items[i];
+            *ret_name = unit->peer_names.items[i];
             return i;
         }
     return NONE;
@@ -227,7 +227,7 @@ static char *no_peer_text(const struct planner *p, const char *name)
 static char *absent_peer_text(struct planner *p, uint32_t id)
 {
     const struct cluster_unit *unit = &p->cluster.units[id];
-    const struct strlist *names = &unit->facts->requirements->machine_of;
+    const struct strlist *names = &unit->peer_names;
     uint32_t end;
 
     if (p->places[id].near_circle && find_circle(p, id, &end))
@@ -360,8 +360,10 @@ char *reasons_placed(const struct planner *p, uint32_t id)
     _cleanup_(freep) char *how = NULL,
                           *load = xasprintf("%zu other unit%s", place->load, place->load == 1 ? "" : "s");
 
-    if (r->machine_of.count > 0)
-        how = xasprintf("with %s", r->machine_of.items[0]);
+    if (p->cluster.units[id].peer_names.count > 0)
+        how = xasprintf("with %s", p->cluster.units[id].peer_names.items[0]);
+    else if (r->machine_of.count > 0 && place->machine == cluster_find_home(&p->cluster, id))
+        how = xasprintf("where %s has run", r->machine_of.items[0]);
     else if (service != NONE && p->places[service].machine == place->machine)
         how = xasprintf("with %s%s", r->timer_starts, place->cause == NULL ? ", which it starts" : "");
     else if (r->has_machine_id)

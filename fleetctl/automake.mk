@@ -14,6 +14,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/changes/dropin_files.c fleetctl/changes/dropin_files.h \
 	fleetctl/changes/file_warnings.c fleetctl/changes/file_warnings.h \
 	fleetctl/changes/local_files.c fleetctl/changes/local_files.h \
+	fleetctl/changes/missing_needs.c fleetctl/changes/missing_needs.h \
 	fleetctl/changes/triggers.c fleetctl/changes/triggers.h \
 	fleetctl/changes/unit_directory.c fleetctl/changes/unit_directory.h \
 	fleetctl/changes/unit_like.c fleetctl/changes/unit_like.h \
@@ -79,6 +80,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/verbs/top_table.c fleetctl/verbs/top_table.h \
 	fleetctl/verbs/verify.c \
 	fleetctl/verbs/version.c \
+	fleetctl/wait/failure_log.c fleetctl/wait/failure_log.h \
 	fleetctl/wait/fits_on_no_machine.c fleetctl/wait/fits_on_no_machine.h \
 	fleetctl/wait/interrupt.c fleetctl/wait/interrupt.h \
 	fleetctl/wait/pause.c fleetctl/wait/pause.h \

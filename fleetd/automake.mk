@@ -120,6 +120,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/units/batch_places.c \
 	fleetd/api/units/launch.c fleetd/api/units/launch.h \
 	fleetd/api/units/machine_of_cycle.c \
+	fleetd/api/units/needs.c fleetd/api/units/needs.h \
 	fleetd/api/units/needs_cycle.c \
 	fleetd/api/units/restart_compat.c fleetd/api/units/restart_compat.h \
 	fleetd/api/units/rollouts.c \
@@ -169,6 +170,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/files/templates.c fleetd/agent/files/templates.h \
 	fleetd/agent/files/unit_files.c fleetd/agent/files/unit_files.h \
 	fleetd/agent/jobs/clock_watch.c fleetd/agent/jobs/clock_watch.h \
+	fleetd/agent/jobs/placeholder.c fleetd/agent/jobs/placeholder.h \
 	fleetd/agent/jobs/planned_time.c fleetd/agent/jobs/planned_time.h \
 	fleetd/agent/jobs/recorder.c fleetd/agent/jobs/recorder.h fleetd/agent/jobs/recorder_name.h \
 	fleetd/agent/jobs/run_disk.c fleetd/agent/jobs/run_disk.h \
@@ -226,6 +228,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/machine_reasons.c fleetd/scheduler/machine_reasons.h \
 	fleetd/scheduler/machine_state.c fleetd/scheduler/machine_state.h \
 	fleetd/scheduler/machines.c fleetd/scheduler/machines.h \
+	fleetd/scheduler/need_cause.c fleetd/scheduler/need_cause.h \
 	fleetd/scheduler/proposals.c fleetd/scheduler/proposals.h \
 	fleetd/scheduler/reports.c fleetd/scheduler/reports.h \
 	fleetd/scheduler/scheduler.c fleetd/scheduler/scheduler.h \
@@ -240,7 +243,9 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/discovery/needs.c fleetd/scheduler/discovery/needs.h \
 	fleetd/scheduler/discovery/records.c fleetd/scheduler/discovery/records.h \
 	fleetd/scheduler/discovery/services.c fleetd/scheduler/discovery/services.h \
+	fleetd/scheduler/discovery/starts.c fleetd/scheduler/discovery/starts.h \
 	fleetd/scheduler/discovery/withdrawal.c fleetd/scheduler/discovery/withdrawal.h \
+	fleetd/scheduler/jobs/dependents.c fleetd/scheduler/jobs/dependents.h \
 	fleetd/scheduler/jobs/expiry.c fleetd/scheduler/jobs/expiry.h \
 	fleetd/scheduler/jobs/jobs.c fleetd/scheduler/jobs/jobs.h \
 	fleetd/scheduler/jobs/moves.c fleetd/scheduler/jobs/moves.h \
@@ -273,6 +278,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/rollouts/deadline.c fleetd/scheduler/rollouts/deadline.h \
 	fleetd/scheduler/rollouts/instance_watch.c fleetd/scheduler/rollouts/instance_watch.h \
 	fleetd/scheduler/rollouts/instances.c fleetd/scheduler/rollouts/instances.h \
+	fleetd/scheduler/rollouts/needs_gate.c fleetd/scheduler/rollouts/needs_gate.h \
 	fleetd/scheduler/rollouts/rollouts.c fleetd/scheduler/rollouts/rollouts.h \
 	fleetd/scheduler/rollouts/room.c fleetd/scheduler/rollouts/room.h \
 	fleetd/scheduler/rollouts/state.h \

@@ -6,6 +6,7 @@ units_libunits_a_SOURCES = \
 	units/directory/dropins.c units/directory/dropins.h \
 	units/directory/starts.c units/directory/starts.h \
 	units/directory/starts_graph.h units/directory/starts_place.c \
+	units/environment.c units/environment.h \
 	units/exec_line.c units/exec_line.h \
 	units/file.c units/file.h \
 	units/instances.c units/instances.h \

@@ -56,8 +56,3 @@ void dependencies_done(struct dependencies *dependencies)
     strlist_done(&dependencies->wanted);
     strlist_done(&dependencies->after);
 }
-
-bool dependencies_pull_in(const struct dependencies *dependencies, const char *service)
-{
-    return strlist_has(&dependencies->required, service) || strlist_has(&dependencies->wanted, service);
-}

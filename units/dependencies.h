@@ -18,6 +18,3 @@ struct dependencies {
 /* Replaces specifiers for the unit 'name', which may be NULL. Names that keep a specifier are left out. */
 void dependencies_read(struct dependencies *dependencies, const struct unit_file *file, const char *name);
 void dependencies_done(struct dependencies *dependencies);
-
-/* Whether systemd starts 'service' together with the unit. */
-bool dependencies_pull_in(const struct dependencies *dependencies, const char *service);

@@ -131,6 +131,23 @@ const char *service_parse_need(struct requirements *r, const char *value)
     return NULL;
 }
 
+char *service_missing_need_text(const char *need, const char *searched)
+{
+    if (service_need_is_job(need))
+        return xasprintf("Needs=%s: no %s has this name; the unit waits until such a job has succeeded", need,
+                         searched);
+    return xasprintf("Needs=%s: no %s announces this service, so the unit waits for it; for a job, write "
+                     "Needs=%s.service",
+                     need, searched, need);
+}
+
+char *service_not_a_job_text(const char *unit)
+{
+    return xasprintf(
+        "Needs=%s: that unit is not a job (RunOnce=yes); to wait for a service, write Needs=%.*s", unit,
+        (int)strcspn(unit, "@."), unit);
+}
+
 /* ---- both ---- */
 
 void service_done(struct service_rules *service)

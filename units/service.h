@@ -41,6 +41,11 @@ const char *service_parse_need(struct requirements *r, const char *value);
 /* Whether a word of Needs= names a job instead of a service. */
 bool service_need_is_job(const char *word);
 
+/* A warning that no 'searched' ("unit file") provides the service or job. The caller owns it. */
+char *service_missing_need_text(const char *need, const char *searched);
+/* The error for a Needs= with the name of a unit that is no job. The caller owns it. */
+char *service_not_a_job_text(const char *unit);
+
 void service_done(struct service_rules *service);
 
 /* The unit's own name as a service, in lower case. NULL: it has none, because a DNS name could not have it.

@@ -178,7 +178,7 @@ static int sort_replies(const struct apply_files *files, const json_t *replies, 
             json_object_set(revisions, name, revision);
         else if (streq(state, "loaded"))
             print_loaded(files, name, streq(action, "unchanged"));
-        else if (streq(action, "unchanged"))
+        else if (streq(action, "unchanged") && json_object_get(unit, "waitsForNeeds") == NULL)
             good = print_unchanged(unit) && good;
         else if (streq(state, "launched"))
             strlist_add(started, name);
@@ -201,41 +201,32 @@ static void print_revisions(const json_t *revisions)
                    name, json_integer_value(revision));
 }
 
-/* Waits for units that had the content already, and were unloaded. */
-static int wait_for_started(struct ctl *ctl, struct strlist *started)
+/* Replaces each template by its replicas. */
+static int expand_templates(struct ctl *ctl, struct strlist *names, struct err *err)
 {
     _cleanup_(cluster_units_done) struct cluster_units stored = {0};
-    struct err err = {0};
-    int r = cluster_units_init(&stored, ctl, started->count, &err);
+    const int r = cluster_units_init(&stored, ctl, names->count, err);
 
-    if (r == 0)
-        r = cluster_units_expand_templates(&stored, started, &err);
-    return r < 0 ? ctl_fail(&err, r, "Error waiting for units")
-                 : wait_for_units(ctl, WAIT_START, started, NULL, NULL);
+    return r < 0 ? r : cluster_units_expand_templates(&stored, names, err);
 }
 
 static int follow(struct ctl *ctl, const struct apply_files *files, const json_t *replies)
 {
     _cleanup_(json_decrefp) json_t *revisions = json_object();
     _cleanup_(strlist_done) struct strlist started = {0}, destroyed = {0};
-    int code = sort_replies(files, replies, revisions, &started, &destroyed), later;
+    int code = sort_replies(files, replies, revisions, &started, &destroyed), r;
+    struct err err = {0};
 
     if (ctl->options.no_block) {
         print_revisions(revisions);
         return code;
     }
-    if (destroyed.count > 0) {
-        later = wait_for_units(ctl, WAIT_DESTROY, &destroyed, NULL, NULL);
-        code = rollout_worse_status(code, later);
+    r = started.count > 0 ? expand_templates(ctl, &started, &err) : 0;
+    if (r < 0) {
+        code = ctl_fail(&err, r, "Error waiting for units");
+        strlist_done(&started);
     }
-    if (started.count > 0 && code != CTL_EXIT_INTERRUPTED) {
-        later = wait_for_started(ctl, &started);
-        code = rollout_worse_status(code, later);
-    }
-    if (code == CTL_EXIT_INTERRUPTED)
-        return code;
-    later = rollout_wait(ctl, ROLLOUT_KIND_UPDATE, revisions);
-    return rollout_worse_status(code, later);
+    return rollout_worse_status(code, rollout_wait_with_units(ctl, revisions, &started, &destroyed));
 }
 
 int verb_apply(struct ctl *ctl, const struct strlist *args)

@@ -224,7 +224,22 @@ static void add_failed_jobs(struct overview *o)
                          xasprintf("%s: %s", ctl_api_text(unit, "name"), ctl_api_text(unit, "reason")));
 }
 
-/* Finds the units that should be on a machine, but have none. */
+/* Whether a unit waits for a service or a job that will not come by itself. */
+static bool has_unmet_needs(const struct overview *o)
+{
+    const json_t *unit;
+    size_t i;
+
+    json_array_foreach (o->units, i, unit) {
+        const char *state = ctl_api_text(json_object_get(unit, "need"), "state");
+
+        if (streq(state, "absent") || streq(state, "failed"))
+            return true;
+    }
+    return false;
+}
+
+/* Finds the units that wait for their Needs=, or for a machine. */
 static void find_waiting(const struct overview *o, struct strlist *waiting)
 {
     const json_t *unit;
@@ -233,9 +248,12 @@ static void find_waiting(const struct overview *o, struct strlist *waiting)
     json_array_foreach (o->units, i, unit) {
         const char *name = ctl_api_text(unit, "name"), *reason = ctl_api_text(unit, "reason");
 
-        if (!streq(ctl_api_text(unit, "desiredState"), "inactive") &&
-            json_object_get(unit, "replicas") == NULL && /* Its replicas are on machines. */
-            ctl_api_text(unit, "machineID")[0] == '\0' && !cluster_units_is_global(unit))
+        if (json_object_get(unit, "need") != NULL)
+            strlist_take(waiting,
+                         xasprintf("%s is %s", name, ctl_api_text(json_object_get(unit, "need"), "reason")));
+        else if (!streq(ctl_api_text(unit, "desiredState"), "inactive") &&
+                 json_object_get(unit, "replicas") == NULL && /* Its replicas are on machines. */
+                 ctl_api_text(unit, "machineID")[0] == '\0' && !cluster_units_is_global(unit))
             strlist_take(waiting,
                          xasprintf("%s has no machine%s%s", name, reason[0] != '\0' ? ": " : "", reason));
     }
@@ -421,6 +439,8 @@ int overview_print(struct ctl *ctl)
         strlist_add(&o.troubles, "no leader");
     if (o.failed.count > 0)
         strlist_add(&o.troubles, "units have failed");
+    if (has_unmet_needs(&o))
+        strlist_add(&o.troubles, "units cannot start");
     troubles = join(&o.troubles);
     print_line("%s cluster", o.troubles.count > 0 ? "×" : "●");
     print_line("      State: %s%s%s%s", o.troubles.count > 0 ? "degraded" : "running",

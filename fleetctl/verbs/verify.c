@@ -5,9 +5,11 @@
 #include <config.h>
 
 #include "fleetctl/changes/apply_request.h"
+#include "fleetctl/changes/missing_needs.h"
 #include "fleetctl/verbs.h"
 
-#define PROBE_MS 2000u
+#define PROBE_MS           2000u
+#define LEVEL_CHECKS_NEEDS 8 /* From this feature level on, the cluster warns of missing needs. */
 
 /* The feature level of the cluster, if one responds at once. */
 static json_int_t probe_cluster(struct ctl *ctl)
@@ -31,11 +33,15 @@ int verb_verify(struct ctl *ctl, const struct strlist *args)
     _cleanup_(apply_request_done) struct apply_request request = {.files.may_repeat = true};
     const int code = apply_request_read(&request, ctl, args);
     const json_t *unit;
+    json_int_t level;
     size_t i;
 
     if (code != CTL_EXIT_DONE)
         return code;
-    apply_request_preview(&request, ctl, probe_cluster(ctl));
+    level = probe_cluster(ctl);
+    if (!missing_needs_check(&request.files, level < LEVEL_CHECKS_NEEDS))
+        return CTL_EXIT_FAILED;
+    apply_request_preview(&request, ctl, level);
     json_array_foreach (request.change.replies, i, unit)
         apply_request_print_effect(unit);
     return CTL_EXIT_DONE;

@@ -11,23 +11,25 @@
 #include "base/cleanup.h"
 #include "base/times.h"
 #include "fleetctl/client/old_texts.h"
-#include "fleetctl/journal_reader.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/wait/failure_log.h"
 #include "fleetctl/wait/interrupt.h"
+#include "fleetctl/wait/pause.h"
 #include "fleetctl/wait/retry.h"
 #include "fleetctl/wait/unit_outcome.h"
 #include "units/name.h"
 
 #define ROUND_MS 1000 /* How often progress is read. */
-#define LINES    10   /* Of the journal, for an instance that has failed. */
 
 struct follower {
     struct ctl *ctl;
     enum rollout_kind kind;
-    json_t *goals;       /* Name -> the revision to wait for. */
-    json_t *said;        /* Name -> the last line about its progress. */
-    json_t *taken_back;  /* Name -> "revision 3 failed; rolled back to revision 2". */
-    struct strlist told; /* "INSTANCE MACHINE" of each failure about which more was said. */
+    json_t *goals;      /* Name -> the revision to wait for. */
+    json_t *said;       /* Name -> the last line about its progress. */
+    json_t *taken_back; /* Name -> "revision 3 failed; rolled back to revision 2". */
+    struct failure_log log;
+    uint64_t next_look_ms;
+    bool is_interrupted;
     int code;
 };
 
@@ -96,35 +98,16 @@ static size_t say_unplaced(struct ctl *ctl, json_t *names)
     return count;
 }
 
-/* 'machine_id': of a global unit; otherwise "". */
-static void print_journal(struct ctl *ctl, const char *unit, const char *machine_id)
-{
-    char *name = (char *)unit;
-    const struct strlist list = {.items = &name, .count = 1};
-    const bool global = machine_id[0] != '\0';
-
-    print_line("Last journal entries of %s%s%s:", unit, global ? " on " : "",
-               global ? ctl_hostname(ctl, machine_id) : "");
-    journal_reader_print(ctl, &(struct journal_query){.units = &list,
-                                                      .machine_id = global ? machine_id : NULL,
-                                                      .machine_name = machine_id,
-                                                      .lines = LINES});
-    fflush(stdout);
-}
-
 /* Says more about an instance that has failed. Nothing about a replica that "scale" has removed since. */
-static void tell_more(struct follower *f, const json_t *instance)
+static void tell_more(struct follower *f, const char *name, const char *machine_id)
 {
-    const char *name = ctl_api_text(instance, "name"), *machine_id = ctl_api_text(instance, "machineID");
     _cleanup_(json_decrefp) json_t *stored = NULL, *names = json_pack("[s]", name);
-    _cleanup_(freep) char *key = xasprintf("%s %s", name, machine_id);
 
-    if (strlist_has(&f->told, key))
+    if (!failure_log_is_new(&f->log, name, machine_id))
         return;
-    strlist_add(&f->told, key);
     if (machine_id[0] != '\0' ||
         (ctl_api_get(f->ctl->api, "units", name, &stored, NULL) == 0 && say_unplaced(f->ctl, names) == 0))
-        print_journal(f->ctl, name, machine_id);
+        failure_log_print_journal(f->ctl, name, machine_id);
 }
 
 /* An older fleetd names no failed instances, except in the reason. */
@@ -134,7 +117,49 @@ static void tell_failed(struct follower *f, const json_t *rollout)
     size_t i;
 
     json_array_foreach (json_object_get(rollout, "failed"), i, instance)
-        tell_more(f, instance);
+        tell_more(f, ctl_api_text(instance, "name"), ctl_api_text(instance, "machineID"));
+}
+
+/* Whether the instance has failed, although systemd may still restart it. */
+static bool is_failing(struct ctl *ctl, const char *name)
+{
+    _cleanup_(json_decrefp) json_t *body =
+        json_pack("{s:[s], s:s, s:i}", "units", name, "until", "settled", "timeoutMs", 0);
+    _cleanup_(json_decrefp) json_t *reply = NULL;
+    const json_t *unit;
+
+    ctl_api_call(ctl->api, "POST", "wait", body, 0, &reply, NULL);
+    unit = json_array_get(json_object_get(reply, "units"), 0);
+    return streq(ctl_api_text(unit, "activeState"), "failed") ||
+           str_has_prefix(ctl_api_text(unit, "subState"), "auto-restart");
+}
+
+/* Reports the failures of a rollout that goes on in spite of them. After Ctrl-C, also those that the leader
+ * has not judged yet. */
+static void tell_failing(struct follower *f, const char *name, const json_t *rollout)
+{
+    const json_t *instances = json_object_get(rollout, "units"), *instance;
+    size_t i, asked = 0;
+
+    if (json_array_size(instances) == 1 && !f->is_interrupted)
+        return; /* The rollout is about to end. */
+    json_array_foreach (instances, i, instance) {
+        const char *unit = ctl_api_text(instance, "name"), *state = ctl_api_text(instance, "state");
+        const bool is_global = json_array_size(instances) > 1 && streq(unit, name);
+        const char *machine_id = is_global ? ctl_api_text(instance, "machineID") : "";
+
+        if (!json_is_true(json_object_get(instance, "updated")) || failure_log_has(&f->log, unit, machine_id))
+            continue;
+        if (streq(state, "failed"))
+            print_error("Unit %s: %s", unit, ctl_api_text(instance, "reason"));
+        else if (f->is_interrupted && streq(state, "starting") && asked++ < OUTCOME_NOTES_MAX &&
+                 is_failing(f->ctl, unit))
+            print_error("Unit %s has failed on %s; systemd may restart it", unit,
+                        ctl_hostname(f->ctl, ctl_api_text(instance, "machineID")));
+        else
+            continue;
+        tell_more(f, unit, machine_id);
+    }
 }
 
 /* ---- how a rollout ends ---- */
@@ -345,6 +370,42 @@ static int explain_newer(struct follower *f, const char *name, const json_t *new
     return 0;
 }
 
+/* The rollout waits for a service or a job that will not come by itself. */
+static void end_without_need(struct follower *f, const char *name, const json_t *rollout)
+{
+    const json_t *need = json_object_get(rollout, "need");
+    const bool is_paused = streq(ctl_api_text(rollout, "state"), "paused");
+
+    failure_log_add_need(&f->log, need);
+    print_error("Rollout of %s %s: %s", name, is_paused ? "paused" : "cannot proceed",
+                ctl_api_text(need, "reason"));
+    print_error(
+        "It continues by itself when that is fixed%s.",
+        json_is_true(json_object_get(rollout, "canRollBack")) ? "; the previous revision keeps running" : "");
+    finish(f, name, CTL_EXIT_FAILED);
+}
+
+static void check_rollout(struct follower *f, const char *name, const json_t *rollout)
+{
+    const json_t *need = json_object_get(rollout, "need");
+    const char *need_state = ctl_api_text(need, "state");
+
+    if (json_is_true(json_object_get(need, "continues")))
+        return;
+    if (!streq(ctl_api_text(rollout, "state"), "running")) {
+        if (need != NULL && !streq(need_state, "met"))
+            end_without_need(f, name, rollout);
+        else
+            end_rollout(f, name, rollout);
+    } else if (streq(need_state, "absent") && failure_log_gives_up(&f->log, need)) {
+        end_without_need(f, name, rollout);
+    } else {
+        tell_failing(f, name, rollout);
+        if (!f->is_interrupted)
+            say_progress(f, name, rollout);
+    }
+}
+
 static int check_unit(struct follower *f, const char *name, struct err *err)
 {
     _cleanup_(json_decrefp) json_t *rollout = NULL;
@@ -359,10 +420,7 @@ static int check_unit(struct follower *f, const char *name, struct err *err)
         return r;
     if (number(rollout, "revision") != number(f->goals, name))
         return explain_newer(f, name, rollout, err);
-    if (streq(ctl_api_text(rollout, "state"), "running"))
-        say_progress(f, name, rollout);
-    else
-        end_rollout(f, name, rollout);
+    check_rollout(f, name, rollout);
     return 0;
 }
 
@@ -392,7 +450,26 @@ static int check_units(struct follower *f, struct err *err)
             return r;
     }
     fflush(stdout);
-    return json_object_size(f->goals) > 0 ? wait_a_while(f, err) : 0;
+    return 0;
+}
+
+/* The companion of a wait for units. Errors are left to follow(). */
+static int look_meanwhile(void *data)
+{
+    struct follower *f = data;
+
+    if (now_ms() < f->next_look_ms)
+        return 0;
+    f->next_look_ms = now_ms() + ROUND_MS / 2;
+    return check_units(f, &(struct err){0});
+}
+
+/* After Ctrl-C: reports the failures since the last look. Another Ctrl-C ends this, too. */
+static void look_a_last_time(struct follower *f)
+{
+    pause_ms(0); /* Receives the signal. */
+    f->is_interrupted = true;
+    check_units(f, &(struct err){0});
 }
 
 static void say_rest(void)
@@ -409,11 +486,15 @@ static int follow(struct follower *f, uint64_t deadline_ms)
         struct err err = {0};
         int r = check_units(f, &err);
 
+        if (r == 0 && json_object_size(f->goals) > 0)
+            r = wait_a_while(f, &err);
         if (r == 0)
             retry_reset(&retry);
         else if (ctl_api_is_transient(r))
             r = retry_wait(&retry, r);
         if (r == -EINTR) {
+            if (!retry.waiting)
+                look_a_last_time(f);
             print_error("Interrupted: no longer waiting.");
             say_rest();
             return CTL_EXIT_INTERRUPTED;
@@ -432,22 +513,47 @@ static int follow(struct follower *f, uint64_t deadline_ms)
     return f->code;
 }
 
-int rollout_wait(struct ctl *ctl, enum rollout_kind kind, const json_t *revisions)
+static int wait_for_all(struct ctl *ctl, enum rollout_kind kind, const json_t *revisions,
+                        const struct strlist *started, const struct strlist *destroyed)
 {
     struct follower f = {.ctl = ctl,
                          .kind = kind,
                          .goals = json_copy((json_t *)revisions),
                          .said = json_object(),
-                         .taken_back = json_object()};
+                         .taken_back = json_object(),
+                         .log = {.ctl = ctl}};
+    const struct wait_companion companion = {.log = &f.log, .look = look_meanwhile, .data = &f};
+    const uint64_t deadline_ms =
+        ctl->options.deadline_ms > 0 ? now_ms() + ctl->options.deadline_ms : UINT64_MAX;
     struct interrupt interrupt;
-    int code;
+    int code = CTL_EXIT_DONE;
 
+    if (started->count > 0)
+        code = wait_for_units_with(ctl, WAIT_START, started, &companion);
+    if (destroyed->count > 0 && code != CTL_EXIT_INTERRUPTED)
+        code = rollout_worse_status(code, wait_for_units_with(ctl, WAIT_DESTROY, destroyed, &companion));
     interrupt_begin(&interrupt, ctl->api);
-    code = follow(&f, ctl->options.deadline_ms > 0 ? now_ms() + ctl->options.deadline_ms : UINT64_MAX);
+    if (code == CTL_EXIT_INTERRUPTED)
+        look_a_last_time(&f);
+    else
+        code = rollout_worse_status(code, follow(&f, deadline_ms));
     interrupt_end(&interrupt, ctl->api);
     json_decref(f.goals);
     json_decref(f.said);
     json_decref(f.taken_back);
-    strlist_done(&f.told);
+    failure_log_done(&f.log);
     return code;
+}
+
+int rollout_wait(struct ctl *ctl, enum rollout_kind kind, const json_t *revisions)
+{
+    const struct strlist none = {0};
+
+    return wait_for_all(ctl, kind, revisions, &none, &none);
+}
+
+int rollout_wait_with_units(struct ctl *ctl, const json_t *revisions, const struct strlist *started,
+                            const struct strlist *destroyed)
+{
+    return wait_for_all(ctl, ROLLOUT_KIND_UPDATE, revisions, started, destroyed);
 }

@@ -19,6 +19,7 @@
 #define ROUND_MS      15000 /* For one request; then changed reasons are printed. The API allows 60000. */
 #define PAUSE_MS      500   /* After an early answer. */
 #define GATHER_MS     20    /* With many units: lets several settle for one answer. */
+#define COMPANION_MS  1000  /* For one request, if there is a companion. */
 #define GATHER_UNITS  32
 
 /* How long another scheduler (Scheduler=) may take to place or move a unit; for a stop, where that hardly
@@ -35,7 +36,8 @@ static const char *const until[] = {
 struct waiter {
     struct outcome_goal aim;
     struct strlist *done;
-    struct strlist left; /* In the order of the command line. */
+    const struct wait_companion *companion; /* May be NULL. */
+    struct strlist left;                    /* In the order of the command line. */
     /* The index in 'left' at which the next request begins, if one request cannot have all. */
     size_t turn;
     json_t *reasons; /* Name -> the reason that was printed last. */
@@ -46,6 +48,7 @@ struct waiter {
     uint64_t scheduler_ms; /* Other schedulers have time until then. */
     /* The server counts a unit as settled that is not, and so answers at once. */
     bool is_early;
+    bool has_failure; /* A unit has just failed, and others may need it. */
     struct interrupt interrupt;
     int exit_code;
 };
@@ -61,10 +64,30 @@ static void take_settled(struct waiter *w, size_t i, const json_t *unit)
     bool arrived;
 
     worsen(w, outcome_report(&w->aim, unit, &arrived));
+    w->has_failure = w->has_failure || !arrived;
+    if (w->companion != NULL)
+        failure_log_add(w->companion->log, unit);
     if (arrived && w->done != NULL)
         strlist_add(w->done, w->left.items[i]);
     free(w->left.items[i]);
     w->left.items[i] = NULL; /* compact() removes the gap. */
+}
+
+/* Stops waiting for the unit if it needs a service or a job that will not come by itself. */
+static bool give_up(struct waiter *w, size_t i, const json_t *unit)
+{
+    struct failure_log *log = w->companion != NULL ? w->companion->log : NULL;
+    const json_t *need = json_object_get(unit, "need");
+
+    if ((w->aim.what != WAIT_START && w->aim.what != WAIT_RESTART) || !failure_log_gives_up(log, need))
+        return false;
+    if (log != NULL)
+        failure_log_add_need(log, need);
+    print_error("Unit %s has not started: %s. It starts by itself when that is fixed.", w->left.items[i],
+                ctl_api_text(need, "reason"));
+    worsen(w, CTL_EXIT_FAILED);
+    free(TAKE_PTR(w->left.items[i]));
+    return true;
 }
 
 static void compact(struct strlist *l)
@@ -161,6 +184,8 @@ static size_t take_answer(struct waiter *w, const json_t *reply)
             settled++;
             continue;
         }
+        if (give_up(w, i, unit))
+            continue;
         w->is_early = w->is_early || is_settled;
         json_object_set(w->last, name, unit);
         json_object_set_new(reasons, name, json_string(ctl_api_text(unit, "reason")));
@@ -212,11 +237,18 @@ static int retry_request(struct waiter *w, int r, const struct err *err)
     return retry_wait(&w->retry, r);
 }
 
+static uint64_t round_timeout_ms(const struct waiter *w)
+{
+    const uint64_t most_ms = w->companion != NULL || w->has_failure ? COMPANION_MS : ROUND_MS;
+    const uint64_t note_ms = until_ms(w->next_note_ms, most_ms), round_ms = note_ms > 0 ? note_ms : most_ms;
+    const uint64_t scheduler_ms = until_ms(w->scheduler_ms, round_ms);
+
+    return until_ms(w->deadline_ms, scheduler_ms > 0 ? scheduler_ms : round_ms);
+}
+
 static int wait_round(struct waiter *w, struct err *err)
 {
-    const uint64_t note_ms = until_ms(w->next_note_ms, ROUND_MS), round_ms = note_ms > 0 ? note_ms : ROUND_MS;
-    const uint64_t scheduler_ms = until_ms(w->scheduler_ms, round_ms);
-    const uint64_t timeout_ms = until_ms(w->deadline_ms, scheduler_ms > 0 ? scheduler_ms : round_ms);
+    const uint64_t timeout_ms = round_timeout_ms(w);
     _cleanup_(json_decrefp) json_t *body = make_body(w, timeout_ms), *reply = NULL;
     struct err why = {0};
     size_t settled;
@@ -230,7 +262,7 @@ static int wait_round(struct waiter *w, struct err *err)
         return r < 0 ? err_set(err, r, "%s", err_text(&why, r)) : 0;
     }
     retry_reset(&w->retry);
-    w->is_early = false;
+    w->is_early = w->has_failure = false;
     settled = take_answer(w, reply);
     w->turn = w->left.count > 0 ? (w->turn + WAIT_UNITS_MAX) % w->left.count : 0;
     if (settled == 0 && until_ms(w->deadline_ms, 1) > 0)
@@ -262,6 +294,9 @@ static int wait_all(struct waiter *w)
         const bool last = until_ms(w->deadline_ms, 1) == 0;
         int r = wait_round(w, &err);
 
+        if (r == 0 && w->companion != NULL && w->left.count > 0 &&
+            w->companion->look(w->companion->data) == -EINTR)
+            r = -EINTR;
         if (r == -EINTR) {
             print_error("Interrupted: no longer waiting for %zu unit%s (%s%s).", w->left.count,
                         w->left.count > 1 ? "s" : "", w->left.items[0], w->left.count > 1 ? ", ..." : "");
@@ -323,6 +358,12 @@ int wait_for_units(struct ctl *ctl, enum wait_for what, const struct strlist *na
 {
     return wait_for(
         (struct waiter){.aim = {.ctl = ctl, .what = what, .generations = generations}, .done = done}, names);
+}
+
+int wait_for_units_with(struct ctl *ctl, enum wait_for what, const struct strlist *names,
+                        const struct wait_companion *companion)
+{
+    return wait_for((struct waiter){.aim = {.ctl = ctl, .what = what}, .companion = companion}, names);
 }
 
 int wait_until_elsewhere(struct ctl *ctl, const struct strlist *names, const json_t *leaving)

@@ -8,6 +8,7 @@
 
 #include "base/str.h"
 #include "fleetctl/ctl.h"
+#include "fleetctl/wait/failure_log.h"
 
 /* Well above systemd's own timeout for a start (90 s). */
 #define WAIT_DEFAULT_MS (10 * 60 * 1000)
@@ -27,6 +28,15 @@ enum wait_for {
  * 'done', which may be NULL. Returns an enum ctl_exit: CTL_EXIT_DONE if all have. */
 int wait_for_units(struct ctl *ctl, enum wait_for what, const struct strlist *names,
                    const json_t *generations, struct strlist *done);
+
+/* Other work of a command, which goes on while it waits for units. */
+struct wait_companion {
+    struct failure_log *log; /* Prints the journals of units that fail. */
+    int (*look)(void *data); /* Called about once a second. Only -EINTR ends the wait. */
+    void *data;
+};
+int wait_for_units_with(struct ctl *ctl, enum wait_for what, const struct strlist *names,
+                        const struct wait_companion *companion);
 
 /* Waits until each unit has settled on a machine that is not in 'leaving' (ids). If a unit must stay, prints
  * the reason, and returns CTL_EXIT_FAILED. */

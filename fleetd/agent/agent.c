@@ -15,6 +15,7 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "fleetd/agent/jobs/clock_watch.h"
+#include "fleetd/agent/jobs/placeholder.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
 #include "fleetd/agent/jobs/timers.h"
 #include "fleetd/agent/local_unit.h"
@@ -50,6 +51,10 @@ static int check_wanted(const struct agent *agent, const struct agent_unit *want
         return err_prefix(err, r, "unit %s", wanted->name);
     if (unit_name_is_template(wanted->name))
         return err_set(err, -EINVAL, "unit %s is a template: only its instances can be loaded", wanted->name);
+    for (size_t i = 0; i < wanted->job_count; i++)
+        if (unit_name_check(wanted->jobs[i], NULL) < 0 || unit_name_is_template(wanted->jobs[i]) ||
+            !str_has_suffix(wanted->jobs[i], ".service"))
+            return err_set(err, -EINVAL, "unit %s names an invalid job", wanted->name);
     if (wanted->text == NULL)
         return agent_has(agent, wanted->name, wanted->hash)
                    ? 0
@@ -125,6 +130,9 @@ static void want_one(struct agent *agent, const struct agent_unit *wanted)
     unit->token = wanted->token;
     unit->stop_ms = wanted->stop_ms;
     unit->named_batch = agent->batch;
+    strlist_done(&unit->jobs);
+    for (size_t i = 0; i < wanted->job_count; i++)
+        strlist_add(&unit->jobs, wanted->jobs[i]);
     if (desired_of(wanted->desired) == AGENT_DESIRED_ABSENT) {
         want_absent(agent, unit);
         return;
@@ -151,6 +159,21 @@ static void want_one(struct agent *agent, const struct agent_unit *wanted)
     agent_unit_mark_unreported(agent, unit);
 }
 
+static void want_placeholders(struct agent *agent)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    placeholder_add_names(agent, &names);
+    for (size_t i = 0; i < names.count; i++) {
+        const struct agent_unit placeholder = placeholder_assignment(names.items[i]);
+
+        want_one(agent, &placeholder);
+    }
+    for (struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next)
+        if (placeholder_is(unit) && unit->named_batch != agent->batch)
+            want_absent(agent, unit);
+}
+
 int agent_want(struct agent *agent, const struct agent_unit *wanted, size_t wanted_count,
                const char *const *removed, size_t removed_count, bool complete, struct err *err)
 {
@@ -175,6 +198,7 @@ int agent_want(struct agent *agent, const struct agent_unit *wanted, size_t want
         HASH_ITER (hh, agent->units, unit, tmp)
             if (unit->named_batch != agent->batch)
                 want_absent(agent, unit);
+    want_placeholders(agent);
     return 0;
 }
 
@@ -219,6 +243,8 @@ void agent_wanted_each(const struct agent *agent,
     _cleanup_(freep) struct local_unit **sorted = sorted_units(agent, &count);
 
     for (size_t i = 0; i < count; i++) {
+        if (placeholder_is(sorted[i]))
+            continue;
         if (sorted[i]->desired == AGENT_DESIRED_LAUNCHED)
             each(sorted[i]->name, UNIT_STATE_LAUNCHED, data);
         else if (sorted[i]->desired == AGENT_DESIRED_LOADED)

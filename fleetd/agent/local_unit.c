@@ -14,6 +14,7 @@
 #include "fleetd/agent/files/log_limit.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
 #include "fleetd/agent/systemd/failure_reason.h"
+#include "units/environment.h"
 #include "units/name.h"
 
 #define JUST_LINKED_US UINT64_C(1000000)
@@ -104,25 +105,35 @@ void agent_unit_renew_dropin(struct agent *agent, struct local_unit *unit)
     unit->stale = AGENT_STALE_UNKNOWN;
 }
 
+/* The leader's variables, except those that the unit's file sets. The caller owns the text. */
+static char *default_variables(const struct local_unit *unit)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+
+    if (unit->file_text == NULL || unit_file_parse(unit->file_text, unit->file_text_size, &file, NULL) < 0)
+        return xstrdup(unit->environment);
+    return environment_defaults(file, unit->environment);
+}
+
 void agent_unit_write_environment(struct agent *agent, struct local_unit *unit)
 {
+    _cleanup_(freep) char *variables = unit->environment != NULL ? default_variables(unit) : NULL;
     struct err err = {0};
-    int r = 0;
+    int r = 1;
 
-    if (agent->dropin_directory == NULL || (unit->environment == NULL && !unit->has_environment))
+    if (agent->dropin_directory == NULL || (variables == NULL && !unit->has_environment))
         return;
-    if (unit->environment == NULL)
+    if (variables == NULL)
         agent_environment_remove(agent->dropin_directory, unit->name);
     else
-        r = agent_environment_write(agent->dropin_directory, unit->name, unit->environment, &err);
+        r = agent_environment_write(agent->dropin_directory, unit->name, variables, &err);
     if (r < 0) {
         agent_unit_log(unit, LOG_WARNING, "%s", err_text(&err, r));
         return;
     }
-    if (unit->has_environment == (unit->environment != NULL))
-        return;
-    unit->has_environment = unit->environment != NULL;
-    unit->stale = AGENT_STALE_UNKNOWN; /* systemd may have loaded the unit before there was the drop-in. */
+    unit->has_environment = variables != NULL;
+    if (r > 0 && unit->stale == AGENT_STALE_NO)
+        unit->stale = AGENT_STALE_UNKNOWN; /* systemd may have loaded the older drop-in. */
 }
 
 bool agent_unit_repair(struct agent *agent, struct local_unit *unit)

@@ -13,6 +13,7 @@
 #include "base/str.h"
 #include "fleetd/agent/files/claim.h"
 #include "fleetd/agent/files/edited_files.h"
+#include "fleetd/agent/jobs/placeholder.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
 #include "fleetd/agent/jobs/timers.h"
 #include "fleetd/agent/local_unit.h"
@@ -227,7 +228,7 @@ void agent_report_unit(const struct agent *agent, const struct local_unit *unit,
         .error = unit->error != NULL ? unit->error : "",
         .launched = unit->record.launched,
         .asked = unit->record.asked,
-        .gone = gone,
+        .gone = gone || placeholder_is(unit),
         .skipped = unit->skipped != NULL ? unit->skipped : "",
         .run = unit->run,
         .present_run = "",

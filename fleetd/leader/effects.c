@@ -15,6 +15,7 @@
 #include "fleetd/leader/admission.h"
 #include "fleetd/leader/commands.h"
 #include "fleetd/leader/state.h"
+#include "fleetd/scheduler/jobs/dependents.h"
 #include "units/name.h"
 
 #define SHARE_PIECE_BYTES (1024u * 1024)
@@ -144,11 +145,39 @@ static void fill_timer(const struct leader *leader, const struct registry_unit *
     ret->timer = ret_timer;
 }
 
-/* Describes a unit of a share. The text is left out if the host has it. 'environments' gets the text that
- * 'ret' borrows. */
+/* The texts that the units of a share borrow. */
+struct share_needs {
+    struct unit_needs {
+        char *environment;
+        struct strlist jobs;
+    } * items;
+    size_t count;
+};
+
+static void share_needs_done(struct share_needs *needs)
+{
+    for (size_t i = 0; i < needs->count; i++) {
+        free(needs->items[i].environment);
+        strlist_done(&needs->items[i].jobs);
+    }
+    free(needs->items);
+}
+
+static void fill_needs(const struct leader *leader, const struct requirements *requirements,
+                       Fleet__ShareUnit *ret, struct unit_needs *needs)
+{
+    if (requirements->service.needs.count > 0)
+        ret->environment = needs->environment = scheduler_environment(leader->scheduler, requirements);
+    scheduler_add_pulled_jobs(leader->scheduler, requirements, &needs->jobs);
+    ret->jobs = needs->jobs.items;
+    ret->n_jobs = needs->jobs.count;
+}
+
+/* Describes a unit of a share. The text is left out if the host has it. 'needs' gets the texts that 'ret'
+ * borrows. */
 static void fill_share_unit(const struct leader *leader, const char *machine_id,
-                            const struct registry_unit *unit, struct strlist *environments,
-                            Fleet__ShareUnit *ret, Fleet__TimerRun *ret_timer)
+                            const struct registry_unit *unit, struct unit_needs *needs, Fleet__ShareUnit *ret,
+                            Fleet__TimerRun *ret_timer)
 {
     const struct scheduler_report *report = scheduler_report(leader->scheduler, machine_id, unit->name);
     struct scheduler_part part;
@@ -170,10 +199,7 @@ static void fill_share_unit(const struct leader *leader, const char *machine_id,
     fill_timer(leader, unit, ret, ret_timer);
     if (report == NULL || !streq(report->hash, part.hash))
         ret->text = text_of(part.content);
-    if (part.requirements->service.needs.count > 0) {
-        strlist_take(environments, scheduler_environment(leader->scheduler, part.requirements));
-        ret->environment = environments->items[environments->count - 1];
-    }
+    fill_needs(leader, part.requirements, ret, needs);
 }
 
 static bool send_share(struct leader *leader, const char *machine_id, Fleet__Share *share)
@@ -234,7 +260,7 @@ static void do_share(struct leader *leader, const struct effect *effect)
     _cleanup_(freep) Fleet__ShareUnit *units = xcalloc(count, sizeof *units);
     _cleanup_(freep) Fleet__ShareUnit **list = xcalloc(count, sizeof *list);
     _cleanup_(freep) Fleet__TimerRun *timers = xcalloc(count, sizeof *timers);
-    _cleanup_(strlist_done) struct strlist environments = {0};
+    _cleanup_(share_needs_done) struct share_needs needs = {xcalloc(count, sizeof *needs.items), count};
     Fleet__Share share = FLEET__SHARE__INIT;
 
     share.version = effect->share_number;
@@ -255,7 +281,7 @@ static void do_share(struct leader *leader, const struct effect *effect)
             first = used;
             bytes = 0;
         }
-        fill_share_unit(leader, effect->machine_id, unit, &environments, &units[used], &timers[used]);
+        fill_share_unit(leader, effect->machine_id, unit, &needs.items[used], &units[used], &timers[used]);
         list[used] = &units[used];
         bytes += fleet__share_unit__get_packed_size(&units[used]);
         used++;

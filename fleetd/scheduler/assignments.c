@@ -5,9 +5,11 @@
 
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/discovery/needs.h"
 #include "fleetd/scheduler/discovery/withdrawal.h"
+#include "fleetd/scheduler/jobs/dependents.h"
 #include "fleetd/scheduler/jobs/moves.h"
 #include "fleetd/scheduler/jobs/runs.h"
 #include "fleetd/scheduler/liveness/holders.h"
@@ -38,7 +40,9 @@ const char *scheduler_awaited_peer(const struct scheduler *scheduler, const stru
     if (plan_leads_into_circle(scheduler_plan(scheduler), unit->name))
         return NULL; /* The units of a circle would wait for each other for ever. */
     for (size_t i = 0; i < peers->count; i++)
-        if (!host_is_assigned(host, peers->items[i], 0))
+        if (!host_is_assigned(host, peers->items[i], 0) &&
+            !scheduler_job_has_ended(scheduler, peers->items[i]) &&
+            !scheduler_awaits_job(scheduler, registry_unit(scheduler->registry, peers->items[i]), unit->name))
             return peers->items[i];
     return NULL;
 }
@@ -142,7 +146,9 @@ static uint64_t wanted_generation(const struct scheduler *scheduler, const struc
 static bool waits_for_turn(struct scheduler *scheduler, const struct host *host, const char *name,
                            const struct registry_unit *unit)
 {
-    if ((unit == NULL || scheduler_awaited_service(scheduler, host, unit) == NULL) &&
+    _cleanup_(freep) char *need = unit != NULL ? scheduler_awaited_need_text(scheduler, host, unit) : NULL;
+
+    if (need == NULL &&
         (!host_is_assigned(host, name, 0) || scheduler_awaited_client(scheduler, host, name) == NULL))
         return false;
     scheduler_begin_need(scheduler, name);
@@ -185,14 +191,11 @@ static void add_to_share(struct scheduler *scheduler, struct host *host, const s
     if (!host_is_assigned(host, unit->name, 0) && !scheduler_hands_over(scheduler, host, unit) &&
         must_wait(scheduler, host, unit))
         return;
-    scheduler_part(scheduler, host->id, unit, &part);
-    /* An older revision does not wait for what only the new one needs. */
-    if (waits_for_turn(scheduler, host, unit->name,
-                       part.content == unit->content || part.requirements->service.needs.count > 0 ? unit
-                                                                                                   : NULL) ||
+    if (waits_for_turn(scheduler, host, unit->name, unit) ||
         scheduler_awaits_withdrawal(scheduler, host, unit->name))
         return;
     scheduler_end_need(scheduler, unit->name);
+    scheduler_part(scheduler, host->id, unit, &part);
     host_assign(host, unit->name, part.requirements, generation);
     if (scheduler_hands_over(scheduler, host, unit))
         host_hand_over(host, unit->name);
@@ -335,11 +338,13 @@ static int compare_marks(const struct mark *a, const struct mark *b)
     return strcmp(a->unit, b->unit);
 }
 
-/* Adds assigned units again that must get to know more of a service. */
+/* Adds assigned units again that must get to know more of a service or a job. Not a unit whose latest change
+ * waits: it would get that change, too. */
 static void add_environments(const struct scheduler *scheduler, const struct host *host, struct effect *share)
 {
     for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
         if (mark->environment && mark->found != NULL && host_is_assigned(host, mark->unit, 0) &&
+            host_assigned_generation(host, mark->unit) == wanted_generation(scheduler, host, mark->found) &&
             !strlist_has(&share->names, mark->unit))
             strlist_add(&share->names, mark->unit);
 }

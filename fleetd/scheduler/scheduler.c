@@ -11,6 +11,7 @@
 #include "fleetd/scheduler/discovery/addresses.h"
 #include "fleetd/scheduler/discovery/index.h"
 #include "fleetd/scheduler/discovery/services.h"
+#include "fleetd/scheduler/discovery/starts.h"
 #include "fleetd/scheduler/jobs/moves.h"
 #include "fleetd/scheduler/jobs/runs.h"
 #include "fleetd/scheduler/jobs/state.h"
@@ -279,9 +280,8 @@ void scheduler_proposal_done(struct scheduler *scheduler, enum proposal_kind kin
     /* What the module that has proposed the command does with the outcome, if anything. */
     static void (*const end[PROPOSAL_KINDS])(struct scheduler * scheduler, bool applied,
                                              struct effects *out) = {
-        [PROPOSAL_SCHEDULE] = scheduler_end_decision,
-        [PROPOSAL_ROLLOUTS] = scheduler_end_rollout_steps,
-        [PROPOSAL_RUNS] = scheduler_end_runs,
+        [PROPOSAL_SCHEDULE] = scheduler_end_decision,     [PROPOSAL_ROLLOUTS] = scheduler_end_rollout_steps,
+        [PROPOSAL_STARTS] = scheduler_end_starts,         [PROPOSAL_RUNS] = scheduler_end_runs,
         [PROPOSAL_TIMER_JOBS] = scheduler_end_timer_jobs,
     };
 

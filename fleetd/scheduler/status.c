@@ -13,6 +13,7 @@
 #include "fleetd/scheduler/assignments.h"
 #include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/discovery/needs.h"
+#include "fleetd/scheduler/jobs/dependents.h"
 #include "fleetd/scheduler/jobs/moves.h"
 #include "fleetd/scheduler/jobs/runs.h"
 #include "fleetd/scheduler/jobs/text.h"
@@ -225,10 +226,10 @@ static char *waiting_text(const struct scheduler *scheduler, const struct regist
     const struct host *holder = scheduler_holder(scheduler, unit, host->id);
     const char *peer = scheduler_awaited_peer(scheduler, host, unit),
                *conflict = scheduler_awaited_conflict(host, unit),
-               *service = scheduler_awaited_service(scheduler, host, unit),
                *client = scheduler_awaited_client(scheduler, host, unit->name);
     const struct host *other;
     const char *follower = scheduler_awaited_follower(scheduler, host, unit, &other);
+    _cleanup_(freep) char *need = scheduler_awaited_need_text(scheduler, host, unit);
     char *silence = silence_text(scheduler, unit, host), *job;
 
     if (silence != NULL)
@@ -257,8 +258,8 @@ static char *waiting_text(const struct scheduler *scheduler, const struct regist
                          scheduler_hostname(scheduler, other->id), follower);
     if (conflict != NULL)
         return xasprintf("waiting for %s to stop the conflicting unit %s", name, conflict);
-    if (service != NULL)
-        return scheduler_awaited_service_text(scheduler, service);
+    if (need != NULL)
+        return TAKE_PTR(need);
     if (client != NULL)
         return xasprintf("waiting for %s to stop first, because it needs this unit (Needs=)", client);
     if (report == NULL)
@@ -529,6 +530,11 @@ static void status_unplaced(struct scheduler_status *status, const struct schedu
     }
     if (pending != NULL && pending->comes) {
         set_outcome(status, OUTCOME_WAITING, pending_text(plan, unit->name));
+        return;
+    }
+    if (scheduler_queued_peer(scheduler, unit) != NULL) {
+        set_outcome(status, OUTCOME_WAITING,
+                    scheduler_awaited_job_text(scheduler, scheduler_queued_peer(scheduler, unit)));
         return;
     }
     machines = scheduler_explain(scheduler, unit, &count);

@@ -6,7 +6,9 @@
 #include "fleetd/scheduler/assignments.h"
 #include "fleetd/scheduler/discovery/addresses.h"
 #include "fleetd/scheduler/discovery/services.h"
+#include "fleetd/scheduler/discovery/starts.h"
 #include "fleetd/scheduler/gate.h"
+#include "fleetd/scheduler/jobs/dependents.h"
 #include "fleetd/scheduler/jobs/moves.h"
 #include "fleetd/scheduler/jobs/runs.h"
 #include "fleetd/scheduler/jobs/timer_jobs.h"
@@ -152,12 +154,14 @@ void scheduler_end_turn(struct scheduler *scheduler, uint64_t now_ms, struct eff
     scheduler_lease_propose(scheduler, out);
     scheduler_review_takeovers(scheduler, out);
     scheduler_review_handovers(scheduler);
+    scheduler_mark_dependents(scheduler);
     scheduler_note_services(scheduler);
     scheduler_send_held_shares(scheduler, out);
     scheduler_update_shares(scheduler, out);
     scheduler_shutdown_release(scheduler, out);
     scheduler_drive_rollouts(scheduler, out);
     scheduler_review_kept_copies(scheduler);
+    scheduler_record_starts(scheduler, out);
     scheduler_assign_addresses(scheduler, out);
     scheduler_review_timer_jobs(scheduler, out);
     scheduler_send_services(scheduler, out);
@@ -188,6 +192,7 @@ uint64_t scheduler_deadline_ms(const struct scheduler *scheduler)
     deadline_ms = earlier_ms(deadline_ms, scheduler->handovers_due_ms);
     deadline_ms = earlier_ms(deadline_ms, scheduler_timer_jobs_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_services_deadline_ms(scheduler));
+    deadline_ms = earlier_ms(deadline_ms, scheduler_starts_deadline_ms(scheduler));
     if (!scheduler->plan_wanted)
         deadline_ms = earlier_ms(deadline_ms, scheduler->own_move_ms);
     deadline_ms = earlier_ms(deadline_ms, scheduler_lease_deadline_ms(scheduler));

@@ -39,6 +39,8 @@ static int want_unit(const Fleet__ShareUnit *message, struct agent_unit *ret)
         .stop_ms = message->stop_ms,
         .job = message->job,
         .launch = message->launch,
+        .jobs = message->jobs,
+        .job_count = message->n_jobs,
         .stop = message->stop,
         .calendar_ms = message->calendar_wall_ms,
         .environment = message->environment[0] != '\0' ? message->environment : NULL,

@@ -264,3 +264,34 @@ def test_a_dry_run_prints_the_whole_command(b: Bench) -> None:
     applies(b, WEB, None)
     b.expect(["apply", "--dry-run", "-m", "new port", "--all-at-once", WEB], 0,
              [f"To apply exactly this plan: fleetctl apply --if-unchanged=9 --all-at-once '--message=new port' {WEB}\n"], "")
+
+
+def test_a_rollout_that_is_paused_for_a_job(b: Bench) -> None:
+    applies(b, WEB, 2)
+    need = {"state": "failed", "unit": "db.service", "reason": "waiting for service db: db.service has failed"}
+    b.fake.on("POST", "/wait", json={"units": [{"name": "db.service", "settled": True, "state": "failed"}]})
+    has_journal(b, "db.service", "no disk")
+    b.fake.on("GET", f"/rollouts/{WEB}", times=1, json=rollout(WEB, 2, "paused", canRollBack=True, need=need))
+    b.expect(["apply", WEB], 1, ["Last journal entries of db.service:", "no disk"],
+             f"Rollout of {WEB} paused: waiting for service db: db.service has failed\n"
+             "It continues by itself when that is fixed; the previous revision keeps running.\n")
+    b.fake.on("GET", f"/rollouts/{WEB}", times=1, json=rollout(WEB, 2, "paused", need={"state": "coming", "continues": True}))
+    b.fake.on("GET", f"/rollouts/{WEB}", json=rollout(WEB, 2, "done"))
+    b.expect(["apply", WEB], 0, f"Unit {WEB} is rolled out (revision 2)\n", "")
+
+
+def test_start_does_not_wait_for_what_needs_a_failed_unit(b: Bench) -> None:
+    b.file("api.service", SERVICE)
+    b.fake.on("POST", "/wait", json={"units": [{"name": "api.service", "settled": False, "state": "waiting", "need": {
+        "state": "failed", "unit": "db.service", "reason": "waiting for service db: db.service has failed"}}]})
+    b.expect(["start", "api"], 1, "", "Unit api.service has not started: waiting for service db: db.service has failed. "
+                                      "It starts by itself when that is fixed.\n")
+
+
+def test_verify_checks_needs_without_a_cluster(b: Bench) -> None:
+    b.file("d/db@.service", SERVICE + "[X-Fleet]\nAnnounce=sql:543%i\n")
+    b.file("d/web.service", SERVICE + "[X-Fleet]\nNeeds=db sql cache\n")
+    _, _, err = b.expect(["verify", "d"], 0, "", ["WARNING: web.service: Needs=cache: no given unit file announces this service"])
+    assert err.count("Needs=") == 2, err
+    b.file("d/api.service", SERVICE + "[X-Fleet]\nNeeds=web.service\n")
+    b.expect(["verify", "d"], 1, "", ["api.service: Needs=web.service: that unit is not a job (RunOnce=yes)"])

@@ -14,40 +14,51 @@
 #include "base/str.h"
 #include "fleetd/agent/files/unit_files.h"
 
-#define DROPIN    "60-fleet-needs.conf"
-#define VARIABLES "60-fleet-needs.env"
+#define DROPIN "00-fleet-needs.conf"
+/* fleet 2.6 and 2.7 wrote these two: a drop-in with EnvironmentFile=, and that file. */
+#define OLD_DROPIN    "60-fleet-needs.conf"
+#define OLD_VARIABLES "60-fleet-needs.env"
 
 static char *path_of(const char *directory, const char *unit, const char *file)
 {
     return xasprintf("%s/%s.d/%s", directory, unit, file);
 }
 
-bool agent_environment_exists(const char *directory, const char *unit)
+static bool has_file(const char *directory, const char *unit, const char *file)
 {
-    _cleanup_(freep) char *dropin = path_of(directory, unit, DROPIN);
+    _cleanup_(freep) char *path = path_of(directory, unit, file);
 
-    return access(dropin, F_OK) == 0;
+    return access(path, F_OK) == 0;
 }
 
-/* EnvironmentFile= takes a pattern with specifiers, and a unit's name may have backslashes. */
+static void remove_file(const char *directory, const char *unit, const char *file)
+{
+    _cleanup_(freep) char *path = path_of(directory, unit, file);
+
+    unlink(path);
+}
+
+bool agent_environment_exists(const char *directory, const char *unit)
+{
+    return has_file(directory, unit, DROPIN) || has_file(directory, unit, OLD_DROPIN);
+}
+
+/* The variables hold DNS names and numbers, which need no quotes. */
 static char *dropin_text(const char *variables)
 {
+    _cleanup_(strlist_done) struct strlist lines = {0};
     struct strbuf text = {0};
 
-    strbuf_add(&text, "# Made by fleetd, for Needs=.\n[Service]\nEnvironmentFile=-");
-    for (const char *p = variables; *p != '\0'; p++) {
-        if (*p == '\\' || *p == '%')
-            strbuf_add_bytes(&text, p, 1);
-        strbuf_add_bytes(&text, p, 1);
-    }
-    strbuf_add(&text, "\n");
+    strlist_add_split(&lines, variables, '\n');
+    strbuf_add(&text, "# Made by fleetd, for Needs=.\n[Service]\n");
+    for (size_t i = 0; i < lines.count; i++)
+        strbuf_addf(&text, "Environment=%s\n", lines.items[i]);
     return strbuf_take(&text);
 }
 
 int agent_environment_write(const char *directory, const char *unit, const char *text, struct err *err)
 {
-    _cleanup_(freep) char *folder = path_of(directory, unit, ""),
-                          *variables = path_of(directory, unit, VARIABLES), *dropin = dropin_text(variables);
+    _cleanup_(freep) char *folder = path_of(directory, unit, ""), *dropin = dropin_text(text);
     _cleanup_(closep) int fd = -1;
     int r = file_make_directory(folder);
 
@@ -56,19 +67,22 @@ int agent_environment_write(const char *directory, const char *unit, const char 
     fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
     if (fd < 0)
         return err_set(err, -errno, "cannot open %s: %s", folder, strerror(errno));
-    r = agent_files_write(fd, VARIABLES, text, strlen(text), false, err);
-    if (r < 0 || agent_environment_exists(directory, unit))
+    if (agent_files_compare(fd, DROPIN, dropin, strlen(dropin), &(struct agent_file_id){0}) ==
+        AGENT_CONTENT_SAME)
+        return 0;
+    r = agent_files_write(fd, DROPIN, dropin, strlen(dropin), false, err);
+    if (r < 0)
         return r;
-    return agent_files_write(fd, DROPIN, dropin, strlen(dropin), false, err);
+    remove_file(directory, unit, OLD_DROPIN); /* systemd reads OLD_VARIABLES until it is reloaded. */
+    return 1;
 }
 
 void agent_environment_remove(const char *directory, const char *unit)
 {
-    _cleanup_(freep) char *folder = xasprintf("%s/%s.d", directory, unit),
-                          *variables = path_of(directory, unit, VARIABLES),
-                          *dropin = path_of(directory, unit, DROPIN);
+    _cleanup_(freep) char *folder = xasprintf("%s/%s.d", directory, unit);
 
-    unlink(dropin);
-    unlink(variables);
+    remove_file(directory, unit, DROPIN);
+    remove_file(directory, unit, OLD_DROPIN);
+    remove_file(directory, unit, OLD_VARIABLES);
     rmdir(folder); /* Fails if the directory has other files. */
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a service gets to know of the services that it needs: REDIS_SERVICE_HOST and so on. The variables are
- * in DIRECTORY/UNIT.d/60-fleet-needs.env, which systemd reads at each start. So a change needs no reload. The
- * runtime drop-in 60-fleet-needs.conf beside it names this file. */
+/* The variables that tell a service where its Needs= are: REDIS_SERVICE_HOST and so on. They are Environment=
+ * lines in the runtime drop-in DIRECTORY/UNIT.d/00-fleet-needs.conf. So they are defaults: systemd prefers
+ * every EnvironmentFile= and every later drop-in. The caller leaves out those that the unit file sets. */
 #pragma once
 
 #include <stdbool.h>
@@ -11,6 +11,6 @@
 /* Whether the service has such a drop-in. */
 bool agent_environment_exists(const char *directory, const char *unit);
 
-/* Writes the variables, a line for each, and the drop-in if it is missing. */
+/* 'text' has a line for each variable. Returns 1 if the drop-in has changed, and 0 if it has not. */
 int agent_environment_write(const char *directory, const char *unit, const char *text, struct err *err);
 void agent_environment_remove(const char *directory, const char *unit);

@@ -7,6 +7,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/api/routes.h"
+#include "fleetd/api/units/needs.h"
 #include "fleetd/http/json.h"
 #include "raftstore/registry/replicas.h"
 
@@ -61,12 +62,15 @@ static json_t *item_json(const struct batch *batch, const struct item *item, boo
         http_json_set_text(json, "failure", item->failure);
     if (item->waiting != NULL)
         http_json_set_text(json, "waiting", item->waiting);
+    if (item->waits_for_needs)
+        json_object_set_new(json, "waitsForNeeds", json_true());
     set_replicas(json, item, unit);
     /* A restart at once has no part in the rollout that the unit may have. */
     if (rollout != NULL && (item->apply || (item->restart && rollout->restart > 0 && !batch->at_once)))
         http_json_set_count(json, "revision", rollout->number);
     if (rollout != NULL && item->restart && batch->at_once && rollout->state == ROLLOUT_PAUSED)
         http_json_set_count(json, "pausedRevision", rollout->number);
+    api_needs_warn(json, item->requirements, &batch->missing_needs);
     return json;
 }
 
@@ -111,6 +115,9 @@ static void fill_change(const struct batch *batch, const struct item *item, Flee
     change->destroy = item->destroy;
     change->restart = item->restart;
     change->again = item->again;
+    change->keeps_result = item->apply && item->before != NULL && item->before->runs.finished != RUN_NONE &&
+                           item->desired == FLEET__DESIRED_STATE__DESIRED_UNCHANGED &&
+                           registry_level(batch->registry) >= FEATURE_LEVEL_NEEDED_JOBS;
     change->set = item->set;
     change->desired = item->desired;
     change->if_absent = item->if_absent;

@@ -22,8 +22,9 @@ struct item {
     unsigned replicas_before;           /* With 'apply': how many it had; 0: none. */
     const struct registry_unit *before; /* Borrowed; valid until the change is proposed. */
     bool created;
-    char *failure; /* With 'apply': why an unchanged unit does not run; NULL: it has not failed. */
-    char *waiting; /* With 'apply': what an unchanged unit waits for; NULL: nothing. */
+    char *failure;        /* With 'apply': why an unchanged unit does not run; NULL: it has not failed. */
+    char *waiting;        /* With 'apply': what an unchanged unit waits for; NULL: nothing. */
+    bool waits_for_needs; /* With 'apply': an unchanged unit has not started yet because of its Needs=. */
     Fleet__DesiredState desired;
     struct api_text text;              /* With a NULL text the content stays. */
     struct requirements *requirements; /* Of 'text'. */
@@ -40,9 +41,10 @@ struct batch {
     const json_t *folders; /* Their names. Borrowed from the body. */
     const json_t *origins; /* Their computers and paths; may be NULL. Borrowed from the body. */
     bool dry_run, at_once, prune;
-    struct strlist pruned; /* Units that are destroyed because their folder has them no more. */
-    const char *message;   /* For the history. Borrowed from the body. */
-    uint64_t if_version;   /* Refused if the history of a unit has gone on since; UINT64_MAX: not given. */
+    struct strlist pruned;        /* Units that are destroyed because their folder has them no more. */
+    struct strlist missing_needs; /* The services and jobs that no unit will provide. */
+    const char *message;          /* For the history. Borrowed from the body. */
+    uint64_t if_version; /* Refused if the history of a unit has gone on since; UINT64_MAX: not given. */
 };
 
 void batch_free(void *batch);

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/api/units/needs.h"
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/replicas.h"
@@ -27,6 +28,7 @@ void batch_free(void *data)
     }
     free(batch->items);
     strlist_done(&batch->pruned);
+    strlist_done(&batch->missing_needs);
     json_decref(batch->body);
     free(batch);
 }
@@ -320,6 +322,8 @@ static int check_apply(const struct batch *batch, struct item *item, struct err 
                                  item->requirements->job.run_once, &item->desired);
     if (item->action == APPLY_NOTHING) {
         item->failure = apply_failure(batch->registry, batch->scheduler, item->before, &item->waiting);
+        item->waits_for_needs =
+            item->failure == NULL && api_waits_for_needs(batch->registry, batch->scheduler, item->before);
         return 0;
     }
     r = apply_check_version(item->before, batch->if_version, err);
@@ -384,14 +388,36 @@ static int check_peers(struct batch *batch, struct item *item, struct err *err)
     return api_cycle_check("MachineOf", item->name, peers_of, batch, err);
 }
 
-static int check_needs(const struct batch *batch, struct err *err)
+static struct api_unit_after after_item(const struct batch *batch, const struct item *item)
+{
+    const bool has_text = !item->destroy && item->requirements != NULL,
+               is_new =
+                   has_text && item->before != NULL && !streq(item->before->content->hash, item->text.hash),
+               stops = item->desired == FLEET__DESIRED_STATE__DESIRED_INACTIVE ||
+                       item->desired == FLEET__DESIRED_STATE__DESIRED_LOADED;
+
+    return (struct api_unit_after){
+        .name = item->name,
+        .requirements = item->destroy ? NULL : batch_requirements(item),
+        .has_text = has_text,
+        .replaces_at_once =
+            is_new && !stops && (!item->apply || (batch->at_once && item->action != APPLY_NOTHING)),
+        .launches = item->restart || item->desired == FLEET__DESIRED_STATE__DESIRED_LAUNCHED,
+    };
+}
+
+/* Called after the pruned units are known. */
+static int check_needs(struct batch *batch, struct err *err)
 {
     _cleanup_(freep) struct api_unit_after *after = xcalloc(batch->count, sizeof *after);
+    int r;
 
     for (size_t i = 0; i < batch->count; i++)
-        after[i] = (struct api_unit_after){
-            batch->items[i].name, batch->items[i].destroy ? NULL : batch_requirements(&batch->items[i])};
-    return api_needs_check(batch->registry, after, batch->count, err);
+        after[i] = after_item(batch, &batch->items[i]);
+    r = api_needs_check(batch->registry, after, batch->count, err);
+    if (r >= 0)
+        api_needs_add_missing(batch->registry, after, batch->count, &batch->pruned, &batch->missing_needs);
+    return r;
 }
 
 int batch_check(struct batch *batch, struct err *err)
@@ -416,9 +442,9 @@ int batch_check(struct batch *batch, struct err *err)
         if (r < 0)
             return err_prefix(err, r, "unit %s", batch->items[i].name);
     }
-    r = check_needs(batch, err);
+    r = batch_assign_folders(batch, err);
     if (r >= 0)
-        r = batch_assign_folders(batch, err);
+        r = check_needs(batch, err);
     if (r >= 0 && !batch->at_once)
         r = batch_check_places(batch, err);
     return r < 0 ? r : api_change_check_room(batch->registry, created, destroyed, err);

@@ -9,8 +9,9 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/api/units/rules.h"
+#include "raftstore/registry/contents.h"
 
-/* What the units that announce a service need together. Units that announce nothing are in no circle. */
+/* The needs of a job, or of all units that announce a service. Other units are in no cycle. */
 struct node {
     char *service;
     struct strlist needs;
@@ -32,14 +33,40 @@ static void add_needs(struct node **nodes, const char *service, const struct str
             strlist_add(&node->needs, needs->items[i]);
 }
 
-static void add_unit(struct node **nodes, const char *unit, const struct service_rules *rules)
+static bool may_close_cycle(const struct requirements *r)
+{
+    return r != NULL && (r->service.port_count > 0 || r->job.run_once) &&
+           r->service.needs.count + r->service.jobs.count > 0;
+}
+
+/* Adds the names under which others can need the unit. */
+static void add_names(const char *unit, const struct requirements *r, struct strlist *names)
+{
+    service_add_names(&r->service, unit, names);
+    if (r->job.run_once)
+        strlist_add(names, unit);
+}
+
+static void add_unit(struct node **nodes, const char *unit, const struct requirements *r)
 {
     _cleanup_(strlist_done) struct strlist names = {0};
 
-    if (rules->needs.count > 0)
-        service_add_names(rules, unit, &names);
-    for (size_t i = 0; i < names.count; i++)
-        add_needs(nodes, names.items[i], &rules->needs);
+    if (may_close_cycle(r))
+        add_names(unit, r, &names);
+    for (size_t i = 0; i < names.count; i++) {
+        add_needs(nodes, names.items[i], &r->service.needs);
+        add_needs(nodes, names.items[i], &r->service.jobs);
+    }
+}
+
+/* A revision that waits for its rollout counts instead of the unit's present one. */
+static void add_stored(struct node **nodes, const struct registry_unit *unit)
+{
+    const struct registry_content *wanted = registry_wanted_content(unit);
+    _cleanup_(requirements_freep) struct requirements *next =
+        wanted != unit->content ? registry_content_requirements(wanted, unit->name) : NULL;
+
+    add_unit(nodes, unit->name, next != NULL ? next : unit->requirements);
 }
 
 static const struct strlist *needs_of(const char *service, void *data)
@@ -50,13 +77,7 @@ static const struct strlist *needs_of(const char *service, void *data)
     return node != NULL ? &node->needs : NULL;
 }
 
-static bool may_close_circle(const struct requirements *requirements)
-{
-    return requirements != NULL && requirements->service.port_count > 0 &&
-           requirements->service.needs.count > 0;
-}
-
-static int compare_units(const void *a, const void *b)
+int api_unit_after_compare(const void *a, const void *b)
 {
     const struct api_unit_after *x = a, *y = b;
 
@@ -72,34 +93,33 @@ static void add_units(struct node **nodes, const struct registry *registry,
     for (size_t i = 0; i < count; i++) {
         const struct api_unit_after key = {.name = units[i]->name};
 
-        if (bsearch(&key, changed, changed_count, sizeof key, compare_units) == NULL)
-            add_unit(nodes, units[i]->name, &units[i]->requirements->service);
+        if (bsearch(&key, changed, changed_count, sizeof key, api_unit_after_compare) == NULL)
+            add_stored(nodes, units[i]);
     }
     for (size_t i = 0; i < changed_count; i++)
-        if (changed[i].requirements != NULL)
-            add_unit(nodes, changed[i].name, &changed[i].requirements->service);
+        add_unit(nodes, changed[i].name, changed[i].requirements);
 }
 
-int api_needs_check(const struct registry *registry, struct api_unit_after *changed, size_t count,
-                    struct err *err)
+int api_needs_check_cycles(const struct registry *registry, const struct api_unit_after *changed,
+                           size_t count, struct err *err)
 {
     struct node *nodes = NULL, *node, *next;
     bool any = false;
     int r = 0;
 
     for (size_t i = 0; i < count; i++)
-        any = any || may_close_circle(changed[i].requirements);
+        any = any || may_close_cycle(changed[i].requirements);
     if (!any)
         return 0;
-    qsort(changed, count, sizeof *changed, compare_units);
     add_units(&nodes, registry, changed, count);
-    /* All services of a unit need the same, so its own name leads to each circle that it closes. */
+    /* All names of a unit need the same, so the first one leads to each cycle that the unit closes. */
     for (size_t i = 0; i < count && r == 0; i++) {
-        _cleanup_(freep) char *service =
-            may_close_circle(changed[i].requirements) ? service_name_of(changed[i].name) : NULL;
+        _cleanup_(strlist_done) struct strlist names = {0};
 
-        if (service != NULL)
-            r = api_cycle_check("Needs", service, needs_of, &nodes, err);
+        if (may_close_cycle(changed[i].requirements))
+            add_names(changed[i].name, changed[i].requirements, &names);
+        if (names.count > 0)
+            r = api_cycle_check("Needs", names.items[0], needs_of, &nodes, err);
         if (r < 0)
             err_prefix(err, r, "unit %s", changed[i].name);
     }

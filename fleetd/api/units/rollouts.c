@@ -10,6 +10,7 @@
 #include "base/times.h"
 #include "fleetd/api/labels.h"
 #include "fleetd/api/routes.h"
+#include "fleetd/api/units/needs.h"
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/jobs/expiry.h"
 #include "protocol/api_reasons.h"
@@ -217,6 +218,7 @@ void api_rollout_get(struct api_request *request)
         return;
     }
     json = rollout_json(request, unit);
+    api_need_set_of_rollout(json, api_scheduler(request), unit);
     instances = json_array();
     if (unit->requirements->global)
         add_machines(request, unit, instances);

@@ -70,7 +70,12 @@ int api_cycle_check(const char *option, const char *name, api_peers *peers, void
 struct api_unit_after {
     const char *name;
     const struct requirements *requirements; /* NULL: it will not exist. */
+    bool has_text;                           /* The request has its unit file. */
+    bool replaces_at_once; /* Its running instances get another unit file without the steps of a rollout. */
+    bool launches;         /* The request starts it. */
 };
-/* Refuses units if the services that they need would need their own. Sorts 'changed'. */
-int api_needs_check(const struct registry *registry, struct api_unit_after *changed, size_t count,
-                    struct err *err);
+int api_unit_after_compare(const void *a, const void *b); /* By name. */
+
+/* Refuses units whose Needs= lead back to themselves. 'changed' is sorted. */
+int api_needs_check_cycles(const struct registry *registry, const struct api_unit_after *changed,
+                           size_t count, struct err *err);

@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "fleetd/api/labels.h"
 #include "fleetd/api/routes.h"
+#include "fleetd/api/units/needs.h"
 #include "fleetd/api/units/restart_compat.h"
 #include "fleetd/api/units/rules.h"
 #include "fleetd/http/json.h"
@@ -54,6 +55,7 @@ static void set_reason(json_t *json, const struct scheduler *scheduler, const st
     _cleanup_(scheduler_status_freep) struct scheduler_status *status =
         waits && scheduler_leads(scheduler) ? scheduler_status_new(scheduler, unit->name) : NULL;
 
+    api_need_set(json, scheduler, unit);
     if (unit->runs.finished != RUN_NONE && registry_last_run(unit) != NULL) {
         http_json_set_text(json, "reason",
                            unit->runs.finished == RUN_SUCCEEDED ? "the job has succeeded"
@@ -321,10 +323,11 @@ static const struct strlist *peers_of(const char *name, void *data)
 }
 
 static int put_check_peers(const struct api_request *request, const struct requirements *requirements,
-                           struct err *err)
+                           bool is_new, struct err *err)
 {
     struct put_peers peers = {api_registry(request), request->name, requirements};
-    struct api_unit_after after = {request->name, requirements};
+    struct api_unit_after after = {
+        .name = request->name, .requirements = requirements, .has_text = true, .replaces_at_once = is_new};
     int r = api_needs_check(peers.registry, &after, 1, err);
 
     if (r < 0)
@@ -354,7 +357,8 @@ static void put_create(struct put *put, struct api_request *request, const struc
     if (r >= 0)
         r = api_change_check_template(before, requirements, &err);
     if (r >= 0)
-        r = put_check_peers(request, requirements, &err);
+        r = put_check_peers(request, requirements,
+                            before != NULL && !streq(before->content->hash, put->text.hash), &err);
     if (r >= 0)
         r = api_change_check_state(request->name, requirements->has_replicas, put->state, &change.desired,
                                    &err);

@@ -13,6 +13,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/api/routes.h"
+#include "fleetd/api/units/needs.h"
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
 #include "units/name.h"
@@ -219,6 +220,8 @@ static json_t *entry_json(const struct entry *entry, size_t *room)
         http_json_set_text(json, "result", status->result);
         http_json_set_count(json, "exitStatus", status->exit_status);
     }
+    if (status->outcome == OUTCOME_WAITING)
+        api_need_set(json, scheduler, unit);
     http_json_set_text(json, "scheduler", status->awaited != NULL ? status->awaited : "");
     http_json_set_array(json, "machines", machines_json(scheduler, &status->machines, room, &left_out));
     http_json_set_array(json, "unheard", machines_json(scheduler, &status->unheard, room, &left_out));

@@ -384,7 +384,7 @@ void service_index_clear(struct scheduler *scheduler)
     while (services->machines != NULL)
         service_forget_machine(scheduler, services->machines);
     strlist_done(&services->unchecked);
-    services->used_up = false;
+    services->used_up = services->starts_due = false;
     strlist_done(&services->withdrawn);
     services->due_ms = services->needs_due_ms = services->withdrawn_due_ms = UINT64_MAX;
 }

@@ -10,6 +10,8 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/discovery/index.h"
 #include "fleetd/scheduler/discovery/records.h"
+#include "fleetd/scheduler/jobs/dependents.h"
+#include "raftstore/registry/replicas.h"
 
 /* ---- starting ---- */
 
@@ -18,39 +20,149 @@ static bool is_over(const struct scheduler *scheduler, const struct service_unit
     return unit->waits_since_ms != 0 && scheduler->now_ms >= unit->waits_since_ms + limit_ms;
 }
 
-const char *scheduler_missing_service(const struct scheduler *scheduler, const struct registry_unit *unit)
+/* The unit whose rollout replaces a healthy revision of the service's units; NULL: none. 'since' is the
+ * registry's version at the beginning of that rollout; 0: any. */
+static const char *find_update(const struct scheduler *scheduler, const struct service *service,
+                               uint64_t since)
 {
-    const struct service_unit *known =
-        unit->requirements->service.needs.count > 0 ? service_unit_find(scheduler, unit->name) : NULL;
+    if (registry_first_rollout(scheduler->registry) == NULL ||
+        registry_level(scheduler->registry) < FEATURE_LEVEL_NEEDED_JOBS)
+        return NULL;
+    for (const struct service_link *link = service->announcers; link != NULL; link = link->next) {
+        const struct registry_unit *template =
+            registry_replica_template(scheduler->registry, link->unit->name),
+                                   *root = template != NULL
+                                               ? template
+                                               : registry_unit(scheduler->registry, link->unit->name);
+        const struct registry_revision *rollout = root != NULL ? registry_rollout(root) : NULL;
 
-    for (size_t i = 0; known != NULL && i < known->need_count; i++)
-        if (!known->needs[i].service->active)
-            return known->needs[i].service->name;
+        if (rollout != NULL && rollout->state == ROLLOUT_RUNNING && (since == 0 || rollout->since == since) &&
+            registry_revision_before(root) != NULL)
+            return root->name;
+    }
     return NULL;
 }
 
-const char *scheduler_awaited_service(const struct scheduler *scheduler, const struct host *host,
-                                      const struct registry_unit *unit)
+/* The index tracks this only for services that a unit's present revision needs. */
+static bool is_active(const struct scheduler *scheduler, const struct service *service)
 {
-    const struct service_unit *known =
-        unit->requirements->service.needs.count > 0 ? service_unit_find(scheduler, unit->name) : NULL;
-    const struct scheduler_report *report = host_report(host, unit->name);
-    const bool moves = known != NULL && (known->has_run || registry_first_previous(unit) != NULL);
-
-    if (known == NULL || unit->desired != UNIT_STATE_LAUNCHED || (report != NULL && report->launched) ||
-        (known->has_run && host_is_assigned(host, unit->name, 0)) ||
-        (moves && is_over(scheduler, known, NEEDS_MOVE_MS)))
-        return NULL;
-    return scheduler_missing_service(scheduler, unit);
+    return service != NULL &&
+           (service->needers != NULL ? service->active : service_is_active(scheduler, service));
 }
 
-char *scheduler_awaited_service_text(const struct scheduler *scheduler, const char *name)
+void scheduler_add_missing_services(const struct scheduler *scheduler,
+                                    const struct requirements *requirements, uint64_t since,
+                                    struct strlist *needs)
 {
-    const struct service_unit *unit = service_announcer(scheduler, name);
+    for (size_t i = 0; i < requirements->service.needs.count; i++) {
+        const char *name = requirements->service.needs.items[i];
+        const struct service *service = service_find(scheduler, name);
 
+        if (!strlist_has(needs, name) && (!is_active(scheduler, service) ||
+                                          (since != 0 && find_update(scheduler, service, since) != NULL)))
+            strlist_add(needs, name);
+    }
+}
+
+/* Whether the unit has run since a user started it. Older clusters do not record that, and take a move for
+ * it. */
+static bool has_run(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct service_unit *known = service_unit_find(scheduler, unit->name);
+
+    return unit->has_run || (known != NULL && known->has_run) ||
+           (registry_level(scheduler->registry) < FEATURE_LEVEL_NEEDED_JOBS &&
+            registry_first_previous(unit) != NULL);
+}
+
+/* Whether the host has started the unit. Each launch of a job waits again. */
+static bool is_started_on(const struct host *host, const struct registry_unit *unit)
+{
+    const struct scheduler_report *report = host != NULL ? host_report(host, unit->name) : NULL;
+
+    return report != NULL && report->launched &&
+           (!unit->requirements->job.run_once || unit->requirements->service.jobs.count == 0 ||
+            report->generation >= unit->runs.launch);
+}
+
+static bool is_started(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    if (!unit->requirements->global)
+        return is_started_on(host_find(scheduler->hosts, unit->target), unit);
+    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+        if (is_started_on(host, unit))
+            return true;
+    return false;
+}
+
+static bool may_wait(const struct registry_unit *unit)
+{
+    const struct requirements *r = unit->requirements;
+    const size_t needed = r->service.needs.count + r->service.jobs.count,
+                 pulled = r->dependencies.required.count + r->dependencies.wanted.count;
+
+    return unit->desired == UNIT_STATE_LAUNCHED && needed + pulled > 0;
+}
+
+void scheduler_add_blocking_needs(const struct scheduler *scheduler, const struct registry_unit *unit,
+                                  struct strlist *needs)
+{
+    const bool is_queued = unit->requirements->job.run_once && unit->target[0] == '\0';
+
+    if (!may_wait(unit) || is_started(scheduler, unit))
+        return;
+    if (is_queued || !has_run(scheduler, unit))
+        scheduler_add_missing_services(scheduler, unit->requirements, is_queued ? unit->runs.launch : 0,
+                                       needs);
+    scheduler_add_awaited_jobs(scheduler, unit, needs);
+}
+
+char *scheduler_need_text(const struct scheduler *scheduler, const char *need)
+{
+    const struct service_unit *unit = service_announcer(scheduler, need);
+    const char *updated = unit != NULL ? find_update(scheduler, service_find(scheduler, need), 0) : NULL;
+
+    if (service_need_is_job(need))
+        return scheduler_awaited_job_text(scheduler, need);
+    if (updated != NULL)
+        return xasprintf("waiting for service %s (Needs=): %s is being updated", need, updated);
     return unit != NULL
-               ? xasprintf("waiting for service %s (Needs=): %s is not active", name, unit->name)
-               : xasprintf("waiting for service %s (Needs=): no unit announces it (Announce=)", name);
+               ? xasprintf("waiting for service %s (Needs=): %s is not active", need, unit->name)
+               : xasprintf("waiting for service %s (Needs=): no unit announces it (Announce=)", need);
+}
+
+/* Whether a unit that has run has waited long enough for its services, or need not wait on this host. */
+static bool may_start_alone(const struct scheduler *scheduler, const struct host *host,
+                            const struct registry_unit *unit)
+{
+    const struct service_unit *known = service_unit_find(scheduler, unit->name);
+
+    return known == NULL || (has_run(scheduler, unit) && (host_is_assigned(host, unit->name, 0) ||
+                                                          is_over(scheduler, known, NEEDS_MOVE_MS)));
+}
+
+/* An older copy, which is held back or being replaced, waits for nothing. */
+static bool is_current_on(const struct host *host, const struct registry_unit *unit)
+{
+    return unit->requirements->global ? !registry_is_held_back(unit, host->id)
+                                      : streq(unit->target, host->id);
+}
+
+char *scheduler_awaited_need_text(const struct scheduler *scheduler, const struct host *host,
+                                  const struct registry_unit *unit)
+{
+    _cleanup_(strlist_done) struct strlist needs = {0};
+
+    if (!may_wait(unit))
+        return NULL;
+    if (host == NULL) {
+        scheduler_add_blocking_needs(scheduler, unit, &needs);
+    } else if (!is_started_on(host, unit) && is_current_on(host, unit)) {
+        if (!may_start_alone(scheduler, host, unit))
+            scheduler_add_missing_services(scheduler, unit->requirements, 0, &needs);
+        scheduler_add_awaited_jobs(scheduler, unit, &needs);
+    }
+    return needs.count > 0 ? scheduler_need_text(scheduler, needs.items[0]) : NULL;
 }
 
 /* ---- stopping ---- */
@@ -106,6 +218,8 @@ void scheduler_begin_need(struct scheduler *scheduler, const char *name)
     struct service_unit *unit = service_unit_find(scheduler, name);
     const uint64_t limit_ms = is_to_stop(scheduler, name) ? NEEDS_STOP_MS : NEEDS_MOVE_MS;
 
+    if (unit == NULL)
+        return; /* It waits only for jobs. */
     if (unit->waits_since_ms == 0)
         unit->waits_since_ms = scheduler->now_ms > 0 ? scheduler->now_ms : 1;
     if (!is_over(scheduler, unit, limit_ms))
@@ -116,8 +230,13 @@ void scheduler_begin_need(struct scheduler *scheduler, const char *name)
 void scheduler_end_need(struct scheduler *scheduler, const char *name)
 {
     struct service_unit *unit = service_unit_find(scheduler, name);
+    const struct registry_unit *known = registry_unit(scheduler->registry, name);
+    _cleanup_(strlist_done) struct strlist missing = {0};
 
-    if (unit != NULL)
+    /* The machines of a global unit share one time limit. */
+    if (unit != NULL && known != NULL && known->requirements->global && !is_to_stop(scheduler, name))
+        scheduler_add_missing_services(scheduler, known->requirements, 0, &missing);
+    if (unit != NULL && missing.count == 0)
         unit->waits_since_ms = 0;
 }
 
@@ -146,6 +265,8 @@ static void note_unit(struct scheduler *scheduler, struct service_unit *unit)
     } else if (report != NULL && report->launched) {
         unit->has_run = true;
     }
+    if (known != NULL && known->requirements->global && !is_to_stop(scheduler, unit->name))
+        scheduler_end_need(scheduler, unit->name);
     if (unit->destroyed && !is_anywhere(scheduler, unit->name))
         service_forget_unit(scheduler, unit);
 }

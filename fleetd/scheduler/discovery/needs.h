@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The order of units that need each other's services (Needs=):
+/* The order of units that need services and jobs (Needs=; docs/design/needs.md):
  *
- * - A unit is not started before each service that it needs has an active instance. It is never stopped
- * because a service has gone.
- * - A unit that has run since a user has started it, and only changes its machine, waits for NEEDS_MOVE_MS at
- * most: otherwise the loss of one machine could stop units for as long as a service is away that they did
- * well without.
- * - A job waits in the queue, so that it takes no room from other units meanwhile.
+ * - A unit is not started before each service that it needs has an active instance, and each job has
+ * succeeded (jobs/dependents.h). It is never stopped because a service has gone.
+ * - A unit that has run since a user started it waits for a service for NEEDS_MOVE_MS at most. Otherwise a
+ *   reboot could stop units for as long as a service is away that they did well without.
+ * - A job waits in the queue, so that it reserves nothing meanwhile.
  * - If units are stopped together, a service is stopped after the units that need it. */
 #pragma once
 
@@ -16,13 +15,20 @@
 #define NEEDS_STOP_MS \
     90000u /* The longest time that a stop waits for others: systemd's default for a stop. */
 
-/* A service that the unit needs and that has no active instance; NULL: none. */
-const char *scheduler_missing_service(const struct scheduler *scheduler, const struct registry_unit *unit);
-/* The service that the unit waits for before the host may start it; NULL: none. */
-const char *scheduler_awaited_service(const struct scheduler *scheduler, const struct host *host,
-                                      const struct registry_unit *unit);
-/* Why it has no active instance, for people. The caller owns the text. */
-char *scheduler_awaited_service_text(const struct scheduler *scheduler, const char *service);
+/* Adds the needed services that have no active instance, or that are being updated by the request with the
+ * registry version 'since'. */
+void scheduler_add_missing_services(const struct scheduler *scheduler,
+                                    const struct requirements *requirements, uint64_t since,
+                                    struct strlist *needs);
+/* Adds the services and jobs that keep the unit from starting, without a time limit. */
+void scheduler_add_blocking_needs(const struct scheduler *scheduler, const struct registry_unit *unit,
+                                  struct strlist *needs);
+/* Why the service or job is not ready, for people. The caller owns the text. */
+char *scheduler_need_text(const struct scheduler *scheduler, const char *need);
+/* That text for the first need that the unit waits for before the host may start it; NULL: there is none. A
+ * job in the queue has no host. */
+char *scheduler_awaited_need_text(const struct scheduler *scheduler, const struct host *host,
+                                  const struct registry_unit *unit);
 
 /* The unit that is to be stopped before this one is on the host; NULL: none. The unit may have been
  * destroyed. */

@@ -13,6 +13,7 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/discovery/needs.h"
+#include "fleetd/scheduler/jobs/dependents.h"
 #include "fleetd/scheduler/jobs/moves.h"
 #include "fleetd/scheduler/liveness/holders.h"
 #include "fleetd/scheduler/moves/failure_limit.h"
@@ -20,6 +21,7 @@
 #include "fleetd/scheduler/placement/machine_facts.h"
 #include "fleetd/scheduler/placement/recheck.h"
 #include "fleetd/scheduler/rollouts/state.h"
+#include "raftstore/registry/job_state.h"
 
 static const char *unavailable_text(const struct scheduler *scheduler, const struct registry_machine *machine,
                                     enum machine_state state)
@@ -200,15 +202,40 @@ static const char *planned_target(const struct scheduler *scheduler, const struc
 static const char *awaited_text(const struct scheduler *scheduler, const struct registry_unit *unit,
                                 struct decision *decision)
 {
-    const char *service =
-        unit->requirements->job.run_once && unit->desired == UNIT_STATE_LAUNCHED && unit->target[0] == '\0'
-            ? scheduler_missing_service(scheduler, unit)
-            : NULL;
+    char *text = unit->requirements->job.run_once && unit->target[0] == '\0'
+                     ? scheduler_awaited_need_text(scheduler, NULL, unit)
+                     : NULL;
 
-    if (service == NULL)
+    if (text == NULL)
         return NULL;
-    strlist_take(&decision->awaits, scheduler_awaited_service_text(scheduler, service));
+    strlist_take(&decision->awaits, text);
     return decision->awaits.items[decision->awaits.count - 1];
+}
+
+static int compare_unit(const void *name, const void *unit)
+{
+    return strcmp(name, ((const struct plan_unit *)unit)->name);
+}
+
+struct plan_unit *scheduler_find_plan_unit(const struct decision *decision, const char *name)
+{
+    return bsearch(name, decision->units, decision->facts.unit_count, sizeof *decision->units, compare_unit);
+}
+
+/* A job that runs again prefers the machine of the units that name it in MachineOf=. */
+static void send_jobs_home(struct decision *decision)
+{
+    for (size_t i = 0; i < decision->facts.unit_count; i++) {
+        const struct plan_unit *unit = &decision->units[i];
+        const struct strlist *peers = &unit->requirements->machine_of;
+
+        for (size_t j = 0; j < peers->count && unit->target != NULL; j++) {
+            struct plan_unit *job = scheduler_find_plan_unit(decision, peers->items[j]);
+
+            if (job != NULL && job->has_ended)
+                job->home = unit->target;
+        }
+    }
 }
 
 static void add_units(const struct scheduler *scheduler, bool drained, const bool *stays,
@@ -228,10 +255,12 @@ static void add_units(const struct scheduler *scheduler, bool drained, const boo
             .requirements = units[i]->requirements,
             .desired = units[i]->desired,
             .last_resort = last_resort(scheduler, units[i]),
-            .home = home != NULL ? home->id : NULL,
+            .home = home != NULL ? home->id : scheduler_machine_of_ended_job(scheduler, units[i]),
             .target = away ? NULL : planned_target(scheduler, units[i]),
             .launch = units[i]->runs.launch,
             .awaits = awaited_text(scheduler, units[i], decision),
+            .has_ended =
+                units[i]->requirements->job.run_once && scheduler_job_has_ended(scheduler, units[i]->name),
             .recheck = scheduler_recheck(scheduler, units[i]),
             .outdated = watch != NULL && watch->outdated && units[i]->target[0] != '\0',
             .pinned = scheduler_stays_lost(scheduler, units[i]) || (!drained && stays != NULL && stays[i]) ||
@@ -240,6 +269,8 @@ static void add_units(const struct scheduler *scheduler, bool drained, const boo
     }
     decision->facts.units = decision->units;
     decision->facts.unit_count = count;
+    decision->facts.destroyed_jobs = registry_destroyed_jobs(scheduler->registry);
+    send_jobs_home(decision);
     add_avoided(scheduler, units, decision);
     add_copies(scheduler, units, decision);
 }

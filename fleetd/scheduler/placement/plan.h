@@ -14,5 +14,8 @@ struct decision *scheduler_decision_new(const struct scheduler *scheduler, bool 
 /* The same without the plan, for a caller that changes the facts first. */
 struct decision *scheduler_gather_facts(const struct scheduler *scheduler, bool drained, const bool *stays);
 
+/* The facts of one unit; NULL: the decision has no such unit. */
+struct plan_unit *scheduler_find_plan_unit(const struct decision *decision, const char *name);
+
 /* Why the plan has no place for the unit; "" if it has. */
 const char *scheduler_pending_reason(const struct plan *plan, const char *unit);

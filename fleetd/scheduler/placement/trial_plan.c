@@ -10,28 +10,18 @@
 #include "constraints/recheck.h"
 #include "fleetd/scheduler/placement/plan.h"
 
-static int compare_unit(const void *name, const void *unit)
-{
-    return strcmp(name, ((const struct plan_unit *)unit)->name);
-}
-
-static struct plan_unit *find_unit(const struct decision *decision, const char *name)
-{
-    return bsearch(name, decision->units, decision->facts.unit_count, sizeof *decision->units, compare_unit);
-}
-
 /* Whether the change stops a unit for lack of a machine. The plan cannot tell for another scheduler, or if a
  * peer (MachineOf=) is yet to come. */
 static bool is_loss(const struct decision *decision, const struct plan_change *change)
 {
-    const struct plan_unit *unit = find_unit(decision, change->unit);
+    const struct plan_unit *unit = scheduler_find_plan_unit(decision, change->unit);
     const struct requirements *r = unit->requirements;
 
     if (change->to != NULL || unit->desired != UNIT_STATE_LAUNCHED || r->global ||
         r->placement.scheduler != NULL)
         return false;
     for (size_t i = 0; i < r->machine_of.count; i++) {
-        const struct plan_unit *peer = find_unit(decision, r->machine_of.items[i]);
+        const struct plan_unit *peer = scheduler_find_plan_unit(decision, r->machine_of.items[i]);
 
         if (peer == NULL || peer->desired == UNIT_STATE_INACTIVE)
             return false;
@@ -45,7 +35,7 @@ static struct decision *decide_with(const struct scheduler *scheduler, const str
     struct decision *decision = scheduler_gather_facts(scheduler, false, NULL);
 
     for (size_t i = 0; i < count; i++) {
-        struct plan_unit *unit = find_unit(decision, changes[i].unit->name);
+        struct plan_unit *unit = scheduler_find_plan_unit(decision, changes[i].unit->name);
 
         assert(unit != NULL);
         if (!unit->requirements->global)

@@ -17,6 +17,7 @@
 #include "fleetd/scheduler/rollouts/deadline.h"
 #include "fleetd/scheduler/rollouts/instance_watch.h"
 #include "fleetd/scheduler/rollouts/instances.h"
+#include "fleetd/scheduler/rollouts/needs_gate.h"
 #include "fleetd/scheduler/rollouts/room.h"
 #include "fleetd/scheduler/rollouts/state.h"
 #include "fleetd/scheduler/rollouts/tied_updates.h"
@@ -362,6 +363,48 @@ static void check_stall(const struct review *r, struct steps *steps)
     }
 }
 
+static void restart_deadline(const struct review *r)
+{
+    r->view->changed_ms = r->scheduler->now_ms;
+    r->view->before_ms = 0;
+}
+
+/* Whether the step must wait for a service or a job. Pauses the rollout if waiting does not help. */
+static bool waits_for_needs(const struct review *r, const struct rollout_step *step, struct steps *steps)
+{
+    _cleanup_(need_cause_done) struct need_cause cause = {0};
+    const size_t first = steps->body.n_changes;
+
+    if (step->verdict == ROLLOUT_WAITS || step->verdict == ROLLOUT_UPDATES)
+        rollout_find_need(r->scheduler, r->unit, &cause);
+    if (cause.state == NEED_MET)
+        return false;
+    free(r->view->waits_for);
+    r->view->waits_for = xstrdup(cause.text);
+    if (cause.is_running) /* The job has a time limit of its own. */
+        restart_deadline(r);
+    if (cause.state == NEED_FAILED)
+        pause_rollout(r, steps, cause.text);
+    else
+        check_stall(r, steps);
+    for (size_t i = first; i < steps->body.n_changes; i++)
+        steps->body.changes[i]->for_needs =
+            steps->body.changes[i]->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE;
+    return true;
+}
+
+static void continue_after_needs(const struct review *r, struct steps *steps)
+{
+    _cleanup_(need_cause_done) struct need_cause cause = {0};
+
+    rollout_find_need(r->scheduler, r->unit, &cause);
+    if (!rollout_may_continue(r->scheduler, r->unit, &cause))
+        return;
+    restart_deadline(r);
+    add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME, "")->for_needs = true;
+    add_news(r, LOG_INFO, "", "continues");
+}
+
 /* Whether the updates wait a moment for more, up to the number that may be updated at a time. */
 static bool gathers(const struct review *r, const struct rollout_step *step)
 {
@@ -432,6 +475,10 @@ static void decide(const struct review *r, struct steps *steps)
                                 .resumed = r->rollout->resumed,
                                 .alone = r->view->policy.start_first && conflict_among_themselves(r)},
         &step);
+    if (waits_for_needs(r, &step, steps)) {
+        rollout_step_done(&step);
+        return;
+    }
     rollout_check_room(r, steps->body.n_changes == 0, &step);
     free(r->view->waits_for);
     r->view->waits_for = xstrdup(step.verdict == ROLLOUT_WAITS ? step.reason : "");
@@ -469,6 +516,8 @@ static void take_step(struct review *r, struct steps *steps)
     note_numbers(r);
     if (r->rollout->state == ROLLOUT_RUNNING && may_step)
         decide(r, steps);
+    else if (r->rollout->paused_for_needs != 0 && may_step)
+        continue_after_needs(r, steps);
     else if (r->rollout->unfinished && may_step)
         finish_later(r, steps);
 }

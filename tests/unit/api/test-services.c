@@ -61,6 +61,63 @@ static void test_circles(void **state)
     assert_error(world, 400, "unit y.service: " CIRCLE "y waits for redis for y\"");
 }
 
+#define JOB OPTION("Service", "Type", "oneshot") "," OPTION("X-Fleet", "RunOnce", "yes")
+
+static void test_cycles_through_jobs(void **state)
+{
+    struct world *world = *state;
+
+    put(world, "migrate.service", UNIT(JOB "," NEEDS("db")), 201);
+    ask(world, "PUT", V1 "/units/db.service", UNIT(ANNOUNCE("80") "," NEEDS("migrate.service")));
+    assert_error(world, 400, "unit db.service: " CIRCLE "db waits for migrate.service for db\"");
+    put(world, "a.service", UNIT(JOB "," NEEDS("b.service")), 201);
+    ask(world, "PUT", V1 "/units/b.service", UNIT(JOB "," NEEDS("a.service")));
+    assert_error(world, 400, "unit b.service: " CIRCLE "b.service waits for a.service for b.service\"");
+}
+
+static void test_a_needed_unit_must_be_a_job(void **state)
+{
+    struct world *world = *state;
+
+    put(world, "db.service", UNIT(ANNOUNCE("80")), 201);
+    ask(world, "PUT", V1 "/units/web.service", UNIT(NEEDS("db.service")));
+    assert_error(
+        world, 400,
+        "unit web.service: Needs=db.service: that unit is not a job (RunOnce=yes); to wait for a service, "
+        "write Needs=db\"");
+    ask(world, "POST", V1 "/units",
+        "{\"units\":[" ITEM("a.service", NEEDS("b.service")) "," ITEM("b.service", ANNOUNCE("80")) "]}");
+    assert_error(world, 400, "unit a.service: Needs=b.service: that unit is not a job");
+}
+
+static void test_missing_needs_are_reported(void **state)
+{
+    struct world *world = *state;
+
+    put(world, "db.service", UNIT(ANNOUNCE("sql:80")), 201);
+    ask(world, "POST", V1 "/units",
+        "{\"dryRun\":true,\"units\":[" ITEM(
+            "web.service", NEEDS("db sql cache migrate.service migrate "
+                                 "seed.service")) "," ITEM("cache.service",
+                                                           ANNOUNCE("80")) "," ITEM("migrate.service",
+                                                                                    JOB) "]}");
+    assert_has(
+        world,
+        "\"warnings\":[\"Needs=migrate: no stored unit and no unit file announces this service, so the "
+        "unit waits for it; for a job, write Needs=migrate.service\",\"Needs=seed.service: no stored "
+        "unit and no unit file has this name; the unit waits until such a job has succeeded\"]");
+}
+
+static void test_a_change_at_once_cannot_wait(void **state)
+{
+    struct world *world = *state;
+
+    put(world, "migrate.service", UNIT(JOB), 201);
+    put(world, "web.service", "{\"desiredState\":\"launched\"," PLAIN "}", 201);
+    ask(world, "POST", V1 "/units", "{\"units\":[" ITEM("web.service", NEEDS("migrate.service")) "]}");
+    assert_error(world, 400, "unit web.service: this command replaces the unit at once");
+}
+
 static void test_names(void **state)
 {
     struct world *world = *state;
@@ -76,6 +133,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_list, world_setup_newest, world_teardown),
         cmocka_unit_test_setup_teardown(test_circles, world_setup_newest, world_teardown),
+        cmocka_unit_test_setup_teardown(test_cycles_through_jobs, world_setup_newest, world_teardown),
+        cmocka_unit_test_setup_teardown(test_a_needed_unit_must_be_a_job, world_setup_newest, world_teardown),
+        cmocka_unit_test_setup_teardown(test_missing_needs_are_reported, world_setup_newest, world_teardown),
+        cmocka_unit_test_setup_teardown(test_a_change_at_once_cannot_wait, world_setup_newest,
+                                        world_teardown),
         cmocka_unit_test_setup_teardown(test_names, world_setup_newest, world_teardown),
     };
 

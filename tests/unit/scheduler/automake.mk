@@ -14,6 +14,7 @@ UNIT_TESTS += \
 	tests/unit/scheduler/test-jobs \
 	tests/unit/scheduler/test-leases \
 	tests/unit/scheduler/test-moving \
+	tests/unit/scheduler/test-needs \
 	tests/unit/scheduler/test-queue \
 	tests/unit/scheduler/test-rebalance \
 	tests/unit/scheduler/test-records \

@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"
+#include "fleetd/scheduler/rollouts/needs_gate.h"
 
 void fake_scheduler_report(struct scheduler *scheduler, const char *unit, const char *machine_id,
                            const char *active, bool launched)
@@ -260,6 +261,23 @@ bool scheduler_rollout_progress(const struct scheduler *scheduler, const char *u
 {
     *ret = (struct scheduler_progress){.count = 3, .updated = 2, .healthy = 1, .waits_for = "it must run"};
     return scheduler->rolls;
+}
+
+void need_cause_add_unit(const struct scheduler *scheduler, const struct registry_unit *unit,
+                         struct need_cause *cause)
+{
+}
+
+void rollout_find_need(const struct scheduler *scheduler, const struct registry_unit *unit,
+                       struct need_cause *ret)
+{
+    *ret = (struct need_cause){0};
+}
+
+bool rollout_may_continue(const struct scheduler *scheduler, const struct registry_unit *unit,
+                          const struct need_cause *cause)
+{
+    return false;
 }
 
 bool scheduler_instance(const struct scheduler *scheduler, const char *unit, const char *machine_id,

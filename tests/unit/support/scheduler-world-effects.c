@@ -18,6 +18,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/jobs/dependents.h"
 #include "fleetd/scheduler/state.h"
 #include "protocol/decode.h"
 
@@ -127,7 +128,8 @@ static bool is_endless(const struct world *w, const char *name, size_t steps)
 }
 
 /* The laws of company: a unit is newly assigned to a machine after its peers (MachineOf), or together with
- * them, and after the units that it conflicts with were stopped there. */
+ * them, and after the units that it conflicts with were stopped there. A job that has ended is no peer, and
+ * neither is a unit that waits for this job. */
 static void check_company(struct world *w, const struct machine *to, const struct effect *share,
                           const char *name)
 {
@@ -137,7 +139,9 @@ static void check_company(struct world *w, const struct machine *to, const struc
         return;
     for (size_t i = 0; i < r->machine_of.count && !r->global; i++)
         if (!is_endless(w, name, registry_unit_count(w->registry)) && !may_have(to, r->machine_of.items[i]) &&
-            !strlist_has(&share->names, r->machine_of.items[i]))
+            !strlist_has(&share->names, r->machine_of.items[i]) &&
+            !scheduler_job_has_ended(w->scheduler, r->machine_of.items[i]) &&
+            !scheduler_awaits_job(w->scheduler, registry_unit(w->registry, r->machine_of.items[i]), name))
             fail_msg("%llu: %s is given to %.1s before %s", (unsigned long long)w->now_ms, name, to->id,
                      r->machine_of.items[i]);
     for (size_t i = 0; i < to->count; i++) {

@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/wait/failure_log.h"
+
+#include <stdio.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/times.h"
+#include "fleetctl/journal_reader.h"
+#include "fleetctl/output/output.h"
+
+#define LINES 10
+
+void failure_log_done(struct failure_log *log)
+{
+    strlist_done(&log->told);
+}
+
+bool failure_log_has(const struct failure_log *log, const char *unit, const char *machine_id)
+{
+    _cleanup_(freep) char *key = xasprintf("%s %s", unit, machine_id);
+
+    return strlist_has(&log->told, key);
+}
+
+bool failure_log_is_new(struct failure_log *log, const char *unit, const char *machine_id)
+{
+    if (failure_log_has(log, unit, machine_id))
+        return false;
+    strlist_take(&log->told, xasprintf("%s %s", unit, machine_id));
+    return true;
+}
+
+/* Takes over 'search', which may be NULL. */
+static void print_journal(struct ctl *ctl, const char *unit, const char *machine_id, json_t *search)
+{
+    char *name = (char *)unit;
+    const struct strlist list = {.items = &name, .count = 1};
+    const bool global = machine_id[0] != '\0';
+
+    print_line("Last journal entries of %s%s%s:", unit, global ? " on " : "",
+               global ? ctl_hostname(ctl, machine_id) : "");
+    journal_reader_print(ctl, &(struct journal_query){.units = &list,
+                                                      .search = search,
+                                                      .machine_id = global ? machine_id : NULL,
+                                                      .machine_name = machine_id,
+                                                      .lines = LINES});
+    fflush(stdout);
+    json_decref(search);
+}
+
+void failure_log_print_journal(struct ctl *ctl, const char *unit, const char *machine_id)
+{
+    print_journal(ctl, unit, machine_id, NULL);
+}
+
+void failure_log_add(struct failure_log *log, const json_t *unit)
+{
+    const char *name = ctl_api_text(unit, "name");
+    const json_t *first = json_array_get(json_object_get(unit, "machines"), 0);
+    const char *machine_id = json_object_get(unit, "wanted") != NULL ? ctl_api_text(first, "machineID") : "";
+    const bool is_finished_job = ctl_api_text(unit, "result")[0] != '\0'; /* It is on no machine any more. */
+
+    if (streq(ctl_api_text(unit, "state"), "failed") && failure_log_is_new(log, name, machine_id))
+        print_journal(log->ctl, name, machine_id,
+                      is_finished_job ? json_pack("{s:[s], s:i}", "units", name, "run", -1) : NULL);
+}
+
+bool failure_log_gives_up(struct failure_log *log, const json_t *need)
+{
+    const char *state = ctl_api_text(need, "state");
+
+    if (log == NULL || !streq(state, "absent") || log->ctl->options.deadline_ms > 0)
+        return streq(state, "failed");
+    if (log->absent_until_ms == 0)
+        log->absent_until_ms = now_ms() + NEED_ABSENT_MS;
+    return now_ms() >= log->absent_until_ms;
+}
+
+void failure_log_add_need(struct failure_log *log, const json_t *need)
+{
+    _cleanup_(json_decrefp) json_t *body = json_pack("{s:[s], s:s, s:i}", "units", ctl_api_text(need, "unit"),
+                                                     "until", "settled", "timeoutMs", 0),
+                                   *reply = NULL;
+
+    if (streq(ctl_api_text(need, "state"), "failed") &&
+        ctl_api_call(log->ctl->api, "POST", "wait", body, 0, &reply, NULL) == 0)
+        failure_log_add(log, json_array_get(json_object_get(reply, "units"), 0));
+}

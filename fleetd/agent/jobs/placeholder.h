@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A unit may have a job in its Requires= or Wants=. systemd would run that job again with each start of the
+ * unit, or refuse the start where the job's file is missing. So while the job is not assigned to this host, a
+ * placeholder has its name: a unit whose start is always skipped, which satisfies both options.
+ *
+ * The agent loads a placeholder like any other unit, and tells the leader that the job is gone. */
+#pragma once
+
+#include "fleetd/agent/state.h"
+
+/* Whether the unit is a placeholder, or is becoming one. */
+bool placeholder_is(const struct local_unit *unit);
+
+/* Adds the names that need a placeholder now. A job that still runs here is stopped and removed first. */
+void placeholder_add_names(const struct agent *agent, struct strlist *names);
+
+/* The assignment that loads the placeholder of this name. It borrows 'name'. */
+struct agent_unit placeholder_assignment(const char *name);

@@ -1,0 +1,198 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/api/units/needs.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "base/cleanup.h"
+#include "fleetd/http/json.h"
+#include "fleetd/scheduler/rollouts/needs_gate.h"
+#include "fleetd/scheduler/scheduler.h"
+#include "raftstore/registry/job_state.h"
+#include "raftstore/registry/replicas.h"
+
+/* ---- checks ---- */
+
+static const struct api_unit_after *find_changed(const struct api_unit_after *changed, size_t count,
+                                                 const char *name)
+{
+    return bsearch(&(struct api_unit_after){.name = name}, changed, count, sizeof *changed,
+                   api_unit_after_compare);
+}
+
+/* Whether an instance may be running. One that has always waited for its jobs is not. */
+static bool may_run(const struct registry *registry, const struct registry_unit *unit)
+{
+    const struct registry_unit *instance;
+
+    for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++)
+        if (instance->desired == UNIT_STATE_LAUNCHED &&
+            (instance->has_run || instance->requirements->service.jobs.count == 0))
+            return true;
+    return false;
+}
+
+static int check_job(const struct registry *registry, const struct api_unit_after *unit, const char *name,
+                     const struct api_unit_after *job, struct err *err)
+{
+    const struct registry_unit *before = registry_unit(registry, unit->name);
+    const enum job_state state = registry_job_state(registry, name);
+    _cleanup_(freep) char *not_a_job = service_not_a_job_text(name);
+
+    if (job != NULL ? job->requirements != NULL && !job->requirements->job.run_once : state == JOB_NOT_A_JOB)
+        return err_set(err, -EINVAL, "%s", not_a_job);
+    if (!unit->replaces_at_once || unit->requirements->job.run_once || before == NULL ||
+        !may_run(registry, before) || (state == JOB_SUCCEEDED && (job == NULL || !job->launches)))
+        return 0;
+    return err_set(
+        err, -EINVAL,
+        "this command replaces the unit at once, and cannot wait for Needs=%s; run that job first, or "
+        "use fleetctl apply without --all-at-once",
+        name);
+}
+
+int api_needs_check(const struct registry *registry, struct api_unit_after *changed, size_t count,
+                    struct err *err)
+{
+    qsort(changed, count, sizeof *changed, api_unit_after_compare);
+    for (size_t i = 0; i < count; i++) {
+        const struct strlist *jobs = changed[i].has_text ? &changed[i].requirements->service.jobs : NULL;
+
+        for (size_t j = 0; jobs != NULL && j < jobs->count; j++) {
+            const int r = check_job(registry, &changed[i], jobs->items[j],
+                                    find_changed(changed, count, jobs->items[j]), err);
+
+            if (r < 0)
+                return err_prefix(err, r, "unit %s", changed[i].name);
+        }
+    }
+    return api_needs_check_cycles(registry, changed, count, err);
+}
+
+static void remove_announced(const char *unit, const struct requirements *requirements,
+                             struct strlist *missing)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    if (requirements != NULL)
+        service_add_names(&requirements->service, unit, &names);
+    for (size_t i = 0; i < names.count; i++)
+        strlist_remove(missing, names.items[i]);
+}
+
+static bool will_have_job(const struct registry *registry, const struct api_unit_after *job, const char *name,
+                          const struct strlist *pruned)
+{
+    const enum job_state state = registry_job_state(registry, name);
+
+    if (job != NULL && job->requirements != NULL)
+        return true;
+    return state == JOB_SUCCEEDED || (state != JOB_MISSING && job == NULL && !strlist_has(pruned, name));
+}
+
+void api_needs_add_missing(const struct registry *registry, const struct api_unit_after *changed,
+                           size_t count, const struct strlist *pruned, struct strlist *missing)
+{
+    size_t stored_count;
+    const struct registry_unit *const *stored = registry_units(registry, &stored_count);
+
+    for (size_t i = 0; i < count; i++) {
+        const struct service_rules *rules = changed[i].has_text ? &changed[i].requirements->service : NULL;
+
+        for (size_t j = 0; rules != NULL && j < rules->needs.count; j++)
+            if (!strlist_has(missing, rules->needs.items[j]))
+                strlist_add(missing, rules->needs.items[j]);
+        for (size_t j = 0; rules != NULL && j < rules->jobs.count; j++)
+            if (!strlist_has(missing, rules->jobs.items[j]) &&
+                !will_have_job(registry, find_changed(changed, count, rules->jobs.items[j]),
+                               rules->jobs.items[j], pruned))
+                strlist_add(missing, rules->jobs.items[j]);
+    }
+    for (size_t i = 0; i < count && missing->count > 0; i++)
+        remove_announced(changed[i].name, changed[i].requirements, missing);
+    for (size_t i = 0; i < stored_count && missing->count > 0; i++) {
+        const struct registry_unit *template = stored[i]->requirements->service.announces
+                                                   ? registry_replica_template(registry, stored[i]->name)
+                                                   : NULL;
+        const char *root = template != NULL ? template->name : stored[i]->name;
+
+        if (stored[i]->requirements->service.announces && find_changed(changed, count, root) == NULL &&
+            !strlist_has(pruned, root))
+            remove_announced(stored[i]->name, stored[i]->requirements, missing);
+    }
+}
+
+/* ---- answers ---- */
+
+bool api_waits_for_needs(const struct registry *registry, const struct scheduler *scheduler,
+                         const struct registry_unit *unit)
+{
+    _cleanup_(need_cause_done) struct need_cause cause = {0};
+    const struct registry_unit *instance;
+
+    for (size_t i = 0;
+         cause.state == NEED_MET && (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++)
+        need_cause_add_unit(scheduler, instance, &cause);
+    return cause.state != NEED_MET;
+}
+
+static void add_warning(json_t *json, char *text)
+{
+    if (json_object_get(json, "warnings") == NULL)
+        json_object_set_new(json, "warnings", json_array());
+    json_array_append_new(json_object_get(json, "warnings"), http_json_text(text));
+    free(text);
+}
+
+void api_needs_warn(json_t *json, const struct requirements *requirements, const struct strlist *missing)
+{
+    for (size_t i = 0; i < missing->count && requirements != NULL; i++) {
+        const char *need = missing->items[i];
+
+        if (strlist_has(&requirements->service.needs, need) || strlist_has(&requirements->service.jobs, need))
+            add_warning(json, service_missing_need_text(need, "stored unit and no unit file"));
+    }
+}
+
+static json_t *cause_json(const struct need_cause *cause)
+{
+    static const char *const words[] = {
+        [NEED_MET] = "met", [NEED_COMING] = "coming", [NEED_ABSENT] = "absent", [NEED_FAILED] = "failed"};
+    json_t *json = json_object();
+
+    http_json_set_text(json, "state", words[cause->state]);
+    http_json_set_text(json, "unit", cause->unit != NULL ? cause->unit : "");
+    http_json_set_text(json, "reason", cause->text != NULL ? cause->text : "");
+    return json;
+}
+
+void api_need_set(json_t *json, const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    _cleanup_(need_cause_done) struct need_cause cause = {0};
+
+    if (unit != NULL && scheduler_leads(scheduler))
+        need_cause_add_unit(scheduler, unit, &cause);
+    if (cause.state != NEED_MET)
+        json_object_set_new(json, "need", cause_json(&cause));
+}
+
+void api_need_set_of_rollout(json_t *json, const struct scheduler *scheduler,
+                             const struct registry_unit *unit)
+{
+    _cleanup_(need_cause_done) struct need_cause cause = {0};
+    const struct registry_revision *rollout = registry_rollout(unit);
+    json_t *need;
+
+    if (rollout == NULL || !scheduler_leads(scheduler) ||
+        (rollout->state != ROLLOUT_RUNNING && rollout->paused_for_needs == 0))
+        return;
+    rollout_find_need(scheduler, unit, &cause);
+    if (cause.state == NEED_MET && rollout->paused_for_needs == 0)
+        return;
+    need = cause_json(&cause);
+    if (rollout_may_continue(scheduler, unit, &cause))
+        json_object_set_new(need, "continues", json_true());
+    json_object_set_new(json, "need", need);
+}

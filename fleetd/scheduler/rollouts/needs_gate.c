@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/rollouts/needs_gate.h"
+
+#include "base/cleanup.h"
+#include "fleetd/scheduler/discovery/needs.h"
+#include "fleetd/scheduler/jobs/dependents.h"
+#include "fleetd/scheduler/placement/plan.h"
+#include "raftstore/registry/contents.h"
+#include "raftstore/registry/replicas.h"
+
+#define TIED_MAX 64u /* Units that are updated together. Groups are small. */
+
+struct search {
+    const struct scheduler *scheduler;
+    uint64_t since;           /* Of the rollout. */
+    struct strlist needs;     /* Those that are not met. */
+    struct strlist announced; /* The services of the revisions that wait. */
+};
+
+static const struct registry_unit *root_of(const struct registry *registry, const struct registry_unit *unit)
+{
+    const struct registry_unit *template = registry_replica_template(registry, unit->name);
+
+    return template != NULL ? template : unit;
+}
+
+/* A rollback or a restart of a revision that was healthy waits for nothing: it may be the way out of a
+ * failure. */
+static bool is_exempt(const struct registry_unit *unit, const struct registry_revision *rollout)
+{
+    for (size_t i = 0; i < unit->revision_count && (rollout->back || rollout->restart > 0); i++)
+        if (unit->revisions[i].healthy && unit->revisions[i].content == rollout->content &&
+            (rollout->back || registry_last_healthy(unit)->content == rollout->content))
+            return true;
+    return false;
+}
+
+/* Whether a step of the rollout is yet to give the instance another unit file. */
+static bool gets_revision(const struct registry_revision *rollout, const struct registry_unit *instance)
+{
+    return instance->requirements->global ? !rollout->at_once : instance->content != rollout->content;
+}
+
+/* Returns whether other instances may have other needs. */
+static bool add_revision(struct search *search, const struct registry_revision *rollout, const char *instance)
+{
+    _cleanup_(requirements_freep) struct requirements *r =
+        registry_content_requirements(rollout->content, instance);
+
+    scheduler_add_missing_services(search->scheduler, r, search->since, &search->needs);
+    scheduler_add_unfinished_jobs(search->scheduler, instance, r, &search->needs);
+    service_add_names(&r->service, instance, &search->announced);
+    return r->dependencies.vary;
+}
+
+static void add_if_tied(struct search *search, const char *name, struct strlist *group)
+{
+    const struct registry *registry = search->scheduler->registry;
+    const struct registry_unit *unit = registry_unit(registry, name);
+    const struct registry_revision *rollout = unit != NULL ? registry_rollout(root_of(registry, unit)) : NULL;
+
+    if (rollout == NULL || rollout->since != search->since || unit->requirements->global ||
+        group->count >= TIED_MAX || strlist_has(group, name))
+        return;
+    strlist_add(group, name);
+    if (gets_revision(rollout, unit) && !is_exempt(root_of(registry, unit), rollout))
+        add_revision(search, rollout, name);
+}
+
+static void add_tied(struct search *search, const struct registry_unit *instance)
+{
+    const struct registry *registry = search->scheduler->registry;
+    _cleanup_(strlist_done) struct strlist group = {0};
+
+    /* The plan is costly, and a single rollout has no ties. */
+    if (instance->requirements->global || registry_next_rollout(registry_first_rollout(registry)) == NULL)
+        return;
+    strlist_add(&group, instance->name);
+    for (size_t i = 0; i < group.count; i++) {
+        const struct registry_unit *unit = registry_unit(registry, group.items[i]);
+        const char *follower;
+
+        for (size_t j = 0; j < unit->requirements->machine_of.count; j++)
+            add_if_tied(search, unit->requirements->machine_of.items[j], &group);
+        for (size_t j = 0;
+             (follower = plan_follower(scheduler_plan(search->scheduler), unit->name, j)) != NULL; j++)
+            add_if_tied(search, follower, &group);
+    }
+}
+
+void rollout_find_need(const struct scheduler *scheduler, const struct registry_unit *unit,
+                       struct need_cause *ret)
+{
+    const struct registry_revision *rollout = registry_rollout(unit);
+    const struct registry_unit *instance, *first = NULL;
+    struct search search = {.scheduler = scheduler, .since = rollout->since};
+    const bool is_gated = !is_exempt(unit, rollout);
+    bool vary = true;
+
+    *ret = (struct need_cause){0};
+    if (registry_level(scheduler->registry) < FEATURE_LEVEL_NEEDED_JOBS)
+        return;
+    for (size_t i = 0; (instance = registry_rollout_instance(scheduler->registry, unit, i)) != NULL; i++) {
+        if (!gets_revision(rollout, instance)) {
+            scheduler_add_blocking_needs(scheduler, instance, &search.needs);
+        } else if (is_gated && vary) {
+            vary = add_revision(&search, rollout, instance->name);
+            first = first != NULL ? first : instance;
+        }
+    }
+    if (first != NULL)
+        add_tied(&search, first);
+    for (size_t i = 0; i < search.announced.count; i++)
+        strlist_remove(&search.needs, search.announced.items[i]);
+    need_cause_add(scheduler, &search.needs, ret);
+    strlist_done(&search.needs);
+    strlist_done(&search.announced);
+}
+
+/* Whether a user has started or changed the unit after this version of the registry. */
+static bool is_retried(const struct registry *registry, const char *name, uint64_t version)
+{
+    const struct registry_unit *unit = registry_unit(registry, name);
+    const struct registry_revision *newest = registry_newest_revision(root_of(registry, unit));
+
+    return unit->runs.launch > version || (newest != NULL && newest->since > version);
+}
+
+bool rollout_may_continue(const struct scheduler *scheduler, const struct registry_unit *unit,
+                          const struct need_cause *cause)
+{
+    const uint64_t paused = registry_rollout(unit)->paused_for_needs;
+
+    if (paused == 0 || registry_wanted_state(unit) != UNIT_STATE_LAUNCHED)
+        return false;
+    /* A need that was coming for too long has caused the pause, and must not end it. */
+    return cause->state == NEED_MET ||
+           (cause->state == NEED_COMING &&
+            (cause->is_running || is_retried(scheduler->registry, cause->unit, paused)));
+}
