@@ -183,8 +183,8 @@ static void add_to_share(struct scheduler *scheduler, struct host *host, const s
     if (generation == 0 || host_is_assigned(host, unit->name, generation))
         return;
     /* The new content is not started on a machine that it is about to leave. */
-    if (host_is_assigned(host, unit->name, 0) &&
-        (plan_rechecks(scheduler_recheck(scheduler, unit)) || scheduler_is_at_work(scheduler, unit)) &&
+    if (((host_may_have(host, unit->name) && plan_rechecks(scheduler_recheck(scheduler, unit))) ||
+         (host_is_assigned(host, unit->name, 0) && scheduler_is_at_work(scheduler, unit))) &&
         plan_find_change(scheduler_plan(scheduler), unit->name) != NULL)
         return;
     /* A unit that was assigned once is not held back any more. */

@@ -3,44 +3,52 @@
 
 #include "fleetd/scheduler/placement/recheck.h"
 
-#include <string.h>
-
-#include "base/cleanup.h"
 #include "fleetd/scheduler/rollouts/state.h"
-#include "raftstore/registry/contents.h"
 
-void scheduler_note_update(struct scheduler *scheduler, const struct registry_unit *instance,
-                           const struct registry_revision *rollout)
+/* The content that the instance had on its machine before its update; NULL: that is unknown. */
+static const struct registry_content *content_before(const struct scheduler *scheduler,
+                                                     const struct host *host,
+                                                     const struct registry_unit *owner,
+                                                     const struct registry_unit *instance)
 {
-    const struct registry_content *content = rollout->content;
-    struct instance_watch *watch = scheduler_watch_of(scheduler, instance->name);
-    _cleanup_(requirements_freep) struct requirements *after = NULL;
+    const struct scheduler_report *report = host_report(host, instance->name);
 
-    if (watch == NULL)
-        return;
-    after = registry_content_requirements(content, instance->name);
-    watch->recheck =
-        rollout->back ? (struct plan_recheck){0} : plan_recheck_for(instance->requirements, after);
-    memcpy(watch->recheck_hash, content->hash, sizeof watch->recheck_hash);
+    if (report != NULL && report->hash[0] != '\0')
+        return registry_find_content(scheduler->registry, instance, report->hash);
+    /* A machine that has not reported yet may run the new content already. */
+    return host->called && registry_revision_before(owner) != NULL ? registry_revision_before(owner)->content
+                                                                   : NULL;
 }
 
 struct plan_recheck scheduler_recheck(const struct scheduler *scheduler, const struct registry_unit *instance)
 {
-    const struct instance_watch *watch = scheduler_watch_of(scheduler, instance->name);
-    const struct host *host;
+    const struct host *host = scheduler_watch_of(scheduler, instance->name) != NULL
+                                  ? host_find(scheduler->hosts, instance->target)
+                                  : NULL;
+    const struct registry_unit *owner;
+    const struct registry_revision *rollout;
+    const struct registry_content *before;
 
-    if (watch == NULL || watch->placed || !streq(watch->recheck_hash, instance->content->hash))
-        return (struct plan_recheck){0};
-    host = host_find(scheduler->hosts, instance->target);
     if (host == NULL || host_is_assigned(host, instance->name, instance->generation))
         return (struct plan_recheck){0};
-    return watch->recheck;
+    owner = registry_history_owner(scheduler->registry, instance);
+    rollout = registry_rollout(owner);
+    /* An instance that was placed after its update was checked then. */
+    if (rollout == NULL || rollout->back || rollout->at_once || instance->content != rollout->content ||
+        instance->token == instance->generation)
+        return (struct plan_recheck){0};
+    before = content_before(scheduler, host, owner, instance);
+    return before != NULL ? plan_recheck_for(registry_requirements(instance, before), instance->requirements)
+                          : (struct plan_recheck){0};
 }
 
 void scheduler_mark_rechecked(struct scheduler *scheduler)
 {
     for (const struct instance_watch *watch = scheduler->rollouts->watches; watch != NULL;
-         watch = watch->hh.next)
-        if (plan_rechecks(watch->recheck) && !watch->placed)
+         watch = watch->hh.next) {
+        const struct registry_unit *instance = registry_unit(scheduler->registry, watch->key);
+
+        if (instance != NULL && plan_rechecks(scheduler_recheck(scheduler, instance)))
             scheduler_mark(scheduler, watch->key);
+    }
 }

@@ -13,7 +13,6 @@
 #include "fleetd/scheduler/moves/handover.h"
 #include "fleetd/scheduler/moves/kept_copy.h"
 #include "fleetd/scheduler/placement/plan.h"
-#include "fleetd/scheduler/placement/recheck.h"
 #include "fleetd/scheduler/rollouts/deadline.h"
 #include "fleetd/scheduler/rollouts/instance_watch.h"
 #include "fleetd/scheduler/rollouts/instances.h"
@@ -217,8 +216,6 @@ static void add_updates(const struct review *r, const struct rollout_step *step,
         const struct rollout_instance *instance = &r->instances[step->update[i]];
         const struct registry_unit *unit = registry_unit(r->scheduler->registry, instance->target);
 
-        if (!r->unit->requirements->global)
-            scheduler_note_update(r->scheduler, unit, r->rollout);
         if (starts_first(r, instance)) {
             start_first = add_start_first(r, unit, start_first, steps);
             continue;
@@ -243,7 +240,6 @@ static void add_followers(const struct review *r, const struct rollout_step *ste
         while ((follower = scheduler_tied_follower(r->scheduler, unit, &next, &root, &rollout)) != NULL) {
             add_instance(add_step_of(root, rollout, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_UPDATE, ""),
                          follower->name, steps);
-            scheduler_note_update(r->scheduler, follower, rollout);
         }
     }
 }

@@ -12,13 +12,11 @@ struct instance_watch {
     bool stale;  /* The unit's state may have changed since it was observed. */
     bool wanted; /* Some rollout has the instance; for the removal of the others. */
     enum instance_state state;
-    char *why;                         /* Of the state, for people; "": it is good. */
-    bool placed;                       /* A machine has carried out the new content. */
-    bool outdated;                     /* The rollout has not updated the instance. */
-    bool was_active;                   /* It was active with the old content. */
-    struct plan_recheck recheck;       /* See placement/recheck.h. */
-    char recheck_hash[UNIT_HASH_SIZE]; /* The content that 'recheck' is about. */
-    uint64_t due_ms;                   /* When the state changes if nothing happens; UINT64_MAX: never. */
+    char *why;       /* Of the state, for people; "": it is good. */
+    bool placed;     /* A machine has carried out the new content. */
+    bool outdated;   /* The rollout has not updated the instance. */
+    bool was_active; /* It was active with the old content. */
+    uint64_t due_ms; /* When the state changes if nothing happens; UINT64_MAX: never. */
     /* With the new content, since the rollout began or was resumed: */
     uint64_t since;      /* registry_revision.since. */
     uint64_t generation; /* The watched one; 0: none. */

@@ -515,6 +515,33 @@ static void a_held_back_copy_starts_with_its_revision(void **state)
     world_done(&w);
 }
 
+/* The leader changes before the machine has got the update. */
+static void a_new_leader_checks_whether_a_larger_revision_fits(void **state)
+{
+    Fleet__HostCapacity capacity = FLEET__HOST_CAPACITY__INIT;
+    struct world w;
+
+    begin_at(&w, FEATURE_LEVEL, PLAIN "MemoryMax=100M\n[X-Fleet]\nUpdateWatchSec=5\n");
+    falls_silent(&w, "a");
+    machine_of(&w, "a")->off = true;
+    user_applies(&w, UNIT, OTHER "MemoryMax=600M\n[X-Fleet]\nUpdateWatchSec=5\n");
+    assert_true(unit_of(&w)->content == latest(&w)->content);
+    leads(&w);
+    for (const char *name = "cba"; *name != '\0'; name++) {
+        struct effects effects = {0};
+
+        capacity.installed_memory = capacity.memory = (*name == 'a' ? 500 : 1000) * MIB;
+        scheduler_set_capacity(w.scheduler, machine_of(&w, name)->id, &capacity, w.now_ms, &effects);
+        effects_done(&effects);
+        opens_session(&w, (const char[]){*name, '\0'});
+    }
+    assert_int_not_equal(assigned_revision(&w, "a"), 2);
+    run_for(&w, 8000);
+    assert_string_not_equal(placed_on(&w, UNIT), "a");
+    assert_true(latest(&w)->healthy);
+    world_done(&w);
+}
+
 /* ---- names and ports ---- */
 
 /* "a:8001 b:8002", or "none". Valid until the next call. */
@@ -677,6 +704,7 @@ int main(void)
         cmocka_unit_test(each_copy_reserves_what_its_revision_says),
         cmocka_unit_test(a_held_back_copy_reserves_what_its_revision_says),
         cmocka_unit_test(a_held_back_copy_starts_with_its_revision),
+        cmocka_unit_test(a_new_leader_checks_whether_a_larger_revision_fits),
         cmocka_unit_test(a_global_unit_announces_the_port_of_each_revision),
         cmocka_unit_test(the_old_copy_keeps_its_name_and_port),
         cmocka_unit_test(a_machine_that_has_not_carried_out_an_update_keeps_its_port),
