@@ -35,9 +35,7 @@ uninstall-hook:
 	rm -f '$(DESTDIR)$(systemdsystemunitdir)/fleet.service' '$(DESTDIR)$(systemdsystemunitdir)/fleet.socket'
 systemdsystemunit_DATA = data/installed/fleetd.service data/installed/fleet-dns.service \
 	data/installed/fleet-forward.service data/installed/fleet-lease.service data/installed/fleet-resolver.service data/installed/fleet-stand-in.service
-dist_systemdsystemunit_DATA = data/fleetd.socket data/fleet-forward.path data/fleet-resolver.path
-fleetddropindir = $(systemdsystemunitdir)/fleetd.service.d
-dist_fleetddropin_DATA = data/fleetd.service.d/masked.conf
+dist_systemdsystemunit_DATA = data/fleetd.socket data/fleet-forward.path data/fleet-mask-guard.service data/fleet-resolver.path
 networkdir = $(prefix)/lib/systemd/network
 dist_network_DATA = data/network/00-fleet.network
 dist_libexec_SCRIPTS = data/fleet-resolver

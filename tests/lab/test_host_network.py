@@ -6,7 +6,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from fleet import DATA, Cluster, install_names, write_service
+from fleet import Cluster, install_names, write_service
 from lab import Host, wait_until
 from test_names import OTHER_SERVER, getent, start_resolved
 from test_service_addresses import NETWORK, address_of
@@ -339,15 +339,17 @@ def test_networkd_leaves_the_interface_alone(cluster: Cluster) -> None:
 def test_fleetd_ends_while_it_is_masked(cluster: Cluster) -> None:
     host = cluster.hosts[1]
     host.run(["mv", "/etc/systemd/system/fleetd.service", "/usr/lib/systemd/system/"])  # Where the package has it.
-    host.install(DATA / "fleetd.service.d/masked.conf", "/usr/lib/systemd/system/fleetd.service.d/masked.conf", 0o644)
     host.run(["rm", "/etc/systemd/system/fleet.service"])
     host.systemctl("daemon-reload")
+    crashed = host.main_pid("fleetd.service")
+    host.systemctl("kill", "--signal=KILL", "fleetd")  # The guard must also work after an automatic restart.
+    wait_until(lambda: host.main_pid("fleetd.service"), 10, "a new fleetd", accept=lambda pid: pid not in (0, crashed))
     for end in (("kill", "--signal=KILL"), ("stop",)):
+        cluster.wait_ready()
+        host.systemctl("stop", "fleet-stand-in")
         host.systemctl("mask", "--runtime", "fleetd")
         host.systemctl(*end, "fleetd")
         wait_until(lambda: host.run(["ss", "-Hltnp", "sport", "=", "7390"]).stdout, 10, "the stand-in to listen",
                    accept=lambda listeners: "fleet-stand-in" in listeners)
-        host.systemctl("stop", "fleet-stand-in")
         host.systemctl("unmask", "--runtime", "fleetd")
         host.systemctl("start", "fleetd")
-        cluster.wait_ready()

@@ -112,6 +112,7 @@ class Cluster:
         if (build / "fleetd/fleet-stand-in").exists():  # Versions before 2.2 have none.
             host.install(build / "fleetd/fleet-stand-in", "/usr/libexec/fleet-stand-in")
             host.install(STAND_IN_SERVICE, "/etc/systemd/system/fleet-stand-in.service", 0o644)
+            host.install(DATA / "fleet-mask-guard.service", "/etc/systemd/system/fleet-mask-guard.service", 0o644)
         if (build / "fleetd/fleet-job-done").exists():  # Versions before 2.6 have none.
             host.install(build / "fleetd/fleet-job-done", f"{helpers_directory(build)}/fleet-job-done")
         if not self.service.exists():
