@@ -540,8 +540,9 @@ static void check_elsewhere(struct finder *f, size_t index)
 /* These names were free in earlier versions, so they cannot be refused as those of unit_name_is_own() are. */
 static void check_name(struct finder *f)
 {
-    static const char *const taken[] = {"fleet-dns.service", "fleet-forward.service", "fleet-forward.path",
-                                        "fleet-resolver.service", "fleet-resolver.path"};
+    static const char *const taken[] = {"fleet-dns.service",   "fleet-forward.service",
+                                        "fleet-forward.path",  "fleet-resolver.service",
+                                        "fleet-resolver.path", "fleet-mask-guard.service"};
 
     if (f->name != NULL && STR_INDEX(taken, f->name) >= 0)
         unit_warnings_add(f->warnings, 0, xasprintf("%s is the name of one of fleet's own units", f->name),
