@@ -178,10 +178,12 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/jobs/run_files.c fleetd/agent/jobs/run_files.h \
 	fleetd/agent/jobs/run_note.c fleetd/agent/jobs/run_note.h \
 	fleetd/agent/jobs/run_peak.c fleetd/agent/jobs/run_peak.h \
+	fleetd/agent/jobs/run_update.c fleetd/agent/jobs/run_update.h \
 	fleetd/agent/jobs/runs.c fleetd/agent/jobs/runs.h \
 	fleetd/agent/jobs/systemd_runs.c fleetd/agent/jobs/systemd_runs.h \
 	fleetd/agent/jobs/timer_rules.c fleetd/agent/jobs/timer_rules.h \
 	fleetd/agent/jobs/timer_stamp.c fleetd/agent/jobs/timer_stamp.h \
+	fleetd/agent/jobs/timer_update.c fleetd/agent/jobs/timer_update.h \
 	fleetd/agent/jobs/timers.c fleetd/agent/jobs/timers.h \
 	fleetd/agent/lease/lease.c fleetd/agent/lease/lease.h \
 	fleetd/agent/lease/page.c fleetd/agent/lease/page.h \

@@ -147,6 +147,7 @@ static void want_one(struct agent *agent, const struct agent_unit *wanted)
         agent_unit_leave_stopped(agent, unit);
     unit->generation = wanted->generation;
     unit->restart = wanted->restart;
+    unit->stop = wanted->stop;
     unit->is_job = wanted->job;
     /* Not if systemd would apply the drop-in to other units, too. Then fleetd notes the success itself. */
     unit->is_noted = unit->is_job && agent->runs.directory != NULL &&
@@ -272,7 +273,7 @@ bool agent_is_informed(const struct agent *agent)
     if (!agent->attached)
         return false;
     HASH_ITER (hh, agent->units, unit, tmp)
-        if (!unit->known)
+        if (!unit->known || systemd_runs_is_being_identified(unit))
             return false;
     return true;
 }
@@ -335,7 +336,8 @@ static void on_file(const char *name, const char *text, size_t size, void *data)
     unit->install = agent_files_install(text, size);
     agent_unit_complete_dropin(agent, unit, &unit->dropin);
     unit_hash(text, size, unit->file_hash);
-    systemd_runs_new_content(unit);
+    agent_timer_new_content(agent, unit);
+    systemd_runs_new_content(agent, unit);
     agent_templates_update_needs(agent, unit, true);
 }
 

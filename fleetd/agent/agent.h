@@ -68,7 +68,7 @@ struct agent_report {
     const struct agent_run *runs; /* Those that have ended, and that the leader is yet to note. */
     size_t run_count;
     const char
-        *present_run; /* Of a service with Type=oneshot: the InvocationID of the run that goes on, or "". */
+        *present_run; /* Of a service that has runs: the InvocationID of the one that goes on, or "". */
     uint64_t present_run_planned_ms, present_run_begin_ms;
     /* Of a timer, in milliseconds since 1970; 0: none. */
     struct agent_timer timer; /* Its last run here. */
@@ -145,7 +145,7 @@ void agent_lease_granted(struct agent *agent, uint64_t sequence, uint64_t lease_
 void agent_lease_session_lost(struct agent *agent);
 
 size_t agent_unit_count(const struct agent *agent);
-/* Whether the states of all units are current. */
+/* Whether the states of all units are current, and their runs are known. */
 bool agent_is_informed(const struct agent *agent);
 bool agent_bus_connected(const struct agent *agent);
 

@@ -233,6 +233,11 @@ static bool is_done(const struct local_unit *unit)
             (unit->record.launched && !streq(unit->record.result, "error") && !systemd_runs_is_missed(unit)));
 }
 
+bool agent_unit_has_new_revision(const struct local_unit *unit)
+{
+    return unit->text != NULL && unit->file_hash[0] != '\0' && !streq(unit->file_hash, unit->hash);
+}
+
 /* Without a record nothing is known but that the unit is running: it is adopted, not restarted. */
 bool agent_unit_needs_restart(const struct local_unit *unit)
 {
@@ -287,7 +292,9 @@ void agent_facts(const struct local_unit *unit, struct agent_facts *ret)
         .done = !unit->lease_ended && !unit->record.halfway && is_done(unit),
         .dropin_other = needs_other_dropin(unit),
         .no_lease = unit->no_lease,
-        .run_ended = unit->stopped_generation != 0 && unit->stopped_generation == unit->generation,
+        .run_ended = unit->update.spares_run ||
+                     (unit->stopped_generation != 0 && unit->stopped_generation == unit->generation),
+        .update_waits = unit->update.waits,
     };
 }
 

@@ -53,3 +53,6 @@ bool agent_unit_needs_restart(const struct local_unit *unit);
 bool agent_unit_restarts_now(const struct local_unit *unit);
 
 void agent_facts(const struct local_unit *unit, struct agent_facts *ret);
+
+/* Whether the leader has sent a revision that is to replace the unit's file. */
+bool agent_unit_has_new_revision(const struct local_unit *unit);

@@ -17,6 +17,7 @@
  *   absent    some   up                   stop
  *   absent    some   -                    remove
  *   loaded    other  not known            check
+ *   any       other  known, update waits  none
  *   loaded    other  stop job             none
  *   loaded    other  up, run not ended    stop (with the content that it was started with)
  *   launched  other  not known            check (is a restart needed?)
@@ -93,7 +94,7 @@ static enum agent_op plan_other(const struct agent_facts *f)
 {
     if (!f->known)
         return AGENT_OP_CHECK;
-    if (f->desired == AGENT_DESIRED_LOADED && f->job == AGENT_JOB_STOP)
+    if (f->update_waits || (f->desired == AGENT_DESIRED_LOADED && f->job == AGENT_JOB_STOP))
         return AGENT_OP_NONE;
     if (f->desired == AGENT_DESIRED_LOADED && agent_facts_up(f) && !f->run_ended)
         return AGENT_OP_STOP;

@@ -87,8 +87,9 @@ struct agent_facts {
     bool dropin_other;   /* The drop-in beside the file is outdated. */
     bool no_lease;       /* The unit needs a lease that this host does not hold. */
     /* For a unit that is to be loaded: the run that was to be stopped has ended. A timer, a socket or
-     * another unit has started the present run. */
+     * another unit has started the present run. Or no run was to be stopped. */
     bool run_ended;
+    bool update_waits; /* The new content must not be written yet, for example during a run of a job. */
 };
 
 enum agent_op {

@@ -14,7 +14,9 @@
 #include "fleetd/agent/files/claim.h"
 #include "fleetd/agent/files/edited_files.h"
 #include "fleetd/agent/jobs/placeholder.h"
+#include "fleetd/agent/jobs/run_update.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
+#include "fleetd/agent/jobs/timer_update.h"
 #include "fleetd/agent/jobs/timers.h"
 #include "fleetd/agent/local_unit.h"
 #include "fleetd/agent/systemd/call.h"
@@ -39,6 +41,8 @@ static void note_restart(struct agent *agent, struct local_unit *unit)
     agent_facts(unit, &facts);
     if (unit->only_fleet_changed || !agent_facts_up(&facts) || streq(unit->record.hash, unit->hash))
         return;
+    if (unit->update.reload_suffices || (unit->update.spares_run && unit->update.gate != 0))
+        return; /* It is a timer that goes on, or a service whose next run waits at the gate. */
     if ((unit->file_missing || unit->same_as_host_unit) && unit->record.hash[0] == '\0')
         return; /* Nothing suggests that the process is outdated. */
     unit->record.restart = true;
@@ -163,7 +167,8 @@ static void write_one(struct agent *agent, struct local_unit *unit)
     unit->file_text = TAKE_PTR(unit->text);
     unit->file_text_size = unit->text_size;
     unit->file_missing = false;
-    systemd_runs_new_content(unit);
+    agent_timer_new_content(agent, unit);
+    systemd_runs_new_content(agent, unit);
     agent_unit_mark_unreported(agent, unit);
     agent_unit_write_environment(agent, unit);
     write_dropin(agent, unit); /* After the file, so that a drop-in never lacks its file. */
@@ -333,6 +338,21 @@ static bool execute(struct agent *agent, const struct agent_plan_item *items, si
     return progress;
 }
 
+/* Jobs, timers and their services take steps of their own before a new revision is written. */
+static void review_updates(struct agent *agent)
+{
+    struct local_unit *unit, *next;
+
+    DL_FOREACH_SAFE2 (agent->dirty, unit, next, dirty_next) {
+        if (unit->busy || unit->desired == AGENT_DESIRED_UNKNOWN)
+            continue;
+        if (str_has_suffix(unit->name, ".timer"))
+            timer_update_review(agent, unit);
+        else
+            run_update_review(agent, unit);
+    }
+}
+
 static bool step_once(struct agent *agent)
 {
     _cleanup_(freep) struct agent_plan_item *items = NULL;
@@ -340,6 +360,7 @@ static bool step_once(struct agent *agent)
     size_t count = 0, capacity = 0;
     struct local_unit *unit;
 
+    review_updates(agent);
     DL_FOREACH2 (agent->dirty, unit, dirty_next) {
         GROW(items, capacity, count + 1);
         agent_runs_update_unit(agent, unit);

@@ -46,6 +46,8 @@ void agent_unit_free(struct agent *agent, struct local_unit *unit)
         DL_DELETE2(agent->unreported, unit, unreported_prev, unreported_next);
     if (unit->preparing)
         DL_DELETE2(agent->preparing, unit, preparing_prev, preparing_next);
+    if (unit->timer.starts != NULL)
+        DL_DELETE2(agent->timers, unit, timer.prev, timer.next);
     HASH_DEL(agent->units, unit);
     if (unit->templates.count > 0) {
         agent->templates.changed = true;

@@ -36,16 +36,29 @@
 
 /* A timer on this host. All times are of its wall clock, in milliseconds since 1970; 0: there is none. */
 struct unit_timer {
-    struct agent_timer cluster; /* The last run that the cluster knew of when it sent the unit. */
-    struct agent_timer seen;    /* The last run here since then. */
-    uint64_t stamp_ms;          /* From where the timer went on when it started here. */
-    uint64_t last_trigger_ms;   /* systemd's words: LastTriggerUSec, */
-    uint64_t due_ms;            /* the OnCalendar= time that comes next, */
-    uint64_t next_ms;           /* and when the timer elapses for it. */
-    char *starts;               /* The unit that it starts; NULL: unknown. */
-    bool outdated;              /* Ask systemd for these again. */
-    uint64_t held_ms;           /* The timer is not started before this time. */
-    bool ahead;                 /* The clock was set back before the last run: start the timer again. */
+    struct agent_timer cluster;     /* The last run that the cluster knew of when it sent the unit. */
+    struct agent_timer seen;        /* The last run here since then. */
+    uint64_t stamp_ms;              /* From where the timer went on when it started here. */
+    uint64_t calendar_ms;           /* When its OnCalendar= was last changed. */
+    uint64_t signalled_ms;          /* A trigger that waits for its planned time. */
+    uint64_t last_trigger_ms;       /* systemd's words: LastTriggerUSec, */
+    uint64_t due_ms;                /* the OnCalendar= time that comes next, */
+    uint64_t next_ms;               /* and when the timer elapses for it. */
+    char *starts;                   /* The unit that it starts; NULL: it has no file. */
+    bool outdated;                  /* Ask systemd for these again. */
+    uint64_t held_ms;               /* The timer is not started before this time. */
+    bool ahead;                     /* The clock was set back before the last run: start the timer again. */
+    struct local_unit *prev, *next; /* In the agent's 'timers'. */
+};
+
+/* How a job, a timer or its service gets a new revision (run_update.h, timer_update.h). */
+struct unit_update {
+    bool waits;                  /* The file must not be written yet. */
+    bool spares_run;             /* A loaded unit is not stopped for this generation. */
+    bool reload_suffices;        /* The timer is not restarted. */
+    uint64_t gate;               /* The number of the gate that holds the next run; 0: none does. */
+    uint64_t generation;         /* For which a gate was closed, or the timer's trial has succeeded. */
+    uint64_t stopped_generation; /* For which the timer was stopped. */
 };
 
 typedef void recorder_done(struct agent *agent, struct local_unit *unit);
@@ -59,7 +72,7 @@ struct local_unit {
     char hash[UNIT_HASH_SIZE];
     char *text; /* The new content, until it is written to the file; then NULL. */
     size_t text_size;
-    uint64_t generation, token, stop_ms, restart;
+    uint64_t generation, token, stop_ms, restart, stop;
     uint64_t batch;       /* The batch that changed the desired state last. */
     uint64_t named_batch; /* The batch that named the unit last. */
     bool is_job;          /* RunOnce=yes */
@@ -93,7 +106,7 @@ struct local_unit {
     uint64_t written_us, asked_us;  /* When the file was written, and a start requested (CLOCK_MONOTONIC). */
     uint64_t linked_us;             /* When the unit was linked; 0: systemd has searched for it since. */
 
-    struct run_watch *watch;    /* Of a service with Type=oneshot (systemd_runs.h); NULL: it is none. */
+    struct run_watch *watch;    /* Of a service that has runs (systemd_runs.h); NULL: it has none. */
     recorder_done *on_recorded; /* The job waits for its recorder (recorder.h); NULL: it does not. */
 
     /* The host has a unit of its own with this name (claim.c). */
@@ -102,6 +115,7 @@ struct local_unit {
     bool same_as_host_unit; /* The host's unit has the same content. */
 
     struct unit_timer timer; /* Of a .timer unit (timers.h). */
+    struct unit_update update;
 
     /* The lease (lease.c). */
     bool no_lease;         /* The unit needs a lease that this host does not hold: do not start it. */
@@ -173,6 +187,8 @@ struct agent {
     struct run_question *run_questions; /* systemd is asked how these runs have failed. */
     struct local_unit *units;           /* uthash by name. */
     struct local_unit *dirty, *unreported, *preparing;
+    struct local_unit *timers; /* Those that have a file. */
+    uint64_t gate_count;
     uint64_t batch;
 
     uv_idle_t idle;                  /* Active while there is work in this loop turn. */
@@ -194,6 +210,7 @@ struct agent {
     sd_bus_slot *matches[6];
     struct systemd_call *calls;
     struct agent_trial trial;
+    uint64_t timer_trial; /* The generation of the timer that systemd is trying; 0: none. */
     size_t call_count;
     struct failure_reason *why;                         /* The next questions for the journal; NULL: none. */
     bool why_works;                                     /* A thread is searching the journal. */

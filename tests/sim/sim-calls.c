@@ -152,9 +152,13 @@ static void call_reload(struct systemd *systemd)
     struct sim_unit *unit;
 
     signal_reloading(systemd, true);
-    LL_FOREACH (systemd->units, unit)
-        if (unit->loaded_hash[0] != '\0' && unit->text != NULL)
-            sim_unit_load(unit);
+    LL_FOREACH (systemd->units, unit) {
+        if (unit->loaded_hash[0] == '\0' || unit->text == NULL)
+            continue;
+        sim_unit_load(unit);
+        if (unit->running && str_has_suffix(unit->name, ".timer")) /* It has no process of the old file. */
+            memcpy(unit->running_hash, unit->loaded_hash, sizeof unit->running_hash);
+    }
     signal_reloading(systemd, false);
 }
 

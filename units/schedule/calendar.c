@@ -3,6 +3,7 @@
 
 #include "units/schedule/calendar.h"
 
+#include <assert.h>
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -242,6 +243,7 @@ static bool parse_epoch(const char *text, struct calendar *to)
     memset(to->years, 0, sizeof to->years);
     to->years[year - CALENDAR_FIRST_YEAR] = true;
     to->months = 1u << month;
+    assert(day >= 0 && day < 31);
     to->days = 1u << (day + 1);
     to->hours = 1u << (time_s % DAY_S / 3600);
     snprintf(to->zone, sizeof to->zone, "UTC");

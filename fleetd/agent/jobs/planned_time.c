@@ -16,10 +16,10 @@ uint64_t agent_timer_planned_ms(const struct agent *agent, const char *unit, uin
     const struct agent_timer *newest = NULL;
     const struct local_unit *timer;
 
-    for (timer = agent->units; timer != NULL; timer = timer->hh.next) {
+    DL_FOREACH2 (agent->timers, timer, timer.next) {
         const struct agent_timer *seen = &timer->timer.seen;
 
-        if (timer->timer.starts != NULL && streq(timer->timer.starts, unit) && seen->planned_ms != 0 &&
+        if (streq(timer->timer.starts, unit) && seen->planned_ms != 0 &&
             seen->triggered_ms <= begin_wall_ms + FILE_CLOCK_MS &&
             begin_wall_ms < seen->triggered_ms + STARTS_WITHIN_MS &&
             (newest == NULL || seen->triggered_ms > newest->triggered_ms))

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One run of a job, or of another service with Type=oneshot, that has ended on this host; and its note, a
+/* One run of a job, or of another service that has runs, that has ended on this host; and its note, a
  * file of one line. fleet-job-done writes the note of a success (job_done.c), fleetd those of all other ends.
  */
 #pragma once

@@ -139,7 +139,8 @@ static void keep(struct agent *agent, const struct agent_run *run)
     for (at = runs->count++; at > 0 && runs->items[at - 1].end_ms > run->end_ms; at--)
         runs->items[at] = runs->items[at - 1];
     runs->items[at] = *run;
-    runs->items[at].planned_ms = agent_timer_planned_ms(agent, run->unit, run->begin_ms);
+    if (run->planned_ms == 0)
+        runs->items[at].planned_ms = agent_timer_planned_ms(agent, run->unit, run->begin_ms);
     if (run->begin_ms < runs->items[at].planned_ms && runs->items[at].planned_ms <= run->end_ms)
         runs->items[at].begin_ms = runs->items[at].planned_ms; /* The clock of files is a little behind. */
     runs->unreported = true;

@@ -38,14 +38,33 @@ static bool has_option(const struct local_unit *unit, const char *name, const ch
     return has;
 }
 
-void systemd_runs_new_content(struct local_unit *unit)
+static bool has_timer(const struct agent *agent, const struct local_unit *unit)
 {
-    const bool is_oneshot = str_has_suffix(unit->name, ".service") && has_option(unit, "Type", "oneshot");
+    const struct local_unit *timer;
 
-    if (is_oneshot && unit->watch == NULL)
-        unit->watch = NEW0(struct run_watch);
-    else if (!is_oneshot)
+    DL_FOREACH2 (agent->timers, timer, timer.next)
+        if (streq(timer->timer.starts, unit->name))
+            return true;
+    return false;
+}
+
+void systemd_runs_new_content(struct agent *agent, struct local_unit *unit)
+{
+    const bool is_service = str_has_suffix(unit->name, ".service"),
+               is_oneshot = is_service && has_option(unit, "Type", "oneshot"),
+               is_timed = is_service && has_timer(agent, unit);
+
+    if (!is_oneshot && !is_timed) {
         free(TAKE_PTR(unit->watch));
+        return;
+    }
+    if (unit->watch == NULL) {
+        unit->watch = NEW0(struct run_watch);
+        unit->watch->since_ms = wall_ms();
+    }
+    unit->watch->is_oneshot = is_oneshot;
+    unit->watch->has_timer = is_timed;
+    unit->watch->restarts_always = has_option(unit, "Restart", "always");
 }
 
 /* ---- the end of a run ---- */
@@ -72,6 +91,7 @@ static struct agent_run new_run(const struct agent *agent, struct local_unit *un
     memcpy(run.invocation, unit->watch->invocation, sizeof run.invocation);
     memcpy(run.hash, unit->record.hash[0] != '\0' ? unit->record.hash : unit->file_hash, sizeof run.hash);
     run.generation = unit->watch->generation;
+    run.planned_ms = unit->watch->planned_ms;
     run.memory_peak = unit->watch->memory_peak;
     run.cpu_usec = unit->watch->cpu_usec;
     return run;
@@ -333,6 +353,7 @@ static bool add_noted(struct agent *agent, const struct local_unit *unit)
     }
     if (run.begin_ms == 0)
         run.begin_ms = unit->watch->begin_ms;
+    run.planned_ms = unit->watch->planned_ms;
     if (run.memory_peak == 0)
         run.memory_peak = unit->watch->memory_peak;
     agent_runs_add(agent, &run, is_right);
@@ -372,6 +393,8 @@ static void end_run(struct agent *agent, struct local_unit *unit, const char *jo
     const struct run_watch *watch = unit->watch;
 
     unit->watch->has_ended = true;
+    /* The timer may elapse again before the result is known. */
+    unit->watch->planned_ms = agent_timer_planned_ms(agent, unit->name, watch->begin_ms);
     if (!watch->has_succeeded && add_noted(agent, unit))
         return;
     if (watch->has_succeeded) /* The recorder may still replace the note. */
@@ -396,6 +419,52 @@ static uint64_t generation_of(const struct local_unit *unit)
                                      : unit->record.generation;
 }
 
+/* Another run has taken the place of the one that was watched. */
+static void begin_next_run(struct agent *agent, struct local_unit *unit)
+{
+    struct run_watch *watch = unit->watch;
+
+    if (unit->on_recorded == on_recorded) /* The recorder now waits for the next run. */
+        recorder_end_wait(agent, unit);
+    if (watch->has_succeeded && !watch->has_ended)
+        on_recorded(agent, unit);
+    if (watch->has_begun && !watch->has_ended && !watch->is_retried && !add_noted(agent, unit) &&
+        watch->was_up)
+        add_interrupted(agent, unit, "it was restarted");
+    *watch = (struct run_watch){.is_oneshot = watch->is_oneshot,
+                                .has_timer = watch->has_timer,
+                                .restarts_always = watch->restarts_always,
+                                .since_ms = watch->since_ms,
+                                .is_asked = watch->is_asked,
+                                .is_adopted = watch->is_adopted,
+                                .is_followed = watch->is_followed,
+                                .begin_ms = watch->begin_ms};
+}
+
+/* Without Type=oneshot, no job of systemd ends with the run. */
+static void end_by_states(struct agent *agent, struct local_unit *unit)
+{
+    struct run_watch *watch = unit->watch;
+
+    watch->was_active = watch->was_active || streq(unit->active_state, "active");
+    if (!watch->has_begun || watch->has_ended || agent->reloading || is_waiting_for_retry(unit) ||
+        (!is_down(unit) && !streq(unit->sub_state, "exited")))
+        return;
+    if (!watch->was_up && watch->begin_ms < watch->since_ms) { /* These are the times of an earlier run. */
+        watch->has_begun = false;
+        watch->generation = 0;
+        return;
+    }
+    watch->is_stopped = watch->is_stopped || unit->job == AGENT_JOB_STOP;
+    end_run(agent, unit, streq(unit->active_state, "failed") ? "failed" : "done");
+}
+
+void systemd_runs_note_job(struct local_unit *unit)
+{
+    if (unit->watch->was_active && streq(unit->active_state, "deactivating"))
+        unit->watch->is_stopped = true;
+}
+
 void systemd_runs_note_states(struct agent *agent, struct local_unit *unit, const char *invocation,
                               uint64_t begin_ms)
 {
@@ -404,19 +473,8 @@ void systemd_runs_note_states(struct agent *agent, struct local_unit *unit, cons
     if (watch == NULL)
         return;
     if (invocation[0] != '\0' && !streq(invocation, watch->invocation)) {
-        if (watch->invocation[0] != '\0') {
-            if (unit->on_recorded == on_recorded) /* The recorder now waits for the next run. */
-                recorder_end_wait(agent, unit);
-            if (watch->has_succeeded && !watch->has_ended)
-                on_recorded(agent, unit);
-            if (watch->has_begun && !watch->has_ended && !watch->is_retried && !add_noted(agent, unit) &&
-                watch->was_up)
-                add_interrupted(agent, unit, "it was restarted");
-            *watch = (struct run_watch){.is_asked = watch->is_asked,
-                                        .is_adopted = watch->is_adopted,
-                                        .is_followed = watch->is_followed,
-                                        .begin_ms = watch->begin_ms};
-        }
+        if (watch->invocation[0] != '\0')
+            begin_next_run(agent, unit);
         snprintf(watch->invocation, sizeof watch->invocation, "%s", invocation);
     }
     if (begin_ms == 0 && !watch->has_begun && streq(unit->sub_state, "exited"))
@@ -437,6 +495,8 @@ void systemd_runs_note_states(struct agent *agent, struct local_unit *unit, cons
         note_retry(agent, unit);
     else if (unit->is_job && !is_down(unit))
         run_peak_follow(agent, unit);
+    if (!watch->is_oneshot)
+        end_by_states(agent, unit);
 }
 
 void systemd_runs_doubt(struct local_unit *unit)
@@ -455,6 +515,11 @@ static bool is_unidentified(const struct local_unit *unit)
 
     return watch != NULL && watch->has_begun && !watch->has_ended &&
            (watch->invocation[0] == '\0' || watch->is_doubtful) && !is_down(unit);
+}
+
+bool systemd_runs_is_being_identified(const struct local_unit *unit)
+{
+    return unit->busy && is_unidentified(unit);
 }
 
 static void on_identified(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
@@ -517,7 +582,8 @@ void systemd_runs_job_removed(struct agent *agent, struct local_unit *unit, cons
     }
     if (!watch->has_begun || watch->has_ended || unit->on_recorded == on_recorded)
         return;
-    if ((is_down(unit) && !is_waiting_for_retry(unit)) || streq(unit->active_state, "active"))
+    if ((is_down(unit) && !is_waiting_for_retry(unit)) ||
+        (watch->is_oneshot && streq(unit->active_state, "active")))
         end_run(agent, unit, result);
     else if (streq(result, "canceled"))
         watch->is_stopped = true;
@@ -586,10 +652,29 @@ bool systemd_runs_is_asked(const struct local_unit *unit)
     return unit->on_recorded != NULL || (unit->watch != NULL && unit->watch->is_asked);
 }
 
+/* Whether the unit's process is a command with an end. With another Type= than oneshot, a unit that a user
+ * has started may be a daemon. */
+static bool is_command(const struct agent *agent, const struct local_unit *unit)
+{
+    const struct run_watch *watch = unit->watch;
+
+    return watch->is_oneshot ||
+           (!watch->restarts_always &&
+            (!unit->record.launched || agent_timer_planned_ms(agent, unit->name, watch->begin_ms) != 0));
+}
+
+bool systemd_runs_is_in_progress(const struct agent *agent, const struct local_unit *unit)
+{
+    const struct run_watch *watch = unit->watch;
+
+    return watch != NULL && watch->has_begun && !watch->has_ended && !is_down(unit) &&
+           !is_waiting_for_retry(unit) && is_command(agent, unit);
+}
+
 void systemd_runs_fill_report(const struct agent *agent, const struct local_unit *unit,
                               struct agent_report *report)
 {
-    if (unit->watch == NULL || !unit->watch->has_begun || unit->watch->has_ended)
+    if (unit->watch == NULL || !unit->watch->has_begun || unit->watch->has_ended || !is_command(agent, unit))
         return;
     report->present_run = unit->watch->invocation;
     report->present_run_begin_ms = unit->watch->begin_ms;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Finds out from systemd's signals how the runs of services with Type=oneshot end. For a job, the note of
- * fleet-job-done decides whether it has succeeded (job_done.c).
+/* Finds out from systemd's signals how runs end: those of services with Type=oneshot, and of any service that
+ * a timer starts. For a job, the note of fleet-job-done decides whether it has succeeded (job_done.c).
  *
  * systemd signals the unit's states first, and then that its job was removed:
  *
@@ -10,21 +10,33 @@
  *      failed       activating, failed, job "failed"
  *      not started  failed, job "failed"
  *      tried again  activating, failed, job "failed", auto-restart, another run
- *      restarted    activating, deactivating, inactive, another run */
+ *      restarted    activating, deactivating, inactive, another run
+ *
+ * With another Type=, the start job ends when the run has begun. Only the states tell of the end:
+ *
+ *      succeeded    active, inactive
+ *      failed       active, failed
+ *      stopped      active, deactivating with a job, inactive or failed */
 #pragma once
 
 #include "fleetd/agent/state.h"
 
-/* What is known of the present run. Only a service with Type=oneshot has one. */
+/* What is known of the present run. */
 struct run_watch {
+    bool is_oneshot;
+    bool has_timer;                       /* A timer on this host starts the unit. */
+    bool restarts_always;                 /* Restart=always: the run never ends by itself. */
+    uint64_t since_ms;                    /* When the agent began to watch the unit. */
     char invocation[RUN_INVOCATION_SIZE]; /* "": unknown. */
     uint64_t begin_ms;                    /* When the unit has left the state "inactive" last. */
     uint64_t generation;                  /* For which it was started; 0: unknown. */
-    uint64_t memory_peak;                 /* As last sampled (run_peak.h); 0: unknown. */
-    uint64_t cpu_usec;                    /* When the commands had succeeded; 0: unknown. */
+    uint64_t planned_ms;  /* When a timer was to start it; 0: none has, or the run has not ended. */
+    uint64_t memory_peak; /* As last sampled (run_peak.h); 0: unknown. */
+    uint64_t cpu_usec;    /* When the commands had succeeded; 0: unknown. */
     bool is_sampled;
     bool has_begun;
-    bool was_up;      /* fleetd has seen it run. If not, the fleetd before this one may have told its end. */
+    bool was_up; /* fleetd has seen it run. If not, the fleetd before this one may have told its end. */
+    bool was_active;
     bool has_started; /* Its ExecStart= has. */
     bool has_ended;   /* Its end is known, and is told once. */
     bool is_stopped;
@@ -38,8 +50,14 @@ struct run_watch {
     bool is_doubtful;        /* The connection to systemd was lost since: it may be another run by now. */
 };
 
-/* The unit's file has a new content. */
-void systemd_runs_new_content(struct local_unit *unit);
+/* The unit's file has a new content, or a timer starts it from now on. */
+void systemd_runs_new_content(struct agent *agent, struct local_unit *unit);
+
+/* Whether a run is in progress that will end by itself. */
+bool systemd_runs_is_in_progress(const struct agent *agent, const struct local_unit *unit);
+
+/* The unit has a job in the states that are noted next. */
+void systemd_runs_note_job(struct local_unit *unit);
 
 /* The unit's states are new. 'invocation' may be "" and 'begin_ms' 0: unchanged. */
 void systemd_runs_note_states(struct agent *agent, struct local_unit *unit, const char *invocation,
@@ -47,6 +65,7 @@ void systemd_runs_note_states(struct agent *agent, struct local_unit *unit, cons
 /* The unit runs, and fleetd was started or had no connection to systemd since its run began: asks systemd
  * which run that is. The unit must be idle. */
 void systemd_runs_identify(struct agent *agent, struct local_unit *unit);
+bool systemd_runs_is_being_identified(const struct local_unit *unit);
 /* Checks the recorder of a job that this fleetd has not followed so far. */
 void systemd_runs_adopt(struct agent *agent, struct local_unit *unit);
 void systemd_runs_job_removed(struct agent *agent, struct local_unit *unit, const char *result);

@@ -18,6 +18,13 @@ struct timer_start timer_start_from(const struct agent_timer *last, uint64_t now
     return (struct timer_start){.hold_ms = last->planned_ms};
 }
 
+uint64_t timer_stamp_for_calendar(uint64_t stamp_ms, uint64_t calendar_ms, uint64_t now_ms)
+{
+    const uint64_t since_ms = calendar_ms < now_ms ? calendar_ms : now_ms - 1;
+
+    return stamp_ms != 0 && stamp_ms < since_ms ? since_ms : stamp_ms;
+}
+
 struct agent_timer timer_last_run(const struct agent_timer *cluster, uint64_t stamp_ms, uint64_t now_ms)
 {
     if (stamp_ms <= cluster->triggered_ms || stamp_ms >= now_ms)

@@ -18,6 +18,10 @@ struct timer_start {
  * there. */
 struct timer_start timer_start_from(const struct agent_timer *last, uint64_t now_ms);
 
+/* Moves the time for the stamp file to the last change of OnCalendar=: a time of the new schedule before that
+ * is no missed run. */
+uint64_t timer_stamp_for_calendar(uint64_t stamp_ms, uint64_t calendar_ms, uint64_t now_ms);
+
 /* The last run according to the cluster, and according to the stamp file that systemd has left here since the
  * same placement. A stamp in the future is of a wrong clock, and does not count. */
 struct agent_timer timer_last_run(const struct agent_timer *cluster, uint64_t stamp_ms, uint64_t now_ms);

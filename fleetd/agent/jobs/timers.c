@@ -11,6 +11,8 @@
 #include "base/log.h"
 #include "base/str.h"
 #include "base/times.h"
+#include "fleetd/agent/jobs/recorder.h"
+#include "fleetd/agent/jobs/systemd_runs.h"
 #include "fleetd/agent/jobs/timer_stamp.h"
 #include "fleetd/agent/local_unit.h"
 #include "fleetd/agent/systemd/call.h"
@@ -22,17 +24,41 @@ static bool is_timer(const struct local_unit *unit)
     return str_has_suffix(unit->name, ".timer");
 }
 
-/* 'ret_starts', if not NULL, gets the unit that the timer starts; the caller owns it. */
-static struct timer_options options_of(const struct local_unit *unit, char **ret_starts)
+static struct timer_options options_of(const struct local_unit *unit)
 {
     _cleanup_(unit_file_freep) struct unit_file *file = NULL;
 
     if (!is_timer(unit) || unit->file_text == NULL ||
         unit_file_parse(unit->file_text, unit->file_text_size, &file, NULL) < 0)
         return (struct timer_options){0};
-    if (ret_starts != NULL)
-        *ret_starts = timer_starts(file, unit->name);
     return timer_options_read(file);
+}
+
+/* The cluster's unit that the timer starts; NULL: it is not on this host. */
+static struct local_unit *service_of(const struct agent *agent, const struct local_unit *unit)
+{
+    return unit->timer.starts != NULL ? agent_find(agent, unit->timer.starts) : NULL;
+}
+
+void agent_timer_new_content(struct agent *agent, struct local_unit *unit)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    struct local_unit *service;
+
+    if (!is_timer(unit) || unit_file_parse(unit->file_text, unit->file_text_size, &file, NULL) < 0)
+        return;
+    if (unit->timer.starts == NULL)
+        DL_APPEND2(agent->timers, unit, timer.prev, timer.next);
+    free(unit->timer.starts);
+    unit->timer.starts = timer_starts(file, unit->name);
+    service = service_of(agent, unit);
+    if (service == NULL || service->file_text == NULL)
+        return;
+    if (service->watch == NULL && !streq(service->active_state, "inactive")) {
+        service->known = false; /* The next check finds its run. */
+        agent_unit_mark_dirty(agent, service);
+    }
+    systemd_runs_new_content(agent, service);
 }
 
 /* ---- the last run ---- */
@@ -45,8 +71,12 @@ static const struct agent_timer *last_run(const struct unit_timer *timer)
 
 static void set_seen(struct agent *agent, struct local_unit *unit, const struct agent_timer *run)
 {
+    struct local_unit *service = service_of(agent, unit);
+
     unit->timer.seen = *run;
     agent_unit_mark_unreported(agent, unit);
+    if (service != NULL) /* Its run has a planned time now. */
+        agent_unit_mark_unreported(agent, service);
 }
 
 void agent_timer_want(struct agent *agent, struct local_unit *unit, const struct agent_unit *wanted)
@@ -56,12 +86,13 @@ void agent_timer_want(struct agent *agent, struct local_unit *unit, const struct
     if (!is_timer(unit))
         return;
     timer->cluster = wanted->timer;
+    timer->calendar_ms = wanted->calendar_ms;
     if (unit->generation != wanted->generation) /* The start is tried at once, if one is wanted. */
         timer->held_ms = 0;
     /* The cluster may have forgotten a run, so that it is repeated, or one by a wrong clock. */
     if (unit->token != wanted->token || timer->seen.planned_ms > wall_ms()) {
         timer->seen = (struct agent_timer){0};
-        timer->last_trigger_ms = 0;
+        timer->last_trigger_ms = timer->signalled_ms = 0;
         agent_timer_outdated(agent, unit);
     }
 }
@@ -90,12 +121,11 @@ static void set_stamp(struct agent *agent, struct local_unit *unit, uint64_t ms)
 
 /* Whether the unit that the timer starts is about to be loaded for a new generation. The agent stops it then,
  * and would end a run that the timer begins at once. */
-static bool is_being_loaded(const struct agent *agent, const char *name)
+static bool is_being_loaded(const struct local_unit *unit)
 {
-    const struct local_unit *unit = name != NULL ? agent_find(agent, name) : NULL;
     struct agent_facts facts;
 
-    if (unit == NULL || unit->error != NULL)
+    if (unit == NULL || unit->error != NULL || unit->update.waits)
         return false;
     agent_facts(unit, &facts);
     return facts.desired == AGENT_DESIRED_LOADED && !facts.done;
@@ -103,20 +133,20 @@ static bool is_being_loaded(const struct agent *agent, const char *name)
 
 bool agent_timer_prepare(struct agent *agent, struct local_unit *unit)
 {
-    _cleanup_(freep) char *starts = NULL;
-    const struct timer_options options = options_of(unit, &starts);
+    const struct timer_options options = options_of(unit);
     const uint64_t now = wall_ms();
+    uint64_t stamp_ms;
     struct agent_timer last;
     struct timer_start start;
 
-    if (is_being_loaded(agent, starts))
+    if (is_being_loaded(service_of(agent, unit)))
         return false; /* The timer stays dirty until then. */
     if (!options.has_calendar)
         return true;
-    last =
-        timer_last_run(last_run(&unit->timer),
-                       options.persistent ? timer_stamp_read(agent->user, unit->name, unit->token) : 0, now);
+    stamp_ms = options.persistent ? timer_stamp_read(agent->user, unit->name, unit->token) : 0;
+    last = timer_last_run(last_run(&unit->timer), stamp_ms != unit->timer.calendar_ms ? stamp_ms : 0, now);
     start = timer_start_from(&last, now);
+    start.stamp_ms = timer_stamp_for_calendar(start.stamp_ms, unit->timer.calendar_ms, now);
     if (streq(unit->active_state, "active") && (start.hold_ms != 0 || unit->timer.ahead)) {
         /* systemd forgets the timer before the next start. After a restart it would go on from the last one.
          */
@@ -150,7 +180,7 @@ static void restart_if_ahead(struct agent *agent, struct local_unit *unit)
     if (unit->desired != AGENT_DESIRED_LAUNCHED || !streq(unit->active_state, "active") || timer->ahead ||
         (timer->stamp_ms <= now && timer->last_trigger_ms <= now && timer->seen.triggered_ms <= now &&
          timer->cluster.planned_ms <= now) ||
-        !options_of(unit, NULL).has_calendar)
+        !options_of(unit).has_calendar)
         return;
     agent_unit_log(unit, LOG_NOTICE, "this host's clock was set back to a time before the timer's last run");
     unit->timer.ahead = true;
@@ -178,6 +208,13 @@ void agent_timers_clock_set(void *data)
 
 /* ---- runs ---- */
 
+/* The planned time of the next trigger; 0: unknown. During a run, systemd still shows that of this run. It
+ * computes the next one when the run has ended, and elapses at once if that has passed. */
+static uint64_t next_due_ms(const struct unit_timer *timer)
+{
+    return timer->due_ms > last_run(timer)->planned_ms ? timer->due_ms : 0;
+}
+
 static void note_trigger(struct agent *agent, struct local_unit *unit, uint64_t last_trigger_ms)
 {
     struct unit_timer *timer = &unit->timer;
@@ -186,16 +223,22 @@ static void note_trigger(struct agent *agent, struct local_unit *unit, uint64_t 
     if (last_trigger_ms == timer->last_trigger_ms || unit->desired == AGENT_DESIRED_UNKNOWN)
         return;
     timer->last_trigger_ms = last_trigger_ms;
-    if (last_trigger_ms != timer->stamp_ms &&
-        timer_has_run(last_run(timer), last_trigger_ms, timer->due_ms, wall_ms(), &run))
+    if (last_trigger_ms != timer->stamp_ms && last_trigger_ms != timer->calendar_ms &&
+        timer_has_run(last_run(timer), last_trigger_ms, next_due_ms(timer), wall_ms(), &run))
         set_seen(agent, unit, &run);
 }
 
 void agent_timer_triggered(struct agent *agent, struct local_unit *unit, uint64_t last_trigger_us)
 {
-    /* Until systemd has said which time comes next, on_timer() notes the run. */
-    if (unit->timer.due_ms != 0)
+    struct local_unit *service = service_of(agent, unit);
+
+    if (next_due_ms(&unit->timer) != 0)
         note_trigger(agent, unit, last_trigger_us / 1000);
+    else if (last_trigger_us != 0) /* on_timer() notes the run. */
+        unit->timer.signalled_ms = last_trigger_us / 1000;
+    /* The recorder is ordered after the next run, which waits at the gate for the agent. */
+    if (service != NULL && service->update.gate != 0)
+        recorder_end_wait(agent, service);
     agent_timer_outdated(agent, unit);
 }
 
@@ -229,7 +272,6 @@ static int read_calendar(sd_bus_message *m, uint64_t *ret_ms)
 
 struct timer_properties {
     uint64_t due_ms, last_trigger_us, next_us;
-    const char *starts;
 };
 
 static int read_timer(sd_bus_message *m, struct timer_properties *ret)
@@ -247,8 +289,6 @@ static int read_timer(sd_bus_message *m, struct timer_properties *ret)
             r = sd_bus_message_read(m, "v", "t", &ret->last_trigger_us);
         else if (streq(name, "NextElapseUSecRealtime"))
             r = sd_bus_message_read(m, "v", "t", &ret->next_us);
-        else if (streq(name, "Unit"))
-            r = sd_bus_message_read(m, "v", "s", &ret->starts);
         else
             r = sd_bus_message_skip(m, "v");
         if (r >= 0)
@@ -261,22 +301,23 @@ static void on_timer(struct systemd_call *call, sd_bus_message *m, const sd_bus_
 {
     struct agent *agent = call->agent;
     struct local_unit *unit = call->units[0];
-    struct timer_properties p = {.starts = ""};
-    uint64_t next_ms;
+    struct timer_properties p = {0};
+    uint64_t next_ms, trigger_ms;
 
     agent_unit_set_idle(agent, unit);
     if (error != NULL || read_timer(m, &p) < 0)
         return;
     next_ms = p.next_us == UINT64_MAX || !streq(unit->active_state, "active") ? 0 : p.next_us / 1000;
-    if (unit->timer.due_ms == 0)
+    /* systemd forgets the trigger of a timer that was stopped. */
+    trigger_ms = p.last_trigger_us != 0 ? p.last_trigger_us / 1000 : unit->timer.signalled_ms;
+    unit->timer.signalled_ms = 0;
+    if (next_due_ms(&unit->timer) == 0)
         unit->timer.due_ms = p.due_ms; /* The timer may have run before this answer. */
-    note_trigger(agent, unit, p.last_trigger_us / 1000);
+    note_trigger(agent, unit, trigger_ms);
     unit->timer.due_ms = p.due_ms;
     if (next_ms != unit->timer.next_ms)
         agent_unit_mark_unreported(agent, unit);
     unit->timer.next_ms = next_ms;
-    free(unit->timer.starts);
-    unit->timer.starts = xstrdup(p.starts);
     restart_if_ahead(agent, unit); /* systemd reports its timers when the clock was set. */
 }
 

@@ -13,6 +13,9 @@
 /* The leader has sent the unit, which still has its older token. */
 void agent_timer_want(struct agent *agent, struct local_unit *unit, const struct agent_unit *wanted);
 
+/* The unit's file has a new content. */
+void agent_timer_new_content(struct agent *agent, struct local_unit *unit);
+
 /* Prepares the start of a unit. Returns false if it must not be started yet: then it waits, or is being
  * stopped. */
 bool agent_timer_prepare(struct agent *agent, struct local_unit *unit);

@@ -225,6 +225,7 @@ int systemd_read_row(sd_bus_message *m, struct systemd_row *row)
 void systemd_calls_drop(struct agent *agent)
 {
     agent->trial = (struct agent_trial){0};
+    agent->timer_trial = 0;
     while (agent->calls != NULL)
         call_free(agent->calls);
     agent->linking = agent->removing = agent->checking = agent->reload_asked = false;

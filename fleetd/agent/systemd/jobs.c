@@ -99,8 +99,7 @@ static void note_first_start(struct agent *agent, struct local_unit *unit, bool 
  * systemd itself stay limited. */
 static void send_start(struct agent *agent, struct local_unit *unit, bool restart)
 {
-    if (!unit->record.halfway) /* Otherwise systemd has forgotten the failures together with the unit. */
-        systemd_reset_failed(agent, unit->name);
+    systemd_reset_failed(agent, unit->name);
     agent_unit_set_busy(agent, unit, false);
     /* Without a leader, the agent ends only what it had begun for this generation. */
     unit->job_generation =

@@ -52,6 +52,9 @@ static void start_job_removed(struct agent *agent, struct local_unit *unit, cons
 {
     _cleanup_(freep) char *error = NULL;
 
+    /* The job of a loaded unit is that of its timer, for example. It carries out no generation. */
+    if (!unit->record.launched && unit->record.generation > unit->job_generation)
+        return;
     if (!streq(result, "done")) {
         error = start_error(result);
         agent_unit_log(unit, LOG_WARNING, "%s", error);
@@ -103,6 +106,7 @@ struct changes {
     uint64_t run;           /* The first bytes of the InvocationID. */
     const void *invocation; /* AGENT_INVOCATION_SIZE / 2 bytes. */
     uint64_t begin_us;      /* When the unit has left the state "inactive", by the wall clock. */
+    uint32_t job;           /* The id of the unit's job. */
     int condition;          /* Whether the unit's conditions were met. */
     uint64_t condition_us;  /* When they were tested; 0: never. */
 };
@@ -126,7 +130,7 @@ static int read_run(sd_bus_message *m, struct changes *ret)
 /* Returns false if the message could not be read to its end. */
 static bool read_changes(sd_bus_message *m, struct changes *ret)
 {
-    const char *name;
+    const char *name, *job_path;
 
     *ret = (struct changes){0};
     if (sd_bus_message_skip(m, "s") < 0 || sd_bus_message_enter_container(m, 'a', "{sv}") < 0)
@@ -144,6 +148,8 @@ static bool read_changes(sd_bus_message *m, struct changes *ret)
             r = read_run(m, ret);
         else if (streq(name, "InactiveExitTimestamp"))
             r = sd_bus_message_read(m, "v", "t", &ret->begin_us);
+        else if (streq(name, "Job"))
+            r = sd_bus_message_read(m, "v", "(uo)", &ret->job, &job_path);
         else if (streq(name, "ConditionResult"))
             r = sd_bus_message_read(m, "v", "b", &ret->condition);
         else if (streq(name, "ConditionTimestampMonotonic"))
@@ -202,6 +208,8 @@ static int on_properties(sd_bus_message *m, void *data, sd_bus_error *ret_error)
     if (unit->watch != NULL) {
         if (c.invocation != NULL)
             id_to_hex(c.invocation, AGENT_INVOCATION_SIZE / 2, invocation);
+        if (c.job != 0)
+            systemd_runs_note_job(unit);
         systemd_runs_note_states(agent, unit, invocation, c.begin_us / 1000);
     }
     note_conditions(agent, unit, &c);

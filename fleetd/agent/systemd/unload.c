@@ -103,23 +103,29 @@ static void on_content_answer(struct systemd_call *call, sd_bus_message *m, cons
         trial->good = false;
 }
 
+char *systemd_trial_name(const char *unit)
+{
+    struct unit_name_parts parts;
+
+    if (unit_name_split(unit, &parts) < 0)
+        return NULL;
+    return xasprintf(UNIT_NAME_TRIAL "%.*s%s",
+                     (int)(parts.instance_size > 0 ? parts.instance_size : parts.name_size),
+                     parts.instance_size > 0 ? parts.instance : unit, strrchr(unit, '.'));
+}
+
 /* Has systemd load the unit's content as an instance of the trial's template. The answers arrive before those
  * for the unit. */
 static bool try_content(struct agent *agent, const struct local_unit *unit)
 {
     struct agent_trial *trial = &agent->trial;
-    _cleanup_(freep) char *name = NULL;
-    struct unit_name_parts parts;
+    _cleanup_(freep) char *name = systemd_trial_name(unit->name);
 
-    if (unit_name_split(unit->name, &parts) < 0 ||
-        agent_files_overwrite(agent->links, UNIT_NAME_TRIAL ".service", unit->file_text,
-                              unit->file_text_size) < 0)
+    if (name == NULL || agent_files_overwrite(agent->links, UNIT_NAME_TRIAL ".service", unit->file_text,
+                                              unit->file_text_size) < 0)
         return false;
     *trial = (struct agent_trial){.good = true};
     memcpy(trial->hash, unit->file_hash, sizeof trial->hash);
-    name = xasprintf(UNIT_NAME_TRIAL "%.*s.service",
-                     (int)(parts.instance_size > 0 ? parts.instance_size : parts.name_size),
-                     parts.instance_size > 0 ? parts.instance : unit->name);
     ask(agent, name, content_questions, ARRAY_SIZE(content_questions), on_content_answer, NULL);
     return true;
 }

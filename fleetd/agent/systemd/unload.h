@@ -16,6 +16,10 @@
 
 #include "fleetd/agent/state.h"
 
+/* The name under which systemd tries the unit's new content; NULL: the unit's name is invalid. The caller
+ * owns it. */
+char *systemd_trial_name(const char *unit);
+
 /* Finds out whether the unit may be unloaded, and sets its 'unload'. */
 void systemd_examine_unit(struct agent *agent, struct local_unit *unit);
 
