@@ -15,6 +15,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/changes/file_warnings.c fleetctl/changes/file_warnings.h \
 	fleetctl/changes/local_files.c fleetctl/changes/local_files.h \
 	fleetctl/changes/missing_needs.c fleetctl/changes/missing_needs.h \
+	fleetctl/changes/pattern_jobs.c fleetctl/changes/pattern_jobs.h \
 	fleetctl/changes/triggers.c fleetctl/changes/triggers.h \
 	fleetctl/changes/unit_directory.c fleetctl/changes/unit_directory.h \
 	fleetctl/changes/unit_like.c fleetctl/changes/unit_like.h \

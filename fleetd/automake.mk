@@ -119,6 +119,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/units/batch_folders.c \
 	fleetd/api/units/batch_places.c \
 	fleetd/api/units/launch.c fleetd/api/units/launch.h \
+	fleetd/api/units/batch_timers.c \
 	fleetd/api/units/machine_of_cycle.c \
 	fleetd/api/units/needs.c fleetd/api/units/needs.h \
 	fleetd/api/units/needs_cycle.c \

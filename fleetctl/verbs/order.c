@@ -9,6 +9,7 @@
 
 #include "base/cleanup.h"
 #include "fleetctl/changes/cluster_units.h"
+#include "fleetctl/changes/pattern_jobs.h"
 #include "fleetctl/changes/unit_questions.h"
 #include "fleetctl/client/old_texts.h"
 #include "fleetctl/output/output.h"
@@ -39,16 +40,32 @@ static int check_answer(struct ctl *ctl, const char *name, const json_t *answer,
     return code;
 }
 
+static int find_units(struct cluster_units *stored, char *arg, bool restarts, struct strlist *to,
+                      struct err *err)
+{
+    _cleanup_(strlist_done) struct strlist found = {0};
+    int r = cluster_units_resolve_all(stored, &(struct strlist){.items = &arg, .count = 1},
+                                      CLUSTER_UNITS_PLACED, &found, err);
+
+    if (r == 0 && restarts)
+        r = pattern_jobs_skip(stored, arg, PATTERN_RESTART, &found, NULL, err);
+    for (size_t i = 0; i < found.count; i++)
+        if (!strlist_has(to, found.items[i]))
+            strlist_add(to, found.items[i]);
+    return r;
+}
+
 /* Resolves names and patterns to existing units. */
-static int resolve(struct ctl *ctl, const struct strlist *args, struct strlist *names, int *code)
+static int resolve(struct ctl *ctl, const struct strlist *args, bool restarts, struct strlist *names,
+                   int *code)
 {
     _cleanup_(cluster_units_done) struct cluster_units stored = {0};
     _cleanup_(strlist_done) struct strlist found = {0};
     struct err err = {0};
     int r = cluster_units_init(&stored, ctl, args->count, &err);
 
-    if (r == 0)
-        r = cluster_units_resolve_all(&stored, args, CLUSTER_UNITS_PLACED, &found, &err);
+    for (size_t i = 0; i < args->count && r == 0; i++)
+        r = find_units(&stored, args->items[i], restarts, &found, &err);
     for (size_t i = 0; i < found.count && r == 0; i++) {
         const json_t *unit;
 
@@ -70,7 +87,7 @@ static int give_order(struct ctl *ctl, const struct strlist *args, json_t *body)
     const char *order = ctl_api_text(body, "order");
     _cleanup_(json_decrefp) json_t *answers = json_object();
     _cleanup_(strlist_done) struct strlist names = {0};
-    int worst = CTL_EXIT_DONE, code = resolve(ctl, args, &names, &worst);
+    int worst = CTL_EXIT_DONE, code = resolve(ctl, args, streq(order, "try-restart"), &names, &worst);
 
     if (code != CTL_EXIT_DONE)
         return code;

@@ -12,6 +12,7 @@
 #include "fleetctl/changes/change.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/changes/dropin_files.h"
+#include "fleetctl/changes/pattern_jobs.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/wait/rollout.h"
@@ -132,16 +133,21 @@ static int resolve(struct restart *m, const struct strlist *args, struct err *er
 
     for (size_t i = 0; i < args->count && r == 0; i++) {
         const bool choice = cluster_units_is_choice(m->ctl, args->items[i]);
-        const size_t before = m->named.count;
+        _cleanup_(strlist_done) struct strlist found = {0};
 
-        r = cluster_units_resolve(&stored, args->items[i], &m->named, err);
-        for (size_t j = before; j < m->named.count; j++) {
-            strlist_take(&m->paths, unit_name_mangle_path(choice ? m->named.items[j] : args->items[i]));
-            if (choice)
-                strlist_add(&m->matched, m->named.items[j]);
-        }
-        if (r == 0 && m->named.count == before && choice)
+        r = cluster_units_resolve(&stored, args->items[i], &found, err);
+        if (r == 0 && found.count == 0)
             cluster_units_say_none(m->ctl, args->items[i]);
+        if (r == 0)
+            r = pattern_jobs_skip(&stored, args->items[i], PATTERN_RESTART, &found, NULL, err);
+        for (size_t j = 0; j < found.count; j++) {
+            if (strlist_has(&m->named, found.items[j]))
+                continue;
+            strlist_add(&m->named, found.items[j]);
+            strlist_take(&m->paths, unit_name_mangle_path(choice ? found.items[j] : args->items[i]));
+            if (choice)
+                strlist_add(&m->matched, found.items[j]);
+        }
     }
     return r;
 }

@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "fleetctl/changes/change.h"
 #include "fleetctl/changes/cluster_units.h"
+#include "fleetctl/changes/pattern_jobs.h"
 #include "fleetctl/changes/unit_plan.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
@@ -113,9 +114,9 @@ static bool is_left_out(const char *arg, const json_t *unit)
 
 /* Adds the stored units that 'arg' chooses, but no units that "load" would stop. */
 static int add_matches(struct cluster_units *stored, const char *arg, enum unit_state desired,
-                       struct strlist *names, struct err *err)
+                       struct strlist *names, struct strlist *to_load, struct err *err)
 {
-    _cleanup_(strlist_done) struct strlist found = {0};
+    _cleanup_(strlist_done) struct strlist found = {0}, meant = {0};
     _cleanup_(freep) char *text = cluster_units_choice_text(stored->ctl, arg);
     size_t count = 0;
     int r = cluster_units_resolve(stored, arg, &found, err);
@@ -128,14 +129,20 @@ static int add_matches(struct cluster_units *stored, const char *arg, enum unit_
             continue;
         count++;
         if (desired == UNIT_STATE_LAUNCHED || !streq(ctl_api_text(unit, "desiredState"), "launched"))
-            strlist_add(names, found.items[i]);
+            strlist_add(&meant, found.items[i]);
     }
+    if (r == 0)
+        r = pattern_jobs_skip(stored, arg, desired == UNIT_STATE_LAUNCHED ? PATTERN_START : PATTERN_LOAD,
+                              &meant, to_load, err);
+    for (size_t i = 0; i < meant.count; i++)
+        strlist_add(names, meant.items[i]);
     return r == 0 && count == 0 ? err_set(err, -ENXIO, "no stored unit matches %s", text) : r;
 }
 
 /* Replaces the arguments that choose by the stored units that match. A pattern with a directory is a shell's
  * that has matched no file; it is no unit name either. */
-static int expand(struct ctl *ctl, const struct strlist *args, enum unit_state desired, struct strlist *names)
+static int expand(struct ctl *ctl, const struct strlist *args, enum unit_state desired, struct strlist *names,
+                  struct strlist *to_load)
 {
     _cleanup_(cluster_units_done) struct cluster_units stored = {0};
     struct err err = {0};
@@ -146,7 +153,7 @@ static int expand(struct ctl *ctl, const struct strlist *args, enum unit_state d
 
         if (desired != UNIT_STATE_INACTIVE && cluster_units_is_choice(ctl, arg) &&
             (ctl->selector.count > 0 || strchr(arg, '/') == NULL))
-            r = add_matches(&stored, arg, desired, names, &err);
+            r = add_matches(&stored, arg, desired, names, to_load, &err);
         else
             strlist_add(names, arg);
     }
@@ -155,13 +162,24 @@ static int expand(struct ctl *ctl, const struct strlist *args, enum unit_state d
     return r == -ENXIO ? CTL_EXIT_NO_UNIT : r < 0 ? CTL_EXIT_FAILED : CTL_EXIT_DONE;
 }
 
+/* The start of their timers waits for them. */
+static int load_services(struct ctl *ctl, const struct strlist *names)
+{
+    _cleanup_(unit_plan_done) struct unit_plan c = {.ctl = ctl, .desired = UNIT_STATE_LOADED};
+    _cleanup_(json_decrefp) json_t *generations = json_object();
+
+    return unit_plan_read(&c, names) < 0 ? CTL_EXIT_FAILED : commit(&c, generations);
+}
+
 static int create(struct ctl *ctl, const struct strlist *args, enum unit_state desired)
 {
     _cleanup_(unit_plan_done) struct unit_plan c = {.ctl = ctl, .desired = desired};
     _cleanup_(json_decrefp) json_t *generations = json_object();
-    _cleanup_(strlist_done) struct strlist names = {0};
-    int code = expand(ctl, args, desired, &names);
+    _cleanup_(strlist_done) struct strlist names = {0}, to_load = {0};
+    int code = expand(ctl, args, desired, &names, &to_load);
 
+    if (code == CTL_EXIT_DONE && to_load.count > 0)
+        code = load_services(ctl, &to_load);
     if (code != CTL_EXIT_DONE || names.count == 0)
         return code;
     if (unit_plan_read(&c, &names) < 0)

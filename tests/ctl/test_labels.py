@@ -53,6 +53,33 @@ def test_a_template_that_is_not_started_is_named(b: Bench) -> None:
     b.expect(["start", "--no-block", "--label=app=shop", "web@"], 0, "Triggered unit web@.service start\n", "")
 
 
+def test_a_label_or_pattern_passes_over_jobs_and_the_services_of_timers(b: Bench) -> None:
+    job = "[Service]\nType=oneshot\nExecStart=/bin/true\n[X-Fleet]\nRunOnce=yes\nLabels=app=shop\n"
+
+    def shop(backup: str) -> None:
+        b.clean()
+        b.fake.add("web.service", service("app=shop"), "loaded")
+        b.fake.add("migrate.service", job)
+        b.fake.units["migrate.service"]["result"] = "succeeded"
+        b.fake.add("import.service", job, "launched")
+        b.fake.add("backup.service", service("app=shop"), backup)
+        b.fake.add("night.timer", "[Timer]\nOnCalendar=05:00\nUnit=backup.service\n", "launched")
+        b.fake.on("GET", "/timers", json={"timers": [{"name": "night.timer", "activates": "backup.service"}]})
+
+    for choice in ("--label=app=shop", "*.service"):
+        for verb, names in (("start", ["import.service", "web.service"]), ("restart", ["web.service"])):
+            shop("loaded")
+            b.expect([verb, "--no-block", choice], 0, None, ["Skipping backup.service: night.timer starts it",
+                                                             "Skipping job migrate.service: it has finished (succeeded"])
+            assert changed(b) == names, (verb, choice, changed(b))
+    shop("inactive")
+    b.expect(["start", "--no-block", "back*"], 0, "", "Loading backup.service without starting it: night.timer starts it\n")
+    assert b.fake.units["backup.service"]["desiredState"] == "loaded"
+    shop("loaded")
+    b.expect(["start", "--no-block", "--label=app=shop", "backup", "migrate"], 0, None, "")
+    assert changed(b) == ["backup.service", "migrate.service"]
+
+
 def test_several_labels_and_names_restrict_each_other(b: Bench) -> None:
     add_units(b)
     for words, names in (("--label=app=shop --label=number=1", "web@1"), ("--label=app=shop,tier!=front", "api"),

@@ -118,6 +118,7 @@ static void fill_change(const struct batch *batch, const struct item *item, Flee
     change->keeps_result = item->apply && item->before != NULL && item->before->runs.finished != RUN_NONE &&
                            item->desired == FLEET__DESIRED_STATE__DESIRED_UNCHANGED &&
                            registry_level(batch->registry) >= FEATURE_LEVEL_NEEDED_JOBS;
+    change->keep_run = item->keep_run && item->desired == FLEET__DESIRED_STATE__DESIRED_LOADED;
     change->set = item->set;
     change->desired = item->desired;
     change->if_absent = item->if_absent;
@@ -241,6 +242,7 @@ void api_units_post(struct api_request *request, const Fleet__ApiRequest *messag
     request->work_free = batch_free;
     batch->registry = api_registry(request);
     batch->scheduler = api_scheduler(request);
+    batch->wall_ms = request->api->backend.wall_ms(request->api->data);
     r = batch_read(batch, message, &err);
     if (r >= 0 && earlier != NULL) {
         answer_repeated(batch, request, earlier);

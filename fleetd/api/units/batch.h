@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The changes of one POST /units, from the body to the command. Internal to batch.c, which sends them,
- * batch_check.c, which reads and checks them, batch_folders.c and batch_places.c. */
+ * batch_check.c, which reads and checks them, batch_folders.c, batch_places.c and batch_timers.c. */
 #pragma once
 
 #include <jansson.h>
@@ -22,6 +22,7 @@ struct item {
     unsigned replicas_before;           /* With 'apply': how many it had; 0: none. */
     const struct registry_unit *before; /* Borrowed; valid until the change is proposed. */
     bool created;
+    bool keep_run;        /* The desired state "loaded" stops no run. */
     char *failure;        /* With 'apply': why an unchanged unit does not run; NULL: it has not failed. */
     char *waiting;        /* With 'apply': what an unchanged unit waits for; NULL: nothing. */
     bool waits_for_needs; /* With 'apply': an unchanged unit has not started yet because of its Needs=. */
@@ -34,6 +35,7 @@ struct item {
 struct batch {
     const struct registry *registry;
     const struct scheduler *scheduler; /* Valid until the change is proposed. */
+    uint64_t wall_ms;
     json_t *body;
     struct item *items;
     size_t count;
@@ -59,6 +61,9 @@ int batch_assign_folders(struct batch *batch, struct err *err);
 
 /* Refuses new content with which a launched instance would fit on no machine. -EINVAL. */
 int batch_check_places(const struct batch *batch, struct err *err);
+
+/* With "apply": refuses a new schedule that has passed (-EINVAL), and loads the services of timers again. */
+int batch_check_timers(struct batch *batch, struct err *err);
 
 /* The requirements that the unit will have after this request; NULL: it will not exist. */
 const struct requirements *batch_requirements(const struct item *item);

@@ -445,6 +445,8 @@ int batch_check(struct batch *batch, struct err *err)
     r = batch_assign_folders(batch, err);
     if (r >= 0)
         r = check_needs(batch, err);
+    if (r >= 0)
+        r = batch_check_timers(batch, err);
     if (r >= 0 && !batch->at_once)
         r = batch_check_places(batch, err);
     return r < 0 ? r : api_change_check_room(batch->registry, created, destroyed, err);

@@ -367,10 +367,50 @@ static void a_replica_names_its_template(void **state)
 
 #define ROLLOUT_TEST(name) cmocka_unit_test_setup_teardown(name, world_setup_newest, world_teardown)
 
+/* ---- timers ---- */
+
+#define TIMED(type, calendar, more)                                                                        \
+    "{\"units\":[{\"name\":\"t.service\",\"apply\":true,\"desiredState\":\"loaded\",\"options\":[" OPTION( \
+        "Service", "Type", type) "]},{\"name\":\"t.timer\",\"apply\":true,\"desiredState\":\"launched\","  \
+                                 "\"options\":[" OPTION("Timer", "OnCalendar", calendar) more "]}]}"
+#define START_TIMED "{\"units\":[{\"name\":\"t.service\",\"desiredState\":\"launched\"}]}"
+
+static void a_timers_service_is_loaded_again_without_a_stop(void **state)
+{
+    struct world *world = *state;
+    const struct registry_unit *unit;
+
+    applies(world, TIMED("oneshot", "05:00", ""));
+    unit = registry_unit(world->registry, "t.service");
+    applies(world, START_TIMED);
+    applies(world, TIMED("oneshot", "05:00", ""));
+    assert_int_equal(unit->desired, UNIT_STATE_LOADED);
+    assert_int_equal(unit->runs.stop, 0);
+
+    applies(world, TIMED("simple", "05:00", "")); /* It may be a daemon. */
+    applies(world, START_TIMED);
+    applies(world, TIMED("simple", "05:00", ""));
+    assert_int_equal(unit->desired, UNIT_STATE_LAUNCHED);
+}
+
+static void only_a_new_schedule_must_be_in_the_future(void **state)
+{
+    struct world *world = *state;
+
+    applies(world, TIMED("oneshot", "2100-01-01", ""));
+    world->now_ms += UINT64_C(140) * 365 * 24 * 3600 * 1000;
+    applies(world, TIMED("oneshot", "2100-01-01", "," OPTION("Timer", "Persistent", "yes")));
+    ask(world, "POST", V1 "/units", TIMED("oneshot", "2100-01-02", ""));
+    assert_int_equal(world->status, 400);
+    assert_has(world, "never elapses: its date has passed");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         ROLLOUT_TEST(the_same_content_changes_nothing),
+        ROLLOUT_TEST(a_timers_service_is_loaded_again_without_a_stop),
+        ROLLOUT_TEST(only_a_new_schedule_must_be_in_the_future),
         ROLLOUT_TEST(a_scaled_number_stays_until_the_line_changes),
         ROLLOUT_TEST(a_finished_job_runs_again_only_with_new_content),
         ROLLOUT_TEST(finished_replicas_run_again_only_with_new_content),

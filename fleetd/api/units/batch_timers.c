@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What "apply" does about the timers of a request, and about the services that they start. */
+#include <config.h>
+
+#include "base/cleanup.h"
+#include "fleetd/api/units/batch.h"
+#include "fleetd/scheduler/status.h"
+#include "raftstore/registry/contents.h"
+#include "raftstore/registry/feature_level.h"
+#include "raftstore/registry/replicas.h"
+#include "units/schedule/schedule.h"
+#include "units/timer.h"
+
+/* A stored timer may have had its last date. But a new schedule in the past is a mistake. */
+static int check_schedule(const struct item *timer, uint64_t wall_ms, struct err *err)
+{
+    _cleanup_(unit_file_freep) struct unit_file *before = NULL, *after = NULL;
+    int r;
+
+    if (timer->action != APPLY_CREATE && timer->action != APPLY_CHANGE)
+        return 0;
+    r = unit_file_parse(timer->text.text, timer->text.size, &after, err);
+    if (r < 0)
+        return r;
+    before = timer->before != NULL ? registry_content_parse(timer->before->content) : NULL;
+    if (before != NULL && timer_has_same_times(before, after, "OnCalendar"))
+        return 0;
+    return schedule_check(after, wall_ms, err);
+}
+
+/* Whether the service runs a command with an end, and no daemon that a user wants to keep running. */
+static bool is_command(const struct batch *batch, const struct registry_unit *service)
+{
+    _cleanup_(scheduler_status_freep) struct scheduler_status *status =
+        scheduler_status_new(batch->scheduler, service->name);
+
+    return service->requirements->job.ends || scheduler_is_at_work(batch->scheduler, service) ||
+           status->outcome == OUTCOME_FINISHED || status->outcome == OUTCOME_FAILED;
+}
+
+/* A timer's service that a user has started would run again with each move and each revision. So it becomes
+ * loaded again. The leader does that for a job when it has finished. */
+static void load_again(const struct batch *batch, struct item *service)
+{
+    if (!service->apply || service->before == NULL || service->requirements->job.run_once ||
+        !streq(service->state, unit_state_to_string(UNIT_STATE_LOADED)) ||
+        registry_wanted_state(service->before) != UNIT_STATE_LAUNCHED || !is_command(batch, service->before))
+        return;
+    service->desired = FLEET__DESIRED_STATE__DESIRED_LOADED;
+    service->action = APPLY_CHANGE;
+    free(TAKE_PTR(service->failure));
+    free(TAKE_PTR(service->waiting));
+    service->waits_for_needs = false;
+}
+
+int batch_check_timers(struct batch *batch, struct err *err)
+{
+    const bool keeps_runs = registry_level(batch->registry) >= FEATURE_LEVEL_KEEP_RUNS;
+
+    for (size_t i = 0; i < batch->count; i++) {
+        struct item *item = &batch->items[i], *service;
+        int r;
+
+        item->keep_run = item->apply && keeps_runs;
+        if (!item->apply || item->requirements->timer_starts == NULL)
+            continue;
+        r = check_schedule(item, batch->wall_ms, err);
+        if (r < 0)
+            return err_prefix(err, r, "unit %s", item->name);
+        HASH_FIND_STR(batch->by_name, item->requirements->timer_starts, service);
+        if (service != NULL && keeps_runs)
+            load_again(batch, service);
+    }
+    return 0;
+}
