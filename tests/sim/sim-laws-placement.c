@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "raftstore/registry/job_state.h"
 #include "tests/sim/sim-laws.h"
 
 /* ---- the rules ---- */
@@ -255,6 +256,17 @@ static bool has_always_conflicted(const struct registry_unit *unit, const char *
     return true;
 }
 
+/* A job binds other units only until it has ended once. */
+static bool is_ended_job(const char *name)
+{
+    const struct registry_unit *job = registry_unit(laws.truth, name);
+
+    if (job == NULL)
+        return registry_job_state(laws.truth, name) == JOB_SUCCEEDED;
+    return job->requirements->job.run_once && job->desired != UNIT_STATE_LOADED &&
+           (job->runs.finished != RUN_NONE || registry_last_success(job) != NULL);
+}
+
 static void check_peers(const struct registry_unit *unit, const Fleet__Placement *placement,
                         const Fleet__Schedule *schedule)
 {
@@ -262,7 +274,8 @@ static void check_peers(const struct registry_unit *unit, const Fleet__Placement
         const char *name = unit->requirements->machine_of.items[i];
         const struct registry_unit *peer = registry_unit(laws.truth, name);
 
-        if (peer != NULL && (peer->requirements->global || streq(peer->target, unit->target)))
+        if (is_ended_job(name) ||
+            (peer != NULL && (peer->requirements->global || streq(peer->target, unit->target))))
             continue;
         if (!has_changed(name, placement->if_generation) ||
             (is_decided_with(schedule, name) && peer != NULL &&

@@ -58,7 +58,7 @@ static const struct samples samples[XFLEET_OPTION_COUNT] = {
     [XFLEET_EXPIRE] = {16, ANY, 0, {"40s", "2min"}},
     [XFLEET_REMOVE_AFTER] = {8, APP_JOB, 0, {"0", "20s"}},
     [XFLEET_ANNOUNCE] = {3, LASTING, 0, {"http:$port", "http:$port", "web:$port", "$port", "http:80%i0"}},
-    [XFLEET_NEEDS] = {8, ANY, 0, {"$service", "$service", "http"}},
+    [XFLEET_NEEDS] = {8, ANY, 0, {"$service", "$service", "http", "$job", "$job"}},
 };
 
 char *sim_swarm_missing_option(void)
@@ -146,7 +146,10 @@ static char *expand(const char *placeholder, const struct app *app, uint64_t *ch
         return xstrdup(streq(placeholder, "$host") ? host->name : host->machine_id);
     if (streq(placeholder, "$port"))
         return xasprintf("%u", 1000 * (unsigned)(app - swarm.apps + 1) + (unsigned)swarm_draw(chance, 2));
-    if (other == app)
+    for (unsigned i = 0; streq(placeholder, "$job") && i < swarm.app_count; i++)
+        if (swarm.apps[i].kind == APP_JOB && other->kind != APP_JOB)
+            other = &swarm.apps[i];
+    if (other == app || (streq(placeholder, "$job") && other->kind != APP_JOB))
         return NULL;
     if (streq(placeholder, "$pattern"))
         return xasprintf("%.2s*", other->name);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Law 22: a job that has succeeded runs again only if a user asks for it, and a planned time whose run has
- * succeeded, or is still going on, does not run again. */
+ * succeeded, or is still going on, does not run again. A unit does not start before the jobs in its Needs=
+ * have succeeded. */
 #include <config.h>
 
 #include <stdio.h>
@@ -105,11 +106,22 @@ static void check_planned(const struct sim_host *host, const struct sim_unit *un
                  success->host->name);
 }
 
+static void check_needed_jobs(const struct sim_host *host, const struct sim_unit *unit)
+{
+    const struct strlist *jobs = &swarm_rules_of(unit)->service.jobs;
+
+    for (size_t i = 0; i < jobs->count && unit->triggered_for_wall_ms == 0; i++)
+        if (swarm_success_ms(jobs->items[i]) == 0)
+            sim_fail("law 22: %s starts %s, but its job %s has never succeeded", host->name, unit->name,
+                     jobs->items[i]);
+}
+
 void swarm_runs_began(const struct sim_host *host, const struct sim_unit *unit)
 {
     struct success *success = swarm_rules_of(unit)->job.ends ? success_of(unit->name) : NULL;
     const struct app *app = swarm_app_of(unit->name);
 
+    check_needed_jobs(host, unit);
     if (success != NULL && unit->triggered_for_wall_ms != 0) {
         check_planned(host, unit, success);
         return;
