@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/discovery/index.h"
 #include "fleetd/scheduler/discovery/records.h"
 #include "fleetd/scheduler/jobs/dependents.h"
@@ -141,11 +142,19 @@ static bool may_start_alone(const struct scheduler *scheduler, const struct host
                                                           is_over(scheduler, known, NEEDS_MOVE_MS)));
 }
 
-/* An older copy, which is held back or being replaced, waits for nothing. */
-static bool is_current_on(const struct host *host, const struct registry_unit *unit)
+/* A machine that the rollout of a global unit has not reached gets the earlier revision. That waits for its
+ * own needs unless it was healthy: it may never have started. */
+static void add_needs_of_held_back(const struct scheduler *scheduler, const struct host *host,
+                                   const struct registry_unit *unit, struct strlist *needs)
 {
-    return unit->requirements->global ? !registry_is_held_back(unit, host->id)
-                                      : streq(unit->target, host->id);
+    const struct registry_revision *healthy = registry_last_healthy(unit);
+    const struct requirements *requirements = scheduler_requirements_on(scheduler, host, unit);
+
+    if (healthy != NULL && healthy->content == scheduler_content_on(scheduler, host, unit))
+        return;
+    if (!has_run(scheduler, unit))
+        scheduler_add_missing_services(scheduler, requirements, 0, needs);
+    scheduler_add_unfinished_jobs(scheduler, unit->name, requirements, needs);
 }
 
 char *scheduler_awaited_need_text(const struct scheduler *scheduler, const struct host *host,
@@ -153,11 +162,13 @@ char *scheduler_awaited_need_text(const struct scheduler *scheduler, const struc
 {
     _cleanup_(strlist_done) struct strlist needs = {0};
 
-    if (!may_wait(unit))
+    if (unit->desired != UNIT_STATE_LAUNCHED || is_started_on(host, unit))
         return NULL;
     if (host == NULL) {
         scheduler_add_blocking_needs(scheduler, unit, &needs);
-    } else if (!is_started_on(host, unit) && is_current_on(host, unit)) {
+    } else if (registry_is_held_back(unit, host->id)) {
+        add_needs_of_held_back(scheduler, host, unit, &needs);
+    } else if (may_wait(unit) && (unit->requirements->global || streq(unit->target, host->id))) {
         if (!may_start_alone(scheduler, host, unit))
             scheduler_add_missing_services(scheduler, unit->requirements, 0, &needs);
         scheduler_add_awaited_jobs(scheduler, unit, &needs);
@@ -275,14 +286,14 @@ void scheduler_note_needs(struct scheduler *scheduler)
 {
     struct services *services = scheduler->services;
 
-    if (services->units == NULL)
-        return;
     if (scheduler->now_ms >= services->needs_due_ms) {
         services->needs_due_ms = UINT64_MAX;
         for (const struct service_unit *unit = services->units; unit != NULL; unit = unit->hh.next)
             if (unit->waits_since_ms != 0)
                 scheduler_mark(scheduler, unit->name);
     }
+    if (services->units == NULL)
+        return;
     for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next) {
         struct service_unit *unit = service_unit_find(scheduler, mark->unit);
 

@@ -237,6 +237,18 @@ static void a_loaded_unit_does_not_start_with_its_variables(void **state)
     world_done(&w);
 }
 
+static void the_time_limit_ends_with_the_last_need(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    user_submits(&w, APP, PLAIN NEEDS_DB, LAUNCHED);
+    user_submits(&w, APP, PLAIN, LAUNCHED);
+    advance(&w, 2 * NEEDS_MOVE_MS);
+    assert_true(scheduler_deadline_ms(w.scheduler) > w.now_ms);
+    world_done(&w);
+}
+
 /* ---- units that have run ---- */
 
 static void returns_after_a_reboot(const char *text, bool new_leader)
@@ -420,6 +432,19 @@ static void a_global_rollout_waits(void **state)
     world_done(&w);
 }
 
+static void a_global_revision_that_never_ran_keeps_waiting(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    user_applies(&w, APP, GLOBAL NEEDS_JOB);
+    user_applies(&w, APP, OTHER "[X-Fleet]\nGlobal=yes\n" NEEDS_JOB);
+    assert_false(is_assigned(&w, "a", APP) || is_assigned(&w, "b", APP) || is_assigned(&w, "c", APP));
+    runs_job(&w, JOB(1), SUCCEEDED);
+    assert_true(is_assigned(&w, "a", APP));
+    world_done(&w);
+}
+
 static void co_located_units_wait_together(void **state)
 {
     struct world w;
@@ -508,6 +533,7 @@ int main(void)
         cmocka_unit_test(a_success_outlives_the_job),
         cmocka_unit_test(a_success_that_no_unit_needs_is_forgotten),
         cmocka_unit_test(a_loaded_unit_does_not_start_with_its_variables),
+        cmocka_unit_test(the_time_limit_ends_with_the_last_need),
         cmocka_unit_test(a_reboot_waits_for_a_service_only_for_a_while),
         cmocka_unit_test(a_reboot_does_not_wait_for_the_next_job),
         cmocka_unit_test(a_rollout_waits_for_an_added_service),
@@ -517,6 +543,7 @@ int main(void)
         cmocka_unit_test(a_rollback_does_not_wait),
         cmocka_unit_test(a_rollout_without_its_service_pauses_and_continues),
         cmocka_unit_test(a_global_rollout_waits),
+        cmocka_unit_test(a_global_revision_that_never_ran_keeps_waiting),
         cmocka_unit_test(co_located_units_wait_together),
         cmocka_unit_test(requires_waits_for_a_success_and_wants_for_an_end),
         cmocka_unit_test(a_wanted_job_may_come_after_the_unit),
