@@ -76,7 +76,8 @@ static void measure(const char *what, const char *options, unsigned templates)
             .name = name, .requirements = read_options(options, name), .desired = UNIT_STATE_LAUNCHED};
     }
     for (int round = 0; round < ROUNDS; round++) {
-        const struct plan_facts facts = {machines, MACHINES, units, UNITS};
+        const struct plan_facts facts = {
+            .machines = machines, .machine_count = MACHINES, .units = units, .unit_count = UNITS};
         const double begin = cpu_seconds();
         struct plan *plan = plan_new(&facts);
         const double rate = UNITS / (cpu_seconds() - begin);
@@ -106,7 +107,8 @@ static void measure_queue(const char *what, const char *options, size_t running)
     struct plan_machine *machines = machines_new();
     const size_t count = running + UNITS;
     struct plan_unit *units = xcalloc(count, sizeof *units);
-    const struct plan_facts facts = {machines, MACHINES, units, count};
+    const struct plan_facts facts = {
+        .machines = machines, .machine_count = MACHINES, .units = units, .unit_count = count};
     double best = 0;
 
     for (size_t i = 0; i < count; i++) {

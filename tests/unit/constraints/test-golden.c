@@ -193,7 +193,10 @@ static bool read_scenario(const char *path, struct scenario *s)
 
 static struct plan *make_plan(const struct scenario *s)
 {
-    struct plan_facts facts = {s->machines, s->machine_count, s->units, s->unit_count};
+    struct plan_facts facts = {.machines = s->machines,
+                               .machine_count = s->machine_count,
+                               .units = s->units,
+                               .unit_count = s->unit_count};
 
     return plan_new(&facts);
 }

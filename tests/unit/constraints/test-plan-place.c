@@ -51,7 +51,8 @@ static void test_no_machine_gets_too_much(void **state)
         {.id = "bbbb", .available = true, .capacity = {true, 1000 * MIB, 1000 * MIB, 400, 4}},
     };
     struct plan_unit units[4];
-    const struct plan_facts facts = {machines, 2, units, 4};
+    const struct plan_facts facts = {
+        .machines = machines, .machine_count = 2, .units = units, .unit_count = 4};
     struct plan *plan;
     struct plan_room room;
 

@@ -111,7 +111,8 @@ static void build(struct world *w, uint64_t seed)
         for (unsigned j = i - of_template; j < i; j++)
             w->units[j].requirements = read_options(options, w->units[j].name);
     }
-    w->facts = (struct plan_facts){w->machines, machines, w->units, units};
+    w->facts = (struct plan_facts){
+        .machines = w->machines, .machine_count = machines, .units = w->units, .unit_count = units};
 }
 
 static void clear(struct world *w)

@@ -598,7 +598,7 @@ static void test_unknown_names(void **state)
         {"h.service", "aaaaaaaaaa", "desired state is inactive"},
         {"g.service", "bbbbbbbbbb", "there is no such machine"},
     };
-    struct plan_facts facts = {machines, 1, units, 3};
+    struct plan_facts facts = {.machines = machines, .machine_count = 1, .units = units, .unit_count = 3};
     _cleanup_(plan_freep) struct plan *plan = plan_new(&facts);
 
     for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
@@ -623,7 +623,8 @@ static void time_plan(const char *what, const char *option, const char *value, s
     size_t new_count = effort_size(new_all);
     struct plan_machine *machines = xcalloc(machine_count, sizeof *machines);
     struct plan_unit *units = xcalloc(unit_count, sizeof *units);
-    struct plan_facts facts = {machines, machine_count, units, unit_count};
+    struct plan_facts facts = {
+        .machines = machines, .machine_count = machine_count, .units = units, .unit_count = unit_count};
     struct plan_label labels[] = {{"region", "eu"}, {"zone", "1"}};
     struct plan *plan;
     clock_t start;
@@ -670,7 +671,7 @@ static uint64_t chain_steps(size_t count, bool placed, bool backwards)
         {.id = "aaaaaaaaaa", .available = true},
         {.id = "bbbbbbbbbb", .available = true, .labels = &label, .label_count = 1}};
     struct plan_unit *units = xcalloc(count, sizeof *units);
-    struct plan_facts facts = {machines, 2, units, count};
+    struct plan_facts facts = {.machines = machines, .machine_count = 2, .units = units, .unit_count = count};
     struct plan *plan;
     uint64_t before, taken;
 
