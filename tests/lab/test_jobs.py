@@ -92,13 +92,14 @@ def test_new_content_runs_again(cluster: Cluster) -> None:
     wait_until(lambda: host.read("/root/again.runs"), 15, "the new content to run", accept=lambda text: text == "x\ny\n")
 
 
-def test_new_content_ends_the_run_of_the_old_one(cluster: Cluster) -> None:
+def test_a_restart_ends_the_run_of_the_old_content(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     start_job(cluster, "older.service", WAITS)
     wait_runs(host, "older")
     host.write("/root/units/older.service",
                "[Service]\nType=oneshot\nExecStart=/bin/sh -c 'echo y >>/root/older.runs'\n[X-Fleet]\nRunOnce=yes\n")
     cluster.ctl(host, "start", "--no-block", "--replace", "/root/units/older.service")
+    cluster.ctl(host, "restart", "--no-block", "older.service")
     wait_until(lambda: host.read("/root/older.runs"), 15, "the new content to run", accept=lambda text: text == "x\ny\n")
     wait_told(host, "older.service", "was interrupted: it was restarted")
     check_no_second_run(cluster, host, "older", runs_before=2)
@@ -118,6 +119,7 @@ def test_the_end_of_the_old_content_does_not_count_for_the_new_one(cluster: Clus
     host.write("/root/units/early.service",
                "[Service]\nType=oneshot\nExecStart=/bin/sh -c 'echo y >>/root/early.runs'\n[X-Fleet]\nRunOnce=yes\n")
     cluster.ctl(host, "start", "--no-block", "--replace", "/root/units/early.service")
+    cluster.ctl(host, "restart", "--no-block", "early.service")
     wait_until(lambda: host.run(["ls", "/run/loading"], check=False).stdout, 15, "systemd to load the new content")
     host.run(["kill", "-KILL", fleetd])
     host.write("/root/early.go", "")

@@ -512,7 +512,7 @@ static struct local_unit *oneshot(struct world *w)
     unit->file_text = xstrdup("[Service]\nType=oneshot\n");
     unit->file_text_size = strlen(unit->file_text);
     unit->record.asked = 17;
-    systemd_runs_new_content(unit);
+    systemd_runs_new_content(&w->agent, unit);
     return unit;
 }
 

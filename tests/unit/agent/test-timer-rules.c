@@ -122,10 +122,19 @@ static void a_timer_starts_a_service(void **state)
     }
 }
 
+static void a_new_schedule_counts_from_its_change(void **state)
+{
+    assert_int_equal(timer_stamp_for_calendar(900, 1100, 1200), 1100);
+    assert_int_equal(timer_stamp_for_calendar(1150, 1100, 1200), 1150);
+    assert_int_equal(timer_stamp_for_calendar(900, 1300, 1200), 1199); /* This host's clock is behind. */
+    assert_int_equal(timer_stamp_for_calendar(0, 1100, 1200), 0);      /* A global timer on a new machine. */
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_timer_goes_on_from_its_last_run),
+        cmocka_unit_test(a_new_schedule_counts_from_its_change),
         cmocka_unit_test(a_run_that_was_not_reported_counts),
         cmocka_unit_test(a_run_has_the_time_that_was_due),
         cmocka_unit_test(the_file_says_whether_a_timer_has_a_calendar),
