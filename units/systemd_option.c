@@ -10,93 +10,100 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 
-/* "systemd --dump-configuration-items" of the versions 252 and 257. */
+/* "systemd --dump-configuration-items" of the versions 252, 257 and 262. */
 static const char unit_names[] =
-    "After AllowIsolate AssertACPower AssertArchitecture AssertCPUFeature AssertCPUPressure "
-    "AssertCPUs AssertCapability AssertControlGroupController AssertCredential "
-    "AssertDirectoryNotEmpty AssertEnvironment AssertFileIsExecutable AssertFileNotEmpty "
-    "AssertFirstBoot AssertGroup AssertHost AssertIOPressure AssertKernelCommandLine "
-    "AssertKernelVersion AssertMemory AssertMemoryPressure AssertNeedsUpdate AssertOSRelease "
-    "AssertPathExists AssertPathExistsGlob AssertPathIsDirectory AssertPathIsEncrypted "
-    "AssertPathIsMountPoint AssertPathIsReadWrite AssertPathIsSymbolicLink AssertSecurity AssertUser "
-    "AssertVirtualization Before BindTo BindsTo CollectMode ConditionACPower ConditionArchitecture "
-    "ConditionCPUFeature ConditionCPUPressure ConditionCPUs ConditionCapability "
-    "ConditionControlGroupController ConditionCredential ConditionDirectoryNotEmpty "
+    "After AllowIsolate AssertACPower AssertArchitecture AssertCPUFeature AssertCPUPressure AssertCPUs "
+    "AssertCapability AssertControlGroupController AssertCredential AssertDirectoryNotEmpty "
+    "AssertEnvironment AssertFileIsExecutable AssertFileNotEmpty AssertFirstBoot AssertFraction "
+    "AssertGroup AssertHost AssertIOPressure AssertKernelCommandLine AssertKernelModuleLoaded "
+    "AssertKernelVersion AssertMachineTag AssertMemory AssertMemoryPressure AssertNeedsUpdate "
+    "AssertOSRelease AssertPathExists AssertPathExistsGlob AssertPathIsDirectory AssertPathIsEncrypted "
+    "AssertPathIsMountPoint AssertPathIsReadWrite AssertPathIsSocket AssertPathIsSymbolicLink "
+    "AssertSecurity AssertUser AssertVersion AssertVirtualization Before BindTo BindsTo CollectMode "
+    "ConditionACPower ConditionArchitecture ConditionCPUFeature ConditionCPUPressure ConditionCPUs "
+    "ConditionCapability ConditionControlGroupController ConditionCredential ConditionDirectoryNotEmpty "
     "ConditionEnvironment ConditionFileIsExecutable ConditionFileNotEmpty ConditionFirmware "
-    "ConditionFirstBoot ConditionGroup ConditionHost ConditionIOPressure ConditionKernelCommandLine "
-    "ConditionKernelVersion ConditionMemory ConditionMemoryPressure ConditionNeedsUpdate "
-    "ConditionOSRelease ConditionPathExists ConditionPathExistsGlob ConditionPathIsDirectory "
-    "ConditionPathIsEncrypted ConditionPathIsMountPoint ConditionPathIsReadWrite "
-    "ConditionPathIsSymbolicLink ConditionSecurity ConditionUser ConditionVirtualization Conflicts "
-    "DefaultDependencies Description Documentation FailureAction FailureActionExitStatus "
-    "IgnoreOnIsolate JobRunningTimeoutSec JobTimeoutAction JobTimeoutRebootArgument JobTimeoutSec "
-    "JoinsNamespaceOf OnFailure OnFailureIsolate OnFailureJobMode OnSuccess OnSuccessJobMode PartOf "
-    "PropagateReloadFrom PropagateReloadTo PropagatesReloadTo PropagatesStopTo RebootArgument "
-    "RefuseManualStart RefuseManualStop ReloadPropagatedFrom Requires RequiresMountsFor "
-    "RequiresOverridable Requisite RequisiteOverridable SourcePath StartLimitAction StartLimitBurst "
-    "StartLimitInterval StartLimitIntervalSec StopPropagatedFrom StopWhenUnneeded SuccessAction "
-    "SuccessActionExitStatus SurviveFinalKillSignal Upholds Wants WantsMountsFor";
+    "ConditionFirstBoot ConditionFraction ConditionGroup ConditionHost ConditionIOPressure "
+    "ConditionKernelCommandLine ConditionKernelModuleLoaded ConditionKernelVersion ConditionMachineTag "
+    "ConditionMemory ConditionMemoryPressure ConditionNeedsUpdate ConditionOSRelease ConditionPathExists "
+    "ConditionPathExistsGlob ConditionPathIsDirectory ConditionPathIsEncrypted ConditionPathIsMountPoint "
+    "ConditionPathIsReadWrite ConditionPathIsSocket ConditionPathIsSymbolicLink ConditionSecurity "
+    "ConditionUser ConditionVersion ConditionVirtualization Conflicts DefaultDependencies Description "
+    "Documentation FailureAction FailureActionExitStatus IgnoreOnIsolate JobRunningTimeoutSec "
+    "JobTimeoutAction JobTimeoutRebootArgument JobTimeoutSec JoinsNamespaceOf OnFailure OnFailureIsolate "
+    "OnFailureJobMode OnSuccess OnSuccessJobMode PartOf PropagateReloadFrom PropagateReloadTo "
+    "PropagatesReloadTo PropagatesStopTo RebootArgument RefuseManualStart RefuseManualStop "
+    "ReloadPropagatedFrom Requires RequiresMountsFor RequiresOverridable Requisite RequisiteOverridable "
+    "SourcePath StartLimitAction StartLimitBurst StartLimitInterval StartLimitIntervalSec "
+    "StopPropagatedFrom StopWhenUnneeded SuccessAction SuccessActionExitStatus SurviveFinalKillSignal "
+    "Upholds Wants WantsMountsFor";
 static const char service_names[] =
-    "BusName ExecCondition ExecReload ExecStart ExecStartPost ExecStartPre ExecStop ExecStopPost ExitType "
-    "FileDescriptorStoreMax FileDescriptorStorePreserve GuessMainPID NonBlocking NotifyAccess OOMPolicy "
-    "OpenFile PIDFile PermissionsStartOnly ReloadSignal RemainAfterExit Restart RestartForceExitStatus "
-    "RestartMaxDelaySec RestartMode RestartPreventExitStatus RestartSec RestartSteps "
-    "RootDirectoryStartOnly RuntimeMaxSec RuntimeRandomizedExtraSec Sockets SuccessExitStatus "
-    "TimeoutAbortSec TimeoutSec TimeoutStartFailureMode TimeoutStartSec TimeoutStopFailureMode "
-    "TimeoutStopSec Type USBFunctionDescriptors USBFunctionStrings WatchdogSec";
+    "BusName ExecCondition ExecReload ExecReloadPost ExecStart ExecStartPost ExecStartPre ExecStop "
+    "ExecStopPost ExitType FileDescriptorStoreMax FileDescriptorStorePreserve GuessMainPID LUOSession "
+    "NonBlocking NotifyAccess OOMPolicy OpenFile PIDFile PermissionsStartOnly RefreshOnReload ReloadSignal "
+    "RemainAfterExit Restart RestartForceExitStatus RestartMaxDelaySec RestartMode "
+    "RestartPreventExitStatus RestartRandomizedDelaySec RestartSec RestartSteps RootDirectoryStartOnly "
+    "RuntimeMaxSec RuntimeRandomizedExtraSec Sockets SuccessExitStatus TimeoutAbortSec TimeoutSec "
+    "TimeoutStartFailureMode TimeoutStartSec TimeoutStopFailureMode TimeoutStopSec Type "
+    "USBFunctionDescriptors USBFunctionStrings WatchdogSec";
 /* systemd.exec(5) and systemd.kill(5). */
 static const char process_names[] =
-    "AmbientCapabilities AppArmorProfile BindLogSockets BindPaths BindReadOnlyPaths CPUAffinity "
-    "CPUSchedulingPolicy CPUSchedulingPriority CPUSchedulingResetOnFork CacheDirectory CacheDirectoryMode "
-    "CapabilityBoundingSet ConfigurationDirectory ConfigurationDirectoryMode CoredumpFilter DynamicUser "
-    "Environment EnvironmentFile ExecPaths ExecSearchPath ExtensionDirectories ExtensionImagePolicy "
-    "ExtensionImages FinalKillSignal Group IOSchedulingClass IOSchedulingPriority IPCNamespacePath "
-    "IgnoreSIGPIPE ImportCredential InaccessibleDirectories InaccessiblePaths KeyringMode KillMode "
-    "KillSignal LimitAS LimitCORE LimitCPU LimitDATA LimitFSIZE LimitLOCKS LimitMEMLOCK LimitMSGQUEUE "
-    "LimitNICE LimitNOFILE LimitNPROC LimitRSS LimitRTPRIO LimitRTTIME LimitSIGPENDING LimitSTACK "
-    "LoadCredential LoadCredentialEncrypted LockPersonality LogExtraFields LogFilterPatterns LogLevelMax "
-    "LogNamespace LogRateLimitBurst LogRateLimitIntervalSec LogsDirectory LogsDirectoryMode "
-    "MemoryDenyWriteExecute MemoryKSM MountAPIVFS MountFlags MountImagePolicy MountImages NUMAMask "
-    "NUMAPolicy NetworkNamespacePath Nice NoExecPaths NoNewPrivileges OOMScoreAdjust PAMName "
-    "PassEnvironment Personality PrivateDevices PrivateIPC PrivateMounts PrivateNetwork PrivatePIDs "
-    "PrivateTmp PrivateUsers ProcSubset ProtectClock ProtectControlGroups ProtectHome ProtectHostname "
-    "ProtectKernelLogs ProtectKernelModules ProtectKernelTunables ProtectProc ProtectSystem "
-    "ReadOnlyDirectories ReadOnlyPaths ReadWriteDirectories ReadWritePaths RemoveIPC RestartKillSignal "
-    "RestrictAddressFamilies RestrictFileSystems RestrictNamespaces RestrictRealtime RestrictSUIDSGID "
-    "RootDirectory RootEphemeral RootHash RootHashSignature RootImage RootImageOptions RootImagePolicy "
-    "RootVerity RuntimeDirectory RuntimeDirectoryMode RuntimeDirectoryPreserve SELinuxContext SecureBits "
-    "SendSIGHUP SendSIGKILL SetCredential SetCredentialEncrypted SetLoginEnvironment SmackProcessLabel "
-    "StandardError StandardInput StandardInputData StandardInputText StandardOutput StateDirectory "
-    "StateDirectoryMode SupplementaryGroups SyslogFacility SyslogIdentifier SyslogLevel SyslogLevelPrefix "
+    "AmbientCapabilities AppArmorProfile BPFDelegateAttachments BPFDelegateCommands BPFDelegateMaps "
+    "BPFDelegatePrograms BindLogSockets BindPaths BindReadOnlyPaths CPUAffinity CPUSchedulingPolicy "
+    "CPUSchedulingPriority CPUSchedulingResetOnFork CacheDirectory CacheDirectoryAccounting "
+    "CacheDirectoryMode CacheDirectoryQuota CapabilityBoundingSet ConfigurationDirectory "
+    "ConfigurationDirectoryMode CoredumpFilter DelegateNamespaces DynamicUser Environment EnvironmentFile "
+    "ExecPaths ExecSearchPath ExtensionDirectories ExtensionImagePolicy ExtensionImages FinalKillSignal "
+    "Group IOSchedulingClass IOSchedulingPriority IPCNamespacePath IgnoreSIGPIPE ImportCredential "
+    "InaccessibleDirectories InaccessiblePaths KeyringMode KillMode KillSignal LimitAS LimitCORE LimitCPU "
+    "LimitDATA LimitFSIZE LimitLOCKS LimitMEMLOCK LimitMSGQUEUE LimitNICE LimitNOFILE LimitNPROC LimitRSS "
+    "LimitRTPRIO LimitRTTIME LimitSIGPENDING LimitSTACK LoadCredential LoadCredentialEncrypted "
+    "LockPersonality LogExtraFields LogFilterPatterns LogLevelMax LogNamespace LogRateLimitBurst "
+    "LogRateLimitIntervalSec LogsDirectory LogsDirectoryAccounting LogsDirectoryMode LogsDirectoryQuota "
+    "MemoryDenyWriteExecute MemoryKSM MemoryTHP MountAPIVFS MountFlags MountImagePolicy MountImages "
+    "NUMAMask NUMAPolicy NetworkNamespacePath Nice NoExecPaths NoNewPrivileges OOMScoreAdjust PAMName "
+    "PassEnvironment Personality PrivateBPF PrivateDevices PrivateIPC PrivateMounts PrivateNetwork "
+    "PrivatePIDs PrivateTmp PrivateUsers ProcSubset ProtectClock ProtectControlGroups ProtectHome "
+    "ProtectHostname ProtectKernelLogs ProtectKernelModules ProtectKernelTunables ProtectProc "
+    "ProtectSystem ReadOnlyDirectories ReadOnlyPaths ReadWriteDirectories ReadWritePaths RemoveIPC "
+    "RestartKillSignal RestrictAddressFamilies RestrictFileSystems RestrictNamespaces RestrictRealtime "
+    "RestrictSUIDSGID RootDirectory RootEphemeral RootHash RootHashSignature RootImage RootImageOptions "
+    "RootImagePolicy RootMStack RootVerity RuntimeDirectory RuntimeDirectoryMode RuntimeDirectoryPreserve "
+    "SELinuxContext SecureBits SendSIGHUP SendSIGKILL SetCredential SetCredentialEncrypted "
+    "SetLoginEnvironment SmackProcessLabel StandardError StandardInput StandardInputData StandardInputText "
+    "StandardOutput StateDirectory StateDirectoryAccounting StateDirectoryMode StateDirectoryQuota "
+    "SupplementaryGroups SyslogFacility SyslogIdentifier SyslogLevel SyslogLevelPrefix "
     "SystemCallArchitectures SystemCallErrorNumber SystemCallFilter SystemCallLog TTYColumns TTYPath "
-    "TTYReset TTYRows TTYVHangup TTYVTDisallocate TemporaryFileSystem TimeoutCleanSec TimerSlackNSec "
-    "UMask UnsetEnvironment User UtmpIdentifier UtmpMode WatchdogSignal WorkingDirectory";
+    "TTYReset TTYRows TTYVHangup TTYVTDisallocate TemporaryFileSystem TimeoutCleanSec TimerSlackNSec UMask "
+    "UnsetEnvironment User UserNamespacePath UtmpIdentifier UtmpMode WatchdogSignal WorkingDirectory";
 /* systemd.resource-control(5). */
 static const char resource_names[] =
-    "AllowedCPUs AllowedMemoryNodes BPFProgram BlockIOAccounting BlockIODeviceWeight BlockIOReadBandwidth "
-    "BlockIOWeight BlockIOWriteBandwidth CPUAccounting CPUQuota CPUQuotaPeriodSec CPUShares CPUWeight "
-    "CoredumpReceive DefaultMemoryLow DefaultMemoryMin DefaultStartupMemoryLow Delegate DelegateSubgroup "
-    "DeviceAllow DevicePolicy DisableControllers IOAccounting IODeviceLatencyTargetSec IODeviceWeight "
-    "IOReadBandwidthMax IOReadIOPSMax IOWeight IOWriteBandwidthMax IOWriteIOPSMax IPAccounting "
-    "IPAddressAllow IPAddressDeny IPEgressFilterPath IPIngressFilterPath ManagedOOMMemoryPressure "
-    "ManagedOOMMemoryPressureDurationSec ManagedOOMMemoryPressureLimit ManagedOOMPreference "
-    "ManagedOOMSwap MemoryAccounting MemoryHigh MemoryLimit MemoryLow MemoryMax MemoryMin "
-    "MemoryPressureThresholdSec MemoryPressureWatch MemorySwapMax MemoryZSwapMax MemoryZSwapWriteback "
-    "NFTSet RestrictNetworkInterfaces Slice SocketBindAllow SocketBindDeny StartupAllowedCPUs "
-    "StartupAllowedMemoryNodes StartupBlockIOWeight StartupCPUShares StartupCPUWeight StartupIOWeight "
-    "StartupMemoryHigh StartupMemoryLow StartupMemoryMax StartupMemorySwapMax StartupMemoryZSwapMax "
-    "TasksAccounting TasksMax";
+    "AllowedCPUs AllowedMemoryNodes BPFProgram BindNetworkInterface BlockIOAccounting BlockIODeviceWeight "
+    "BlockIOReadBandwidth BlockIOWeight BlockIOWriteBandwidth CPUAccounting CPUPressureThresholdSec "
+    "CPUPressureWatch CPUQuota CPUQuotaPeriodSec CPUSetPartition CPUShares CPUWeight CoredumpReceive "
+    "DefaultMemoryLow DefaultMemoryMin DefaultStartupMemoryLow Delegate DelegateSubgroup DeviceAllow "
+    "DevicePolicy DisableControllers IOAccounting IODeviceLatencyTargetSec IODeviceWeight "
+    "IOPressureThresholdSec IOPressureWatch IOReadBandwidthMax IOReadIOPSMax IOWeight IOWriteBandwidthMax "
+    "IOWriteIOPSMax IPAccounting IPAddressAllow IPAddressDeny IPEgressFilterPath IPIngressFilterPath "
+    "ManagedOOMMemoryPressure ManagedOOMMemoryPressureDurationSec ManagedOOMMemoryPressureLimit "
+    "ManagedOOMPreference ManagedOOMSwap MemoryAccounting MemoryHigh MemoryLimit MemoryLow MemoryMax "
+    "MemoryMin MemoryPressureThresholdSec MemoryPressureWatch MemorySwapMax MemoryZSwapMax "
+    "MemoryZSwapWriteback NFTSet OOMRules RestrictNetworkInterfaces Slice SocketBindAllow SocketBindDeny "
+    "StartupAllowedCPUs StartupAllowedMemoryNodes StartupBlockIOWeight StartupCPUShares StartupCPUWeight "
+    "StartupIOWeight StartupMemoryHigh StartupMemoryLow StartupMemoryMax StartupMemorySwapMax "
+    "StartupMemoryZSwapMax TasksAccounting TasksMax";
 static const char socket_names[] =
-    "Accept Backlog BindIPv6Only BindToDevice Broadcast DeferAcceptSec DirectoryMode ExecStartPost "
-    "ExecStartPre ExecStopPost ExecStopPre FileDescriptorName FlushPending FreeBind IPTOS IPTTL KeepAlive "
-    "KeepAliveIntervalSec KeepAliveProbes KeepAliveTimeSec ListenDatagram ListenFIFO ListenMessageQueue "
-    "ListenNetlink ListenSequentialPacket ListenSpecial ListenStream ListenUSBFunction Mark "
-    "MaxConnections MaxConnectionsPerSource MessageQueueMaxMessages MessageQueueMessageSize NoDelay "
-    "PassCredentials PassFileDescriptorsToExec PassPacketInfo PassSecurity PipeSize PollLimitBurst "
-    "PollLimitIntervalSec Priority ReceiveBuffer RemoveOnStop ReusePort SELinuxContextFromNet SendBuffer "
-    "Service SmackLabel SmackLabelIPIn SmackLabelIPOut SocketGroup SocketMode SocketProtocol SocketUser "
-    "Symlinks TCPCongestion TimeoutSec Timestamping Transparent TriggerLimitBurst TriggerLimitIntervalSec "
-    "Writable";
+    "Accept AcceptFileDescriptors Backlog BindIPv6Only BindToDevice Broadcast DeferAcceptSec DeferTrigger "
+    "DeferTriggerMaxSec DirectoryMode ExecStartPost ExecStartPre ExecStopPost ExecStopPre "
+    "FileDescriptorName FlushPending FreeBind IPTOS IPTTL KeepAlive KeepAliveIntervalSec KeepAliveProbes "
+    "KeepAliveTimeSec ListenDatagram ListenFIFO ListenMessageQueue ListenNetlink ListenSequentialPacket "
+    "ListenSpecial ListenStream ListenUSBFunction Mark MaxConnections MaxConnectionsPerSource "
+    "MessageQueueMaxMessages MessageQueueMessageSize NoDelay PassCredentials PassFileDescriptorsToExec "
+    "PassPIDFD PassPacketInfo PassSecurity PipeSize PollLimitBurst PollLimitIntervalSec Priority "
+    "ReceiveBuffer RemoveOnStop ReusePort SELinuxContextFromNet SendBuffer Service SmackLabel "
+    "SmackLabelIPIn SmackLabelIPOut SocketGroup SocketMode SocketProtocol SocketUser Symlinks "
+    "TCPCongestion TimeoutSec Timestamping Transparent TriggerLimitBurst TriggerLimitIntervalSec Writable "
+    "XAttrAccept XAttrEntryPoint XAttrListen";
 static const char mount_names[] =
     "DirectoryMode ForceUnmount LazyUnmount Options ReadWriteOnly SloppyOptions TimeoutSec Type What "
     "Where";
@@ -105,10 +112,11 @@ static const char automount_names[] = "DirectoryMode ExtraOptions TimeoutIdleSec
 static const char timer_names[] =
     "AccuracySec DeferReactivation FixedRandomDelay OnActiveSec OnBootSec OnCalendar OnClockChange "
     "OnStartupSec OnTimezoneChange OnUnitActiveSec OnUnitInactiveSec Persistent RandomizedDelaySec "
-    "RemainAfterElapse Unit WakeSystem";
+    "RandomizedOffsetSec RemainAfterElapse Unit WakeSystem";
 static const char path_names[] =
     "DirectoryMode DirectoryNotEmpty MakeDirectory PathChanged PathExists PathExistsGlob PathModified "
     "TriggerLimitBurst TriggerLimitIntervalSec Unit";
+static const char slice_names[] = "ActivatingConcurrencyMax ConcurrencyHardMax ConcurrencySoftMax";
 static const char install_names[] = "Alias Also DefaultInstance RequiredBy UpheldBy WantedBy";
 /* Options of [Unit] that [Service] accepts for the sake of older files. */
 static const char old_service_names[] =
@@ -129,7 +137,7 @@ static const struct section {
     {"Automount", ".automount", {automount_names}},
     {"Timer", ".timer", {timer_names}},
     {"Path", ".path", {path_names}},
-    {"Slice", ".slice", {resource_names}},
+    {"Slice", ".slice", {slice_names, resource_names}},
     {"Target", ".target", {NULL}},
     {"Device", ".device", {NULL}},
     {"Install", NULL, {install_names}},

@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-#define SYSTEMD_OPTIONS_VERSION "257" /* The newest version whose options are known. */
+#define SYSTEMD_OPTIONS_VERSION "262" /* The newest version whose options are known. */
 
 /* Whether a unit of this name can have the section. */
 bool systemd_section_exists(const char *unit, const char *section);

@@ -197,7 +197,7 @@ MISTAKES = [
     (SERVICE + "user=nobody\n", "did you mean User=?"),
     (SERVICE + "After=b.service\n", "After= in [Service] is ignored: it belongs in [Unit]"),
     (SERVICE + "Replcas=2\n", "did you mean Replicas= in [X-Fleet]?"),
-    (SERVICE + "Frobnicate=1\nX-Own=1\n[X-Own]\nA=1\n", "Frobnicate= in [Service] is ignored: systemd 257 has no such option"),
+    (SERVICE + "Frobnicate=1\nX-Own=1\n[X-Own]\nA=1\n", "Frobnicate= in [Service] is ignored: systemd 262 has no such option"),
     (SERVICE + "[Instal]\nWantedBy=a.target\nAlias=b.service\n", "the section [Instal] is ignored: did you mean [Install]?"),
     (SERVICE + TIMER, "the section [Timer] is ignored: a .service unit has no such section"),
 ]
