@@ -53,6 +53,9 @@ fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/discovery/names.c fleetd/worker/discovery/names.h \
 	fleetd/worker/discovery/names_note.c fleetd/worker/discovery/names_note.h \
 	fleetd/worker/discovery/names_socket.c fleetd/worker/discovery/names_socket.h \
+	fleetd/worker/pipe/buffers.c fleetd/worker/pipe/buffers.h \
+	fleetd/worker/pipe/message.c fleetd/worker/pipe/message.h \
+	fleetd/worker/pipe/query.c fleetd/worker/pipe/query.h \
 	fleetd/worker/queries/journal_entry.c fleetd/worker/queries/journal_entry.h \
 	fleetd/worker/queries/journal_streams.c fleetd/worker/queries/journal_streams.h \
 	fleetd/worker/queries/journal_sync.c fleetd/worker/queries/journal_sync.h \
@@ -111,6 +114,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/queries/one_unit.c fleetd/api/queries/one_unit.h \
 	fleetd/api/queries/orders.c \
 	fleetd/api/queries/output.c fleetd/api/queries/output.h \
+	fleetd/api/queries/pipe.c fleetd/api/queries/pipe.h \
 	fleetd/api/queries/run_journals.c fleetd/api/queries/run_journals.h \
 	fleetd/api/queries/usage.c \
 	fleetd/api/units/apply.c fleetd/api/units/apply.h \
@@ -326,6 +330,12 @@ fleetd_fleet_lease_LDADD = fleetd/agent/libagent.a base/libbase.a $(SYSTEMD_LIBS
 libexec_PROGRAMS += fleetd/fleet-job-done
 fleetd_fleet_job_done_SOURCES = fleetd/agent/jobs/job_done.c
 fleetd_fleet_job_done_LDADD = fleetd/agent/libagent.a base/libbase.a $(SYSTEMD_LIBS)
+
+# Holds the standard streams of a job of "fleetctl run --pipe", without fleetd.
+libexec_PROGRAMS += fleetd/fleet-pipe
+fleetd_fleet_pipe_SOURCES = fleetd/worker/pipe/relay.c
+fleetd_fleet_pipe_LDADD = fleetd/worker/libworker.a fleetd/agent/libagent.a protocol/libprotocol.a base/libbase.a \
+	$(PROTOBUF_C_LIBS) $(UV_LIBS) $(SYSTEMD_LIBS)
 
 # Says that this host is there while fleetd does not run. Without libraft: the less it needs, the more can be broken.
 libexec_PROGRAMS += fleetd/fleet-stand-in

@@ -117,7 +117,8 @@ bool unit_name_is_own(const char *name)
     for (size_t i = 0; i < ARRAY_SIZE(own); i++)
         if (streq(name, own[i]))
             return true;
-    return str_has_prefix(name, UNIT_NAME_TRIAL);
+    return str_has_prefix(name, UNIT_NAME_TRIAL) || str_has_prefix(name, "fleet-pipe@") ||
+           str_has_prefix(name, "fleet-pipe-once@");
 }
 
 static int refuse_own(const char *name, struct err *err)

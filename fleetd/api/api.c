@@ -15,6 +15,7 @@
 #include "fleetd/api/placement/cluster.h"
 #include "fleetd/api/queries/fan_out.h"
 #include "fleetd/api/queries/output.h"
+#include "fleetd/api/queries/pipe.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/api/unit_turns.h"
 #include "fleetd/api/units/restart_compat.h"
@@ -194,6 +195,7 @@ void api_unit_changed(struct api *api, const char *unit)
 {
     api_wait_check(api, unit);
     api_output_check(api, unit);
+    api_pipe_check(api, unit);
     api_hosts_check(api, unit);
 }
 
@@ -225,6 +227,7 @@ void api_tick(struct api *api, uint64_t now_ms)
     api_turn_tick(api, begin_again);
     api_wait_tick(api, now_ms);
     api_hosts_tick(api, now_ms);
+    api_pipe_tick(api, now_ms);
     api_backup_tick(api, now_ms);
     api_cluster_tick(api, now_ms);
     api_reads_tick(api);
@@ -232,9 +235,9 @@ void api_tick(struct api *api, uint64_t now_ms)
 
 uint64_t api_deadline_ms(const struct api *api)
 {
-    const uint64_t deadlines[] = {api_wait_deadline_ms(api), api_hosts_deadline_ms(api),
-                                  api_backup_deadline_ms(api), api_cluster_deadline_ms(api),
-                                  read_queue_deadline_ms(&api->reads)};
+    const uint64_t deadlines[] = {api_wait_deadline_ms(api),    api_hosts_deadline_ms(api),
+                                  api_pipe_deadline_ms(api),    api_backup_deadline_ms(api),
+                                  api_cluster_deadline_ms(api), read_queue_deadline_ms(&api->reads)};
     uint64_t first = UINT64_MAX;
 
     if (api_turn_is_due(api))

@@ -61,6 +61,7 @@ static const struct route routes[] = {
      .methods = {{"POST", PKI_ROLE_VIEWER, API_WAIT, api_journals_begin, api_units_ask}}},
     {"output", COLLECTION,
      .methods = {{"POST", PKI_ROLE_OPERATOR, API_WAIT, api_output_begin, api_output_ask}}},
+    {"pipe", COLLECTION, .methods = {{"POST", PKI_ROLE_OPERATOR, API_WAIT, api_pipe_begin, api_pipe_ask}}},
     {"properties", COLLECTION,
      .methods = {{"POST", PKI_ROLE_VIEWER, API_WAIT, api_properties_begin, api_units_ask}}},
     {"orders", COLLECTION,

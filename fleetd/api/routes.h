@@ -52,6 +52,10 @@ void api_level_get(struct api_request *request);
 void api_output_begin(struct api_request *request, const Fleet__ApiRequest *message);
 void api_output_ask(struct api_request *request);
 
+/* pipe.c */
+void api_pipe_begin(struct api_request *request, const Fleet__ApiRequest *message);
+void api_pipe_ask(struct api_request *request);
+
 /* queries/many_units.c */
 void api_journals_begin(struct api_request *request, const Fleet__ApiRequest *message);
 void api_statuses_begin(struct api_request *request, const Fleet__ApiRequest *message);

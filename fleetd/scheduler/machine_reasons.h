@@ -14,6 +14,7 @@ struct machine_reason {
     char machine_id[MACHINE_ID_SIZE];
     char *hostname, *reason; /* Never NULL. */
     /* From scheduler_explain(), as in struct plan_verdict. */
+    bool allowed; /* By the unit's MachineID= and MachineMetadata=. */
     bool weighed;
     size_t instances;
     int reserved;

@@ -232,6 +232,8 @@ static json_t *explanation_json(const struct scheduler *scheduler, const struct 
             http_json_set_count(json, "reservedPercent", (uint64_t)machines[i].reserved);
         json_object_set_new(json, "reason",
                             http_json_text(avoided != NULL ? avoided : reason)); /* "": the unit fits. */
+        if (!machines[i].allowed)
+            json_object_set_new(json, "allowed", json_false());
         if (wanted)
             json_object_set_new(json, "wanted", json_true());
         json_array_append_new(list, json);

@@ -19,13 +19,17 @@
 
 #define DETAILS_MAX 32 /* With more units, only those that have ended are in the answer. */
 
-/* Whether no further run follows by itself: a finished job is inactive. */
+bool api_output_has_ended(const struct api_request *request, const struct api_launch *launch,
+                          const char *name)
+{
+    const struct registry_unit *unit = api_launch_unit(launch, api_registry(request), name);
+
+    return unit == NULL || unit->desired != UNIT_STATE_LAUNCHED || api_launch_final_run(launch, unit) != NULL;
+}
+
 static bool has_ended(const struct api_hosts *hosts, const char *name)
 {
-    const struct registry_unit *unit = api_launch_unit(&hosts->launch, api_registry(hosts->request), name);
-
-    return unit == NULL || unit->desired != UNIT_STATE_LAUNCHED ||
-           api_launch_final_run(&hosts->launch, unit) != NULL;
+    return api_output_has_ended(hosts->request, &hosts->launch, name);
 }
 
 static bool one_has_ended(const struct api_hosts *hosts)
@@ -55,11 +59,11 @@ static json_t *gone_json(const char *name)
                      unit_outcome_to_string(OUTCOME_GONE));
 }
 
-static json_t *unit_json(const struct api_hosts *hosts, const struct registry_unit *unit)
+static json_t *unit_json(const struct api_request *request, const struct api_launch *launch,
+                         const struct registry_unit *unit)
 {
-    const struct api_request *request = hosts->request;
     const char *name = unit->name;
-    const struct registry_run *final = api_launch_final_run(&hosts->launch, unit);
+    const struct registry_run *final = api_launch_final_run(launch, unit);
     const size_t run_count = final != NULL ? (size_t)(final - unit->runs.items) + 1 : unit->runs.count;
     _cleanup_(scheduler_status_freep) struct scheduler_status *status =
         scheduler_status_new(api_scheduler(request), name);
@@ -68,9 +72,9 @@ static json_t *unit_json(const struct api_hosts *hosts, const struct registry_un
     struct registry_run run;
 
     http_json_set_text(json, "name", name);
-    json_object_set_new(
-        json, "waiting",
-        json_boolean(!has_ended(hosts, name) && !api_run_goes_on(request, unit, unit->target, &run)));
+    json_object_set_new(json, "waiting",
+                        json_boolean(!api_output_has_ended(request, launch, name) &&
+                                     !api_run_goes_on(request, unit, unit->target, &run)));
     http_json_set_text(json, "state", unit_outcome_to_string(status->outcome));
     http_json_set_text(json, "result",
                        run_result_to_string(final != NULL ? final->result : unit->runs.finished));
@@ -83,6 +87,16 @@ static json_t *unit_json(const struct api_hosts *hosts, const struct registry_un
     return json;
 }
 
+json_t *api_output_unit_json(const struct api_request *request, const struct api_launch *launch,
+                             const char *name, bool ended)
+{
+    const struct registry_unit *unit = api_launch_unit(launch, api_registry(request), name);
+    json_t *json = unit != NULL ? unit_json(request, launch, unit) : gone_json(name);
+
+    json_object_set_new(json, "ended", json_boolean(ended));
+    return json;
+}
+
 /* A job that has ended since the hosts were asked may have written more than the answer has. So "ended" is
  * what was known then. */
 static json_t *output_json(const struct api_hosts *hosts)
@@ -91,15 +105,10 @@ static json_t *output_json(const struct api_hosts *hosts)
 
     for (size_t i = 0; i < hosts->units.count; i++) {
         const bool ended = strlist_has(&hosts->ended, hosts->units.items[i]);
-        const struct registry_unit *stored =
-            api_launch_unit(&hosts->launch, api_registry(hosts->request), hosts->units.items[i]);
-        json_t *unit;
 
-        if (!ended && hosts->units.count > DETAILS_MAX)
-            continue;
-        unit = stored != NULL ? unit_json(hosts, stored) : gone_json(hosts->units.items[i]);
-        json_object_set_new(unit, "ended", json_boolean(ended));
-        json_array_append_new(units, unit);
+        if (ended || hosts->units.count <= DETAILS_MAX)
+            json_array_append_new(
+                units, api_output_unit_json(hosts->request, &hosts->launch, hosts->units.items[i], ended));
     }
     http_json_set_array(json, "units", units);
     for (size_t i = 0; i < hosts->count && hosts->ended.count > 0; i++)

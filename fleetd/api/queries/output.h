@@ -4,6 +4,15 @@
 #pragma once
 
 #include "fleetd/api/request.h"
+#include "fleetd/api/units/launch.h"
 
 /* 'unit' ("": any) has changed. Reads the rest of the output if a job has ended. */
 void api_output_check(struct api *api, const char *unit);
+
+/* Whether no further run of the job follows by itself. */
+bool api_output_has_ended(const struct api_request *request, const struct api_launch *launch,
+                          const char *name);
+
+/* An item of the response's "units". */
+json_t *api_output_unit_json(const struct api_request *request, const struct api_launch *launch,
+                             const char *name, bool ended);

@@ -336,6 +336,7 @@ struct machine_reason *scheduler_explain(const struct scheduler *scheduler, cons
         snprintf(machines[i].machine_id, sizeof machines[i].machine_id, "%s", proposed->machine);
         machines[i].hostname = xstrdup(machine->hostname);
         machines[i].reason = xstrdup(proposed->text != NULL ? proposed->text : "");
+        machines[i].allowed = plan_allows(scheduler_plan(scheduler), unit->name, proposed->machine);
         machines[i].weighed = proposed->weighed;
         machines[i].instances = proposed->instances;
         machines[i].reserved = proposed->reserved;

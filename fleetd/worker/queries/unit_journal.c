@@ -45,6 +45,7 @@ struct reading {
     struct output_origin origin;
     bool more, full;
     bool has_foreign; /* A line with the identifier of the output was left out. */
+    bool has_gap;     /* journald has deleted entries after the cursor. */
 };
 
 /* ---- what belongs to the unit ---- */
@@ -465,10 +466,32 @@ static int wait_for_change(struct reading *reading)
     return r < 0 ? r : 1;
 }
 
+/* For a job's output: notes whether journald has deleted the cursor's entry, and so perhaps unread lines.
+ * *ret is a newer place for the case that no line follows, or NULL. Without it the cursor of a silent job
+ * would grow old, and be deleted although no line is lost. */
+static int check_place(struct reading *reading, char **ret)
+{
+    int r = sd_journal_seek_cursor(reading->journal, reading->cursor);
+
+    if (r >= 0)
+        r = sd_journal_next(reading->journal);
+    if (r < 0)
+        return r;
+    reading->has_gap = r == 0 || !is_at(reading, reading->cursor);
+    if (sd_journal_next_skip(reading->journal, 2) < 2)
+        return 0;
+    /* The last entry but one, as in note_place(). */
+    r = sd_journal_seek_tail(reading->journal);
+    if (r >= 0)
+        r = sd_journal_previous_skip(reading->journal, 2);
+    return r == 2 ? sd_journal_get_cursor(reading->journal, ret) : r;
+}
+
 static int read_all(struct reading *reading)
 {
     const struct unit_journal_query *query = reading->query;
     const bool behind = query->cursor[0] != '\0';
+    _cleanup_(freep) char *newer = NULL;
     /* Opens the descriptor first, so that no entry is missed that is written meanwhile. */
     int r = query->until_ms > 0 ? sd_journal_get_fd(reading->journal) : 0;
 
@@ -476,6 +499,8 @@ static int read_all(struct reading *reading)
         reading->cursor = xstrdup(query->cursor);
     else if (r >= 0)
         r = note_place(reading);
+    if (r >= 0 && behind && query->output != NULL)
+        r = check_place(reading, &newer);
     if (r >= 0)
         r = match_all(reading->journal, query);
     while (r >= 0) {
@@ -486,6 +511,10 @@ static int read_all(struct reading *reading)
         r = wait_for_change(reading);
         if (r == 0)
             break;
+    }
+    if (newer != NULL && !reading->more && streq(reading->cursor, query->cursor)) {
+        free(reading->cursor);
+        reading->cursor = TAKE_PTR(newer);
     }
     return r;
 }
@@ -522,6 +551,8 @@ int unit_journal_read(sd_journal *journal, const struct unit_journal_query *quer
         json_object_set_new(*ret, "searchedFrom", json_integer((json_int_t)reading.searched_from));
     if (r >= 0 && reading.has_foreign)
         json_object_set_new(*ret, "foreignLines", json_true());
+    if (r >= 0 && reading.has_gap)
+        json_object_set_new(*ret, "deletedLines", json_true());
     output_origin_done(&reading.origin);
     json_decref(reading.entries);
     free(reading.cursor);

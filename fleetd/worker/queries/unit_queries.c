@@ -16,12 +16,14 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "fleetd/http/json.h"
+#include "fleetd/worker/pipe/query.h"
 #include "fleetd/worker/queries/unit_answers.h"
 #include "protocol/decode.h"
 #include "protocol/limits.h"
+#include "protocol/pipe.h"
 
-/* A question, with a thread of its own. The thread owns 'text' and 'err' until it has put the question on the
- * list of finished ones. */
+/* A question, with a thread of its own. The thread owns 'text', 'pipe' and 'err' until it has put the
+ * question on the list of finished ones. */
 struct unit_query {
     struct unit_queries *queries;
     Fleet__HostRequest *request;
@@ -29,8 +31,9 @@ struct unit_query {
     int cancel_fd; /* -1: the thread was not started. */
     bool cancelled;
     pthread_t thread;
-    char *text; /* NULL: 'err' says why. */
+    char *text; /* NULL: there is 'pipe', or 'err' says why not. */
     size_t size;
+    Fleet__PipeReply *pipe;
     struct err err;
     struct unit_query *prev, *next;
     struct unit_query *done_next;
@@ -73,7 +76,10 @@ static void *run(void *data)
 {
     struct unit_query *query = data;
     struct unit_queries *queries = query->queries;
-    int r = answer(query);
+    const int r =
+        query->request->question == FLEET__HOST_QUESTION__HOST_QUESTION_PIPE
+            ? pipe_query(PIPE_DIRECTORY, query->request->pipe, query->cancel_fd, &query->pipe, &query->err)
+            : answer(query);
 
     if (r < 0 && query->err.text[0] == '\0')
         err_set(&query->err, r, "%s", err_text(&query->err, r));
@@ -91,6 +97,8 @@ static void query_free(struct unit_query *query)
     decode_free(query->request);
     closep(&query->cancel_fd);
     free(query->text);
+    if (query->pipe != NULL)
+        decode_free(query->pipe);
     free(query);
 }
 
@@ -101,6 +109,8 @@ static void send_reply(struct unit_query *query)
     reply.id = query->request->id;
     if (query->text != NULL)
         reply.json = (ProtobufCBinaryData){.len = query->size, .data = (uint8_t *)query->text};
+    else if (query->pipe != NULL)
+        reply.pipe = query->pipe;
     else
         reply.error = query->err.text;
     query->queries->reply(&reply, query->queries->data);

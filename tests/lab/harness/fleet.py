@@ -115,6 +115,10 @@ class Cluster:
             host.install(DATA / "fleet-mask-guard.service", "/etc/systemd/system/fleet-mask-guard.service", 0o644)
         if (build / "fleetd/fleet-job-done").exists():  # Versions before 2.6 have none.
             host.install(build / "fleetd/fleet-job-done", f"{helpers_directory(build)}/fleet-job-done")
+        if (build / "fleetd/fleet-pipe").exists():  # Versions before 2.8 have none.
+            host.install(build / "fleetd/fleet-pipe", "/usr/libexec/fleet-pipe")
+            for name in ("fleet-pipe@.service", "fleet-pipe-once@.service"):
+                host.install(TOP / "data" / name, f"/etc/systemd/system/{name}", 0o644)
         if not self.service.exists():
             raise LabError(f"{self.service} does not exist: it is what starts fleetd on a host")
         host.install(self.service, "/etc/systemd/system/fleetd.service", 0o644)

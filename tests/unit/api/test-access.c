@@ -183,6 +183,7 @@ static const struct {
     {"POST", "statuses", false, VIEWER},
     {"POST", "journals", false, VIEWER},
     {"POST", "output", false, OPERATE},
+    {"POST", "pipe", false, OPERATE},
     {"POST", "properties", false, VIEWER},
     {"POST", "orders", false, OPERATE},
     {"GET", "backup", false, ADMIN},
