@@ -37,7 +37,10 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/output/unit_sections.c fleetctl/output/unit_sections.h \
 	fleetctl/run/check.c fleetctl/run/check.h \
 	fleetctl/run/follow.c fleetctl/run/follow.h \
+	fleetctl/run/machines.c fleetctl/run/machines.h \
 	fleetctl/run/output.c fleetctl/run/output.h \
+	fleetctl/run/pipe.c fleetctl/run/pipe.h \
+	fleetctl/run/streams.c fleetctl/run/streams.h \
 	fleetctl/run/unit.c fleetctl/run/unit.h \
 	fleetctl/verbs/apply.c \
 	fleetctl/verbs/backup.c \

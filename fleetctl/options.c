@@ -131,7 +131,9 @@ static const struct row {
      "check that FILE is a valid backup instead of writing it"},
     {"wait", 0, BOOL, OPTION_RUN, FIELD(run.wait), NULL,
      "show the command's output and exit with its status"},
-    {"pipe", 'P', BOOL, OPTION_RUN, FIELD(run.pipe), NULL, NULL},
+    {"pipe", 'P', BOOL, OPTION_RUN, FIELD(run.pipe), NULL,
+     "like --wait, but pass input, output and errors byte for byte"},
+    {"all", 0, BOOL, OPTION_RUN, FIELD(all), NULL, "run on every machine that fits, and wait"},
     {"unit", 'u', LIST, OPTION_RUN, FIELD(units), "NAME", "set the unit name (default run-RANDOM)"},
     {"property", 'p', LIST, OPTION_RUN, FIELD(properties), "NAME=VALUE",
      "set a unit option: MemoryMax=1G, MachineMetadata=zone=a, ..."},
@@ -495,6 +497,8 @@ static int set_option(struct ctl_options *o, const struct row *row, const char *
 
     if (r < 0)
         return err_prefix(err, r, "--%s", row->name);
+    if (row->offset == offsetof(struct ctl_options, machine))
+        strlist_add(&o->machines, value);
     o->given[row - rows] = true;
     o->used |= row->kind == MODE && o->output > OUTPUT_JSON_PRETTY ? OPTION_FORMAT : row->bit;
     return 0;
@@ -555,10 +559,27 @@ static int read_command_line(struct ctl_options *o, int argc, char **argv, struc
     return r;
 }
 
+/* getopt_long() finds the first row of a switch, but the verb may have a later one. */
+static void settle_switch(struct ctl_options *o, size_t row, uint64_t allowed)
+{
+    for (size_t i = row + 1; i < ARRAY_SIZE(rows); i++)
+        if (streq(rows[i].name, rows[row].name) && (rows[i].bit & allowed) != 0) {
+            o->given[row] = false;
+            o->given[i] = true;
+            o->used = (o->used & ~rows[row].bit) | rows[i].bit;
+        }
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
+        if (o->given[i] && rows[i].bit == rows[row].bit)
+            o->used |= rows[i].bit;
+}
+
 int ctl_options_settle(struct ctl_options *o, uint64_t allowed, struct err *err)
 {
     int r = 0;
 
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
+        if (o->given[i] && rows[i].kind == BOOL && (rows[i].bit & allowed) == 0)
+            settle_switch(o, i, allowed);
     for (size_t i = 0; i < o->shared.count && r == 0; i++) {
         const char letter = o->shared.items[i][0];
         const struct row *row = find_row(letter);
@@ -620,6 +641,7 @@ void ctl_options_done(struct ctl_options *o)
     for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
         free(texts[i]);
     strlist_done(&o->args);
+    strlist_done(&o->machines);
     strlist_done(&o->units);
     strlist_done(&o->labels);
     strlist_done(&o->properties);

@@ -106,6 +106,7 @@ struct ctl_options {
     uint64_t ssh_timeout_ms;               /* 0: by ssh's configuration. */
     int ssh_port;                          /* 0: by ssh's configuration. */
     char *machine;                         /* NULL: not given. */
+    struct strlist machines;               /* Every --machine; 'machine' is the last one. */
     struct strlist units;                  /* --unit, -u */
     struct strlist labels;                 /* --label */
     char *since, *until, *grep, *priority; /* For journals; NULL: not given. */

@@ -207,8 +207,9 @@ const struct verb verbs[] = {
     {"run", VERBS_JOBS, "COMMAND [ARGUMENT...]", "Run a command on a machine of the cluster",
      "Like systemd-run(1), but the cluster chooses the machine. With --wait, prints the command's output and "
      "exits with its status; 125 means that fleetctl itself failed. Without a command, --wait --unit=NAME "
-     "waits for a command that was started earlier. Arguments, variables and standard input are public: all "
-     "users of the machine and all viewers can read them.",
+     "waits for a command that was started earlier. Use --pipe for binary or secret data. Arguments, "
+     "variables and, without --pipe, standard input are public: all users of the machine and all viewers can "
+     "read them.",
      0, ANY, NULL,
      OPTION_RUN | OPTION_UNIT | OPTION_PROPERTY | OPTION_QUIET | OPTION_NO_BLOCK | OPTION_DEADLINE |
          OPTION_MACHINE | OPTION_FULL,

@@ -25,6 +25,7 @@
 #include "fleetctl/wait/retry.h"
 #include "protocol/api_headers.h"
 #include "protocol/api_reasons.h"
+#include "protocol/pipe.h"
 
 #define API_PREFIX "fleet/v1/"
 #define LOGIN_MS   60000 /* Added for the first request through a tunnel: for a password. */
@@ -35,6 +36,7 @@
 struct call {
     const char *method, *path;
     const json_t *body;
+    const struct ctl_api_bytes *bytes; /* NULL: both bodies are only JSON. */
     uint64_t extra_ms;
     char key[2 * KEY_SIZE + 1]; /* By it fleetd recognises a repeated change; "": there is none. */
     json_int_t since;           /* The registry's version before the first attempt. */
@@ -46,6 +48,7 @@ struct ctl_api {
     CURLM *multi; /* Makes a wait interruptible. */
     struct curl_slist *headers;
     const char *unsent; /* The rest of the body; borrowed until the call ends. */
+    size_t unsent_size;
     struct endpoint endpoint;
     struct certificates certificates; /* For https. */
     struct tunnel *tunnel;            /* NULL: none. */
@@ -144,8 +147,8 @@ void ctl_api_set_interrupt(struct ctl_api *api, int fd)
 
 static bool is_write(const char *method, const char *path, const json_t *body)
 {
-    static const char *const reads[] = {"wait", "statuses", "journals", "output",
-                                        "properties"}; /* They read, although they have a body. */
+    static const char *const reads[] = {"wait", "statuses",  "journals", "output",
+                                        "pipe", "properties"}; /* They read, although they have a body. */
 
     return STR_INDEX(reads, path) < 0 && !streq(method, "GET") &&
            !json_is_true(json_object_get(body, "dryRun"));
@@ -366,10 +369,11 @@ static void set_way(struct ctl_api *api)
 static size_t on_body(char *buffer, size_t size, size_t count, void *data)
 {
     struct ctl_api *api = data;
-    const size_t part = strnlen(api->unsent, size * count);
+    const size_t part = api->unsent_size < size * count ? api->unsent_size : size * count;
 
     memcpy(buffer, api->unsent, part);
     api->unsent += part;
+    api->unsent_size -= part;
     return part;
 }
 
@@ -382,20 +386,20 @@ static void add_header(struct ctl_api *api, char *header)
 
 static void set_headers(struct ctl_api *api, const struct call *call)
 {
-    static const char *const common[] = {"Content-Type: application/json", "Accept: application/json",
-                                         "Expect:"};
+    const char *type = call->bytes != NULL ? PIPE_CONTENT_TYPE : "application/json";
 
     curl_slist_free_all(TAKE_PTR(api->headers));
-    for (size_t i = 0; i < ARRAY_SIZE(common); i++)
-        add_header(api, xstrdup(common[i]));
+    add_header(api, xasprintf("Content-Type: %s", type));
+    add_header(api, xasprintf("Accept: %s", type));
+    add_header(api, xstrdup("Expect:"));
     if (call->key[0] != '\0')
         add_header(api, xasprintf(API_HEADER_KEY ": %s", call->key));
     if (call->is_retry)
         add_header(api, xasprintf(API_HEADER_RETRY ": %" JSON_INTEGER_FORMAT, call->since));
 }
 
-static void set_request(struct ctl_api *api, const struct call *call, const char *url, const char *body,
-                        uint64_t timeout_ms)
+static void set_request(struct ctl_api *api, const struct call *call, const char *url,
+                        const struct strbuf *body, uint64_t timeout_ms)
 {
     CURL *easy = api->easy;
 
@@ -413,10 +417,11 @@ static void set_request(struct ctl_api *api, const struct call *call, const char
     curl_easy_setopt(easy, CURLOPT_WRITEDATA, api);
     curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, call->method);
     set_way(api);
-    if (body != NULL) {
-        api->unsent = body;
+    if (body->size > 0) {
+        api->unsent = body->text;
+        api->unsent_size = body->size;
         curl_easy_setopt(easy, CURLOPT_POST, 1L);
-        curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)strlen(body));
+        curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)body->size);
         curl_easy_setopt(easy, CURLOPT_READFUNCTION, on_body);
         curl_easy_setopt(easy, CURLOPT_READDATA, api);
     }
@@ -456,9 +461,12 @@ static int perform(struct ctl_api *api, CURLcode *ret, struct err *err)
     return r;
 }
 
-static int take_reply(struct ctl_api *api, const char *method, const char *path, json_t **ret,
-                      struct err *err)
+static int take_reply(struct ctl_api *api, const struct call *call, json_t **ret, struct err *err)
 {
+    const char *method = call->method, *path = call->path;
+    const char *newline =
+        call->bytes != NULL && api->reply.size > 0 ? memchr(api->reply.text, '\n', api->reply.size) : NULL;
+    const size_t json_size = newline != NULL ? (size_t)(newline + 1 - api->reply.text) : api->reply.size;
     _cleanup_(json_decrefp) json_t *reply = NULL;
     long status = 0;
     curl_off_t took_us = 0;
@@ -469,13 +477,15 @@ static int take_reply(struct ctl_api *api, const char *method, const char *path,
     log_debug("%s /" API_PREFIX "%s: %ld, %zu bytes, %lld ms", method, path, status, api->reply.size,
               (long long)took_us / 1000);
     if (api->reply.size > 0)
-        reply = json_loadb(api->reply.text, api->reply.size, 0, NULL);
+        reply = json_loadb(api->reply.text, json_size, 0, NULL);
     if (status < 200 || status > 299)
         return status_error(api, status, reply, method, path, err);
     if (api->reply.size > 0 && !json_is_object(reply))
         return err_set(err, -EBADMSG,
                        "the response from fleetd at %s to %s /" API_PREFIX "%s is not a JSON object",
                        api->endpoint.where, method, path);
+    if (newline != NULL)
+        strbuf_add_bytes(call->bytes->received, newline + 1, api->reply.size - json_size);
     if (ret != NULL)
         *ret = TAKE_PTR(reply);
     return 0;
@@ -490,16 +500,29 @@ static void renew_handle(struct ctl_api *api)
     assert(api->easy != NULL);
 }
 
+static void write_body(const struct call *call, struct strbuf *body)
+{
+    _cleanup_(freep) char *text = call->body != NULL ? json_dumps(call->body, JSON_COMPACT) : NULL;
+
+    if (text != NULL)
+        strbuf_add(body, text);
+    if (call->bytes == NULL)
+        return;
+    strbuf_add(body, "\n");
+    strbuf_add_bytes(body, call->bytes->data, call->bytes->size);
+}
+
 static int call_once(struct ctl_api *api, const struct call *call, json_t **ret, struct err *err)
 {
     _cleanup_(freep) char *url = xasprintf("%s" API_PREFIX "%s", api->endpoint.base, call->path);
-    _cleanup_(freep) char *text = call->body != NULL ? json_dumps(call->body, JSON_COMPACT) : NULL;
+    _cleanup_(strbuf_done) struct strbuf body = {0};
     const uint64_t login_ms = api->tunnel != NULL && !api->logged_in ? LOGIN_MS : 0;
     const uint64_t timeout_ms = api->options->request_timeout_ms + call->extra_ms + login_ms;
     CURLcode code;
     int r;
 
-    set_request(api, call, url, text, timeout_ms);
+    write_body(call, &body);
+    set_request(api, call, url, &body, timeout_ms);
     r = perform(api, &code, err);
     if (r == 0 && code != CURLE_OK) {
         r = transport_error(api, code, call->method, call->path, call->body, timeout_ms, err);
@@ -507,7 +530,7 @@ static int call_once(struct ctl_api *api, const struct call *call, json_t **ret,
     }
     if (r == 0) {
         api->logged_in = api->answered = true;
-        r = take_reply(api, call->method, call->path, ret, err);
+        r = take_reply(api, call, ret, err);
     }
     strbuf_done(&api->reply);
     return r;
@@ -621,6 +644,15 @@ int ctl_api_call(struct ctl_api *api, const char *method, const char *path, cons
     struct call call = {.method = method, .path = path, .body = body, .extra_ms = extra_ms};
 
     return is_recorded(&call) ? call_change(api, &call, ret, err) : call_patiently(api, &call, ret, err);
+}
+
+int ctl_api_exchange(struct ctl_api *api, const char *path, const json_t *body,
+                     const struct ctl_api_bytes *bytes, uint64_t extra_ms, json_t **ret, struct err *err)
+{
+    const struct call call = {
+        .method = "POST", .path = path, .body = body, .bytes = bytes, .extra_ms = extra_ms};
+
+    return call_patiently(api, &call, ret, err);
 }
 
 /* ---- helpers ---- */

@@ -10,6 +10,7 @@
 
 #include "base/cleanup.h"
 #include "base/err.h"
+#include "base/str.h"
 #include "fleetctl/options.h"
 
 #define API_REPLY_MAX (64 * 1024 * 1024) /* For one answer, in bytes. */
@@ -49,6 +50,17 @@ void ctl_api_set_interrupt(struct ctl_api *api, int fd);
  *   -EINTR        ctl_api_set_interrupt() */
 int ctl_api_call(struct ctl_api *api, const char *method, const char *path, const json_t *body,
                  uint64_t extra_ms, json_t **ret, struct err *err);
+
+/* The bytes that follow the line of JSON in a request, and in its response. */
+struct ctl_api_bytes {
+    const char *data;
+    size_t size;
+    struct strbuf *received; /* The response's bytes are appended. */
+};
+
+/* Like ctl_api_call() with POST, for a route that carries bytes. The request must be safe to repeat. */
+int ctl_api_exchange(struct ctl_api *api, const char *path, const json_t *body,
+                     const struct ctl_api_bytes *bytes, uint64_t extra_ms, json_t **ret, struct err *err);
 
 /* Reads "RESOURCE/NAME" by ctl_api_call(). */
 int ctl_api_get(struct ctl_api *api, const char *resource, const char *name, json_t **ret, struct err *err);

@@ -18,6 +18,7 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "base/times.h"
+#include "fleetctl/output/output.h"
 
 #define CHECK_MS 5000
 #define TEXT_MAX (64 * 1024)
@@ -115,6 +116,13 @@ static int judge(char *messages, const char *path, const char *text, struct err 
     for (char *message; (message = strsep(&rest, "\n")) != NULL;) {
         const char *words = explain(message, path, text, &line);
 
+        /* fleetctl has checked the name, and the machines may have a newer systemd than this host. */
+        if (words != NULL && str_has_prefix(words, "Unknown key")) {
+            print_error("WARNING: systemd on this host does not know %.*s=; a machine with the same version "
+                        "ignores it",
+                        (int)strcspn(line, "="), line);
+            continue;
+        }
         why = words != NULL ? words : why;
         if ((words != NULL && is_refusal(words)) ||
             (why != NULL && strstr(message, "bad unit file setting") != NULL))

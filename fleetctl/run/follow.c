@@ -13,13 +13,16 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/times.h"
+#include "fleetctl/changes/change.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/run/machines.h"
 #include "fleetctl/run/output.h"
 #include "fleetctl/wait/interrupt.h"
 #include "fleetctl/wait/pause.h"
 #include "fleetctl/wait/retry.h"
 #include "fleetctl/wait/wait.h"
 #include "protocol/api_reasons.h"
+#include "protocol/limits.h"
 
 #define FIRST_NOTE_MS  3000 /* Then it says what a job waits for. */
 #define NOTE_MS        15000
@@ -27,9 +30,10 @@
 #define ANSWER_MS      15000 /* For the hosts' answers, besides that. */
 #define RETRY_LIMIT_MS 60000 /* Without an answer: for a new leader, or an upgrade of fleetd. */
 #define PAUSE_MS       300
-#define QUICK_MAX      5  /* Answers without news, one after the other, before it pauses. */
-#define GATHER_MS      20 /* With several jobs: lets more of them end for one answer. */
-#define NAMES_MAX      10 /* Of failed jobs. */
+#define QUICK_MAX      5    /* Answers without news, one after the other, before it pauses. */
+#define GATHER_MS      20   /* With several jobs: lets more of them end for one answer. */
+#define LOST_MS        3000 /* Between two looks for lost machines. */
+#define NAMES_MAX      10   /* Of failed jobs. */
 
 struct follow {
     const struct run_follow *run;
@@ -38,18 +42,29 @@ struct follow {
     char *cursor;
     json_t *told;   /* Job -> how many of its interrupted runs were told. */
     char *reason;   /* Why a job waits, as it was told last; NULL: it was not. */
-    json_t *silent; /* Machine -> why it does not answer, as it was told. */
+    json_t *silent; /* Machine -> since when it does not answer. */
     struct strlist failed;
     size_t succeeded, failed_count;
-    uint64_t deadline_ms, note_ms;
+    uint64_t deadline_ms, note_ms, lost_ms;
     struct retry retry;
     int code;         /* Of a single job. */
     bool is_storing;  /* say_storing() was called. */
     bool has_foreign; /* say_foreign() has printed its message. */
+    bool has_deleted; /* The same for say_deleted(). */
     unsigned quick;   /* Answers without news since the last one that had some. */
 };
 
+static volatile sig_atomic_t ending_signal = SIGINT;
+
 /* ---- what becomes of the jobs ---- */
+
+/* What tells one of several jobs from the others: its number, or its host. The caller owns it. */
+static char *mark_of(const struct follow *f, const char *job)
+{
+    _cleanup_(freep) char *instance = run_output_instance(job);
+
+    return xstrdup(f->run->per_machine ? ctl_hostname(f->run->ctl, instance) : instance);
+}
 
 static const json_t *last_run(const json_t *unit)
 {
@@ -178,30 +193,41 @@ static void say_ended(const struct follow *f, const json_t *unit)
         say_time(run);
 }
 
-static void take_ended(struct follow *f, const json_t *unit)
+static void add_failed(struct follow *f, const char *job, const char *why)
+{
+    _cleanup_(freep) char *mark = mark_of(f, job);
+
+    f->failed_count++;
+    if (f->failed.count < NAMES_MAX || f->run->per_machine)
+        strlist_take(&f->failed, xasprintf("%s (%s)", mark, why[0] != '\0' ? why : "it did not finish"));
+}
+
+/* 'is_whole': all output of its last run has arrived. */
+static void take_ended(struct follow *f, const json_t *unit, bool is_whole)
 {
     const char *name = ctl_api_text(unit, "name");
-    _cleanup_(freep) char *instance = run_output_instance(name);
     const int code = exit_of(unit);
 
     strlist_remove(&f->left, name);
     f->note_ms = now_ms() + NOTE_MS; /* It is going on. */
-    if (!f->several) {
-        f->code = code;
-        fflush(stdout);
-        if (ctl_api_text(unit, "result")[0] == '\0')
-            f->code = say_cut_short(f, unit);
+    if (f->several) {
+        if (code == 0 && is_whole)
+            f->succeeded++;
         else
-            say_ended(f, unit);
+            add_failed(f, name,
+                       code != 0 ? ctl_api_text(last_run(unit), "reason") : "its output is incomplete");
         return;
     }
-    if (code == 0) {
-        f->succeeded++;
+    fflush(stdout);
+    if (ctl_api_text(unit, "result")[0] == '\0') {
+        f->code = say_cut_short(f, unit);
         return;
     }
-    f->failed_count++;
-    if (f->failed.count < NAMES_MAX)
-        strlist_take(&f->failed, xasprintf("%s (%s)", instance, ctl_api_text(last_run(unit), "reason")));
+    say_ended(f, unit);
+    f->code = code == 0 && !is_whole ? RUN_EXIT_FAILED : code;
+    if (!is_whole)
+        print_error("The output is incomplete: the command has %s, but its machine is unreachable",
+                    ctl_api_text(unit, "result"));
 }
 
 /* Says once which machine does not answer: its output may be missing. */
@@ -209,12 +235,64 @@ static void say_silent(struct follow *f, const json_t *machine)
 {
     const char *id = ctl_api_text(machine, "machineID"), *error = ctl_api_text(machine, "error");
 
-    if (error[0] != '\0' && json_object_get(f->silent, id) == NULL)
-        print_error("Machine %s (%.8s): %s", ctl_api_text(machine, "hostname"), id, error);
-    if (error[0] != '\0')
-        json_object_set_new(f->silent, id, json_true());
-    else
+    if (error[0] == '\0') {
         json_object_del(f->silent, id);
+    } else if (json_object_get(f->silent, id) == NULL) {
+        print_error("Machine %s (%.8s): %s", ctl_api_text(machine, "hostname"), id, error);
+        json_object_set_new(f->silent, id, json_integer((json_int_t)now_ms()));
+    }
+}
+
+/* Whether to stop waiting for a machine that does not answer. */
+static bool is_given_up(const struct follow *f, const json_t *machine)
+{
+    const json_t *since = json_object_get(f->silent, ctl_api_text(machine, "machineID"));
+
+    return since != NULL && (streq(ctl_api_text(machine, "machineState"), "lost") ||
+                             now_ms() - (uint64_t)json_integer_value(since) >= RETRY_LIMIT_MS);
+}
+
+/* Takes the end of a job, unless the machine of its last run may still deliver output. */
+static void take_end(struct follow *f, const json_t *reply, const json_t *unit)
+{
+    const char *id = ctl_api_text(last_run(unit), "machineID");
+    const json_t *machine;
+    size_t i;
+
+    if (id[0] == '\0' || ctl_api_text(unit, "result")[0] == '\0') {
+        take_ended(f, unit, true);
+        return;
+    }
+    json_array_foreach (json_object_get(reply, "machines"), i, machine) {
+        const bool has_answered = ctl_api_text(machine, "error")[0] == '\0';
+
+        if (!streq(ctl_api_text(machine, "machineID"), id))
+            continue;
+        if (has_answered || is_given_up(f, machine))
+            take_ended(f, unit, has_answered);
+        return;
+    }
+    /* The machine was removed. A piped job without a machine has ended before it could start. */
+    take_ended(f, unit, f->run->pipe != NULL);
+}
+
+/* Jobs that are bound to a lost machine have failed. They must not run when it is back. */
+static void take_lost(struct follow *f)
+{
+    _cleanup_(strlist_done) struct strlist lost = {0};
+
+    run_machines_find_lost(f->run->ctl, &f->left, &lost);
+    f->lost_ms = now_ms() + LOST_MS;
+    for (size_t i = 0; i < lost.count; i++) {
+        _cleanup_(json_decrefp) json_t *changes = json_pack("[{s:s, s:b, s:s}]", "name", lost.items[i],
+                                                            "destroy", 1, "ifHash", f->run->launch->hash),
+                                       *generations = json_object();
+
+        if (ctl_api_is_transient(change_post(f->run->ctl->api, changes, generations, NULL)))
+            continue;
+        add_failed(f, lost.items[i], "the machine is lost");
+        strlist_remove(&f->left, lost.items[i]);
+    }
 }
 
 /* Says once that a machine has left out lines which it cannot attribute to the job. */
@@ -223,19 +301,40 @@ static void say_foreign(struct follow *f, const json_t *machine)
     if (f->has_foreign || !json_is_true(json_object_get(machine, "foreignLines")))
         return;
     f->has_foreign = true;
-    print_error("Some lines came from processes outside the job's unit and are not shown. To read them, run "
+    print_error("Some lines came from processes outside the job's unit and are not shown, so the output may "
+                "be incomplete. To read them, run "
                 "\"journalctl -t %s\" on %s",
                 f->run->label, ctl_api_text(machine, "hostname"));
+}
+
+/* Says once that journald has deleted entries before they were read. */
+static void say_deleted(struct follow *f, const json_t *machine)
+{
+    if (f->has_deleted || !json_is_true(json_object_get(machine, "deletedLines")))
+        return;
+    f->has_deleted = true;
+    print_error("The output may be incomplete: journald on %s has deleted entries before they were read. Use "
+                "--pipe for large output",
+                ctl_api_text(machine, "hostname"));
 }
 
 /* A command that prints very much can keep journald busy long after its end. */
 static void say_storing(struct follow *f, const json_t *unit)
 {
-    if (now_ms() < f->note_ms || f->is_storing)
+    if (now_ms() < f->note_ms || f->is_storing || f->run->pipe != NULL)
         return;
     f->is_storing = true;
     print_error("%s has ended: waiting until journald has stored the rest of its output",
                 ctl_api_text(unit, "name"));
+}
+
+static void print_entry(const struct follow *f, const json_t *entry)
+{
+    _cleanup_(freep) char *mark =
+        f->several ? mark_of(f, ctl_api_text(entry, f->run->per_machine ? "_MACHINE_ID" : "_SYSTEMD_UNIT"))
+                   : NULL;
+
+    run_output_print(entry, mark);
 }
 
 static void take_answer(struct follow *f, const json_t *reply)
@@ -245,11 +344,12 @@ static void take_answer(struct follow *f, const json_t *reply)
     size_t i;
 
     json_array_foreach (json_object_get(reply, "entries"), i, item)
-        run_output_print(item, f->several);
+        print_entry(f, item);
     fflush(stdout);
     json_array_foreach (json_object_get(reply, "machines"), i, item) {
         say_silent(f, item);
         say_foreign(f, item);
+        say_deleted(f, item);
     }
     json_array_foreach (json_object_get(reply, "units"), i, item) {
         say_interrupted(f, item);
@@ -258,7 +358,7 @@ static void take_answer(struct follow *f, const json_t *reply)
         else if (more)
             say_storing(f, item);
         else
-            take_ended(f, item);
+            take_end(f, reply, item);
     }
     if (ctl_api_text(reply, "cursor")[0] != '\0') {
         free(f->cursor);
@@ -275,6 +375,8 @@ static uint64_t round_ms(const struct follow *f)
 
     if (f->note_ms > now && f->note_ms < end)
         end = f->note_ms;
+    if (f->lost_ms < end)
+        end = f->lost_ms;
     if (f->deadline_ms < end)
         end = f->deadline_ms;
     return end > now ? end - now : 0;
@@ -288,19 +390,22 @@ static int retry_request(struct follow *f, int r, const struct err *why, struct 
     return r < 0 ? err_set(err, r, "%s", err_text(why, r)) : 0;
 }
 
-static int follow_round(struct follow *f, struct err *err)
+/* The members of a request that tell the jobs from later ones with the same names. */
+static json_t *name_launch(const struct follow *f)
+{
+    return json_pack("{s:s, s:I}", "hash", f->run->launch->hash, "launchedBy", f->run->launch->version);
+}
+
+static int journal_round(struct follow *f, struct err *err)
 {
     const uint64_t start = now_ms(), wait_ms = round_ms(f);
-    _cleanup_(json_decrefp) json_t *body =
-                                       json_pack("{s:s, s:s, s:I, s:[]}", "identifier", f->run->label,
-                                                 "cursor", f->cursor, "waitMs", (json_int_t)wait_ms, "units"),
-                                   *reply = NULL;
+    _cleanup_(json_decrefp) json_t *body = name_launch(f), *reply = NULL;
     struct err why = {0};
     int r;
 
-    json_object_set_new(body, "hash", json_string(f->run->launch->hash));
-    json_object_set_new(body, "launchedBy", json_integer(f->run->launch->version));
-    for (size_t i = 0; i < f->left.count; i++)
+    json_object_update_new(body, json_pack("{s:s, s:s, s:I, s:[]}", "identifier", f->run->label, "cursor",
+                                           f->cursor, "waitMs", (json_int_t)wait_ms, "units"));
+    for (size_t i = 0; i < f->left.count && i < API_OUTPUT_UNITS_MAX; i++)
         json_array_append_new(json_object_get(body, "units"), json_string(f->left.items[i]));
     r = ctl_api_call(f->run->ctl->api, "POST", "output", body, wait_ms + ANSWER_MS, &reply, &why);
     if (r == -EINTR)
@@ -310,9 +415,28 @@ static int follow_round(struct follow *f, struct err *err)
     retry_reset(&f->retry);
     f->quick = json_array_size(json_object_get(reply, "entries")) > 0 ? 0 : f->quick + 1;
     take_answer(f, reply);
+    if (now_ms() >= f->lost_ms)
+        take_lost(f);
     if (f->quick > QUICK_MAX && now_ms() - start < PAUSE_MS)
         return pause_ms(PAUSE_MS); /* A machine does not answer, for example. */
     return f->several && f->left.count > 0 ? pause_ms(GATHER_MS) : 0;
+}
+
+static int pipe_round(struct follow *f, struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *body = name_launch(f), *reply = NULL;
+    const json_t *machine;
+    struct err why = {0};
+    const int r = run_pipe_exchange(f->run->pipe, body, round_ms(f), &reply, &why);
+
+    if (r < 0)
+        return r == -EINTR ? r : retry_request(f, r, &why, err);
+    retry_reset(&f->retry);
+    take_answer(f, reply);
+    machine = json_array_get(json_object_get(reply, "machines"), 0);
+    if (f->left.count > 0 && is_given_up(f, machine))
+        return err_set(err, -ECONNRESET, "machine %s is unreachable", ctl_api_text(machine, "hostname"));
+    return 0;
 }
 
 /* ---- the end ---- */
@@ -328,7 +452,10 @@ static void say_rest(const struct follow *f)
     else
         print_error("  to see its output       fleetctl journal -f %s", unit);
     print_error("  to wait for it          fleetctl run --wait --unit=%.*s", (int)size, unit);
-    print_error("  to stop and remove it   fleetctl destroy %s", unit);
+    if (f->run->per_machine)
+        print_error("  to stop and remove it   fleetctl destroy '%.*s*'", (int)size, unit);
+    else
+        print_error("  to stop and remove it   fleetctl destroy %s", unit);
 }
 
 static int sum_up(const struct follow *f)
@@ -346,46 +473,65 @@ static int sum_up(const struct follow *f)
     return f->failed_count > 0 ? CTL_EXIT_FAILED : CTL_EXIT_DONE;
 }
 
-/* The jobs have not ended. '*ret_ended': they are not wanted any more. */
-static int stop_waiting(const struct follow *f, int why, const struct err *err, bool *ret_ended)
+/* The jobs have not ended. A pipe cannot be attached to again, so its job is not wanted any more. */
+static int stop_waiting(const struct follow *f, int why, const struct err *err, enum run_fate *ret_fate)
 {
+    /* In a pipeline, SIGPIPE would end the command, too. */
+    const bool unwanted = f->run->pipe != NULL || (why == -EPIPE && f->run->ctl->options.run.pipe);
+
     switch (why) {
     case -ETIME: print_error("No longer waiting: --deadline was reached."); break;
     case -EINTR: print_error("Interrupted: no longer waiting."); break;
     case -EPIPE:
-        /* In a pipeline the signal would end the command, too. */
-        *ret_ended = f->run->ctl->options.run.pipe;
         __fpurge(stdout); /* The rest cannot be written, which is no further error. */
         clearerr(stdout);
-        print_error("Standard output was closed%s.", *ret_ended ? ": the command is stopped" : "");
+        print_error("Standard output was closed%s.", unwanted ? ": the command is stopped" : "");
         break;
     default: ctl_fail(err, why, "Error waiting for %s", f->run->unit);
     }
-    if (!*ret_ended)
+    *ret_fate = unwanted ? RUN_UNWANTED : RUN_GOES_ON;
+    if (!unwanted)
         say_rest(f);
     return why == -ETIME   ? RUN_EXIT_LATE
-           : why == -EINTR ? CTL_EXIT_INTERRUPTED
+           : why == -EINTR ? CTL_EXIT_INTERRUPTED - SIGINT + ending_signal
            : why == -EPIPE ? RUN_EXIT_UNREAD
                            : RUN_EXIT_FAILED;
 }
 
-static int follow_all(struct follow *f, bool *ret_ended)
+static int follow_all(struct follow *f, enum run_fate *ret_fate)
 {
     struct err err = {0};
+    int code;
 
     while (f->left.count > 0) {
-        int r = now_ms() >= f->deadline_ms ? -ETIME : follow_round(f, &err);
+        int r = now_ms() >= f->deadline_ms ? -ETIME
+                : f->run->pipe != NULL     ? pipe_round(f, &err)
+                                           : journal_round(f, &err);
 
         if (r == 0 && ferror(stdout) != 0 && f->left.count > 0)
             r = -EPIPE;
         if (r < 0)
-            return stop_waiting(f, r, &err, ret_ended);
+            return stop_waiting(f, r, &err, ret_fate);
     }
-    *ret_ended = true;
-    return f->several ? sum_up(f) : f->code;
+    *ret_fate = RUN_ENDED;
+    code = f->several ? sum_up(f) : f->code;
+    return code == 0 && (f->has_foreign || f->has_deleted) ? RUN_EXIT_FAILED : code;
 }
 
-int run_follow(const struct run_follow *run, bool *ret_ended)
+static void on_ending_signal(int number)
+{
+    ending_signal = number;
+    raise(SIGINT);
+}
+
+/* Lets the signal end the wait like Ctrl-C, unless it is ignored, as under nohup(1). */
+static void end_wait_on(int number)
+{
+    if (signal(number, on_ending_signal) == SIG_IGN)
+        signal(number, SIG_IGN);
+}
+
+int run_follow(const struct run_follow *run, enum run_fate *ret_fate)
 {
     const uint64_t now = now_ms(), deadline_ms = run->ctl->options.deadline_ms;
     struct follow f = {
@@ -397,15 +543,19 @@ int run_follow(const struct run_follow *run, bool *ret_ended)
         .silent = json_object(),
         .deadline_ms = deadline_ms > 0 ? now + deadline_ms : UINT64_MAX,
         .note_ms = now + FIRST_NOTE_MS,
+        .lost_ms = run->per_machine ? now + LOST_MS : UINT64_MAX,
     };
     struct interrupt interrupt;
     int code;
 
-    *ret_ended = false;
     signal(SIGPIPE, SIG_IGN); /* stop_waiting() says what becomes of the jobs. */
     strlist_copy(&f.left, run->jobs);
     interrupt_begin(&interrupt, run->ctl->api);
-    code = follow_all(&f, ret_ended);
+    if (run->pipe != NULL) {
+        end_wait_on(SIGTERM);
+        end_wait_on(SIGHUP);
+    }
+    code = follow_all(&f, ret_fate);
     interrupt_end(&interrupt, run->ctl->api);
     strlist_done(&f.left);
     strlist_done(&f.failed);

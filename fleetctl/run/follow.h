@@ -7,6 +7,7 @@
 
 #include "base/str.h"
 #include "fleetctl/ctl.h"
+#include "fleetctl/run/pipe.h"
 #include "units/file.h"
 
 enum run_exit {
@@ -27,8 +28,16 @@ struct run_follow {
     const char *label;          /* Marks their output. */
     const struct strlist *jobs; /* The unit, or the instances of the template. */
     const struct run_launch *launch;
+    bool per_machine;      /* The jobs are those of machines.h, and 'unit' is not stored. */
+    struct run_pipe *pipe; /* Has the job's streams; NULL: the output is in the journals. */
 };
 
-/* Returns the exit status for fleetctl: the command's own one, or whether all of several have succeeded.
- * *ret_ended: nobody needs the unit any more, because all have ended, or because a pipeline has. */
-int run_follow(const struct run_follow *run, bool *ret_ended);
+enum run_fate {
+    RUN_GOES_ON,
+    RUN_ENDED,
+    RUN_UNWANTED, /* The caller must stop the jobs: their output has no reader any more. */
+};
+
+/* Returns the exit status for fleetctl: the command's own one, or whether all of several have succeeded. It
+ * is not 0 if output is missing. */
+int run_follow(const struct run_follow *run, enum run_fate *ret_fate);

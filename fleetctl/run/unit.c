@@ -15,6 +15,7 @@
 #include "fleetctl/changes/local_files.h"
 #include "fleetctl/client/ssh.h"
 #include "fleetctl/output/output.h"
+#include "protocol/pipe.h"
 #include "units/exec_line.h"
 #include "units/options.h"
 #include "units/systemd_option.h"
@@ -51,8 +52,8 @@ int run_unit_read_input(int fd, char **ret, struct err *err)
     }
     if (size > INPUT_MAX)
         return err_set(err, -E2BIG,
-                       "the standard input has more than %d KiB, the limit for a job. Put it where the "
-                       "machines can read it, and add -p StandardInput=file:/PATH",
+                       "the standard input has more than %d KiB, the limit for a unit file. Use --pipe, or "
+                       "put it where the machines can read it and add -p StandardInput=file:/PATH",
                        INPUT_MAX / 1024);
     *ret = NULL;
     if (size > 0) {
@@ -93,27 +94,79 @@ static int refuse_unknown(const char *name, struct err *err)
     _cleanup_(freep) char *theirs = ours == NULL ? systemd_option_resembles(name) : NULL;
 
     if (ours == NULL && theirs == NULL)
-        return err_set(err, -EINVAL, "there is no property \"%s\" of services", name);
+        return err_set(
+            err, -EINVAL,
+            "there is no property \"%s\" of services. If it is a new one, add its section, as in Service.%s",
+            name, name);
     return err_set(err, -EINVAL, "there is no property \"%s\" (did you mean %s?)", name,
                    ours != NULL ? ours : theirs);
 }
 
-static int add_property(struct unit_file *file, const char *property, struct err *err)
+/* Why the property does not go with the other options of "run"; NULL: it does. */
+static const char *conflict_of(const struct run_unit *run, const char *name, const char *value)
 {
-    const size_t size = strcspn(property, "=");
-    _cleanup_(freep) char *name = xstrndup(property, size);
-    const char *value = property + size + 1, *section;
+    const bool reads_journal = run->options->run.wait && run->pipe_id == NULL;
+
+    for (size_t i = 0; i < ARRAY_SIZE(own); i++)
+        if (streq(own[i].name, name) && (own[i].value == NULL || !streq(own[i].value, value)))
+            return own[i].why;
+    if (streq(name, "Global") && xfleet_is_true(value))
+        return "use --all to run the command on every machine";
+    if (run_unit_is_per_machine(run->options) && str_has_suffix(name, "MachineID"))
+        return "use --machine, which may be repeated, to choose the machines";
+    if (reads_journal &&
+        (streq(name, "SyslogIdentifier") || (streq(name, "LogNamespace") && value[0] != '\0')))
+        return "--wait would not find the command's output in the journal. Use --pipe";
+    if (run->pipe_id != NULL && ((streq(name, "Restart") && !streq(value, "no")) ||
+                                 (streq(name, "FailureLimitBurst") && !streq(value, "1"))))
+        return "with --pipe the command runs only once, because its streams cannot be repeated. Use --wait";
+    return NULL;
+}
+
+/* Returns the section in "Service.Name", and moves *name behind it; NULL: the name has none. */
+static const char *take_section(const char **name)
+{
+    static const char *const sections[] = {"Unit", "Service", "X-Fleet"};
+
+    for (size_t i = 0; i < ARRAY_SIZE(sections); i++) {
+        const size_t size = strlen(sections[i]);
+
+        if (str_has_prefix(*name, sections[i]) && (*name)[size] == '.') {
+            *name += size + 1;
+            return sections[i];
+        }
+    }
+    return NULL;
+}
+
+const char *run_unit_property_name(const char *property)
+{
+    take_section(&property);
+    return property;
+}
+
+static int add_property(struct unit_file *file, const struct run_unit *run, const char *property,
+                        struct err *err)
+{
+    static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-";
+    const char *pair = property, *section = take_section(&pair);
+    const size_t size = strcspn(pair, "=");
+    _cleanup_(freep) char *name = xstrndup(pair, size);
+    const char *value = pair + size + 1, *why;
     enum xfleet_option ours;
 
-    if (size == 0 || property[size] == '\0')
+    if (size == 0 || pair[size] == '\0')
         return err_set(err, -EINVAL, "\"%s\" is not NAME=VALUE", property);
     if (strpbrk(property, "\r\n") != NULL)
         return err_set(err, -EINVAL, "%s has more than one line", name);
-    for (size_t i = 0; i < ARRAY_SIZE(own); i++)
-        if (streq(own[i].name, name) && (own[i].value == NULL || !streq(own[i].value, value)))
-            return err_set(err, -EINVAL, "%s: %s", property, own[i].why);
-    section = xfleet_find(name, &ours) ? "X-Fleet" : systemd_option_section(name);
+    if (strchr(name, '.') != NULL)
+        return err_set(err, -EINVAL, "%s: the section must be Unit, Service or X-Fleet", property);
+    why = conflict_of(run, name, value);
+    if (why != NULL)
+        return err_set(err, -EINVAL, "%s: %s", property, why);
     if (section == NULL)
+        section = xfleet_find(name, &ours) ? "X-Fleet" : systemd_option_section(name);
+    if (section == NULL || name[strspn(name, letters)] != '\0')
         return refuse_unknown(name, err);
     unit_file_add(file, section, name, value);
     return 0;
@@ -196,6 +249,27 @@ static int add_command(struct unit_file *file, const struct run_unit *run, struc
     return r;
 }
 
+static void add_formatted(struct unit_file *file, const char *section, const char *name, char *value)
+{
+    unit_file_add(file, section, name, value);
+    free(value);
+}
+
+/* docs/design/pipes.md explains the dependencies. */
+static void add_pipe(struct unit_file *file, const struct run_unit *run)
+{
+    const char *id = run->pipe_id;
+
+    add_formatted(file, "Unit", "BindsTo", xasprintf(PIPE_UNIT_PREFIX "%s.service", id));
+    add_formatted(file, "Unit", "Requires", xasprintf(PIPE_ONCE_UNIT_PREFIX "%s.service", id));
+    add_formatted(file, "Unit", "After",
+                  xasprintf(PIPE_UNIT_PREFIX "%s.service " PIPE_ONCE_UNIT_PREFIX "%s.service", id, id));
+    if (run->pipes_input)
+        add_formatted(file, "Service", "StandardInput", xasprintf("file:" PIPE_DIRECTORY "/%s/stdin", id));
+    add_formatted(file, "Service", "StandardOutput", xasprintf("file:" PIPE_DIRECTORY "/%s/stdout", id));
+    add_formatted(file, "Service", "StandardError", xasprintf("file:" PIPE_DIRECTORY "/%s/stderr", id));
+}
+
 static int add_service(struct unit_file *file, const struct run_unit *run, struct err *err)
 {
     const struct run_options *o = &run->options->run;
@@ -213,6 +287,8 @@ static int add_service(struct unit_file *file, const struct run_unit *run, struc
         unit_file_add(file, "Service", "StandardInput", "data");
         unit_file_add(file, "Service", "StandardInputData", run->input);
     }
+    if (run->pipe_id != NULL)
+        add_pipe(file, run);
     add_text(file, "User", o->uid);
     add_text(file, "Group", o->gid);
     add_text(file, "Nice", o->nice);
@@ -221,6 +297,9 @@ static int add_service(struct unit_file *file, const struct run_unit *run, struc
             xasprintf("%s%s", o->slice, str_has_suffix(o->slice, ".slice") ? "" : ".slice");
 
         add_text(file, "Slice", slice);
+    } else if (strchr(run->unit, '@') != NULL) {
+        /* systemd would make a slice for the template's name, and keep it until the next boot. */
+        unit_file_add(file, "Service", "Slice", "system.slice");
     }
     r = add_directory(file, o, err);
     return r < 0 ? r : add_environment(file, &o->environment, err);
@@ -237,7 +316,9 @@ static void add_fleet(struct unit_file *file, const struct run_unit *run)
         unit_file_add(file, "X-Fleet", "FailureLimitBurst", "1");
     if (!has_option(file, "RemoveAfterSec") && !o->keep)
         unit_file_add(file, "X-Fleet", "RemoveAfterSec", KEPT);
-    if (run->machine_id != NULL)
+    if (run_unit_is_per_machine(run->options))
+        unit_file_add(file, "X-Fleet", "MachineID", "%i");
+    else if (run->machine_id != NULL)
         unit_file_add(file, "X-Fleet", "MachineID", run->machine_id);
     if (run_unit_is_array(run->options)) {
         snprintf(text, sizeof text, "%d", o->times);
@@ -254,13 +335,32 @@ bool run_unit_is_array(const struct ctl_options *options)
     return options->run.times > 0;
 }
 
+bool run_unit_is_per_machine(const struct ctl_options *options)
+{
+    return options->all || options->machines.count > 1;
+}
+
+/* Whether fleet does not know the option: the user has named its section, so it may be a new one of systemd.
+ */
+static bool is_new(const struct unit_option *option)
+{
+    enum xfleet_option ours;
+
+    return !streq(option->section, "X-Fleet") && systemd_option_section(option->name) == NULL &&
+           !xfleet_find(option->name, &ours);
+}
+
 /* Refuses values without an effect, which are only a warning in a unit file. */
 static int check_values(const struct unit_file *file, const char *unit, struct err *err)
 {
+    _cleanup_(unit_file_freep) struct unit_file *known = unit_file_new();
     struct unit_warnings warnings = {0};
     int r = 0;
 
-    unit_warnings_find(file, unit, &warnings);
+    for (size_t i = 0; i < file->count; i++)
+        if (!is_new(&file->options[i]))
+            unit_file_add(known, file->options[i].section, file->options[i].name, file->options[i].value);
+    unit_warnings_find(known, unit, &warnings);
     if (warnings.count > 0)
         r = err_set(err, -EINVAL, "%s%s%s", warnings.items[0].what,
                     warnings.items[0].suggestion != NULL ? ": " : "",
@@ -279,7 +379,7 @@ int run_unit_new(const struct run_unit *run, struct unit_file **ret, struct err 
     add_description(file, run);
     r = add_service(file, run, err);
     for (size_t i = 0; i < properties->count && r == 0; i++) {
-        r = add_property(file, properties->items[i], err);
+        r = add_property(file, run, properties->items[i], err);
         if (r < 0)
             r = err_prefix(err, r, "--property");
     }

@@ -21,10 +21,18 @@ struct run_unit {
     const char *label;      /* Marks the output of this run in the journals. */
     const char *machine_id; /* The only machine for it; NULL: any. */
     const char *input;      /* The standard input as base64; NULL: none. */
+    const char *pipe_id; /* Its standard streams go through this relay; NULL: output goes to the journal. */
+    bool pipes_input;    /* The relay also has its standard input. */
 };
 
 /* Whether there are several runs, which are instances of a template. */
 bool run_unit_is_array(const struct ctl_options *options);
+
+/* Whether there is one job for each of several machines (machines.h). */
+bool run_unit_is_per_machine(const struct ctl_options *options);
+
+/* Returns "Name=value" of a property that may begin with a section, as in "Service.Name=value". */
+const char *run_unit_property_name(const char *property);
 
 /* The caller owns *ret. Fails with -EINVAL or -E2BIG if the command, an option or a property is wrong. */
 int run_unit_new(const struct run_unit *run, struct unit_file **ret, struct err *err);

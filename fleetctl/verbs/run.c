@@ -12,19 +12,23 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/hex.h"
 #include "fleetctl/changes/change.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/machine.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/run/check.h"
 #include "fleetctl/run/follow.h"
+#include "fleetctl/run/machines.h"
 #include "fleetctl/run/unit.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/wait/wait.h"
+#include "protocol/pipe.h"
 #include "units/name.h"
 #include "units/requirements.h"
 
-#define BEGIN_MS 10000 /* Without --wait: for the machine that gets the command. */
+#define BEGIN_MS    10000 /* Without --wait: for the machine that gets the command. */
+#define LEVEL_PIPES 8     /* The feature level at which all machines have the relay. */
 
 struct run {
     struct ctl *ctl;
@@ -33,6 +37,9 @@ struct run {
     struct strlist jobs;
     struct unit_file *file;
     struct run_launch launch;
+    bool per_machine;           /* See machines.h. */
+    size_t missed;              /* Machines that --all leaves out only because they do not respond. */
+    char pipe_id[PIPE_ID_SIZE]; /* "": the output goes through the journal. */
 };
 
 static void run_done(struct run *run)
@@ -54,7 +61,8 @@ static int refuse(const char *why)
 static int check_options(const struct ctl_options *o, size_t word_count)
 {
     const struct run_options *run = &o->run;
-    const bool times = run->times != -1, parallel = run->parallel != -1;
+    const bool times = run->times != -1, parallel = run->parallel != -1,
+               per_machine = run_unit_is_per_machine(o);
 
     if (o->units.count > 1)
         return refuse("--unit can be given only once");
@@ -66,8 +74,17 @@ static int check_options(const struct ctl_options *o, size_t word_count)
         print_error("--times must be between 1 and %d", REPLICAS_MAX);
         return CTL_EXIT_USAGE;
     }
-    if (parallel && (!times || run->parallel < 1))
-        return refuse(times ? "--parallel must be at least 1" : "--parallel needs --times");
+    if (parallel && !times && !per_machine)
+        return refuse("--parallel needs --times, --all or several --machine options");
+    if (parallel && run->parallel < 1)
+        return refuse("--parallel must be at least 1");
+    if (o->all && o->machines.count > 0)
+        return refuse("--all cannot be used with --machine");
+    if (per_machine && times)
+        return refuse("--times cannot be used with --all or several --machine options");
+    if (per_machine && run->pipe)
+        return refuse(
+            "--pipe connects to one command, and cannot be used with --all or several --machine options");
     return CTL_EXIT_DONE;
 }
 
@@ -99,19 +116,26 @@ static int choose_names(struct run *run, struct err *err)
             ? xasprintf("run-%08x", random)
             : xstrndup(given, strlen(given) - (str_has_suffix(given, ".service") ? strlen(".service") : 0));
     run->label = given == NULL ? xstrdup(stem) : xasprintf("%s-%08x", stem, random);
-    run->unit = xasprintf("%s%s.service", stem, run_unit_is_array(o) ? "@" : "");
+    run->unit = xasprintf("%s%s.service", stem, run_unit_is_array(o) || run->per_machine ? "@" : "");
     r = unit_name_check_stored(run->unit, err);
-    add_jobs(run, o->run.times);
+    if (!run->per_machine)
+        add_jobs(run, o->run.times);
     return r < 0 ? err_prefix(err, r, "--unit=%s", given) : 0;
 }
 
-static int read_machine(struct ctl *ctl, json_t *ids)
+/* One job for each of the machines in 'ids'; for --all, for each machine that fits. */
+static int add_machine_jobs(struct run *run, json_t *ids, struct err *err)
 {
-    char *words[] = {ctl->options.machine};
+    const int stem_size = (int)(strlen(run->unit) - strlen(".service"));
+    _cleanup_(freep) char *probe = xasprintf("%s.service", run->label);
+    const json_t *id;
+    size_t i;
+    const int r =
+        run->ctl->options.all ? run_machines_choose(run->ctl, probe, run->file, ids, &run->missed, err) : 0;
 
-    if (ctl->options.machine == NULL)
-        return CTL_EXIT_DONE;
-    return machine_read_ids(ctl, &(struct strlist){.items = words, .count = 1}, ids);
+    json_array_foreach (ids, i, id)
+        strlist_take(&run->jobs, xasprintf("%.*s%s.service", stem_size, run->unit, json_string_value(id)));
+    return r;
 }
 
 /* Whether standard input has something for the command: it is no terminal, and not /dev/null. */
@@ -120,7 +144,7 @@ static bool has_input(const struct ctl_options *o)
     struct stat input, null;
 
     for (size_t i = 0; i < o->properties.count; i++)
-        if (str_has_prefix(o->properties.items[i], "StandardInput"))
+        if (str_has_prefix(run_unit_property_name(o->properties.items[i]), "StandardInput"))
             return false;
     return !isatty(STDIN_FILENO) && fstat(STDIN_FILENO, &input) == 0 &&
            !(S_ISCHR(input.st_mode) && stat("/dev/null", &null) == 0 && input.st_rdev == null.st_rdev);
@@ -135,25 +159,68 @@ static bool has_values(const struct ctl_options *o)
            run->nice != NULL || run->slice != NULL || run->working_directory != NULL;
 }
 
+/* Says, also with --quiet, that --pipe works like --wait. */
+static void warn_of_journal(const char *why, bool stores_input)
+{
+    if (!isatty(STDOUT_FILENO))
+        print_error("WARNING: %s: the output goes through the journal, which drops empty lines and trailing "
+                    "blanks, and mixes in standard error",
+                    why);
+    if (stores_input)
+        print_error("WARNING: %s: the input is stored in the unit file, which other users can read", why);
+}
+
+/* Gives the job a relay, if that is possible. Returns 0 and why it is not, or fails like ctl_api_call(). */
+static int choose_pipe(struct run *run, const char **ret_why_not, struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *level = NULL;
+    uint8_t random[PIPE_ID_BYTES];
+    int r;
+
+    if (run_unit_is_array(&run->ctl->options)) {
+        *ret_why_not = "--pipe cannot pass bytes with --times";
+        return 0;
+    }
+    r = ctl_api_call(run->ctl->api, "GET", "level", NULL, 0, &level, err);
+    if (r < 0 && r != -ENOENT)
+        return r;
+    if (json_integer_value(json_object_get(level, "level")) < LEVEL_PIPES) {
+        *ret_why_not = "--pipe needs fleet 2.8.0 on all machines";
+        return 0;
+    }
+    if (getrandom(random, sizeof random, 0) != sizeof random)
+        return err_set(err, -errno, "cannot get random numbers: %s", strerror(errno));
+    id_to_hex(random, sizeof random, run->pipe_id);
+    return 0;
+}
+
 static int make_unit(struct run *run, const struct strlist *command, const char *machine_id, struct err *err)
 {
     _cleanup_(freep) char *input = NULL;
     struct run_unit unit = {.options = &run->ctl->options, .command = command, .machine_id = machine_id};
+    const char *why_no_pipe = NULL;
     int r = choose_names(run, err);
 
+    if (r == 0 && unit.options->run.pipe)
+        r = choose_pipe(run, &why_no_pipe, err);
     unit.unit = run->unit;
     unit.label = run->label;
+    unit.pipe_id = run->pipe_id[0] != '\0' ? run->pipe_id : NULL;
+    unit.pipes_input = has_input(unit.options);
     /* A mistake is reported before it reads anything. */
     if (r == 0)
         r = run_unit_new(&unit, &run->file, err);
     if (r == 0 && has_values(unit.options))
         r = run_check(run->file, err);
-    if (r < 0 || !has_input(unit.options))
+    if (r == 0 && unit.pipe_id == NULL && has_input(unit.options))
+        r = run_unit_read_input(STDIN_FILENO, &input, err);
+    if (r == 0 && why_no_pipe != NULL)
+        warn_of_journal(why_no_pipe, input != NULL);
+    if (r < 0 || input == NULL)
         return r;
     unit_file_free(TAKE_PTR(run->file));
-    r = run_unit_read_input(STDIN_FILENO, &input, err);
     unit.input = input;
-    return r < 0 ? r : run_unit_new(&unit, &run->file, err);
+    return run_unit_new(&unit, &run->file, err);
 }
 
 /* ---- the cluster ---- */
@@ -172,6 +239,27 @@ static const char *stored_option(const json_t *unit, const char *name)
     return value;
 }
 
+/* Finds the jobs of an earlier command for several machines. *ret is one of them. */
+static int find_machine_jobs(struct run *run, json_t **ret, struct err *err)
+{
+    _cleanup_(freep) char *prefix = xstrndup(run->unit, strlen(run->unit) - strlen(".service"));
+    _cleanup_(json_decrefp) json_t *units = NULL;
+    json_t *unit;
+    size_t i;
+    const int r = ctl_read_all(run->ctl, "units", "units", false, &units, err);
+
+    json_array_foreach (units, i, unit) {
+        if (!str_has_prefix(ctl_api_text(unit, "name"), prefix) ||
+            !streq(stored_option(unit, "MachineID"), "%i"))
+            continue;
+        if (!run->per_machine)
+            *ret = json_incref(unit);
+        run->per_machine = true;
+        strlist_add(&run->jobs, ctl_api_text(unit, "name"));
+    }
+    return r < 0 ? r : run->per_machine ? 0 : err_set(err, -ENOENT, "unit does not exist");
+}
+
 /* Reads what "run" has stored before. */
 static int find_earlier(struct run *run, struct err *err)
 {
@@ -180,6 +268,7 @@ static int find_earlier(struct run *run, struct err *err)
     _cleanup_(json_decrefp) json_t *unit = NULL;
     int r;
 
+    run->per_machine = false;
     run->unit = xasprintf("%.*s.service", (int)size, given);
     r = ctl_api_get(run->ctl->api, "units", run->unit, &unit, err);
     if (r == -ENOENT && strchr(given, '@') == NULL) { /* It may be an array. */
@@ -187,24 +276,50 @@ static int find_earlier(struct run *run, struct err *err)
         run->unit = xasprintf("%.*s@.service", (int)size, given);
         r = ctl_api_get(run->ctl->api, "units", run->unit, &unit, err);
     }
+    if (r == -ENOENT && str_has_suffix(run->unit, "@.service"))
+        r = find_machine_jobs(run, &unit, err);
     if (r < 0)
         return err_prefix(err, r, "%s", given);
+    if (str_has_prefix(stored_option(unit, "StandardError"), "file:" PIPE_DIRECTORY "/"))
+        return err_set(err, -EINVAL, "%s was started with --pipe: only that fleetctl gets its output",
+                       run->unit);
+    if (stored_option(unit, "LogNamespace")[0] != '\0')
+        return err_set(err, -EINVAL, "%s has LogNamespace=: --wait cannot read its output", run->unit);
+    if (run->ctl->options.run.pipe)
+        warn_of_journal("the command was started without --pipe", false);
     run->label = xstrdup(stored_option(unit, "SyslogIdentifier"));
     if (run->label[0] == '\0')
         return err_set(err, -EINVAL, "%s was not created by \"fleetctl run\"", run->unit);
     snprintf(run->launch.hash, sizeof run->launch.hash, "%s", ctl_api_text(unit, "hash"));
-    add_jobs(run, atoi(stored_option(unit, "Replicas")));
+    if (!run->per_machine)
+        add_jobs(run, atoi(stored_option(unit, "Replicas")));
     run->ctl->options.run.keep =
         run->ctl->options.run.keep || stored_option(unit, "RemoveAfterSec")[0] == '\0';
     return 0;
 }
 
+/* The units that are stored for the command. */
+static struct strlist stored_names(struct run *run)
+{
+    return run->per_machine ? run->jobs : (struct strlist){.items = &run->unit, .count = 1};
+}
+
+static json_t *new_units(struct run *run)
+{
+    _cleanup_(json_decrefp) json_t *options = cluster_units_write_options(run->file);
+    const struct strlist names = stored_names(run);
+    json_t *changes = json_array();
+
+    for (size_t i = 0; i < names.count; i++)
+        json_array_append_new(changes,
+                              json_pack("{s:s, s:s, s:b, s:O}", "name", names.items[i], "desiredState",
+                                        "launched", "ifAbsent", 1, "options", options));
+    return changes;
+}
+
 static int create(struct run *run, json_t *generations, struct err *err)
 {
-    _cleanup_(json_decrefp) json_t *changes =
-        json_pack("[{s:s, s:s, s:b, s:o}]", "name", run->unit, "desiredState", "launched", "ifAbsent", 1,
-                  "options", cluster_units_write_options(run->file));
-    _cleanup_(json_decrefp) json_t *replies = json_array();
+    _cleanup_(json_decrefp) json_t *changes = new_units(run), *replies = json_array();
     struct change_request c = {.units = changes, .replies = replies};
     const int r = change_send(run->ctl->api, &c, err);
 
@@ -217,28 +332,61 @@ static int create(struct run *run, json_t *generations, struct err *err)
     return r;
 }
 
-/* Removes the unit, and does not wait until the machines have. If that fails, RemoveAfterSec= removes it. A
- * unit that another user has replaced or started again stays. */
-static void remove_unit(const struct run *run)
+/* Removes or only stops units, and does not wait until the machines have. A unit that another user has
+ * replaced or started again stays. */
+static int end_units(const struct run *run, char *const *names, size_t count, bool destroy)
 {
-    _cleanup_(json_decrefp)
-        json_t *changes = json_pack("[{s:s, s:b, s:s, s:I}]", "name", run->unit, "destroy", 1, "ifHash",
-                                    run->launch.hash, "ifLaunchedBy", run->launch.version),
-               *generations = json_object();
-    struct err err = {0};
+    _cleanup_(json_decrefp) json_t *changes = json_array(), *generations = json_object();
 
-    change_post(run->ctl->api, changes, generations, &err);
+    for (size_t i = 0; i < count; i++) {
+        json_t *change = json_pack("{s:s, s:s, s:I}", "name", names[i], "ifHash", run->launch.hash,
+                                   "ifLaunchedBy", run->launch.version);
+
+        json_object_set_new(change, destroy ? "destroy" : "desiredState",
+                            destroy ? json_true() : json_string("inactive"));
+        json_array_append_new(changes, change);
+    }
+    return change_post(run->ctl->api, changes, generations, NULL);
 }
 
-static int wait_for_end(const struct run *run)
+/* If this fails, RemoveAfterSec= removes the units. */
+static void clean_up(struct run *run, enum run_fate fate)
 {
-    const struct run_follow follow = {
-        .ctl = run->ctl, .unit = run->unit, .label = run->label, .jobs = &run->jobs, .launch = &run->launch};
-    bool ended;
-    int code = run_follow(&follow, &ended);
+    const bool keep = run->ctl->options.run.keep;
+    const struct strlist names = stored_names(run);
+    int r;
 
-    if (ended && !run->ctl->options.run.keep)
-        remove_unit(run);
+    if (fate == RUN_GOES_ON || (fate == RUN_ENDED && keep))
+        return;
+    r = end_units(run, names.items, names.count, !keep);
+    /* One unit that is gone fails the whole request. */
+    for (size_t i = 0; i < names.count && names.count > 1 && (r == -ENOENT || r == -EEXIST); i++)
+        end_units(run, &names.items[i], 1, !keep);
+}
+
+static int wait_for_end(struct run *run)
+{
+    struct ctl *ctl = run->ctl;
+    _cleanup_(run_pipe_freep) struct run_pipe *pipe =
+        run->pipe_id[0] != '\0' ? run_pipe_new(ctl->api, run->unit, run->pipe_id, has_input(&ctl->options))
+                                : NULL;
+    const struct run_follow follow = {.ctl = ctl,
+                                      .unit = run->unit,
+                                      .label = run->label,
+                                      .jobs = &run->jobs,
+                                      .launch = &run->launch,
+                                      .per_machine = run->per_machine,
+                                      .pipe = pipe};
+    enum run_fate fate;
+    const int code = run_follow(&follow, &fate);
+    bool is_closed;
+
+    clean_up(run, fate); /* First, or the cluster would retry the job that the relay stops. */
+    is_closed = pipe == NULL || run_pipe_close(pipe);
+    if (pipe != NULL && fate == RUN_UNWANTED && (!is_closed || code != RUN_EXIT_UNREAD))
+        print_error("The output is incomplete. %s, and does not run again.",
+                    is_closed ? "The command is stopped"
+                              : "If the command still runs, it is stopped within a few minutes");
     return code;
 }
 
@@ -260,35 +408,42 @@ static int say_begun(const struct run *run, const json_t *generations)
     return CTL_EXIT_DONE;
 }
 
+/* 'ids' are the machines that the options name. */
+static int launch(struct run *run, const struct strlist *command, json_t *ids, json_t *generations,
+                  struct err *err)
+{
+    int r = make_unit(run, command, json_string_value(json_array_get(ids, 0)), err);
+
+    if (r == 0 && run->per_machine)
+        r = add_machine_jobs(run, ids, err);
+    return r < 0 ? r : create(run, generations, err);
+}
+
 int verb_run_command(struct ctl *ctl, const struct strlist *args)
 {
-    _cleanup_(run_done) struct run run = {.ctl = ctl};
-    _cleanup_(json_decrefp) json_t *generations = json_object(), *ids = json_array();
     struct ctl_options *o = &ctl->options;
-    const int failed = o->run.wait || o->run.pipe ? RUN_EXIT_FAILED : CTL_EXIT_FAILED;
+    _cleanup_(run_done) struct run run = {.ctl = ctl, .per_machine = run_unit_is_per_machine(o)};
+    _cleanup_(json_decrefp) json_t *generations = json_object(), *ids = json_array();
     struct err err = {0};
-    int code, r;
+    int code, failed, r;
 
-    o->run.wait = o->run.wait || o->run.pipe;
+    o->run.wait = o->run.wait || o->run.pipe || (run.per_machine && !o->no_block);
+    failed = o->run.wait ? RUN_EXIT_FAILED : CTL_EXIT_FAILED;
     code = check_options(o, args->count);
-    if (code == CTL_EXIT_DONE && read_machine(ctl, ids) != CTL_EXIT_DONE)
-        code = failed;
     if (code != CTL_EXIT_DONE)
         return code;
-    if (args->count == 0) {
-        r = find_earlier(&run, &err);
-    } else {
-        r = make_unit(&run, args, json_string_value(json_array_get(ids, 0)), &err);
-        if (r == 0)
-            r = create(&run, generations, &err);
-    }
+    if (o->machines.count > 0 && machine_read_ids(ctl, &o->machines, ids) != CTL_EXIT_DONE)
+        return failed;
+    r = args->count == 0 ? find_earlier(&run, &err) : launch(&run, args, ids, generations, &err);
     if (r < 0) {
         ctl_fail(&err, r, "Error running the command");
         return failed;
     }
     if (!o->quiet)
         print_error("Running as unit: %s", run.unit);
-    if (o->run.wait)
-        return wait_for_end(&run);
-    return o->no_block ? CTL_EXIT_DONE : say_begun(&run, generations);
+    code = o->run.wait ? wait_for_end(&run) : o->no_block ? CTL_EXIT_DONE : say_begun(&run, generations);
+    if (run.missed > 0)
+        print_error("The command has not run on %zu unreachable machine%s", run.missed,
+                    run.missed > 1 ? "s" : "");
+    return code == CTL_EXIT_DONE && run.missed > 0 ? CTL_EXIT_FAILED : code;
 }

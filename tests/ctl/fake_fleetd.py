@@ -87,7 +87,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         path = urllib.parse.unquote(url.path)
         query = dict(urllib.parse.parse_qsl(url.query))
         fake = self.server.fake
-        obj = json.loads(body) if body else None
+        obj = json.loads(body.partition(b"\n")[0] if path.endswith("/pipe") else body) if body else None
         path = path[len(PREFIX):] if path.startswith(PREFIX) else "?" + path
         with fake.lock:
             fake.log.append((self.command, path, query, obj, size))

@@ -4,6 +4,8 @@
 from __future__ import annotations
 
 import base64
+import json
+import os
 import re
 import shutil
 import signal
@@ -100,7 +102,11 @@ WRONG = [
     (["-p", "ReserveMemory=x"], "expected a size such as 512M"),
     (["-p", "Type=simple"], "For a service write a unit file"),
     (["-p", "ExecStart=x"], "give the command after the options"),
-    (["-p", "Global=yes"], "RunOnce cannot be used with Global"),
+    (["-p", "Global=yes"], "use --all"),
+    (["-p", "Srvice.Nice=1"], "the section must be Unit, Service or X-Fleet"),
+    (["-p", "Unit.MemoryMax=1G"], "it belongs in [Service]"),
+    (["-p", "Service.Type=simple"], "For a service write a unit file"),
+    (["-p", "Service.A b=1"], 'there is no property "A b"'),
     (["--setenv=NOSUCH"], "the variable is not set here"),
 ]
 
@@ -124,7 +130,9 @@ def test_run_has_systemd_check_values(b: Bench) -> None:
 USAGE: list[tuple[list[str], str]] = [
     ([], "No command given"), (["--wait"], "No command given"), (["--wait", "--no-block", "x"], "--no-block"),
     (["--times=0", "x"], "--times must be between 1 and"), (["--times=2000", "x"], "--times must be between 1 and"),
-    (["--parallel=2", "x"], "--parallel needs --times"), (["-u", "a", "-u", "b", "x"], "once")]
+    (["--parallel=2", "x"], "--parallel needs --times"), (["-u", "a", "-u", "b", "x"], "once"),
+    (["--all", "--machine=node1", "x"], "--all cannot be used with --machine"), (["--all", "--times=2", "x"], "--times cannot"),
+    (["--all", "--pipe", "x"], "--pipe connects to one command"), (["--failed", "x"], "--failed")]
 
 
 def test_run_refuses_wrong_options(b: Bench) -> None:
@@ -164,7 +172,7 @@ def test_run_output_that_is_no_text(b: Bench) -> None:
     ends(b, entries=[{"MESSAGE": [65, 228, 27]}, line("b", _LINE_BREAK="nul")])
     p = subprocess.run([b.program, "--endpoint=unix://" + b.socket, "run", "-qP", "x"], stdin=subprocess.DEVNULL,
                        capture_output=True, check=True, timeout=60)
-    assert p.stdout == b"A\xe4\x1b\nb\0", p
+    assert p.stdout == b"A\xe4\x1b\nb\0" and b"WARNING: --pipe needs fleet 2.8.0" in p.stderr, p
 
 
 def test_run_keep(b: Bench) -> None:
@@ -294,6 +302,104 @@ def test_run_an_array(b: Bench) -> None:
              "1 of 3 have failed: 2 (exit status 7)\n")
     [unit] = b.posted()[0]["units"]
     assert unit["name"] == "x@.service"
-    for option in ("Service.ExecStart=:echo %i %%d", "X-Fleet.Replicas=3", "X-Fleet.MaxPer=cluster=2"):
+    for option in ("Service.ExecStart=:echo %i %%d", "X-Fleet.Replicas=3", "X-Fleet.MaxPer=cluster=2", "Service.Slice=system.slice"):
         assert option in options_of(b)
     assert destroyed(b) == ["x@.service"]
+
+
+def test_run_takes_new_options_of_systemd(b: Bench) -> None:
+    b.expect(["run", "-q", "-p", "StateDirectoryQuota=1G", "-p", "ConditionVersion=systemd >= 258", "-p", "Service.OfNextYear=1",
+              "-p", "Unit.Conflicts=a.service", "true"], 0, "", None)
+    assert {"Service.StateDirectoryQuota=1G", "Unit.ConditionVersion=systemd >= 258", "Service.OfNextYear=1",
+            "Unit.Conflicts=a.service"} <= set(options_of(b))
+
+
+def test_run_refuses_to_wait_for_output_that_it_cannot_find(b: Bench) -> None:
+    for option in ("LogNamespace=x", "Service.LogNamespace=x", "SyslogIdentifier=x"):
+        b.expect(["run", "--wait", "-p", option, "true"], 125, "", ["Use --pipe"])
+    assert b.posted() == []
+    b.expect(["run", "-q", "-u", "x", "-p", "LogNamespace=x", "true"], 0, "", "")
+    b.expect(["run", "--wait", "-u", "x"], 125, "", ["has LogNamespace="])
+
+
+def ended_on(machine: Json | None, *entries: Json) -> Json:
+    run = {"run": 1, "result": "succeeded", "machineID": NODE1, "hostname": "node1"}
+    return {"entries": entries, "machines": [] if machine is None else [{"machineID": NODE1, "hostname": "node1"} | machine],
+            "units": [{"name": "x.service", "ended": True, "result": "succeeded", "runs": [run]}]}
+
+
+def test_run_waits_for_a_machine_that_has_the_output(b: Bench) -> None:
+    b.fake.on("POST", "/output", times=2, json=ended_on({"error": "it does not answer", "machineState": "stopped"}))
+    b.fake.on("POST", "/output", json=ended_on({}, line("late")))
+    b.expect(["run", "--wait", "-q", "-u", "x", "x"], 0, "late\n", ["it does not answer"])
+
+
+def test_run_fails_if_output_is_missing(b: Bench) -> None:
+    machines: list[Json | None] = [{"error": "no heartbeat", "machineState": "lost"}, None, {"foreignLines": True},
+                                   {"deletedLines": True}]
+    for machine in machines:
+        b.clean()
+        b.fake.on("POST", "/output", json=ended_on(machine))
+        b.expect(["run", "--wait", "-q", "-u", "x", "x"], 125, "", ["incomplete"])
+
+
+def test_run_uses_several_machines(b: Bench) -> None:
+    ends(b)
+    b.expect(["run", "-q", "-u", "x", "--machine=node1", "--machine=node2", "--machine=aaaaaaaa", "hostname"], 0, "", "")
+    names = [f"x@{machine['id']}.service" for machine in b.fake.machines]
+    assert [unit["name"] for unit in b.posted()[0]["units"]] == names == [unit["name"] for unit in b.posted()[-1]["units"]]
+    b.expect(["run", "--all", "-p", "MachineID=node1", "x"], 125, "", ["use --machine"])
+
+
+def piped(b: Bench, *replies: tuple[Json, bytes]) -> None:
+    """The relay gives its key, and then these replies. The job ends with the last one."""
+    b.fake.on("GET", "/level", json={"level": 8})
+    running = {"units": [{"name": "x.service", "machineID": NODE1}], "machines": [{"machineID": NODE1, "hostname": "node1"}]}
+    b.fake.on("POST", "/pipe", times=1, json=running | {"key": "1" * 32})
+    for number, (reply, data) in enumerate(replies, 1):
+        head = (ended_on({}) if number == len(replies) else running) | {"inputOffset": 0, "outputBytes": len(data)} | reply
+        b.fake.on("POST", "/pipe", times=1, raw=json.dumps(head).encode() + b"\n" + data)
+    b.fake.on("POST", "/pipe", json={"absent": True})
+
+
+def test_run_pipe_repeats_a_request_without_a_response(b: Bench) -> None:
+    piped(b, ({}, b"a \n\n"), ({"outputBytes": 2, "errorBytes": 1}, b"\0be"))
+    b.fake.rules.insert(-2, {"method": "POST", "path": "/pipe", "times": 1, "stale": None, "close": True})
+    b.expect(["run", "--pipe", "-q", "-u", "x", "x"], 0, "a \n\n\0b", "e")
+    sent = [request[3] for request in b.fake.requests("POST", "/pipe")]
+    assert [body.get("outputOffset") for body in sent] == [None, 0, 4, 4, None] and sent[-1]["close"], sent
+
+
+def test_run_pipe_fails_if_the_streams_break(b: Bench) -> None:
+    interrupted = {"units": [{"name": "x.service", "runs": [{"run": 1, "result": "interrupted", "reason": "drained"}]}]}
+    cases: list[tuple[Json, str]] = [
+        ({"absent": True}, "is closed"), (interrupted, "interrupted on node1: drained"),
+        ({"units": [{"name": "x.service", "machineID": "b" * 32}]}, "moved away"),
+        ({"outputBytes": 9}, "does not continue"), ({"inputOffset": 9}, "does not continue")]
+    for reply, why in cases:
+        b.clean()
+        piped(b, ({}, b"a"), (reply, b""))
+        b.expect(["run", "--pipe", "-q", "-u", "x", "x"], 125, "a", [why, "The output is incomplete"])
+        assert b.posted()[-1]["units"][0]["destroy"]
+
+
+def test_run_pipe_runs_the_command_once(b: Bench) -> None:
+    piped(b)
+    for option in ("Restart=on-failure", "FailureLimitBurst=2"):
+        b.expect(["run", "--pipe", "-p", option, "x"], 125, "", ["runs only once"])
+    assert b.posted() == []
+
+
+def test_run_pipe_warns_if_it_stores_the_input(b: Bench) -> None:
+    ends(b)
+    b.expect(["run", "--pipe", "-q", "cat"], 0, "", ["needs fleet 2.8.0", "the input is stored in the unit file"], stdin="x")
+
+
+def test_run_pipe_sends_no_control_characters_to_a_terminal(b: Bench) -> None:
+    """Also if a character or a colour is split between two responses."""
+    piped(b, ({}, b"\xc3"), ({}, b"\xa4\x1b[3"), ({}, b"1mx\x1b]0;title\x07\x1b"))
+    master, slave = os.openpty()
+    with open(master, "rb", buffering=0) as screen, open(slave, "w") as terminal:
+        assert b.run("run", "--pipe", "-q", "-u", "x", "x", stdout=terminal)[0] == 0
+        print(".", file=terminal, flush=True)
+        assert screen.readline() == b"\xc3\xa4\x1b[31mx ]0;title  .\r\n"
