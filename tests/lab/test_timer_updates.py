@@ -102,6 +102,28 @@ def test_apply_lets_any_kind_of_run_finish(cluster: Cluster) -> None:
 
 
 @lab_test(hosts=2, long=True, deadline_s=240)
+def test_a_global_timer_runs_on_while_fleetd_is_down(cluster: Cluster) -> None:
+    """The new revision waits for a run when fleetd stops. The next runs do not wait for fleetd."""
+    one, directory = begin(cluster, "trim")
+    everywhere = "Global=yes"
+    hold(one, "trim")
+    write_timer(one, directory, "trim", OFTEN, everywhere)
+    write_service(one, directory, "trim", 1, fleet=everywhere)
+    cluster.ctl(one, "apply", directory)
+    wait_log(one, "trim", 1)
+    write_service(one, directory, "trim", 2, fleet=everywhere)
+    cluster.ctl(one, "apply", directory)
+    wait_deferred(one, "trim")
+    one.systemctl("stop", "fleetd")
+    release(one, "trim")
+    assert wait_log(one, "trim", 4)[:4] == ["begin 1", "success 1"] * 2
+    one.systemctl("start", "fleetd")
+    cluster.wait_ready(2)
+    lines = wait_until(lambda: log_of(one, "trim"), 30, "a run of the new revision", accept=lambda found: "success 2" in found)
+    assert all(end == start.replace("begin", "success") for start, end in zip(lines[::2], lines[1::2])), lines
+
+
+@lab_test(hosts=2, long=True, deadline_s=240)
 def test_only_a_stop_interrupts_a_run(cluster: Cluster) -> None:
     one, directory = begin(cluster, "night")
     hold(one, "night")

@@ -594,6 +594,7 @@ static void test_the_planned_time_of_a_run(void **state)
     begin(&w, NULL);
     timer = agent_unit_new(&w.agent, "a.timer");
     timer->timer.starts = xstrdup("a.service");
+    DL_APPEND2(w.agent.timers, timer, timer.prev, timer.next);
     timer->timer.seen = (struct agent_timer){.planned_ms = 60000, .triggered_ms = 60138};
     assert_int_equal(agent_timer_planned_ms(&w.agent, "a.service", 60132), 60000);
     assert_int_equal(agent_timer_planned_ms(&w.agent, "a.service", 59000), 0);
