@@ -165,6 +165,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/reconcile.c fleetd/agent/reconcile.h \
 	fleetd/agent/state.c fleetd/agent/state.h \
 	fleetd/agent/state_file.c fleetd/agent/state_file.h \
+	fleetd/agent/files/aliases.c fleetd/agent/files/aliases.h \
 	fleetd/agent/files/claim.c fleetd/agent/files/claim.h \
 	fleetd/agent/files/dropin.c fleetd/agent/files/dropin.h \
 	fleetd/agent/files/dropin_rule.c fleetd/agent/files/dropin_rule.h \

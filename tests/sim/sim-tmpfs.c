@@ -13,6 +13,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/agent/files/aliases.h"
 #include "fleetd/agent/files/host_unit.h"
 #include "fleetd/agent/files/log_limit.h"
 #include "fleetd/agent/files/unit_files.h"
@@ -118,6 +119,10 @@ void agent_files_links(const char *links, const char *directory, void (*each)(co
 }
 
 void agent_files_link(const char *links, const char *directory, const char *name)
+{
+}
+
+void agent_aliases_link(const char *links, const char *name, const char *text, size_t size)
 {
 }
 

@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/str.h"
+#include "fleetd/agent/files/aliases.h"
 #include "fleetd/agent/files/host_unit.h"
 #include "fleetd/agent/local_unit.h"
 #include "fleetd/agent/systemd/call.h"
@@ -55,6 +56,8 @@ static void send_enable(struct agent *agent, struct local_unit *const *units, si
 {
     sd_bus_message *m = systemd_new_call(agent, "EnableUnitFiles");
 
+    for (size_t i = 0; i < count && agent->links != NULL; i++)
+        agent_aliases_link(agent->links, units[i]->name, units[i]->file_text, units[i]->file_text_size);
     if (m != NULL) {
         systemd_append_paths(m, agent, units, count);
         sd_bus_message_append(m, "bb", true, true);
