@@ -14,7 +14,9 @@ static bool is_inside(const struct unit_option *option)
 {
     if (streq(option->section, "Unit"))
         return !streq(option->name, "Description") && !streq(option->name, "Documentation");
-    return !streq(option->section, XFLEET_SECTION) && !streq(option->section, "Install");
+    if (streq(option->section, "Install"))
+        return !streq(option->name, "Alias");
+    return !streq(option->section, XFLEET_SECTION);
 }
 
 static int compare_options(const void *a, const void *b)

@@ -8,7 +8,7 @@
 
 enum unit_difference {
     UNIT_DIFFERS_NOT,     /* To systemd: at most [X-Fleet] differs. */
-    UNIT_DIFFERS_OUTSIDE, /* In nothing that processes see: Description=, Documentation=, [Install], comments,
+    UNIT_DIFFERS_OUTSIDE, /* In nothing that processes see: Description=, Documentation=, Alias=, comments,
                              and the order of sections. A reload of systemd applies it. */
     UNIT_DIFFERS_INSIDE,  /* In anything else. */
 };

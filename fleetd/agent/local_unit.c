@@ -16,6 +16,7 @@
 #include "fleetd/agent/systemd/failure_reason.h"
 #include "units/environment.h"
 #include "units/name.h"
+#include "units/restart.h"
 
 #define JUST_LINKED_US UINT64_C(1000000)
 #define LOOK_AGAIN_MS  20u
@@ -236,6 +237,16 @@ static bool is_done(const struct local_unit *unit)
 bool agent_unit_has_new_revision(const struct local_unit *unit)
 {
     return unit->text != NULL && unit->file_hash[0] != '\0' && !streq(unit->file_hash, unit->hash);
+}
+
+bool agent_unit_runs_alike(const struct local_unit *unit)
+{
+    _cleanup_(unit_file_freep) struct unit_file *before = NULL, *after = NULL;
+
+    return unit->file_text != NULL && unit->text != NULL &&
+           unit_file_parse(unit->file_text, unit->file_text_size, &before, NULL) >= 0 &&
+           unit_file_parse(unit->text, unit->text_size, &after, NULL) >= 0 &&
+           unit_difference(before, after) != UNIT_DIFFERS_INSIDE;
 }
 
 /* Without a record nothing is known but that the unit is running: it is adopted, not restarted. */

@@ -56,3 +56,6 @@ void agent_facts(const struct local_unit *unit, struct agent_facts *ret);
 
 /* Whether the leader has sent a revision that is to replace the unit's file. */
 bool agent_unit_has_new_revision(const struct local_unit *unit);
+
+/* Whether no process would see a difference between the unit's file and its new revision. */
+bool agent_unit_runs_alike(const struct local_unit *unit);

@@ -34,12 +34,12 @@ static void note_restart(struct agent *agent, struct local_unit *unit)
     struct agent_facts facts;
 
     /* A running unit without a lease must be restarted when it needs one from now on. */
-    unit->only_fleet_changed =
-        (unit->stop_ms == 0 || unit->dropin.stop_ms > 0) && unit->file_hash[0] != '\0' &&
-        unit->text != NULL &&
-        agent_files_mean_the_same(agent->directory_fd, unit->name, unit->text, unit->text_size);
+    unit->runs_on = (unit->stop_ms == 0 || unit->dropin.stop_ms > 0) && unit->file_hash[0] != '\0' &&
+                    agent_unit_runs_alike(unit);
+    unit->only_fleet_changed = unit->runs_on && agent_files_mean_the_same(agent->directory_fd, unit->name,
+                                                                          unit->text, unit->text_size);
     agent_facts(unit, &facts);
-    if (unit->only_fleet_changed || !agent_facts_up(&facts) || streq(unit->record.hash, unit->hash))
+    if (unit->runs_on || !agent_facts_up(&facts) || streq(unit->record.hash, unit->hash))
         return;
     if (unit->update.reload_suffices || (unit->update.spares_run && unit->update.gate != 0))
         return; /* It is a timer that goes on, or a service whose next run waits at the gate. */
@@ -68,7 +68,7 @@ static void note_content(struct local_unit *unit)
     unit->load_state[0] = '\0';
 }
 
-/* Only [X-Fleet] has changed, which systemd ignores. So results for the older content also count for this
+/* Nothing has changed that a process would see. So results for the older content also count for this
  * one. But a failed unit is started again, as with every new generation, and a restart that was requested
  * since is still to come. */
 static void carry_over(struct agent *agent, struct local_unit *unit)
@@ -154,9 +154,9 @@ static void write_one(struct agent *agent, struct local_unit *unit)
     if (was_edited(unit))
         agent_edit_log_unit(agent, unit, "; the edited version may be running until 'fleetctl restart'");
     unit->written_us = uv_hrtime() / 1000;
-    if (unit->only_fleet_changed)
+    if (unit->runs_on)
         carry_over(agent, unit);
-    else
+    if (!unit->only_fleet_changed)
         note_content(unit);
     if (unit->record.halfway) { /* The next start is for this content. */
         unit->record.restarting = unit->generation;

@@ -94,6 +94,7 @@ struct local_unit {
     bool disable;                   /* An older content was enabled: disable the unit before it is linked. */
     bool untried;                   /* No start or load of the file's present content has succeeded yet. */
     bool only_fleet_changed;        /* The new content differs from the file only in [X-Fleet]. */
+    bool runs_on;                   /* The new content needs no restart (units/restart.h). */
     bool linked;                    /* systemd's search path has a link to the file. */
     bool not_found;                 /* The unit's error is that systemd did not find its file. */
     bool unstoppable;               /* systemd has refused for good to stop the unit. */

@@ -9,7 +9,13 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "raftstore/registry/feature_level.h"
 #include "raftstore/registry/state.h"
+#include "units/name.h"
+#include "units/restart.h"
+
+/* From this feature level on, no agent restarts a unit for UNIT_DIFFERS_OUTSIDE. */
+#define FEATURE_LEVEL_NO_RESTART 8u
 
 struct registry_content *registry_content_get(struct registry *registry, const void *text, size_t size)
 {
@@ -85,10 +91,23 @@ struct requirements *registry_content_requirements(const struct registry_content
     return requirements_new(file, name);
 }
 
-bool registry_content_same_to_systemd(const struct registry_content *content, const char *text, size_t size)
+bool registry_content_runs_alike(const struct registry_content *content, const char *text, size_t size)
 {
     _cleanup_(unit_file_freep) struct unit_file *stored = NULL, *other = NULL;
 
     return unit_file_parse(content->text, content->text_size, &stored, NULL) >= 0 &&
-           unit_file_parse(text, size, &other, NULL) >= 0 && requirements_only_differ(stored, other);
+           unit_file_parse(text, size, &other, NULL) >= 0 &&
+           unit_difference(stored, other) != UNIT_DIFFERS_INSIDE;
+}
+
+bool registry_needs_restart(const struct registry *registry, const struct registry_unit *unit,
+                            const char *text, size_t size)
+{
+    _cleanup_(unit_file_freep) struct unit_file *before = registry_content_parse(unit->content),
+                                                *after = NULL;
+
+    if (unit_file_parse(text, size, &after, NULL) < 0 || unit_needs_restart(unit->name, before, after))
+        return true;
+    return registry->level < FEATURE_LEVEL_NO_RESTART && unit_name_restarts(unit->name) &&
+           unit_difference(before, after) != UNIT_DIFFERS_NOT;
 }

@@ -18,6 +18,10 @@ struct unit_file *registry_content_parse(const struct registry_content *content)
  * owns the result. */
 struct requirements *registry_content_requirements(const struct registry_content *content, const char *name);
 
-/* Whether the stored file and the unit file 'text' differ at most in [X-Fleet]. False if either cannot be
- * parsed. */
-bool registry_content_same_to_systemd(const struct registry_content *content, const char *text, size_t size);
+/* Whether no process would see a difference between the stored file and the unit file 'text'
+ * (units/restart.h). False if either cannot be parsed. */
+bool registry_content_runs_alike(const struct registry_content *content, const char *text, size_t size);
+
+/* Whether an agent of this cluster may restart the unit when it gets the unit file 'text'. */
+bool registry_needs_restart(const struct registry *registry, const struct registry_unit *unit,
+                            const char *text, size_t size);

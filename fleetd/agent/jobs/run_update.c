@@ -104,12 +104,11 @@ static bool is_told_to_end(const struct local_unit *unit)
     return unit->stop == 0 || unit->stop > done || unit->restart > done;
 }
 
-/* Whether the new revision changes anything for systemd. */
-static bool changes_run(const struct agent *agent, const struct local_unit *unit)
+/* Whether the new revision changes anything for a process. */
+static bool changes_run(const struct local_unit *unit)
 {
     return agent_unit_has_new_revision(unit) &&
-           (unit->stop_ms != unit->dropin.stop_ms ||
-            !agent_files_mean_the_same(agent->directory_fd, unit->name, unit->text, unit->text_size));
+           (unit->stop_ms != unit->dropin.stop_ms || !agent_unit_runs_alike(unit));
 }
 
 void run_update_review(struct agent *agent, struct local_unit *unit)
@@ -122,10 +121,10 @@ void run_update_review(struct agent *agent, struct local_unit *unit)
         open_gate(agent, unit);
         return;
     }
-    if (unit->watch == NULL || is_told_to_end(unit))
+    if (is_told_to_end(unit))
         return;
-    update->spares_run = !changes_run(agent, unit);
-    if (update->spares_run || !unit->known)
+    update->spares_run = !changes_run(unit);
+    if (update->spares_run || unit->watch == NULL || !unit->known)
         return;
     if (unit->watch->has_timer && update->gate == 0 && update->generation != unit->generation &&
         unit->on_recorded == NULL) {

@@ -624,7 +624,7 @@ struct earlier_run systemd_runs_earlier(const struct local_unit *unit)
         return run;
     if (streq(unit->dropin.earlier.invocation, watch->invocation))
         return unit->dropin.earlier; /* The content has changed more than once since. */
-    if (unit->only_fleet_changed || unit->record.hash[0] == '\0')
+    if (unit->runs_on || unit->record.hash[0] == '\0')
         return run; /* It goes on, and stands for the new content. */
     memcpy(run.invocation, watch->invocation, sizeof run.invocation);
     memcpy(run.hash, unit->record.hash, sizeof run.hash);

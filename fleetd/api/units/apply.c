@@ -30,7 +30,7 @@ enum apply_action apply_compare(const struct registry_unit *before, const char *
     const bool same = before != NULL && streq(registry_wanted_content(before)->hash, hash),
                runs_again =
                    before != NULL && !same &&
-                   !(job && registry_content_same_to_systemd(registry_wanted_content(before), text, size));
+                   !(job && registry_content_runs_alike(registry_wanted_content(before), text, size));
     const enum unit_state state = before != NULL ? registry_wanted_state(before) : UNIT_STATE_INACTIVE;
 
     if (before == NULL)

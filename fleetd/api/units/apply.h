@@ -18,7 +18,7 @@ const char *apply_action_word(enum apply_action action); /* "unchanged", "create
 
 /* 'before' may be NULL; the rest is of the new content. 'job': the unit is one now. *desired is the state
  * that the client asks for. A unit that a user has stopped stays stopped, and a job that has finished does
- * not run again if no more than [X-Fleet] is new: then *desired becomes DESIRED_UNCHANGED. */
+ * not run again if its command would see no difference: then *desired becomes DESIRED_UNCHANGED. */
 enum apply_action apply_compare(const struct registry_unit *before, const char *text, size_t size,
                                 const char *hash, bool job, Fleet__DesiredState *desired);
 

@@ -186,8 +186,8 @@ static bool starts_first(const struct review *r, const struct rollout_instance *
         plan_follower(scheduler_plan(r->scheduler), unit->name, 0) != NULL)
         return false;
     return r->rollout->restart > 0 ||
-           !registry_content_same_to_systemd(unit->content, r->rollout->content->text,
-                                             r->rollout->content->text_size);
+           registry_needs_restart(r->scheduler->registry, unit, r->rollout->content->text,
+                                  r->rollout->content->text_size);
 }
 
 /* Names the instance's kept copy. The step has one for each instance or none, so a new step begins if that

@@ -41,6 +41,7 @@ static void differences_are_sorted(void **state)
         {ALL, ALL "[Install]\nAlias=c.service\n", UNIT_DIFFERS_OUTSIDE, false},
         {RUNS, "[Service]\nExecStart=/bin/a \\\n#  --c \\\n  --b\n", UNIT_DIFFERS_OUTSIDE, false},
         {RUNS, "[Service]\nExecStart=/bin/a \\\n  --c\n", UNIT_DIFFERS_INSIDE, true},
+        {ALL, ALL "[Install]\nWantedBy=a.target\n", UNIT_DIFFERS_INSIDE, true},
         {RUNS, ALL, UNIT_DIFFERS_INSIDE, true},
         {ALL, ALL "Description=In another section\n", UNIT_DIFFERS_INSIDE, true},
         {ALL, ALL "[Unit]\nX-Version=2\n", UNIT_DIFFERS_INSIDE, true},
