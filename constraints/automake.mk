@@ -6,6 +6,7 @@ constraints_libconstraints_a_SOURCES = \
 	constraints/conflicts.c constraints/conflicts.h \
 	constraints/domains.c constraints/domains.h \
 	constraints/fit.c constraints/fit.h \
+	constraints/forecast.c constraints/forecast.h \
 	constraints/make_room.c constraints/make_room.h \
 	constraints/plan.c constraints/plan.h \
 	constraints/planner.c constraints/planner.h \

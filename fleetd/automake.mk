@@ -122,11 +122,14 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/units/batch_check.c \
 	fleetd/api/units/batch_folders.c \
 	fleetd/api/units/batch_places.c \
+	fleetd/api/units/batch_preview.c \
+	fleetd/api/units/batch_replicas.c \
 	fleetd/api/units/launch.c fleetd/api/units/launch.h \
 	fleetd/api/units/batch_timers.c \
 	fleetd/api/units/machine_of_cycle.c \
 	fleetd/api/units/needs.c fleetd/api/units/needs.h \
 	fleetd/api/units/needs_cycle.c \
+	fleetd/api/units/overfill.c fleetd/api/units/overfill.h \
 	fleetd/api/units/restart_compat.c fleetd/api/units/restart_compat.h \
 	fleetd/api/units/rollouts.c \
 	fleetd/api/units/rules.c fleetd/api/units/rules.h \
@@ -279,6 +282,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/placement/capacity.c fleetd/scheduler/placement/capacity.h \
 	fleetd/scheduler/placement/decide.c fleetd/scheduler/placement/decide.h \
 	fleetd/scheduler/placement/external.c fleetd/scheduler/placement/external.h \
+	fleetd/scheduler/placement/facts.c fleetd/scheduler/placement/facts.h \
 	fleetd/scheduler/placement/machine_facts.c fleetd/scheduler/placement/machine_facts.h \
 	fleetd/scheduler/placement/plan.c fleetd/scheduler/placement/plan.h \
 	fleetd/scheduler/placement/recheck.c fleetd/scheduler/placement/recheck.h \

@@ -23,21 +23,23 @@ static int check_services(const char *name, const struct unit_file *file, struct
     return r;
 }
 
-int unit_check_replica(const char *template, const struct unit_file *file, unsigned number, struct err *err)
+int unit_check_instance(const char *name, const struct unit_file *file, struct err *err)
 {
-    const char *dot = strrchr(template, '.');
-    _cleanup_(freep) char *name = xasprintf("%.*s%u%s", (int)(dot - template), template, number, dot);
     const int r = check_services(name, file, err);
 
-    return r < 0 ? err_prefix(err, r, "replica %s", name) : 0;
+    return r < 0 ? err_prefix(err, r, "instance %s", name) : 0;
 }
 
 static int check_replicas(const char *name, const struct unit_file *file, unsigned count, struct err *err)
 {
+    const char *dot = strrchr(name, '.');
     int r = 0;
 
-    for (unsigned number = 1; number <= count && r == 0 && unit_name_is_template(name); number++)
-        r = unit_check_replica(name, file, number, err);
+    for (unsigned number = 1; number <= count && r == 0 && unit_name_is_template(name); number++) {
+        _cleanup_(freep) char *replica = xasprintf("%.*s%u%s", (int)(dot - name), name, number, dot);
+
+        r = unit_check_instance(replica, file, err);
+    }
     return r;
 }
 

@@ -9,6 +9,6 @@
  * this name cannot have: -EINVAL, or -E2BIG beyond a limit. */
 int unit_check(const char *name, const struct unit_file *file, struct err *err);
 
-/* Refuses a replica of the template whose number makes Announce= or Needs= invalid, as 10 does with the port
+/* Refuses an instance whose name makes Announce= or Needs= of its template invalid, as 10 does with the port
  * 808%i: -EINVAL. unit_check() does this for the numbers up to Replicas=. */
-int unit_check_replica(const char *template, const struct unit_file *file, unsigned number, struct err *err);
+int unit_check_instance(const char *name, const struct unit_file *file, struct err *err);

@@ -86,17 +86,25 @@ static const char *advice(enum step step)
 
 static int change(struct ctl *ctl, const struct strlist *names, enum step step)
 {
-    _cleanup_(json_decrefp) json_t *body = json_pack("{s:[], s:s}", "units", "action", step_words[step]);
+    _cleanup_(json_decrefp) json_t *body = json_pack("{s:[], s:s}", "units", "action", step_words[step]),
+                                   *reply = NULL;
     struct err err = {0};
+    const json_t *warning;
+    size_t i;
     int r;
 
-    for (size_t i = 0; i < names->count; i++)
+    for (i = 0; i < names->count; i++)
         json_array_append_new(json_object_get(body, "units"), json_string(names->items[i]));
     if (ctl->options.message != NULL)
         json_object_set_new(body, "message", json_string(ctl->options.message));
     if (ctl->options.to > 0)
         json_object_set_new(body, "toRevision", json_integer(ctl->options.to));
-    r = ctl_api_call(ctl->api, "POST", "rollouts", body, 0, NULL, &err);
+    if (step == ROLLBACK)
+        json_object_set_new(body, "warnings", json_true());
+    r = ctl_api_call(ctl->api, "POST", "rollouts", body, 0, &reply, &err);
+    json_array_foreach (json_object_get(reply, "warnings"), i, warning)
+        if (json_is_string(warning))
+            print_error("WARNING: %s", json_string_value(warning));
     if (r == 0)
         return CTL_EXIT_DONE;
     print_error("Error: %s: %s%s", step_words[step], err_text(&err, r), r == -EINVAL ? advice(step) : "");

@@ -57,7 +57,8 @@ def test_drop_ins_are_merged_in_the_order_of_systemd(b: Bench) -> None:
         "shop-web@.service.d/README": "Settings.\n", "shop-web@.service.d/x.conf~": env("backup"),
         "shop-web@blue.service": "-> shop-web@.service", "shop-web@blue.service.d/20-same.conf": env("blue"),
         "shop-web@green.service.d/50-own.conf": env("green")})
-    values = {name: " ".join(line[12:] for line in lines if line.startswith("Environment=")) for name, (_, lines) in units.items()}
+    values = {name: " ".join(line[12:] for line in lines if line.startswith("Environment=")) for name,
+              (_, lines) in units.items()}
     assert values == {"a.timer": "", "other.service": "type all off", "shop-web@.service": "prefix templates template all",
                       "shop-web@blue.service": "prefix templates blue all",
                       "shop-web@green.service": "prefix templates template all green"}, values
@@ -67,7 +68,8 @@ def test_drop_ins_are_merged_in_the_order_of_systemd(b: Bench) -> None:
 def test_drop_ins_reset_and_replace_options_of_fleet(b: Bench) -> None:
     units = applied(b, {
         "a.service": SERVICE + "[X-Fleet]\nX-ConditionMachineID=one\nMachineMetadata=zone=a\nLabels=app=shop\nReserveCPU=10%\n",
-        "a.service.d/prod.conf": "[X-Fleet]\nMachineID=two\nMachineMetadata=\nMachineMetadata=zone=b\nLabels=tier=db\nReserveCPU=\n"})
+        "a.service.d/prod.conf": "[X-Fleet]\nMachineID=two\nMachineMetadata=\nMachineMetadata=zone=b\n"
+                                 "Labels=tier=db\nReserveCPU=\n"})
     assert units["a.service"][1][1:] == ["Labels=app=shop", "MachineID=two", "MachineMetadata=zone=b", "Labels=tier=db"], units
 
 
@@ -86,7 +88,8 @@ def test_single_files_have_their_drop_ins(b: Bench) -> None:
 
 def test_a_mistake_in_a_drop_in_names_it_once(b: Bench) -> None:
     make(b, {"a.service": SERVICE, "b.service": SERVICE, "service.d/all.conf": "[Service]\n\nRestrat=always\n"})
-    b.expect(["verify", "d"], 0, "", "WARNING: d/service.d/all.conf: line 3: Restrat= in [Service] is ignored: did you mean Restart=?\n")
+    b.expect(["verify", "d"], 0, "",
+             "WARNING: d/service.d/all.conf: line 3: Restrat= in [Service] is ignored: did you mean Restart=?\n")
     make(b, {"a.service": SERVICE, "a.service.d/x.conf": "[Service]\nUser\n"})
     b.expect(["apply", "d"], 1, "", ["d/a.service.d/x.conf: line 2: "])
     make(b, {"a.service": SERVICE, "a.service.d/x.conf": "-> gone.conf"})
@@ -98,7 +101,8 @@ def test_an_alias_is_a_name(b: Bench) -> None:
     files = {"pg.service": SERVICE, "sql.service": "-> pg.service", "db.service": "-> ../d/sql.service",
              "sql.service.d/a.conf": env("sql"), "side.service": SERVICE + "[X-Fleet]\nMachineOf=sql.service\n"}
     units = applied(b, files)
-    assert units == {"pg.service": ("launched", ["ExecStart=/bin/sleep inf", "Alias=db.service", "Alias=sql.service", "Environment=sql"]),
+    assert units == {"pg.service": ("launched",
+                                    ["ExecStart=/bin/sleep inf", "Alias=db.service", "Alias=sql.service", "Environment=sql"]),
                      "side.service": ("launched", ["ExecStart=/bin/sleep inf", "MachineOf=pg.service"])}, units
     b.expect(["apply", "--no-block", "d/sql.service"], 0, None, "")
     assert sent(b) == {"pg.service": units["pg.service"]}, sent(b)
@@ -118,8 +122,10 @@ def test_dependency_directories_and_masks(b: Bench) -> None:
 
 def test_what_is_left_out_is_named(b: Bench) -> None:
     named: dict[str, str | bytes] = {
-        "cache.servcie": SERVICE, "up.Service": SERVICE, "note.service.txt": ("# Saved by Notepad\r\n" + SERVICE).encode("utf-16"),
-        "app.conf": env("x"), "web.container": "[Container]\nImage=x\n", "gone.service.d/a.conf": env("x"), "a.d/a.conf": env("x"),
+        "cache.servcie": SERVICE, "up.Service": SERVICE,
+        "note.service.txt": ("# Saved by Notepad\r\n" + SERVICE).encode("utf-16"),
+        "app.conf": env("x"), "web.container": "[Container]\nImage=x\n", "gone.service.d/a.conf": env("x"),
+        "a.d/a.conf": env("x"),
         "more/deep/b.service": SERVICE, "multi-user.target.wants/a.service": "-> ../a.service", "a.service.d/user.cnf": env("x"),
         "web@2.service.d/a.conf": env("x")}
     silent = {"README.md": "# Units\n" + SERVICE, "deploy.sh": "#!/bin/sh\n", "fix.patch": "--- a\n", "a.service~": SERVICE,
@@ -143,10 +149,13 @@ def fleet(*lines: str) -> str:
 
 # The files; and of each unit that is not launched as it stands: its state, and the line that is added.
 EVENTS: list[tuple[dict[str, str], dict[str, str]]] = [
-    ({"site.service": on_failure("page.service") + SERVICE, "page.service": ONESHOT}, {"page.service": "loaded MachineOf=site.service"}),
-    ({"a.service": "[Unit]\nOnSuccess=%N-done.service\n" + ONESHOT, "a-done.service": ONESHOT + "[Install]\nWantedBy=multi-user.target\n"},
+    ({"site.service": on_failure("page.service") + SERVICE, "page.service": ONESHOT},
+     {"page.service": "loaded MachineOf=site.service"}),
+    ({"a.service": "[Unit]\nOnSuccess=%N-done.service\n" + ONESHOT,
+      "a-done.service": ONESHOT + "[Install]\nWantedBy=multi-user.target\n"},
      {"a-done.service": "loaded MachineOf=a.service"}),
-    ({"a.service": on_failure("page.service") + SERVICE, "b.service": on_failure("page.service") + SERVICE, "page.service": ONESHOT},
+    ({"a.service": on_failure("page.service") + SERVICE, "b.service": on_failure("page.service") + SERVICE,
+      "page.service": ONESHOT},
      {"page.service": "loaded Global=yes"}),
     ({"web@.service": on_failure("page.service") + SERVICE + fleet("Replicas=2"), "page.service": ONESHOT},
      {"page.service": "loaded Global=yes"}),
@@ -156,19 +165,25 @@ EVENTS: list[tuple[dict[str, str], dict[str, str]]] = [
       "mail.service": ONESHOT}, {"alert@.service": "", "mail.service": "loaded Global=yes"}),
     ({"a.service": on_failure("page.service") + SERVICE + fleet("MachineID=h1"), "page.service": ONESHOT + fleet("MachineID=h1")},
      {"page.service": "loaded"}),
-    ({"a.service": on_failure("b.service") + SERVICE + fleet("MachineOf=b.service"), "b.service": on_failure("a.service") + SERVICE}, {}),
-    ({"night.timer": TIMER + "Unit=night.target\n", "night.target": "[Unit]\nWants=part.service db.service\n", "part.service": ONESHOT,
+    ({"a.service": on_failure("b.service") + SERVICE + fleet("MachineOf=b.service"),
+      "b.service": on_failure("a.service") + SERVICE}, {}),
+    ({"night.timer": TIMER + "Unit=night.target\n", "night.target": "[Unit]\nWants=part.service db.service\n",
+      "part.service": ONESHOT,
       "last.service": ONESHOT + "[Install]\nWantedBy=night.target\n", "db.service": SERVICE + fleet("Announce=5432")},
-     {"night.target": "loaded", "part.service": "loaded MachineOf=night.target", "last.service": "loaded MachineOf=night.target"}),
-    ({"dump.timer": TIMER, "dump.service": "[Unit]\nRequires=db.service\n" + ONESHOT, "db.service": SERVICE}, {"dump.service": "loaded"}),
+     {"night.target": "loaded", "part.service": "loaded MachineOf=night.target",
+      "last.service": "loaded MachineOf=night.target"}),
+    ({"dump.timer": TIMER, "dump.service": "[Unit]\nRequires=db.service\n" + ONESHOT, "db.service": SERVICE},
+     {"dump.service": "loaded"}),
     ({"dump.timer": TIMER + fleet("MachineID=h1"), "dump.service": ONESHOT}, {"dump.service": "loaded MachineOf=dump.timer"}),
     ({"a.socket": SOCKET, "a.service": SERVICE}, {"a.service": "loaded MachineOf=a.socket"}),
-    ({"a.socket": SOCKET, "a.service": SERVICE + fleet("MachineID=h1", "Announce=80")}, {"a.socket": "launched MachineOf=a.service"}),
+    ({"a.socket": SOCKET, "a.service": SERVICE + fleet("MachineID=h1", "Announce=80")},
+     {"a.socket": "launched MachineOf=a.service"}),
     ({"a@.socket": SOCKET + fleet("Replicas=2"), "a@.service": SERVICE + fleet("Replicas=2")},
      {"a@.service": "launched MachineOf=a@%i.socket"}),
     ({"a.path": "[Path]\nPathExists=/x\nUnit=b.service\n", "b.service": "-> c.service", "c.service": ONESHOT},
      {"c.service": "loaded MachineOf=a.path"}),
-    ({"a.service": "[Unit]\nWants=b.service\n" + SERVICE, "b.socket": SOCKET + fleet("MachineOf=b.service"), "b.service": SERVICE}, {}),
+    ({"a.service": "[Unit]\nWants=b.service\n" + SERVICE, "b.socket": SOCKET + fleet("MachineOf=b.service"),
+      "b.service": SERVICE}, {}),
 ]
 
 
@@ -183,7 +198,8 @@ def test_what_an_event_starts_is_loaded_beside_its_starter(b: Bench) -> None:
 
 
 def test_a_missing_machine_of_is_named(b: Bench) -> None:
-    says = "WARNING: d/page.service: site.service starts it, but the two may be on different machines: place it with MachineOf=site.service"
+    says = ("WARNING: d/page.service: site.service starts it, but the two may be on different machines: "
+            "place it with MachineOf=site.service")
     site = {"site.service": on_failure("page.service") + SERVICE}
     applied(b, {**site, "page.service": ONESHOT + fleet("MachineID=h2")}, [says])
     make(b, {**site, "page.service": ONESHOT}, level=7)
@@ -199,6 +215,7 @@ MISTAKES = [
     (SERVICE + "Replcas=2\n", "did you mean Replicas= in [X-Fleet]?"),
     (SERVICE + "Frobnicate=1\nX-Own=1\n[X-Own]\nA=1\n", "Frobnicate= in [Service] is ignored: systemd 262 has no such option"),
     (SERVICE + "[Instal]\nWantedBy=a.target\nAlias=b.service\n", "the section [Instal] is ignored: did you mean [Install]?"),
+    (SERVICE + "[Extra]\nUser=nobody\n[Mine]\nKey=1\n", "the section [Extra] is ignored"),
     (SERVICE + TIMER, "the section [Timer] is ignored: a .service unit has no such section"),
 ]
 
@@ -216,7 +233,7 @@ def test_a_port_out_of_range_is_refused(b: Bench) -> None:
     b.expect(["verify", "d"], 0, "", "")
     make(b, {"p@.service": SERVICE + fleet("Replicas=9", "Announce=http:808%i"), "p@.service.d/a.conf": fleet("Replicas=10")})
     for verb in ("verify", "apply", "submit"):
-        b.expect([verb, "d/p@.service"], 1, "", ['replica p@10.service: Announce="http:80810": expected a port up to 65535'])
+        b.expect([verb, "d/p@.service"], 1, "", ['instance p@10.service: Announce="http:80810": expected a port up to 65535'])
 
 
 def test_previews_say_what_would_restart(b: Bench) -> None:
@@ -224,7 +241,8 @@ def test_previews_say_what_would_restart(b: Bench) -> None:
         return {"name": name, "action": "changed", "desiredState": "launched", **more}
 
     files = {"a.service": SERVICE, "b.service": SERVICE, "web@.service": SERVICE}
-    make(b, files, reply=[changed("a.service", restarts=1), changed("b.service", restarts=0), changed("web@.service", restarts=3)])
+    make(b, files,
+         reply=[changed("a.service", restarts=1), changed("b.service", restarts=0), changed("web@.service", restarts=3)])
     for words in PREVIEWS:
         out = b.expect([*words, "--prune", "d"], int(words == ["diff"]), None, "")[1]
         assert [line for line in out.splitlines() if "restart" in line] == [

@@ -200,7 +200,7 @@ def test_apply_without_waiting(b: Bench) -> None:
 
 
 def test_what_a_timer_starts(b: Bench) -> None:
-    b.file("job.timer", "[Timer]\nOnCalendar=yearly UTC\n")
+    b.file("job.timer", "[Timer]\nOnCalendar=yearly\n")
     for action, says in (("unchanged", "unchanged: job.timer starts it"), ("created", "stored but not started: job.timer starts it")):
         b.fake.reset()
         applies(b, "job.service", None, action, desiredState="loaded")

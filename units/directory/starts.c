@@ -152,8 +152,7 @@ static bool is_long_running(const struct start_node *node)
     return !r->job.ends && (node->is_enabled || r->service.announces || r->has_replicas || r->update.is_set);
 }
 
-/* A command that leaves nothing behind, and is no job of the cluster. */
-static bool is_step(const struct start_node *node)
+bool start_node_is_command(const struct start_node *node)
 {
     const char *remains = unit_file_get(node->unit->file, "Service", "RemainAfterExit");
 
@@ -170,7 +169,8 @@ static bool defers(const struct start_edge *edge)
     if (is_long_running(edge->to))
         return false;
     return edge->kind != START_PULL ||
-           (edge->from->waits && (str_has_suffix(edge->from->unit->name, ".target") || is_step(edge->to)));
+           (edge->from->waits &&
+            (str_has_suffix(edge->from->unit->name, ".target") || start_node_is_command(edge->to)));
 }
 
 static void enqueue(struct starts *starts, struct start_node *node)

@@ -50,3 +50,6 @@ struct start_node *starts_find(const struct starts *starts, const char *name);
 
 /* Whether the node is a template without replicas, which the cluster sends to each machine that needs it. */
 bool start_node_is_sent_along(const struct start_node *node);
+
+/* Whether it is a service with Type=oneshot that does not stay active, and is no job of the cluster. */
+bool start_node_is_command(const struct start_node *node);

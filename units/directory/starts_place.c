@@ -149,11 +149,10 @@ static bool bring_together(const struct start_edge *edge)
     return follow(edge->to, edge->from) || follow(edge->from, edge->to);
 }
 
-/* Only for what ends by itself: a service that was launched earlier would run on every machine. */
+/* Only for a command: a service or target that was launched earlier would run on every machine. */
 static bool make_global(struct start_node *node)
 {
-    return node->waits && is_free(node) && !node->has_followers &&
-           (node->requirements->job.ends || str_has_suffix(node->unit->name, ".target")) &&
+    return node->waits && start_node_is_command(node) && is_free(node) && !node->has_followers &&
            add_line(node, "Global", "yes");
 }
 

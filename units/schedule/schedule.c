@@ -15,7 +15,8 @@
 #include "units/schedule/cron.h"
 #include "units/timer.h"
 
-#define CHANGE_HOURS   0xfu /* Clocks are changed between 00:00 and 04:00. */
+#define CHANGE_HOURS   0xfu      /* Clocks are changed between 00:00 and 04:00. */
+#define JANUARY        (1u << 1) /* They are not changed in this month, so "yearly" is safe. */
 #define HOUR_MS        UINT64_C(3600000)
 #define ZONE_BEHIND_MS (12 * HOUR_MS) /* The most by which a time zone is behind UTC. */
 
@@ -136,6 +137,7 @@ static void warn_of_calendar(const struct unit_option *option, const struct job_
             xstrdup("write one from \"timedatectl list-timezones\""));
     /* A timer that elapses every hour does so again soon. */
     else if ((calendar.hours & CHANGE_HOURS) != 0 && calendar.hours != CALENDAR_ALL_HOURS &&
+             calendar.months != JANUARY &&
              (calendar.zone[0] == '\0' || around->has_summer_time(calendar.zone)))
         unit_warnings_add(
             ret, option->line,

@@ -83,6 +83,8 @@ static void answer_units(struct api_request *request, const struct batch *batch,
         json_array_append_new(units, item_json(batch, &batch->items[i], repeated));
     for (size_t i = 0; i < batch->pruned.count; i++)
         json_array_append_new(units, json_pack("{s:s, s:b}", "name", batch->pruned.items[i], "destroyed", 1));
+    if (batch->dry_run && !repeated)
+        batch_preview(batch, units);
     http_json_set_count(json, "version", version);
     http_json_set_array(json, "units", units);
     api_answer_json(request, json);

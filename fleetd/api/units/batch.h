@@ -65,6 +65,15 @@ int batch_check_places(const struct batch *batch, struct err *err);
 /* With "apply": refuses a new schedule that has passed (-EINVAL), and loads the services of timers again. */
 int batch_check_timers(struct batch *batch, struct err *err);
 
+/* Appends the names of the replicas that the item's template will have. */
+void batch_add_replicas(const struct batch *batch, const struct item *item, struct strlist *ret);
+
+/* Refuses replicas and new instances for which Announce= is invalid (units/check.h). -EINVAL. */
+int batch_check_instances(const struct batch *batch, const struct item *item, struct err *err);
+
+/* Completes 'units', the response to a dry run, which has an object for each item. */
+void batch_preview(const struct batch *batch, json_t *units);
+
 /* The requirements that the unit will have after this request; NULL: it will not exist. */
 const struct requirements *batch_requirements(const struct item *item);
 

@@ -53,6 +53,17 @@ static void load_again(const struct batch *batch, struct item *service)
     service->waits_for_needs = false;
 }
 
+/* The same holds for a command that another event starts, such as a failure handler. */
+static bool is_inactive_oneshot(const struct batch *batch, const struct item *item)
+{
+    _cleanup_(scheduler_status_freep) struct scheduler_status *status = NULL;
+
+    if (!item->apply || item->before == NULL || !item->before->requirements->job.ends)
+        return false;
+    status = scheduler_status_new(batch->scheduler, item->name);
+    return status->outcome != OUTCOME_ACTIVE;
+}
+
 int batch_check_timers(struct batch *batch, struct err *err)
 {
     const bool keeps_runs = registry_level(batch->registry) >= FEATURE_LEVEL_KEEP_RUNS;
@@ -62,6 +73,8 @@ int batch_check_timers(struct batch *batch, struct err *err)
         int r;
 
         item->keep_run = item->apply && keeps_runs;
+        if (keeps_runs && is_inactive_oneshot(batch, item))
+            load_again(batch, item);
         if (!item->apply || item->requirements->timer_starts == NULL)
             continue;
         r = check_schedule(item, batch->wall_ms, err);

@@ -11,6 +11,7 @@
 #include "fleetd/api/labels.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/api/units/needs.h"
+#include "fleetd/api/units/overfill.h"
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/jobs/expiry.h"
 #include "protocol/api_reasons.h"
@@ -330,6 +331,7 @@ struct wish {
     char *reason;        /* Who does it, and the message. */
     Fleet__RolloutStep step;
     uint64_t back_to;
+    bool warns; /* The client takes a response with warnings. */
 };
 
 static int read_wish(const Fleet__ApiRequest *message, struct wish *wish, const json_t **ret_units,
@@ -349,6 +351,8 @@ static int read_wish(const Fleet__ApiRequest *message, struct wish *wish, const 
         r = http_json_get_string(wish->body, "message", &wish->message, err);
     if (r >= 0)
         r = http_json_get_count(wish->body, "toRevision", 0, &wish->back_to, err);
+    if (r >= 0)
+        r = http_json_get_bool(wish->body, "warnings", &wish->warns, err);
     if (r >= 0)
         r = http_json_get_array(wish->body, "units", ret_units, err);
     if (r < 0)
@@ -405,6 +409,19 @@ static char *make_reason(const struct api_request *request, const struct wish *w
                      wish->message);
 }
 
+static void free_warnings(void *warnings)
+{
+    json_decref(warnings);
+}
+
+static void on_applied(struct api_request *request, const struct registry_result *result)
+{
+    if (result->status == 0 && json_array_size(request->work) > 0)
+        api_answer_json(request, json_pack("{s:O}", "warnings", request->work));
+    else
+        api_answer_done(request, result);
+}
+
 static void propose(struct api_request *request, const struct wish *wish, const json_t *units)
 {
     const size_t count = json_array_size(units);
@@ -430,7 +447,11 @@ static void propose(struct api_request *request, const struct wish *wish, const 
     body.message = (char *)wish->message;
     command.body_case = FLEET__COMMAND__BODY_CHANGE_ROLLOUTS;
     command.change_rollouts = &body;
-    api_propose(request, &command, api_answer_done);
+    if (wish->warns && wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK) {
+        request->work = overfill_find(api_registry(request), api_scheduler(request), &body);
+        request->work_free = free_warnings;
+    }
+    api_propose(request, &command, on_applied);
 }
 
 void api_rollouts_post(struct api_request *request, const Fleet__ApiRequest *message)

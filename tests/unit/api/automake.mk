@@ -8,6 +8,7 @@ API_TESTS = \
 	tests/unit/api/test-labels \
 	tests/unit/api/test-membership \
 	tests/unit/api/test-metrics \
+	tests/unit/api/test-preview \
 	tests/unit/api/test-quota \
 	tests/unit/api/test-rebalance \
 	tests/unit/api/test-retry \

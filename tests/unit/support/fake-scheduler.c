@@ -9,6 +9,8 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"
+#include "fleetd/scheduler/placement/facts.h"
+#include "fleetd/scheduler/placement/machine_facts.h"
 #include "fleetd/scheduler/rollouts/needs_gate.h"
 
 void fake_scheduler_report(struct scheduler *scheduler, const char *unit, const char *machine_id,
@@ -231,6 +233,33 @@ char *scheduler_try_changes(const struct scheduler *scheduler, const struct sche
                             size_t count)
 {
     return NULL;
+}
+
+/* Every machine is available, and has 1G of memory. */
+const struct plan_facts *scheduler_facts(const struct scheduler *scheduler)
+{
+    static struct plan_machine *machines;
+    static struct plan_label *labels;
+    static struct plan_unit *units;
+    static struct plan_facts facts;
+    const struct registry_unit *const *stored = registry_units(scheduler->registry, &facts.unit_count);
+
+    free(machines);
+    free(labels);
+    free(units);
+    facts.machines = machines = machine_facts_new(scheduler->registry, &labels, &facts.machine_count);
+    facts.units = units = xcalloc(facts.unit_count, sizeof *units);
+    for (size_t i = 0; i < facts.machine_count; i++) {
+        machines[i].available = true;
+        machines[i].capacity =
+            (struct plan_capacity){.known = true, .installed = 1 << 30, .memory = 1 << 30, .cpu = 200};
+    }
+    for (size_t i = 0; i < facts.unit_count; i++)
+        units[i] = (struct plan_unit){.name = stored[i]->name,
+                                      .requirements = stored[i]->requirements,
+                                      .desired = stored[i]->desired,
+                                      .target = stored[i]->target[0] != '\0' ? stored[i]->target : NULL};
+    return &facts;
 }
 
 bool scheduler_room(const struct scheduler *scheduler, const char *machine_id, struct plan_room *ret)

@@ -1,0 +1,88 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "constraints/forecast.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+
+void forecast_add(struct forecast *forecast, const char *name, const struct unit_file *file,
+                  enum unit_state desired)
+{
+    GROW(forecast->units, forecast->capacity, forecast->count + 1);
+    forecast->units[forecast->count++] = (struct forecast_unit){
+        .name = xstrdup(name),
+        .requirements = file != NULL ? requirements_new(file, name) : NULL,
+        .desired = file != NULL ? desired : UNIT_STATE_INACTIVE,
+    };
+}
+
+static void change_unit(struct plan_unit *unit, const struct forecast_unit *change, bool rechecks)
+{
+    unit->desired = change->desired;
+    if (change->requirements == NULL)
+        return;
+    if (rechecks)
+        unit->recheck = plan_recheck_for(unit->requirements, change->requirements);
+    if (change->requirements->global)
+        unit->target = NULL;
+    unit->requirements = change->requirements;
+    unit->copy_count = 0;
+    unit->awaits = NULL;
+}
+
+static int compare_units(const void *a, const void *b)
+{
+    return strcmp(((const struct plan_unit *)a)->name, ((const struct plan_unit *)b)->name);
+}
+
+void forecast_run(struct forecast *forecast, const struct plan_facts *now, bool rechecks)
+{
+    struct plan_unit *units = xcalloc(now->unit_count + forecast->count + 1, sizeof *units);
+    size_t count = now->unit_count;
+
+    for (size_t i = 0; i < count; i++)
+        units[i] = now->units[i];
+    qsort(units, count, sizeof *units, compare_units);
+    for (size_t i = 0; i < forecast->count; i++) {
+        const struct forecast_unit *change = &forecast->units[i];
+        const struct plan_unit added = {.name = change->name,
+                                        .requirements = change->requirements,
+                                        .desired = change->desired,
+                                        .launch = UINT64_MAX};
+        struct plan_unit *unit = bsearch(&added, units, now->unit_count, sizeof *units, compare_units);
+
+        if (unit != NULL)
+            change_unit(unit, change, rechecks);
+        else if (change->requirements != NULL)
+            units[count++] = added;
+    }
+    forecast->facts = *now;
+    forecast->facts.units = forecast->all_units = units;
+    forecast->facts.unit_count = count;
+    forecast->plan = plan_new(&forecast->facts);
+}
+
+char *forecast_why_unplaced(const struct forecast *forecast, const struct forecast_unit *unit)
+{
+    const struct plan_pending *pending = plan_find_pending(forecast->plan, unit->name);
+
+    if (pending == NULL || pending->comes || unit->requirements->global ||
+        unit->requirements->placement.scheduler != NULL)
+        return NULL;
+    return xstrdup(pending->reason);
+}
+
+void forecast_done(struct forecast *forecast)
+{
+    plan_free(forecast->plan);
+    free(forecast->all_units);
+    for (size_t i = 0; i < forecast->count; i++) {
+        free(forecast->units[i].name);
+        requirements_free(forecast->units[i].requirements);
+    }
+    free(forecast->units);
+    *forecast = (struct forecast){0};
+}

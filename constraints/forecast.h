@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Plans the cluster as it would be with other units, for a dry run or a warning. Pure. */
+#pragma once
+
+#include "constraints/plan.h"
+
+struct forecast_unit {
+    char *name;                        /* The facts need not have it. */
+    struct requirements *requirements; /* NULL: the unit is destroyed. */
+    enum unit_state desired;
+};
+
+struct forecast { /* {0} is an empty one. */
+    struct forecast_unit *units;
+    size_t count, capacity;
+    struct plan_unit *all_units; /* Those of 'facts'. */
+    struct plan_facts facts;
+    struct plan *plan;
+};
+
+/* The unit will have this file and state; without a file, it will not exist. Each name is added once. */
+void forecast_add(struct forecast *forecast, const char *name, const struct unit_file *file,
+                  enum unit_state desired);
+
+/* Makes the plan, once, after all units are added. What 'now' points to is borrowed until forecast_done().
+ * With 'rechecks', a unit with stricter rules must fit its machine again, as in a rollout. */
+void forecast_run(struct forecast *forecast, const struct plan_facts *now, bool rechecks);
+
+/* Why the unit would find no machine. NULL: it would, or would wait for its turn, or is global. The caller
+ * owns the text.
+ */
+char *forecast_why_unplaced(const struct forecast *forecast, const struct forecast_unit *unit);
+
+void forecast_done(struct forecast *forecast);

@@ -1,0 +1,135 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What a dry run of "apply" says besides the action: which units would restart, and which would find no
+ * machine. */
+#include <config.h>
+
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "constraints/forecast.h"
+#include "fleetd/api/units/batch.h"
+#include "fleetd/http/json.h"
+#include "fleetd/scheduler/placement/facts.h"
+#include "fleetd/scheduler/status.h"
+#include "raftstore/registry/contents.h"
+#include "raftstore/registry/replicas.h"
+#include "units/name.h"
+
+static bool changes(const struct item *item)
+{
+    return item->apply && item->action != APPLY_NOTHING;
+}
+
+/* 'now' is the instance if it is stored. */
+static enum unit_state state_after(const struct item *item, const struct registry_unit *now)
+{
+    switch (item->desired) {
+    case FLEET__DESIRED_STATE__DESIRED_LAUNCHED: return UNIT_STATE_LAUNCHED;
+    case FLEET__DESIRED_STATE__DESIRED_LOADED: return UNIT_STATE_LOADED;
+    case FLEET__DESIRED_STATE__DESIRED_INACTIVE: return UNIT_STATE_INACTIVE;
+    default: break;
+    }
+    if (now != NULL)
+        return now->desired;
+    return item->before != NULL ? registry_wanted_state(item->before) : UNIT_STATE_INACTIVE;
+}
+
+/* Removes the instances of a stored unit, but for the first 'kept'. */
+static void add_removed(struct forecast *forecast, const struct batch *batch,
+                        const struct registry_unit *unit, size_t kept)
+{
+    const struct registry_unit *instance;
+
+    for (size_t i = kept; (instance = registry_rollout_instance(batch->registry, unit, i)) != NULL; i++)
+        forecast_add(forecast, instance->name, NULL, UNIT_STATE_INACTIVE);
+}
+
+static void add_item(struct forecast *forecast, const struct batch *batch, const struct item *item)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    if (changes(item) && unit_file_parse(item->text.text, item->text.size, &file, NULL) >= 0) {
+        if (unit_name_is_template(item->name))
+            batch_add_replicas(batch, item, &names);
+        else
+            strlist_add(&names, item->name);
+    }
+    for (size_t i = 0; i < names.count; i++)
+        forecast_add(forecast, names.items[i], file,
+                     state_after(item, registry_unit(batch->registry, names.items[i])));
+    if (item->before != NULL && (file != NULL || item->destroy))
+        add_removed(forecast, batch, item->before, names.count);
+}
+
+enum impact { IMPACT_NONE, IMPACT_RESTART, IMPACT_RUN };
+
+/* What the item does to an instance that exists already. */
+static enum impact impact_on(const struct batch *batch, const struct plan *plan, const struct item *item,
+                             const struct forecast_unit *after)
+{
+    const struct registry_unit *now = registry_unit(batch->registry, after->name);
+    const struct plan_change *move = plan_find_change(plan, after->name);
+    _cleanup_(scheduler_status_freep) struct scheduler_status *status = NULL;
+
+    if (now == NULL || after->desired == UNIT_STATE_INACTIVE || item->action != APPLY_CHANGE)
+        return IMPACT_NONE;
+    if ((move == NULL || move->from == NULL) &&
+        !registry_needs_restart(batch->registry, now, item->text.text, item->text.size))
+        return IMPACT_NONE;
+    status = scheduler_status_new(batch->scheduler, now->name);
+    if (after->requirements->job.ends && status->outcome != OUTCOME_ACTIVE)
+        return after->desired == UNIT_STATE_LAUNCHED ? IMPACT_RUN : IMPACT_NONE;
+    if (now->desired == UNIT_STATE_LAUNCHED)
+        return now->target[0] != '\0' || now->requirements->global ? IMPACT_RESTART : IMPACT_NONE;
+    /* A socket has started it. A timer's run would go on. */
+    return streq(status->active_state, "active") && !scheduler_is_at_work(batch->scheduler, now)
+               ? IMPACT_RESTART
+               : IMPACT_NONE;
+}
+
+/* The item's instances are the units of the forecast from 'first' to 'end'. */
+static void describe(const struct batch *batch, const struct forecast *forecast, const struct item *item,
+                     size_t first, size_t end, json_t *json)
+{
+    _cleanup_(freep) char *unplaced = NULL;
+    size_t restarts = 0;
+    bool runs = false;
+
+    for (size_t i = first; i < end; i++) {
+        const struct forecast_unit *unit = &forecast->units[i];
+        const enum impact impact = impact_on(batch, forecast->plan, item, unit);
+        _cleanup_(freep) char *why = unplaced == NULL ? forecast_why_unplaced(forecast, unit) : NULL;
+
+        restarts += impact == IMPACT_RESTART;
+        runs = runs || impact == IMPACT_RUN;
+        if (why != NULL)
+            unplaced = xasprintf("%s would have no machine: %s", unit->name, why);
+    }
+    http_json_set_count(json, "restarts", restarts);
+    json_object_set_new(json, "runsAgain", json_boolean(runs));
+    if (unplaced != NULL)
+        http_json_set_text(json, "unplaced", unplaced);
+}
+
+void batch_preview(const struct batch *batch, json_t *units)
+{
+    _cleanup_(forecast_done) struct forecast forecast = {0};
+    _cleanup_(freep) size_t *bounds = xcalloc(batch->count + 1, sizeof *bounds);
+    bool any = false;
+
+    for (size_t i = 0; i < batch->count; i++) {
+        add_item(&forecast, batch, &batch->items[i]);
+        bounds[i + 1] = forecast.count;
+        any = any || changes(&batch->items[i]);
+    }
+    if (!any)
+        return;
+    for (size_t i = 0; i < batch->pruned.count; i++)
+        add_removed(&forecast, batch, registry_unit(batch->registry, batch->pruned.items[i]), 0);
+    forecast_run(&forecast, scheduler_facts(batch->scheduler), !batch->at_once);
+    for (size_t i = 0; i < batch->count; i++)
+        if (changes(&batch->items[i]))
+            describe(batch, &forecast, &batch->items[i], bounds[i], bounds[i + 1], json_array_get(units, i));
+}
