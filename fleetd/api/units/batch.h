@@ -15,6 +15,7 @@ struct item {
     const char *name, *state, *if_hash; /* Borrowed from the body. */
     const json_t *options;
     bool destroy, if_absent, restart, again, stop, apply;
+    uint64_t if_launched_by;            /* Refused if it was started after this version; 0: no condition. */
     enum apply_action action;           /* Of an item with 'apply'. */
     uint64_t folder;                    /* The file is in this one of 'folders'; UINT64_MAX: in none. */
     uint64_t set;                       /* Of the units of that folder; 0: no change. */

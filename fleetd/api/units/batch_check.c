@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/api/units/launch.h"
 #include "fleetd/api/units/needs.h"
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
@@ -46,6 +47,8 @@ static int read_item(const json_t *json, struct item *item, struct err *err)
         r = http_json_get_string(json, "desiredState", &item->state, err);
     if (r >= 0)
         r = http_json_get_string(json, "ifHash", &item->if_hash, err);
+    if (r >= 0)
+        r = http_json_get_count(json, "ifLaunchedBy", 0, &item->if_launched_by, err);
     if (r >= 0)
         r = http_json_get_array(json, "options", &item->options, err);
     if (r >= 0)
@@ -117,7 +120,7 @@ int batch_read(struct batch *batch, const Fleet__ApiRequest *message, struct err
 
 /* ---- checking ---- */
 
-static int check_conditions(const struct item *item, struct err *err)
+static int check_conditions(const struct batch *batch, const struct item *item, struct err *err)
 {
     if (item->if_absent && item->before != NULL)
         return err_set(err, -EEXIST, "it exists already");
@@ -125,6 +128,8 @@ static int check_conditions(const struct item *item, struct err *err)
         (item->before == NULL || !streq(item->before->content->hash, item->if_hash)))
         return err_set(err, -ESTALE, "its unit file has changed in the meantime (hash %s)",
                        item->before != NULL ? item->before->content->hash : "none");
+    if (item->before != NULL && api_launch_is_after(batch->registry, item->before, item->if_launched_by))
+        return err_set(err, -ESTALE, "it was started again in the meantime");
     return 0;
 }
 
@@ -342,7 +347,7 @@ static int check_item(struct batch *batch, struct item *item, struct err *err)
     else
         r = api_change_check_name(batch->registry, item->name, err);
     if (r >= 0)
-        r = check_conditions(item, err);
+        r = check_conditions(batch, item, err);
     if (r < 0 || item->destroy)
         return r;
     if (item->stop)

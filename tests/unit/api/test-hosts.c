@@ -3,6 +3,7 @@
  * and how their answers are put together. */
 #include <config.h>
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -734,6 +735,41 @@ static void test_output(void **state)
     assert_has(world, "\"state\":\"gone\"");
 }
 
+/* A slow client asks after another user has started its job again, or has given the name to another one. */
+static void test_output_of_own_launch(void **state)
+{
+    struct world *world = *state;
+    _cleanup_(freep) char *own = NULL, *destroy = NULL;
+    const struct registry_unit *job;
+
+    populate(world);
+    put(world, "job.service", JOB, 201);
+    job = registry_unit(world->registry, "job.service");
+    own =
+        xasprintf(OUTPUT ",\"hash\":\"%s\",\"launchedBy\":%" PRIu64 "}", job->content->hash, job->generation);
+    destroy =
+        xasprintf("{\"units\":[{\"name\":\"job.service\",\"destroy\":true,\"ifLaunchedBy\":%" PRIu64 "}]}",
+                  job->generation);
+    place(world, "job.service", ID_A);
+    end_run(world, "job.service", ID_A, FLEET__RUN_RESULT__RUN_RESULT_FAILED, 9, true);
+
+    put(world, "job.service", "{" LAUNCHED "}", 204);
+    place(world, "job.service", ID_A);
+    record_run(world, "job.service", "0123456789abcdef", FLEET__RUN_RESULT__RUN_RESULT_SUCCEEDED, 0);
+    assert_true(post(world, V1 "/output", own) != 0);
+    unit_answers(world, "{\"entries\":[],\"cursor\":\"y\"}", NULL);
+    assert_has(world, "\"exitStatus\":9");
+    assert_lacks(world, "\"succeeded\"");
+    ask(world, "POST", V1 "/units", destroy);
+    assert_error(world, 409, "unit job.service: it was started again in the meantime");
+
+    ask(world, "DELETE", V1 "/units/job.service", NULL);
+    put(world, "job.service", "{" LAUNCHED "," PLAIN "}", 201);
+    assert_int_equal(post(world, V1 "/output", own), 0);
+    assert_has(world, "\"state\":\"gone\"");
+    assert_has(world, "\"ended\":true");
+}
+
 #define JOBS 80u /* Each on another machine. */
 
 static size_t count_in(const char *text, const char *word)
@@ -820,6 +856,7 @@ int main(void)
         TEST(test_ends_early),
         TEST(test_stale),
         cmocka_unit_test_setup_teardown(test_output, world_setup_newest, world_teardown),
+        cmocka_unit_test_setup_teardown(test_output_of_own_launch, world_setup_newest, world_teardown),
         cmocka_unit_test_setup_teardown(test_output_of_many_machines, world_setup_newest, world_teardown),
         TEST(test_output_refused),
         TEST(test_several_refused),
