@@ -12,11 +12,13 @@
 #include "base/cleanup.h"
 #include "base/times.h"
 #include "fleetctl/changes/unit_questions.h"
+#include "fleetctl/labels.h"
 #include "fleetctl/output/journal_line.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/output/timestamp.h"
 #include "fleetctl/wait/pause.h"
 #include "fleetctl/wait/retry.h"
+#include "protocol/limits.h"
 
 #define ROUND_MS  25000 /* For new entries, in one request; the API allows 30000. */
 #define LAME_MS   2000  /* The same while a machine does not answer: it may return soon. */
@@ -28,15 +30,20 @@
 struct journal {
     struct ctl *ctl;
     const struct strlist *units;
-    json_t *search; /* The search for POST /journals; NULL: the last lines of one unit. */
-    char *only;     /* "machineID=ID" for one machine; "": all that have the units. */
-    char *cursor;   /* The place in the journals for the next request; "": the beginning. */
-    json_t *told;   /* Machine id -> its problem that was printed last. */
-    json_t *held;   /* Entries that are not printed yet. */
+    json_t *search;         /* The search for POST /journals; NULL: the last lines of one unit. */
+    const char *machine_id; /* NULL: all machines. */
+    char *cursor;           /* The place in the journals for the next request; "": the beginning. */
+    json_t *told;           /* Machine id -> its problem that was printed last. */
+    json_t *held;           /* Entries that are not printed yet. */
     size_t machines, reached;
     bool more;
     uint64_t safe_usec; /* All entries up to this time have arrived. */
     bool printed;
+    bool is_following; /* The old entries are printed. */
+    /* While following: machines without a cursor are read from this time on, by the leader's clock. */
+    json_int_t since_usec;
+    json_t *not_asked; /* The machines that the units have left, and that could not be read. */
+    bool is_cut;       /* It was printed that new units are not followed. */
 };
 
 static void journal_done(struct journal *j)
@@ -44,7 +51,7 @@ static void journal_done(struct journal *j)
     free(j->cursor);
     json_decref(j->told);
     json_decref(j->held);
-    free(j->only);
+    json_decref(j->not_asked);
 }
 
 static bool has_all_fields(const struct journal *j)
@@ -54,18 +61,33 @@ static bool has_all_fields(const struct journal *j)
     return mode == OUTPUT_JSON || mode == OUTPUT_JSON_PRETTY;
 }
 
+/* The query parameters that choose the machines, and where their journals begin. The caller owns them. */
+static char *make_query(const struct journal *j)
+{
+    struct strbuf query = {0};
+
+    if (j->machine_id != NULL)
+        strbuf_addf(&query, "&machineID=%s", j->machine_id);
+    if (j->is_following)
+        strbuf_addf(&query, "&followSinceUsec=%" JSON_INTEGER_FORMAT, j->since_usec);
+    else
+        strbuf_add(&query, "&past=yes");
+    return strbuf_take(&query);
+}
+
 static char *make_path(const struct journal *j, size_t lines, uint64_t wait_ms)
 {
-    _cleanup_(freep) char *name = ctl_api_escape(j->units->items[0]), *cursor = ctl_api_escape(j->cursor);
+    _cleanup_(freep) char *name = ctl_api_escape(j->units->items[0]), *cursor = ctl_api_escape(j->cursor),
+                          *query = make_query(j);
 
-    return xasprintf("journal/%s?lines=%zu%s%s%s&waitMs=%llu%s%s", name, lines,
+    return xasprintf("journal/%s?lines=%zu%s%s%s&waitMs=%llu%s", name, lines,
                      has_all_fields(j) ? "&fields=all" : "", cursor[0] != '\0' ? "&cursor=" : "", cursor,
-                     (unsigned long long)wait_ms, j->only[0] != '\0' ? "&" : "", j->only);
+                     (unsigned long long)wait_ms, query);
 }
 
 static int call(struct journal *j, size_t lines, uint64_t wait_ms, json_t **ret, struct err *err)
 {
-    _cleanup_(freep) char *path = NULL;
+    _cleanup_(freep) char *path = NULL, *labeled = NULL, *query = NULL;
     int r;
 
     if (j->search == NULL) {
@@ -75,7 +97,9 @@ static int call(struct journal *j, size_t lines, uint64_t wait_ms, json_t **ret,
     json_object_set_new(j->search, "lines", json_integer((json_int_t)lines));
     json_object_set_new(j->search, "waitMs", json_integer((json_int_t)wait_ms));
     json_object_set_new(j->search, "cursor", json_string(j->cursor));
-    path = xasprintf("journals%s%s", j->only[0] != '\0' ? "?" : "", j->only);
+    labeled = labels_path(j->ctl, "journals");
+    query = make_query(j);
+    path = xasprintf("%s%c%s", labeled, strchr(labeled, '?') != NULL ? '&' : '?', query + 1);
     r = ctl_api_call(j->ctl->api, "POST", path, j->search, wait_ms + ANSWER_MS, ret, err);
     if (!unit_questions_has_path(j->ctl, r))
         return err_set(
@@ -140,6 +164,25 @@ static void note_machines(struct journal *j, const json_t *reply)
     }
 }
 
+/* The leader adds the units that match the patterns now. The next request names them, too. */
+static void note_followed(struct journal *j, const json_t *reply)
+{
+    json_t *units = json_object_get(reply, "followed");
+
+    if (json_object_get(j->search, "follow") == NULL)
+        return;
+    if (json_array_size(units) > 0)
+        json_object_set(j->search, "units", units);
+    if (j->is_cut || (units != NULL && !json_is_true(json_object_get(reply, "unitsLeftOut"))))
+        return;
+    j->is_cut = true;
+    if (units == NULL)
+        print_error("New units and replicas are not followed: the leader's fleetd is older than 2.8.0");
+    else
+        print_error("Some new units are not followed: at most %u journals can be read together",
+                    API_UNITS_ASKED_MAX);
+}
+
 static int read_round(struct journal *j, size_t lines, uint64_t wait_ms, struct err *err)
 {
     _cleanup_(json_decrefp) json_t *reply = NULL;
@@ -152,6 +195,11 @@ static int read_round(struct journal *j, size_t lines, uint64_t wait_ms, struct 
         return err_set(err, -ENOTSUP, "the leader's fleetd is too old for --run; upgrade it");
     if (j->cursor[0] == '\0') /* In the first answer. */
         ctl_note_left_out(reply);
+    if (j->since_usec == 0)
+        j->since_usec = json_integer_value(json_object_get(reply, "askedUsec"));
+    if (j->not_asked == NULL)
+        j->not_asked = json_incref(json_object_get(reply, "notAsked"));
+    note_followed(j, reply);
     note_machines(j, reply);
     note_safe(j, reply);
     j->more = json_is_true(json_object_get(reply, "more"));
@@ -262,6 +310,7 @@ static int follow(struct journal *j, struct err *err)
 {
     bool news = false;
 
+    j->is_following = true;
     while (ferror(stdout) == 0) {
         const uint64_t start = now_ms(), wait_ms = news ? 0 : j->reached < j->machines ? LAME_MS : ROUND_MS;
         bool idle;
@@ -284,22 +333,45 @@ static int follow(struct journal *j, struct err *err)
     return 0;
 }
 
+/* Names the past machines whose entries are missing, unless the last 'lines' entries are all newer. */
+static void say_not_asked(const struct journal *j, size_t lines)
+{
+    const json_t *machine, *entry;
+    size_t i, k;
+
+    json_array_foreach (j->not_asked, i, machine) {
+        const json_int_t until_usec = json_integer_value(json_object_get(machine, "until")) * 1000;
+        const char *id = ctl_api_text(machine, "machineID"), *hostname = ctl_api_text(machine, "hostname");
+        _cleanup_(freep) char *until = moment_text(until_usec);
+        size_t newer = 0;
+
+        json_array_foreach (j->held, k, entry)
+            newer += until_usec > 0 && journal_line_usec(entry) > (uint64_t)until_usec;
+        if (newer < lines)
+            print_error("Unit %s was on %s%s%s; its entries there are not shown: %s",
+                        ctl_api_text(machine, "name"), hostname[0] != '\0' ? hostname : id,
+                        until[0] != '\0' ? " until " : "", until, ctl_api_text(machine, "error"));
+    }
+}
+
 int journal_reader_print(struct ctl *ctl, const struct journal_query *query)
 {
-    _cleanup_(journal_done) struct journal j = {
-        .ctl = ctl,
-        .units = query->units,
-        .search = query->search,
-        .only = query->machine_id != NULL ? xasprintf("machineID=%s", query->machine_id) : xstrdup(""),
-        .cursor = xstrdup(""),
-        .told = json_object(),
-        .held = json_array(),
-        .safe_usec = UINT64_MAX};
+    _cleanup_(journal_done) struct journal j = {.ctl = ctl,
+                                                .units = query->units,
+                                                .search = query->search,
+                                                .machine_id = query->machine_id,
+                                                .since_usec = query->all ? 1 : 0,
+                                                .cursor = xstrdup(""),
+                                                .told = json_object(),
+                                                .held = json_array(),
+                                                .safe_usec = UINT64_MAX};
     const size_t lines = query->lines < LINES_MAX ? query->lines : LINES_MAX;
     const char *first = query->units->items[0];
     struct err err = {0};
     int r = query->all ? read_all(&j, &err) : read_last(&j, lines, &err);
 
+    if (r == 0)
+        say_not_asked(&j, query->all ? SIZE_MAX : lines);
     if (r == 0 && j.machines == 0 && query->machine_id != NULL) {
         print_error("%s does not have unit %s. Reading the journal of a unit that has left a machine "
                     "requires the operator role and a leader with fleet 2.2.0 or newer",
@@ -320,5 +392,6 @@ int journal_reader_print(struct ctl *ctl, const struct journal_query *query)
     }
     if (r < 0)
         return ctl_fail(&err, r, "Error reading the journal of unit %s", first);
-    return j.reached < j.machines ? CTL_EXIT_FAILED : CTL_EXIT_DONE;
+    return j.reached < j.machines || (query->all && json_array_size(j.not_asked) > 0) ? CTL_EXIT_FAILED
+                                                                                      : CTL_EXIT_DONE;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Prints the journal entries of units from all of their machines, ordered by time. The hosts search their
- * journals and send them through the API, without SSH. A host or leader that is too old for this says so. */
+/* Prints the journal entries of units from their present and past machines, ordered by time. The hosts search
+ * their journals and send them through the API, without SSH. A host or leader that is too old for this says
+ * so. */
 #pragma once
 
 #include <jansson.h>

@@ -110,11 +110,13 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/placement/rebalance.c \
 	fleetd/api/queries/ask.c fleetd/api/queries/ask.h \
 	fleetd/api/queries/fan_out.c fleetd/api/queries/fan_out.h \
+	fleetd/api/queries/followed_units.c fleetd/api/queries/followed_units.h \
 	fleetd/api/queries/many_units.c \
 	fleetd/api/queries/one_unit.c fleetd/api/queries/one_unit.h \
 	fleetd/api/queries/orders.c \
 	fleetd/api/queries/output.c fleetd/api/queries/output.h \
 	fleetd/api/queries/pipe.c fleetd/api/queries/pipe.h \
+	fleetd/api/queries/past_machines.c fleetd/api/queries/past_machines.h \
 	fleetd/api/queries/run_journals.c fleetd/api/queries/run_journals.h \
 	fleetd/api/queries/usage.c \
 	fleetd/api/units/apply.c fleetd/api/units/apply.h \

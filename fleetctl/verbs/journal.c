@@ -17,12 +17,14 @@
 #include "fleetctl/output/timestamp.h"
 #include "fleetctl/verbs.h"
 #include "protocol/limits.h"
+#include "units/name.h"
 
 #define LINES_END 1000 /* For --pager-end, like journalctl. */
 
 struct journal {
     struct ctl *ctl;
     struct strlist units;
+    json_t *patterns;    /* With --follow: the arguments that further units can come to match. */
     json_t *search;      /* See struct journal_query. */
     json_t *machine_ids; /* The ID of --machine, or nothing. */
 };
@@ -30,8 +32,21 @@ struct journal {
 static void journal_done(struct journal *j)
 {
     strlist_done(&j->units);
+    json_decref(j->patterns);
     json_decref(j->search);
     json_decref(j->machine_ids);
+}
+
+static void find_patterns(struct journal *j, const struct strlist *words)
+{
+    for (size_t i = 0; i < words->count && j->ctl->options.follow && j->ctl->options.past_run == 0; i++) {
+        const bool is_pattern = cluster_units_is_pattern(words->items[i]);
+        _cleanup_(freep) char *name =
+            is_pattern ? xstrdup(words->items[i]) : unit_name_mangle(words->items[i]);
+
+        if (is_pattern || unit_name_is_template(name))
+            json_array_append_new(j->patterns, json_string(name));
+    }
 }
 
 /* Finds the units of the arguments and of --unit. */
@@ -50,6 +65,7 @@ static int find_units(struct journal *j, const struct strlist *args)
         print_error("Name a unit, or '*' for all (usage: fleetctl journal [OPTION...] UNIT|PATTERN...)");
         return CTL_EXIT_USAGE;
     }
+    find_patterns(j, &words);
     r = cluster_units_init(&stored, j->ctl, words.count, &err);
     if (r == 0)
         r = cluster_units_resolve_all(&stored, &words, CLUSTER_UNITS_RUN, &j->units, &err);
@@ -123,13 +139,15 @@ static int read_search(struct journal *j, bool all, struct err *err)
     int r;
 
     if (!all && j->units.count == 1 && o->since == NULL && o->until == NULL && o->grep == NULL &&
-        o->priority == NULL && o->past_run == 0)
+        o->priority == NULL && o->past_run == 0 && json_array_size(j->patterns) == 0)
         return 0;
     if (o->past_run != 0 && j->units.count > 1)
         return err_set(err, -EINVAL, "--run needs exactly one unit, but %zu are selected", j->units.count);
     j->search = json_pack("{s:[]}", "units");
     for (size_t i = 0; i < j->units.count; i++)
         json_array_append_new(json_object_get(j->search, "units"), json_string(j->units.items[i]));
+    if (json_array_size(j->patterns) > 0)
+        json_object_set(j->search, "follow", j->patterns);
     if (o->past_run != 0)
         json_object_set_new(j->search, "run", json_integer(o->past_run));
     if (o->output == OUTPUT_JSON || o->output == OUTPUT_JSON_PRETTY)
@@ -147,7 +165,8 @@ static int read_search(struct journal *j, bool all, struct err *err)
 
 int verb_journal(struct ctl *ctl, const struct strlist *args)
 {
-    _cleanup_(journal_done) struct journal j = {.ctl = ctl, .machine_ids = json_array()};
+    _cleanup_(journal_done) struct journal j = {
+        .ctl = ctl, .patterns = json_array(), .machine_ids = json_array()};
     const struct ctl_options *o = &ctl->options;
     const bool counted = (o->used & OPTION_LINES) != 0,
                span = o->since != NULL || o->until != NULL || o->past_run != 0;

@@ -549,6 +549,18 @@ def test_journal_of_nothing(b: Bench) -> None:
     b.expect(["journal", "a"], 1, "", "Error reading the journal of unit a.service: no leader: none\n")
 
 
+def test_journal_names_a_past_machine_that_cannot_be_read(b: Bench) -> None:
+    b.fake.add("a.service", SERVICE, "launched")
+    left = {"name": "a.service", "machineID": "b" * 32, "hostname": "node2", "until": 1000, "error": "it does not answer"}
+    reply = {"machines": [machine(0)], "entries": [entry(1, "new") | {"__REALTIME_TIMESTAMP": "2000000"}], "notAsked": [left]}
+    b.fake.on("GET", "/journal/a.service", json=reply)
+    b.fake.on("POST", "/journals", json=reply)
+    said = "Unit a.service was on node2 until Thu 1970-01-01 00:00:01 UTC; its entries there are not shown: it does not answer\n"
+    b.expect(["journal", "-o", "cat", "a"], 0, "new\n", said)
+    b.expect(["journal", "-o", "cat", "-n", "1", "a"], 0, "new\n", "")
+    b.expect(["journal", "-o", "cat", "--since=-1h", "a"], 1, "new\n", said)
+
+
 def test_journal_follows(b: Bench) -> None:
     b.fake.add("a.service", SERVICE, "launched")
     one = {"machines": [machine(0)], "more": False}

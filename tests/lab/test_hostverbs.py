@@ -98,9 +98,11 @@ def test_journal_of_a_unit_elsewhere(cluster: Cluster) -> None:
     unknown = cluster.ctl(one, "journal", "nosuch", check=False)
     assert (unknown.returncode, unknown.stderr) == (4, "Unit nosuch.service does not exist.\n")
     cluster.ctl(one, "unload", "log")
-    idle = cluster.ctl(one, "journal", "log", check=False)
-    assert (idle.returncode, idle.stderr) == (1, "Unit log.service does not appear to be running.\n")
-    cluster.ctl(one, "destroy", "log")
+    assert "line 3000\n" in cluster.ctl(one, "journal", "-o", "cat", "log").stdout  # From the machine that it has left.
+    cluster.ctl(one, "submit", write_service(one, "never.service"))
+    idle = cluster.ctl(one, "journal", "never", check=False)
+    assert (idle.returncode, idle.stderr) == (1, "Unit never.service does not appear to be running.\n")
+    cluster.ctl(one, "destroy", "log", "never")
 
 
 def test_a_global_unit_on_three_hosts(cluster: Cluster) -> None:

@@ -17,11 +17,12 @@
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
 
-#define ASK_MS       6000u               /* The time that a host has for its answer. */
-#define ANSWER_MAX   (FRAME_MAX / 4 * 3) /* Of the whole answer, on its way to the client's host. */
-#define ANSWER_BYTES (32u * 1024)        /* Each host may use at least so much. */
-#define NEW_LINES    10u                 /* From a host that is new to a client that follows a unit. */
-#define SILENT_MS    2000u               /* See set_due(). */
+#define ASK_MS               6000u               /* The time that a host has for its answer. */
+#define ANSWER_MAX           (FRAME_MAX / 4 * 3) /* Of the whole answer, on its way to the client's host. */
+#define ANSWER_BYTES         (32u * 1024)        /* Each host may use at least so much. */
+#define NEW_LINES            10u   /* From a host that is new to a client that follows a unit. */
+#define FEATURE_LEVEL_SEARCH 2u    /* An older host ignores the times of a search. */
+#define SILENT_MS            2000u /* See set_due(). */
 
 /* Ends all questions, and the wait for new entries. */
 static void forget_questions(struct api_hosts *hosts)
@@ -53,6 +54,8 @@ static void hosts_free(void *data)
     strlist_done(&hosts->properties);
     strlist_done(&hosts->units);
     free(hosts->runs);
+    free(hosts->past.items);
+    followed_units_done(&hosts->followed);
     strlist_done(&hosts->left);
     strlist_done(&hosts->ended);
     strlist_done(&hosts->cursors);
@@ -82,16 +85,19 @@ static const char *cursor_of(const struct api_hosts *hosts, const char *machine_
     return "";
 }
 
+static bool is_about_journals(const struct api_hosts *hosts)
+{
+    return hosts->question.question == FLEET__HOST_QUESTION__HOST_QUESTION_JOURNAL ||
+           hosts->question.question == FLEET__HOST_QUESTION__HOST_QUESTION_SEARCH;
+}
+
 /* Whether the request may read journal entries from before the unit has left a machine. The machine may
  * have a service of its own with this name, so only operators may, who can read that one, too. */
 static bool may_read_past(const struct api_hosts *hosts)
 {
-    const Fleet__HostQuestion question = hosts->question.question;
     struct err err = {0};
 
-    return (question == FLEET__HOST_QUESTION__HOST_QUESTION_JOURNAL ||
-            question == FLEET__HOST_QUESTION__HOST_QUESTION_SEARCH) &&
-           api_admit(hosts->request, PKI_ROLE_OPERATOR, &err) == 0;
+    return is_about_journals(hosts) && api_admit(hosts->request, PKI_ROLE_OPERATOR, &err) == 0;
 }
 
 /* Whether the client has read the machine's journal, and may read on there. The unit's last entries may have
@@ -171,8 +177,9 @@ static void add_hosts(struct api_hosts *hosts, char *name)
         registry_machines(api_registry(hosts->request), &machine_count);
     _cleanup_(freep) const char **ids = xcalloc(machine_count + 1, sizeof *ids);
 
-    for (size_t i = 0; i < machine_count && unit != NULL; i++)
-        if (should_ask(hosts, unit, machines[i]->id)) {
+    /* A followed unit that was destroyed may have written its last entries since the previous request. */
+    for (size_t i = 0; i < machine_count && (unit != NULL || hosts->followed.patterns.count > 0); i++)
+        if (unit != NULL ? should_ask(hosts, unit, machines[i]->id) : may_read_on(hosts, machines[i]->id)) {
             ids[count++] = machines[i]->id;
             new_count += api_hosts_find(hosts, machines[i]->id) == NULL;
         }
@@ -196,6 +203,41 @@ static void add_hosts(struct api_hosts *hosts, char *name)
         hosts->left_out = left_out;
     if (left_out > 0)
         strlist_remove(&hosts->ended, name); /* The answer lacks some of its output. */
+}
+
+char *api_hosts_why_not_past(const struct api_hosts *hosts, const char *machine_id)
+{
+    const struct registry_machine *machine = registry_machine(api_registry(hosts->request), machine_id);
+
+    if (machine == NULL || !machine->registered)
+        return xstrdup("it was removed from the cluster");
+    if (!may_read_past(hosts))
+        return xstrdup("reading the journal of a machine that a unit has left requires the operator role");
+    return api_machine_silence(hosts->request, machine_id);
+}
+
+/* Adds the machines that the units have left, as far as the request has places for them. */
+static void add_past_hosts(struct api_hosts *hosts)
+{
+    if (!streq(api_query(hosts->request, "past"), "yes") || api_query(hosts->request, "machineID")[0] != '\0')
+        return;
+    hosts->past.count = 0;
+    for (size_t i = 0; i < hosts->units.count; i++)
+        if (!run_journals_has(hosts, hosts->units.items[i], NULL))
+            past_machines_add(&hosts->past, api_registry(hosts->request), hosts->units.items[i],
+                              hosts->search.since_usec / 1000);
+    for (size_t i = 0; i < hosts->past.count; i++) {
+        const struct past_machine *past = &hosts->past.items[i];
+        _cleanup_(freep) char *why_not = api_hosts_why_not_past(hosts, past->machine_id);
+        struct asked_host *asked = api_hosts_find(hosts, past->machine_id);
+
+        if (why_not != NULL)
+            continue;
+        if (asked == NULL)
+            asked = add_asked(hosts, past->machine_id);
+        if (asked != NULL && !api_hosts_asks_about(asked, past->unit))
+            add_unit(asked, past->unit);
+    }
 }
 
 static void hosts_answer(struct api_hosts *hosts);
@@ -265,6 +307,27 @@ static void add_runs(struct asked_host *asked, Fleet__HostRequest *question)
         question->question = FLEET__HOST_QUESTION__HOST_QUESTION_RUNS;
 }
 
+/* Limits what a client that follows units gets from a machine for which it has no cursor: not the old entries
+ * there, but all since it began. */
+static void begin_at_new_host(struct asked_host *asked, Fleet__HostRequest *question)
+{
+    const struct api_hosts *hosts = asked->hosts;
+    const struct registry_machine *machine =
+        registry_machine(api_registry(hosts->request), asked->machine_id);
+
+    if (hosts->follow_since_usec == 0 || machine == NULL || machine->level < FEATURE_LEVEL_SEARCH) {
+        if ((hosts->cursors.count > 0 || hosts->follow_since_usec > 0) && question->lines > NEW_LINES)
+            question->lines = NEW_LINES;
+        return;
+    }
+    if (question->search != &asked->search)
+        asked->search = hosts->search;
+    if (asked->search.since_usec < hosts->follow_since_usec)
+        asked->search.since_usec = hosts->follow_since_usec;
+    asked->search.oldest_first = true;
+    question->search = &asked->search;
+}
+
 static void ask_host(struct asked_host *asked)
 {
     const struct api_hosts *hosts = asked->hosts;
@@ -287,9 +350,8 @@ static void ask_host(struct asked_host *asked)
     }
     if (asked->present < asked->unit_count)
         add_runs(asked, &question);
-    /* A client that follows a unit to another machine does not want the unit's old entries there. */
-    if (hosts->cursors.count > 0 && asked->from[0] == '\0' && question.lines > NEW_LINES)
-        question.lines = NEW_LINES;
+    if (asked->from[0] == '\0')
+        begin_at_new_host(asked, &question);
     question.cursor = (char *)asked->from;
     question.max_bytes = hosts->max_bytes;
     r = api_ask(hosts->request, asked->machine_id, &question, ASK_MS + question.wait_ms, on_reply, asked,
@@ -342,6 +404,8 @@ void api_hosts_ask(struct api_hosts *hosts)
 
     for (size_t i = 0; i < hosts->units.count; i++)
         add_hosts(hosts, hosts->units.items[i]);
+    if (is_about_journals(hosts))
+        add_past_hosts(hosts);
     if (hosts->request->stale) { /* Without sessions no host can be asked: answer with the last reports. */
         hosts_answer(hosts);
         return;
@@ -370,6 +434,10 @@ static void hosts_answer(struct api_hosts *hosts)
         api_answer_error(request, 404, "unit does not exist"); /* The unit was destroyed meanwhile. */
         return;
     }
+    /* The hosts' new cursors may have passed the first entries of a new unit. The client asks again. */
+    if (followed_units_has_new(&hosts->followed, api_registry(request), &hosts->units, ""))
+        for (size_t i = 0; i < hosts->count; i++)
+            json_decref(TAKE_PTR(hosts->asked[i].answer));
     json = hosts->answer_json(hosts);
     if (http_json_size(json) > ANSWER_MAX) { /* A printed number may be longer than in the host's answer. */
         json_decref(json);
@@ -416,7 +484,7 @@ static bool must_ask_again(const struct api_hosts *hosts, const char *unit)
         if (found == NULL ? !hosts->several : has_new_host(hosts, found))
             return true;
     }
-    return false;
+    return followed_units_has_new(&hosts->followed, api_registry(hosts->request), &hosts->units, unit);
 }
 
 void api_hosts_check(struct api *api, const char *unit)
@@ -478,6 +546,7 @@ struct api_hosts *api_hosts_new(struct api_request *request, Fleet__HostQuestion
     struct api_hosts *hosts = NEW0(struct api_hosts);
 
     hosts->request = request;
+    hosts->asked_wall_ms = request->api->backend.wall_ms(request->api->data);
     fleet__host_request__init(&hosts->question);
     fleet__journal_search__init(&hosts->search);
     hosts->question.question = question;

@@ -14,6 +14,8 @@
 #include <jansson.h>
 
 #include "fleetd/api/queries/ask.h"
+#include "fleetd/api/queries/followed_units.h"
+#include "fleetd/api/queries/past_machines.h"
 #include "fleetd/api/request.h"
 #include "fleetd/api/units/launch.h"
 
@@ -50,6 +52,11 @@ struct api_hosts {
     json_t *body; /* 'question' and 'search' borrow from it. */
     struct strlist properties;
     struct strlist units;
+    struct followed_units followed; /* They are added to 'units'. */
+    struct past_machines past;      /* With the parameter past=yes. */
+    /* A machine without a cursor is read from this time on; 0: only its last entries are. */
+    uint64_t follow_since_usec;
+    uint64_t asked_wall_ms; /* When the request arrived, by the leader's clock. */
     int64_t run; /* The run that the client wants: its number; or -1, the last one, ...; 0: none. */
     struct asked_run *runs; /* See run_journals.h. */
     size_t run_count, run_capacity;
@@ -89,6 +96,9 @@ void api_hosts_ask_later(struct api_hosts *hosts, uint64_t delay_ms);
 /* Forgets all questions, and asks the hosts that have the units now. The answer does not wait for new entries
  * any more. */
 void api_hosts_ask_finally(struct api_hosts *hosts);
+
+/* Why the request does not ask a machine that the unit has left; NULL: it may. The caller owns it. */
+char *api_hosts_why_not_past(const struct api_hosts *hosts, const char *machine_id);
 
 /* Returns NULL if the machine is not asked. */
 struct asked_host *api_hosts_find(const struct api_hosts *hosts, const char *machine_id);

@@ -9,6 +9,7 @@
 
 #include "base/cleanup.h"
 #include "base/pattern.h"
+#include "fleetd/api/labels.h"
 #include "fleetd/api/queries/one_unit.h"
 #include "fleetd/api/queries/run_journals.h"
 #include "fleetd/api/routes.h"
@@ -199,6 +200,26 @@ static int read_run(struct api_hosts *hosts, struct err *err)
     return 0;
 }
 
+static int read_followed(struct api_hosts *hosts, struct err *err)
+{
+    const json_t *patterns;
+    int r = http_json_get_array(hosts->body, "follow", &patterns, err);
+
+    if (r < 0)
+        return r;
+    if (json_array_size(patterns) > API_UNITS_ASKED_MAX)
+        return err_set(err, -E2BIG, "\"follow\" has more than %u patterns", API_UNITS_ASKED_MAX);
+    for (size_t i = 0; i < json_array_size(patterns); i++) {
+        const char *pattern = json_string_value(json_array_get(patterns, i));
+
+        if (pattern == NULL || strlen(pattern) > UNIT_NAME_MAX)
+            return err_set(err, -EINVAL, "\"follow\" must be patterns or names of templates");
+        if (hosts->run == 0)
+            strlist_add(&hosts->followed.patterns, pattern);
+    }
+    return api_hosts_read_follow_since(hosts, err);
+}
+
 static int read_search(struct api_hosts *hosts, struct err *err)
 {
     _cleanup_(pattern_freep) struct pattern *pattern = NULL;
@@ -228,6 +249,8 @@ static int read_search(struct api_hosts *hosts, struct err *err)
         r = api_hosts_read_cursor(hosts, cursor, err);
     if (r >= 0)
         r = read_run(hosts, err);
+    if (r >= 0)
+        r = read_followed(hosts, err);
     if (r < 0)
         return r;
     if (priorities > 0xff)
@@ -247,9 +270,12 @@ void api_journals_begin(struct api_request *request, const Fleet__ApiRequest *me
                     api_hosts_journal_json, read_search);
 }
 
-/* Whether all units exist. Otherwise answers. */
+/* Whether all units exist, or one of those that come and go. Otherwise answers. */
 static bool check_units(struct api_hosts *hosts)
 {
+    if (hosts->followed.patterns.count > 0 &&
+        followed_units_exist(&hosts->followed, api_registry(hosts->request), &hosts->units))
+        return true;
     for (size_t i = 0; i < hosts->units.count; i++)
         if (registry_unit(api_registry(hosts->request), hosts->units.items[i]) == NULL) {
             api_answer_error(hosts->request, 404, "unit %s does not exist", hosts->units.items[i]);
@@ -266,6 +292,9 @@ void api_units_ask(struct api_request *request)
 
     switch (hosts->question.question) {
     case FLEET__HOST_QUESTION__HOST_QUESTION_SEARCH:
+        if (api_labels_read(request, &hosts->followed.selector) < 0)
+            return;
+        followed_units_add(&hosts->followed, api_registry(request), &hosts->units);
         if (!check_units(hosts))
             return;
         r = run_journals_choose(hosts, &err);

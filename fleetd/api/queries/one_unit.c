@@ -16,8 +16,9 @@
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
 
-#define STATUS_LINES  10
-#define JOURNAL_LINES 10
+#define STATUS_LINES    10
+#define JOURNAL_LINES   10
+#define USEC_DIGITS_MAX 18u
 
 /* ---- the answer about states ---- */
 
@@ -208,6 +209,48 @@ static char *merge_cursors(const struct api_hosts *hosts)
     return strbuf_take(&cursors);
 }
 
+/* The machines that have entries of the units from before a move, and were not asked. */
+static json_t *not_asked_json(const struct api_hosts *hosts)
+{
+    json_t *list = json_array();
+
+    for (size_t i = 0; i < hosts->past.count; i++) {
+        const struct past_machine *past = &hosts->past.items[i];
+        const struct asked_host *asked = api_hosts_find(hosts, past->machine_id);
+        const struct registry_machine *machine =
+            registry_machine(api_registry(hosts->request), past->machine_id);
+        _cleanup_(freep) char *why = NULL;
+        json_t *json;
+
+        if (past->is_guess || (asked != NULL && api_hosts_asks_about(asked, past->unit)))
+            continue;
+        why = api_hosts_why_not_past(hosts, past->machine_id);
+        json = json_object();
+        http_json_set_text(json, "name", past->unit);
+        http_json_set_text(json, "machineID", past->machine_id);
+        http_json_set_text(json, "hostname", machine != NULL ? machine->hostname : "");
+        http_json_set_count(json, "until", past->left_wall_ms);
+        http_json_set_text(json, "error",
+                           why != NULL ? why : "too many machines have the units: name this one");
+        json_array_append_new(list, json);
+    }
+    return list;
+}
+
+/* What a client needs to follow the units without a gap. */
+static void set_followed(json_t *json, const struct api_hosts *hosts)
+{
+    json_t *units = json_array();
+
+    for (size_t i = 0; i < hosts->units.count && hosts->followed.patterns.count > 0; i++)
+        json_array_append_new(units, http_json_text(hosts->units.items[i]));
+    http_json_set_array(json, "followed", units);
+    if (hosts->followed.is_cut)
+        json_object_set_new(json, "unitsLeftOut", json_true());
+    if (streq(api_query(hosts->request, "past"), "yes"))
+        http_json_set_count(json, "askedUsec", hosts->asked_wall_ms * 1000);
+}
+
 json_t *api_hosts_journal_json(const struct api_hosts *hosts)
 {
     _cleanup_(freep) char *cursor = merge_cursors(hosts);
@@ -234,6 +277,8 @@ json_t *api_hosts_journal_json(const struct api_hosts *hosts)
         http_json_set_count(json, "machinesLeftOut", hosts->left_out);
     if (hosts->run > 0)
         http_json_set_count(json, "run", (uint64_t)hosts->run);
+    http_json_set_array(json, "notAsked", not_asked_json(hosts));
+    set_followed(json, hosts);
     http_json_set_text(json, "cursor", cursor);
     json_object_set_new(json, "more", json_boolean(more));
     return json;
@@ -255,6 +300,16 @@ static int read_number(const struct api_request *request, const char *key, uint6
     *ret = strtoull(text, NULL, 10);
     if (*ret > max)
         *ret = max;
+    return 0;
+}
+
+int api_hosts_read_follow_since(struct api_hosts *hosts, struct err *err)
+{
+    const char *text = api_query(hosts->request, "followSinceUsec");
+
+    if (strlen(text) > USEC_DIGITS_MAX || strspn(text, "0123456789") != strlen(text))
+        return err_set(err, -EINVAL, "\"followSinceUsec\" must be a whole number, not \"%.40s\"", text);
+    hosts->follow_since_usec = strtoull(text, NULL, 10);
     return 0;
 }
 
@@ -335,6 +390,8 @@ void api_journal_get(struct api_request *request)
         r = read_number(request, "waitMs", 0, API_JOURNAL_WAIT_MS_MAX, &wait_ms, &err);
     if (r >= 0)
         r = api_hosts_read_cursor(hosts, api_query(request, "cursor"), &err);
+    if (r >= 0)
+        r = api_hosts_read_follow_since(hosts, &err);
     if (r < 0) {
         api_answer_failure(request, r, &err);
         return;

@@ -521,7 +521,8 @@ static int read_all(struct reading *reading)
 
 int unit_journal_open(sd_journal **ret, struct err *err)
 {
-    int r = sd_journal_open(ret, SD_JOURNAL_LOCAL_ONLY);
+    /* A unit with LogNamespace= writes to a journal of its own. */
+    int r = sd_journal_open_namespace(ret, NULL, SD_JOURNAL_LOCAL_ONLY | SD_JOURNAL_ALL_NAMESPACES);
 
     if (r < 0)
         return err_set(err, r, "its journal cannot be opened: %s", strerror(-r));

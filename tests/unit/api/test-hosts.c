@@ -413,6 +413,36 @@ static void test_the_journal_of_a_machine_that_a_unit_has_left(void **state)
     assert_has(world, "{\"more\":false,\"name\":\"a.service\"}"); /* No host was asked. */
 }
 
+static void test_past_machines(void **state)
+{
+    const struct access_caller viewer = {.kind = ACCESS_LOCAL, .role = PKI_ROLE_VIEWER};
+    struct world *world = *state;
+
+    populate(world);
+    place(world, "a.service", ID_B);
+    assert_true(get(world, V1 "/journal/a.service", "past=yes") != 0);
+    assert_int_equal(world->asked_count, 2);
+    unit_answers(world, "{\"entries\":[" ENTRY(2) "],\"cursor\":\"b\"}", NULL);
+    unit_answers(world, "{\"entries\":[" ENTRY(1) "],\"cursor\":\"a\"}", NULL);
+    assert_has(world, "\"MESSAGE\":\"m1\",\"_MACHINE_ID\":\"" ID_A "\"");
+    assert_lacks(world, "notAsked");
+
+    /* On no machine. */
+    put(world, "a.service", "{\"desiredState\":\"inactive\"}", 204);
+    assert_int_equal(ask_raw(world, &(struct ask){.method = "GET",
+                                                  .path = V1 "/journal/a.service",
+                                                  .query = "past=yes",
+                                                  .caller = &viewer}),
+                     0);
+    assert_has(world, "requires the operator role\",\"hostname\":\"node2\"");
+    world->scheduler.expected = ID_A;
+    assert_true(get(world, V1 "/journal/a.service", "past=yes") != 0);
+    assert_int_equal(world->asked_count, 1);
+    unit_answers(world, "{\"entries\":[],\"cursor\":\"b\"}", NULL);
+    assert_has(world,
+               "\"notAsked\":[{\"error\":\"it has not connected to the leader yet\",\"hostname\":\"node1\"");
+}
+
 static void test_ends_early(void **state)
 {
     struct world *world = *state;
@@ -847,6 +877,7 @@ int main(void)
         TEST(test_too_large),
         TEST(test_many_machines),
         TEST(test_journal),
+        cmocka_unit_test_setup_teardown(test_past_machines, world_setup_newest, world_teardown),
         TEST(test_follow),
         TEST(test_follow_elsewhere),
         TEST(test_follow_hosts_that_come_back),

@@ -491,6 +491,7 @@ void place(struct world *world, const char *unit, const char *machine_id)
     Fleet__Command command = FLEET__COMMAND__INIT;
 
     placement.unit = (char *)unit;
+    placement.from = (char *)registry_unit(world->registry, unit)->target;
     placement.to = (char *)machine_id;
     placement.reason = (char *)"least loaded";
     placement.if_generation = registry_unit(world->registry, unit)->generation;
