@@ -127,6 +127,8 @@ static void write_dropin(struct agent *agent, struct local_unit *unit)
         agent_unit_fail(agent, unit, "write", err_text(&err, r));
         return;
     }
+    if (agent_dropin_notes(&wanted) && !agent_dropin_notes(&unit->dropin))
+        systemd_runs_add_recorder(unit);
     unit->dropin = wanted;
     unit->stale = AGENT_STALE_UNKNOWN; /* systemd may still have the older drop-in loaded. */
 }

@@ -23,14 +23,18 @@
 
 /* ---- the unit's file ---- */
 
+static bool has_text(const struct local_unit *unit, const char *text)
+{
+    return unit->file_text != NULL &&
+           memmem(unit->file_text, unit->file_text_size, text, strlen(text)) != NULL;
+}
+
 static bool has_option(const struct local_unit *unit, const char *name, const char *value)
 {
     _cleanup_(unit_file_freep) struct unit_file *file = NULL;
     bool has = false;
 
-    if (unit->file_text == NULL ||
-        memmem(unit->file_text, unit->file_text_size, name, strlen(name)) == NULL ||
-        unit_file_parse(unit->file_text, unit->file_text_size, &file, NULL) < 0)
+    if (!has_text(unit, name) || unit_file_parse(unit->file_text, unit->file_text_size, &file, NULL) < 0)
         return false;
     for (size_t i = 0; i < file->count; i++)
         if (streq(file->options[i].section, "Service") && streq(file->options[i].name, name))
@@ -374,6 +378,14 @@ static void add_success(struct agent *agent, struct local_unit *unit)
     agent_runs_add(agent, &run, false);
 }
 
+static void add_earlier_success(struct agent *agent, struct local_unit *unit)
+{
+    struct agent_run run = new_run(agent, unit);
+
+    run.result = RUN_SUCCEEDED;
+    agent_runs_add(agent, &run, false);
+}
+
 static void on_recorded(struct agent *agent, struct local_unit *unit)
 {
     unit->watch->has_ended = true;
@@ -591,6 +603,19 @@ void systemd_runs_job_removed(struct agent *agent, struct local_unit *unit, cons
         watch->is_retried = true;
 }
 
+void systemd_runs_add_recorder(struct local_unit *unit)
+{
+    const struct agent_record *record = &unit->record;
+
+    if (unit->watch == NULL || !record->launched || record->asked != unit->generation || record->skipped ||
+        !streq(record->hash, unit->hash))
+        return;
+    /* Without a result for this generation it has ended while fleetd was being replaced. A failure would
+     * have left it "failed", unless systemd collects it. */
+    unit->watch->was_unrecorded = record->generation == unit->generation ? streq(record->result, "done")
+                                                                         : !has_text(unit, "CollectMode");
+}
+
 static void add_missed(struct agent *agent, struct local_unit *unit)
 {
     struct run_watch *watch = unit->watch;
@@ -602,6 +627,8 @@ static void add_missed(struct agent *agent, struct local_unit *unit)
         agent_runs_add(agent, &run, true);
     else if (streq(unit->active_state, "failed"))
         ask(agent, unit);
+    else if (watch->was_unrecorded)
+        add_earlier_success(agent, unit);
     else
         add_interrupted(agent, unit, "it was stopped while fleetd was not running");
 }

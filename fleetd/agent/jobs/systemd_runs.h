@@ -47,6 +47,7 @@ struct run_watch {
     bool is_asked;           /* See systemd_runs_is_asked(). */
     bool is_followed;        /* Signals have told of a run or a start, so they tell of its end, too. */
     bool is_adopted;         /* The recorder was checked on this connection to systemd. */
+    bool was_unrecorded;     /* It had ended well without a recorder, before the unit was known as a job. */
     bool is_doubtful;        /* The connection to systemd was lost since: it may be another run by now. */
 };
 
@@ -58,6 +59,9 @@ bool systemd_runs_is_in_progress(const struct agent *agent, const struct local_u
 
 /* The unit has a job in the states that are noted next. */
 void systemd_runs_note_job(struct local_unit *unit);
+
+/* The job has got its first recorder. An older version may have run it already, as an ordinary oneshot. */
+void systemd_runs_add_recorder(struct local_unit *unit);
 
 /* The unit's states are new. 'invocation' may be "" and 'begin_ms' 0: unchanged. */
 void systemd_runs_note_states(struct agent *agent, struct local_unit *unit, const char *invocation,
