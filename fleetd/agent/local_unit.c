@@ -42,6 +42,18 @@ void agent_unit_set_result(struct agent *agent, struct local_unit *unit, uint64_
     agent_unit_mark_unreported(agent, unit);
 }
 
+void agent_unit_check_recovery(struct agent *agent, struct local_unit *unit)
+{
+    const struct agent_record *record = &unit->record;
+
+    /* After other results, such as "dependency", the process from before a restart may still run. */
+    if (!streq(unit->active_state, "active") || unit->job != AGENT_JOB_NONE || !record->launched ||
+        (!streq(record->result, "failed") && !streq(record->result, "timeout")))
+        return;
+    agent_unit_set_error(agent, unit, NULL);
+    agent_unit_set_result(agent, unit, record->generation, "done");
+}
+
 /* systemd searches for new unit files when the mtime of a directory has changed. mtimes have a resolution
  * of some milliseconds: systemd misses a unit that was linked right after such a search. */
 bool agent_unit_just_linked(struct agent *agent, struct local_unit *unit)

@@ -59,3 +59,7 @@ bool agent_unit_has_new_revision(const struct local_unit *unit);
 
 /* Whether no process would see a difference between the unit's file and its new revision. */
 bool agent_unit_runs_alike(const struct local_unit *unit);
+
+/* The unit's states are new. If it runs although its start had failed, systemd has started it again
+ * (Restart=), or a user has: the error is outdated. */
+void agent_unit_check_recovery(struct agent *agent, struct local_unit *unit);

@@ -213,6 +213,8 @@ static int on_properties(sd_bus_message *m, void *data, sd_bus_error *ret_error)
         systemd_runs_note_states(agent, unit, invocation, c.begin_us / 1000);
     }
     note_conditions(agent, unit, &c);
+    if (c.active != NULL)
+        agent_unit_check_recovery(agent, unit);
     if (whole)
         unit->signalled = true;
     agent_unit_mark_dirty(agent, unit);

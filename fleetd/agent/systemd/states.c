@@ -81,6 +81,7 @@ static void set_states(struct agent *agent, struct local_unit *unit, const struc
         agent_unit_set_busy(agent, unit, false);
         systemd_send(agent, systemd_new_get(agent, unit->name, "LoadError"), on_load_error, &unit, 1);
     } else if (!not_found) {
+        agent_unit_check_recovery(agent, unit);
         systemd_runs_adopt(agent, unit);
         systemd_runs_identify(agent, unit);
     }
