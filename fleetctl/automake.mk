@@ -6,6 +6,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/labels.c fleetctl/labels.h \
 	fleetctl/machine.c fleetctl/machine.h \
 	fleetctl/options.c fleetctl/options.h \
+	fleetctl/revisions.c fleetctl/revisions.h \
 	fleetctl/verbs.c fleetctl/verbs.h \
 	fleetctl/changes/apply_files.c fleetctl/changes/apply_files.h \
 	fleetctl/changes/apply_request.c fleetctl/changes/apply_request.h \

@@ -46,7 +46,7 @@ static const struct row {
     const char *value, *help; /* 'help' NULL: not shown. */
 } rows[] = {
 #define FIELD(f) offsetof(struct ctl_options, f)
-    {"full", 'l', BOOL, OPTION_FULL, FIELD(full), NULL, "show machine IDs and hashes in full"},
+    {"full", 'l', BOOL, OPTION_FULL, FIELD(full), NULL, "show machine IDs, hashes and columns in full"},
     {"l", 0, BOOL, OPTION_FULL, FIELD(full), NULL, NULL},
     {"no-legend", 0, BOOL, OPTION_NO_LEGEND, FIELD(no_legend), NULL, "do not print the header line"},
     {"fields", 0, TEXT, OPTION_FIELDS, FIELD(fields), "A,B,...", "show these columns"},
@@ -99,6 +99,8 @@ static const struct row {
     {"message", 'm', TEXT, OPTION_MESSAGE, FIELD(message), "TEXT", "record this message in the history"},
     {"to", 0, INT, OPTION_TO, FIELD(to), "REVISION",
      "roll back to this revision (default: the last healthy one)"},
+    {"revision", 0, LIST, OPTION_REVISION, FIELD(revisions), "N",
+     "use this revision instead of the current one"},
     {"max-moves", 0, INT, OPTION_MAX_MOVES, FIELD(max_moves), "N", "move at most N units"},
     {"once", 0, BOOL, OPTION_TOP, FIELD(once), NULL, "print one table and exit"},
     {"iterations", 'n', INT, OPTION_TOP, FIELD(iterations), "COUNT", "exit after COUNT tables"},
@@ -119,6 +121,8 @@ static const struct row {
     {"uses", 0, INT, OPTION_JOIN_TOKEN, FIELD(uses), "N", "admit at most N hosts (default: no limit)"},
     {"list", 0, BOOL, OPTION_JOIN_TOKEN, FIELD(list), NULL, "list join tokens"},
     {"revoke", 0, TEXT, OPTION_JOIN_TOKEN, FIELD(revoke), "ID", "revoke this token"},
+    {"rev", 0, TEXT, OPTION_JOIN_TOKEN, FIELD(revoke), "ID",
+     NULL}, /* An abbreviation from before --revision. */
     {"token-file", 0, TEXT, OPTION_JOIN, FIELD(token_file), "FILE",
      "read the join token from this file (- is stdin)"},
     {"voters", 0, INT, OPTION_INIT, FIELD(voters), "N", "set the number of voters: 1, 3, 5 or 7"},
@@ -644,6 +648,7 @@ void ctl_options_done(struct ctl_options *o)
     strlist_done(&o->machines);
     strlist_done(&o->units);
     strlist_done(&o->labels);
+    strlist_done(&o->revisions);
     strlist_done(&o->properties);
     strlist_done(&o->run.environment);
     strlist_done(&o->shared);

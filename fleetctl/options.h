@@ -68,6 +68,7 @@ enum option_bit {
     OPTION_RUN = 1ull << 44, /* Only run. */
     OPTION_VALUE = 1ull << 45,
     OPTION_PAST_RUN = 1ull << 46, /* Only journal. */
+    OPTION_REVISION = 1ull << 50,
 };
 
 enum tristate {
@@ -131,6 +132,7 @@ struct ctl_options {
     bool dry_run, at_once, prune;
     char *message, *if_unchanged; /* NULL: not given. */
     int to;                       /* A revision; 0: not given. */
+    struct strlist revisions;     /* --revision */
     int max_moves;                /* 0: not given. */
     bool once;                    /* This and the next two: for top. */
     int iterations;               /* 0: not given. */

@@ -38,7 +38,7 @@ const struct verb verbs[] = {
      "--restore FILE\" creates a new cluster from it. - is standard output.",
      1, 1, "One file must be provided", OPTION_VERIFY, false, verb_backup},
     {"cat", VERBS_UNITS, "UNIT|PATTERN...", "Show stored unit files", NULL, 1, ANY,
-     "One unit file must be provided", OPTION_LABEL, false, verb_cat},
+     "One unit file must be provided", OPTION_LABEL | OPTION_REVISION, false, verb_cat},
     {"client-cert", VERBS_CLUSTER, "NAME", "Create a client certificate for the remote API",
      "Generates a private key, has the cluster's certificate authority (CA) sign it, and writes the key, the "
      "certificate and the CA certificates to one file that only its owner can read. On the client, pass the "
@@ -61,8 +61,10 @@ const struct verb verbs[] = {
      "No units given", WAIT | OPTION_LABEL, false, verb_destroy},
     {"diff", VERBS_UPDATES, "FILE|DIR...", "Compare local unit files with the stored ones",
      "Reads the files and warns as \"apply\" does, and lists the units that it would restart. Exit status: 0 "
-     "if there are no differences, 1 if there are, 2 on error.",
-     1, ANY, "No files given", OPTION_APPLY | OPTION_AT_ONCE | OPTION_MESSAGE, false, verb_diff},
+     "if there are no differences, 1 if there are, 2 on error. With --revision=N or --revision=N..M, the "
+     "arguments are units: compares revision N with the newest one, or with M.",
+     1, ANY, "No files given", OPTION_APPLY | OPTION_AT_ONCE | OPTION_MESSAGE | OPTION_REVISION, false,
+     verb_diff},
     {"drain", VERBS_MACHINES, "MACHINE...", "Cordon machines and move their units away",
      "Each unit starts on its new machine before it stops on the old one. Global units stay. A unit that "
      "fits on no other machine also stays, and is listed with the reason. A running service with "

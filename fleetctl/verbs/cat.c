@@ -6,19 +6,35 @@
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/output/unit_sections.h"
+#include "fleetctl/revisions.h"
 #include "fleetctl/verbs.h"
 
-static int print_file(struct ctl *ctl, const char *name, struct unit_sections *printed)
+static int read_text(struct ctl *ctl, const char *name, char **ret)
 {
     _cleanup_(unit_file_freep) struct unit_file *file = NULL;
     _cleanup_(json_decrefp) json_t *unit = NULL;
-    _cleanup_(freep) char *text = NULL;
-    int code = unit_sections_read(ctl, "units", name, &unit);
+    unsigned revision;
+    int code;
 
+    if (ctl->options.revisions.count > 0) {
+        code = revisions_parse(&ctl->options, &revision, 1);
+        return code != CTL_EXIT_DONE ? code : revisions_read(ctl, name, &revision, ret);
+    }
+    code = unit_sections_read(ctl, "units", name, &unit);
     if (code != CTL_EXIT_DONE)
         return code;
     file = cluster_units_options(unit);
-    text = unit_file_serialize(file, NULL);
+    *ret = unit_file_serialize(file, NULL);
+    return CTL_EXIT_DONE;
+}
+
+static int print_file(struct ctl *ctl, const char *name, struct unit_sections *printed)
+{
+    _cleanup_(freep) char *text = NULL;
+    const int code = read_text(ctl, name, &text);
+
+    if (code != CTL_EXIT_DONE)
+        return code;
     unit_sections_separate(printed);
     if (printed->several)
         print_line("# %s", name);

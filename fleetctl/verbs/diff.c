@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* diff: compares unit files with the stored units, by diff(1). */
+/* diff: compares unit files with the stored units, or two revisions of a unit, by diff(1). */
 #include <config.h>
 
 #include <errno.h>
@@ -15,6 +15,7 @@
 #include "fleetctl/changes/apply_request.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/revisions.h"
 #include "fleetctl/verbs.h"
 
 #define DIFF_SAME   0 /* The exit codes of diff(1). */
@@ -101,6 +102,40 @@ static int worse(int a, int b)
     return a > b ? a : b;
 }
 
+static int compare_revisions(struct ctl *ctl, const char *name, unsigned from, unsigned to)
+{
+    _cleanup_(freep) char *old_text = NULL, *new_text = NULL, *old_label = NULL, *new_label = NULL;
+
+    if (revisions_read(ctl, name, &from, &old_text) != CTL_EXIT_DONE ||
+        revisions_read(ctl, name, &to, &new_text) != CTL_EXIT_DONE)
+        return DIFF_FAILED;
+    old_label = xasprintf("%s (revision %u)", name, from);
+    new_label = xasprintf("%s (revision %u)", name, to);
+    return run_diff(old_label, old_text, new_label, new_text);
+}
+
+static int diff_revisions(struct ctl *ctl, const struct strlist *args)
+{
+    _cleanup_(cluster_units_done) struct cluster_units stored = {0};
+    _cleanup_(strlist_done) struct strlist names = {0};
+    struct err err = {0};
+    unsigned numbers[2];
+    int code = DIFF_SAME, r;
+
+    if (revisions_parse(&ctl->options, numbers, ARRAY_SIZE(numbers)) != CTL_EXIT_DONE)
+        return DIFF_FAILED;
+    r = cluster_units_init(&stored, ctl, 0, &err);
+    if (r == 0)
+        r = cluster_units_resolve_all(&stored, args, CLUSTER_UNITS_ALL, &names, &err);
+    if (r < 0)
+        ctl_fail(&err, r, "Error retrieving units");
+    if (r < 0 || names.count == 0)
+        return DIFF_FAILED;
+    for (size_t i = 0; i < names.count; i++)
+        code = worse(code, compare_revisions(ctl, names.items[i], numbers[0], numbers[1]));
+    return code;
+}
+
 int verb_diff(struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(apply_request_done) struct apply_request request = {0};
@@ -111,6 +146,8 @@ int verb_diff(struct ctl *ctl, const struct strlist *args)
     int code = DIFF_SAME, r;
     size_t i;
 
+    if (ctl->options.revisions.count > 0)
+        return diff_revisions(ctl, args);
     if (apply_request_read(&request, ctl, args) != CTL_EXIT_DONE)
         return DIFF_FAILED;
     r = apply_request_read_level(ctl, &level, &err);

@@ -4,10 +4,12 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetctl/changes/cluster_units.h"
+#include "fleetctl/changes/unit_questions.h"
 #include "fleetctl/labels.h"
 #include "fleetctl/output/listing.h"
 #include "fleetctl/output/output.h"
@@ -16,8 +18,17 @@
 
 LISTING_TEXT_CELL(cell_unit, "name")
 LISTING_TEXT_CELL(cell_state, "state")
-LISTING_TEXT_CELL(cell_user, "user")
 LISTING_TEXT_CELL(cell_message, "message")
+
+/* The API has the names of other users, and keeps "uid 0" for scripts. */
+static char *cell_user(struct ctl *ctl, const json_t *entity)
+{
+    static const char root[] = "uid 0 on ";
+    const char *user = ctl_api_text(entity, "user");
+
+    return isatty(STDOUT_FILENO) && str_has_prefix(user, root) ? xasprintf("root on %s", user + strlen(root))
+                                                               : xstrdup(user);
+}
 
 static char *cell_revision(struct ctl *ctl, const json_t *entity)
 {
@@ -168,7 +179,7 @@ static int show_history(struct ctl *ctl, const char *name, bool several, bool fi
     struct err err = {0};
     const int r = ctl_read(ctl, path, &history, &err);
 
-    if (r == -ENOENT) {
+    if (r == -ENOENT && unit_questions_has_path(ctl, r)) {
         const char *detail = ctl_api_detail(ctl->api);
 
         print_error("Unit %s not found%s%s", name, detail[0] != '\0' ? ": " : "", detail);

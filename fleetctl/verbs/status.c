@@ -22,6 +22,7 @@
 #include "fleetctl/output/timestamp.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/verbs/overview.h"
+#include "units/name.h"
 
 #define ANSWER_MS 10000 /* For the hosts' answers, besides the request timeout. */
 
@@ -430,7 +431,8 @@ static int show_unit(struct ctl *ctl, const char *name, bool first, const json_t
     return code_of(answer);
 }
 
-static int resolve(struct ctl *ctl, const struct strlist *args, struct strlist *names)
+/* Adds name -> replicas to 'templates' for each template among the arguments. */
+static int resolve(struct ctl *ctl, const struct strlist *args, struct strlist *names, json_t *templates)
 {
     _cleanup_(cluster_units_done) struct cluster_units stored = {0};
     struct err err = {0};
@@ -438,14 +440,44 @@ static int resolve(struct ctl *ctl, const struct strlist *args, struct strlist *
 
     if (r == 0)
         r = cluster_units_resolve_all(&stored, args, CLUSTER_UNITS_ALL, names, &err);
+    for (size_t i = 0; i < names->count && r == 0; i++) {
+        const json_t *unit = NULL;
+
+        if (unit_name_is_template(names->items[i]))
+            r = cluster_units_get(&stored, names->items[i], &unit, &err);
+        if (r == 0 && json_array_size(json_object_get(unit, "replicaUnits")) > 0)
+            json_object_set(templates, names->items[i], json_object_get(unit, "replicaUnits"));
+    }
     if (r == 0)
         r = cluster_units_expand_templates(&stored, names, &err);
     return r < 0 ? ctl_fail(&err, r, "Error retrieving unit") : CTL_EXIT_DONE;
 }
 
+/* Sums up each template. 'codes' has the exit status of each unit. */
+static void print_templates(json_t *templates, const json_t *codes)
+{
+    const char *name;
+    json_t *replicas, *replica;
+    size_t i;
+
+    if (json_object_size(templates) > 0)
+        putchar('\n');
+    json_object_foreach (templates, name, replicas) {
+        size_t active = 0;
+
+        json_array_foreach (replicas, i, replica) {
+            const json_t *code = json_object_get(codes, json_string_value(replica));
+
+            active += code != NULL && json_integer_value(code) == CTL_EXIT_DONE;
+        }
+        print_line("%s: %zu of %zu active", name, active, json_array_size(replicas));
+    }
+}
+
 int verb_status(struct ctl *ctl, const struct strlist *args)
 {
-    _cleanup_(json_decrefp) json_t *answers = json_array(), *known = json_object();
+    _cleanup_(json_decrefp) json_t *answers = json_array(), *known = json_object(),
+                                   *templates = json_object(), *codes = json_object();
     struct strlist names = {0};
     int code;
 
@@ -457,17 +489,20 @@ int verb_status(struct ctl *ctl, const struct strlist *args)
         return overview_print(ctl);
     if (args->count == 0)
         print_error("The cluster's status has no JSON form: name a unit, or omit --output");
-    code = resolve(ctl, args, &names);
+    code = resolve(ctl, args, &names, templates);
     for (size_t i = 0; i < names.count; i++) {
         int r;
 
         read_ahead(ctl, &names, i, known);
         r = show_unit(ctl, names.items[i], i == 0, json_object_get(known, names.items[i]), answers);
         json_object_set_new(known, names.items[i], json_null()); /* The answer is not needed any more. */
+        json_object_set_new(codes, names.items[i], json_integer(r));
         code = r > code ? r : code;
     }
     if (ctl->options.output != OUTPUT_TEXT)
         listing_print_json(ctl, answers);
+    else
+        print_templates(templates, codes);
     strlist_done(&names);
     return code;
 }

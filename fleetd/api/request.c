@@ -12,6 +12,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/utf8.h"
 #include "fleetd/api/unit_turns.h"
 #include "fleetd/http/json.h"
 #include "protocol/api_reasons.h"
@@ -388,10 +389,20 @@ static void on_proposed(enum store_outcome outcome, const struct registry_result
     }
 }
 
+/* The name of a local user is only a claim of its host, and may differ from host to host. */
+static char *describe_caller(const struct access_caller *caller)
+{
+    _cleanup_(freep) char *name = utf8_plain(caller->name, SIZE_MAX);
+
+    if (caller->kind != ACCESS_LOCAL || caller->uid == 0 || name[0] == '\0')
+        return access_describe(caller);
+    return xasprintf("%s (uid %u)", name, caller->uid);
+}
+
 char *api_describe_user(const struct api_request *request)
 {
     const uint64_t leader = request->api->backend.leader_id(request->api->data);
-    _cleanup_(freep) char *who = access_describe(&request->caller);
+    _cleanup_(freep) char *who = describe_caller(&request->caller);
     size_t count;
     const struct registry_machine *const *machines = registry_machines(api_registry(request), &count);
 

@@ -18,6 +18,7 @@
 #include "fleetd/api/request_id.h"
 #include "fleetd/http/json.h"
 #include "fleetd/security/audit.h"
+#include "fleetd/security/user_name.h"
 #include "protocol/api_headers.h"
 #include "protocol/api_reasons.h"
 #include "protocol/limits.h"
@@ -39,6 +40,7 @@ struct pending {
     struct http_request *request;
     Fleet__ApiRequest message; /* Borrows from the request, 'labels' and 'request_id'. */
     Fleet__Caller caller;
+    char user_name[PKI_ID_SIZE];
     Fleet__Label *labels, **label_list;
     struct request_id request_id;
     uint64_t deadline_ms; /* On the loop's clock. */
@@ -257,6 +259,10 @@ static void fill_message(struct pending *pending)
     message->peer = (char *)request->peer;
     message->user_agent = (char *)request->user_agent;
     access_to_wire(request->caller, &pending->caller);
+    if (request->caller->kind == ACCESS_LOCAL && request->caller->uid != 0 && api_request_changes(message)) {
+        user_name_find(request->caller->uid, pending->user_name);
+        pending->caller.name = pending->user_name;
+    }
     message->caller = &pending->caller;
     if (api_request_changes(message))
         message->request_id =

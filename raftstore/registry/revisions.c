@@ -211,12 +211,42 @@ static bool must_keep(const struct registry *registry, const struct registry_uni
             is_in_use(registry, unit, revision->content));
 }
 
+static bool is_restart(const struct registry *registry, const struct registry_unit *unit, size_t index)
+{
+    return registry->level >= FEATURE_LEVEL_COPIES && index > 0 && unit->revisions[index].restart > 0 &&
+           unit->revisions[index].content == unit->revisions[index - 1].content;
+}
+
+static size_t count_restarts(const struct registry *registry, const struct registry_unit *unit)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < unit->revision_count; i++)
+        count += is_restart(registry, unit, i);
+    return count;
+}
+
+/* Restarts have a limit of their own, so that they displace no other revision. */
+static void forget_restarts(struct registry *registry, struct registry_unit *unit)
+{
+    size_t index = 1;
+
+    while (count_restarts(registry, unit) > REVISIONS_MAX) {
+        while (!is_restart(registry, unit, index))
+            index++;
+        unit->revisions[index - 1].healthy |= unit->revisions[index].healthy; /* Of the same content. */
+        remove_revision(registry, unit, index);
+    }
+}
+
 static void forget_oldest(struct registry *registry, struct registry_unit *unit)
 {
     size_t index = 0;
 
-    while (unit->revision_count > REVISIONS_MAX && index + 1 < unit->revision_count) {
-        if (must_keep(registry, unit, &unit->revisions[index]))
+    forget_restarts(registry, unit);
+    while (unit->revision_count - count_restarts(registry, unit) > REVISIONS_MAX &&
+           index + 1 < unit->revision_count) {
+        if (is_restart(registry, unit, index) || must_keep(registry, unit, &unit->revisions[index]))
             index++;
         else
             remove_revision(registry, unit, index);

@@ -23,7 +23,7 @@
 
 #include "base/str.h"
 
-#define REVISIONS_MAX 10u /* For each unit. There are more only while copies run the older ones. */
+#define REVISIONS_MAX 10u /* For each unit. Restarts, and revisions that copies run, come on top. */
 
 struct registry;
 struct registry_content;

@@ -6,7 +6,6 @@
 #include <stdio.h>
 
 #include "base/alloc.h"
-#include "raftstore/registry/replicas.h"
 
 /* 'first' is where the unit's entries begin. */
 static struct past_machine *get_entry(struct past_machines *past, size_t first, char *unit,
@@ -34,8 +33,7 @@ static void add_known(struct past_machine *entry, uint64_t left_wall_ms)
 /* Whether the registry may have forgotten events, or has not always recorded them. */
 static bool has_gap(const struct registry *registry, const struct registry_unit *unit)
 {
-    const struct registry_unit *template = registry_replica_template(registry, unit->name),
-                               *owner = template != NULL ? template : unit;
+    const struct registry_unit *owner = registry_history_owner(registry, unit);
     size_t count = 0;
 
     for (const struct registry_event *event = registry_events(registry); event != NULL; event = event->next)

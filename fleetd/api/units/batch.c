@@ -134,6 +134,17 @@ static void fill_change(const struct batch *batch, const struct item *item, Flee
         api_change_describe(batch->registry, batch_requirements(item), change);
 }
 
+/* Gives the event "scaled" its numbers. Older versions would ignore them, and have another history. */
+static void fill_scaling(const struct batch *batch, struct item *item, Fleet__UnitChange *change)
+{
+    if (!change->scale || registry_level(batch->registry) < FEATURE_LEVEL_JOBS)
+        return;
+    item->scaling = xasprintf("replicas: from %u to %u%s%s",
+                              item->before != NULL ? registry_replicas_wanted(item->before) : 0,
+                              change->replicas, batch->message[0] != '\0' ? "; " : "", batch->message);
+    change->reason = item->scaling;
+}
+
 /* Adds a change before the one that makes the unit loaded. A unit that is loaded already would not change;
  * this gives it a new generation, for which its hosts stop it once. All versions apply these two changes
  * alike. */
@@ -187,6 +198,7 @@ static void batch_propose(struct batch *batch, struct api_request *request)
         if (item->stop)
             fill_stop(item, &changes[count++]);
         fill_change(batch, item, &changes[count++]);
+        fill_scaling(batch, item, &changes[count - 1]);
         if (batch_rolls(batch, item))
             fill_rollout(batch, item, &changes[count - 1]);
         item->before = NULL;

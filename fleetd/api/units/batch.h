@@ -27,6 +27,7 @@ struct item {
     char *failure;        /* With 'apply': why an unchanged unit does not run; NULL: it has not failed. */
     char *waiting;        /* With 'apply': what an unchanged unit waits for; NULL: nothing. */
     bool waits_for_needs; /* With 'apply': an unchanged unit has not started yet because of its Needs=. */
+    char *scaling;        /* With 'replicas': the numbers, for the history; NULL: none. */
     Fleet__DesiredState desired;
     struct api_text text;              /* With a NULL text the content stays. */
     struct requirements *requirements; /* Of 'text'. */

@@ -24,6 +24,7 @@ void batch_free(void *data)
     for (size_t i = 0; i < batch->count; i++) {
         free(batch->items[i].failure);
         free(batch->items[i].waiting);
+        free(batch->items[i].scaling);
         api_text_done(&batch->items[i].text);
         requirements_free(batch->items[i].requirements);
     }

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
@@ -71,7 +72,8 @@ static json_t *revision_json(const struct registry_unit *unit, const struct regi
     json_object_set_new(json, "failed", failed_json(unit->name, &revision->failed));
     json_object_set_new(json, "healthy", json_boolean(revision->healthy));
     set_text(json, "user", revision->user);
-    set_text(json, "message", revision->message);
+    set_text(json, "message",
+             revision->message[0] == '\0' && revision->restart > 0 ? "restart" : revision->message);
     set_count(json, "created", revision->wall_ms > 0, revision->wall_ms);
     set_count(json, "changed", revision->changed_wall_ms > 0, revision->changed_wall_ms);
     return json;
@@ -271,6 +273,32 @@ static json_t *events_json(const struct registry *registry, const struct registr
     return events;
 }
 
+/* Answers with one revision and its unit file. Number 0 is the newest. */
+static void answer_revision(struct api_request *request, const struct registry_unit *unit, const char *number)
+{
+    const struct registry_unit *owner = registry_history_owner(api_registry(request), unit);
+    const bool is_number =
+        number[0] != '\0' && strlen(number) <= 9 && strspn(number, "0123456789") == strlen(number);
+    const unsigned wanted = (unsigned)strtoul(number, NULL, 10);
+    const struct registry_revision *revision =
+        wanted > 0 ? registry_revision(owner, wanted) : registry_newest_revision(owner);
+    json_t *json;
+
+    if (!is_number) {
+        api_answer_error(request, 400, "\"revision\" must be a whole number, not \"%.40s\"", number);
+        return;
+    }
+    if (revision == NULL) {
+        api_answer_error(request, 404, "revision %u is not in its history (see: fleetctl history %s)", wanted,
+                         owner->name);
+        return;
+    }
+    json = revision_json(owner, revision);
+    set_text(json, "name", owner->name);
+    set_text(json, "unitFile", revision->content->text);
+    api_answer_json(request, json);
+}
+
 void api_history_get(struct api_request *request)
 {
     const struct registry_unit *unit = find_unit(request);
@@ -278,6 +306,10 @@ void api_history_get(struct api_request *request)
 
     if (unit == NULL)
         return;
+    if (api_query_count(request, "revision") > 0) {
+        answer_revision(request, unit, api_query(request, "revision"));
+        return;
+    }
     json = json_object();
     revisions = json_array();
     for (size_t i = 0; i < unit->revision_count; i++)

@@ -327,6 +327,31 @@ static char *snapshot_text(struct registry *registry, size_t *ret_size)
     return strbuf_take(&bytes);
 }
 
+static void restarts_displace_no_revision(void **state)
+{
+    _cleanup_(registry_freep) struct registry *registry = rolling(), *copy = registry_new();
+    const struct registry_unit *unit = registry_unit(registry, WEB);
+    Fleet__UnitChange restart = FLEET__UNIT_CHANGE__INIT;
+    _cleanup_(freep) char *bytes = NULL;
+    size_t size;
+
+    while (unit->revision_count < REVISIONS_MAX) {
+        _cleanup_(freep) char *text = xasprintf(TEXT(1) "#%zu\n", unit->revision_count);
+
+        assert_int_equal(store(registry, WEB, text, true), 0);
+    }
+    restart.name = (char *)WEB;
+    restart.restart = restart.roll = true;
+    for (unsigned i = 0; i < 3 * REVISIONS_MAX; i++)
+        assert_int_equal(change_unit(registry, &restart), 0);
+    assert_int_equal(unit->revision_count, 2 * REVISIONS_MAX);
+    for (unsigned number = 1; number <= REVISIONS_MAX; number++)
+        assert_non_null(registry_revision(unit, number));
+    bytes = snapshot_text(registry, &size);
+    assert_int_equal(registry_restore(copy, bytes, size, NULL), 0);
+    assert_int_equal(registry_unit(copy, WEB)->revision_count, 2 * REVISIONS_MAX);
+}
+
 /* The history is bounded, but keeps the way back; and a snapshot has all of it. */
 static void history_is_bounded(void **state)
 {
@@ -431,6 +456,7 @@ int main(void)
         cmocka_unit_test(new_replicas_during_a_restart),
         cmocka_unit_test(each_update_gives_a_new_generation),
         cmocka_unit_test(history_is_bounded),
+        cmocka_unit_test(restarts_displace_no_revision),
         cmocka_unit_test(the_leader_leaves_notes),
         cmocka_unit_test(an_unloaded_unit_is_applied_during_a_pause),
         cmocka_unit_test(an_older_cluster_has_none),
