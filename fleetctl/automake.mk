@@ -33,6 +33,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/output/journal_line.c fleetctl/output/journal_line.h \
 	fleetctl/output/listing.c fleetctl/output/listing.h \
 	fleetctl/output/output.c fleetctl/output/output.h \
+	fleetctl/output/table_fit.c fleetctl/output/table_fit.h \
 	fleetctl/output/terminal.c fleetctl/output/terminal.h \
 	fleetctl/output/timestamp.c fleetctl/output/timestamp.h \
 	fleetctl/output/unit_sections.c fleetctl/output/unit_sections.h \

@@ -7,6 +7,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
@@ -20,6 +21,7 @@
 
 void ctl_done(struct ctl *ctl)
 {
+    json_decref(ctl->hostnames);
     json_decref(ctl->machines);
     selector_done(&ctl->selector);
     ctl_api_free(ctl->api);
@@ -112,7 +114,7 @@ int ctl_read_all(struct ctl *ctl, const char *resource, const char *key, bool ma
 
 /* ---- machines ---- */
 
-char *ctl_legend(const struct ctl *ctl, const char *machine_id, const char *ip)
+char *ctl_id_legend(const struct ctl *ctl, const char *machine_id, const char *ip)
 {
     const char *slash = ip[0] != '\0' ? "/" : "";
     char *legend = ctl->options.full ? xasprintf("%s%s%s", machine_id, slash, ip)
@@ -120,6 +122,15 @@ char *ctl_legend(const struct ctl *ctl, const char *machine_id, const char *ip)
 
     utf8_make_plain(legend);
     return legend;
+}
+
+static void add_machine(struct ctl *ctl, const json_t *machine)
+{
+    const char *hostname = ctl_api_text(machine, "hostname");
+
+    json_object_set(ctl->machines, ctl_api_text(machine, "id"), (json_t *)machine);
+    json_object_set_new(ctl->hostnames, hostname,
+                        json_integer(json_integer_value(json_object_get(ctl->hostnames, hostname)) + 1));
 }
 
 const json_t *ctl_machine(struct ctl *ctl, const char *machine_id)
@@ -130,12 +141,25 @@ const json_t *ctl_machine(struct ctl *ctl, const char *machine_id)
         size_t i;
 
         ctl->machines = json_object();
+        ctl->hostnames = json_object();
         /* If this fails, only addresses are missing: the list itself was read. */
         if (ctl_read_all(ctl, "machines?lost=yes", "machines", true, &list, NULL) == 0)
             json_array_foreach (list, i, machine)
-                json_object_set(ctl->machines, ctl_api_text(machine, "id"), (json_t *)machine);
+                add_machine(ctl, machine);
     }
     return json_object_get(ctl->machines, machine_id);
+}
+
+char *ctl_legend(struct ctl *ctl, const char *machine_id, const char *ip)
+{
+    const char *hostname;
+
+    if (ctl->options.full || !isatty(STDOUT_FILENO))
+        return ctl_id_legend(ctl, machine_id, ip);
+    hostname = ctl_api_text(ctl_machine(ctl, machine_id), "hostname");
+    if (hostname[0] == '\0' || json_integer_value(json_object_get(ctl->hostnames, hostname)) > 1)
+        return ctl_id_legend(ctl, machine_id, ip);
+    return utf8_plain(hostname, SIZE_MAX);
 }
 
 const char *ctl_hostname(struct ctl *ctl, const char *machine_id)

@@ -27,6 +27,7 @@ struct ctl {
     struct selector selector; /* What the options --label say; empty without them. */
     struct ctl_api *api;      /* NULL for a verb that works offline. */
     bool stale;               /* Without a leader: one host answers from its own registry. */
+    json_t *hostnames;        /* Host name -> how many of 'machines' have it. */
     json_t *machines;         /* Machine id -> machine; NULL: not read yet. */
 };
 
@@ -43,7 +44,11 @@ int ctl_read_all(struct ctl *ctl, const char *resource, const char *key, bool ma
 
 /* Returns a machine's legend (tests/COMPATIBILITY.md §1.6.1): "1234abcd.../10.0.0.1"; with --full the whole
  * id; without the address if 'ip' is "". The caller owns it. */
-char *ctl_legend(const struct ctl *ctl, const char *machine_id, const char *ip);
+char *ctl_id_legend(const struct ctl *ctl, const char *machine_id, const char *ip);
+
+/* Names a machine in a list or a progress line: on a terminal by its host name, unless --full is given or
+ * another machine has the same one; otherwise like ctl_id_legend(). The caller owns it. */
+char *ctl_legend(struct ctl *ctl, const char *machine_id, const char *ip);
 
 /* Returns the machine with this id, as in GET /machines, or NULL. The first call reads all machines. */
 const json_t *ctl_machine(struct ctl *ctl, const char *machine_id);

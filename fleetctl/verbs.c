@@ -131,11 +131,12 @@ const struct verb verbs[] = {
      NULL, LIST | OPTION_LABEL, false, verb_list_rollouts},
     {"list-runs", VERBS_JOBS, "[UNIT|PATTERN...]", "List job runs and queued jobs",
      "Includes the runs of services that timers start. Fields: unit, run, planned, begin, duration, machine, "
-     "result, reason (the default), end, exit, cpu, memory, invocation, hash, labels.",
+     "result, reason (the default), end, exit, cpu, memory, invocation, hash, labels, hostname.",
      0, ANY, NULL, LIST | OPTION_LABEL, false, verb_list_runs},
     {"list-services", VERBS_SERVICES, "[SERVICE|PATTERN...]", "List announced services and their addresses",
      "Lists the services that units declare with Announce=, and the addresses of the machines where they are "
-     "active. Fields: service, ports, active, addresses, units (the default), dns, address (also a default "
+     "active. Fields: service, ports, active, addresses, units (the default), hostname, dns, address (also a "
+     "default "
      "if service_network is set).",
      0, ANY, NULL, LIST | OPTION_LABEL, false, verb_list_services},
     {"list-settings", VERBS_CLUSTER, "", "List cluster settings",
@@ -143,15 +144,15 @@ const struct verb verbs[] = {
      false, verb_list_settings},
     {"list-timers", VERBS_JOBS, "[UNIT|PATTERN...]", "List timers and when they elapse next",
      "An argument matches the name of a timer or of the unit that it starts. Fields: unit, next, left, last, "
-     "passed, machine, activates, result, reason (the default), labels.",
+     "passed, machine, activates, result, reason (the default), labels, hostname.",
      0, ANY, NULL, LIST | OPTION_LABEL, false, verb_list_timers},
     {"list-unit-files", VERBS_UNITS, "[UNIT|PATTERN...]", "List stored units and their placement",
      "Fields: unit, hash, dstate, state, target (the default), tmachine, global, desc, result, reason, "
-     "labels.",
+     "labels, hostname.",
      0, ANY, NULL, LIST | OPTION_STATES | OPTION_LABEL, false, verb_list_unit_files},
     {"list-units", VERBS_UNITS, "[UNIT|PATTERN...]", "List units and their state on each machine",
-     "Fields: unit, machine, active, sub (the default), load, hash, result, error, labels.", 0, ANY, NULL,
-     LIST | OPTION_STATES | OPTION_LABEL, false, verb_list_units},
+     "Fields: unit, machine, active, sub (the default), load, hash, result, error, labels, hostname.", 0, ANY,
+     NULL, LIST | OPTION_STATES | OPTION_LABEL, false, verb_list_units},
     {"load", VERBS_UNITS, "UNIT|PATTERN...", "Place units on machines without starting them", CREATE_DETAIL,
      1, ANY, "No units given", CREATE | WAIT | OPTION_LABEL, false, verb_load},
     {"pause", VERBS_UPDATES, "UNIT|PATTERN...", "Pause rolling updates",

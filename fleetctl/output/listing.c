@@ -5,13 +5,15 @@
 
 #include <ctype.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetctl/changes/cluster_units.h"
-#include "fleetctl/output/output.h"
+#include "fleetctl/output/table_fit.h"
+#include "fleetctl/output/terminal.h"
 
 static const struct listing_field *find_field(const struct listing *l, const char *name, size_t size)
 {
@@ -23,14 +25,21 @@ static const struct listing_field *find_field(const struct listing *l, const cha
 
 static const char *chosen(const struct ctl *ctl, const struct listing *l)
 {
-    return ctl->options.fields != NULL ? ctl->options.fields : l->default_fields;
+    if (ctl->options.fields != NULL)
+        return ctl->options.fields;
+    return l->terminal_fields != NULL && isatty(STDOUT_FILENO) ? l->terminal_fields : l->default_fields;
+}
+
+static bool is_optional(const struct listing *l, const char *name, size_t size)
+{
+    return l->terminal_fields != NULL && size > 0 && name[size - 1] == '?';
 }
 
 /* Returns the next field of the comma-separated list at *p, and moves *p behind it; NULL at the end. */
 static const struct listing_field *next_field(const struct listing *l, const char **p)
 {
     const size_t size = strcspn(*p, ",");
-    const struct listing_field *field = find_field(l, *p, size);
+    const struct listing_field *field = find_field(l, *p, size - is_optional(l, *p, size));
 
     *p += size;
     if (**p == ',')
@@ -63,7 +72,7 @@ int listing_check(const struct ctl *ctl, const struct listing *l)
         const char *name = p;
         const size_t size = strcspn(p, ",");
 
-        if (next_field(l, &p) != NULL)
+        if (next_field(l, &p) != NULL && (ctl->options.fields == NULL || !is_optional(l, name, size)))
             continue;
         refuse_field(l, name, size);
         return CTL_EXIT_USAGE;
@@ -80,11 +89,82 @@ static void add_header(struct table *t, const char *name)
     table_add(t, header);
 }
 
+bool listing_shows(const struct ctl *ctl, const struct listing *l, const char *name)
+{
+    const struct listing_field *field;
+
+    for (const char *p = chosen(ctl, l); *p != '\0' && (field = next_field(l, &p)) != NULL;)
+        if (streq(field->name, name))
+            return true;
+    return false;
+}
+
+/* The width that a table must fit into; SIZE_MAX: any. */
+static size_t terminal_width(const struct ctl *ctl)
+{
+    const char *variable = getenv("COLUMNS");
+    size_t lines, columns = variable != NULL ? strtoul(variable, NULL, 10) : 0;
+
+    if (ctl->options.full || !isatty(STDOUT_FILENO))
+        return SIZE_MAX;
+    if (columns == 0)
+        terminal_size(&lines, &columns);
+    return columns;
+}
+
+static void print_fitted(const struct ctl *ctl, const struct table *t, const char *omitted)
+{
+    bool cut = false;
+    _cleanup_(freep) char *text =
+        isatty(STDOUT_FILENO) ? table_fit(t, terminal_width(ctl), &cut) : table_render(t);
+
+    fputs(text, stdout);
+    if (omitted[0] != '\0')
+        print_error("Omitted to fit the terminal: %s (--full shows everything)", omitted);
+    else if (cut)
+        print_error("Shortened to fit the terminal (--full shows everything)");
+}
+
+void listing_print_table(const struct ctl *ctl, const struct table *t)
+{
+    print_fitted(ctl, t, "");
+}
+
+static void remove_column(struct table *t, size_t column)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < t->cells.count; i++)
+        if (i % t->column_count == column)
+            free(t->cells.items[i]);
+        else
+            t->cells.items[count++] = t->cells.items[i];
+    t->cells.count = count;
+    t->column_count--;
+}
+
+/* Removes optional columns until the table fits. Returns their names. The caller owns the text. */
+static char *omit_columns(const struct ctl *ctl, const struct listing *l, struct table *t)
+{
+    _cleanup_(strlist_done) struct strlist names = {0}, omitted = {0};
+
+    strlist_add_split(&names, chosen(ctl, l), ',');
+    for (size_t i = names.count; i-- > 0;) {
+        const size_t size = strlen(names.items[i]);
+
+        if (!is_optional(l, names.items[i], size) || table_fit_width(t) <= terminal_width(ctl))
+            continue;
+        strlist_take(&omitted, xstrndup(names.items[i], size - 1));
+        remove_column(t, i);
+    }
+    return strlist_join(&omitted, ", ");
+}
+
 static void print_table(struct ctl *ctl, const struct listing *l, const json_t *entities)
 {
     const struct listing_field *field;
     struct table t = {.is_for_programs = ctl->options.no_legend && !isatty(STDOUT_FILENO)};
-    _cleanup_(freep) char *text = NULL;
+    _cleanup_(freep) char *omitted = NULL;
     const json_t *entity;
     size_t i;
 
@@ -97,8 +177,8 @@ static void print_table(struct ctl *ctl, const struct listing *l, const json_t *
 
             table_add(&t, cell[0] != '\0' ? cell : "-");
         }
-    text = table_render(&t);
-    fputs(text, stdout);
+    omitted = omit_columns(ctl, l, &t);
+    print_fitted(ctl, &t, omitted);
     table_done(&t);
 }
 
@@ -129,6 +209,21 @@ char *listing_legend(struct ctl *ctl, const char *machine_id)
     if (machine_id[0] == '\0')
         return xstrdup("");
     return ctl_legend(ctl, machine_id, ctl_api_text(ctl_machine(ctl, machine_id), "primaryIP"));
+}
+
+char *listing_hostname(struct ctl *ctl, const json_t *entity)
+{
+    const char *id = ctl_api_text(entity, "machineID");
+
+    return xstrdup(id[0] != '\0' ? ctl_api_text(ctl_machine(ctl, id), "hostname") : "");
+}
+
+json_t *listing_add_hostname(struct ctl *ctl, json_t *object)
+{
+    _cleanup_(freep) char *hostname = listing_hostname(ctl, object);
+
+    json_object_set_new(object, "hostname", json_string(hostname));
+    return object;
 }
 
 char *listing_moment(const json_t *entity, const char *key)

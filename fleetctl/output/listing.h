@@ -6,6 +6,7 @@
 #include <stddef.h>
 
 #include "fleetctl/ctl.h"
+#include "fleetctl/output/output.h"
 
 /* Returns the cell for 'entity', an item of the API's list. The caller owns it. "" is shown as "-". */
 typedef char *listing_cell(struct ctl *ctl, const json_t *entity);
@@ -21,6 +22,9 @@ struct listing {
     const char *default_fields;
     json_t *(*to_json)(struct ctl *ctl,
                        const json_t *entity); /* Returns a new object; its keys never change. */
+    /* The default on a terminal; NULL: the same as elsewhere. Fields that end in "?" are omitted if the
+     * table would be too wide, the last one first. */
+    const char *terminal_fields;
 };
 
 /* Checks --fields before anything is read. Returns CTL_EXIT_DONE, or prints an error. */
@@ -29,11 +33,23 @@ int listing_check(const struct ctl *ctl, const struct listing *l);
 /* Prints the array 'entities' according to the options. Returns an enum ctl_exit. */
 int listing_print(struct ctl *ctl, const struct listing *l, const json_t *entities);
 
+/* Prints a table: on a terminal so that it fits, unless --full is given. */
+void listing_print_table(const struct ctl *ctl, const struct table *t);
+
+/* Whether the list has this column. */
+bool listing_shows(const struct ctl *ctl, const struct listing *l, const char *name);
+
 /* Prints a JSON value in the form of --output, and a newline. */
 void listing_print_json(const struct ctl *ctl, const json_t *value);
 
-/* For cells: the machine's legend (§1.6.1), with the address from GET /machines. "" without an id. */
+/* For cells: ctl_legend(), with the address from GET /machines. "" without an id. */
 char *listing_legend(struct ctl *ctl, const char *machine_id);
+
+/* For cells: the host name of the machine at "machineID", or "". */
+char *listing_hostname(struct ctl *ctl, const json_t *entity);
+
+/* Adds that as "hostname" to the object, and returns it. */
+json_t *listing_add_hostname(struct ctl *ctl, json_t *object);
 
 /* For cells: the number at 'key', or "". */
 char *listing_number(const json_t *entity, const char *key);

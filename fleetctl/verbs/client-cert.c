@@ -51,7 +51,7 @@ static const struct listing_field fields[] = {
 };
 
 static const struct listing certificates = {fields, ARRAY_SIZE(fields), "name,role,state,expires,serial",
-                                            to_json};
+                                            to_json, NULL};
 
 int verb_list_client_certs(struct ctl *ctl, const struct strlist *args)
 {

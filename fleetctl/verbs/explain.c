@@ -56,7 +56,6 @@ static void print_machines(struct ctl *ctl, const json_t *answer)
     const json_t *machines = json_object_get(answer, "machines"), *machine;
     bool shown[] = {true, any_has(machines, "instances"), any_has(machines, "reservedPercent")};
     struct table t = {.column_count = 4 + shown[1] + shown[2]};
-    _cleanup_(freep) char *text = NULL;
     size_t i;
 
     table_add(&t, "MACHINE");
@@ -67,7 +66,7 @@ static void print_machines(struct ctl *ctl, const json_t *answer)
     table_add(&t, "REASON");
     json_array_foreach (machines, i, machine) {
         const char *id = ctl_api_text(machine, "machineID"), *why = ctl_api_text(machine, "reason");
-        _cleanup_(freep) char *short_id = ctl_legend(ctl, id, "");
+        _cleanup_(freep) char *short_id = ctl_id_legend(ctl, id, "");
 
         table_add(&t, short_id);
         table_add(&t, ctl_api_text(machine, "hostname")[0] != '\0' ? ctl_api_text(machine, "hostname") : "-");
@@ -79,8 +78,7 @@ static void print_machines(struct ctl *ctl, const json_t *answer)
         }
         table_add(&t, why[0] != '\0' ? why : is_wanted(answer, machine) ? "is here" : "would fit");
     }
-    text = table_render(&t);
-    fputs(text, stdout);
+    listing_print_table(ctl, &t);
     table_done(&t);
 }
 

@@ -88,7 +88,8 @@ static const struct listing_field rollout_fields[] = {
 };
 
 static const struct listing rollouts = {rollout_fields, ARRAY_SIZE(rollout_fields),
-                                        "unit,revision,state,progress,changed,reason", rollout_to_json};
+                                        "unit,revision,state,progress,changed,reason", rollout_to_json,
+                                        "unit,revision,state,progress,changed?,reason"};
 
 static const struct listing_field history_fields[] = {
     {"revision", cell_revision}, {"state", cell_state},   {"created", cell_created}, {"user", cell_user},
@@ -96,7 +97,7 @@ static const struct listing_field history_fields[] = {
 };
 
 static const struct listing revisions = {history_fields, ARRAY_SIZE(history_fields),
-                                         "revision,state,created,user,message,reason", to_json};
+                                         "revision,state,created,user,message,reason", to_json, NULL};
 
 static char *cell_at(struct ctl *ctl, const json_t *entity)
 {
@@ -116,7 +117,8 @@ static const struct listing_field event_fields[] = {
 };
 
 static const struct listing events = {event_fields, ARRAY_SIZE(event_fields),
-                                      "at,unit,event,machine,user,reason", to_json};
+                                      "at,unit,event,machine,user,reason", to_json,
+                                      "at,unit,event,machine,user?,reason"};
 
 int verb_list_rollouts(struct ctl *ctl, const struct strlist *args)
 {
@@ -188,6 +190,11 @@ static int show_history(struct ctl *ctl, const char *name, bool several, bool fi
     if (r < 0)
         return ctl_fail(&err, r, "Error retrieving the history of %s", name);
     if (ctl->options.output != OUTPUT_TEXT) {
+        json_t *event;
+        size_t i;
+
+        json_array_foreach (json_object_get(history, "events"), i, event)
+            listing_add_hostname(ctl, event);
         listing_print_json(ctl, history);
         return CTL_EXIT_DONE;
     }

@@ -51,7 +51,8 @@ static const struct listing_field fields[] = {
     {"created", cell_created}, {"used", cell_used},
 };
 
-static const struct listing tokens = {fields, ARRAY_SIZE(fields), "id,state,expires,used", token_to_json};
+static const struct listing tokens = {fields, ARRAY_SIZE(fields), "id,state,expires,used", token_to_json,
+                                      NULL};
 
 static int list_tokens(struct ctl *ctl)
 {

@@ -13,7 +13,7 @@
 
 static char *cell_machine(struct ctl *ctl, const json_t *entity)
 {
-    return ctl_legend(ctl, ctl_api_text(entity, "id"), "");
+    return ctl_id_legend(ctl, ctl_api_text(entity, "id"), "");
 }
 
 LISTING_TEXT_CELL(cell_ip, "primaryIP")
@@ -117,7 +117,7 @@ static const struct listing_field machine_fields[] = {
 };
 
 static const struct listing machines = {machine_fields, ARRAY_SIZE(machine_fields), "machine,ip,metadata",
-                                        machine_to_json};
+                                        machine_to_json, "hostname,machine?,ip,state,availability,metadata"};
 
 /* Prints the machines that only the mass-failure brake keeps from being lost. Every reader of the list
  * should know. */
@@ -182,12 +182,11 @@ static void say_waiting(struct ctl *ctl, const json_t *list)
  * machines. */
 static void take_out_lost(struct ctl *ctl, json_t *list)
 {
-    if (ctl->options.output != OUTPUT_TEXT ||
-        (ctl->options.fields != NULL && strstr(ctl->options.fields, "state") != NULL))
+    if (ctl->options.output != OUTPUT_TEXT || listing_shows(ctl, &machines, "state"))
         return;
     for (size_t i = json_array_size(list); i-- > 0;) {
         const json_t *machine = json_array_get(list, i);
-        _cleanup_(freep) char *legend = ctl_legend(ctl, ctl_api_text(machine, "id"), "");
+        _cleanup_(freep) char *legend = ctl_id_legend(ctl, ctl_api_text(machine, "id"), "");
 
         if (!streq(ctl_api_text(machine, "state"), "lost") &&
             !streq(ctl_api_text(machine, "state"), "missing"))

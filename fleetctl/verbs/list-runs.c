@@ -82,7 +82,7 @@ static json_t *to_json(struct ctl *ctl, const json_t *entity)
     json_t *json = json_deep_copy(entity);
 
     json_object_set_new(json, "labels", cluster_units_labels(entity));
-    return json;
+    return listing_add_hostname(ctl, json);
 }
 
 static const struct listing_field fields[] = {
@@ -101,10 +101,12 @@ static const struct listing_field fields[] = {
     {"invocation", cell_invocation},
     {"hash", cell_hash},
     {"labels", listing_labels},
+    {"hostname", listing_hostname},
 };
 
 static const struct listing runs = {fields, ARRAY_SIZE(fields),
-                                    "unit,run,planned,begin,duration,machine,result,reason", to_json};
+                                    "unit,run,planned,begin,duration,machine,result,reason", to_json,
+                                    "unit,run,planned?,begin,duration?,machine,result,reason"};
 
 struct row {
     json_t *run;

@@ -49,6 +49,19 @@ static char *cell_addresses(struct ctl *ctl, const json_t *entity)
     return strlist_join(&seen, " ");
 }
 
+/* The machines of the active instances, each once. */
+static char *cell_hostnames(struct ctl *ctl, const json_t *entity)
+{
+    _cleanup_(strlist_done) struct strlist seen = {0};
+    json_t *instance;
+    size_t i;
+
+    json_array_foreach (json_object_get(entity, "instances"), i, instance)
+        if (!strlist_has(&seen, ctl_api_text(instance, "hostname")))
+            strlist_add(&seen, ctl_api_text(instance, "hostname"));
+    return strlist_join(&seen, " ");
+}
+
 /* All that announce the service. */
 static char *cell_units(struct ctl *ctl, const json_t *entity)
 {
@@ -67,16 +80,18 @@ static json_t *to_json(struct ctl *ctl, const json_t *entity)
 }
 
 static const struct listing_field fields[] = {
-    {"service", cell_service},     {"ports", cell_ports}, {"active", cell_active},
-    {"addresses", cell_addresses}, {"dns", cell_dns},     {"units", cell_units},
-    {"address", cell_address},
+    {"service", cell_service}, {"ports", cell_ports},
+    {"active", cell_active},   {"addresses", cell_addresses},
+    {"dns", cell_dns},         {"units", cell_units},
+    {"address", cell_address}, {"hostname", cell_hostnames},
 };
 
 static const struct listing services = {fields, ARRAY_SIZE(fields), "service,ports,active,addresses,units",
-                                        to_json};
+                                        to_json, "service,ports,active,addresses?,units"};
 /* For clusters with service addresses. */
 static const struct listing addressed = {fields, ARRAY_SIZE(fields),
-                                         "service,address,ports,active,addresses,units", to_json};
+                                         "service,address,ports,active,addresses,units", to_json,
+                                         "service,address,ports,active,addresses?,units"};
 
 static size_t count_addresses(const json_t *list)
 {

@@ -59,18 +59,26 @@ static json_t *to_json(struct ctl *ctl, const json_t *entity)
     json_t *json = json_deep_copy(entity);
 
     json_object_set_new(json, "labels", cluster_units_labels(entity));
-    return json;
+    return listing_add_hostname(ctl, json);
 }
 
 static const struct listing_field fields[] = {
-    {"unit", cell_unit},           {"next", cell_next},     {"left", cell_left},
-    {"last", cell_last},           {"passed", cell_passed}, {"machine", cell_machine},
-    {"activates", cell_activates}, {"result", cell_result}, {"reason", cell_reason},
+    {"unit", cell_unit},
+    {"next", cell_next},
+    {"left", cell_left},
+    {"last", cell_last},
+    {"passed", cell_passed},
+    {"machine", cell_machine},
+    {"activates", cell_activates},
+    {"result", cell_result},
+    {"reason", cell_reason},
     {"labels", listing_labels},
+    {"hostname", listing_hostname},
 };
 
 static const struct listing timers = {fields, ARRAY_SIZE(fields),
-                                      "unit,next,left,last,passed,machine,activates,result,reason", to_json};
+                                      "unit,next,left,last,passed,machine,activates,result,reason", to_json,
+                                      "unit,next?,left,last?,passed,machine,activates?,result,reason"};
 
 /* The next one first, as systemctl has them, and those without a next time last. */
 static int compare_timers(const void *a, const void *b)

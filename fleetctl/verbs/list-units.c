@@ -139,13 +139,14 @@ static json_t *state_to_json(struct ctl *ctl, const json_t *entity)
 }
 
 static const struct listing_field state_fields[] = {
-    {"unit", cell_name},        {"load", cell_load},         {"active", cell_active}, {"sub", cell_sub},
-    {"machine", cell_machine},  {"hash", cell_state_hash},   {"result", cell_result}, {"error", cell_error},
-    {"labels", listing_labels}, {"revision", cell_revision}, {"copy", cell_copy},
+    {"unit", cell_name},         {"load", cell_load},       {"active", cell_active},
+    {"sub", cell_sub},           {"machine", cell_machine}, {"hash", cell_state_hash},
+    {"result", cell_result},     {"error", cell_error},     {"labels", listing_labels},
+    {"revision", cell_revision}, {"copy", cell_copy},       {"hostname", listing_hostname},
 };
 
 static const struct listing states = {state_fields, ARRAY_SIZE(state_fields), "unit,machine,active,sub",
-                                      state_to_json};
+                                      state_to_json, NULL};
 
 int verb_list_units(struct ctl *ctl, const struct strlist *args)
 {
@@ -217,13 +218,14 @@ static json_t *file_to_json(struct ctl *ctl, const json_t *entity)
 }
 
 static const struct listing_field file_fields[] = {
-    {"unit", cell_name},         {"hash", cell_file_hash},  {"dstate", cell_desired},   {"state", cell_state},
-    {"target", cell_target},     {"tmachine", cell_target}, {"global", cell_global},    {"desc", cell_desc},
-    {"result", cell_job_result}, {"reason", cell_reason},   {"labels", listing_labels},
+    {"unit", cell_name},     {"hash", cell_file_hash},   {"dstate", cell_desired},
+    {"state", cell_state},   {"target", cell_target},    {"tmachine", cell_target},
+    {"global", cell_global}, {"desc", cell_desc},        {"result", cell_job_result},
+    {"reason", cell_reason}, {"labels", listing_labels}, {"hostname", listing_hostname},
 };
 
 static const struct listing files = {file_fields, ARRAY_SIZE(file_fields), "unit,hash,dstate,state,target",
-                                     file_to_json};
+                                     file_to_json, "unit,hash?,dstate,state,target"};
 
 int verb_list_unit_files(struct ctl *ctl, const struct strlist *args)
 {

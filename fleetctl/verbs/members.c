@@ -27,7 +27,7 @@ static char *cell_machine(struct ctl *ctl, const json_t *entity)
 {
     const char *id = ctl_api_text(entity, "machineID");
 
-    return id[0] != '\0' ? ctl_legend(ctl, id, "")
+    return id[0] != '\0' ? ctl_id_legend(ctl, id, "")
                          : xstrdup(""); /* A removed machine may vote a little longer. */
 }
 
@@ -99,8 +99,9 @@ static const struct listing_field fields[] = {
     {"data", cell_data},
 };
 
-static const struct listing members = {
-    fields, ARRAY_SIZE(fields), "machine,hostname,role,leader,state,preference,spread", member_to_json};
+static const struct listing members = {fields, ARRAY_SIZE(fields),
+                                       "machine,hostname,role,leader,state,preference,spread", member_to_json,
+                                       "hostname,role,leader,state,preference,spread?"};
 
 /* Explains the field "data", if it is shown. */
 static void explain_data(const struct ctl *ctl, bool promoted_only)

@@ -28,7 +28,7 @@ static int check_answer(struct ctl *ctl, const char *name, const json_t *answer,
     json_array_foreach (machines, i, machine) {
         const char *error = ctl_api_text(machine, "error");
         _cleanup_(freep) char *legend =
-            ctl_legend(ctl, ctl_api_text(machine, "machineID"), ctl_api_text(machine, "machineIP"));
+            ctl_id_legend(ctl, ctl_api_text(machine, "machineID"), ctl_api_text(machine, "machineIP"));
 
         if (error[0] == '\0')
             continue;

@@ -33,7 +33,9 @@ static char *awaited(struct ctl *ctl, const json_t *authority)
     size_t i;
 
     json_array_foreach (json_object_get(authority, "waiting"), i, machine) {
-        _cleanup_(freep) char *legend = listing_legend(ctl, ctl_api_text(machine, "machineID"));
+        const char *id = ctl_api_text(machine, "machineID");
+        _cleanup_(freep) char *legend =
+            ctl_id_legend(ctl, id, ctl_api_text(ctl_machine(ctl, id), "primaryIP"));
 
         strbuf_addf(&text, "%s%s (%s, %s)", i > 0 ? ", " : "", legend, ctl_api_text(machine, "hostname"),
                     ctl_api_text(machine, "state"));

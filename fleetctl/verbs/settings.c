@@ -31,7 +31,7 @@ static const struct listing_field fields[] = {
 };
 
 static const struct listing settings = {fields, ARRAY_SIZE(fields), "name,value,default,meaning",
-                                        setting_to_json};
+                                        setting_to_json, NULL};
 
 /* Prints the error. An older fleetd, which had no settings, answers with -ENOENT. */
 static int fail(struct err *err, int code, const char *what)

@@ -204,7 +204,7 @@ static void print_head(struct ctl *ctl, const json_t *answer, const json_t *mach
     _cleanup_(freep) char *name = plain(answer, "name"), *description = plain(unit, "description"),
                           *host = plain(machine, "hostname"), *error = plain(machine, "error");
     _cleanup_(freep) char *legend =
-        ctl_legend(ctl, ctl_api_text(machine, "machineID"), ctl_api_text(machine, "machineIP"));
+        ctl_id_legend(ctl, ctl_api_text(machine, "machineID"), ctl_api_text(machine, "machineIP"));
 
     printf("%s %s", dot_of(ctl_api_text(unit, "activeState")), name);
     if (description[0] != '\0')

@@ -27,6 +27,7 @@ import test_directories
 import test_habits
 import test_hostile
 import test_labels
+import test_lists
 import test_membership
 import test_rebalance
 import test_remote
@@ -510,7 +511,7 @@ def test_journal(b: Bench) -> None:
     assert journal("-o", "short-precise", "--sudo", "--ssh-port=9").startswith("Jan 01 00:00:01.000000 node1")
     assert [json.loads(line) for line in journal("-o", "json").splitlines()] == lines
     queries = [entry[2] for entry in b.fake.requests("GET", "/journal/a.service")]
-    assert queries[0] == {"lines": "10", "waitMs": "0"} and queries[-1]["fields"] == "all", queries
+    assert queries[0] == {"lines": "10", "waitMs": "0", "past": "yes"} and queries[-1]["fields"] == "all", queries
 
 
 def test_journal_of_one_machine(b: Bench) -> None:
@@ -522,7 +523,7 @@ def test_journal_of_one_machine(b: Bench) -> None:
     assert b.fake.requests("GET", "/journal/a.service")[-1][2]["machineID"] == b.fake.machines[1]["id"]
     b.fake.on("POST", "/journals", json=there)
     b.expect(["journal", "a", "--machine=node2", "-g", "o", "-o", "cat"], 0, "one\n", "")
-    assert b.fake.requests("POST", "/journals")[-1][2] == {"machineID": b.fake.machines[1]["id"]}
+    assert b.fake.requests("POST", "/journals")[-1][2]["machineID"] == b.fake.machines[1]["id"]
     b.expect(["journal", "a", "--machine=nosuch"], 4, "", ['there is no machine "nosuch"'])
     b.fake.journals["a.service"] = [{"name": "a.service", "more": False}]
     b.expect(["journal", "a", "--machine=node2"], 1, "", ["node2 does not have unit a.service."])
@@ -1117,7 +1118,7 @@ def test_list_fields_are_checked_first(b: Bench) -> None:
     for fields, wrong in (("unit,Machine", "Machine"), ("unit,,sub", ""), ("unit,", "")):
         b.expect(["list-units", "--fields", fields], 2, "",
                  f'Invalid key in output format: "{wrong}" '
-                 "(valid keys: unit, load, active, sub, machine, hash, result, error, labels, revision, copy)\n")
+                 "(valid keys: unit, load, active, sub, machine, hash, result, error, labels, revision, copy, hostname)\n")
     assert b.fake.log == []
 
 
@@ -1359,7 +1360,8 @@ def main() -> int:
     signal.signal(signal.SIGINT, signal.default_int_handler)
     bench = Bench(sys.argv[1])
     passed, failed = 0, 0
-    modules = (test_access, test_completions, test_directories, test_habits, test_hostile, test_labels, test_membership,
+    modules = (test_access, test_completions, test_directories, test_habits, test_hostile, test_labels, test_lists,
+               test_membership,
                test_rebalance, test_remote, test_retry, test_rollouts, test_rules, test_run, test_runs, test_top)
     tests = {**globals(), **{name: value for module in modules for name, value in vars(module).items()}}
     for name, test in sorted(tests.items()):

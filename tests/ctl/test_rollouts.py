@@ -225,6 +225,7 @@ def test_history_of_several_units(b: Bench) -> None:
         b.fake.on("GET", f"/history/{name}", json={"name": name, "revisions": [rollout(name, 1, "done")]})
     _, out, _ = b.expect(["history", "--fields=revision,state", "web", "app"], 0, None, "")
     assert out == "web.service:\nREVISION\tSTATE\n1\t\tdone\n\napp.service:\nREVISION\tSTATE\n1\t\tdone\n", out
+    b.fake.on("GET", "/history/nosuch.service", status=404, message="unit does not exist")
     b.expect(["history", "web", "nosuch"], 4, ["done"], "Unit nosuch.service not found\n")
     both = b.expect(["history", "-o", "json", "web", "app"], 0, None, "")[1].splitlines()
     assert [json.loads(line)["name"] for line in both] == ["web.service", "app.service"]

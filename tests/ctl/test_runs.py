@@ -36,7 +36,7 @@ def test_runs_are_listed_by_time(b: Bench) -> None:
         ["b.service", "running", "-", "-", "-", "-"], ["d.service", "waiting", "-", "-", "-", "place", "1", "in", "the", "queue"],
         ["a.service", "waiting", "-", "-", "-", "place", "2", "in", "the", "queue:", "no", "room"]], lines
     said = json.loads(b.run("list-runs", "-o", "json", "--label=app=x")[1])
-    assert said == [dict(runs[3])], said
+    assert said == [dict(runs[3], hostname="node1")], said
     assert "labels" in json.loads(b.run("list-runs", "-o", "json", "b*")[1])[0]
 
 

@@ -221,8 +221,7 @@ def at_a_terminal(host: Host, *arguments: str) -> str:
 def test_a_person_reads_everything_once(cluster: Cluster) -> None:
     one, two = cluster.hosts[:2]
     cluster.ctl(one, "start", write_service(one, "once.service", on(two)))
-    legend = f"{two.machine_id[:8]}.../{two.ip}"
-    assert at_a_terminal(one, "restart", "once") == f"Unit once.service launched on {legend}\n"
+    assert at_a_terminal(one, "restart", "once") == f"Unit once.service launched on {two.name}\n"
     assert at_a_terminal(one, "stop", "once") == f"Stopped once.service on {two.name}\n"
     # Nothing is destroyed before it is.
     assert cluster.ctl(one, "destroy", "--no-block", "once").stdout == "Triggered unit once.service destroy\n"

@@ -119,7 +119,7 @@ def on_terminal(host: Host, command: str) -> tuple[int, str]:
     with open(ours, "rb", buffering=0) as terminal:
         try:
             process = host.popen(["timeout", str(DEADLINE_S), "sh", "-c", f"cd {DIRECTORY} && {command}"],
-                                 stdin=subprocess.DEVNULL, stdout=theirs, stderr=theirs, env={"TERM": "dumb"})
+                                 stdin=subprocess.DEVNULL, stdout=theirs, stderr=theirs, env={"TERM": "dumb", "COLUMNS": "132"})
         finally:
             os.close(theirs)
         shown = b""
