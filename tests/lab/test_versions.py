@@ -305,3 +305,27 @@ def test_the_role_scheduler_among_two_versions(lab: Lab) -> None:
     wait_until(lambda: cluster.ctl(one, *issue, check=False).returncode, 20, "the role to be accepted", accept=lambda code: code == 0)
     check_alike(cluster)
     check_units(cluster, running)
+
+
+@lab_test(hosts=3, long=True, deadline_s=900)
+def test_jobs_under_a_leader_without_jobs(lab: Lab) -> None:
+    cluster, _ = start_old(lab, LEVEL_1, {"agent_ttl": "10s", "voters": "3"})
+    leader = cluster.wait_leader()
+    first, second = cluster.others_of(leader)
+    second.write("/root/early.service", "[Service]\nType=oneshot\nExecStart=/bin/sh -c 'echo x >>/root/early'\n"
+                 f"[X-Fleet]\nRunOnce=yes\nMachineID={second.machine_id}\n")
+    cluster.ctl(second, "start", "/root/early.service")
+
+    switch(cluster, first, cluster.build)
+    assert cluster.wait_leader() is leader
+    refused = cluster.ctl(first, "run", "--wait", "true", check=False)
+    assert refused.returncode == 125 and "waits until all hosts of the cluster run fleet 2.6.0" in refused.stderr, refused
+    for verb in ("list-runs", "list-timers", "list-rollouts", "list-services"):
+        refused = cluster.ctl(first, verb, check=False)
+        assert refused.returncode == 1 and "the leader runs an older version of fleet" in refused.stderr, refused
+
+    for host in (second, leader):
+        switch(cluster, host, cluster.build)
+    runs = wait_until(lambda: cluster.ctl(first, "list-runs", "--no-legend", "--fields=result", "early").stdout, 60,
+                      "the job to have a result", accept=lambda text: text.strip() not in ("", "waiting", "unknown"))
+    assert (runs, second.read("/root/early")) == ("succeeded\n", "x\n"), cluster.ctl(first, "list-runs").stdout
