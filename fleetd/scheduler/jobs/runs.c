@@ -179,8 +179,8 @@ static bool is_known(const struct registry_unit *unit, const struct registry_run
 }
 
 /* The last run of a global unit on a machine is kept here only: there may be one on each machine every
- * minute. */
-static void keep_global_run(struct host *host, const char *unit, const struct registry_run *run)
+ * minute. So is that of a job while the cluster's feature level has no runs. */
+static void keep_last_run(struct host *host, const char *unit, const struct registry_run *run)
 {
     struct host_run *last;
 
@@ -205,13 +205,13 @@ static void take_run(struct scheduler *scheduler, struct host *host, const char 
 {
     const struct registry_unit *unit = registry_unit(scheduler->registry, name);
     const struct registry_run run = registry_run_from(message);
+    const bool is_recorded = registry_level(scheduler->registry) >= FEATURE_LEVEL_JOBS;
 
     if (memcmp(run.invocation, no_invocation, INVOCATION_SIZE) == 0)
         return; /* It could not be noted. */
-    if (counts && unit->requirements->global)
-        keep_global_run(host, name, &run);
-    if (!counts || unit->requirements->global || registry_level(scheduler->registry) < FEATURE_LEVEL_JOBS ||
-        is_known(unit, &run))
+    if (counts && (unit->requirements->global || (!is_recorded && scheduler_is_job(unit))))
+        keep_last_run(host, name, &run);
+    if (!counts || unit->requirements->global || !is_recorded || is_known(unit, &run))
         note(out, host->id, run.invocation);
     else
         add_run(scheduler, host, name, &run);
@@ -231,8 +231,11 @@ void scheduler_add_unseen_run(struct scheduler *scheduler, const struct registry
                               enum run_result result, const char *reason)
 {
     struct host *host = host_find(scheduler->hosts, unit->target);
+    const struct registry_run *kept = scheduler_global_run(scheduler, unit->target, unit->name);
 
-    if (host != NULL)
+    if (kept != NULL && kept->generation == unit->generation) /* From before the level was raised. */
+        add_run(scheduler, host, unit->name, kept);
+    else if (host != NULL)
         add_run(scheduler, host, unit->name,
                 &(struct registry_run){
                     .result = result,

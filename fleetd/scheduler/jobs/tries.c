@@ -148,7 +148,8 @@ void scheduler_review_tries(struct scheduler *scheduler, struct effects *out)
         if (!needs_try(scheduler, unit) || next->generation != unit->generation) {
             forget_try(scheduler, next);
         } else if (scheduler->now_ms >= next->due_ms && next->silent &&
-                   may_have_told(scheduler, unit, next)) {
+                   (registry_level(scheduler->registry) < FEATURE_LEVEL_JOBS ||
+                    may_have_told(scheduler, unit, next))) {
             next->due_ms = scheduler->now_ms + JOB_SILENT_AGAIN_MS;
         } else if (scheduler->now_ms >= next->due_ms && next->silent) {
             give_up_waiting(scheduler, unit);
