@@ -26,7 +26,7 @@ static const struct feature_level levels[] = {
                     "when they move, and service discovery (Announce=, Needs=)"},
     [7] = {"2.7.0", "client certificates for external schedulers (client-cert --role scheduler)"},
     [8] = {"2.8.0", "a revision for each running copy, waiting for jobs (Needs=NAME.service), "
-                    "and updates without a restart"},
+                    "run --pipe, and updates without a restart"},
 };
 
 _Static_assert(ARRAY_SIZE(levels) == FEATURE_LEVEL + 1, "each level has its row");
