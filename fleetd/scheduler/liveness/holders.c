@@ -200,9 +200,11 @@ const struct host *scheduler_holder(const struct scheduler *scheduler, const str
         return NULL;
     /* The unit runs on this machine already, although its fleetd may have been stopped before it could record
      * the assignment. Assigning the unit starts no second copy. If a lease has stopped the unit, assigning
-     * does start it. */
+     * does start it, and the machine reports no generation. A unit that has failed or finished keeps its
+     * generation: it must not be taken away, because the next assignment would start it again. */
     own = target != NULL ? host_report(target, unit->name) : NULL;
-    if (own != NULL && (report_is_up(own) || (own->launched && !scheduler_needs_lease(unit))))
+    if (own != NULL && (report_is_up(own) || (own->launched && (!scheduler_needs_lease(unit) ||
+                                                                own->generation == unit->generation))))
         return NULL;
     holder = find_leased_holder(scheduler, unit, target);
     if (holder == NULL)
