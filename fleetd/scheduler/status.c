@@ -291,11 +291,14 @@ static const struct host *previous_host(const struct scheduler *scheduler, const
 
     if (keeper != NULL && keeper->shutdown != SHUTDOWN_READY)
         return keeper;
-    for (const struct registry_copy *copy = registry_in_handover(unit) ? registry_first_previous(unit) : NULL;
-         copy != NULL; copy = registry_next_copy(copy)) {
+    for (const struct registry_copy *copy = registry_first_previous(unit); copy != NULL;
+         copy = registry_next_copy(copy)) {
         const struct host *host = host_find(scheduler->hosts, copy->machine_id);
 
+        /* A stop ends the handover before the old copy has ended. */
         if (host != NULL && host->state != MACHINE_LOST && host->shutdown != SHUTDOWN_READY &&
+            (registry_in_handover(unit) ||
+             (unit->desired == UNIT_STATE_LOADED && host->state == MACHINE_READY)) &&
             host_may_have(host, unit->name))
             return host;
     }
