@@ -224,12 +224,22 @@ static bool is_of(const Fleet__ChangeMachines *changes, const char *machine_id)
     return false;
 }
 
-/* Whether the unit is placed on one of the machines, or is being handed over from one. */
-static bool is_on_any(const Fleet__ChangeMachines *changes, const struct registry_unit *unit)
+/* Whether a copy that is to stop has not ended yet. The last run of a job may take long. */
+static bool still_runs(const struct scheduler *scheduler, const struct registry_copy *copy)
+{
+    const struct scheduler_report *report = scheduler_report(scheduler, copy->machine_id, copy->unit->name);
+
+    return report != NULL && !streq(report->active_state, "inactive") &&
+           !streq(report->active_state, "failed");
+}
+
+/* Whether the unit is placed on one of the machines, or still runs on one. */
+static bool is_on_any(const struct api_request *request, const struct registry_unit *unit)
 {
     for (const struct registry_copy *copy = registry_first_copy(unit); copy != NULL;
          copy = registry_next_copy(copy))
-        if (!unit->requirements->global && copy->role != COPY_STOPPING && is_of(changes, copy->machine_id))
+        if (!unit->requirements->global && is_of(request->work, copy->machine_id) &&
+            (copy->role != COPY_STOPPING || still_runs(api_scheduler(request), copy)))
             return true;
     return false;
 }
@@ -248,7 +258,7 @@ static void made_available(struct api_request *request, const struct registry_re
     names = json_array();
     jobs = json_array();
     for (size_t i = 0; i < count; i++) {
-        if (!is_on_any(request->work, units[i]))
+        if (!is_on_any(request, units[i]))
             continue;
         json_array_append_new(names, http_json_text(units[i]->name));
         if (scheduler_is_at_work(api_scheduler(request), units[i]))
