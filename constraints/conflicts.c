@@ -9,6 +9,12 @@ bool conflicts_between(const struct plan_unit *a, const struct plan_unit *b)
                                         requirements_glob_any(&b->requirements->conflicts, a->name));
 }
 
+bool conflicts_with_kept_copy(const struct plan_unit *a, const struct plan_unit *b)
+{
+    return conflicts_between(a,
+                             &(struct plan_unit){.name = b->name, .requirements = b->copies[0].requirements});
+}
+
 bool conflicts_replaces(const struct plan_unit *a, const struct plan_unit *b)
 {
     return !streq(a->name, b->name) && requirements_glob_any(&a->requirements->replaces, b->name) &&

@@ -8,5 +8,8 @@
 /* Whether two units must not be on the same machine, by the Conflicts of either. */
 bool conflicts_between(const struct plan_unit *a, const struct plan_unit *b);
 
+/* The same for 'a' and the kept copy of 'b', which has the options of its own revision. */
+bool conflicts_with_kept_copy(const struct plan_unit *a, const struct plan_unit *b);
+
 /* Whether 'a' replaces 'b', and 'b' does not replace 'a'. Longer circles are not found here. */
 bool conflicts_replaces(const struct plan_unit *a, const struct plan_unit *b);

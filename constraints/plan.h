@@ -58,6 +58,7 @@ struct plan_unit {
      * first, or the held back ones of a global unit. None is on the unit's target. */
     const struct plan_copy *copies;
     size_t copy_count;
+    bool keeps_copy; /* The first copy is the kept one. It may run for long, so its conflicts count. */
     const char
         *home; /* The id of a machine that runs the unit already: its place, if it fits there; NULL: none. */
     const char *target; /* The id of its machine, which need not be in the facts; NULL: not placed. */

@@ -243,7 +243,7 @@ static void apply_globals(struct planner *p, uint32_t machine)
         const struct requirements *r = p->cluster.units[id].facts->requirements;
         bool applies = !p->cluster.machines[machine]->lost &&
                        fit_machine(&p->cluster, r, machine, false, NULL) == FIT_YES &&
-                       find_conflict_in_set(p, id) == NONE;
+                       find_conflict_in_set(p, id) == NONE && planner_kept_rival(p, id, machine) == NONE;
 
         if (applies != p->applies[i * p->cluster.machine_count + machine])
             room_occupy(p, id, machine, applies ? 1 : -1);
@@ -506,6 +506,9 @@ static void put_units(struct planner *p)
 
         place->machine = place->origin = NONE;
         room_reserve_copies(p, i);
+        if (facts->keeps_copy &&
+            facts->copies[0].requirements->conflicts.count + p->cluster.units[i].conflicted_by.count > 0)
+            id_list_add(&p->keeping, i);
         if (facts->target == NULL)
             continue;
         name = fit_machine_name(facts->target);
@@ -559,6 +562,7 @@ void planner_free(struct planner *p)
     free(p->reserved);
     free(p->marks);
     free(p->applies);
+    free(p->keeping.items);
     cluster_done(&p->cluster);
     free(p);
 }

@@ -5,6 +5,7 @@
 
 #include <assert.h>
 
+#include "constraints/conflicts.h"
 #include "constraints/room.h"
 #include "constraints/spread.h"
 
@@ -32,6 +33,24 @@ bool planner_moves_alone(const struct planner *p, uint32_t id)
     return !unit->facts->pinned && !unit->external && !unit->job && unit->facts->copy_count == 0 &&
            unit->peers.count == 0 && unit->followers.count == 0 && unit->replaces.count == 0 &&
            unit->service == NONE && unit->timers.count == 0;
+}
+
+/* The machine on which the kept copy of 'other' conflicts with the unit; or NONE. */
+static uint32_t machine_of_kept_rival(const struct planner *p, uint32_t id, uint32_t other)
+{
+    const struct plan_unit *facts = p->cluster.units[other].facts;
+
+    return conflicts_with_kept_copy(p->cluster.units[id].facts, facts)
+               ? cluster_find_machine(&p->cluster, facts->copies[0].machine)
+               : NONE;
+}
+
+uint32_t planner_kept_rival(const struct planner *p, uint32_t id, uint32_t machine)
+{
+    for (size_t i = 0; i < p->keeping.count; i++)
+        if (machine_of_kept_rival(p, id, p->keeping.items[i]) == machine)
+            return p->keeping.items[i];
+    return NONE;
 }
 
 void planner_put(struct planner *p, uint32_t id, uint32_t machine)
@@ -89,6 +108,12 @@ void planner_mark(struct planner *p, uint32_t id)
         mark_all(p, &unit->conflicts.items[i]->matched, id, FIT_CONFLICTS);
     for (size_t i = 0; i < unit->conflicted_by.count; i++)
         mark_all(p, &unit->conflicted_by.items[i]->owners, id, FIT_CONFLICTS);
+    for (size_t i = 0; i < p->keeping.count; i++) {
+        const uint32_t machine = machine_of_kept_rival(p, id, p->keeping.items[i]);
+
+        if (machine != NONE)
+            mark_machine(p, machine, FIT_CONFLICTS, p->keeping.items[i]);
+    }
     for (size_t i = 0; i < unit->replaced_by.count; i++) {
         const struct id_list *owners = &unit->replaced_by.items[i]->owners;
 

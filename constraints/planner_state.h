@@ -85,6 +85,7 @@ struct planner {
     struct reserved *reserved; /* One for each machine. */
     struct mark *marks;        /* One for each machine. */
     bool *applies; /* Whether a global unit applies to a machine: [global_index * machine_count + machine]. */
+    struct id_list keeping; /* The units whose kept copy may conflict with another unit. */
     struct domains domains;
     struct spread spread;
     struct need need;
@@ -115,6 +116,9 @@ static inline size_t planner_load(const struct planner *p, uint32_t machine)
 
 /* Whether the unit 'peer' is on the machine, or applies to it. False for NONE. */
 bool planner_has(const struct planner *p, uint32_t peer, uint32_t machine);
+
+/* A unit whose kept copy is on the machine, and conflicts with 'unit'; or NONE. */
+uint32_t planner_kept_rival(const struct planner *p, uint32_t unit, uint32_t machine);
 
 /* Puts the unit, which is on no machine, on this one, or takes it off its machine. The machine's list of
  * units keeps it until planner.c sweeps that. */

@@ -47,6 +47,7 @@ static bool explain_clash(const struct planner *p, uint32_t id, uint32_t other, 
 static bool explain_clashes(const struct planner *p, uint32_t id, uint32_t machine, struct strbuf *why)
 {
     const struct id_list *units = &p->rooms[machine].units, *globals = &p->cluster.globals;
+    const uint32_t rival = planner_kept_rival(p, id, machine);
 
     for (size_t i = 0; i < units->count; i++)
         if (explain_clash(p, id, units->items[i], why))
@@ -54,7 +55,9 @@ static bool explain_clashes(const struct planner *p, uint32_t id, uint32_t machi
     for (size_t i = 0; i < globals->count; i++)
         if (planner_has(p, globals->items[i], machine) && explain_clash(p, id, globals->items[i], why))
             return true;
-    return false;
+    if (rival != NONE)
+        strbuf_addf(why, "conflicts with the old copy of %s", p->cluster.units[rival].facts->name);
+    return rival != NONE;
 }
 
 static bool explain_room(struct planner *p, uint32_t id, uint32_t machine, struct strbuf *why)

@@ -167,6 +167,8 @@ static void add_copies(const struct scheduler *scheduler, const struct registry_
 
         add_copies_of(scheduler, units[i], decision);
         decision->units[i].copy_count = decision->copy_count - before;
+        decision->units[i].keeps_copy = decision->copy_count > before && !units[i]->requirements->global &&
+                                        scheduler_keeper(scheduler, units[i]) != NULL;
     }
     for (size_t i = 0; used < decision->copy_count; i++) { /* The array does not move any more. */
         decision->units[i].copies = decision->copies + used;

@@ -2,6 +2,7 @@ UNIT_TESTS += \
 	tests/unit/scheduler/test-capacity \
 	tests/unit/scheduler/test-chance \
 	tests/unit/scheduler/test-change \
+	tests/unit/scheduler/test-combinations \
 	tests/unit/scheduler/test-copies \
 	tests/unit/scheduler/test-costs \
 	tests/unit/scheduler/test-decisions \
