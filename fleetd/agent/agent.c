@@ -175,6 +175,21 @@ static void want_placeholders(struct agent *agent)
             want_absent(agent, unit);
 }
 
+/* A service that was running when it was unassigned gets its placeholder only when it has ended. */
+static void on_reconcile(uv_idle_t *idle)
+{
+    struct agent *agent = idle->data;
+
+    for (const struct local_unit *unit = agent->dirty; unit != NULL && agent->timers != NULL;
+         unit = unit->dirty_next)
+        if (placeholder_must_replace(agent, unit)) {
+            const struct agent_unit placeholder = placeholder_assignment(unit->name);
+
+            want_one(agent, &placeholder);
+        }
+    agent_reconcile(idle);
+}
+
 int agent_want(struct agent *agent, const struct agent_unit *wanted, size_t wanted_count,
                const char *const *removed, size_t removed_count, bool complete, struct err *err)
 {
@@ -442,7 +457,7 @@ int agent_new(uv_loop_t *loop, const struct agent_config *config, const struct a
     uv_idle_init(loop, &agent->idle);
     uv_timer_init(loop, &agent->retry);
     agent->idle.data = agent->retry.data = agent;
-    agent->reconcile = agent_reconcile;
+    agent->reconcile = on_reconcile;
     agent_runs_start(agent);
     agent->bus =
         bus_new(loop, config->user_bus ? BUS_SYSTEMD_USER : BUS_SYSTEMD, &agent_bus_callbacks, agent);

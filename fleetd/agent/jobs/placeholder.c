@@ -27,8 +27,25 @@ static bool is_down(const struct local_unit *unit)
            (streq(unit->active_state, "inactive") || streq(unit->active_state, "failed"));
 }
 
+bool placeholder_must_replace(const struct agent *agent, const struct local_unit *unit)
+{
+    if (unit->desired != AGENT_DESIRED_ABSENT || unit->file_hash[0] == '\0' || unit->is_host_unit ||
+        unit->busy || unit->on_recorded != NULL || placeholder_is(unit) || !is_down(unit))
+        return false;
+    for (const struct local_unit *timer = agent->timers; timer != NULL; timer = timer->timer.next)
+        if (is_assigned(timer) && streq(timer->timer.starts, unit->name))
+            return true;
+    return false;
+}
+
 void placeholder_add_names(const struct agent *agent, struct strlist *names)
 {
+    for (const struct local_unit *timer = agent->timers; timer != NULL; timer = timer->timer.next) {
+        const struct local_unit *service = agent_find(agent, timer->timer.starts);
+
+        if (is_assigned(timer) && service != NULL && placeholder_is(service))
+            strlist_add(names, service->name);
+    }
     for (const struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next)
         for (size_t i = 0; i < unit->jobs.count && is_assigned(unit); i++) {
             const char *name = unit->jobs.items[i];

@@ -3,6 +3,9 @@
  * unit, or refuse the start where the job's file is missing. So while the job is not assigned to this host, a
  * placeholder has its name: a unit whose start is always skipped, which satisfies both options.
  *
+ * systemd also keeps a removed service loaded while its timer is active, and would go on running it. So a
+ * placeholder takes the name of a service that leaves the host before its timer does.
+ *
  * The agent loads a placeholder like any other unit, and tells the leader that the job is gone. */
 #pragma once
 
@@ -13,6 +16,9 @@ bool placeholder_is(const struct local_unit *unit);
 
 /* Adds the names that need a placeholder now. A job that still runs here is stopped and removed first. */
 void placeholder_add_names(const struct agent *agent, struct strlist *names);
+
+/* Whether the unit is a service that has just ended its stay here, and whose timer stays. */
+bool placeholder_must_replace(const struct agent *agent, const struct local_unit *unit);
 
 /* The assignment that loads the placeholder of this name. It borrows 'name'. */
 struct agent_unit placeholder_assignment(const char *name);
