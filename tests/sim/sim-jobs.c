@@ -9,7 +9,6 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "fleetd/scheduler/need_cause.h"
 #include "tests/sim/sim-laws.h"
 #include "tests/sim/sim-menu.h"
 #include "tests/sim/sim-systemd.h"
@@ -193,27 +192,6 @@ void sim_note_job(struct history *history, const struct registry_unit *unit)
         return;
     history->success_launch = unit->runs.launch;
     history->success_version = registry_version(laws.truth);
-}
-
-/* A job with a timer or with co-located units waits for its Needs= on its machine, not in the queue. */
-static bool waits_for_needs(const struct registry_unit *job)
-{
-    _cleanup_(need_cause_done) struct need_cause cause = {0};
-
-    need_cause_add_unit(sim_leader()->scheduler, job, &cause);
-    return cause.state != NEED_MET;
-}
-
-const char *sim_open_job(void)
-{
-    size_t count;
-    const struct registry_unit *const *units = registry_units(laws.truth, &count);
-
-    for (size_t i = 0; i < count; i++)
-        if (sim_is_job(units[i]->name) && units[i]->desired == UNIT_STATE_LAUNCHED &&
-            units[i]->target[0] != '\0' && !waits_for_needs(units[i]))
-            return units[i]->name;
-    return NULL;
 }
 
 static size_t count_begun(const struct history *history, unsigned index)

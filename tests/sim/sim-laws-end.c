@@ -16,6 +16,11 @@ static char verdict[512];
 
 /* ---- units ---- */
 
+static bool is_there(const struct sim_unit *unit)
+{
+    return unit->running || (unit->text != NULL && !sim_is_placeholder(unit->text));
+}
+
 /* Whether the registry wants the unit on the host. */
 static bool is_wanted_on(const struct registry_unit *unit, const struct sim_host *host)
 {
@@ -37,9 +42,7 @@ static const char *check_unit_on(const struct registry_unit *unit, const struct 
     if (!here && registry_in_handover(unit) && registry_previous_on(unit, host->machine_id) != NULL)
         return NULL;
     if (!here)
-        return there != NULL && (there->text != NULL || there->running)
-                   ? UNLIKE("%s is still on %s", unit->name, host->name)
-                   : NULL;
+        return there != NULL && is_there(there) ? UNLIKE("%s is still on %s", unit->name, host->name) : NULL;
     /* A rollout that is paused has not reached the host. */
     if (registry_is_held_back(unit, host->machine_id))
         return there != NULL && there->text != NULL ? NULL
@@ -101,6 +104,28 @@ static bool may_wait(const struct registry_unit *unit, unsigned depth)
             may_wait(registry_unit(laws.truth, rules->timer_starts), depth + 1));
 }
 
+/* Whether its timer has started the unit's last run. The next one may follow at once. */
+static bool is_triggered(const struct registry_unit *unit)
+{
+    const struct sim_host *host = sim_host_by_id(unit->target);
+    const struct sim_unit *there = host != NULL ? sim_systemd_unit(host, unit->name) : NULL;
+
+    return there != NULL && there->triggered_for_wall_ms != 0 && !unit->requirements->job.run_once;
+}
+
+/* Replaces= is ignored in a cycle. That takes a unit which replaces others itself, or MachineOf=. */
+static bool may_be_in_cycle(const struct registry_unit *unit)
+{
+    size_t count;
+    const struct registry_unit *const *units = registry_units(laws.truth, &count);
+
+    for (size_t i = 0; i < count; i++)
+        if (units[i]->requirements->machine_of.count > 0 &&
+            (units[i] == unit || units[i]->requirements->replaces.count > 0))
+            return true;
+    return unit->requirements->replaces.count > 0;
+}
+
 /* Whether the host may vote at the end, when all hosts run. */
 static bool may_vote(const struct sim_host *host)
 {
@@ -124,13 +149,16 @@ static const char *check_unit(const struct sim_host *leader, const struct regist
         scheduler_status_new(leader->scheduler, unit->name);
     const char *fault = NULL;
 
-    if (status->outcome == OUTCOME_WAITING && (no_voter_may_place(leader) || may_wait(unit, 0)))
+    if (status->outcome == OUTCOME_WAITING &&
+        (no_voter_may_place(leader) || may_wait(unit, 0) || is_triggered(unit)))
         return NULL;
+    if (sim_is_job(unit->name) && unit->desired == UNIT_STATE_LAUNCHED && unit->target[0] != '\0')
+        return UNLIKE("the job %s does not end", unit->name);
     if (status->outcome == OUTCOME_WAITING)
         return UNLIKE("%s is waiting: %s", unit->name, status->reason);
     if (unit->desired != UNIT_STATE_INACTIVE && unit->target[0] == '\0' && has_a_place(unit))
         return UNLIKE("%s is nowhere", unit->name);
-    if (unit->target[0] != '\0' && sim_is_replaced(unit, unit->target))
+    if (unit->target[0] != '\0' && sim_is_replaced(unit, unit->target) && !may_be_in_cycle(unit))
         return UNLIKE("%s is where it is replaced", unit->name);
     for (unsigned i = 0; i < sim.host_count && fault == NULL; i++)
         fault = sim.hosts[i].is_copy ? NULL : check_unit_on(unit, &sim.hosts[i]);
@@ -140,7 +168,7 @@ static const char *check_unit(const struct sim_host *leader, const struct regist
 static const char *check_leftovers(const struct sim_host *host)
 {
     for (struct sim_unit *unit = sim_systemd_units(host); unit != NULL; unit = unit->next)
-        if (registry_unit(laws.truth, unit->name) == NULL && (unit->text != NULL || unit->running))
+        if (registry_unit(laws.truth, unit->name) == NULL && is_there(unit))
             return UNLIKE("%s is left over on %s", unit->name, host->name);
     return NULL;
 }
@@ -216,8 +244,6 @@ const char *sim_law_converged(void)
     if (host != NULL)
         return UNLIKE("%s is %s", host->name,
                       machine_state_to_string(scheduler_machine_state(leader->scheduler, host->machine_id)));
-    if (sim_open_job() != NULL)
-        return UNLIKE("the job %s does not end", sim_open_job());
     if (sim_unlisted_job() != NULL)
         return UNLIKE("the cluster does not know all runs of the job %s", sim_unlisted_job());
     if (sim_running_rollout() != NULL)

@@ -98,9 +98,26 @@ static bool follows(const struct requirements *rules)
     return rules->machine_of.count > 0 || rules->timer_starts != NULL;
 }
 
+static bool conflicts_with_old_copy(const struct registry_unit *unit, const struct sim_host *host)
+{
+    size_t count;
+    const struct registry_unit *const *units = registry_units(laws.truth, &count);
+
+    for (size_t i = 0; i < count; i++) {
+        const struct registry_copy *old = registry_kept_copy(units[i]);
+
+        if (old != NULL && streq(old->machine_id, host->machine_id) &&
+            sim_conflict(unit->name, unit->requirements, units[i]->name,
+                         sim_rules(old->content->hash, units[i]->name)))
+            return true;
+    }
+    return false;
+}
+
 bool sim_global_applies(const struct registry_unit *unit, const struct sim_host *host)
 {
-    return sim_machine_matches(unit->requirements, host) && !sim_has_conflict(unit, host->machine_id);
+    return sim_machine_matches(unit->requirements, host) && !sim_has_conflict(unit, host->machine_id) &&
+           !conflicts_with_old_copy(unit, host);
 }
 
 /* ---- law 6 ---- */

@@ -110,8 +110,6 @@ const char *sim_running_rollout(void);
 void sim_note_runs(const Fleet__RecordRuns *command); /* For the transcript. */
 /* Called for each version of a job. */
 void sim_note_job(struct history *history, const struct registry_unit *unit);
-/* A job that is placed and has not ended; NULL: there is none. */
-const char *sim_open_job(void);
 /* A job with a run that the registry does not have; NULL: there is none. */
 const char *sim_unlisted_job(void);
 

@@ -254,6 +254,11 @@ static bool fails_on(const struct sim_host *host, const char *text)
                             host->index % 3 == (unsigned)atoi(word + strlen(SIM_FALSE) + 1));
 }
 
+bool sim_is_placeholder(const char *text)
+{
+    return strstr(text, "ConditionPathExists=!/\n") != NULL;
+}
+
 bool sim_text_runs_on(const struct sim_host *host, const char *text)
 {
     return !fails_on(host, text) && strstr(text, "oneshot") == NULL;

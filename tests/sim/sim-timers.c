@@ -140,7 +140,9 @@ static void trigger(struct systemd *systemd, struct sim_unit *timer)
     timer->elapsed_wall_ms = now;
     if (is_persistent(timer))
         stamp_of(systemd->host, timer->name)->wall_ms = now;
-    if (service == NULL || !sim_unit_is_found(service)) {
+    if (service == NULL || !sim_unit_is_found(service) ||
+        sim_is_placeholder(service->loaded_hash[0] != '\0' ? sim_content_text(service->loaded_hash)
+                                                           : service->text)) {
         wait_from(systemd, timer, now);
         return;
     }

@@ -289,6 +289,8 @@ struct sim_unit {
 #define SIM_STOPS "OnDisconnect=stop"
 #define SIM_FALSE "/bin/false"
 #define SIM_WORK  "WORK=" /* A oneshot with this in its text runs for so many milliseconds. */
+/* Whether the text is that of a placeholder (fleetd/agent/jobs/placeholder.h). systemd skips each start. */
+bool sim_is_placeholder(const char *text);
 /* It neither fails there nor finishes. */
 bool sim_text_runs_on(const struct sim_host *host, const char *text);
 

@@ -37,6 +37,7 @@
 #include "tests/unit/support/effort.h"
 
 #define SEEDS_IN_CHECK 200u
+#define SWARM_SEEDS    100u
 #define LIAR_SEEDS     10u
 #define HUNDRED_HOSTS  875u /* A seed with a hundred hosts. */
 #define SHRINK_MAX     400u /* The number of runs. */
@@ -286,6 +287,11 @@ static void test_the_swarm_draws_everything(void **state)
         fail_msg("%s", option != NULL ? option : command);
 }
 
+static void test_swarm(void **state)
+{
+    run_seeds(&swarm_mode, effort_part(SWARM_SEEDS));
+}
+
 static void test_same_seed_same_run(void **state)
 {
     static const uint64_t seeds[] = {7, 50};
@@ -312,6 +318,7 @@ static int run_as_test(void)
         cmocka_unit_test(test_seeds),
         cmocka_unit_test(test_a_machine_that_lies),
         cmocka_unit_test(test_the_swarm_draws_everything),
+        cmocka_unit_test(test_swarm),
     };
     const int r = cmocka_run_group_tests(tests, NULL, NULL);
 

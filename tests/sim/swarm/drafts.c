@@ -35,7 +35,7 @@ static const struct samples samples[XFLEET_OPTION_COUNT] = {
     [XFLEET_METADATA] = {5, ANY, 0, {"role=web", "role=db", "role!=db", "role~=*b"}},
     [XFLEET_CONFLICTS] = {4, ANY, 0, {"%p@*", "%p@*", "$pattern"}},
     [XFLEET_REPLACES] = {12, PLACED, 0, {"$pattern"}},
-    [XFLEET_GLOBAL] = {12, APP_GLOBAL, APP_GLOBAL, {"true"}},
+    [XFLEET_GLOBAL] = {10, APP_SERVICE, APP_GLOBAL, {"true"}},
     [XFLEET_FAILURE_BURST] = {5, ANY, 0, {"0", "1", "3"}},
     [XFLEET_FAILURE_INTERVAL] = {8, ANY, 0, {"20s", "1h"}},
     [XFLEET_ON_DISCONNECT] = {6, PLACED, 0, {"stop", "stop", "keep"}},
@@ -58,7 +58,7 @@ static const struct samples samples[XFLEET_OPTION_COUNT] = {
     [XFLEET_EXPIRE] = {16, ANY, 0, {"40s", "2min"}},
     [XFLEET_REMOVE_AFTER] = {8, APP_JOB, 0, {"0", "20s"}},
     [XFLEET_ANNOUNCE] = {3, LASTING, 0, {"http:$port", "http:$port", "web:$port", "$port", "http:80%i0"}},
-    [XFLEET_NEEDS] = {8, ANY, 0, {"$service", "$service", "http", "$job", "$job"}},
+    [XFLEET_NEEDS] = {5, ANY, 0, {"$service", "$service", "http", "$job", "$job"}},
 };
 
 char *sim_swarm_missing_option(void)
@@ -181,7 +181,8 @@ static void edit_option(struct app *app, enum xfleet_option option, uint64_t *ch
     struct draft next = app->draft;
 
     next.values[option][0] = '\0';
-    if ((samples[option].required & app->kind) || swarm_draw(chance, 4) > 0)
+    if ((samples[option].required & app->kind) ||
+        swarm_draw(chance, samples[option].required != 0 ? 2 : 4) > 0)
         draw_value(app, option, next.values[option], chance);
     if (is_valid(app, &next) || swarm_draw(chance, 32) == 0)
         app->draft = next;

@@ -61,6 +61,9 @@ static bool has_run_on(const struct pursuit *pursuit, const struct sim_host *hos
 {
     const struct sim_unit *unit = sim_systemd_unit(host, name);
 
+    /* fleet reports a unit that was stopped on its host as finished, and does not start it again. */
+    if (unit != NULL && unit->meddled && unit->state == SIM_INACTIVE)
+        return true;
     return unit != NULL && unit->active_ms > 0 &&
            (unit->state == SIM_ACTIVE || unit->left_active_ms + REPORT_MS >= pursuit->asked_ms) &&
            (pursuit->hash[0] == '\0' || sim_same_content(unit->running_hash, pursuit->hash));
@@ -218,13 +221,15 @@ static void add_instances(struct strlist *to, const char *name, bool only_launch
 
 /* ---- waiting for a rollout ---- */
 
-static void check_instances(const struct pursuit *pursuit)
+/* 'reason' is that of the rollout. It names the instances that a user has agreed to do without. */
+static void check_instances(const struct pursuit *pursuit, const char *reason)
 {
     _cleanup_(strlist_done) struct strlist names = {0};
 
     add_instances(&names, pursuit->unit, true);
     for (size_t i = 0; i < names.count; i++)
-        check_runs(pursuit, names.items[i]);
+        if (strstr(reason, names.items[i]) == NULL)
+            check_runs(pursuit, names.items[i]);
 }
 
 static void on_rollout_wait(void *data, bool lost);
@@ -246,7 +251,7 @@ static void on_rollout(const json_t *reply, void *data)
         snprintf(pursuit->hash, sizeof pursuit->hash, "%s", swarm_text(reply, "hash"));
     if (streq(swarm_text(reply, "state"), "done") &&
         (swarm_text(reply, "reason")[0] == '\0' || json_is_true(json_object_get(reply, "healthy"))))
-        check_instances(pursuit);
+        check_instances(pursuit, swarm_text(reply, "reason"));
     finish(pursuit);
 }
 
@@ -294,7 +299,7 @@ static void follow_rollout(struct pursuit *pursuit, const json_t *entry)
     }
     if (streq(swarm_text(entry, "action"), "unchanged") && json_object_get(entry, "failure") == NULL &&
         json_object_get(entry, "waiting") == NULL)
-        check_instances(pursuit);
+        check_instances(pursuit, "");
     finish(pursuit);
 }
 

@@ -221,6 +221,13 @@ static void note_roll(const struct registry_unit *unit, const struct registry_re
 /* The rollouts are those of GET /rollouts. */
 void swarm_copies_committed(void)
 {
+    for (unsigned i = 0; i < swarm.app_count; i++) {
+        const struct registry_unit *unit = registry_unit(sim_truth(), swarm.apps[i].name);
+
+        if (unit != NULL && swarm.apps[i].kind == APP_TEMPLATE &&
+            unit->replicas.desired != UNIT_STATE_LAUNCHED)
+            swarm.apps[i].stopped_version = sim_truth_version();
+    }
     for (const struct registry_unit *unit = registry_first_rollout(sim_truth()); unit != NULL;
          unit = registry_next_rollout(unit))
         if (registry_rollout(unit)->state != ROLLOUT_PAUSED)
@@ -249,6 +256,9 @@ static bool is_updated_in_place(const struct instance *instance)
 {
     const struct roll *roll;
 
+    /* A stopped template has no rollouts, even if a user has started one of its replicas. */
+    if (instance->app->stopped_version > instance->generation)
+        return true;
     LL_FOREACH (rolls, roll)
         if (replaces_copy(roll, instance->app, instance->hash, instance->generation) &&
             (!roll->starts_first || instance->cramped_version > instance->generation ||

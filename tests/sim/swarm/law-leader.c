@@ -69,11 +69,10 @@ static void describe(struct strlist *lines)
     for (unsigned i = 0; i < swarm.host_count; i++)
         for (const struct sim_unit *unit = sim_systemd_units(&sim.hosts[i]); unit != NULL;
              unit = unit->next) {
-            _cleanup_(freep) char *line =
-                xasprintf("%s: %s has had the process %u", sim.hosts[i].name, unit->name, unit->run);
+            _cleanup_(freep) char *line = xasprintf("%s: %s is %s, in its run %u", sim.hosts[i].name,
+                                                    unit->name, unit->running ? "up" : "down", unit->run);
 
-            if (unit->run != 0 && unit->triggered_for_wall_ms == 0 && unit->text != NULL &&
-                swarm_app_of(unit->name)->kind != APP_TIMED)
+            if (unit->run != 0 && swarm_app_of(unit->name)->kind != APP_TIMED)
                 strlist_add(lines, line);
         }
 }

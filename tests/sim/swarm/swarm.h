@@ -53,7 +53,8 @@ struct app {
      * after the last one. 0: there was none since the cluster was last at rest. */
     unsigned open_takes;
     uint64_t taken_version;
-    bool expires; /* A revision had ExpireSec= or RemoveAfterSec=. */
+    uint64_t stopped_version; /* Of a template: the last version in which it was not started. */
+    bool expires;             /* A revision had ExpireSec= or RemoveAfterSec=. */
 };
 
 struct swarm {
