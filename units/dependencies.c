@@ -10,17 +10,6 @@
 #include "units/name.h"
 #include "units/xfleet.h"
 
-static struct strlist *list_of(struct dependencies *dependencies, const struct unit_option *option)
-{
-    if (!streq(option->section, "Unit"))
-        return NULL;
-    if (streq(option->name, "Requires"))
-        return &dependencies->required;
-    if (streq(option->name, "Wants"))
-        return &dependencies->wanted;
-    return streq(option->name, "After") ? &dependencies->after : NULL;
-}
-
 static void add_service(struct strlist *list, const char *word, const char *name)
 {
     _cleanup_(freep) char *service = NULL;
@@ -34,20 +23,29 @@ static void add_service(struct strlist *list, const char *word, const char *name
         strlist_take(list, TAKE_PTR(service));
 }
 
-void dependencies_read(struct dependencies *dependencies, const struct unit_file *file, const char *name)
+static void read_option(const struct unit_file *file, const char *option, const char *name,
+                        struct strlist *list)
 {
     for (size_t i = 0; i < file->count; i++) {
-        const struct unit_option *option = &file->options[i];
-        struct strlist *list = list_of(dependencies, option);
         _cleanup_(strlist_done) struct strlist words = {0};
 
-        if ((list != NULL || streq(option->name, "Needs")) && strchr(option->value, '%') != NULL)
-            dependencies->vary = true;
-        if (list != NULL)
-            xfleet_split_words(option->value, &words);
+        if (streq(file->options[i].section, "Unit") && streq(file->options[i].name, option))
+            xfleet_split_words(file->options[i].value, &words);
         for (size_t j = 0; j < words.count; j++)
             add_service(list, words.items[j], name);
     }
+}
+
+void dependencies_read(struct dependencies *dependencies, const struct unit_file *file, const char *name)
+{
+    static const char *const options[] = {"Requires", "Wants", "After", "Needs"};
+
+    read_option(file, "Requires", name, &dependencies->required);
+    read_option(file, "Wants", name, &dependencies->wanted);
+    read_option(file, "After", name, &dependencies->after);
+    for (size_t i = 0; i < file->count; i++)
+        if (STR_INDEX(options, file->options[i].name) >= 0 && strchr(file->options[i].value, '%') != NULL)
+            dependencies->vary = true;
 }
 
 void dependencies_done(struct dependencies *dependencies)

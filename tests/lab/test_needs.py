@@ -137,7 +137,8 @@ def test_apply_reports_failures_while_a_job_runs(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     write_job(one, "i/slow.service", "exec sleep infinity")
     write(one, "i/broken.service", "[Service]", "ExecStart=/bin/sh -c 'echo it is broken; exit 1'")
-    write(one, "i/looping.service", "[Service]", "ExecStart=/bin/sh -c 'echo it loops; exit 1'", "Restart=always", "RestartSec=1h")
+    write(one, "i/looping.service", "[Service]", "ExecStart=/bin/sh -c 'echo it loops; exit 1'",
+          "Restart=always", "RestartSec=1h")
     process = one.popen(["sh", "-c", "echo $$; exec env --default-signal=INT fleetctl apply /root/i"],
                         stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     assert process.stdout is not None
@@ -171,7 +172,8 @@ def test_the_variables_of_needs_are_defaults(cluster: Cluster) -> None:
     applies_db(82)
     write(one, "own.env", "DB_SERVICE_HOST=from-file")
     cluster.ctl(one, "start", write(one, "own.service", "[Service]", SLEEPS, "Restart=always", "EnvironmentFile=/root/own.env",
-                                    'Environment="A=b DB_SERVICE_PORT_ADMIN=0" DB_SERVICE_PORT=1234', "[X-Fleet]", on(one), "Needs=db"))
+                                    'Environment="A=b DB_SERVICE_PORT_ADMIN=0" DB_SERVICE_PORT=1234',
+                                    "[X-Fleet]", on(one), "Needs=db"))
     assert {"DB_SERVICE_HOST=from-file", "DB_SERVICE_PORT=1234", "DB_SERVICE_PORT_ADMIN=81",
             "DB_SERVICE_PORT_SQL=82"} <= set(environment(one, "own.service"))
     pid = one.main_pid("own.service")

@@ -369,6 +369,30 @@ static void a_rollout_continues_after_a_fixed_job(void **state)
     world_done(&w);
 }
 
+static void a_snapshot_has_what_a_leader_needs(void **state)
+{
+    _cleanup_(strbuf_done) struct strbuf bytes = {0};
+    struct registry *restored = registry_new();
+    struct registry_snapshot *snapshot;
+    struct world w;
+
+    replicas_after_a_failed_job(&w, SECOND NEEDS_JOB);
+    user_submits(&w, APP, PLAIN "[X-Fleet]\nNeeds=seed.service\n", INACTIVE);
+    user_submits(&w, "seed.service", JOB(1), LAUNCHED);
+    ends(&w, "seed.service", SUCCEEDED);
+    user_destroys(&w, "seed.service");
+    snapshot = registry_snapshot_new(w.registry);
+    for (size_t i = 0; i < snapshot->count; i++)
+        strbuf_add_bytes(&bytes, snapshot->pieces[i].base, snapshot->pieces[i].size);
+    registry_snapshot_free(w.registry, snapshot);
+    assert_int_equal(registry_restore(restored, bytes.text, bytes.size, NULL), 0);
+    assert_int_equal(registry_job_state(restored, "seed.service"), JOB_SUCCEEDED);
+    assert_true(registry_unit(restored, "web@1.service")->has_run);
+    assert_int_not_equal(registry_rollout(registry_unit(restored, WEB))->paused_for_needs, 0);
+    registry_free(restored);
+    world_done(&w);
+}
+
 static void only_the_job_releases_a_rollout(void **state)
 {
     struct world w;
@@ -539,6 +563,7 @@ int main(void)
         cmocka_unit_test(a_rollout_waits_for_an_added_service),
         cmocka_unit_test(a_rollout_waits_for_the_update_of_its_service),
         cmocka_unit_test(a_rollout_continues_after_a_fixed_job),
+        cmocka_unit_test(a_snapshot_has_what_a_leader_needs),
         cmocka_unit_test(only_the_job_releases_a_rollout),
         cmocka_unit_test(a_rollback_does_not_wait),
         cmocka_unit_test(a_rollout_without_its_service_pauses_and_continues),
