@@ -12,6 +12,7 @@
 void guard_retire(struct guard *guard)
 {
     guard->retired = true;
+    guard->recalled_ms = 0;
 }
 
 raft_time guard_stuck_ms(const struct guard *guard)

@@ -126,6 +126,8 @@ struct guard {
     raft_id leader_id; /* The known leader of leader_term, maybe this server. */
     raft_term leader_term;
     bool retired; /* See guard_retire(). */
+    /* Of a retired server: it has heard a leader from the first time to the second, without a gap. */
+    raft_time recalled_since_ms, recalled_ms;
 
     unsigned appends_in_flight;
     raft_time progress_ms;      /* When the latest append ended or the first one began. */
@@ -175,9 +177,10 @@ void guard_observe(struct guard *guard);
  * term is applied. Only then may it do a leader's work, which must still name the term. */
 bool guard_is_ready(const struct guard *guard);
 
-/* Keeps this server from campaigning until it hears a leader again. Its owner has learned that the server was
- * removed while it was away. Otherwise it would campaign for ever (docs/design/consensus.md §5). Raft allows
- * a server not to campaign, so a mistake can only delay an election that this server would have won. */
+/* Keeps this server from campaigning until it hears a leader for an election timeout. Its owner has learned
+ * that the server was removed while it was away. Otherwise it would campaign for ever
+ * (docs/design/consensus.md §5). Raft allows a server not to campaign, so a mistake can only delay an
+ * election that this server would have won. */
 void guard_retire(struct guard *guard);
 
 /* Whether log entries are being written. Then this server would refuse leadership. */

@@ -19,6 +19,19 @@ static bool refuse(struct guard *guard, const struct raft_message *message, enum
     return guard_fire(guard, rule);
 }
 
+/* A retired server takes part again when a leader keeps sending to it. One message proves nothing: what was
+ * sent before the server's removal arrives, all at once, when its network is back. */
+static void hear_leader(struct guard *guard)
+{
+    const raft_time now = guard->inner->time(guard->inner), timeout = guard->raft->election_timeout;
+
+    if (guard->recalled_ms == 0 || now - guard->recalled_ms >= timeout)
+        guard->recalled_since_ms = now;
+    guard->recalled_ms = now;
+    if (now - guard->recalled_since_ms >= timeout)
+        guard->retired = false;
+}
+
 /* Whether the message comes from a second leader of a term, which Election Safety forbids (dissertation
  * figure 3.2). 0.15 has only an assertion against it. Without that, a leader that receives AppendEntries of
  * its own term writes into the wrong member of a union. */
@@ -31,7 +44,7 @@ static bool is_second_leader(struct guard *guard, const struct raft_message *mes
     /* libraft refuses the message and tells the sender. */
     if (term < raft_compat_term(guard->raft))
         return false;
-    guard->retired = false;
+    hear_leader(guard);
     if (guard->leader_term == term)
         return guard->leader_id != message->server_id;
     guard->leader_id = message->server_id;

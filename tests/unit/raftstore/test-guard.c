@@ -939,6 +939,8 @@ static void test_retired(void **state)
 
     cluster_heal(&c, 0, 1);
     assert_true(cluster_run_until_follows(&c, 1, 0));
+    assert_true(c.servers[1].guard.retired); /* These messages may be from before the removal. */
+    cluster_run(&c, 3 * c.servers[1].guard.raft->election_timeout);
     cluster_cut(&c, 0, 1);
     cluster_cut(&c, 0, 2);
     assert_true(cluster_elect(&c, 1));
