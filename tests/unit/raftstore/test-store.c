@@ -86,7 +86,11 @@ static int setup(void **state)
     uv_loop_init(&w->loop);
     uv_timer_init(&w->loop, &w->deadline);
     w->deadline.data = w;
-    make_test_directory(w->directory, sizeof w->directory);
+    /* All servers share one thread, and each sync stops them all. On a disk that others keep busy, a thousand
+     * syncs take minutes and let elections time out. test-store-kill and test-guard-disk use a real disk. */
+    snprintf(w->directory, sizeof w->directory, "/dev/shm/fleet-store-XXXXXX");
+    if (mkdtemp(w->directory) == NULL)
+        make_test_directory(w->directory, sizeof w->directory);
     *state = w;
     return 0;
 }
