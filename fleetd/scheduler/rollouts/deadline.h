@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* When a rollout pauses because it gets no further. So every rollout ends.
  *
- * The time counts on when the leader changes: the leader notes it in the registry once a minute, and the next
- * one begins with it. Only durations are noted, so no clocks of two hosts are compared. A new leader must
- * hear from the machines first, and watches the instances anew. So it adds UpdateWatchSec= once, and gives at
- * least a minute. */
+ * The time counts on when the leader changes: the leader records it in the registry after 15 and 30 seconds
+ * and then once a minute, and the next one begins with it. Only durations are recorded, so no clocks of two
+ * hosts are compared. A new leader must hear from the machines first, and watches the instances again. So it
+ * adds UpdateWatchSec= once, and up to a minute. */
 #pragma once
 
 #include "fleetd/scheduler/rollouts/instances.h"

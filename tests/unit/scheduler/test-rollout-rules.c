@@ -136,6 +136,24 @@ static void a_rollout_ends_although_leaders_come_and_go(void **state)
     world_done(&w);
 }
 
+static void a_rollout_ends_although_no_leader_lasts_a_minute(void **state)
+{
+    const uint64_t term_ms = 40000;
+    struct world w;
+    unsigned leaders = 0;
+
+    three_replicas(&w, FIRST);
+    user_applies(&w, WEB, SECOND);
+    all_report(&w, "activating");
+    for (; newest(&w)->state == ROLLOUT_RUNNING && leaders < 1000; leaders++) {
+        another_one_leads(&w);
+        advance(&w, term_ms);
+    }
+    assert_int_equal(newest(&w)->state, ROLLOUT_PAUSED);
+    assert_in_range(leaders * term_ms, ROLLOUT_STALL_START_MS, 2 * ROLLOUT_STALL_START_MS);
+    world_done(&w);
+}
+
 /* The time is nearly over when the leader changes, and then the instance gets ready. */
 static void a_new_leader_pauses_nothing_that_gets_ready(void **state)
 {
@@ -600,6 +618,7 @@ int main(void)
         cmocka_unit_test(content_that_fits_nowhere_is_a_failure),
         cmocka_unit_test(a_canary_that_cannot_start_is_a_failure),
         cmocka_unit_test(a_rollout_ends_although_leaders_come_and_go),
+        cmocka_unit_test(a_rollout_ends_although_no_leader_lasts_a_minute),
         cmocka_unit_test(a_new_leader_pauses_nothing_that_gets_ready),
         cmocka_unit_test(a_new_leader_ends_a_rollout_that_stands_still),
         cmocka_unit_test(the_way_back_touches_only_what_had_the_new_content_one_by_one),
