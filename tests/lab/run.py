@@ -48,6 +48,7 @@ from testing import Needs, NotHere  # noqa: E402
 JOURNAL_LINES = 150
 DISTURBED_S = 1.0  # Of a test's time: then its failure is not taken for the product's.
 REPEATED_MAX = 2  # Files that may fail beside others. With more of them the product is at fault, unless the machine is busy.
+POSTPONED_MAX = 10  # Whether it has become busy shows only when no test runs. So many failed files wait for that.
 BUSY_FRACTION = 0.25  # The machine is busy if other programs use this much of its processors before a run.
 SLOWEST_SHOWN = 10
 NEVER_EXCUSED = re.compile(r"A sanitizer has found|Assertion .* failed")  # Such a fault may well show only once.
@@ -59,6 +60,7 @@ class TestDeadline(BaseException):
 
 @contextmanager
 def deadline(seconds: float) -> Iterator[None]:
+    seconds *= patience.FACTOR
     end = patience.now() + seconds
 
     def on_alarm(number: int, frame: object) -> None:
@@ -246,17 +248,30 @@ class Jobs:
         self.retried: list[str] = []
         self.took_s: dict[str, float] = {}
         self._to_repeat: list[File] = []
+        self._patience = 1
         self._lock = threading.Lock()
         self._running: set[subprocess.Popen[str]] = set()
 
     def run(self, files: list[File], width: int) -> None:
-        self._run_files(files, width, may_repeat=(width > 1 or self.is_busy) and not self.keep_going)
-        repeated, self._to_repeat = self._to_repeat, []
-        if repeated:
-            print(f"Failed beside others (above), and once more alone: {', '.join(file.name for file in repeated)}", flush=True)
-            self._run_files(repeated, 1, may_repeat=False)
+        self._run_files(files, width, may_repeat=not self.keep_going)
+        for attempt in (2, 3):
+            repeated, self._to_repeat = self._to_repeat, []
+            if not repeated:
+                return
+            names = ", ".join(file.name for file in repeated)
+            is_busy = patience.busy_fraction() > BUSY_FRACTION
+            self.is_busy = self.is_busy or is_busy
+            if len(repeated) > (REPEATED_MAX if width > 1 else 0) and not self.is_busy:
+                print(f"Failed on an idle machine: {names}", flush=True)
+                self.failed += len(repeated)
+                return
+            self._patience = max(2, patience.slowdown()) if is_busy else 1
+            longer = f", with {self._patience} times the time on this busy machine" if is_busy else ""
+            print(f"Failed beside others (above), and once more alone{longer}: {names}", flush=True)
+            self._run_files(repeated, 1, may_repeat=is_busy and attempt == 2)
+            self._patience = 1
             if not self.failed:
-                self.retried += [file.name for file in repeated]
+                self.retried += [file.name for file in repeated if file not in self._to_repeat]
 
     def _run_files(self, files: list[File], width: int, may_repeat: bool) -> None:
         with ThreadPoolExecutor(width) as pool:
@@ -273,7 +288,8 @@ class Jobs:
             if self.failed and not self.keep_going:
                 return
             process = subprocess.Popen([sys.executable, "-B", __file__, *self.options, *file.tests], text=True,
-                                       stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+                                       stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                                       env=os.environ | {"FLEET_TEST_PATIENCE": str(max(self._patience, patience.FACTOR))})
             self._running.add(process)
         begin = time.monotonic()
         said, _ = process.communicate()
@@ -286,7 +302,7 @@ class Jobs:
             passed, failed = (int(result[1]), int(result[2])) if result else (0, 1)
             if result is None:
                 said += f"FAILED {file.name}: run.py ended with {process.returncode}\n"
-            may_repeat = may_repeat and (self.is_busy or len(self._to_repeat) < REPEATED_MAX)
+            may_repeat = may_repeat and (self.is_busy or len(self._to_repeat) < POSTPONED_MAX)
             if failed and may_repeat and not NEVER_EXCUSED.search(said):
                 self._to_repeat.append(file)
             else:

@@ -13,6 +13,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+import patience
 from kernel import (REMOVE_DEADLINE_S, LabError, ProcessRecord, cgroup_end, cgroup_event, cgroup_processes, is_running,
                     parent_of, process_record, run_ip, wait_until)
 
@@ -107,7 +108,7 @@ class Host:
         process = self.popen(argv, stdin=stdin, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         command = [self.name + ":", *map(str, argv)]
         try:
-            stdout, stderr = process.communicate(input, timeout)
+            stdout, stderr = process.communicate(input, timeout * patience.FACTOR)
         except BaseException as error:
             # The whole session: nsenter forks to enter a PID namespace, and the child would stay behind.
             if process.poll() is None:

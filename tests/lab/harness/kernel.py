@@ -51,7 +51,7 @@ def wait_until(probe: Probe[T], deadline_s: float, what: str, accept: Callable[[
     still does not count (patience.py).
     """
     begin = patience.now()
-    end = begin + deadline_s
+    end = begin + deadline_s * patience.FACTOR
     while True:
         try:
             value = probe()

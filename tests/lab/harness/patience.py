@@ -24,6 +24,7 @@ from pathlib import Path
 INTERVAL_S = 0.05
 USUAL_S = 0.5  # A nap of INTERVAL_S and the sync of one byte that take longer are a stall.
 SMOOTH_S = 0.2  # What is between is a disturbance: others have the machine's disk, or its processors.
+FACTOR = max(1, int(os.environ.get("FLEET_TEST_PATIENCE", "1")))  # Waits for what must come are this many times as long.
 
 
 class _Watch:
@@ -96,6 +97,14 @@ def disturbed_s() -> float:
 def now() -> float:
     """Seconds, from an arbitrary origin; never goes back."""
     return time.monotonic() - stalled_s()
+
+
+def slowdown() -> int:
+    """How many times as long as on an idle machine a program needs now; at most 20."""
+    begin, used = time.monotonic(), time.thread_time()
+    while time.thread_time() - used < 0.1:
+        pass
+    return min(20, max(1, round((time.monotonic() - begin) / 0.1)))
 
 
 def busy_fraction() -> float:
