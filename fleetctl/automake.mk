@@ -90,6 +90,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/wait/fits_on_no_machine.c fleetctl/wait/fits_on_no_machine.h \
 	fleetctl/wait/interrupt.c fleetctl/wait/interrupt.h \
 	fleetctl/wait/pause.c fleetctl/wait/pause.h \
+	fleetctl/wait/remaining.c fleetctl/wait/remaining.h \
 	fleetctl/wait/retry.c fleetctl/wait/retry.h \
 	fleetctl/wait/rollout.c fleetctl/wait/rollout.h \
 	fleetctl/wait/unit_outcome.c fleetctl/wait/unit_outcome.h \

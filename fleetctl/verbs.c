@@ -220,8 +220,9 @@ const struct verb verbs[] = {
     {"scale", VERBS_UPDATES, "NAME@=NUMBER...", "Set the number of replicas of templates",
      "The cluster keeps NUMBER instances of the template: NAME@1, NAME@2 and so on. The number applies until "
      "the Replicas= line of the unit file changes. A pattern in place of NAME@ matches templates that have "
-     "replicas.",
-     1, ANY, "No units given", WAIT, false, verb_scale},
+     "replicas. Before running replicas are removed, the remaining ones must be active: those that are down "
+     "are started first. --force skips that.",
+     1, ANY, "No units given", WAIT | OPTION_FORCE, false, verb_scale},
     {"set", VERBS_CLUSTER, "NAME=VALUE...", "Change cluster settings",
      "\"list-settings\" shows all settings. NAME= restores the default. Either all given settings change, or "
      "none.",

@@ -14,6 +14,10 @@
     "unit-expired" /* The same, but the leader destroyed it for its ExpireSec=. \
                     */
 
+/* With status 409. Scaling down would remove running replicas; "detail" has the names of the remaining ones
+ * that are not active, separated by spaces. */
+#define API_REASON_REPLICAS_DOWN "replicas-down"
+
 /* fleetctl before 2.7.0 reads these parts of a message instead of the reason, so they must stay. */
 #define API_NO_LEADER_PREFIX "no leader: "
 #define API_DESTROYED_PREFIX "unit does not exist: "

@@ -11,6 +11,7 @@
 #include "fleetctl/client/ssh.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
+#include "fleetctl/wait/remaining.h"
 #include "fleetctl/wait/rollout.h"
 #include "fleetctl/wait/wait.h"
 
@@ -229,6 +230,14 @@ static int follow(struct ctl *ctl, const struct apply_files *files, const json_t
     return rollout_worse_status(code, rollout_wait_with_units(ctl, revisions, &started, &destroyed));
 }
 
+static int submit(struct ctl *ctl, struct apply_request *request, json_t *pruned, struct err *err)
+{
+    const bool dry_run = ctl->options.dry_run;
+    const int r = ctl->options.prune && !dry_run ? announce_pruned(ctl, &request->change, pruned, err) : 0;
+
+    return r == 0 ? apply_request_send(request, ctl, dry_run, err) : r;
+}
+
 int verb_apply(struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(apply_request_done) struct apply_request request = {0};
@@ -243,10 +252,14 @@ int verb_apply(struct ctl *ctl, const struct strlist *args)
     r = apply_request_read_level(ctl, &level, &err);
     if (r == 0)
         r = apply_request_prepare(&request, ctl, level, &err);
-    if (r == 0 && ctl->options.prune && !dry_run)
-        r = announce_pruned(ctl, &request.change, pruned, &err);
     if (r == 0)
-        r = apply_request_send(&request, ctl, dry_run, &err);
+        r = submit(ctl, &request, pruned, &err);
+    if (r < 0 && !dry_run && remaining_are_down(ctl)) {
+        code = remaining_start(ctl, &request.change);
+        if (code != CTL_EXIT_DONE)
+            return code;
+        r = submit(ctl, &request, pruned, &err);
+    }
     if (r < 0)
         return ctl_fail(&err, r, "Error applying units");
     /* A new leader that answers for the lost one does not know what the request has pruned. */

@@ -13,6 +13,8 @@
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
+#include "fleetctl/wait/remaining.h"
+#include "fleetctl/wait/rollout.h"
 #include "fleetctl/wait/wait.h"
 #include "units/name.h"
 
@@ -132,8 +134,7 @@ static void follow(struct scaling *s, enum wait_for what, const struct strlist *
             (what == WAIT_DESTROY || strlist_has(&s->loaded, names->items[i]) == (what == WAIT_LOAD)))
             strlist_add(&left, names->items[i]);
     code = left.count > 0 ? wait_for_units(s->ctl, what, &left, NULL, NULL) : CTL_EXIT_DONE;
-    if (s->code < code)
-        s->code = code;
+    s->code = rollout_worse_status(s->code, code);
 }
 
 /* Waits for those that are to run: a repeated command must not succeed where the first one did not. */
@@ -156,10 +157,28 @@ static int follow_unchanged(struct scaling *s)
     return launched.count > 0 ? wait_for_units(s->ctl, WAIT_START, &launched, NULL, NULL) : CTL_EXIT_DONE;
 }
 
+/* Returns an enum ctl_exit. */
+static int post(const struct scaling *s)
+{
+    _cleanup_(json_decrefp) json_t *replies = json_array(),
+                                   *more = s->ctl->options.force ? json_pack("{s:b}", "force", 1) : NULL;
+    struct change_request request = {.units = s->changes, .more = more, .replies = replies};
+    struct err err = {0};
+    int r = change_send(s->ctl->api, &request, &err);
+
+    if (r < 0 && remaining_are_down(s->ctl)) {
+        const int code = remaining_start(s->ctl, &request);
+
+        if (code != CTL_EXIT_DONE)
+            return code;
+        r = change_send(s->ctl->api, &request, &err);
+    }
+    return r < 0 ? ctl_fail(&err, r, "Error scaling units") : CTL_EXIT_DONE;
+}
+
 int verb_scale(struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(scaling_done) struct scaling s = {.ctl = ctl, .changes = json_array()};
-    _cleanup_(json_decrefp) json_t *generations = json_object();
     struct err err = {0};
     int r = 0;
 
@@ -169,7 +188,9 @@ int verb_scale(struct ctl *ctl, const struct strlist *args)
         return ctl_fail(&err, r, "Error scaling units");
     r = list_replicas(&s, &s.before, false, &err);
     if (r == 0)
-        r = change_post(ctl->api, s.changes, generations, &err);
+        s.code = post(&s);
+    if (s.code != CTL_EXIT_DONE)
+        return s.code;
     if (r == 0)
         r = list_replicas(&s, &s.after, true, &err);
     if (r < 0) {
@@ -183,5 +204,5 @@ int verb_scale(struct ctl *ctl, const struct strlist *args)
     follow(&s, WAIT_LOAD, &s.after, &s.before);
     follow(&s, WAIT_START, &s.after, &s.before);
     r = s.code != CTL_EXIT_INTERRUPTED ? follow_unchanged(&s) : s.code;
-    return r > s.code ? r : s.code;
+    return rollout_worse_status(r, s.code);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Which replicas go when a template gets fewer: those with the highest numbers. With SpreadBy=, from feature
  * level 5 on, first those without a machine, and then each time one of the value of the first key that has
- * the most replicas. Internal to the registry. */
+ * the most replicas. */
 #pragma once
 
 #include "raftstore/registry/registry.h"

@@ -9,6 +9,7 @@
 #include "fleetd/api/routes.h"
 #include "fleetd/api/units/needs.h"
 #include "fleetd/http/json.h"
+#include "protocol/api_reasons.h"
 #include "raftstore/registry/replicas.h"
 
 /* ---- answering ---- */
@@ -232,6 +233,13 @@ static void answer_repeated(struct batch *batch, struct api_request *request,
         api_answer_refused(request, earlier);
 }
 
+static void answer_down(struct api_request *request, const struct batch *batch, const struct err *err)
+{
+    _cleanup_(freep) char *names = strlist_join(&batch->down, " ");
+
+    api_answer_reason(request, 409, API_REASON_REPLICAS_DOWN, names, err->text);
+}
+
 static bool take_turn(const struct batch *batch, struct api_request *request,
                       const Fleet__ApiRequest *message)
 {
@@ -266,7 +274,9 @@ void api_units_post(struct api_request *request, const Fleet__ApiRequest *messag
         return;
     if (r >= 0)
         r = batch_check(batch, &err);
-    if (r < 0)
+    if (batch->down.count > 0)
+        answer_down(request, batch, &err);
+    else if (r < 0)
         api_answer_failure(request, r, &err);
     else if (batch->dry_run)
         answer_units(request, batch, registry_version(batch->registry), false);

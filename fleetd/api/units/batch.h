@@ -44,7 +44,8 @@ struct batch {
     struct item *by_name;
     const json_t *folders; /* Their names. Borrowed from the body. */
     const json_t *origins; /* Their computers and paths; may be NULL. Borrowed from the body. */
-    bool dry_run, at_once, prune;
+    bool dry_run, at_once, prune, force;
+    struct strlist down;          /* Replicas that must be active before others are removed. */
     struct strlist pruned;        /* Units that are destroyed because their folder has them no more. */
     struct strlist missing_needs; /* The services and jobs that no unit will provide. */
     const char *message;          /* For the history. Borrowed from the body. */
@@ -75,6 +76,9 @@ int batch_check_instances(const struct batch *batch, const struct item *item, st
 
 /* Completes 'units', the response to a dry run, which has an object for each item. */
 void batch_preview(const struct batch *batch, json_t *units);
+
+/* Refuses to remove running replicas while remaining ones are down, and lists those in 'down'. -EBUSY. */
+int batch_check_scale(struct batch *batch, struct err *err);
 
 /* The requirements that the unit will have after this request; NULL: it will not exist. */
 const struct requirements *batch_requirements(const struct item *item);

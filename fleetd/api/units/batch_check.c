@@ -31,6 +31,7 @@ void batch_free(void *data)
     free(batch->items);
     strlist_done(&batch->pruned);
     strlist_done(&batch->missing_needs);
+    strlist_done(&batch->down);
     json_decref(batch->body);
     free(batch);
 }
@@ -106,6 +107,8 @@ int batch_read(struct batch *batch, const Fleet__ApiRequest *message, struct err
         r = http_json_get_bool(batch->body, "allAtOnce", &batch->at_once, err);
     if (r >= 0)
         r = http_json_get_bool(batch->body, "prune", &batch->prune, err);
+    if (r >= 0)
+        r = http_json_get_bool(batch->body, "force", &batch->force, err);
     if (r >= 0)
         r = http_json_get_string(batch->body, "message", &batch->message, err);
     if (r >= 0)
@@ -457,5 +460,7 @@ int batch_check(struct batch *batch, struct err *err)
         r = batch_check_timers(batch, err);
     if (r >= 0 && !batch->at_once)
         r = batch_check_places(batch, err);
+    if (r >= 0)
+        r = batch_check_scale(batch, err);
     return r < 0 ? r : api_change_check_room(batch->registry, created, destroyed, err);
 }

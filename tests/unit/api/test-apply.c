@@ -56,6 +56,31 @@ static void a_scaled_number_stays_until_the_line_changes(void **state)
     assert_has(world, "\"replicas\":4");
 }
 
+#define SCALE(number, more) "{\"units\":[{\"name\":\"" WEB "\",\"replicas\":" number "}]" more "}"
+
+static void running_replicas_stay_while_a_remaining_one_is_down(void **state)
+{
+    struct world *world = *state;
+
+    applies(world, APPLY("/bin/true", "4", ""));
+    fake_scheduler_status(&world->scheduler, "web@1.service", OUTCOME_FAILED, ID_A, "killed");
+    fake_scheduler_status(&world->scheduler, "web@2.service", OUTCOME_ACTIVE, ID_A, "");
+    fake_scheduler_status(&world->scheduler, "web@3.service", OUTCOME_ACTIVE, ID_A, "");
+    fake_scheduler_status(&world->scheduler, "web@4.service", OUTCOME_FAILED, ID_A, "killed");
+    ask(world, "POST", V1 "/units", SCALE("1", ""));
+    assert_int_equal(world->status, 409);
+    assert_has(world, "\"reason\":\"replicas-down\"");
+    assert_has(world, "\"detail\":\"web@1.service\"");
+    ask(world, "POST", V1 "/units", APPLY("/bin/true", "2", ""));
+    assert_int_equal(world->status, 409);
+    assert_non_null(registry_unit(world->registry, "web@4.service"));
+
+    applies(world, SCALE("3", "")); /* Only a failed one goes. */
+    applies(world, SCALE("2", ",\"force\":true"));
+    applies(world, SCALE("0", ""));
+    assert_null(registry_unit(world->registry, "web@1.service"));
+}
+
 /* ---- jobs ---- */
 
 #define JOB(name, program, more)                                                                            \
@@ -412,6 +437,7 @@ int main(void)
         ROLLOUT_TEST(a_timers_service_is_loaded_again_without_a_stop),
         ROLLOUT_TEST(only_a_new_schedule_must_be_in_the_future),
         ROLLOUT_TEST(a_scaled_number_stays_until_the_line_changes),
+        ROLLOUT_TEST(running_replicas_stay_while_a_remaining_one_is_down),
         ROLLOUT_TEST(a_finished_job_runs_again_only_with_new_content),
         ROLLOUT_TEST(finished_replicas_run_again_only_with_new_content),
         ROLLOUT_TEST(what_needs_a_free_machine_is_refused_if_there_is_none),

@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/wait/remaining.h"
+
+#include "base/cleanup.h"
+#include "base/times.h"
+#include "fleetctl/output/output.h"
+#include "fleetctl/wait/pause.h"
+#include "fleetctl/wait/wait.h"
+#include "protocol/api_reasons.h"
+#include "units/update_policy.h"
+
+#define WATCH_MIN_MS 1000u
+#define POLL_MS      250u
+
+bool remaining_are_down(const struct ctl *ctl)
+{
+    return streq(ctl_api_reason(ctl->api), API_REASON_REPLICAS_DOWN);
+}
+
+static uint64_t watch_ms_of(struct ctl *ctl, const char *name)
+{
+    _cleanup_(json_decrefp) json_t *unit = NULL;
+    uint64_t ms = UPDATE_WATCH_DEFAULT_MS;
+    struct err err = {0};
+    const json_t *option;
+    size_t i;
+
+    if (ctl_api_get(ctl->api, "units", name, &unit, &err) < 0)
+        return ms;
+    json_array_foreach (json_object_get(unit, "options"), i, option)
+        if (streq(ctl_api_text(option, "section"), "X-Fleet") &&
+            streq(ctl_api_text(option, "name"), "UpdateWatchSec") &&
+            duration_parse(ctl_api_text(option, "value"), &ms, NULL) < 0)
+            ms = UPDATE_WATCH_DEFAULT_MS;
+    return ms;
+}
+
+/* A program that cannot run is often active for a moment. So the request must be acceptable for a while. */
+static int watch(struct ctl *ctl, const struct change_request *request, const struct strlist *names)
+{
+    _cleanup_(json_decrefp) json_t *replies = json_array();
+    struct change_request trial = {
+        .units = request->units, .more = request->more, .dry_run = true, .replies = replies};
+    uint64_t watch_ms = WATCH_MIN_MS;
+
+    for (size_t i = 0; i < names->count; i++) {
+        const uint64_t ms = watch_ms_of(ctl, names->items[i]);
+
+        watch_ms = ms > watch_ms ? ms : watch_ms;
+    }
+    for (const uint64_t end_ms = now_ms() + watch_ms; now_ms() < end_ms;) {
+        struct err err = {0};
+
+        if (pause_ms(POLL_MS) < 0)
+            return CTL_EXIT_INTERRUPTED;
+        json_array_clear(replies);
+        if (change_send(ctl->api, &trial, &err) < 0 && remaining_are_down(ctl)) {
+            print_error("Not active after the start: %s (see \"fleetctl status\")", ctl_api_detail(ctl->api));
+            return CTL_EXIT_FAILED;
+        }
+    }
+    return CTL_EXIT_DONE;
+}
+
+int remaining_start(struct ctl *ctl, const struct change_request *request)
+{
+    _cleanup_(json_decrefp) json_t *changes = json_array(), *generations = json_object();
+    _cleanup_(strlist_done) struct strlist names = {0};
+    struct err err = {0};
+    int r, code;
+
+    strlist_add_split(&names, ctl_api_detail(ctl->api), ' ');
+    for (size_t i = 0; i < names.count; i++) {
+        print_line("Starting %s before other replicas are removed", names.items[i]);
+        json_array_append_new(changes, json_pack("{s:s, s:s, s:b}", "name", names.items[i], "desiredState",
+                                                 "launched", "again", 1));
+    }
+    r = change_post(ctl->api, changes, generations, &err);
+    if (r < 0)
+        return ctl_fail(&err, r, "Error starting the remaining replicas");
+    code = wait_for_units(ctl, WAIT_START, &names, generations, NULL);
+    if (code == CTL_EXIT_DONE)
+        code = watch(ctl, request, &names);
+    if (code != CTL_EXIT_DONE)
+        print_error("Not scaled down: running replicas stay until the remaining ones are active. "
+                    "\"fleetctl scale --force\" removes them anyway.");
+    return code;
+}
