@@ -275,6 +275,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/liveness/leases.c fleetd/scheduler/liveness/leases.h \
 	fleetd/scheduler/liveness/sessions.c \
 	fleetd/scheduler/liveness/unreachable.c fleetd/scheduler/liveness/unreachable.h \
+	fleetd/scheduler/moves/budget.c fleetd/scheduler/moves/budget.h \
 	fleetd/scheduler/moves/drain.c fleetd/scheduler/moves/drain.h \
 	fleetd/scheduler/moves/failure_limit.c fleetd/scheduler/moves/failure_limit.h \
 	fleetd/scheduler/moves/handover.c fleetd/scheduler/moves/handover.h \

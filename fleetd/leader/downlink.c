@@ -410,7 +410,7 @@ static void dispatch(const Fleet__SessionUp *message, void *data)
         downlink->callbacks.on_goodbye(link->machine_id, link->session_id, downlink->data);
         break;
     case FLEET__SESSION_UP__MESSAGE_SHUTDOWN:
-        downlink->callbacks.on_shutdown(link->machine_id, link->session_id, message->shutdown->begins,
+        downlink->callbacks.on_shutdown(link->machine_id, link->session_id, message->shutdown,
                                         downlink->data);
         break;
     case FLEET__SESSION_UP__MESSAGE_CAPACITY:

@@ -33,7 +33,8 @@ struct downlink_callbacks {
     void (*on_goodbye)(const char *machine_id, uint64_t session_id, void *data);
     /* The host is being shut down, and waits until its units have moved. 'begins' false: the shutdown was
      * cancelled. */
-    void (*on_shutdown)(const char *machine_id, uint64_t session_id, bool begins, void *data);
+    void (*on_shutdown)(const char *machine_id, uint64_t session_id, const Fleet__HostShutdown *shutdown,
+                        void *data);
     /* The host has more or less room for units. */
     void (*on_capacity)(const char *machine_id, const Fleet__HostCapacity *capacity, void *data);
     void (*on_watch_services)(const char *machine_id, uint64_t session_id,

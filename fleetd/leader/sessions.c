@@ -189,12 +189,14 @@ static void on_heard(const char *machine_id, uint64_t session_id, void *data)
     scheduler_session_heard(leader->scheduler, machine_id, session_id, now_ms());
 }
 
-static void on_shutdown(const char *machine_id, uint64_t session_id, bool begins, void *data)
+static void on_shutdown(const char *machine_id, uint64_t session_id, const Fleet__HostShutdown *shutdown,
+                        void *data)
 {
     struct leader *leader = data;
     struct effects effects = {0};
 
-    scheduler_session_shutdown(leader->scheduler, machine_id, session_id, begins, now_ms(), &effects);
+    scheduler_session_shutdown(leader->scheduler, machine_id, session_id, shutdown->begins, shutdown->wait_ms,
+                               now_ms(), &effects);
     leader_carry_out(leader, &effects);
 }
 

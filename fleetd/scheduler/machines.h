@@ -103,7 +103,8 @@ struct host {
     struct machine_capacity capacity; /* As it was last told. */
 
     enum host_shutdown shutdown;
-    uint64_t shutdown_ms; /* When the shutdown was announced. */
+    uint64_t shutdown_ms;      /* When the shutdown was announced. */
+    uint64_t shutdown_half_ms; /* When half of the time is over that it waits. */
 
     struct host_report *reports;
     size_t unknown_count; /* Reports of units that the registry did not have. */

@@ -20,6 +20,7 @@
 #include "fleetd/scheduler/jobs/tries.h"
 #include "fleetd/scheduler/liveness/failure_detector.h"
 #include "fleetd/scheduler/liveness/leases.h"
+#include "fleetd/scheduler/moves/budget.h"
 #include "fleetd/scheduler/moves/failure_limit.h"
 #include "fleetd/scheduler/moves/rebalance.h"
 #include "fleetd/scheduler/placement/decide.h"
@@ -42,7 +43,7 @@ struct scheduler *scheduler_new(const struct registry *registry, uint64_t ttl_ms
     scheduler->services = NEW0(struct services);
     scheduler->failures_due_ms = UINT64_MAX;
     scheduler->updates_due_ms = scheduler->rollouts->due_ms = scheduler->own_move_ms = UINT64_MAX;
-    scheduler->handovers_due_ms = UINT64_MAX;
+    scheduler->handovers_due_ms = scheduler->budget_due_ms = UINT64_MAX;
     return scheduler;
 }
 
@@ -61,6 +62,7 @@ void scheduler_step_down(struct scheduler *scheduler)
     scheduler_forget_tries(scheduler);
     while (scheduler->hosts != NULL)
         host_remove(&scheduler->hosts, scheduler->hosts);
+    scheduler_forget_budget(scheduler);
     scheduler_forget_failures(scheduler);
     scheduler_forget_rollouts(scheduler);
     scheduler_forget_external(scheduler);

@@ -62,10 +62,11 @@ void scheduler_session_report(struct scheduler *scheduler, const char *machine_i
                               struct effects *out);
 void scheduler_session_heard(struct scheduler *scheduler, const char *machine_id, uint64_t session_id,
                              uint64_t now_ms);
-/* The machine is being shut down and delays that until EFFECT_SHUTDOWN_READY, for as long as it can; 'begins'
- * false: the shutdown was cancelled. Units that fit elsewhere leave the machine, as if it were drained. */
+/* The machine is being shut down and delays that until EFFECT_SHUTDOWN_READY, for at most 'wait_ms' (0:
+ * unknown); 'begins' false: the shutdown was cancelled. Units that fit elsewhere leave the machine, as if it
+ * were drained. */
 void scheduler_session_shutdown(struct scheduler *scheduler, const char *machine_id, uint64_t session_id,
-                                bool begins, uint64_t now_ms, struct effects *out);
+                                bool begins, uint64_t wait_ms, uint64_t now_ms, struct effects *out);
 /* To be called before scheduler_session_open() with what the machine said when it opened the session (NULL:
  * nothing), and whenever it reports a change. Placed units stay where they are. Plans again only if the
  * change could help a unit that waits for a place. So the reasons why a unit does not fit can have slightly

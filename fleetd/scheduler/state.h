@@ -82,6 +82,10 @@ struct scheduler {
     struct external_request *external; /* What other schedulers ask for, the oldest first. */
     uint64_t handovers_due_ms;         /* When the handovers must be reviewed. */
 
+    struct move_wait *move_waits; /* The planned moves that wait for the budget (budget.h), by unit. */
+    uint64_t budget_due_ms;       /* When they must be reviewed. */
+    bool budget_spent;            /* The last decision has moved replicas. */
+
     struct failing_unit *failing; /* In the order of their first failure. */
     size_t avoided_count;         /* All pairs of a unit and a machine that the unit avoids. */
     uint64_t failures_due_ms;     /* When the failures must be reviewed. */

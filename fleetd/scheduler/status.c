@@ -22,6 +22,7 @@
 #include "fleetd/scheduler/liveness/holders.h"
 #include "fleetd/scheduler/liveness/leases.h"
 #include "fleetd/scheduler/liveness/unreachable.h"
+#include "fleetd/scheduler/moves/budget.h"
 #include "fleetd/scheduler/moves/drain.h"
 #include "fleetd/scheduler/moves/failure_limit.h"
 #include "fleetd/scheduler/moves/handover.h"
@@ -343,8 +344,17 @@ static void status_settled(struct scheduler_status *status, const struct schedul
     const struct host *old = previous_host(scheduler, unit);
     const struct host *lost = scheduler_lost_holder(scheduler, unit, NULL);
     _cleanup_(freep) char *kept = kept_by_job_text(scheduler, unit);
+    const struct move_wait *wait = move != NULL ? scheduler_move_wait(scheduler, unit->name) : NULL;
 
-    if (move != NULL)
+    if (wait != NULL && wait->stuck)
+        set_outcome(status, outcome,
+                    xasprintf("%s; it leaves %s when that is fixed, or at the drain's deadline", wait->reason,
+                              scheduler_hostname(scheduler, unit->target)));
+    else if (wait != NULL)
+        set_outcome(
+            status, OUTCOME_WAITING,
+            xasprintf("waiting to leave %s: %s", scheduler_hostname(scheduler, unit->target), wait->reason));
+    else if (move != NULL)
         set_outcome(status, OUTCOME_WAITING,
                     xasprintf("about to move from %s to %s", scheduler_hostname(scheduler, unit->target),
                               scheduler_hostname(scheduler, move->to)));

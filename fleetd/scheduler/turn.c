@@ -15,6 +15,7 @@
 #include "fleetd/scheduler/jobs/tries.h"
 #include "fleetd/scheduler/liveness/failure_detector.h"
 #include "fleetd/scheduler/liveness/leases.h"
+#include "fleetd/scheduler/moves/budget.h"
 #include "fleetd/scheduler/moves/failure_limit.h"
 #include "fleetd/scheduler/moves/handover.h"
 #include "fleetd/scheduler/moves/handover_failure.h"
@@ -138,6 +139,7 @@ void scheduler_end_turn(struct scheduler *scheduler, uint64_t now_ms, struct eff
     scheduler_propose_lost(scheduler, out);
     scheduler_review_failures(scheduler, out);
     scheduler_review_drains(scheduler);
+    scheduler_review_budget(scheduler);
     scheduler_review_tries(scheduler, out);
     scheduler_propose_runs(scheduler, out);
     if (now_ms >= scheduler->updates_due_ms) {
@@ -187,6 +189,7 @@ uint64_t scheduler_deadline_ms(const struct scheduler *scheduler)
     deadline_ms = earlier_ms(deadline_ms, scheduler_drains_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_tries_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_runs_deadline_ms(scheduler));
+    deadline_ms = earlier_ms(deadline_ms, scheduler->budget_due_ms);
     deadline_ms = earlier_ms(deadline_ms, scheduler->updates_due_ms);
     deadline_ms = earlier_ms(deadline_ms, scheduler->rollouts->due_ms);
     deadline_ms = earlier_ms(deadline_ms, scheduler->handovers_due_ms);

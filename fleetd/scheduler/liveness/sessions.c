@@ -75,7 +75,7 @@ void scheduler_session_open(struct scheduler *scheduler, const char *machine_id,
     }
     host->unlisted = host->gate.excused && scheduler_has_unlisted(scheduler, host);
     gate_answer(scheduler, host, out);
-    scheduler_shutdown_set(scheduler, host, shuts_down);
+    scheduler_shutdown_set(scheduler, host, shuts_down, 0);
     scheduler_set_host_state(scheduler, host, MACHINE_READY);
     scheduler_mark_host(scheduler, host);
     scheduler_find_failures(scheduler, host, out);
@@ -185,7 +185,7 @@ void scheduler_session_heard(struct scheduler *scheduler, const char *machine_id
 }
 
 void scheduler_session_shutdown(struct scheduler *scheduler, const char *machine_id, uint64_t session_id,
-                                bool begins, uint64_t now_ms, struct effects *out)
+                                bool begins, uint64_t wait_ms, uint64_t now_ms, struct effects *out)
 {
     struct host *host = host_of_session(scheduler, machine_id, session_id);
 
@@ -199,7 +199,7 @@ void scheduler_session_shutdown(struct scheduler *scheduler, const char *machine
             begins ? "Machine %s (%s) is shutting down: moving its units to other machines where possible"
                    : "Machine %s (%s) has cancelled its shutdown: it accepts units again",
             host->id, scheduler_hostname(scheduler, host->id));
-    scheduler_shutdown_set(scheduler, host, begins);
+    scheduler_shutdown_set(scheduler, host, begins, wait_ms);
     scheduler_mark_host(scheduler, host);
     scheduler_mark_unplaced(scheduler);
     scheduler_end_turn(scheduler, now_ms, out);

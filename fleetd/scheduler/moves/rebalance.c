@@ -10,6 +10,7 @@
 #include "constraints/rebalance.h"
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/liveness/holders.h"
+#include "fleetd/scheduler/moves/budget.h"
 #include "fleetd/scheduler/moves/drain.h"
 #include "fleetd/scheduler/moves/handover.h"
 #include "fleetd/scheduler/placement/plan.h"
@@ -124,10 +125,11 @@ static struct decision *plan_moves(const struct scheduler *scheduler, bool own)
     size_t count;
     const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
     _cleanup_(freep) bool *stays = xcalloc(count, sizeof *stays);
+    _cleanup_(move_budget_freep) struct move_budget *budget = move_budget_new(scheduler, false);
 
     for (size_t i = 0; i < count; i++)
-        stays[i] =
-            !may_move(scheduler, units[i]) || (own && strlist_has(&scheduler->own_moves, units[i]->name));
+        stays[i] = !may_move(scheduler, units[i]) || !move_budget_allows(budget, units[i]) ||
+                   (own && strlist_has(&scheduler->own_moves, units[i]->name));
     return scheduler_decision_new(scheduler, false, stays);
 }
 

@@ -20,7 +20,10 @@
  * part. */
 #define GATHER_MS 300u
 
-void scheduler_shutdown_set(struct scheduler *scheduler, struct host *host, bool begins)
+/* For a machine that does not say how long it waits: logind's default. */
+#define USUAL_WAIT_MS 5000u
+
+void scheduler_shutdown_set(struct scheduler *scheduler, struct host *host, bool begins, uint64_t wait_ms)
 {
     if (!begins)
         host->shutdown = SHUTDOWN_NONE;
@@ -29,6 +32,7 @@ void scheduler_shutdown_set(struct scheduler *scheduler, struct host *host, bool
     else if (host->shutdown == SHUTDOWN_NONE) {
         host->shutdown = SHUTDOWN_BEGUN;
         host->shutdown_ms = scheduler->now_ms;
+        host->shutdown_half_ms = scheduler->now_ms + (wait_ms > 0 ? wait_ms : USUAL_WAIT_MS) / 2;
     }
     scheduler_forget_plan(scheduler);
 }

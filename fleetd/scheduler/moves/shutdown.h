@@ -6,8 +6,8 @@
 
 #include "fleetd/scheduler/state.h"
 
-/* The host says whether it is being shut down. */
-void scheduler_shutdown_set(struct scheduler *scheduler, struct host *host, bool begins);
+/* The host says whether it is being shut down, and how much longer it waits (0: unknown). */
+void scheduler_shutdown_set(struct scheduler *scheduler, struct host *host, bool begins, uint64_t wait_ms);
 /* Before decisions are made: moves hosts from BEGUN to MOVING, and checks whether most machines are being
  * shut down. */
 void scheduler_shutdown_update(struct scheduler *scheduler, struct effects *out);

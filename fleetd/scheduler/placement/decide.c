@@ -12,6 +12,7 @@
 #include "fleetd/scheduler/jobs/runs.h"
 #include "fleetd/scheduler/jobs/tries.h"
 #include "fleetd/scheduler/liveness/holders.h"
+#include "fleetd/scheduler/moves/budget.h"
 #include "fleetd/scheduler/moves/drain.h"
 #include "fleetd/scheduler/moves/handover.h"
 #include "fleetd/scheduler/moves/kept_copy.h"
@@ -146,14 +147,18 @@ static bool add_moves(struct scheduler *scheduler, struct schedule *schedule)
             return false;
     }
     drain = plan->change_count == 0 ? scheduler_drain(scheduler) : NULL;
-    for (size_t i = 0; drain != NULL && i < drain->decision->plan->change_count; i++) {
+    scheduler->budget_spent = false;
+    if (plan->change_count > 0 || !scheduler_spend_budget(scheduler, drain))
+        return true;
+    for (size_t i = 0; i < drain->decision->plan->change_count; i++) {
         const struct plan_change *change = &drain->decision->plan->changes[i];
         const struct registry_unit *unit = registry_unit(scheduler->registry, change->unit);
-        _cleanup_(freep) char *reason =
-            drain->leaves[i] ? scheduler_leave_reason(scheduler, unit, change) : NULL;
+        _cleanup_(freep) char *reason = NULL;
 
-        if (drain->leaves[i] &&
-            !add_move(scheduler, schedule, unit, change->to, reason,
+        if (!drain->leaves[i] || scheduler_move_wait(scheduler, unit->name) != NULL)
+            continue;
+        reason = scheduler_leave_reason(scheduler, unit, change);
+        if (!add_move(scheduler, schedule, unit, change->to, reason,
                       continues_handover(scheduler, unit) || scheduler_may_hand_over(scheduler, unit)))
             return false;
     }

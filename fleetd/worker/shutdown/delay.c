@@ -44,6 +44,14 @@ static bool has_session(const struct shutdown_delay *down)
 
 /* ---- the leader ---- */
 
+/* How much longer the shutdown waits; at least 1, because 0 means "unknown". */
+static uint32_t left_ms(const struct shutdown_delay *down)
+{
+    const uint64_t now = now_ms(), until = down->state == STATE_WAITING ? down->began_ms + down->wait_ms : 0;
+
+    return until <= now ? 1 : until - now > UINT32_MAX ? UINT32_MAX : (uint32_t)(until - now);
+}
+
 static void announce(struct shutdown_delay *down)
 {
     bool begins = down->state != STATE_UP;
@@ -53,6 +61,7 @@ static void announce(struct shutdown_delay *down)
     if (down->announced == begins || !has_session(down))
         return;
     shutdown.begins = begins;
+    shutdown.wait_ms = left_ms(down);
     message.message_case = FLEET__SESSION_UP__MESSAGE_SHUTDOWN;
     message.shutdown = &shutdown;
     if (uplink_send(down->worker->uplink, &message))

@@ -1,4 +1,5 @@
 UNIT_TESTS += \
+	tests/unit/scheduler/test-budget \
 	tests/unit/scheduler/test-capacity \
 	tests/unit/scheduler/test-chance \
 	tests/unit/scheduler/test-change \

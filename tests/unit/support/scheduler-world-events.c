@@ -223,7 +223,8 @@ void is_shut_down(struct world *w, const char *name, bool begins)
     m->shuts_down = begins;
     m->ready = false;
     m->heard_ms = w->now_ms;
-    scheduler_session_shutdown(w->scheduler, m->id, m->session, begins, w->now_ms, &effects);
+    scheduler_session_shutdown(w->scheduler, m->id, m->session, begins, w->shutdown_wait_ms, w->now_ms,
+                               &effects);
     carry_out(w, &effects);
 }
 

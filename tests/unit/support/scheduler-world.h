@@ -90,9 +90,10 @@ struct world {
     unsigned told;       /* Messages about services since world_forget(). */
     bool hold_runs;      /* The outcome of the next RecordRuns command stays open. */
     struct effect *held_runs;
-    uint64_t runs;     /* That have ended on any machine. */
-    bool refuse_lease; /* The next SetLease command is refused. */
-    bool refuse_marks; /* PROPOSAL_MACHINES has no effect on the registry. */
+    uint64_t shutdown_wait_ms; /* What machines say when they are shut down. */
+    uint64_t runs;             /* That have ended on any machine. */
+    bool refuse_lease;         /* The next SetLease command is refused. */
+    bool refuse_marks;         /* PROPOSAL_MACHINES has no effect on the registry. */
     unsigned rollout_steps, schedules, shares, drops, logs, placements, moves, marks, leases, records,
         noted;              /* Effects since world_forget(). */
     struct strlist settled; /* Names in EFFECT_SETTLED since world_forget(). */
