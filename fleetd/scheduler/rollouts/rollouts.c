@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/times.h"
+#include "fleetd/scheduler/moves/budget.h"
 #include "fleetd/scheduler/moves/handover.h"
 #include "fleetd/scheduler/moves/kept_copy.h"
 #include "fleetd/scheduler/placement/plan.h"
@@ -480,6 +481,9 @@ static void decide(const struct review *r, struct steps *steps)
     r->view->waits_for = xstrdup(step.verdict == ROLLOUT_WAITS ? step.reason : "");
     if (step.verdict == ROLLOUT_WAITS)
         check_stall(r, steps);
+    else if (step.verdict == ROLLOUT_UPDATES && scheduler_budget_is_in_flight(r->scheduler))
+        r->scheduler->rollouts->due_ms =
+            earlier_ms(r->scheduler->rollouts->due_ms, r->scheduler->now_ms + SCHEDULER_RETRY_MS);
     else if (!gathers(r, &step))
         carry_out(r, &step, steps);
     rollout_step_done(&step);
