@@ -11,6 +11,7 @@ constraints_libconstraints_a_SOURCES = \
 	constraints/plan.c constraints/plan.h \
 	constraints/planner.c constraints/planner.h \
 	constraints/planner_state.c constraints/planner_state.h \
+	constraints/ports.c constraints/ports.h \
 	constraints/queue.c constraints/queue.h \
 	constraints/reasons.c constraints/reasons.h \
 	constraints/rebalance.c constraints/rebalance.h \

@@ -21,6 +21,7 @@ static const char *const words[FIT_COUNT] = {
     [FIT_MACHINE_OF] = "MachineOf",
     [FIT_CONFLICTS] = "Conflicts",
     [FIT_REPLACES] = "Replaces",
+    [FIT_PORT] = "port taken",
     [FIT_MAX_PER] = "MaxPer",
     [FIT_GATHER_BY] = "GatherBy",
     [FIT_MEMORY] = "too little memory",

@@ -16,6 +16,7 @@ enum fit {
     FIT_MACHINE_OF,
     FIT_CONFLICTS,
     FIT_REPLACES,
+    FIT_PORT,
     FIT_MAX_PER,
     FIT_GATHER_BY,
     FIT_MEMORY,

@@ -33,6 +33,7 @@ struct plan_machine {
     size_t label_count;
     bool available;          /* May get new units: it is alive, and not cordoned. */
     const char *unavailable; /* Why it gets none, for people; NULL: no particular reason. */
+    bool cordoned;           /* It is not available only because it is cordoned or drained. */
     bool lost;               /* Its units must be placed elsewhere. */
     const char *drain_cause; /* Why 'lost' is set for a machine that is not lost, as in "is being drained";
                                 begins with "is". */
@@ -61,6 +62,9 @@ struct plan_unit {
     bool keeps_copy; /* The first copy is the kept one. It may run for long, so its conflicts count. */
     const char
         *home; /* The id of a machine that runs the unit already: its place, if it fits there; NULL: none. */
+    /* The id of the machine that it had last. It returns there if no other fits, even if that is cordoned.
+     * NULL: none. */
+    const char *lost_machine;
     const char *target; /* The id of its machine, which need not be in the facts; NULL: not placed. */
     bool pinned;        /* It stays on its machine even if that is lost. */
     uint64_t launch;    /* Of a job: jobs wait in this order, and then by name. */

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "constraints/choice.h"
+#include "constraints/ports.h"
 #include "constraints/queue.h"
 #include "constraints/room.h"
 #include "constraints/spread.h"
@@ -279,6 +280,8 @@ static void recheck(struct planner *p, uint32_t id)
     planner_mark(p, id);
     if (wanted.rules && mark->tick == p->tick && mark->fit == FIT_CONFLICTS)
         strbuf_addf(&why, "it conflicts with %s", unit_name(p, mark->culprit));
+    else if (wanted.rules && mark->tick == p->tick && mark->fit == FIT_PORT)
+        ports_explain(p, id, machine, &why);
     else if (wanted.rules && unit->weighs && (fit = spread_fit(p, machine)) != FIT_YES)
         spread_explain(p, machine, fit, &why);
     else if (wanted.room && (fit = room_fit(p, id, machine)) != FIT_YES)
@@ -324,7 +327,7 @@ static uint32_t machine_of_service(const struct planner *p, uint32_t id)
     const uint32_t service = p->cluster.units[id].service,
                    machine = service != NONE ? p->places[service].machine : NONE;
 
-    return machine != NONE && planner_fit(p, id, machine) == FIT_YES ? machine : NONE;
+    return machine != NONE && planner_fit_cordoned(p, id, machine) == FIT_YES ? machine : NONE;
 }
 
 /* The machine of the first timer that starts the job, if the job fits there; or NONE. After planner_mark().
@@ -350,6 +353,15 @@ static uint32_t machine_at_home(const struct planner *p, uint32_t id)
     return machine != NONE && planner_fit(p, id, machine) == FIT_YES ? machine : NONE;
 }
 
+/* The machine that the unit has lost, if it fits there but for a cordon; or NONE. After planner_mark(). */
+static uint32_t machine_before(const struct planner *p, uint32_t id)
+{
+    const char *before = p->cluster.units[id].facts->lost_machine;
+    const uint32_t machine = before != NULL ? cluster_find_machine(&p->cluster, before) : NONE;
+
+    return machine != NONE && planner_fit_cordoned(p, id, machine) == FIT_YES ? machine : NONE;
+}
+
 static void place_unit(struct planner *p, uint32_t id)
 {
     struct place *place = &p->places[id];
@@ -365,6 +377,8 @@ static void place_unit(struct planner *p, uint32_t id)
         machine = machine_of_timer(p, id);
     if (machine == NONE)
         machine = choice_machine(p, id);
+    if (machine == NONE)
+        machine = machine_before(p, id);
     if (machine == NONE)
         return;
     place->load = planner_load(p, machine);
@@ -543,6 +557,7 @@ struct planner *planner_new(const struct plan_facts *facts)
     p->queue.first = p->queue.kept = NONE;
     p->applies = xcalloc(p->cluster.globals.count * p->cluster.machine_count, sizeof *p->applies);
     room_init(p);
+    ports_init(p);
     put_units(p);
     return p;
 }
@@ -557,6 +572,7 @@ void planner_free(struct planner *p)
         free(p->rooms[i].units.items);
     domains_done(&p->domains);
     queue_done(&p->queue);
+    free(p->ports.items);
     free(p->places);
     free(p->rooms);
     free(p->reserved);

@@ -6,6 +6,7 @@
 #include <assert.h>
 
 #include "constraints/conflicts.h"
+#include "constraints/ports.h"
 #include "constraints/room.h"
 #include "constraints/spread.h"
 
@@ -99,6 +100,14 @@ static void mark_all(struct planner *p, const struct id_list *others, uint32_t u
             mark_where(p, others->items[i], fit);
 }
 
+static void mark_port(struct planner *p, uint32_t rival, uint32_t machine)
+{
+    if (machine != NONE)
+        mark_machine(p, machine, FIT_PORT, rival);
+    else
+        mark_where(p, rival, FIT_PORT);
+}
+
 void planner_mark(struct planner *p, uint32_t id)
 {
     const struct cluster_unit *unit = &p->cluster.units[id];
@@ -121,13 +130,14 @@ void planner_mark(struct planner *p, uint32_t id)
             if (planner_replaces(p, owners->items[j], id))
                 mark_where(p, owners->items[j], FIT_REPLACES);
     }
+    ports_find_rivals(p, id, mark_port);
     if (unit->weighs) {
         spread_begin(p, id);
         room_begin(p, id);
     }
 }
 
-enum fit planner_fit(const struct planner *p, uint32_t id, uint32_t machine)
+static enum fit fit_on(const struct planner *p, uint32_t id, uint32_t machine, bool cordoned)
 {
     const struct cluster_unit *unit = &p->cluster.units[id];
     const struct plan_machine *m = p->cluster.machines[machine];
@@ -135,7 +145,7 @@ enum fit planner_fit(const struct planner *p, uint32_t id, uint32_t machine)
 
     if (m->lost)
         return m->drain_cause != NULL ? FIT_LEFT : FIT_LOST;
-    if (!m->available && p->places[id].origin != machine)
+    if (!m->available && p->places[id].origin != machine && !(cordoned && m->cordoned))
         return FIT_NOT_AVAILABLE;
     fit = fit_machine(&p->cluster, unit->facts->requirements, machine, p->places[id].origin == machine, NULL);
     if (fit != FIT_YES)
@@ -151,4 +161,14 @@ enum fit planner_fit(const struct planner *p, uint32_t id, uint32_t machine)
     if (fit == FIT_YES)
         fit = room_fit(p, id, machine);
     return fit == FIT_YES && queue_keeps_out(p, id, machine) ? FIT_KEPT : fit;
+}
+
+enum fit planner_fit(const struct planner *p, uint32_t id, uint32_t machine)
+{
+    return fit_on(p, id, machine, false);
+}
+
+enum fit planner_fit_cordoned(const struct planner *p, uint32_t id, uint32_t machine)
+{
+    return fit_on(p, id, machine, true);
 }

@@ -69,6 +69,17 @@ struct mark { /* Why the unit that is being placed does not fit on a machine. Va
     uint32_t culprit;
 };
 
+struct port_use { /* See ports.h. */
+    uint32_t key; /* The number and the protocol. */
+    uint32_t unit;
+    uint32_t machine; /* Of a copy with another revision; NONE: wherever the unit is. */
+};
+
+struct port_uses { /* Sorted by key. */
+    struct port_use *items;
+    size_t count, capacity;
+};
+
 struct queue {      /* See queue.h. */
     uint32_t *jobs; /* In the order of the queue. Those that got a place meanwhile do not count. */
     size_t count;
@@ -90,6 +101,7 @@ struct planner {
     struct spread spread;
     struct need need;
     struct queue queue;
+    struct port_uses ports;
     double most_memory, most_cpu; /* Of any machine, in bytes and in percent; never 0. */
     uint64_t tick;
     uint32_t order;
@@ -129,6 +141,8 @@ void planner_take(struct planner *p, uint32_t unit);
  * planner_fit() then says whether that unit fits on a machine. */
 void planner_mark(struct planner *p, uint32_t unit);
 enum fit planner_fit(const struct planner *p, uint32_t unit, uint32_t machine);
+/* The same, but a machine may be cordoned or drained. */
+enum fit planner_fit_cordoned(const struct planner *p, uint32_t unit, uint32_t machine);
 
 /* The order of the job queue (queue.h). */
 static inline int queue_compare(const struct plan_unit *a, const struct plan_unit *b)

@@ -116,7 +116,7 @@ static bool make_key(const struct planner *p, uint32_t id, struct strbuf *key)
     const struct requirements *r = unit->facts->requirements;
 
     if (unit->peers.count + unit->replaces.count + unit->replaced_by.count + unit->facts->copy_count > 0 ||
-        p->places[id].origin != NONE)
+        r->service.port_count > 0 || unit->facts->lost_machine != NULL || p->places[id].origin != NONE)
         return false;
     for (size_t i = 0; i < 2; i++) { /* Options of systemd reserve memory, too. */
         add_number(key, r->reservation.memory[i].bytes);

@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "constraints/conflicts.h"
 #include "constraints/make_room.h"
+#include "constraints/ports.h"
 #include "constraints/room.h"
 #include "constraints/spread.h"
 #include "units/name.h"
@@ -100,7 +101,8 @@ char *reasons_against(struct planner *p, uint32_t id, uint32_t machine)
         return strbuf_take(&why);
     if (!unit->global && missing_peer(p, id, machine, &peer) != NONE)
         strbuf_addf(&why, "MachineOf=%s is not on this machine", peer);
-    else if (!explain_clashes(p, id, machine, &why) && !explain_room(p, id, machine, &why))
+    else if (!explain_clashes(p, id, machine, &why) &&
+             (unit->global || !ports_explain(p, id, machine, &why)) && !explain_room(p, id, machine, &why))
         return NULL;
     return strbuf_take(&why);
 }
@@ -285,6 +287,17 @@ static void add_help(struct planner *p, uint32_t id, struct strbuf *text)
 }
 
 /* "0 of 3 machines fit (2 MachineMetadata, 1 Conflicts)" */
+/* Appends which port is taken on the first machine that lacks nothing else. */
+static void add_port(const struct planner *p, uint32_t id, struct strbuf *text)
+{
+    uint32_t machine = 0;
+
+    while (planner_fit(p, id, machine) != FIT_PORT)
+        machine++;
+    strbuf_addf(text, "; on %s ", cluster_machine_name(&p->cluster, machine));
+    ports_explain(p, id, machine, text);
+}
+
 static char *count_reasons(struct planner *p, uint32_t id)
 {
     size_t counts[FIT_COUNT] = {0};
@@ -302,6 +315,8 @@ static char *count_reasons(struct planner *p, uint32_t id)
         add_missing(p, id, &b);
     else if (counts[FIT_MEMORY] + counts[FIT_CPU] > 0)
         add_help(p, id, &b);
+    else if (counts[FIT_PORT] > 0)
+        add_port(p, id, &b);
     return strbuf_take(&b);
 }
 
@@ -322,6 +337,10 @@ static char *pinned_text(struct planner *p, uint32_t id)
     if (pinned == NONE || (!p->cluster.machines[pinned]->lost && p->cluster.machines[pinned]->available))
         return NULL;
     why = reasons_against(p, id, pinned);
+    if (p->cluster.machines[pinned]->cordoned)
+        return xasprintf("MachineID= pins it to %s: %s (fleetctl uncordon %s)",
+                         cluster_machine_name(&p->cluster, pinned), why,
+                         cluster_machine_name(&p->cluster, pinned));
     return xasprintf("MachineID= pins it to %s: %s", cluster_machine_name(&p->cluster, pinned), why);
 }
 

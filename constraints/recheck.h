@@ -6,7 +6,7 @@
 
 struct plan_recheck {
     bool room;  /* It reserves more. */
-    bool rules; /* It has a Conflicts=, MaxPer= or GatherBy= that is new or stricter. */
+    bool rules; /* It has a port, Conflicts=, MaxPer= or GatherBy= that is new or stricter. */
 };
 
 struct plan_recheck plan_recheck_for(const struct requirements *before, const struct requirements *after);

@@ -85,6 +85,8 @@ static void add_machines(const struct scheduler *scheduler, bool drained, struct
 
         machine->available = state == MACHINE_READY && machines[i]->availability == MACHINE_ACTIVE &&
                              !scheduler_machine_shuts_down(scheduler, machines[i]->id);
+        machine->cordoned = state == MACHINE_READY && machines[i]->availability != MACHINE_ACTIVE &&
+                            !scheduler_machine_shuts_down(scheduler, machines[i]->id);
         machine->unavailable = unavailable_text(scheduler, machines[i], state);
         machine->lost = state == MACHINE_LOST || drain_cause != NULL;
         machine->drain_cause = state != MACHINE_LOST ? drain_cause : NULL;
@@ -184,6 +186,17 @@ static const char *last_resort(const struct scheduler *scheduler, const struct r
     return keeper != NULL && scheduler_home(scheduler, unit) == NULL ? keeper->id : NULL;
 }
 
+/* The machine that the unit had before it lost its place; NULL: it has one, or was never placed. */
+static const char *lost_machine(const struct registry_unit *unit)
+{
+    const char *machine_id = NULL;
+
+    for (const struct registry_copy *copy = unit->excused ? registry_first_previous(unit) : NULL;
+         copy != NULL; copy = registry_next_copy(copy))
+        machine_id = copy->machine_id;
+    return machine_id;
+}
+
 /* Whether the unit is to leave the machine where it keeps failing, if it fits elsewhere. */
 static bool leaves_its_machine(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
@@ -258,6 +271,7 @@ static void add_units(const struct scheduler *scheduler, bool drained, const boo
             .desired = units[i]->desired,
             .last_resort = last_resort(scheduler, units[i]),
             .home = home != NULL ? home->id : scheduler_machine_of_ended_job(scheduler, units[i]),
+            .lost_machine = lost_machine(units[i]),
             .target = away ? NULL : planned_target(scheduler, units[i]),
             .launch = units[i]->runs.launch,
             .awaits = awaited_text(scheduler, units[i], decision),

@@ -14,7 +14,7 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/moves/start_result.h"
 #include "fleetd/scheduler/state.h"
-#include "tests/unit/support/scheduler-world.h"
+#include "tests/unit/support/rollout-world.h"
 
 static void test_a_cordoned_machine_keeps_what_it_has(void **state)
 {
@@ -33,6 +33,34 @@ static void test_a_cordoned_machine_keeps_what_it_has(void **state)
     assert_string_equal(outcome_of(&w, "only-a.service"), "unplaced");
     becomes(&w, "a", ACTIVE);
     assert_string_equal(placed_on(&w, "only-a.service"), "a");
+    world_done(&w);
+}
+
+/* A reboot takes longer than the ttl, and the leader changes meanwhile. */
+static void test_a_unit_that_stays_returns_with_its_machine(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    raise_level(&w);
+    user_submits(&w, "db.service", ON_A, LAUNCHED);
+    user_submits(&w, "log.service", PLAIN "[X-Fleet]\nMachineOf=db.service\n", LAUNCHED);
+    all_report(&w, "active");
+    becomes(&w, "a", DRAINING);
+    user_submits(&w, "new.service", ON_A, LAUNCHED);
+    loses_power(&w, "a");
+    advance(&w, 3 * TTL_MS);
+    assert_string_equal(placed_on(&w, "db.service"), "");
+    leads(&w);
+    opens_session(&w, "b");
+    opens_session(&w, "c");
+    advance(&w, 3 * TTL_MS);
+    opens_session(&w, "a");
+    advance(&w, 2000);
+    assert_true(is_assigned(&w, "a", "db.service"));
+    assert_true(is_assigned(&w, "a", "log.service"));
+    assert_string_equal(placed_on(&w, "new.service"), "");
+    assert_non_null(strstr(reason_of(&w, "new.service"), "(fleetctl uncordon host-a)"));
     world_done(&w);
 }
 
@@ -455,6 +483,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_cordoned_machine_keeps_what_it_has),
+        cmocka_unit_test(test_a_unit_that_stays_returns_with_its_machine),
         cmocka_unit_test(test_a_drained_unit_is_handed_over),
         cmocka_unit_test(test_a_drained_unit_that_fails_elsewhere_runs_on),
         cmocka_unit_test(test_the_new_machine_is_lost_meanwhile),
