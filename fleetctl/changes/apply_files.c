@@ -13,6 +13,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/utf8.h"
+#include "fleetctl/changes/change.h"
 #include "fleetctl/changes/dropin_files.h"
 #include "fleetctl/changes/file_warnings.h"
 #include "fleetctl/changes/unit_directory.h"
@@ -47,6 +48,11 @@ static void report(struct reader *rd, int r, const struct err *err)
         return;
     print_error("%s", err_text(err, r));
     rd->result = -EINVAL;
+}
+
+static bool has_too_many(const struct apply_files *files)
+{
+    return files->prunes && files->count > CHANGE_UNITS_MAX;
 }
 
 static void leave_out(const char *path, const char *why)
@@ -248,7 +254,7 @@ static int add_folder(struct reader *rd, const char *path, struct err *err)
     if (r < 0)
         return r;
     mark_used(rd, path);
-    for (size_t i = 0; i < names.count; i++) {
+    for (size_t i = 0; i < names.count && !has_too_many(rd->files); i++) {
         _cleanup_(freep) char *entry = xasprintf("%s%s%s", path, slash, names.items[i]);
         struct err why = {0};
 
@@ -347,6 +353,8 @@ int apply_files_read(struct apply_files *files, const struct strlist *args)
         struct err err = {0};
 
         report(&rd, add_argument(&rd, args->items[i], &err), &err);
+        if (has_too_many(files))
+            return -E2BIG;
     }
     if (files->count > 1)
         qsort(files->items, files->count, sizeof *files->items, compare_files);

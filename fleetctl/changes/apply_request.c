@@ -94,16 +94,18 @@ static int refuse_prune(struct err *err)
 int apply_request_read(struct apply_request *request, const struct ctl *ctl, const struct strlist *args)
 {
     struct err err = {0};
+    int r;
 
     request->change.more = json_object();
     request->change.replies = json_array();
     if (read_options(&ctl->options, request->change.more) < 0)
         return CTL_EXIT_USAGE;
     request->files.prunes = ctl->options.prune;
-    if (apply_files_read(&request->files, args) < 0)
-        return CTL_EXIT_FAILED;
-    if (ctl->options.prune && request->files.count > CHANGE_UNITS_MAX)
+    r = apply_files_read(&request->files, args);
+    if (r == -E2BIG)
         return ctl_fail(&err, refuse_prune(&err), "Error applying units");
+    if (r < 0)
+        return CTL_EXIT_FAILED;
     json_object_set_new(request->change.more, "folders", array_of(&request->files.folders));
     json_object_set_new(request->change.more, "origins", array_of(&request->files.origins));
     return CTL_EXIT_DONE;

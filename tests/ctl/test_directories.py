@@ -259,6 +259,7 @@ def test_the_cost_of_a_directory_is_linear(b: Bench) -> None:
     def user_seconds(count: int) -> float:
         make(b, {f"u{i}.{kind}": text for i in range(count // 2) for kind, text in (("service", ONESHOT), ("timer", TIMER))})
         before = resource.getrusage(resource.RUSAGE_CHILDREN).ru_utime
+        b.expect(["--endpoint=unix:///nonexistent", "verify", "d"], 0, "", "")
         b.expect(["apply", "--prune", "d"], 1, "", ["--prune supports at most 1000 unit files"])
         return resource.getrusage(resource.RUSAGE_CHILDREN).ru_utime - before
 
