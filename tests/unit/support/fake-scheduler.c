@@ -224,6 +224,7 @@ struct machine_reason *scheduler_explain(const struct scheduler *scheduler, cons
         snprintf(list[i].machine_id, MACHINE_ID_SIZE, "%s", machines[i]->id);
         list[i].hostname = xstrdup(machines[i]->hostname);
         list[i].reason = xstrdup(i == 0 ? "" : "too far");
+        list[i].allowed = true;
     }
     *ret_count = count;
     return list;
