@@ -4,7 +4,9 @@
 #include "fleetd/scheduler/rollouts/needs_gate.h"
 
 #include "base/cleanup.h"
+#include "fleetd/scheduler/discovery/index.h"
 #include "fleetd/scheduler/discovery/needs.h"
+#include "fleetd/scheduler/discovery/records.h"
 #include "fleetd/scheduler/jobs/dependents.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "raftstore/registry/contents.h"
@@ -90,6 +92,23 @@ static void add_tied(struct search *search, const struct registry_unit *instance
     }
 }
 
+/* Whether the service is active, and an older revision of the unit announces it. It counts as being updated
+ * only while this rollout runs, so the rollout would wait for itself. */
+static bool is_own_service(const struct scheduler *scheduler, const struct registry_unit *unit,
+                           const char *name)
+{
+    const struct service *service = service_find(scheduler, name);
+
+    for (const struct service_link *link = service != NULL ? service->announcers : NULL; link != NULL;
+         link = link->next) {
+        const struct registry_unit *announcer = registry_unit(scheduler->registry, link->unit->name);
+
+        if (announcer != NULL && root_of(scheduler->registry, announcer) == unit)
+            return service_is_active(scheduler, service);
+    }
+    return false;
+}
+
 void rollout_find_need(const struct scheduler *scheduler, const struct registry_unit *unit,
                        struct need_cause *ret)
 {
@@ -112,6 +131,9 @@ void rollout_find_need(const struct scheduler *scheduler, const struct registry_
     }
     if (first != NULL)
         add_tied(&search, first);
+    for (size_t i = 0; i < search.needs.count; i++)
+        if (is_own_service(scheduler, unit, search.needs.items[i]))
+            strlist_add(&search.announced, search.needs.items[i]);
     for (size_t i = 0; i < search.announced.count; i++)
         strlist_remove(&search.needs, search.announced.items[i]);
     need_cause_add(scheduler, &search.needs, ret);
