@@ -389,6 +389,15 @@ static void place_unit(struct registry *registry, struct registry_unit *unit,
     }
 }
 
+/* Whether a rollout has begun to restart the unit since that version. */
+static bool has_rolling_restart(const struct registry_unit *owner, uint64_t since)
+{
+    for (size_t i = 0; i < owner->revision_count; i++)
+        if (owner->revisions[i].restart > since)
+            return true;
+    return false;
+}
+
 /* The instance is as before its update, so a paused rollout has not reached it. The reason for the pause may
  * name the old copy, and is replaced. */
 static void fall_back(struct registry *registry, struct registry_unit *unit, const char *reason)
@@ -397,8 +406,10 @@ static void fall_back(struct registry *registry, struct registry_unit *unit, con
     struct registry_revision *rollout = (struct registry_revision *)registry_rollout(owner);
     const ProtobufCBinaryData text = registry_text_of(registry_kept_copy(unit)->content);
 
+    /* A restart at once applies to the old copy, too. That of a rollout has ended with the new copy. */
+    if (has_rolling_restart(owner, registry_kept_copy(unit)->generation))
+        unit->restart = 0;
     unit_set_text(registry, unit, &text);
-    unit->restart = 0;
     if (rollout == NULL || rollout->state != ROLLOUT_PAUSED)
         return;
     free(rollout->reason);
