@@ -667,6 +667,10 @@ struct scheduler_status *scheduler_status_new(const struct scheduler *scheduler,
         set_outcome(status, OUTCOME_WAITING, xstrdup("about to go back to its old revision"));
     else if (unit->target[0] != '\0')
         status_placed(status, scheduler, unit);
+    else if (unit->desired == UNIT_STATE_LOADED && previous_host(scheduler, unit) != NULL)
+        set_outcome(status, OUTCOME_WAITING,
+                    xasprintf("waiting for the old copy on %s to stop",
+                              scheduler_hostname(scheduler, previous_host(scheduler, unit)->id)));
     else if (unit->requirements->placement.scheduler != NULL)
         status_to_be_placed(status, scheduler, unit);
     else

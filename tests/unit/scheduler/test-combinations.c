@@ -5,6 +5,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -54,6 +55,20 @@ static void a_stop_waits_for_the_old_copy_of_a_handover(void **state)
     world_done(&w);
 }
 
+static void a_stop_waits_for_a_unit_that_has_lost_its_machine(void **state)
+{
+    struct world w;
+
+    begin(&w, PLAIN "[X-Fleet]\nMachineMetadata=role!=db\n");
+    user_loads(&w, X);
+    for (const char *const *name = (const char *[]){"c", "b", "a", NULL}; *name != NULL; name++)
+        gets_metadata(&w, *name, "role", "db");
+    assert_string_equal(outcome_of(&w, X), "waiting");
+    lets_go(&w, "a", X);
+    assert_string_equal(outcome_of(&w, X), "unplaced");
+    world_done(&w);
+}
+
 /* Revision 1 runs on "a", and revision 2, which conflicts with nothing, has failed on "b". */
 static void pause_rollout(struct world *w)
 {
@@ -91,6 +106,31 @@ static void a_global_unit_does_not_wait_for_an_old_copy(void **state)
     world_done(&w);
 }
 
+static void a_restart_reaches_the_copy_that_a_unit_falls_back_to(void **state)
+{
+    struct world w;
+
+    pause_rollout(&w);
+    user_restarts(&w, X);
+    becomes(&w, "a", DRAINING);
+    start_fails(&w, "b", X);
+    advance(&w, 3000);
+    assert_string_equal(registry_unit(w.registry, X)->content->text, PLAIN START_FIRST "Conflicts=y*\n");
+    assert_int_not_equal(registry_unit(w.registry, X)->restart, 0);
+    world_done(&w);
+}
+
+static void a_rollout_does_not_wait_for_the_service_of_its_old_revision(void **state)
+{
+    struct world w;
+
+    begin(&w, PLAIN "[X-Fleet]\nAnnounce=http:80\n");
+    user_applies(&w, X, OTHER "[X-Fleet]\nNeeds=http\n");
+    advance(&w, 1000);
+    assert_non_null(strstr(registry_unit(w.registry, X)->content->text, "Needs=http"));
+    world_done(&w);
+}
+
 /* The time limit of the wait must not stay due: the leader would turn without a pause. */
 static void a_wait_for_a_service_ends_with_its_unit(void **state)
 {
@@ -110,8 +150,11 @@ int main(void)
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_new_leader_leaves_a_failed_unit_with_a_lease_alone),
         cmocka_unit_test(a_stop_waits_for_the_old_copy_of_a_handover),
+        cmocka_unit_test(a_stop_waits_for_a_unit_that_has_lost_its_machine),
         cmocka_unit_test(a_unit_avoids_an_old_copy_that_conflicts_with_it),
         cmocka_unit_test(a_global_unit_does_not_wait_for_an_old_copy),
+        cmocka_unit_test(a_restart_reaches_the_copy_that_a_unit_falls_back_to),
+        cmocka_unit_test(a_rollout_does_not_wait_for_the_service_of_its_old_revision),
         cmocka_unit_test(a_wait_for_a_service_ends_with_its_unit),
     };
 
