@@ -89,7 +89,7 @@ static bool has_a_place(const struct registry_unit *unit)
 }
 
 /* Whether the unit, or one that is co-located with it, may wait without an end: for a service or a job that
- * it needs, or for an external scheduler. */
+ * it needs or follows, or for an external scheduler. */
 static bool may_wait(const struct registry_unit *unit, unsigned depth)
 {
     const struct requirements *rules = unit != NULL && depth < PEERS_DEPTH_MAX ? unit->requirements : NULL;
@@ -97,7 +97,8 @@ static bool may_wait(const struct registry_unit *unit, unsigned depth)
     if (rules == NULL)
         return false;
     for (size_t i = 0; i < rules->machine_of.count; i++)
-        if (may_wait(registry_unit(laws.truth, rules->machine_of.items[i]), depth + 1))
+        if (sim_is_job(rules->machine_of.items[i]) ||
+            may_wait(registry_unit(laws.truth, rules->machine_of.items[i]), depth + 1))
             return true;
     return rules->service.needs.count + rules->service.jobs.count > 0 || rules->placement.scheduler != NULL ||
            (rules->timer_starts != NULL &&

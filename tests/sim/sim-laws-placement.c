@@ -114,8 +114,16 @@ static bool conflicts_with_old_copy(const struct registry_unit *unit, const stru
     return false;
 }
 
+/* Placed units come before global ones, and those before each other by name. */
 bool sim_global_applies(const struct registry_unit *unit, const struct sim_host *host)
 {
+    size_t count;
+    const struct registry_unit *const *units = registry_units(laws.truth, &count);
+
+    for (size_t i = 0; i < count && units[i] != unit; i++)
+        if (units[i]->requirements->global && units[i]->desired != UNIT_STATE_INACTIVE &&
+            conflict(unit, units[i]) && sim_global_applies(units[i], host))
+            return false;
     return sim_machine_matches(unit->requirements, host) && !sim_has_conflict(unit, host->machine_id) &&
            !conflicts_with_old_copy(unit, host);
 }

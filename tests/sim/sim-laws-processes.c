@@ -224,7 +224,8 @@ void sim_law_started(struct sim_host *host, struct sim_unit *unit)
         unit->generation = 0;
     unit->since_generation = assigned->began_generation = unit->generation;
     assigned->began_ms = sim.now_ms;
-    if (!sim_rules(unit->text != NULL ? unit->hash : unit->running_hash, unit->name)->global)
+    if (!sim_is_global(unit->name) &&
+        !sim_rules(unit->text != NULL ? unit->hash : unit->running_hash, unit->name)->global)
         check_alone(host, unit);
     if (sim_is_job(unit->name))
         sim_law_job_started(host, unit);

@@ -159,8 +159,9 @@ static size_t count_machines(const struct registry_unit *unit, const Fleet__Roll
             continue;
         host = sim_host_by_id(copy->machine_id);
         facts = &laws.hosts[sim_original_index(host)];
-        /* A machine that was lost, or has joined anew, is not being updated. */
+        /* A machine that was lost, has joined anew, or has ceased to match, is not being updated. */
         count += machine != NULL && machine->registered && unit->desired == UNIT_STATE_LAUNCHED &&
+                 sim_assigned(host, unit->name)->unfit_version < copy->generation &&
                  facts->lost_ms < sim_assigned(host, unit->name)->at_ms &&
                  facts->joined_version < copy->generation && !is_named(change, host->machine_id) &&
                  !has_run_on(host, unit->name, sim_history_of(unit->name)->rolled);

@@ -114,7 +114,8 @@ static void check_ended(const struct pursuit *pursuit, const char *name)
     for (unsigned i = 0; i < swarm.host_count; i++) {
         const struct sim_unit *unit = sim_systemd_unit(&sim.hosts[i], name);
 
-        if (unit == NULL || !unit->running || is_vouched_for(&sim.hosts[i]))
+        if (unit == NULL || !unit->running || is_vouched_for(&sim.hosts[i]) ||
+            sim.hosts[i].shutdown != SIM_UP)
             continue;
         if (unit->triggered_for_wall_ms == 0 ||
             (pursuit->goal == GOAL_STOPPED && unit->began_ms < pursuit->asked_ms))

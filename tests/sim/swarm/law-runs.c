@@ -64,6 +64,8 @@ void swarm_runs_succeeded(const struct sim_host *host, const struct sim_unit *un
 {
     struct success *success = success_of(unit->name);
 
+    if (unit->triggered_for_wall_ms != 0 && unit->triggered_for_wall_ms < success->planned_wall_ms)
+        return; /* Another host has run a later planned time. */
     memcpy(success->hash, swarm_revision_of(unit), sizeof success->hash);
     success->host = host;
     success->began_ms = unit->began_ms;

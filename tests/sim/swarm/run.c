@@ -377,11 +377,12 @@ static void play_round(unsigned round, const uint8_t *mask)
 
 /* ---- the run ---- */
 
-/* Whether the rollouts that still wait at the end are left to their deadlines, which takes long. An instance
- * that waits for a service, or for an external scheduler, even has an hour. */
+/* Whether the rollouts that still wait at the end are left to their deadlines, which takes long. A wait for a
+ * service or an external scheduler even lasts an hour, and one for a job has no deadline. */
 static bool awaits_deadlines(void)
 {
-    return sim.seed % 16 < 2 && !swarm.options[XFLEET_NEEDS] && !swarm.options[XFLEET_SCHEDULER];
+    return sim.seed % 16 < 2 && !swarm.options[XFLEET_NEEDS] && !swarm.options[XFLEET_MACHINE_OF] &&
+           !swarm.options[XFLEET_SCHEDULER];
 }
 
 static void pause_rollouts(void)
