@@ -262,7 +262,7 @@ static const struct xfleet_row rows[XFLEET_OPTION_COUNT] = {
         {"RemoveAfterSec", NULL, XFLEET_LINE, job_parse_remove_after, .era = JOBS},
     [XFLEET_ANNOUNCE] =
         {"Announce", NULL, XFLEET_INSTANCE_WORDS, service_parse_announce, .era = JOBS, .is_list = true,
-         .is_stricter = has_new_port},
+         .restricts = true, .is_stricter = has_new_port},
     [XFLEET_NEEDS] =
         {"Needs", NULL, XFLEET_INSTANCE_WORDS, service_parse_need, .era = JOBS, .is_list = true},
 };

@@ -25,8 +25,8 @@ static const struct feature_level levels[] = {
     [6] = {"2.6.0", "one-off jobs (RunOnce=), unit expiry (ExpireSec=), timers that keep their last run "
                     "when they move, and service discovery (Announce=, Needs=)"},
     [7] = {"2.7.0", "client certificates for external schedulers (client-cert --role scheduler)"},
-    [8] = {"2.8.0", "a revision for each running copy, waiting for jobs (Needs=NAME.service), "
-                    "run --pipe, and updates without a restart"},
+    [8] = {"2.8.0", "a revision for each running copy, waiting for jobs (Needs=NAME.service), run --pipe, "
+                    "and updates that restart nothing or let a run finish"},
 };
 
 _Static_assert(ARRAY_SIZE(levels) == FEATURE_LEVEL + 1, "each level has its row");

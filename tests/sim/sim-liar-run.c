@@ -36,17 +36,17 @@
 
 #define OPTION(section, name, value) \
     "{\"section\":\"" section "\",\"name\":\"" name "\",\"value\":\"" value "\"}"
-#define SLEEPS   OPTION("Service", "ExecStart", "/bin/sleep inf")
-#define ON_WEB   "," OPTION("X-Fleet", "MachineMetadata", "role=web")
-#define ANNOUNCE "," OPTION("X-Fleet", "Announce", "80")
+#define SLEEPS         OPTION("Service", "ExecStart", "/bin/sleep inf")
+#define ON_WEB         "," OPTION("X-Fleet", "MachineMetadata", "role=web")
+#define ANNOUNCE(port) "," OPTION("X-Fleet", "Announce", port)
 
 /* The liar claims the role "web", too, but an administrator has overridden its role. */
 static const struct {
     const char *name, *options;
 } honest_units[] = {
-    {"p0.service", SLEEPS ON_WEB ANNOUNCE},
+    {"p0.service", SLEEPS ON_WEB ANNOUNCE("80")},
     {"p1.service", SLEEPS ON_WEB},
-    {"g0.service", SLEEPS ON_WEB ANNOUNCE "," OPTION("X-Fleet", "Global", "true")},
+    {"g0.service", SLEEPS ON_WEB ANNOUNCE("81") "," OPTION("X-Fleet", "Global", "true")},
     {"s0.service", SLEEPS ON_WEB
      "," OPTION("X-Fleet", "OnDisconnect", "stop") "," OPTION("Service", "TimeoutStopSec", "3s")},
     {"p2.timer", OPTION("Timer", "OnCalendar", "*:*:0/5") ON_WEB},
@@ -209,7 +209,7 @@ static void set_up(void)
     _cleanup_(freep) char *role = xasprintf(
         "[{\"op\":\"add\",\"path\":\"/%s/metadata/role\",\"value\":\"none\"}]", run.liar->machine_id);
     _cleanup_(freep) char *own =
-        xasprintf(SLEEPS ANNOUNCE "," OPTION("X-Fleet", "MachineID", "%s"), run.liar->machine_id);
+        xasprintf(SLEEPS ANNOUNCE("82") "," OPTION("X-Fleet", "MachineID", "%s"), run.liar->machine_id);
 
     sim_member_prefer(sim_leader(), run.liar, "never");
     sim_http(sim_leader(), "PATCH", "/fleet/v1/machines", role, on_answer, NULL);
