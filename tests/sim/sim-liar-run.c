@@ -203,21 +203,27 @@ static void submit(const char *name, const char *options)
     sim_http(sim_leader(), "PUT", path, body, on_answer, NULL);
 }
 
+static void submit_own(const char *name, unsigned port)
+{
+    _cleanup_(freep) char *options =
+        xasprintf(SLEEPS ANNOUNCE("%u") "," OPTION("X-Fleet", "MachineID", "%s"), port, run.liar->machine_id);
+
+    submit(name, options);
+}
+
 /* The liar has units of its own, whose names begin with "x". Its reports about them count. */
 static void set_up(void)
 {
     _cleanup_(freep) char *role = xasprintf(
         "[{\"op\":\"add\",\"path\":\"/%s/metadata/role\",\"value\":\"none\"}]", run.liar->machine_id);
-    _cleanup_(freep) char *own =
-        xasprintf(SLEEPS ANNOUNCE("82") "," OPTION("X-Fleet", "MachineID", "%s"), run.liar->machine_id);
 
     sim_member_prefer(sim_leader(), run.liar, "never");
     sim_http(sim_leader(), "PATCH", "/fleet/v1/machines", role, on_answer, NULL);
     sim_run_until(sim.now_ms + SIM_TTL_MS);
     for (size_t i = 0; i < ARRAY_SIZE(honest_units); i++)
         submit(honest_units[i].name, honest_units[i].options);
-    submit("x0.service", own);
-    submit("x1.service", own);
+    submit_own("x0.service", 82);
+    submit_own("x1.service", 83);
     sim_run_until(sim.now_ms + START_MS + TIMER_MS);
     if (sim_is_server(run.liar))
         sim_fail("the liar takes part in consensus");
