@@ -567,9 +567,15 @@ void systemd_runs_identify(struct agent *agent, struct local_unit *unit)
     systemd_send(agent, systemd_new_get(agent, unit->name, "InactiveExitTimestamp"), on_begin, &unit, 1);
 }
 
-/* The plan finds the note, if there is one. */
+/* For a launched job, the plan finds the note. A timer's run may have ended while the connection to systemd
+ * was lost: without its note, the leader would take it for interrupted, and repeat it. */
 static void on_adopted(struct agent *agent, struct local_unit *unit)
 {
+    struct run_watch *watch = unit->watch;
+
+    if (watch != NULL && watch->is_doubtful && !watch->has_ended && unit->desired != AGENT_DESIRED_LAUNCHED &&
+        is_down(unit))
+        watch->has_ended = add_noted(agent, unit);
 }
 
 void systemd_runs_adopt(struct agent *agent, struct local_unit *unit)
