@@ -529,7 +529,9 @@ static void status_unplaced(struct scheduler_status *status, const struct schedu
 {
     const struct plan *plan = scheduler_plan(scheduler);
     const struct plan_pending *pending = plan_find_pending(plan, unit->name);
-    const struct host *silent;
+    const struct host *keeper = scheduler_keeper(scheduler, unit), *silent;
+    const struct registry_machine *kept_on =
+        keeper != NULL ? registry_machine(scheduler->registry, keeper->id) : NULL;
     struct machine_reason *machines;
     size_t count;
     bool fits = false;
@@ -569,6 +571,9 @@ static void status_unplaced(struct scheduler_status *status, const struct schedu
     }
     status->machines = (struct machine_reasons){machines, count};
     set_outcome(status, OUTCOME_UNPLACED, pending_text(plan, unit->name));
+    /* A drain has not succeeded while the old copy stays on its machine. */
+    if (kept_on != NULL && scheduler_drain_cause(scheduler, kept_on) != NULL)
+        memcpy(status->machine_id, kept_on->id, sizeof status->machine_id);
 }
 
 /* ---- global units ---- */

@@ -20,6 +20,7 @@
 #include "fleetd/scheduler/placement/external.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/placement/recheck.h"
+#include "fleetd/scheduler/rollouts/state.h"
 #include "protocol/limits.h"
 
 /* The estimated size that one Schedule command may have. What does not fit is decided when the command is
@@ -284,6 +285,20 @@ static void note_placement(struct scheduler *scheduler, const char *unit, const 
                         reason);
 }
 
+/* An instance that was about to be placed may fit nowhere after other units were placed. Its rollout must
+ * learn that, although nothing of the instance itself has changed. */
+static void mark_left_out(struct scheduler *scheduler)
+{
+    const struct plan *plan = scheduler->rollouts->watches != NULL ? scheduler_plan(scheduler) : NULL;
+
+    for (size_t i = 0; plan != NULL && i < plan->pending_count; i++) {
+        const struct instance_watch *watch = scheduler_watch_of(scheduler, plan->pending[i].unit);
+
+        if (watch != NULL && watch->state == INSTANCE_STARTING)
+            scheduler_mark(scheduler, plan->pending[i].unit);
+    }
+}
+
 void scheduler_decide(struct scheduler *scheduler, struct effects *out)
 {
     struct schedule schedule = {.body = FLEET__SCHEDULE__INIT};
@@ -294,8 +309,10 @@ void scheduler_decide(struct scheduler *scheduler, struct effects *out)
         add_own_move(scheduler, &schedule);
         add_updates(scheduler, &schedule);
     }
-    if (schedule.body.n_placements == 0)
+    if (schedule.body.n_placements == 0) {
+        mark_left_out(scheduler);
         return;
+    }
     command = scheduler_propose(scheduler, PROPOSAL_SCHEDULE, out);
     command->body_case = FLEET__COMMAND__BODY_SCHEDULE;
     command->schedule = xmemdup(&schedule.body, sizeof schedule.body);

@@ -131,6 +131,38 @@ static void a_rollout_does_not_wait_for_the_service_of_its_old_revision(void **s
     world_done(&w);
 }
 
+static void a_drain_names_the_old_copy_of_a_unit_without_a_machine(void **state)
+{
+    struct scheduler_status *status;
+    struct world w;
+
+    begin(&w, PLAIN "[X-Fleet]\nMachineMetadata=role!=db\n");
+    becomes(&w, "a", DRAINING);
+    gets_metadata(&w, "c", "role", "db");
+    gets_metadata(&w, "b", "role", "db");
+    status = scheduler_status_new(w.scheduler, X);
+    assert_string_equal(status->machine_id, machine_of(&w, "a")->id);
+    scheduler_status_free(status);
+    world_done(&w);
+}
+
+static void a_rollout_learns_that_another_unit_took_the_last_machine(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    raise_level(&w);
+    w.hold = true;
+    user_submits(&w, "z.service", PLAIN, LAUNCHED);
+    user_applies(&w, X, PLAIN "[X-Fleet]\nMachineMetadata=hostname=host-b\nConflicts=a*\n");
+    user_submits(&w, "a.service", ON_B, LAUNCHED);
+    held_schedule_ends(&w, true);
+    advance(&w, 1000);
+    assert_string_equal(placed_on(&w, X), "");
+    assert_int_equal(registry_newest_revision(registry_unit(w.registry, X))->state, ROLLOUT_PAUSED);
+    world_done(&w);
+}
+
 /* The time limit of the wait must not stay due: the leader would turn without a pause. */
 static void a_wait_for_a_service_ends_with_its_unit(void **state)
 {
@@ -155,6 +187,8 @@ int main(void)
         cmocka_unit_test(a_global_unit_does_not_wait_for_an_old_copy),
         cmocka_unit_test(a_restart_reaches_the_copy_that_a_unit_falls_back_to),
         cmocka_unit_test(a_rollout_does_not_wait_for_the_service_of_its_old_revision),
+        cmocka_unit_test(a_drain_names_the_old_copy_of_a_unit_without_a_machine),
+        cmocka_unit_test(a_rollout_learns_that_another_unit_took_the_last_machine),
         cmocka_unit_test(a_wait_for_a_service_ends_with_its_unit),
     };
 
