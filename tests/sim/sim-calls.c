@@ -76,6 +76,7 @@ static void do_job(struct systemd *systemd, const sd_bus_message *m, int job)
 
     if (job == SIM_JOB_RESTART || (job == SIM_JOB_START && unit->job != SIM_JOB_START))
         unit->triggered_for_wall_ms = 0;
+    unit->job_generation = unit->generation;
     sim_unit_job(systemd, unit, job);
 }
 

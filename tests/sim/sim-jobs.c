@@ -173,6 +173,9 @@ void sim_law_job_succeeded(const struct sim_host *host, const struct sim_unit *u
 
 void sim_note_runs(const Fleet__RecordRuns *command)
 {
+    for (size_t i = 0; i < command->n_timers; i++)
+        sim_note(NULL, "    trigger: %s, planned for %llu", command->timers[i]->unit,
+                 (unsigned long long)command->timers[i]->planned_wall_ms);
     for (size_t i = 0; i < command->n_runs; i++) {
         const Fleet__Run *run = command->runs[i];
 

@@ -100,7 +100,7 @@ static bool may_wait(const struct registry_unit *unit, unsigned depth)
         if (sim_is_job(rules->machine_of.items[i]) ||
             may_wait(registry_unit(laws.truth, rules->machine_of.items[i]), depth + 1))
             return true;
-    return rules->service.needs.count + rules->service.jobs.count > 0 || rules->placement.scheduler != NULL ||
+    return sim_history_of(unit->name)->has_needs || rules->placement.scheduler != NULL ||
            (rules->timer_starts != NULL &&
             may_wait(registry_unit(laws.truth, rules->timer_starts), depth + 1));
 }

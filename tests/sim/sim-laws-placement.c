@@ -206,7 +206,7 @@ static bool is_checked_again(const struct registry_unit *unit)
 
     return sim_history_of(unit->name)->rolled >= unit->generation &&
            (rules->reservation.memory_option != NULL || rules->reservation.cpu > 0 ||
-            rules->placement.limit_count + rules->placement.gather_by.count > 0);
+            rules->service.announces || rules->placement.limit_count + rules->placement.gather_by.count > 0);
 }
 
 /* Called before the command is applied. A reason that held when the leader decided is enough, even if it
@@ -320,7 +320,8 @@ void sim_check_new_place(const Fleet__Placement *placement, const Fleet__Schedul
     other = find_related(unit, unit->target, conflict);
     if (other != NULL && has_always_conflicted(unit, other->name, placement->if_generation))
         sim_fail("law 7: %s and %s are placed together", unit->name, other->name);
-    check_peers(unit, placement, schedule);
+    if (!placement->falls_back) /* The old copy runs there already, and moves on from there. */
+        check_peers(unit, placement, schedule);
     if (!sim_machine_matches(unit->requirements, host) && laws.metadata_version < placement->if_generation &&
         laws.hosts[host->index].removed_version < placement->if_generation)
         sim_fail("law 7: %s is placed on %s, which does not match", unit->name, host->name);

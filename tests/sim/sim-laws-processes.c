@@ -211,7 +211,10 @@ void sim_law_starting(struct sim_host *host, struct sim_unit *unit)
     note_copy(host);
     unit->generation = local->job_generation;
     i = sim_history_index(history, unit->generation);
-    if (i < 0 || !is_to_run(history, i, host) || !had_content(history, i, unit->hash))
+    /* A timer is stopped before its file is written. Without a leader, the next fleetd starts the old one. */
+    if (i < 0 || !is_to_run(history, i, host) ||
+        (!had_content(history, i, unit->hash) &&
+         !(local->record.halfway && str_has_suffix(unit->name, ".timer"))))
         sim_fail("law 5: %s starts %s, which generation %llu does not say", host->name, unit->name,
                  (unsigned long long)unit->generation);
 }
@@ -220,8 +223,10 @@ void sim_law_started(struct sim_host *host, struct sim_unit *unit)
 {
     struct assigned *assigned = sim_assigned(host, unit->name);
 
-    if (unit->triggered_for_wall_ms != 0)
-        unit->generation = 0;
+    /* systemd may have refused a later start. */
+    unit->generation = unit->triggered_for_wall_ms != 0 ? 0
+                       : unit->turned_away              ? unit->job_generation
+                                                        : unit->generation;
     unit->since_generation = assigned->began_generation = unit->generation;
     assigned->began_ms = sim.now_ms;
     if (!sim_is_global(unit->name) &&

@@ -424,6 +424,7 @@ static void note_version(const char *name)
         sim_note_content(unit->content->hash, unit->content->text);
         version->rules = sim_rules(unit->content->hash, name);
         history->is_global = version->rules->global;
+        history->has_needs |= version->rules->service.needs.count + version->rules->service.jobs.count > 0;
         history->is_job = version->rules->job.run_once;
         memcpy(version->target, unit->target, sizeof version->target);
         memcpy(version->hash, unit->content->hash, sizeof version->hash);

@@ -48,6 +48,7 @@ struct history {
     struct version *versions; /* Only those that have changed the unit. */
     size_t count, capacity;
     bool is_global, is_job;     /* By its latest revision. */
+    bool has_needs;             /* Any of its revisions has had Needs=. */
     uint64_t misplaced_version; /* The last version in which the rules did not allow its machine. */
     uint64_t token;             /* The largest fencing token that any process of the unit had. */
     unsigned token_index;       /* The host of that process. */

@@ -12,6 +12,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/hex.h"
+#include "base/times.h"
 #include "fleetd/agent/jobs/run_disk.h"
 #include "fleetd/agent/jobs/run_files.h"
 #include "tests/sim/sim-systemd.h"
@@ -65,7 +66,7 @@ bool sim_has_success(const struct sim_host *host, const char *unit, uint64_t lau
 void sim_job_done(struct sim_host *host, const struct sim_unit *unit)
 {
     const struct agent_dropin *dropin = &unit->loaded_dropin;
-    struct agent_run run = {.result = RUN_SUCCEEDED, .generation = dropin->job, .end_ms = sim.now_ms};
+    struct agent_run run = {.result = RUN_SUCCEEDED, .generation = dropin->job, .end_ms = wall_ms()};
     uint8_t id[INVOCATION_SIZE] = {0};
 
     if (dropin->job == 0 || (host->disk_full && sim_random(2) == 0))

@@ -265,6 +265,7 @@ struct sim_unit {
     bool waits;                /* Its job waits for the keeper. */
     uint64_t kill_ms;          /* systemd kills the process then; 0: it does not. */
     uint64_t generation;       /* For which fleetd last asked systemd to start the unit. */
+    uint64_t job_generation;   /* For which its present job was begun. */
     uint64_t since_generation; /* For which the process was started. */
     uint32_t run;              /* Counts the starts: its InvocationID. */
     uint64_t restarted_in; /* The life of the fleetd that has requested a restart and got no answer yet; 0:

@@ -81,12 +81,16 @@ static void apply(const struct sim_deed *deed)
     post_units(deed, files_of(app, true), app->kind == APP_JOB, GOAL_ROLLED_OUT, main_unit(app));
 }
 
+/* After a rollback, the file of a job is a new revision again. */
 static void apply_again(const struct sim_deed *deed)
 {
     const struct app *app = app_of(deed);
+    const struct registry_unit *stored = registry_unit(sim_truth(), app->name);
+    const struct registry_revision *newest = stored != NULL ? registry_newest_revision(stored) : NULL;
 
     if (app->draft.round != 0)
-        post_units(deed, files_of(app, true), false, GOAL_ROLLED_OUT, main_unit(app));
+        post_units(deed, files_of(app, true), app->kind == APP_JOB && newest != NULL && newest->back,
+                   GOAL_ROLLED_OUT, main_unit(app));
 }
 
 static void apply_at_once(const struct sim_deed *deed)
@@ -225,7 +229,8 @@ static void order(const struct sim_deed *deed)
 static void change_rollout(const struct sim_deed *deed, const char *action, int to_revision)
 {
     json_t *body = json_pack("{s:[s], s:s}", "units", deed->unit, "action", action);
-    const struct change change = {"POST", "rollouts", body, .app = app_of(deed)};
+    const struct change change = {"POST", "rollouts", body, app_of(deed),
+                                  .takes = app_of(deed)->kind == APP_JOB && streq(action, "rollback")};
 
     if (to_revision > 0)
         json_object_set_new(body, "toRevision", json_integer(to_revision));

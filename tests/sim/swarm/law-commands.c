@@ -129,7 +129,7 @@ static void check_drained(const struct pursuit *pursuit)
         return;
     for (const struct sim_unit *unit = sim_systemd_units(pursuit->about); unit != NULL; unit = unit->next)
         if (unit->running && unit->state != SIM_DEACTIVATING && !swarm_rules_of(unit)->global &&
-            !swarm_is_taken(swarm_app_of(unit->name), 0))
+            unit->began_ms < pursuit->asked_ms && !swarm_is_taken(swarm_app_of(unit->name), 0))
             sim_fail("law 24: %s is reported as drained, and still runs %s", pursuit->about->name,
                      unit->name);
 }
@@ -320,6 +320,7 @@ static const json_t *find_entry(const json_t *reply, const char *name)
 static void on_changed(const json_t *reply, void *data)
 {
     struct pursuit *pursuit = data;
+    const struct registry_unit *unit = registry_unit(sim_truth(), pursuit->unit);
     const json_t *name;
     size_t i;
 
@@ -332,6 +333,9 @@ static void on_changed(const json_t *reply, void *data)
         follow_rollout(pursuit, find_entry(reply, pursuit->unit));
         return;
     }
+    /* A file that is stored already changes nothing, so its rollout stays as it is. */
+    if (unit != NULL && registry_rollout(unit) != NULL)
+        pursuit->hash[0] = '\0';
     if (pursuit->goal == GOAL_DRAINED)
         json_array_foreach (json_object_get(reply, "units"), i, name)
             strlist_add(&pursuit->awaited, json_string_value(name));

@@ -28,7 +28,8 @@ struct instance {
     const struct sim_host *copy_host;
     char hash[UNIT_HASH_SIZE];
     uint64_t generation, began_ms;
-    uint64_t fault_ms;        /* When a fault has last ended a copy. */
+    uint64_t fault_ms; /* When a fault has last ended a copy. */
+    uint64_t died_ms;  /* When a copy has last died, or was stopped on its host. It is not started again. */
     uint64_t cramped_version; /* The last version in which a rollout may have had no other machine for it. */
     struct instance *next;
 };
@@ -363,8 +364,7 @@ void swarm_copies_changed(const struct sim_host *host, const struct sim_unit *un
         return;
     if (!host->powered || unit->meddled || unit->kill_ms != 0) {
         instance->fault_ms = sim.now_ms;
-        /* A unit that dies, or that is stopped on its host, is not started again. */
-        instance->is_owed = instance->is_owed && !unit->meddled;
+        instance->died_ms = unit->meddled ? sim.now_ms : instance->died_ms;
         return;
     }
     if (has_copy(instance, NULL))
@@ -374,7 +374,8 @@ void swarm_copies_changed(const struct sim_host *host, const struct sim_unit *un
         return;
     }
     note_healthy(instance, host, unit);
-    if (is_released(instance))
+    /* A unit that gets OnDisconnect=stop is restarted, so that it runs under a lease. */
+    if (is_released(instance) || (swarm_rules_of(unit)->stop_ms > 0 && !unit->under_lease))
         instance->is_owed = false;
     else if (has_moved_in_one_piece(instance))
         check_budget(instance);
@@ -394,8 +395,8 @@ void swarm_copies_at_rest(void)
     struct instance *instance;
 
     LL_FOREACH (instances, instance) {
-        if (instance->is_owed && !has_copy(instance, NULL) && !is_released(instance) &&
-            runs_anywhere(instance) && has_machine(instance, instance->hash, NULL))
+        if (instance->is_owed && instance->died_ms < instance->began_ms && !has_copy(instance, NULL) &&
+            !is_released(instance) && runs_anywhere(instance) && has_machine(instance, instance->hash, NULL))
             sim_fail("law 21: %s had a healthy copy on %s, and runs nowhere", instance->name,
                      instance->copy_host->name);
         instance->is_owed = false;

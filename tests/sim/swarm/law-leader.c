@@ -36,10 +36,12 @@ static bool is_something_due(void)
         const bool is_retried = (rules->job.run_once && units[i]->desired == UNIT_STATE_LAUNCHED) ||
                                 rules->failure_burst > 0 || laws.has_failure_limit;
 
-        if (rules->job.expire_ms > 0 || rules->job.is_removed ||
-            (is_retried && has_failed_somewhere(units[i])))
+        if (is_retried && has_failed_somewhere(units[i]))
             return true;
     }
+    for (unsigned i = 0; i < swarm.app_count; i++)
+        if (swarm.apps[i].expires)
+            return true;
     return sim.now_ms > DEADLINE_MS;
 }
 

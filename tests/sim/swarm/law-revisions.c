@@ -111,14 +111,28 @@ static void check_reservations(const json_t *machines, const struct sim_host *ho
         sim_fail("law 23: the copies on %s reserve more memory than it has", host->name);
 }
 
-/* The response, if nothing has changed while it was made; otherwise NULL. */
-static json_t *get_steady(const char *path)
+/* What the planner counts, as external schedulers see it. Loaded units reserve, too, so it may be more. */
+static void check_counted(const json_t *machines, const struct sim_host *host)
+{
+    const json_t *machine = find(machines, "id", host->machine_id, NULL);
+    uint64_t sum = 0;
+
+    for (const struct sim_unit *unit = sim_systemd_units(host); unit != NULL; unit = unit->next)
+        if (unit->state == SIM_ACTIVE)
+            sum += reservation_memory(&swarm_rules_of(unit)->reservation, INSTALLED);
+    if (json_integer_value(json_object_get(machine, "freeMemory")) >
+        (json_int_t)(sum < CAPACITY ? CAPACITY - sum : 0))
+        sim_fail("law 23: %s offers memory that its copies reserve", host->name);
+}
+
+/* The response, if the digest is still 'steady' when it arrives; otherwise NULL. */
+static json_t *get_steady(const char *path, uint64_t steady)
 {
     bool is_busy;
-    const uint64_t digest = swarm_digest(&is_busy), begin_ms = sim.now_ms, term = sim_leader_term();
+    const uint64_t begin_ms = sim.now_ms, term = sim_leader_term();
     json_t *reply = swarm_get(path);
 
-    if (swarm_digest(&is_busy) == digest && swarm_is_quiet_since(begin_ms) && sim_leader_term() == term)
+    if (swarm_digest(&is_busy) == steady && swarm_is_quiet_since(begin_ms) && sim_leader_term() == term)
         return reply;
     json_decref(reply);
     return NULL;
@@ -126,14 +140,20 @@ static json_t *get_steady(const char *path)
 
 void swarm_check_revisions(void)
 {
-    json_t *reply = swarm.options[XFLEET_ANNOUNCE] ? get_steady("services") : NULL;
+    bool is_busy;
+    const uint64_t digest = swarm_digest(&is_busy);
+    json_t *reply = swarm.options[XFLEET_ANNOUNCE] ? get_steady("services", digest) : NULL;
 
     if (reply != NULL)
         check_services(json_object_get(reply, "services"));
     json_decref(reply);
-    reply = swarm.options[XFLEET_RESERVE_MEMORY] || swarm.options[XFLEET_RESERVE_CPU] || swarm.has_memory_max
-                ? get_steady("usage")
-                : NULL;
+    if (!swarm.options[XFLEET_RESERVE_MEMORY] && !swarm.options[XFLEET_RESERVE_CPU] && !swarm.has_memory_max)
+        return;
+    reply = get_steady("cluster", digest);
+    for (unsigned i = 0; reply != NULL && i < swarm.host_count; i++)
+        check_counted(json_object_get(reply, "machines"), &sim.hosts[i]);
+    json_decref(reply);
+    reply = get_steady("usage", digest);
     for (unsigned i = 0; reply != NULL && i < swarm.host_count; i++)
         check_reservations(json_object_get(reply, "machines"), &sim.hosts[i]);
     json_decref(reply);

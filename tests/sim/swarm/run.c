@@ -15,17 +15,16 @@
 #include "tests/sim/sim-swarm.h"
 #include "tests/sim/swarm/swarm.h"
 
-#define ROUNDS_MAX 4u
-#define MENU_MAX   64u
-#define STEP_MS    250u
-#define STEADY_MS  1500u  /* After that long without a change, the leader knows what runs. */
-#define REST_MS    13000u /* Longer than UpdateWatchSec=, and than the first pause before a retry. */
-#define LONG_REST_MS                                                                                       \
-    35000u                 /* Longer than the wait for Needs=, and than the pause between automatic moves. \
-                            */
-#define RECOVERY_MS 20000u /* From the end of faults until every host has a session, or is lost. */
-#define SETTLE_MS   (6 * 60000u)
-#define DEADLINE_MS (25 * 60000u) /* A rollout, and its rollback, have reached their deadlines by then. */
+#define ROUNDS_MAX    4u
+#define MENU_MAX      64u
+#define STEP_MS       250u
+#define STEADY_MS     1500u  /* After that long without a change, the leader knows what runs. */
+#define REST_MS       13000u /* Longer than UpdateWatchSec=, and than the first pause before a retry. */
+#define LONG_REST_MS  35000u /* Longer than the wait for Needs=. */
+#define MOVES_REST_MS 70000u /* Longer than the pause after an automatic move, and the next look for one. */
+#define RECOVERY_MS   20000u /* From the end of faults until every host has a session, or is lost. */
+#define SETTLE_MS     (6 * 60000u)
+#define DEADLINE_MS   (25 * 60000u) /* A rollout, and its rollback, have reached their deadlines by then. */
 
 struct swarm swarm;
 
@@ -80,6 +79,12 @@ static void deed_stay_off(const struct sim_deed *deed)
     sim_power_cut(run.off);
 }
 
+/* The host is back before it counts as lost. */
+static void deed_reboot(const struct sim_deed *deed)
+{
+    deed_power_cut(&(struct sim_deed){.a = deed->a});
+}
+
 static void deed_shut_down(const struct sim_deed *deed)
 {
     struct sim_deed orderly = *deed;
@@ -91,6 +96,7 @@ static void deed_shut_down(const struct sim_deed *deed)
 /* Copies of hosts, jumps of clocks and changed configurations are left to sim-menu.c. */
 static const struct kind faults[] = {
     {"power-cut", 12, deed_power_cut},
+    {"reboot", 16, deed_reboot},
     {"stay-off", 6, deed_stay_off},
     {"shut-down", 8, deed_shut_down},
     {"kill", 6, deed_die},
@@ -221,7 +227,7 @@ size_t sim_swarm_plan(uint64_t seed)
         if (swarm_draw(&chance, swarm_commands[i].one_in) == 0)
             add_kind(&commands, &swarm_commands[i].kind);
     for (size_t i = 0; seed % 2 == 0 && i < ARRAY_SIZE(faults); i++)
-        if (swarm_draw(&chance, 4) == 0)
+        if (swarm_draw(&chance, faults[i].act == deed_reboot ? 2 : 4) == 0)
             add_kind(&troubles, &faults[i]);
     run.rounds = 2 + (unsigned)swarm_draw(&chance, ROUNDS_MAX - 1);
     for (unsigned round = 0; round < run.rounds; round++)
@@ -299,7 +305,7 @@ void swarm_run_for(uint64_t ms)
             run.changed_ms = sim.now_ms;
         run.digest = digest;
         if (sim.now_ms - run.changed_ms >= STEADY_MS && digest != run.checked_digest &&
-            swarm_is_quiet_since(sim.now_ms)) {
+            swarm_is_quiet_since(sim.now_ms) && sim.now_ms - sim_leader()->leads_since_ms > SIM_TTL_MS) {
             run.checked_digest = digest;
             swarm_check_revisions();
         }
@@ -331,13 +337,19 @@ static void switch_on(void)
     swarm.trouble_ms = sim.now_ms + RECOVERY_MS;
 }
 
+static uint64_t rest_ms(void)
+{
+    return registry_setting_number(sim_truth(), SETTING_REBALANCE_MOVES_PER_HOUR) > 0 ? MOVES_REST_MS
+           : swarm.options[XFLEET_NEEDS]                                              ? LONG_REST_MS
+                                                                                      : REST_MS;
+}
+
 static void wait_for_rest(void)
 {
     const uint64_t until_ms = sim.now_ms + SETTLE_MS;
-    const uint64_t rest_ms = laws.may_rebalance || swarm.options[XFLEET_NEEDS] ? LONG_REST_MS : REST_MS;
 
     for (run.changed_ms = sim.now_ms;
-         sim.now_ms - run.changed_ms < rest_ms || !swarm_is_quiet_since(sim.now_ms);) {
+         sim.now_ms - run.changed_ms < rest_ms() || !swarm_is_quiet_since(sim.now_ms);) {
         swarm_run_for(1000);
         if (sim_leader() == NULL && swarm_is_quiet_since(sim.now_ms))
             switch_on(); /* The others may have no majority. */
