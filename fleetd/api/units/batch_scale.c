@@ -34,7 +34,32 @@ static bool has_number(const uint32_t *numbers, size_t count, uint32_t number)
     return false;
 }
 
-/* Adds the remaining replicas that are not active to 'down', if an active one would be removed. */
+/* Whether the old copy of a handover is active in place of the replica. */
+static bool old_copy_runs(const struct scheduler *scheduler, const struct registry_unit *replica)
+{
+    for (const struct registry_copy *copy = registry_first_previous(replica); copy != NULL;
+         copy = registry_next_copy(copy)) {
+        const struct scheduler_report *report = scheduler_report(scheduler, copy->machine_id, replica->name);
+
+        if (copy->role == COPY_BEING_REPLACED && report != NULL && streq(report->active_state, "active"))
+            return true;
+    }
+    return false;
+}
+
+/* Whether a machine with a copy has not reported to this leader yet. */
+static bool is_unheard(const struct scheduler *scheduler, const struct registry_unit *replica)
+{
+    for (const struct registry_copy *copy = registry_first_copy(replica); copy != NULL;
+         copy = registry_next_copy(copy))
+        if (copy->role <= COPY_BEING_REPLACED && copy->machine_id[0] != '\0' &&
+            replica->desired == UNIT_STATE_LAUNCHED &&
+            scheduler_machine_state(scheduler, copy->machine_id) == MACHINE_EXPECTED)
+            return true;
+    return false;
+}
+
+/* Adds the remaining replicas that are not active to 'down', if one that may be active would be removed. */
 static void find_down(const struct batch *batch, const struct registry_unit *template, size_t surplus,
                       struct strlist *down)
 {
@@ -47,11 +72,14 @@ static void find_down(const struct batch *batch, const struct registry_unit *tem
         _cleanup_(freep) char *name = registry_replica_name(template->name, template->replicas.numbers[i]);
         _cleanup_(scheduler_status_freep) struct scheduler_status *status =
             scheduler_status_new(batch->scheduler, name);
+        const struct registry_unit *replica = registry_unit(batch->registry, name);
+        const bool is_active = status->outcome == OUTCOME_ACTIVE ||
+                               (replica != NULL && old_copy_runs(batch->scheduler, replica));
 
         if (has_number(numbers, surplus, template->replicas.numbers[i]))
-            removes_active =
-                removes_active || status->outcome == OUTCOME_ACTIVE || streq(status->active_state, "active");
-        else if (status->outcome != OUTCOME_ACTIVE)
+            removes_active = removes_active || is_active || streq(status->active_state, "active") ||
+                             (replica != NULL && is_unheard(batch->scheduler, replica));
+        else if (!is_active)
             strlist_add(&remaining, name);
     }
     for (size_t i = 0; removes_active && i < remaining.count; i++)
