@@ -9,10 +9,9 @@ bool conflicts_between(const struct plan_unit *a, const struct plan_unit *b)
                                         requirements_glob_any(&b->requirements->conflicts, a->name));
 }
 
-bool conflicts_with_kept_copy(const struct plan_unit *a, const struct plan_unit *b)
+bool conflicts_with_copy(const struct plan_unit *a, const struct plan_unit *b, const struct plan_copy *copy)
 {
-    return conflicts_between(a,
-                             &(struct plan_unit){.name = b->name, .requirements = b->copies[0].requirements});
+    return conflicts_between(a, &(struct plan_unit){.name = b->name, .requirements = copy->requirements});
 }
 
 bool conflicts_replaces(const struct plan_unit *a, const struct plan_unit *b)

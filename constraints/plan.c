@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "constraints/planner.h"
+#include "constraints/ports.h"
 #include "constraints/queue.h"
 #include "constraints/reasons.h"
 #include "constraints/room.h"
@@ -176,6 +177,26 @@ bool plan_global_wanted(const struct plan *plan, const char *unit, const char *m
     if (ret_reason != NULL)
         *ret_reason = why_not_wanted(p, u, m);
     return false;
+}
+
+bool plan_global_fits(const struct plan *plan, const char *unit, const char *machine)
+{
+    const struct planner *p = plan->planner;
+    const uint32_t u = cluster_find_unit(&p->cluster, unit), m = cluster_find_machine(&p->cluster, machine);
+
+    return u != NONE && m != NONE && planner_global_fits(p, u, m);
+}
+
+char *plan_global_port_clash(const struct plan *plan, const char *unit)
+{
+    const struct planner *p = plan->planner;
+    const uint32_t u = cluster_find_unit(&p->cluster, unit);
+    _cleanup_(strbuf_done) struct strbuf why = {0};
+
+    for (uint32_t m = 0; u != NONE && m < p->cluster.machine_count; m++)
+        if (planner_global_fits(p, u, m) && ports_explain(p, u, m, NULL, &why))
+            return xasprintf("on %s %s", cluster_machine_name(&p->cluster, m), why.text);
+    return NULL;
 }
 
 const char *plan_follower(const struct plan *plan, const char *unit, size_t index)

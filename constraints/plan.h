@@ -46,6 +46,8 @@ struct plan_machine {
 struct plan_copy {
     const char *machine; /* Its id. */
     const struct requirements *requirements;
+    bool present; /* The machine has it. A held back copy is listed for the other machines, too. */
+    bool stops;   /* It is not needed any more. A unit that needs its port can wait on the machine. */
 };
 
 struct plan_unit {
@@ -121,6 +123,13 @@ const struct plan_pending *plan_find_pending(const struct plan *plan, const char
  * (may be NULL) says why; the caller owns it. False, too, for units and machines that are not in the facts,
  * and for units that are not global. */
 bool plan_global_wanted(const struct plan *plan, const char *unit, const char *machine, char **ret_reason);
+
+/* Whether the newest revision of the global unit applies to the machine, even if it is held back there. */
+bool plan_global_fits(const struct plan *plan, const char *unit, const char *machine);
+
+/* A global unit runs although its port is taken. Returns the first such machine and port, for people; NULL:
+ * there is none. The caller owns the text. */
+char *plan_global_port_clash(const struct plan *plan, const char *unit);
 
 /* The active units that have the active unit 'unit' in their MachineOf, by name; NULL after the last one. */
 const char *plan_follower(const struct plan *plan, const char *unit, size_t index);

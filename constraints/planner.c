@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "constraints/choice.h"
+#include "constraints/conflicts.h"
 #include "constraints/ports.h"
 #include "constraints/queue.h"
 #include "constraints/room.h"
@@ -230,27 +231,60 @@ static bool evict_replaced(struct planner *p, uint32_t machine)
     return sweep(p, machine);
 }
 
-/* Finds the global units that apply to the machine, given the units that are placed there. */
+/* Whether the held back copy of global unit number 'index' applies by its own revision. The patterns of that
+ * revision are not indexed. */
+static bool held_copy_fits(const struct planner *p, size_t index, uint32_t machine)
+{
+    const struct id_list *units = &p->rooms[machine].units, *globals = &p->cluster.globals;
+    const struct plan_unit old = {.name = unit_name(p, globals->items[index]),
+                                  .requirements =
+                                      planner_held(p, globals->items[index], machine)->requirements};
+
+    if (!old.requirements->global ||
+        fit_machine(&p->cluster, old.requirements, machine, false, NULL) != FIT_YES)
+        return false;
+    for (size_t i = 0; i < units->count; i++)
+        if (conflicts_between(&old, p->cluster.units[units->items[i]].facts))
+            return false;
+    for (size_t i = 0; i < index; i++) {
+        const struct global_place *other = planner_global(p, globals->items[i], machine);
+
+        if (other->applies && other->held == NULL &&
+            conflicts_between(&old, p->cluster.units[globals->items[i]].facts))
+            return false;
+    }
+    return planner_old_rival(p, &old, machine) == NONE;
+}
+
+/* Finds the global units that apply to the machine, given the units that are placed there. A held back copy
+ * that is present also stays if only the newest revision applies: an older leader has started it. */
 static void apply_globals(struct planner *p, uint32_t machine)
 {
     struct room *room = &p->rooms[machine];
+    const bool lost = p->cluster.machines[machine]->lost;
 
     p->tick++;
-    room->global_count = 0;
+    room->global_count = room->held.count = 0;
     for (size_t i = 0; i < room->units.count; i++)
         note_in_set(p, room->units.items[i]);
     for (size_t i = 0; i < p->cluster.globals.count; i++) {
-        uint32_t id = p->cluster.globals.items[i];
-        const struct requirements *r = p->cluster.units[id].facts->requirements;
-        bool applies = !p->cluster.machines[machine]->lost &&
-                       fit_machine(&p->cluster, r, machine, false, NULL) == FIT_YES &&
-                       find_conflict_in_set(p, id) == NONE && planner_kept_rival(p, id, machine) == NONE;
+        const uint32_t id = p->cluster.globals.items[i];
+        const struct plan_unit *facts = p->cluster.units[id].facts;
+        struct global_place *place = planner_global(p, id, machine);
+        bool applies;
 
-        if (applies != p->applies[i * p->cluster.machine_count + machine])
+        applies = place->fits =
+            !lost && fit_machine(&p->cluster, facts->requirements, machine, false, NULL) == FIT_YES &&
+            find_conflict_in_set(p, id) == NONE && planner_old_rival(p, facts, machine) == NONE;
+        if (place->held != NULL)
+            applies = (place->fits && place->held->present) || (!lost && held_copy_fits(p, i, machine));
+        if (applies != place->applies)
             room_occupy(p, id, machine, applies ? 1 : -1);
-        p->applies[i * p->cluster.machine_count + machine] = applies;
+        place->applies = applies;
         room->global_count += applies;
-        if (applies)
+        if (applies && place->held != NULL)
+            id_list_add(&room->held, id);
+        else if (applies)
             note_in_set(p, id);
     }
 }
@@ -280,13 +314,11 @@ static void recheck(struct planner *p, uint32_t id)
     planner_mark(p, id);
     if (wanted.rules && mark->tick == p->tick && mark->fit == FIT_CONFLICTS)
         strbuf_addf(&why, "it conflicts with %s", unit_name(p, mark->culprit));
-    else if (wanted.rules && mark->tick == p->tick && mark->fit == FIT_PORT)
-        ports_explain(p, id, machine, &why);
     else if (wanted.rules && unit->weighs && (fit = spread_fit(p, machine)) != FIT_YES)
         spread_explain(p, machine, fit, &why);
     else if (wanted.room && (fit = room_fit(p, id, machine)) != FIT_YES)
         room_explain(p, id, machine, fit, &why);
-    else
+    else if (wanted.old_ports == NULL || !ports_explain(p, id, machine, wanted.old_ports, &why))
         return;
     evict(p, id,
           xasprintf("its new revision does not fit on %s: %s", cluster_machine_name(&p->cluster, machine),
@@ -545,6 +577,23 @@ static void put_units(struct planner *p)
     }
 }
 
+static void init_globals(struct planner *p)
+{
+    p->globals = xcalloc(p->cluster.globals.count * p->cluster.machine_count, sizeof *p->globals);
+    for (size_t i = 0; i < p->cluster.globals.count; i++) {
+        const uint32_t id = p->cluster.globals.items[i];
+        const struct plan_unit *facts = p->cluster.units[id].facts;
+
+        for (size_t j = 0; j < facts->copy_count; j++) {
+            const uint32_t machine = cluster_find_machine(&p->cluster, facts->copies[j].machine);
+
+            if (machine != NONE)
+                planner_global(p, id, machine)->held = &facts->copies[j];
+            p->any_held = true;
+        }
+    }
+}
+
 struct planner *planner_new(const struct plan_facts *facts)
 {
     struct planner *p = NEW0(struct planner);
@@ -555,7 +604,7 @@ struct planner *planner_new(const struct plan_facts *facts)
     p->reserved = xcalloc(p->cluster.machine_count, sizeof *p->reserved);
     p->marks = xcalloc(p->cluster.machine_count, sizeof *p->marks);
     p->queue.first = p->queue.kept = NONE;
-    p->applies = xcalloc(p->cluster.globals.count * p->cluster.machine_count, sizeof *p->applies);
+    init_globals(p);
     room_init(p);
     ports_init(p);
     put_units(p);
@@ -568,16 +617,18 @@ void planner_free(struct planner *p)
         return;
     for (size_t i = 0; i < p->cluster.unit_count; i++)
         free(p->places[i].cause);
-    for (size_t i = 0; i < p->cluster.machine_count; i++)
+    for (size_t i = 0; i < p->cluster.machine_count; i++) {
         free(p->rooms[i].units.items);
+        free(p->rooms[i].held.items);
+    }
     domains_done(&p->domains);
     queue_done(&p->queue);
-    free(p->ports.items);
+    ports_done(p);
     free(p->places);
     free(p->rooms);
     free(p->reserved);
     free(p->marks);
-    free(p->applies);
+    free(p->globals);
     free(p->keeping.items);
     cluster_done(&p->cluster);
     free(p);

@@ -23,7 +23,7 @@ bool planner_has(const struct planner *p, uint32_t peer, uint32_t machine)
         return false;
     unit = &p->cluster.units[peer];
     if (unit->global)
-        return unit->active && p->applies[unit->global_index * p->cluster.machine_count + machine];
+        return unit->active && planner_global(p, peer, machine)->applies;
     return p->places[peer].machine == machine;
 }
 
@@ -37,21 +37,32 @@ bool planner_moves_alone(const struct planner *p, uint32_t id)
 }
 
 /* The machine on which the kept copy of 'other' conflicts with the unit; or NONE. */
-static uint32_t machine_of_kept_rival(const struct planner *p, uint32_t id, uint32_t other)
+static uint32_t machine_of_kept_rival(const struct planner *p, const struct plan_unit *unit, uint32_t other)
 {
     const struct plan_unit *facts = p->cluster.units[other].facts;
 
-    return conflicts_with_kept_copy(p->cluster.units[id].facts, facts)
+    return conflicts_with_copy(unit, facts, &facts->copies[0])
                ? cluster_find_machine(&p->cluster, facts->copies[0].machine)
                : NONE;
 }
 
-uint32_t planner_kept_rival(const struct planner *p, uint32_t id, uint32_t machine)
+static uint32_t find_held_rival(const struct planner *p, const struct plan_unit *unit, uint32_t machine)
+{
+    const struct id_list *held = &p->rooms[machine].held;
+
+    for (size_t i = 0; i < held->count; i++)
+        if (conflicts_with_copy(unit, p->cluster.units[held->items[i]].facts,
+                                planner_held(p, held->items[i], machine)))
+            return held->items[i];
+    return NONE;
+}
+
+uint32_t planner_old_rival(const struct planner *p, const struct plan_unit *unit, uint32_t machine)
 {
     for (size_t i = 0; i < p->keeping.count; i++)
-        if (machine_of_kept_rival(p, id, p->keeping.items[i]) == machine)
+        if (machine_of_kept_rival(p, unit, p->keeping.items[i]) == machine)
             return p->keeping.items[i];
-    return NONE;
+    return find_held_rival(p, unit, machine);
 }
 
 void planner_put(struct planner *p, uint32_t id, uint32_t machine)
@@ -61,6 +72,7 @@ void planner_put(struct planner *p, uint32_t id, uint32_t machine)
     id_list_add(&p->rooms[machine].units, id);
     room_occupy(p, id, machine, 1);
     domains_count(p, id, machine, 1);
+    ports_add_placed(p, id);
 }
 
 void planner_take(struct planner *p, uint32_t id)
@@ -102,10 +114,7 @@ static void mark_all(struct planner *p, const struct id_list *others, uint32_t u
 
 static void mark_port(struct planner *p, uint32_t rival, uint32_t machine)
 {
-    if (machine != NONE)
-        mark_machine(p, machine, FIT_PORT, rival);
-    else
-        mark_where(p, rival, FIT_PORT);
+    mark_machine(p, machine, FIT_PORT, rival);
 }
 
 void planner_mark(struct planner *p, uint32_t id)
@@ -118,10 +127,16 @@ void planner_mark(struct planner *p, uint32_t id)
     for (size_t i = 0; i < unit->conflicted_by.count; i++)
         mark_all(p, &unit->conflicted_by.items[i]->owners, id, FIT_CONFLICTS);
     for (size_t i = 0; i < p->keeping.count; i++) {
-        const uint32_t machine = machine_of_kept_rival(p, id, p->keeping.items[i]);
+        const uint32_t machine = machine_of_kept_rival(p, unit->facts, p->keeping.items[i]);
 
         if (machine != NONE)
             mark_machine(p, machine, FIT_CONFLICTS, p->keeping.items[i]);
+    }
+    for (uint32_t m = 0; p->any_held && m < p->cluster.machine_count; m++) {
+        const uint32_t rival = find_held_rival(p, unit->facts, m);
+
+        if (rival != NONE)
+            mark_machine(p, m, FIT_CONFLICTS, rival);
     }
     for (size_t i = 0; i < unit->replaced_by.count; i++) {
         const struct id_list *owners = &unit->replaced_by.items[i]->owners;

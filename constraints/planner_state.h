@@ -16,7 +16,8 @@ struct place {
     size_t load;      /* The machine's load before the placement. */
     uint32_t share;   /* What was reserved there with it, in percent, if the unit 'weighs'. */
     unsigned tries;
-    char *cause; /* Why the unit had to leave its machine in the facts; NULL: it did not. */
+    bool has_ports; /* Its ports are indexed (ports.h). */
+    char *cause;    /* Why the unit had to leave its machine in the facts; NULL: it did not. */
     /* Notes for one walk over the units. */
     uint64_t seen_tick;
     uint32_t parent;
@@ -28,6 +29,13 @@ struct place {
 struct room { /* What is on a machine. */
     struct id_list units;
     size_t global_count;
+    struct id_list held; /* The global units that apply with a held back copy. */
+};
+
+struct global_place {             /* Of a global unit on a machine. */
+    const struct plan_copy *held; /* NULL: the machine gets the newest revision. */
+    bool fits;                    /* The newest revision applies. */
+    bool applies;                 /* The revision that the machine gets does. */
 };
 
 struct reserved {                /* What all units on a machine have reserved. */
@@ -69,17 +77,6 @@ struct mark { /* Why the unit that is being placed does not fit on a machine. Va
     uint32_t culprit;
 };
 
-struct port_use { /* See ports.h. */
-    uint32_t key; /* The number and the protocol. */
-    uint32_t unit;
-    uint32_t machine; /* Of a copy with another revision; NONE: wherever the unit is. */
-};
-
-struct port_uses { /* Sorted by key. */
-    struct port_use *items;
-    size_t count, capacity;
-};
-
 struct queue {      /* See queue.h. */
     uint32_t *jobs; /* In the order of the queue. Those that got a place meanwhile do not count. */
     size_t count;
@@ -91,17 +88,18 @@ struct queue {      /* See queue.h. */
 
 struct planner {
     struct cluster cluster;
-    struct place *places;      /* One for each unit. */
-    struct room *rooms;        /* One for each machine. */
-    struct reserved *reserved; /* One for each machine. */
-    struct mark *marks;        /* One for each machine. */
-    bool *applies; /* Whether a global unit applies to a machine: [global_index * machine_count + machine]. */
+    struct place *places;         /* One for each unit. */
+    struct room *rooms;           /* One for each machine. */
+    struct reserved *reserved;    /* One for each machine. */
+    struct mark *marks;           /* One for each machine. */
+    struct global_place *globals; /* See planner_global(). */
+    bool any_held;
     struct id_list keeping; /* The units whose kept copy may conflict with another unit. */
     struct domains domains;
     struct spread spread;
     struct need need;
     struct queue queue;
-    struct port_uses ports;
+    struct port *ports;           /* See ports.h. */
     double most_memory, most_cpu; /* Of any machine, in bytes and in percent; never 0. */
     uint64_t tick;
     uint32_t order;
@@ -120,6 +118,26 @@ bool planner_replaces(const struct planner *p, uint32_t a, uint32_t b);
  * it is not moving already. */
 bool planner_moves_alone(const struct planner *p, uint32_t unit);
 
+/* Of an active global unit. */
+static inline struct global_place *planner_global(const struct planner *p, uint32_t unit, uint32_t machine)
+{
+    return &p->globals[p->cluster.units[unit].global_index * p->cluster.machine_count + machine];
+}
+
+/* These accept any unit. */
+static inline bool planner_global_fits(const struct planner *p, uint32_t unit, uint32_t machine)
+{
+    return p->cluster.units[unit].global && p->cluster.units[unit].active &&
+           planner_global(p, unit, machine)->fits;
+}
+
+static inline const struct plan_copy *planner_held(const struct planner *p, uint32_t unit, uint32_t machine)
+{
+    return p->cluster.units[unit].global && p->cluster.units[unit].active
+               ? planner_global(p, unit, machine)->held
+               : NULL;
+}
+
 /* The number of active units on a machine, global ones included. */
 static inline size_t planner_load(const struct planner *p, uint32_t machine)
 {
@@ -129,8 +147,8 @@ static inline size_t planner_load(const struct planner *p, uint32_t machine)
 /* Whether the unit 'peer' is on the machine, or applies to it. False for NONE. */
 bool planner_has(const struct planner *p, uint32_t peer, uint32_t machine);
 
-/* A unit whose kept copy is on the machine, and conflicts with 'unit'; or NONE. */
-uint32_t planner_kept_rival(const struct planner *p, uint32_t unit, uint32_t machine);
+/* A unit whose kept or held back copy is on the machine, and conflicts with 'unit'; or NONE. */
+uint32_t planner_old_rival(const struct planner *p, const struct plan_unit *unit, uint32_t machine);
 
 /* Puts the unit, which is on no machine, on this one, or takes it off its machine. The machine's list of
  * units keeps it until planner.c sweeps that. */

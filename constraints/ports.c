@@ -9,26 +9,45 @@
 #include "base/alloc.h"
 #include "constraints/conflicts.h"
 
-static uint32_t key_of(const struct announced_port *port)
+struct port_use {
+    uint32_t unit;
+    uint32_t machine; /* Of a copy with another revision; NONE: wherever the unit is. */
+};
+
+struct port {
+    uint32_t key; /* The number and the protocol. */
+    struct port_use *uses;
+    size_t count, capacity;
+    UT_hash_handle hh;
+};
+
+static uint32_t key_of(const struct announced_port *announced)
 {
-    return 2 * port->port + port->udp;
+    return 2 * announced->port + announced->udp;
 }
 
-static void add_uses(struct port_uses *uses, const struct requirements *r, uint32_t unit, uint32_t machine)
+static struct port *find_port(const struct planner *p, const struct announced_port *announced)
+{
+    const uint32_t key = key_of(announced);
+    struct port *port;
+
+    HASH_FIND(hh, p->ports, &key, sizeof key, port);
+    return port;
+}
+
+static void add_uses(struct planner *p, const struct requirements *r, uint32_t unit, uint32_t machine)
 {
     for (size_t i = 0; i < r->service.port_count; i++) {
-        GROW(uses->items, uses->capacity, uses->count + 1);
-        uses->items[uses->count++] = (struct port_use){key_of(&r->service.ports[i]), unit, machine};
+        struct port *port = find_port(p, &r->service.ports[i]);
+
+        if (port == NULL) {
+            port = NEW0(struct port);
+            port->key = key_of(&r->service.ports[i]);
+            HASH_ADD(hh, p->ports, key, sizeof port->key, port);
+        }
+        GROW(port->uses, port->capacity, port->count + 1);
+        port->uses[port->count++] = (struct port_use){unit, machine};
     }
-}
-
-static int compare_uses(const void *a, const void *b)
-{
-    const struct port_use *x = a, *y = b;
-
-    if (x->key != y->key)
-        return x->key < y->key ? -1 : 1;
-    return (x->unit > y->unit) - (x->unit < y->unit);
 }
 
 void ports_init(struct planner *p)
@@ -38,32 +57,34 @@ void ports_init(struct planner *p)
 
         if (!p->cluster.units[id].active)
             continue;
-        add_uses(&p->ports, unit->requirements, id, NONE);
+        if (p->cluster.units[id].global)
+            add_uses(p, unit->requirements, id, NONE);
         for (size_t i = 0; i < unit->copy_count; i++) {
             const uint32_t machine = cluster_find_machine(&p->cluster, unit->copies[i].machine);
 
-            if (machine != NONE)
-                add_uses(&p->ports, unit->copies[i].requirements, id, machine);
+            if (machine != NONE && !unit->copies[i].stops)
+                add_uses(p, unit->copies[i].requirements, id, machine);
         }
     }
-    if (p->ports.count > 1)
-        qsort(p->ports.items, p->ports.count, sizeof *p->ports.items, compare_uses);
 }
 
-/* The index of the first use of the port, or of a higher one. */
-static size_t first_use(const struct port_uses *uses, uint32_t key)
+void ports_done(struct planner *p)
 {
-    size_t low = 0, high = uses->count;
+    struct port *port = p->ports, *next;
 
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-
-        if (uses->items[middle].key < key)
-            low = middle + 1;
-        else
-            high = middle;
+    HASH_CLEAR(hh, p->ports);
+    for (; port != NULL; port = next) {
+        next = port->hh.next;
+        free(port->uses);
+        free(port);
     }
-    return low;
+}
+
+void ports_add_placed(struct planner *p, uint32_t unit)
+{
+    if (!p->places[unit].has_ports)
+        add_uses(p, p->cluster.units[unit].facts->requirements, unit, NONE);
+    p->places[unit].has_ports = true;
 }
 
 static bool differ_in_type_only(const char *a, const char *b)
@@ -83,9 +104,27 @@ static bool may_share(const struct planner *p, uint32_t unit, uint32_t other)
            (!p->cluster.units[other].global && conflicts_replaces(a, b) && planner_replaces(p, unit, other));
 }
 
-static bool is_anywhere(const struct planner *p, const struct port_use *use)
+/* The newest revision of a global unit has its ports also where the rollout is yet to bring it. */
+static bool is_used_on(const struct planner *p, const struct port_use *use, uint32_t machine)
 {
-    return use->machine != NONE || p->places[use->unit].machine != NONE || p->cluster.units[use->unit].global;
+    if (!p->cluster.units[use->unit].global)
+        return machine == (use->machine != NONE ? use->machine : p->places[use->unit].machine);
+    if (use->machine == NONE)
+        return planner_global_fits(p, use->unit, machine);
+    return use->machine == machine && planner_has(p, use->unit, machine);
+}
+
+static void find_machines(struct planner *p, const struct port_use *use,
+                          void (*found)(struct planner *p, uint32_t rival, uint32_t machine))
+{
+    const uint32_t machine = use->machine != NONE ? use->machine : p->places[use->unit].machine;
+
+    if (machine != NONE && is_used_on(p, use, machine))
+        found(p, use->unit, machine);
+    for (uint32_t m = 0;
+         machine == NONE && p->cluster.units[use->unit].global && m < p->cluster.machine_count; m++)
+        if (is_used_on(p, use, m))
+            found(p, use->unit, m);
 }
 
 void ports_find_rivals(struct planner *p, uint32_t unit,
@@ -94,32 +133,30 @@ void ports_find_rivals(struct planner *p, uint32_t unit,
     const struct service_rules *service = &p->cluster.units[unit].facts->requirements->service;
 
     for (size_t i = 0; i < service->port_count; i++) {
-        const uint32_t key = key_of(&service->ports[i]);
+        const struct port *port = find_port(p, &service->ports[i]);
 
-        for (size_t j = first_use(&p->ports, key); j < p->ports.count && p->ports.items[j].key == key; j++) {
-            const struct port_use *use = &p->ports.items[j];
-
-            if (is_anywhere(p, use) && !may_share(p, unit, use->unit))
-                found(p, use->unit, use->machine);
-        }
+        for (size_t j = 0; port != NULL && j < port->count; j++)
+            if (!may_share(p, unit, port->uses[j].unit))
+                find_machines(p, &port->uses[j], found);
     }
 }
 
-bool ports_explain(const struct planner *p, uint32_t unit, uint32_t machine, struct strbuf *why)
+bool ports_explain(const struct planner *p, uint32_t unit, uint32_t machine,
+                   const struct service_rules *except, struct strbuf *why)
 {
     const struct service_rules *service = &p->cluster.units[unit].facts->requirements->service;
 
     for (size_t i = 0; i < service->port_count; i++) {
-        const struct announced_port *port = &service->ports[i];
-        const uint32_t key = key_of(port);
+        const struct announced_port *announced = &service->ports[i];
+        const struct port *port =
+            except == NULL || !service_announces(except, announced) ? find_port(p, announced) : NULL;
 
-        for (size_t j = first_use(&p->ports, key); j < p->ports.count && p->ports.items[j].key == key; j++) {
-            const struct port_use *use = &p->ports.items[j];
+        for (size_t j = 0; port != NULL && j < port->count; j++) {
+            const struct port_use *use = &port->uses[j];
 
-            if (!(use->machine != NONE ? use->machine == machine : planner_has(p, use->unit, machine)) ||
-                may_share(p, unit, use->unit))
+            if (!is_used_on(p, use, machine) || may_share(p, unit, use->unit))
                 continue;
-            strbuf_addf(why, "port %u/%s is taken by %s%s", port->port, port->udp ? "udp" : "tcp",
+            strbuf_addf(why, "port %u/%s is taken by %s%s", announced->port, announced->udp ? "udp" : "tcp",
                         use->machine != NONE ? "the old copy of " : "",
                         p->cluster.units[use->unit].facts->name);
             return true;

@@ -10,11 +10,15 @@
 #include "constraints/planner_state.h"
 
 void ports_init(struct planner *p);
+void ports_done(struct planner *p);
+/* The unit has got a machine. Units that never had one are not indexed, so they cost the others nothing. */
+void ports_add_placed(struct planner *p, uint32_t unit);
 
-/* Calls 'found' for each other unit that has one of the unit's ports. 'machine': where a copy of that unit
- * has the port; NONE: wherever the unit itself is. */
+/* Calls 'found' for each machine on which another unit has one of the unit's ports. */
 void ports_find_rivals(struct planner *p, uint32_t unit,
                        void (*found)(struct planner *p, uint32_t rival, uint32_t machine));
 
-/* Appends the reason, and returns true, if another unit has one of the unit's ports on the machine. */
-bool ports_explain(const struct planner *p, uint32_t unit, uint32_t machine, struct strbuf *why);
+/* Appends the reason, and returns true, if another unit has one of the unit's ports on the machine. The ports
+ * of 'except' (may be NULL) do not count. */
+bool ports_explain(const struct planner *p, uint32_t unit, uint32_t machine,
+                   const struct service_rules *except, struct strbuf *why);

@@ -48,7 +48,7 @@ static bool explain_clash(const struct planner *p, uint32_t id, uint32_t other, 
 static bool explain_clashes(const struct planner *p, uint32_t id, uint32_t machine, struct strbuf *why)
 {
     const struct id_list *units = &p->rooms[machine].units, *globals = &p->cluster.globals;
-    const uint32_t rival = planner_kept_rival(p, id, machine);
+    const uint32_t rival = planner_old_rival(p, p->cluster.units[id].facts, machine);
 
     for (size_t i = 0; i < units->count; i++)
         if (explain_clash(p, id, units->items[i], why))
@@ -93,6 +93,9 @@ char *reasons_against(struct planner *p, uint32_t id, uint32_t machine)
 
     if (planner_has(p, id, machine))
         return NULL;
+    if (planner_global_fits(p, id, machine))
+        return xstrdup(
+            "the rollout has not reached this machine, and the earlier revision does not apply to it");
     if (m->lost)
         return xasprintf("the machine %s", m->drain_cause != NULL ? m->drain_cause : "is lost");
     if (!m->available && !unit->global)
@@ -102,7 +105,8 @@ char *reasons_against(struct planner *p, uint32_t id, uint32_t machine)
     if (!unit->global && missing_peer(p, id, machine, &peer) != NONE)
         strbuf_addf(&why, "MachineOf=%s is not on this machine", peer);
     else if (!explain_clashes(p, id, machine, &why) &&
-             (unit->global || !ports_explain(p, id, machine, &why)) && !explain_room(p, id, machine, &why))
+             (unit->global || !ports_explain(p, id, machine, NULL, &why)) &&
+             !explain_room(p, id, machine, &why))
         return NULL;
     return strbuf_take(&why);
 }
@@ -286,7 +290,6 @@ static void add_help(struct planner *p, uint32_t id, struct strbuf *text)
                     c->units[move.unit].facts->name, cluster_machine_name(c, move.to));
 }
 
-/* "0 of 3 machines fit (2 MachineMetadata, 1 Conflicts)" */
 /* Appends which port is taken on the first machine that lacks nothing else. */
 static void add_port(const struct planner *p, uint32_t id, struct strbuf *text)
 {
@@ -295,9 +298,10 @@ static void add_port(const struct planner *p, uint32_t id, struct strbuf *text)
     while (planner_fit(p, id, machine) != FIT_PORT)
         machine++;
     strbuf_addf(text, "; on %s ", cluster_machine_name(&p->cluster, machine));
-    ports_explain(p, id, machine, text);
+    ports_explain(p, id, machine, NULL, text);
 }
 
+/* "0 of 3 machines fit (2 MachineMetadata, 1 Conflicts)" */
 static char *count_reasons(struct planner *p, uint32_t id)
 {
     size_t counts[FIT_COUNT] = {0};

@@ -6,12 +6,14 @@
 
 struct plan_recheck {
     bool room;  /* It reserves more. */
-    bool rules; /* It has a port, Conflicts=, MaxPer= or GatherBy= that is new or stricter. */
+    bool rules; /* It has a Conflicts=, MaxPer= or GatherBy= that is new or stricter. */
+    const struct service_rules
+        *old_ports; /* It has a port besides these; NULL: no. Borrowed from 'before'. */
 };
 
 struct plan_recheck plan_recheck_for(const struct requirements *before, const struct requirements *after);
 
 static inline bool plan_rechecks(struct plan_recheck recheck)
 {
-    return recheck.room || recheck.rules;
+    return recheck.room || recheck.rules || recheck.old_ports != NULL;
 }

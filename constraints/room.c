@@ -29,7 +29,10 @@ uint64_t room_memory(const struct planner *p, uint32_t unit, uint32_t machine)
 static const struct reservation *copy_on(const struct planner *p, uint32_t unit, uint32_t machine)
 {
     const struct plan_unit *facts = p->cluster.units[unit].facts;
+    const struct plan_copy *held = planner_held(p, unit, machine);
 
+    if (p->cluster.units[unit].global)
+        return held != NULL ? &held->requirements->reservation : NULL;
     for (size_t i = 0; i < facts->copy_count; i++)
         if (streq(facts->copies[i].machine, p->cluster.machines[machine]->id))
             return &facts->copies[i].requirements->reservation;

@@ -149,22 +149,6 @@ static bool has_new_conflicts(const struct requirements *before, const struct re
     return has_new_item(&before->conflicts, &after->conflicts);
 }
 
-static bool announces(const struct requirements *r, const struct announced_port *port)
-{
-    for (size_t i = 0; i < r->service.port_count; i++)
-        if (r->service.ports[i].port == port->port && r->service.ports[i].udp == port->udp)
-            return true;
-    return false;
-}
-
-static bool has_new_port(const struct requirements *before, const struct requirements *after)
-{
-    for (size_t i = 0; i < after->service.port_count; i++)
-        if (!announces(before, &after->service.ports[i]))
-            return true;
-    return false;
-}
-
 static bool has_new_gather_by(const struct requirements *before, const struct requirements *after)
 {
     return has_new_item(&before->placement.gather_by, &after->placement.gather_by);
@@ -262,7 +246,7 @@ static const struct xfleet_row rows[XFLEET_OPTION_COUNT] = {
         {"RemoveAfterSec", NULL, XFLEET_LINE, job_parse_remove_after, .era = JOBS},
     [XFLEET_ANNOUNCE] =
         {"Announce", NULL, XFLEET_INSTANCE_WORDS, service_parse_announce, .era = JOBS, .is_list = true,
-         .restricts = true, .is_stricter = has_new_port},
+         .restricts = true},
     [XFLEET_NEEDS] =
         {"Needs", NULL, XFLEET_INSTANCE_WORDS, service_parse_need, .era = JOBS, .is_list = true},
 };

@@ -110,6 +110,22 @@ bool service_name_is_valid(const char *name)
     return true;
 }
 
+bool service_announces(const struct service_rules *rules, const struct announced_port *port)
+{
+    for (size_t i = 0; i < rules->port_count; i++)
+        if (rules->ports[i].port == port->port && rules->ports[i].udp == port->udp)
+            return true;
+    return false;
+}
+
+bool service_shares_port(const struct service_rules *rules, const struct service_rules *other)
+{
+    for (size_t i = 0; i < other->port_count; i++)
+        if (service_announces(rules, &other->ports[i]))
+            return true;
+    return false;
+}
+
 bool service_need_is_job(const char *word)
 {
     return str_has_suffix(word, ".service");

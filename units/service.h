@@ -38,6 +38,10 @@ struct service_rules {
 const char *service_parse_announce(struct requirements *r, const char *value);
 const char *service_parse_need(struct requirements *r, const char *value);
 
+/* Whether the rules have this number and protocol, or one of the other rules' ports, under any name. */
+bool service_announces(const struct service_rules *rules, const struct announced_port *port);
+bool service_shares_port(const struct service_rules *rules, const struct service_rules *other);
+
 /* Whether a word of Needs= names a job instead of a service. */
 bool service_need_is_job(const char *word);
 

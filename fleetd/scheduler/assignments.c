@@ -99,6 +99,8 @@ const char *scheduler_awaited_conflict(const struct host *host, const struct reg
     if (host_report(host, unit->name) != NULL)
         return NULL;
     other = host_leaving_conflict(host, unit->name, &unit->requirements->conflicts);
+    if (other == NULL)
+        other = host_leaving_port(host, unit->name, &unit->requirements->service);
     /* MaxPer=machine=1 is often there because two instances cannot share a port. */
     if (other == NULL && placement_keeps_apart(&unit->requirements->placement))
         other = host_leaving_sibling(host, unit->name);

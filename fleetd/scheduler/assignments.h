@@ -30,5 +30,5 @@ const char *scheduler_awaited_peer(const struct scheduler *scheduler, const stru
 const char *scheduler_awaited_follower(const struct scheduler *scheduler, const struct host *host,
                                        const struct registry_unit *unit, const struct host **ret_holder);
 
-/* A unit that the host still stops, and that conflicts with this one; NULL: none. */
+/* A unit that the host still stops, and that conflicts with this one or has its port; NULL: none. */
 const char *scheduler_awaited_conflict(const struct host *host, const struct registry_unit *unit);

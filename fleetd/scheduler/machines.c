@@ -154,6 +154,7 @@ static void assignment_remove(struct host *host, struct assignment *assignment)
     HASH_DEL(host->assignments, assignment);
     set_leaves(host, assignment, false);
     strlist_done(&assignment->conflicts);
+    free(assignment->ports);
     free(assignment->unit);
     free(assignment);
 }
@@ -272,6 +273,7 @@ void host_assign(struct host *host, const char *unit, const struct requirements 
 {
     struct assignment *assignment = assignment_get(host, unit);
     const struct strlist *conflicts = &requirements->conflicts;
+    const struct service_rules *service = &requirements->service;
 
     assert(generation != 0);
     host_adopt_stray(host, unit);
@@ -282,6 +284,13 @@ void host_assign(struct host *host, const char *unit, const struct requirements 
     strlist_done(&assignment->conflicts);
     for (size_t i = 0; i < conflicts->count; i++)
         strlist_add(&assignment->conflicts, conflicts->items[i]);
+    free(assignment->ports);
+    assignment->port_count = service->port_count;
+    assignment->ports =
+        service->port_count > 0 ? xcalloc(service->port_count, sizeof *assignment->ports) : NULL;
+    for (size_t i = 0; i < service->port_count; i++)
+        assignment->ports[i] =
+            (struct announced_port){.port = service->ports[i].port, .udp = service->ports[i].udp};
     assignment->reservation = requirements->reservation;
 }
 
@@ -320,6 +329,18 @@ const char *host_leaving_conflict(const struct host *host, const char *name, con
             (requirements_glob_any(conflicts, assignment->unit) ||
              requirements_glob_any(&assignment->conflicts, name)))
             return assignment->unit;
+    return NULL;
+}
+
+const char *host_leaving_port(const struct host *host, const char *name, const struct service_rules *service)
+{
+    if (host->leaving_count == 0 || service->port_count == 0)
+        return NULL;
+    for (const struct assignment *assignment = host->assignments; assignment != NULL;
+         assignment = assignment->hh.next)
+        for (size_t i = 0; assignment->generation == 0 && i < assignment->port_count; i++)
+            if (service_announces(service, &assignment->ports[i]) && !streq(assignment->unit, name))
+                return assignment->unit;
     return NULL;
 }
 

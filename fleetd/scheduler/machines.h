@@ -33,8 +33,10 @@ struct host_report {
  * nothing of the unit, and the unit is assigned to it again only after that report. */
 struct assignment {
     char *unit;
-    /* The unit's Conflicts= and reservation at that time; the unit may have been destroyed since. */
+    /* The unit's Conflicts=, ports and reservation at that time; the unit may have been destroyed since. */
     struct strlist conflicts;
+    struct announced_port *ports; /* Without names. */
+    size_t port_count;
     struct reservation reservation;
     uint64_t generation; /* The unit's generation at that time; 0: the machine was told to let go of the unit,
                             and has not reported yet that it has. */
@@ -178,6 +180,8 @@ uint64_t host_withdrawn_ms(const struct host *host, const char *unit);
 void host_set_withdrawn(struct host *host, const char *unit, uint64_t since_ms);
 /* A unit that leaves the host and conflicts with the unit 'name', which has these Conflicts; NULL: none. */
 const char *host_leaving_conflict(const struct host *host, const char *name, const struct strlist *conflicts);
+/* Another unit that the host is stopping, and that has one of these ports; NULL: none. */
+const char *host_leaving_port(const struct host *host, const char *name, const struct service_rules *service);
 /* Another instance of the unit's template that leaves the host; NULL: none. */
 const char *host_leaving_sibling(const struct host *host, const char *name);
 void host_forget_assignments(struct host *host);

@@ -98,7 +98,8 @@ static bool follows(const struct requirements *rules)
     return rules->machine_of.count > 0 || rules->timer_starts != NULL;
 }
 
-static bool conflicts_with_old_copy(const struct registry_unit *unit, const struct sim_host *host)
+static bool conflicts_with_old_copy(const char *name, const struct requirements *rules,
+                                    const struct sim_host *host)
 {
     size_t count;
     const struct registry_unit *const *units = registry_units(laws.truth, &count);
@@ -107,25 +108,58 @@ static bool conflicts_with_old_copy(const struct registry_unit *unit, const stru
         const struct registry_copy *old = registry_kept_copy(units[i]);
 
         if (old != NULL && streq(old->machine_id, host->machine_id) &&
-            sim_conflict(unit->name, unit->requirements, units[i]->name,
-                         sim_rules(old->content->hash, units[i]->name)))
+            sim_conflict(name, rules, units[i]->name, sim_rules(old->content->hash, units[i]->name)))
             return true;
     }
     return false;
 }
 
+static bool has_file(const struct sim_unit *there)
+{
+    return there != NULL && there->text != NULL && !sim_is_placeholder(there->text);
+}
+
+/* Those of the revision that the host is to have of a global unit. */
+static const struct requirements *rules_on(const struct registry_unit *unit, const struct sim_host *host)
+{
+    const struct sim_unit *there = sim_systemd_unit(host, unit->name);
+
+    if (!registry_is_held_back(unit, host->machine_id))
+        return unit->requirements;
+    return sim_rules(
+        registry_content_on(laws.truth, unit, host->machine_id, has_file(there) ? there->hash : "")->hash,
+        unit->name);
+}
+
 /* Placed units come before global ones, and those before each other by name. */
-bool sim_global_applies(const struct registry_unit *unit, const struct sim_host *host)
+static bool revision_applies(const struct registry_unit *unit, const struct requirements *rules,
+                             const struct sim_host *host)
 {
     size_t count;
     const struct registry_unit *const *units = registry_units(laws.truth, &count);
 
-    for (size_t i = 0; i < count && units[i] != unit; i++)
-        if (units[i]->requirements->global && units[i]->desired != UNIT_STATE_INACTIVE &&
-            conflict(unit, units[i]) && sim_global_applies(units[i], host))
+    for (size_t i = 0; i < count; i++) {
+        const struct registry_unit *other = units[i];
+
+        if (streq(other->target, host->machine_id) &&
+            sim_conflict(unit->name, rules, other->name, other->requirements))
             return false;
-    return sim_machine_matches(unit->requirements, host) && !sim_has_conflict(unit, host->machine_id) &&
-           !conflicts_with_old_copy(unit, host);
+        if (other->requirements->global && other->desired != UNIT_STATE_INACTIVE &&
+            strcmp(other->name, unit->name) < 0 &&
+            sim_conflict(unit->name, rules, other->name, rules_on(other, host)) &&
+            sim_global_applies(other, host))
+            return false;
+    }
+    return rules->global && sim_machine_matches(rules, host) &&
+           !conflicts_with_old_copy(unit->name, rules, host);
+}
+
+/* A held back copy is not stopped where the newest revision applies. */
+bool sim_global_applies(const struct registry_unit *unit, const struct sim_host *host)
+{
+    return revision_applies(unit, rules_on(unit, host), host) ||
+           (registry_is_held_back(unit, host->machine_id) && has_file(sim_systemd_unit(host, unit->name)) &&
+            revision_applies(unit, unit->requirements, host));
 }
 
 /* ---- law 6 ---- */

@@ -71,6 +71,8 @@ static json_t *item_json(const struct batch *batch, const struct item *item, boo
         http_json_set_count(json, "revision", rollout->number);
     if (rollout != NULL && item->restart && batch->at_once && rollout->state == ROLLOUT_PAUSED)
         http_json_set_count(json, "pausedRevision", rollout->number);
+    if (item->port_clash != NULL)
+        json_object_set_new(json, "warnings", json_pack("[o]", http_json_text(item->port_clash)));
     api_needs_warn(json, item->requirements, &batch->missing_needs);
     return json;
 }

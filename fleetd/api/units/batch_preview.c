@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a dry run of "apply" says besides the action: which units would restart, and which would find no
- * machine. */
+ * machine. Any "apply" also warns of a global unit whose port is taken. */
 #include <config.h>
 
 #include <stdlib.h>
@@ -113,22 +113,57 @@ static void describe(const struct batch *batch, const struct forecast *forecast,
         http_json_set_text(json, "unplaced", unplaced);
 }
 
-void batch_preview(const struct batch *batch, json_t *units)
+/* Plans the cluster as it will be after the request, unless that changes nothing. Returns where the instances
+ * of each item begin in the forecast, and where the last ones end. The caller owns the array. */
+static size_t *run_forecast(const struct batch *batch, struct forecast *forecast)
 {
-    _cleanup_(forecast_done) struct forecast forecast = {0};
-    _cleanup_(freep) size_t *bounds = xcalloc(batch->count + 1, sizeof *bounds);
+    size_t *bounds = xcalloc(batch->count + 1, sizeof *bounds);
     bool any = false;
 
     for (size_t i = 0; i < batch->count; i++) {
-        add_item(&forecast, batch, &batch->items[i]);
-        bounds[i + 1] = forecast.count;
+        add_item(forecast, batch, &batch->items[i]);
+        bounds[i + 1] = forecast->count;
         any = any || changes(&batch->items[i]);
     }
-    if (!any)
-        return;
     for (size_t i = 0; i < batch->pruned.count; i++)
-        add_removed(&forecast, batch, registry_unit(batch->registry, batch->pruned.items[i]), 0);
-    forecast_run(&forecast, scheduler_facts(batch->scheduler), !batch->at_once);
+        add_removed(forecast, batch, registry_unit(batch->registry, batch->pruned.items[i]), 0);
+    if (any)
+        forecast_run(forecast, scheduler_facts(batch->scheduler), !batch->at_once);
+    return bounds;
+}
+
+static bool may_clash(const struct item *item)
+{
+    return changes(item) && item->requirements->global && item->requirements->service.announces;
+}
+
+void batch_find_port_clashes(struct batch *batch)
+{
+    _cleanup_(forecast_done) struct forecast forecast = {0};
+    _cleanup_(freep) size_t *bounds = NULL;
+
+    for (size_t i = 0; i < batch->count; i++) {
+        struct item *item = &batch->items[i];
+
+        if (!may_clash(item))
+            continue;
+        if (bounds == NULL)
+            bounds = run_forecast(batch, &forecast);
+        for (size_t j = bounds[i]; j < bounds[i + 1] && item->port_clash == NULL; j++) {
+            _cleanup_(freep) char *clash = plan_global_port_clash(forecast.plan, forecast.units[j].name);
+
+            if (clash != NULL)
+                item->port_clash = xasprintf(
+                    "%s; a global unit starts there anyway, so use another port, or Conflicts=", clash);
+        }
+    }
+}
+
+void batch_preview(const struct batch *batch, json_t *units)
+{
+    _cleanup_(forecast_done) struct forecast forecast = {0};
+    _cleanup_(freep) size_t *bounds = run_forecast(batch, &forecast);
+
     for (size_t i = 0; i < batch->count; i++)
         if (changes(&batch->items[i]))
             describe(batch, &forecast, &batch->items[i], bounds[i], bounds[i + 1], json_array_get(units, i));

@@ -131,11 +131,15 @@ static void add_avoided(const struct scheduler *scheduler, const struct registry
 }
 
 static void add_copy(const struct scheduler *scheduler, const struct host *host,
-                     const struct registry_unit *unit, struct decision *decision)
+                     const struct registry_unit *unit, bool stops, struct decision *decision)
 {
     GROW(decision->copies, decision->copy_capacity, decision->copy_count + 1);
-    decision->copies[decision->copy_count++] =
-        (struct plan_copy){host->id, scheduler_requirements_on(scheduler, host, unit)};
+    decision->copies[decision->copy_count++] = (struct plan_copy){
+        .machine = host->id,
+        .requirements = scheduler_requirements_on(scheduler, host, unit),
+        .present = host_may_have(host, unit->name) && !host_is_letting_go(host, unit->name),
+        .stops = stops,
+    };
 }
 
 /* Adds the unit's copies that are not current, the kept one first. */
@@ -146,16 +150,16 @@ static void add_copies_of(const struct scheduler *scheduler, const struct regist
 
     for (host = registry_is_held_back(unit, "") ? scheduler->hosts : NULL; host != NULL; host = host->hh.next)
         if (scheduler_holds_back(host, unit))
-            add_copy(scheduler, host, unit, decision);
+            add_copy(scheduler, host, unit, false, decision);
     if (!registry_in_handover(unit) || scheduler_previous_are_done(scheduler, unit))
         return;
     if (keeper != NULL)
-        add_copy(scheduler, keeper, unit, decision);
+        add_copy(scheduler, keeper, unit, !scheduler_is_handed_over(scheduler, unit), decision);
     for (const struct registry_copy *copy = registry_first_previous(unit); copy != NULL;
          copy = registry_next_copy(copy)) {
         host = host_find(scheduler->hosts, copy->machine_id);
         if (host != NULL && host != keeper && (host_is_unknown(host) || host_may_have(host, unit->name)))
-            add_copy(scheduler, host, unit, decision);
+            add_copy(scheduler, host, unit, !host_is_unknown(host), decision);
     }
 }
 
@@ -170,7 +174,7 @@ static void add_copies(const struct scheduler *scheduler, const struct registry_
         add_copies_of(scheduler, units[i], decision);
         decision->units[i].copy_count = decision->copy_count - before;
         decision->units[i].keeps_copy = decision->copy_count > before && !units[i]->requirements->global &&
-                                        scheduler_keeper(scheduler, units[i]) != NULL;
+                                        scheduler_is_handed_over(scheduler, units[i]);
     }
     for (size_t i = 0; used < decision->copy_count; i++) { /* The array does not move any more. */
         decision->units[i].copies = decision->copies + used;

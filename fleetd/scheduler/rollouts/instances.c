@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/times.h"
 #include "fleetd/scheduler/copies.h"
+#include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/rollouts/instance_watch.h"
 #include "fleetd/scheduler/rollouts/state.h"
 #include "fleetd/scheduler/rollouts/tied_updates.h"
@@ -78,7 +79,8 @@ static void add_unit(struct review *r, const struct registry_unit *unit)
         unit->content != r->rollout->content && before != NULL && unit->content != before->content;
 }
 
-/* A global unit is updated machine by machine. */
+/* A global unit is updated machine by machine. A copy on a machine to which the new revision does not apply
+ * runs until the rollout is done. */
 static void add_machines(struct review *r)
 {
     const struct registry_revision *before = registry_revision_before(r->unit);
@@ -99,7 +101,7 @@ static void add_machines(struct review *r)
         struct rollout_instance *added;
 
         if (host->removed || host->state == MACHINE_LOST ||
-            !scheduler_machine_wants(r->scheduler, host->id, r->unit))
+            !plan_global_fits(scheduler_plan(r->scheduler), r->unit->name, host->id))
             continue;
         watch = observe(r, &instance, host->id, mark != NULL);
         added = add_instance(r, watch);

@@ -426,10 +426,14 @@ static bool gathers(const struct review *r, const struct rollout_step *step)
 
 static bool conflict_among_themselves(const struct review *r)
 {
-    const struct registry_unit *first = registry_rollout_instance(r->scheduler->registry, r->unit, 0);
+    const struct registry_unit *first = registry_rollout_instance(r->scheduler->registry, r->unit, 0),
+                               *second = registry_rollout_instance(r->scheduler->registry, r->unit, 1);
 
-    return first != NULL &&
-           (scheduler_conflicts_with_itself(first) || placement_keeps_apart(&first->requirements->placement));
+    if (first == NULL)
+        return false;
+    return scheduler_conflicts_with_itself(first) || placement_keeps_apart(&first->requirements->placement) ||
+           (second != NULL &&
+            service_shares_port(&first->requirements->service, &second->requirements->service));
 }
 
 /* Who has stopped or unloaded the unit since its rollout began or was resumed; NULL: nobody. What does not

@@ -81,6 +81,72 @@ static void running_replicas_stay_while_a_remaining_one_is_down(void **state)
     assert_null(registry_unit(world->registry, "web@1.service"));
 }
 
+/* A new leader has no reports yet. */
+static void a_replica_on_an_unheard_machine_may_be_running(void **state)
+{
+    struct world *world = *state;
+
+    applies(world, APPLY("/bin/true", "2", ""));
+    place(world, "web@2.service", ID_B);
+    world->scheduler.expected = ID_B;
+    fake_scheduler_status(&world->scheduler, "web@1.service", OUTCOME_FAILED, ID_A, "killed");
+    ask(world, "POST", V1 "/units", SCALE("1", ""));
+    assert_int_equal(world->status, 409);
+}
+
+/* The new revision has failed, and the old copy still runs on machine B. */
+static void keeps_old_copy(struct world *world, const char *name)
+{
+    Fleet__Placement placement = FLEET__PLACEMENT__INIT, *list[] = {&placement};
+    Fleet__Schedule body = FLEET__SCHEDULE__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    place(world, name, ID_B);
+    placement.unit = (char *)name;
+    placement.from = (char *)ID_B;
+    placement.to = (char *)ID_A;
+    placement.handover = true;
+    placement.if_generation = registry_unit(world->registry, name)->generation;
+    body.placements = list;
+    body.n_placements = 1;
+    command.body_case = FLEET__COMMAND__BODY_SCHEDULE;
+    command.schedule = &body;
+    world_apply(world, &command);
+    fake_scheduler_status(&world->scheduler, name, OUTCOME_FAILED, ID_A, "killed");
+    fake_scheduler_report(&world->scheduler, name, ID_B, "active", true);
+}
+
+static void a_replica_runs_if_its_old_copy_does(void **state)
+{
+    struct world *world = *state;
+
+    applies(world, APPLY("/bin/true", "2", ""));
+    fake_scheduler_status(&world->scheduler, "web@1.service", OUTCOME_FAILED, ID_A, "killed");
+    keeps_old_copy(world, "web@2.service");
+    ask(world, "POST", V1 "/units", SCALE("1", ""));
+    assert_int_equal(world->status, 409);
+    keeps_old_copy(world, "web@1.service");
+    applies(world, SCALE("1", ""));
+}
+
+#define ANNOUNCING(name, port, global)                                                                      \
+    "{\"units\":[{\"name\":\"" name "\",\"apply\":true,\"desiredState\":\"launched\",\"options\":[" OPTION( \
+        "Service", "ExecStart", "/bin/true") "," OPTION("X-Fleet", "Announce",                              \
+                                                        port) "," OPTION("X-Fleet", "Global", global) "]}]}"
+
+static void a_global_unit_is_warned_of_a_taken_port(void **state)
+{
+    struct world *world = *state;
+
+    add_machine(world, ID_A, "alpha", "10.0.0.1", 1);
+    applies(world, ANNOUNCING("shop.service", "80", "no"));
+    place(world, "shop.service", ID_A);
+    applies(world, ANNOUNCING("proxy.service", "81", "yes"));
+    assert_lacks(world, "warnings");
+    applies(world, ANNOUNCING("edge.service", "80", "yes"));
+    assert_has(world, "port 80/tcp is taken by shop.service");
+}
+
 /* ---- jobs ---- */
 
 #define JOB(name, program, more)                                                                            \
@@ -438,6 +504,9 @@ int main(void)
         ROLLOUT_TEST(only_a_new_schedule_must_be_in_the_future),
         ROLLOUT_TEST(a_scaled_number_stays_until_the_line_changes),
         ROLLOUT_TEST(running_replicas_stay_while_a_remaining_one_is_down),
+        ROLLOUT_TEST(a_replica_on_an_unheard_machine_may_be_running),
+        ROLLOUT_TEST(a_replica_runs_if_its_old_copy_does),
+        ROLLOUT_TEST(a_global_unit_is_warned_of_a_taken_port),
         ROLLOUT_TEST(a_finished_job_runs_again_only_with_new_content),
         ROLLOUT_TEST(finished_replicas_run_again_only_with_new_content),
         ROLLOUT_TEST(what_needs_a_free_machine_is_refused_if_there_is_none),

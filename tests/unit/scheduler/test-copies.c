@@ -542,6 +542,107 @@ static void a_new_leader_checks_whether_a_larger_revision_fits(void **state)
     world_done(&w);
 }
 
+/* ---- where a global unit runs ---- */
+
+#define OLD_ROLE "MachineMetadata=role!=new\n"
+#define NEW_ROLE "MachineMetadata=role!=old\n"
+
+static void assert_revisions(struct world *w, const char *expected)
+{
+    char text[16];
+
+    snprintf(text, sizeof text, "%u%u%u", assigned_revision(w, "a"), assigned_revision(w, "b"),
+             assigned_revision(w, "c"));
+    assert_string_equal(text, expected);
+}
+
+/* Only revision 1 applies to "a", both apply to "b", and only revision 2 applies to "c". */
+static void each_revision_chooses_its_machines(void **state)
+{
+    for (unsigned level = FEATURE_LEVEL_COPIES - 1; level <= FEATURE_LEVEL_COPIES; level++) {
+        struct world w;
+
+        begin_at(&w, level, PLAIN EVERYWHERE OLD_ROLE);
+        gets_metadata(&w, "a", "role", "old");
+        gets_metadata(&w, "c", "role", "new");
+        run_for(&w, 1000);
+        may_place(&w, false); /* The rollout takes no step. */
+        user_applies(&w, UNIT, BAD EVERYWHERE NEW_ROLE);
+        assert_revisions(&w, "110");
+        may_place(&w, true);
+        run_for(&w, 4000);
+        assert_int_equal(latest(&w)->state, ROLLOUT_PAUSED);
+        assert_revisions(&w, "112");
+        loses_power(&w, "a");
+        new_leader(&w);
+        assert_revisions(&w, "112");
+        user_applies(&w, UNIT, OTHER EVERYWHERE NEW_ROLE);
+        run_for(&w, 8000);
+        assert_revisions(&w, "133");
+        run_for(&w, 8000);
+        assert_true(latest(&w)->healthy);
+        assert_revisions(&w, "033");
+        world_done(&w);
+    }
+}
+
+static void a_new_conflict_stops_no_held_back_copy(void **state)
+{
+    struct world w;
+
+    begin_at(&w, FEATURE_LEVEL, PLAIN EVERYWHERE);
+    user_submits(&w, "x.service", ON_A, LAUNCHED);
+    user_submits(&w, "x-all.service", GLOBAL, LAUNCHED);
+    user_applies(&w, UNIT, OTHER EVERYWHERE "Conflicts=x*\nUpdateCanary=1\n");
+    run_for(&w, 8000);
+    assert_revisions(&w, "121");
+    assert_true(is_assigned(&w, "c", "x-all.service"));
+    user_changes_rollout(&w, UNIT, RESUME);
+    run_for(&w, 12000);
+    assert_revisions(&w, "022");
+    world_done(&w);
+}
+
+static void a_held_back_copy_keeps_its_conflicts(void **state)
+{
+    struct world w;
+
+    begin_at(&w, FEATURE_LEVEL, PLAIN EVERYWHERE "Conflicts=x.service\n");
+    user_applies(&w, UNIT, OTHER EVERYWHERE "UpdateCanary=1\n");
+    run_for(&w, 8000);
+    user_submits(&w, "x.service", ON_C, LAUNCHED);
+    assert_string_equal(placed_on(&w, "x.service"), "");
+    assert_revisions(&w, "211");
+    user_changes_rollout(&w, UNIT, RESUME);
+    run_for(&w, 12000);
+    assert_string_equal(placed_on(&w, "x.service"), "c");
+    world_done(&w);
+}
+
+static void an_old_copy_does_not_wait_for_new_needs(void **state)
+{
+    static const char *const texts[][2] = {
+        {PLAIN START_FIRST, BAD START_FIRST "Needs=db\n"},
+        {PLAIN EVERYWHERE, BAD EVERYWHERE "Needs=db\n"},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
+        const char *old = i == 0 ? "a" : "b";
+        struct world w;
+
+        begin_at(&w, FEATURE_LEVEL, texts[i][0]);
+        user_submits(&w, "db.service", ON_C "Announce=5432\n", LAUNCHED);
+        reports(&w, "c", "db.service", "active");
+        user_applies(&w, UNIT, texts[i][1]);
+        run_for(&w, 4000);
+        assert_int_equal(latest(&w)->state, ROLLOUT_PAUSED);
+        fails(&w, "c", "db.service", "failed");
+        reboots(&w, old);
+        assert_int_equal(assigned_revision(&w, old), 1);
+        world_done(&w);
+    }
+}
+
 /* ---- names and ports ---- */
 
 /* "a:8001 b:8002", or "none". Valid until the next call. */
@@ -603,6 +704,82 @@ static void a_machine_that_has_not_carried_out_an_update_keeps_its_port(void **s
     assert_string_equal(ports_of(&w, "http"), "none");
     assert_string_equal(ports_of(&w, "web"), "a:8002");
     world_done(&w);
+}
+
+static void a_held_back_copy_takes_its_port_only_where_it_runs(void **state)
+{
+    struct world w;
+
+    begin_at(&w, FEATURE_LEVEL, PLAIN EVERYWHERE OLD_ROLE "Announce=80\n");
+    gets_metadata(&w, "c", "role", "new");
+    user_applies(&w, UNIT, OTHER EVERYWHERE OLD_ROLE "Announce=81\nUpdateCanary=1\n");
+    run_for(&w, 8000);
+    user_submits(&w, "x.service", ON_B "Announce=80\n", LAUNCHED);
+    user_submits(&w, "y.service", ON_C "Announce=80\n", LAUNCHED);
+    assert_string_equal(placed_on(&w, "x.service"), "");
+    assert_string_equal(placed_on(&w, "y.service"), "c");
+    world_done(&w);
+}
+
+static void a_unit_waits_until_its_port_is_free(void **state)
+{
+    struct world w;
+
+    begin_at(&w, FEATURE_LEVEL, ON_A "UpdateWatchSec=5\nAnnounce=80\n");
+    user_submits(&w, "x.service", ON_A "Announce=80\n", LAUNCHED);
+    user_destroys(&w, UNIT);
+    assert_string_equal(placed_on(&w, "x.service"), "a");
+    assert_false(is_assigned(&w, "a", "x.service"));
+    assert_non_null(strstr(reason_of(&w, "x.service"), UNIT));
+    lets_go(&w, "a", UNIT);
+    assert_true(is_assigned(&w, "a", "x.service"));
+    world_done(&w);
+}
+
+/* The global unit runs regardless, so both have port 80. */
+static void only_a_new_port_moves_a_unit(void **state)
+{
+    static const char *const added[] = {"Conflicts=none.service\n", "Announce=more:81\n",
+                                        "Announce=more:82\n"};
+
+    for (size_t i = 0; i < ARRAY_SIZE(added); i++) {
+        _cleanup_(freep) char *text = xasprintf(OTHER "[X-Fleet]\nAnnounce=80\n%s", added[i]);
+        struct world w;
+
+        begin_at(&w, FEATURE_LEVEL, PLAIN "[X-Fleet]\nUpdateWatchSec=5\nAnnounce=80\n");
+        gets_metadata(&w, "a", "role", "web");
+        user_submits(&w, "g.service", WEB_ALL "Announce=80 other:82\n", LAUNCHED);
+        user_applies(&w, UNIT, text);
+        run_for(&w, 2000);
+        assert_string_equal(placed_on(&w, UNIT), i < 2 ? "a" : "b");
+        world_done(&w);
+    }
+}
+
+/* Each replica needs a machine of its own, and one machine is free. */
+static void the_next_replica_starts_first_on_the_freed_machine(void **state)
+{
+    static const char *const apart[] = {"Announce=80\n", "Announce=80\nUpdateParallel=2\n",
+                                        "Conflicts=web@*\n"};
+
+    for (size_t i = 0; i < ARRAY_SIZE(apart); i++) {
+        _cleanup_(freep) char *first = xasprintf(FIRST "UpdateOrder=start-first\n%s", apart[i]),
+                              *second = xasprintf(SECOND "UpdateOrder=start-first\n%s", apart[i]);
+        struct world w;
+
+        three_replicas(&w, first);
+        registers(&w, "d", NULL);
+        opens_session(&w, "d");
+        user_applies(&w, WEB, second);
+        reports(&w, "d", "web@1.service", "active");
+        advance(&w, 7000);
+        assert_string_equal(placed_on(&w, "web@2.service"), "a");
+        assert_false(is_assigned(&w, "a", "web@2.service"));
+        lets_go(&w, "a", "web@1.service");
+        assert_true(is_assigned(&w, "a", "web@2.service"));
+        assert_true(is_assigned(&w, "b", "web@2.service"));
+        world_done(&w);
+    }
 }
 
 /* ---- instances without a machine ---- */
@@ -705,9 +882,17 @@ int main(void)
         cmocka_unit_test(a_held_back_copy_reserves_what_its_revision_says),
         cmocka_unit_test(a_held_back_copy_starts_with_its_revision),
         cmocka_unit_test(a_new_leader_checks_whether_a_larger_revision_fits),
+        cmocka_unit_test(each_revision_chooses_its_machines),
+        cmocka_unit_test(a_new_conflict_stops_no_held_back_copy),
+        cmocka_unit_test(a_held_back_copy_keeps_its_conflicts),
+        cmocka_unit_test(an_old_copy_does_not_wait_for_new_needs),
         cmocka_unit_test(a_global_unit_announces_the_port_of_each_revision),
         cmocka_unit_test(the_old_copy_keeps_its_name_and_port),
         cmocka_unit_test(a_machine_that_has_not_carried_out_an_update_keeps_its_port),
+        cmocka_unit_test(a_held_back_copy_takes_its_port_only_where_it_runs),
+        cmocka_unit_test(a_unit_waits_until_its_port_is_free),
+        cmocka_unit_test(only_a_new_port_moves_a_unit),
+        cmocka_unit_test(the_next_replica_starts_first_on_the_freed_machine),
         cmocka_unit_test(a_new_leader_does_not_blame_the_revision),
         cmocka_unit_test(a_replica_added_later_does_not_fail_the_rollout),
         cmocka_unit_test(an_instance_that_lost_its_machine_later_does_not_fail_the_rollout),

@@ -19,7 +19,8 @@ struct costs {
     uint64_t start, report;
 };
 
-static void big_world(struct world *w, size_t machines, size_t units)
+/* A leader would make a plan for each new unit, so the units of a test are stored before it leads. */
+static void big_registry(struct world *w, size_t machines, size_t units)
 {
     char name[64];
 
@@ -33,11 +34,23 @@ static void big_world(struct world *w, size_t machines, size_t units)
         snprintf(name, sizeof name, "unit-%zu.service", i);
         user_starts(w, name);
     }
+}
+
+static void leads_all(struct world *w, size_t machines)
+{
+    char id[64];
+
     leads(w);
     for (size_t i = 0; i < machines; i++) {
-        snprintf(name, sizeof name, "%032zx", i + 1);
-        opens_unchecked_session(w, name, i + 1);
+        snprintf(id, sizeof id, "%032zx", i + 1);
+        opens_unchecked_session(w, id, i + 1);
     }
+}
+
+static void big_world(struct world *w, size_t machines, size_t units)
+{
+    big_registry(w, machines, units);
+    leads_all(w, machines);
 }
 
 static struct costs costs_of(size_t machines, size_t units)
@@ -230,11 +243,15 @@ static uint64_t costs_of_a_name(size_t names)
     struct world w;
     char name[64];
 
-    big_world(&w, 100, 0);
+    big_registry(&w, 100, 0);
     for (size_t i = 0; i < 2 * names; i++) {
+        char text[128];
+
         snprintf(name, sizeof name, "name-%zu@%zu.service", i / 2, i % 2);
-        user_submits(&w, name, PLAIN "[X-Fleet]\nAnnounce=http:80\n", LAUNCHED);
+        snprintf(text, sizeof text, PLAIN "[X-Fleet]\nAnnounce=http:%zu\n", 1024 + i);
+        user_submits(&w, name, text, LAUNCHED);
     }
+    leads_all(&w, 100);
     for (size_t i = 0; i < 100; i++) { /* Each machine watches a tenth of the names. */
         Fleet__WatchServices watch = FLEET__WATCH_SERVICES__INIT;
         char *added = name, id[40];
@@ -279,6 +296,35 @@ static void test_what_a_name_costs(void **state)
     assert_in_range(large, 1, 2 * small);
 }
 
+/* The steps for a start beside 'count' units with one port, most of which wait for a machine. */
+static uint64_t costs_of_a_port(size_t count)
+{
+    struct world w;
+    uint64_t begin;
+    char name[64];
+
+    big_registry(&w, 3, 0);
+    for (size_t i = 0; i < count; i++) {
+        snprintf(name, sizeof name, "web-%zu.service", i);
+        user_submits(&w, name, PLAIN "[X-Fleet]\nAnnounce=80\n", LAUNCHED);
+    }
+    leads_all(&w, 3);
+    assert_int_equal(w.placements, 3);
+    begin = steps;
+    user_starts(&w, "late.service");
+    begin = steps - begin;
+    world_done(&w);
+    return begin;
+}
+
+static void test_what_a_taken_port_costs(void **state)
+{
+    uint64_t small = costs_of_a_port(500), large = costs_of_a_port(2000);
+
+    print_message("500 units with one port: %ju steps; 2000: %ju\n", (uintmax_t)small, (uintmax_t)large);
+    assert_in_range(large, 1, 6 * small);
+}
+
 static void test_a_large_plan_is_carried_out_in_pieces(void **state)
 {
     struct world w;
@@ -297,6 +343,7 @@ int main(void)
         cmocka_unit_test(test_what_failures_cost),
         cmocka_unit_test(test_what_a_message_costs),
         cmocka_unit_test(test_what_a_name_costs),
+        cmocka_unit_test(test_what_a_taken_port_costs),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
