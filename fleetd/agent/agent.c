@@ -131,8 +131,13 @@ static void want_one(struct agent *agent, const struct agent_unit *wanted)
     unit->stop_ms = wanted->stop_ms;
     unit->named_batch = agent->batch;
     strlist_done(&unit->jobs);
-    for (size_t i = 0; i < wanted->job_count; i++)
+    for (size_t i = 0; i < wanted->job_count; i++) {
+        struct local_unit *job = agent_find(agent, wanted->jobs[i]);
+
         strlist_add(&unit->jobs, wanted->jobs[i]);
+        if (job != NULL && job->has_succeeded)
+            agent_unit_mark_dirty(agent, job); /* For placeholder_update_job(). */
+    }
     if (desired_of(wanted->desired) == AGENT_DESIRED_ABSENT) {
         want_absent(agent, unit);
         return;

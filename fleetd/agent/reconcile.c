@@ -366,6 +366,7 @@ static bool step_once(struct agent *agent)
     DL_FOREACH2 (agent->dirty, unit, dirty_next) {
         GROW(items, capacity, count + 1);
         agent_runs_update_unit(agent, unit);
+        placeholder_update_job(agent, unit);
         agent_lease_update_unit(agent, unit);
         agent_edit_check(agent, unit);
         items[count] = (struct agent_plan_item){

@@ -9,6 +9,7 @@ import subprocess
 from fleet import Cluster
 from lab import Host, wait_until
 from testing import Needs, lab_test
+from witness import assert_stays
 
 SHARED = True
 NEEDS = Needs(hosts=2)
@@ -181,3 +182,72 @@ def test_the_variables_of_needs_are_defaults(cluster: Cluster) -> None:
     wait_until(lambda: one.show("own.service", "Environment"), 15, "the new port", accept=lambda text: "SQL=83" in text)
     assert one.main_pid("own.service") == pid
     cluster.ctl(one, "destroy", "own.service", "db.service")
+
+
+@lab_test(long=True)
+def test_a_rollout_waits_for_a_need_that_it_adds(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    xfleet = ["[X-Fleet]", on(one), "UpdateWatchSec=100ms"]
+    write(one, "k/reader.service", "[Service]", SLEEPS, *xfleet)
+    cluster.ctl(one, "apply", "/root/k")
+    pid = one.main_pid("reader.service")
+    write(one, "k/cache.service", "[Service]", "ExecStartPre=/bin/sh -c 'until test -e /root/go; do sleep 0.1; done'", SLEEPS,
+          *xfleet, "Announce=6379")
+    write(one, "k/reader.service", "[Service]", "ExecStartPre=/bin/test -e /root/go", SLEEPS, *xfleet, "Needs=cache")
+    cluster.ctl(one, "apply", "--no-block", "/root/k")
+    wait_until(lambda: cluster.ctl(one, "list-rollouts", "--full", "reader.service").stdout, 15, "the rollout to wait",
+               accept=lambda text: "waiting for service cache" in text)
+    assert_stays(lambda: one.main_pid("reader.service") == pid, 2, "whether the old revision runs on")
+    one.write("/root/go", "")
+    cluster.ctl(one, "apply", "/root/k")
+    assert one.main_pid("reader.service") != pid and "CACHE_SERVICE_PORT=6379" in environment(one, "reader.service")
+    cluster.ctl(one, "destroy", "reader.service", "cache.service")
+
+
+def follower(cluster: Cluster) -> tuple[Host, Host]:
+    """The leader, and the other host."""
+    leader = cluster.wait_leader()
+    return leader, next(host for host in cluster.hosts if host is not leader)
+
+
+@lab_test(long=True, deadline_s=180)
+def test_a_unit_waits_only_for_a_while_after_a_short_reboot(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    leader, home = follower(cluster)
+    cluster.ctl(one, "start", write(one, "base.service", "[Service]", SLEEPS, "[X-Fleet]", on(leader), "Announce=5432"),
+                write(one, "api.service", "[Service]", SLEEPS, "[X-Fleet]", on(home), "Needs=base"))
+    cluster.ctl(one, "stop", "base.service")
+    home.power_cut()
+    home.boot()
+    cluster.wait_ready()
+    wait_until(lambda: cluster.ctl(one, "status", "api.service", check=False).stdout, 15, "api.service to wait",
+               accept=lambda text: "waiting for service base" in text)
+    assert cluster.where_truly("api.service") == []
+    wait_until(lambda: cluster.where_truly("api.service") == [home], 60, "api.service to start without its need")
+    cluster.ctl(one, "destroy", "api.service", "base.service")
+
+
+@lab_test(long=True, deadline_s=120)
+def test_a_required_job_runs_once_without_a_leader(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    leader, home = follower(cluster)
+    start_with_job(cluster, "lone", home, "Requires", on(home))
+    job = write_job(one, "lone-job.service", "until rm /root/end; do sleep 0.1; done", on(home))
+    cluster.ctl(one, "apply", "--no-block", job)
+    wait_until(lambda: runs(cluster, "lone-job") == 2, 15, "the job to run again")
+    leader.systemctl("kill", "-s", "STOP", "fleetd")
+    try:
+        home.write("/root/end", "")
+        wait_until(lambda: home.show("lone-job.service", "DropInPaths"), 15, "the agent to see the job's end",
+                   accept=lambda paths: "ended" in paths)
+        kill_and_wait(home, "lone.service")
+    finally:
+        leader.systemctl("kill", "-s", "CONT", "fleetd")
+    cluster.wait_ready()
+    cluster.ctl(one, "apply", job)
+    assert runs(cluster, "lone-job") == 2
+    home.write("/root/end", "")
+    cluster.ctl(one, "start", "lone-job.service")
+    assert runs(cluster, "lone-job") == 3
+    cluster.ctl(one, "destroy", "lone.service", "lone-job.service")
+    wait_until(lambda: home.run(["find", "/run/systemd/system", "-name", "lone*"]).stdout == "", 15, "all files to go")

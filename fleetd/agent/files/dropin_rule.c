@@ -11,8 +11,8 @@
 
 /* docs/design/agent.md gives the reason for each. */
 static const char *const allowed[] = {
-    "After",       "BindsTo",        "Environment", "FinalKillSignal", "KillMode",
-    "SendSIGKILL", "TimeoutStopSec", "TimeoutSec",  "Wants",
+    "After",    "BindsTo",     "ConditionPathExists", "Environment", "FinalKillSignal",
+    "KillMode", "SendSIGKILL", "TimeoutStopSec",      "TimeoutSec",  "Wants",
 };
 
 int dropin_rule_check(const char *text, size_t size, struct err *err)

@@ -3,13 +3,25 @@
 
 #include "fleetd/agent/jobs/placeholder.h"
 
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/log.h"
 #include "base/str.h"
+#include "fleetd/agent/jobs/systemd_runs.h"
 
 /* A restarted fleetd recognises placeholders by this text. HASH is its unit_hash(). */
 #define TEXT                                                                                          \
     "[Unit]\nDescription=Placeholder for a job that fleet runs only once\nConditionPathExists=!/\n\n" \
     "[Service]\nExecStart=/bin/true\n"
 #define HASH "ad00b49a425458d2839b3be918a3ea0dc471f5e3"
+
+#define ENDED_FILE "50-fleet-ended.conf"
+#define ENDED_TEXT "# Made by fleetd: this job has succeeded.\n[Unit]\nConditionPathExists=!/\n"
 
 bool placeholder_is(const struct local_unit *unit)
 {
@@ -55,6 +67,40 @@ void placeholder_add_names(const struct agent *agent, struct strlist *names)
                 !strlist_has(names, name))
                 strlist_add(names, name);
         }
+}
+
+static bool must_skip(const struct agent *agent, const struct local_unit *job)
+{
+    if (job->desired != AGENT_DESIRED_LAUNCHED || !job->has_succeeded ||
+        (job->watch != NULL && job->watch->has_timer))
+        return false;
+    for (const struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next)
+        if (is_assigned(unit) && strlist_has(&unit->jobs, job->name))
+            return true;
+    return false;
+}
+
+void placeholder_update_job(const struct agent *agent, struct local_unit *job)
+{
+    _cleanup_(freep) char *directory = NULL;
+    _cleanup_(closep) int fd = -EBADF;
+    struct err err = {0};
+    bool skip;
+    int r;
+
+    if (!agent_dropin_notes(&job->dropin) || job->busy || job->desired == AGENT_DESIRED_UNKNOWN)
+        return;
+    directory = xasprintf("%s/%s.d", agent->dropin_directory, job->name);
+    fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
+    skip = must_skip(agent, job);
+    if (fd < 0 || skip == (faccessat(fd, ENDED_FILE, F_OK, 0) == 0))
+        return;
+    r = skip ? agent_files_write(fd, ENDED_FILE, ENDED_TEXT, strlen(ENDED_TEXT), false, &err)
+             : agent_files_remove(fd, ENDED_FILE, &err);
+    if (r < 0)
+        agent_unit_log(job, LOG_WARNING, "%s", err_text(&err, r));
+    else if (job->stale == AGENT_STALE_NO)
+        job->stale = AGENT_STALE_UNKNOWN;
 }
 
 struct agent_unit placeholder_assignment(const char *name)
