@@ -14,6 +14,8 @@
 #include "fleetctl/wait/remaining.h"
 #include "fleetctl/wait/rollout.h"
 #include "fleetctl/wait/wait.h"
+#include "units/name.h"
+#include "units/requirements.h"
 
 static bool is_destroyed(const json_t *unit)
 {
@@ -155,6 +157,19 @@ static bool print_unchanged(const json_t *unit)
     return print_trouble(unit);
 }
 
+/* The response to a repeated request has no action, and the present state: a job may have ended since. */
+static bool is_repeated_job(const struct apply_files *files, const json_t *unit)
+{
+    const struct apply_file *file = apply_files_find(files, ctl_api_text(unit, "name"));
+    _cleanup_(requirements_freep) struct requirements *r = NULL;
+
+    if (file == NULL || json_object_get(unit, "action") != NULL || file->start.starter != NULL ||
+        file->start.is_implicit)
+        return false;
+    r = requirements_new(file->local->file, NULL);
+    return r->job.run_once && (r->has_replicas || !unit_name_is_template(file->name));
+}
+
 /* Prints what happens to each unit, and collects what to wait for. Returns the exit status for unchanged
  * units. */
 static int sort_replies(const struct apply_files *files, const json_t *replies, json_t *revisions,
@@ -181,7 +196,7 @@ static int sort_replies(const struct apply_files *files, const json_t *replies, 
             print_loaded(files, name, streq(action, "unchanged"));
         else if (streq(action, "unchanged") && json_object_get(unit, "waitsForNeeds") == NULL)
             good = print_unchanged(unit) && good;
-        else if (streq(state, "launched"))
+        else if (streq(state, "launched") || is_repeated_job(files, unit))
             strlist_add(started, name);
         else
             print_line("Unit %s is stored", name);
@@ -211,6 +226,25 @@ static int expand_templates(struct ctl *ctl, struct strlist *names, struct err *
     return r < 0 ? r : cluster_units_expand_templates(&stored, names, err);
 }
 
+/* Takes the jobs from 'started' that were removed before a repeated request got its response. */
+static int report_removed(const struct apply_files *files, const json_t *replies, struct strlist *started)
+{
+    int code = CTL_EXIT_DONE;
+    const json_t *unit;
+    size_t i;
+
+    json_array_foreach (replies, i, unit) {
+        const char *name = ctl_api_text(unit, "name");
+
+        if (json_object_get(unit, "generation") != NULL || !is_repeated_job(files, unit))
+            continue;
+        print_error("Unit %s was stored, but has been removed since: its result is unknown", name);
+        strlist_remove(started, name);
+        code = CTL_EXIT_UNKNOWN;
+    }
+    return code;
+}
+
 static int follow(struct ctl *ctl, const struct apply_files *files, const json_t *replies)
 {
     _cleanup_(json_decrefp) json_t *revisions = json_object();
@@ -222,6 +256,7 @@ static int follow(struct ctl *ctl, const struct apply_files *files, const json_t
         print_revisions(revisions);
         return code;
     }
+    code = rollout_worse_status(code, report_removed(files, replies, &started));
     r = started.count > 0 ? expand_templates(ctl, &started, &err) : 0;
     if (r < 0) {
         code = ctl_fail(&err, r, "Error waiting for units");

@@ -14,7 +14,7 @@ from testing import Needs, lab_test
 SHARED = True
 NEEDS = Needs(hosts=3)
 
-# Passes requests on to fleetd, but drops the response to the first change, once its unit has come and gone.
+# Passes requests on to fleetd, but drops the response to the first change, once the command in $UNTIL succeeds.
 LOSSY = r"""
 import os, socket, subprocess, sys, threading, time
 def copy(source, target, lose):
@@ -23,7 +23,7 @@ def copy(source, target, lose):
             open("/root/lost", "w").close()
             lose.set()
         if data.startswith(b"HTTP/") and lose.is_set():
-            while subprocess.run(["fleetctl", "cat", "once"], capture_output=True).returncode == 0:
+            while subprocess.run(os.environ["UNTIL"], shell=True, capture_output=True).returncode != 0:
                 time.sleep(0.1)
             break
         target.sendall(data)
@@ -42,10 +42,37 @@ sys.exit(subprocess.run(["fleetctl", "--endpoint=unix:///run/lossy.sock", "--req
 """
 
 
+def lose_response(host: Host, until: str, *words: str) -> subprocess.CompletedProcess[str]:
+    host.run(["rm", "-f", "/root/lost", "/run/lossy.sock"])
+    return host.run(["env", f"UNTIL={until}", "python3", "-c", LOSSY, *words], timeout=90, check=False)
+
+
+@lab_test(long=True, deadline_s=120)
+def test_apply_without_a_response_reports_what_has_failed_since(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+
+    def write(name: str, service: str, xfleet: str) -> str:
+        one.write(f"/root/{name}.service", f"[Service]\n{service}\n[X-Fleet]\n{xfleet}\n")
+        return f"/root/{name}.service"
+
+    policy = "UpdateWatchSec=1s\nUpdateOnFailure=rollback"
+    cluster.ctl(one, "apply", write("back", "ExecStart=/bin/sleep infinity", policy))
+    results = [lose_response(one, "fleetctl history back | grep failed", "apply", write("back", "ExecStart=/bin/false", policy))]
+    for name, command in (("bad", "false"), ("good", "true")):
+        results.append(lose_response(one, f"fleetctl list-unit-files --fields=unit,dstate | grep '{name}.*inactive'", "apply",
+                                     write(name, f"Type=oneshot\nExecStart=/bin/{command}", "RunOnce=yes")))
+    results.append(lose_response(one, "! fleetctl cat gone", "apply",
+                                 write("gone", "Type=oneshot\nExecStart=/bin/true", "RunOnce=yes\nRemoveAfterSec=1")))
+    cluster.ctl(one, "destroy", "back", "bad", "good")
+    assert [result.returncode == 0 for result in results] == [False, False, True, False], results
+    assert "its result is unknown" in results[3].stderr, results[3].stderr
+
+
 def test_run_without_a_response_runs_once(cluster: Cluster) -> None:
     one = cluster.hosts[0]
-    one.run(["python3", "-c", LOSSY, "run", "--no-block", "--unit=once", f"--machine={one.name}", "-p", "RemoveAfterSec=1",
-             "sh", "-c", "echo x >>/root/once"], timeout=90)
+    result = lose_response(one, "! fleetctl cat once", "run", "--no-block", "--unit=once", f"--machine={one.name}",
+                           "-p", "RemoveAfterSec=1", "sh", "-c", "echo x >>/root/once")
+    assert result.returncode == 0, result
     assert cluster.ctl(one, "cat", "once", check=False).returncode == 4
     assert (one.read("/root/lost"), one.read("/root/once")) == ("", "x\n")
 

@@ -37,10 +37,20 @@ static void set_replicas(json_t *json, const struct item *item, const struct reg
         http_json_set_count(json, "replicasBefore", item->replicas_before);
 }
 
-static json_t *item_json(const struct batch *batch, const struct item *item, bool repeated)
+/* The rollout that the client is to follow. That of a repeated request may have ended since 'version'. */
+static const struct registry_revision *find_rollout(const struct registry_unit *unit, uint64_t version,
+                                                    bool repeated)
+{
+    for (size_t i = 0; i < unit->revision_count && repeated; i++)
+        if (unit->revisions[i].since == version && unit->revisions[i].state != ROLLOUT_NONE)
+            return &unit->revisions[i];
+    return registry_rollout(unit);
+}
+
+static json_t *item_json(const struct batch *batch, const struct item *item, uint64_t version, bool repeated)
 {
     const struct registry_unit *unit = registry_unit(batch->registry, item->name);
-    const struct registry_revision *rollout = unit != NULL ? registry_rollout(unit) : NULL;
+    const struct registry_revision *rollout = unit != NULL ? find_rollout(unit, version, repeated) : NULL;
     json_t *json = json_object();
 
     http_json_set_text(json, "name", item->name);
@@ -83,7 +93,7 @@ static void answer_units(struct api_request *request, const struct batch *batch,
     json_t *json = json_object(), *units = json_array();
 
     for (size_t i = 0; i < batch->count; i++)
-        json_array_append_new(units, item_json(batch, &batch->items[i], repeated));
+        json_array_append_new(units, item_json(batch, &batch->items[i], version, repeated));
     for (size_t i = 0; i < batch->pruned.count; i++)
         json_array_append_new(units, json_pack("{s:s, s:b}", "name", batch->pruned.items[i], "destroyed", 1));
     if (batch->dry_run && !repeated)
