@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "fleetctl/labels.h"
 #include "fleetctl/output/output.h"
+#include "units/instances.h"
 #include "units/name.h"
 #include "units/requirements.h"
 
@@ -104,6 +105,30 @@ static char *find_template(struct ctl *ctl, const char *name)
     if (strchr(name, '@') != NULL || ctl_api_get(ctl->api, "units", template, &unit, NULL) < 0)
         return NULL;
     return xstrndup(template, (size_t)(suffix - name) + 1);
+}
+
+bool cluster_units_has_alias(const json_t *unit, const char *alias)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = cluster_units_options(unit);
+    _cleanup_(strlist_done) struct strlist aliases = {0};
+
+    instances_find_aliases(file, ctl_api_text(unit, "name"), &aliases);
+    return strlist_has(&aliases, alias);
+}
+
+char *cluster_units_find_aliased(struct ctl *ctl, const char *alias)
+{
+    _cleanup_(cluster_units_done) struct cluster_units stored = {.ctl = ctl, .units = json_object()};
+    struct err err = {0};
+    const char *name;
+    json_t *unit;
+
+    if (read_list(&stored, &err) < 0)
+        return NULL;
+    json_object_foreach (stored.units, name, unit)
+        if (cluster_units_has_alias(unit, alias))
+            return xstrdup(name);
+    return NULL;
 }
 
 void cluster_units_say_missing(struct ctl *ctl, const char *name)

@@ -46,6 +46,12 @@ void cluster_units_say_missing(struct ctl *ctl, const char *name);
  * the name or pattern and have the labels, in order. Names are not repeated. */
 int cluster_units_resolve(struct cluster_units *s, const char *arg, struct strlist *names, struct err *err);
 
+/* Whether a unit entity has this name in Alias=. */
+bool cluster_units_has_alias(const json_t *unit, const char *alias);
+
+/* Returns the name of a stored unit with this alias, or NULL. The caller owns it. Reads all units. */
+char *cluster_units_find_aliased(struct ctl *ctl, const char *alias);
+
 /* What patterns match. All but the first leave out templates. */
 enum cluster_units_meant {
     CLUSTER_UNITS_ALL,

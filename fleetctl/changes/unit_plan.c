@@ -11,6 +11,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetctl/changes/dropin_files.h"
+#include "fleetctl/changes/unit_directory.h"
 #include "fleetctl/output/output.h"
 #include "units/name.h"
 #include "units/requirements.h"
@@ -194,6 +195,23 @@ static bool file_is_global(const struct unit_file *file)
     return r->global;
 }
 
+/* Scripts make copies of a unit by links. But the name that "apply" has made an alias is taken. */
+static int check_link(struct unit_plan *c, const struct unit_plan_item *item, struct err *err)
+{
+    _cleanup_(freep) char *target = unit_directory_alias_of(item->path);
+    const json_t *unit = NULL;
+    const int r = target != NULL ? cluster_units_get(&c->stored, target, &unit, err) : 0;
+
+    if (r < 0 || target == NULL)
+        return r;
+    if (cluster_units_has_alias(unit, item->name))
+        return err_set(err, -EINVAL, "%s is an alias of %s: use that name", item->name, target);
+    say(&c->notes,
+        "WARNING: %s is a link to %s, but becomes a second unit (fleetctl apply makes it an alias)",
+        item->path, target);
+    return 0;
+}
+
 /* Plans a unit that is not stored: from its own file, the stored template, or the local template, in this
  * order. */
 static int plan_new(struct unit_plan *c, struct unit_plan_item *item, struct err *err)
@@ -201,8 +219,10 @@ static int plan_new(struct unit_plan *c, struct unit_plan_item *item, struct err
     const struct local_file *source = item->local;
     const json_t *template = NULL;
     char hash[UNIT_HASH_SIZE];
-    int r;
+    int r = check_link(c, item, err);
 
+    if (r < 0)
+        return r;
     if (source == NULL && item->template_name != NULL) {
         r = cluster_units_get(&c->stored, item->template_name, &template, err);
         if (r < 0)

@@ -71,12 +71,18 @@ static int find_units(struct journal *j, const struct strlist *args)
         r = cluster_units_resolve_all(&stored, &words, CLUSTER_UNITS_RUN, &j->units, &err);
     for (size_t i = 0; i < j->units.count && r == 0; i++) {
         const json_t *unit;
+        char *aliased;
 
         r = cluster_units_get(&stored, j->units.items[i], &unit, &err);
-        if (r == 0 && unit == NULL) {
+        if (r < 0 || unit != NULL)
+            continue;
+        aliased = cluster_units_find_aliased(j->ctl, j->units.items[i]);
+        if (aliased == NULL) {
             cluster_units_say_missing(j->ctl, j->units.items[i]);
             return CTL_EXIT_NO_UNIT;
         }
+        free(j->units.items[i]);
+        j->units.items[i] = aliased;
     }
     if (r < 0)
         return ctl_fail(&err, r, "Error retrieving unit %s", words.items[0]);

@@ -403,22 +403,35 @@ static void read_ahead(struct ctl *ctl, const struct strlist *names, size_t star
         unit_questions_send(ctl, "statuses", body, names, start, ANSWER_MS, known, NULL);
 }
 
-/* Adds the unit's state to 'answers', or prints it. */
-static int show_unit(struct ctl *ctl, const char *name, bool first, const json_t *known, json_t *answers)
+static int read_status(struct ctl *ctl, const char *name, json_t **ret, struct err *err)
 {
     _cleanup_(freep) char *escaped = ctl_api_escape(name),
                           *path = xasprintf("status/%s?lines=%d", escaped, ctl->options.lines);
+
+    *err = (struct err){0};
+    return ctl_read(ctl, path, ret, err);
+}
+
+/* Adds the unit's state to 'answers', or prints it. */
+static int show_unit(struct ctl *ctl, const char *name, bool first, const json_t *known, json_t *answers)
+{
+    _cleanup_(freep) char *aliased = NULL;
     _cleanup_(json_decrefp) json_t *answer = NULL;
     struct err err = {0};
+    bool is_missing;
     int r = 0;
 
     if (is_complete(known))
         answer = json_incref((json_t *)known);
     else
-        r = ctl_read(ctl, path, &answer, &err);
+        r = read_status(ctl, name, &answer, &err);
+    is_missing = r == -ENOENT && unit_questions_has_path(ctl, r);
+    aliased = is_missing ? cluster_units_find_aliased(ctl, name) : NULL;
+    if (aliased != NULL)
+        r = read_status(ctl, aliased, &answer, &err);
     if (!first && ctl->options.output == OUTPUT_TEXT)
         putchar('\n');
-    if (r == -ENOENT && unit_questions_has_path(ctl, r)) {
+    if (is_missing && r == -ENOENT) {
         cluster_units_say_missing(ctl, name);
         return CTL_EXIT_NO_UNIT;
     }

@@ -110,6 +110,16 @@ def test_an_alias_is_a_name(b: Bench) -> None:
     b.expect(["apply", "d"], 1, "", ["sql.service is an alias of pg.service, but the cluster has a unit of this name"])
 
 
+def test_other_commands_know_an_alias(b: Bench) -> None:
+    make(b, {"pg.service": SERVICE, "sql.service": "-> pg.service"})
+    b.expect(["start", "--no-block", "d/sql.service"], 0, None, ["WARNING: d/sql.service is a link to pg.service, but becomes"])
+    b.fake.add("pg.service", SERVICE + "[Install]\nAlias=sql.service\n", "launched")
+    b.expect(["start", "--no-block", "d/sql.service"], 1, "", ["sql.service is an alias of pg.service: use that name"])
+    for verb in ("status", "journal"):
+        assert b.run(verb, "sql") == b.run(verb, "pg"), verb
+    b.expect(["status", "db"], 4, "", "Unit db.service does not exist.\n")
+
+
 def test_dependency_directories_and_masks(b: Bench) -> None:
     units = applied(b, {"app.target": "[Unit]\nDescription=App\n", "a.service": SERVICE, "b.service": SERVICE,
                         "app.target.wants/a.service": "-> ../a.service", "app.target.requires/b.service": "../b.service",
