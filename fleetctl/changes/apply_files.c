@@ -82,6 +82,7 @@ static void file_done(struct apply_file *file)
     free(file->name);
     local_file_free(file->local);
     strlist_done(&file->links);
+    unit_file_free(file->start.stored);
     free(file->start.added);
     free(file->start.problem);
 }
@@ -332,7 +333,9 @@ static void warn(const struct reader *rd)
 {
     for (size_t i = 0; i < rd->others.count; i++) {
         const char *path = rd->others.items[i];
-        _cleanup_(freep) char *why = is_used(rd, path) ? NULL : unit_directory_why_unused(path);
+        /* After an error, a directory of drop-ins may belong to the unit that could not be read. */
+        const bool may_be_used = is_used(rd, path) || (rd->result < 0 && is_part_of_unit(path));
+        _cleanup_(freep) char *why = may_be_used ? NULL : unit_directory_why_unused(path);
 
         if (why != NULL)
             leave_out(path, why);
@@ -379,7 +382,7 @@ void apply_files_place(struct apply_files *files, bool may_add)
     }
 }
 
-const struct apply_file *apply_files_find(const struct apply_files *files, const char *name)
+struct apply_file *apply_files_find(const struct apply_files *files, const char *name)
 {
     const struct apply_file key = {.name = (char *)name};
 

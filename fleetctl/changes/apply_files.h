@@ -35,4 +35,4 @@ void apply_files_done(struct apply_files *files);
 void apply_files_place(struct apply_files *files, bool may_add);
 
 /* NULL: there is no such unit among the files. */
-const struct apply_file *apply_files_find(const struct apply_files *files, const char *name);
+struct apply_file *apply_files_find(const struct apply_files *files, const char *name);

@@ -7,7 +7,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "fleetctl/changes/cluster_units.h"
+#include "fleetctl/changes/missing_needs.h"
 #include "fleetctl/output/output.h"
 #include "units/name.h"
 #include "units/requirements.h"
@@ -98,6 +100,7 @@ int apply_request_read(struct apply_request *request, const struct ctl *ctl, con
 
     request->change.more = json_object();
     request->change.replies = json_array();
+    request->warned = json_object();
     if (read_options(&ctl->options, request->change.more) < 0)
         return CTL_EXIT_USAGE;
     request->files.prunes = ctl->options.prune;
@@ -115,6 +118,7 @@ void apply_request_done(struct apply_request *request)
 {
     apply_files_done(&request->files);
     json_decref(request->units);
+    json_decref(request->warned);
     json_decref(request->change.more);
     json_decref(request->change.replies);
 }
@@ -131,12 +135,37 @@ int apply_request_read_level(struct ctl *ctl, json_int_t *ret, struct err *err)
     return 0;
 }
 
-int apply_request_prepare(struct apply_request *request, const struct ctl *ctl, json_int_t level,
-                          struct err *err)
+/* Reads the stored units that an added line could move. */
+static int read_stored(struct apply_files *files, struct ctl *ctl, struct err *err)
 {
+    _cleanup_(cluster_units_done) struct cluster_units stored = {0};
+    _cleanup_(strlist_done) struct strlist names = {0};
+    int r;
+
+    starts_find_open(files->starts, &names);
+    r = cluster_units_init(&stored, ctl, names.count, err);
+    for (size_t i = 0; i < names.count && r == 0; i++) {
+        struct starts_unit *unit = &apply_files_find(files, names.items[i])->start;
+        const json_t *entity = NULL;
+
+        r = cluster_units_get(&stored, unit->name, &entity, err);
+        if (entity == NULL || unit->stored != NULL)
+            continue;
+        unit->stored = cluster_units_options(entity);
+        unit->is_launched = streq(ctl_api_text(entity, "desiredState"), "launched");
+    }
+    return r;
+}
+
+int apply_request_prepare(struct apply_request *request, struct ctl *ctl, json_int_t level, struct err *err)
+{
+    const int r = level >= LEVEL_EVENTS ? read_stored(&request->files, ctl, err) : 0;
+
     apply_files_place(&request->files, level == APPLY_LEVEL_UNKNOWN || level >= LEVEL_EVENTS);
     request->change.units = request->units = make_units(&request->files);
     request->is_whole = change_fits(request->units);
+    if (r < 0)
+        return r;
     if (ctl->options.prune && !request->is_whole)
         return refuse_prune(err);
     if (level >= LEVEL_ROLLOUTS)
@@ -148,15 +177,34 @@ int apply_request_prepare(struct apply_request *request, const struct ctl *ctl, 
 
 /* ---- sending ---- */
 
-static void print_warnings(const json_t *replies)
+static void print_warnings(struct apply_request *request, const json_t *replies)
 {
     const json_t *unit, *warning;
     size_t i, j;
 
     json_array_foreach (replies, i, unit)
-        json_array_foreach (json_object_get(unit, "warnings"), j, warning)
-            if (json_is_string(warning))
-                print_error("WARNING: %s: %s", ctl_api_text(unit, "name"), json_string_value(warning));
+        json_array_foreach (json_object_get(unit, "warnings"), j, warning) {
+            const char *text = json_string_value(warning);
+            _cleanup_(freep) char *line =
+                text != NULL ? xasprintf("%s: %s", ctl_api_text(unit, "name"), text) : NULL;
+
+            if (line == NULL || json_object_get(request->warned, line) != NULL)
+                continue;
+            print_error("WARNING: %s", line);
+            json_object_set_new_nocheck(request->warned, line, json_true());
+        }
+}
+
+/* Only the cluster knows whether a stored unit provides a need. A dry run tells before anything changes. */
+static int warn_of_needs(struct apply_request *request, struct ctl *ctl, struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *replies = json_array();
+    struct change_request dry = {
+        .units = request->units, .more = request->change.more, .dry_run = true, .replies = replies};
+    const int r = missing_needs_exist(&request->files) ? change_send(ctl->api, &dry, err) : 0;
+
+    print_warnings(request, replies);
+    return r;
 }
 
 /* An earlier version, or "start", has made a unit of a link. It would run beside the unit, and take its name
@@ -180,11 +228,13 @@ int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_
 {
     int r = check_aliases(&request->files, ctl, err);
 
+    if (r == 0 && !dry_run)
+        r = warn_of_needs(request, ctl, err);
     if (r < 0)
         return r;
     request->change.dry_run = dry_run;
     r = change_send(ctl->api, &request->change, err);
-    print_warnings(request->change.replies);
+    print_warnings(request, request->change.replies);
     return r;
 }
 

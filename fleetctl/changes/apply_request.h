@@ -12,6 +12,7 @@
 struct apply_request {
     struct apply_files files;
     json_t *units;
+    json_t *warned;               /* The cluster's warnings that were printed, as keys. */
     bool is_whole;                /* The units fit into one HTTP request. */
     struct change_request change; /* Its members are owned here. */
 };
@@ -23,8 +24,7 @@ void apply_request_done(struct apply_request *request);
 
 /* Completes the files and the request for a cluster of this feature level, or for the newest one. Fails with
  * a text if the request cannot be sent; the files are complete even then. */
-int apply_request_prepare(struct apply_request *request, const struct ctl *ctl, json_int_t level,
-                          struct err *err);
+int apply_request_prepare(struct apply_request *request, struct ctl *ctl, json_int_t level, struct err *err);
 
 /* Reads the cluster's feature level; 0 if fleetd is too old to tell. Fails like ctl_read(). */
 int apply_request_read_level(struct ctl *ctl, json_int_t *ret, struct err *err);

@@ -48,13 +48,43 @@ static bool check_needs(const char *unit, const struct strlist *needs, const jso
     return good;
 }
 
-bool missing_needs_check(const struct apply_files *files, bool warns)
+static json_t *find_provided(const struct apply_files *files)
 {
-    _cleanup_(json_decrefp) json_t *provided = json_object();
-    bool good = true;
+    json_t *provided = json_object();
 
     for (size_t i = 0; i < files->count; i++)
         add_provided(&files->items[i], provided);
+    return provided;
+}
+
+static bool has_all(const json_t *provided, const struct strlist *needs)
+{
+    for (size_t i = 0; i < needs->count; i++)
+        if (json_object_get(provided, needs->items[i]) == NULL)
+            return false;
+    return true;
+}
+
+bool missing_needs_exist(const struct apply_files *files)
+{
+    _cleanup_(json_decrefp) json_t *provided = find_provided(files);
+
+    for (size_t i = 0; i < files->count; i++) {
+        const struct apply_file *file = &files->items[i];
+        _cleanup_(requirements_freep) struct requirements *r =
+            requirements_new(file->local->file, file->name);
+
+        if (!has_all(provided, &r->service.needs) || !has_all(provided, &r->service.jobs))
+            return true;
+    }
+    return false;
+}
+
+bool missing_needs_check(const struct apply_files *files, bool warns)
+{
+    _cleanup_(json_decrefp) json_t *provided = find_provided(files);
+    bool good = true;
+
     for (size_t i = 0; i < files->count; i++) {
         const struct apply_file *file = &files->items[i];
         _cleanup_(requirements_freep) struct requirements *r =

@@ -120,6 +120,21 @@ def test_other_commands_know_an_alias(b: Bench) -> None:
     b.expect(["status", "db"], 4, "", "Unit db.service does not exist.\n")
 
 
+def test_a_missing_need_is_named_before_the_change(b: Bench) -> None:
+    files = {"a.service": SERVICE + "[X-Fleet]\nNeeds=db\n"}
+    make(b, files, reply=[{"name": "a.service", "warnings": ["Needs=db: nothing announces it"]}])
+    b.expect(["apply", "--no-block", "d"], 0, None, "WARNING: a.service: Needs=db: nothing announces it\n")
+    assert [body.get("dryRun") for body in b.posted()] == [True, None], b.posted()
+    applied(b, {**files, "db.service": SERVICE + "[X-Fleet]\nAnnounce=5432\n"})
+    assert len(b.posted()) == 1, b.posted()
+
+
+def test_a_broken_drop_in_is_named_once(b: Bench) -> None:
+    make(b, {"a.service": SERVICE, "a.service.d/x.conf": env("a").encode("utf-16")})
+    b.expect(["apply", "d"], 1, "",
+             "d/a.service: d/a.service.d/x.conf: it is encoded in UTF-16: save it as UTF-8\nd: nothing was changed\n")
+
+
 def test_dependency_directories_and_masks(b: Bench) -> None:
     units = applied(b, {"app.target": "[Unit]\nDescription=App\n", "a.service": SERVICE, "b.service": SERVICE,
                         "app.target.wants/a.service": "-> ../a.service", "app.target.requires/b.service": "../b.service",
@@ -205,6 +220,19 @@ def test_what_an_event_starts_is_loaded_beside_its_starter(b: Bench) -> None:
             if state != "launched" or added:
                 got[name] = " ".join([state, *added])
         assert got == wanted, (files, got)
+
+
+def test_a_launched_unit_is_not_drawn_to_its_starter(b: Bench) -> None:
+    for starter, text in (("a.socket", SOCKET), ("site.service", on_failure("a.service") + SERVICE)):
+        tie = fleet(f"MachineOf={starter}")
+        for stored, state, gets_line in ((SERVICE, "launched", False), (SERVICE, "loaded", True),
+                                         (SERVICE + tie, "launched", True)):
+            make(b, {starter: text, "a.service": SERVICE})
+            b.fake.add(starter, text, "launched")
+            b.fake.add("a.service", stored, state)
+            b.expect(["apply", "--no-block", "d"], 0, None, "" if gets_line else [f"place it with MachineOf={starter}"])
+            added = [line for _, lines in sent(b).values() for line in lines if line.startswith("MachineOf=")]
+            assert added == ([f"MachineOf={starter}"] if gets_line else []), (starter, stored, state, added)
 
 
 def test_a_missing_machine_of_is_named(b: Bench) -> None:

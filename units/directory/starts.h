@@ -15,6 +15,9 @@ struct starts_unit {
     const char *name;
     struct unit_file *file;
     bool is_implicit; /* An instance that has drop-ins but no file: it is started only if a unit names it. */
+    /* For the units of starts_find_open(): the file that the cluster has (NULL: none), and its state. */
+    struct unit_file *stored;
+    bool is_launched;
     /* Results. */
     const char *starter; /* The unit that starts this one on an event; NULL: this one is to be launched. */
     char *added;         /* The [X-Fleet] line that starts_place() has added to 'file', or NULL. */
@@ -29,6 +32,9 @@ struct starts *starts_new(struct starts_unit *const *units, size_t count);
 void starts_free(struct starts *starts);
 DEFINE_FREEP(struct starts, starts)
 
+/* Adds the names of the units whose 'stored' and 'is_launched' starts_place() reads. */
+void starts_find_open(const struct starts *starts, struct strlist *names);
+
 /* Keeps units together with their starters, by adding MachineOf= or Global=yes to their files. Sets 'problem'
- * where that is impossible, or not allowed by 'may_add'. */
+ * where that is impossible, would move a running unit, or is not allowed by 'may_add'. */
 void starts_place(struct starts *starts, bool may_add);

@@ -138,10 +138,33 @@ static bool follow(struct start_node *node, struct start_node *leader)
     return true;
 }
 
+static bool has_followed(const struct start_node *node, const struct start_node *leader)
+{
+    _cleanup_(freep) char *peer = peer_name(leader);
+    const struct unit_file *file = node->unit->stored;
+
+    for (size_t i = 0; i < file->count; i++)
+        if (streq(file->options[i].name, "MachineOf") && streq(file->options[i].value, peer))
+            return true;
+    return false;
+}
+
+/* Whether the cluster has both units without a tie, and the started one may be running. That is how older
+ * versions have applied them. */
+static bool run_apart(const struct start_edge *edge)
+{
+    const struct start_node *from = edge->from, *to = edge->to;
+
+    return from->unit->stored != NULL && to->unit->is_launched && !start_node_is_command(to) &&
+           !has_followed(to, from) && !has_followed(from, to);
+}
+
 /* A unit that is launched may be running, so only a socket may draw it to another machine. A timer, path or
  * socket runs anywhere, so it follows a unit that does not. */
 static bool bring_together(const struct start_edge *edge)
 {
+    if (run_apart(edge))
+        return false;
     if (!is_activation(edge))
         return edge->to->waits && follow(edge->to, edge->from);
     if (!fits_everywhere(edge->to) && follow(edge->from, edge->to))
@@ -182,6 +205,16 @@ static void place(const struct starts *starts, struct start_node *node, bool may
 
             set_problem(edge, line);
         }
+}
+
+void starts_find_open(const struct starts *starts, struct strlist *names)
+{
+    for (size_t i = 0; i < starts->count; i++)
+        for (const struct start_edge *edge = starts->nodes[i].in; edge != NULL; edge = edge->next_in)
+            if (!start_node_is_command(edge->to) && is_open(starts, edge)) {
+                strlist_add(names, edge->from->unit->name);
+                strlist_add(names, edge->to->unit->name);
+            }
 }
 
 void starts_place(struct starts *starts, bool may_add)

@@ -41,8 +41,8 @@ def lives(hosts: Iterable[Host], *patterns: str) -> dict[str, list[Life]]:
         for block in filter(None, answer.split("\n\n")):
             value = dict(line.split("=", 1) for line in block.strip().splitlines())
             if value["ActiveState"] in RUNNING:
-                life = Life(value["Id"], host.name, int(value["MainPID"]), value["InvocationID"],
-                            int(value["NRestarts"]))
+                life = Life(value["Id"], host.name, int(value.get("MainPID", 0)), value["InvocationID"],
+                            int(value.get("NRestarts", 0)))
                 found.setdefault(life.unit, []).append(life)
     return found
 
