@@ -28,6 +28,7 @@
 #include "raftstore/offline.h"
 #include "raftstore/registry/addresses.h"
 #include "raftstore/registry/clients.h"
+#include "raftstore/registry/job_state.h"
 #include "raftstore/registry/replicas.h"
 #include "tests/unit/support/deadline.h"
 #include "tests/unit/support/store-node.h"
@@ -801,6 +802,35 @@ static void test_a_store_with_a_scheduler(void **state)
     offline_log_done(&log);
 }
 
+/* Feature level 8: copies with their revisions, and jobs that others need. */
+static void test_a_store_with_copies(void **state)
+{
+    static const uint8_t cluster[CLUSTER_ID_SIZE] = {0x16, 0xce, 0x61, 0xbe, 0xeb, 0x1a, 0xe4, 0xea,
+                                                     0xa6, 0xf4, 0x34, 0xc2, 0xbb, 0xee, 0xd9, 0x13};
+    const struct registry_unit *api, *agent, *web;
+    struct offline_log log;
+    struct err err = {0};
+
+    if (offline_read(SOURCE_DIR "/tests/data/store-8", cluster, 0x199c013d758f8a8d, &log, &err) < 0)
+        fail_msg("%s", err.text);
+    assert_int_equal(registry_level(log.registry), 8);
+    api = registry_unit(log.registry, "api.service");
+    assert_int_equal(api->requirements->service.ports[0].port, 8002);
+    assert_int_equal(registry_requirements(api, registry_kept_copy(api)->content)->service.ports[0].port,
+                     8001);
+    agent = registry_unit(log.registry, "agent.service");
+    assert_int_equal(registry_reached_count(agent), 1);
+    assert_true(registry_is_held_back(agent, ""));
+    assert_int_equal(registry_job_state(log.registry, "seed.service"), JOB_SUCCEEDED);
+    assert_int_equal(registry_job_state(log.registry, "migrate.service"), JOB_FAILED);
+    web = registry_unit(log.registry, "web.service");
+    assert_true(web->has_run);
+    assert_true(registry_rollout(web)->paused_for_needs > 0);
+    assert_true(registry_unit(log.registry, "idle.service")->runs.stop > 0);
+    assert_true(registry_unit(log.registry, "tick.timer")->runs.calendar_wall_ms > 0);
+    offline_log_done(&log);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -818,6 +848,7 @@ int main(void)
         cmocka_unit_test(test_a_store_with_jobs),
         cmocka_unit_test(test_a_store_with_addresses),
         cmocka_unit_test(test_a_store_with_a_scheduler),
+        cmocka_unit_test(test_a_store_with_copies),
         cmocka_unit_test_setup_teardown(test_a_new_log_lives, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_power_cut_in_between, setup, teardown),
     };
