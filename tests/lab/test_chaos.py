@@ -163,7 +163,7 @@ def faulty(cluster: Cluster) -> Iterator[None]:
             faults.set_faults(host)
 
 
-@lab_test(deadline_s=120)
+@lab_test(deadline_s=120, long=True)
 def test_every_sync_of_the_leaders_disk_takes_half_a_second(cluster: Cluster) -> None:
     before = start_afresh(cluster)
     with faulty(cluster):
@@ -238,7 +238,7 @@ def disk_bytes(host: Host) -> int:
     return int(host.run(["du", "-sb", "/var/lib/fleet"]).stdout.split()[0])
 
 
-@lab_test(deadline_s=180)
+@lab_test(deadline_s=180, long=True)
 def test_one_broken_unit_among_500(cluster: Cluster) -> None:
     before = start_afresh(cluster)
     one = cluster.hosts[0]

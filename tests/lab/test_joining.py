@@ -115,7 +115,7 @@ def test_three_hosts_by_token(lab: Lab) -> None:
     assert one.run(["ls", "/var/lib/fleet/tls"]).stdout.split() == ["authority.crt", "host.crt", "host.key"]
 
 
-@lab_test(hosts=11, deadline_s=120)
+@lab_test(hosts=11, deadline_s=120, long=True)
 def test_ten_hosts_at_once(lab: Lab) -> None:
     """With a token for exactly ten, and one host too many."""
     cluster = by_hand(lab)
@@ -340,7 +340,7 @@ def test_what_a_removed_machine_stops_is_started_when_it_has_stopped(cluster: Cl
                accept=lambda status: "removed" in status or status.startswith("waiting: this host belongs to no cluster"))
 
 
-@lab_test(hosts=4, deadline_s=120)
+@lab_test(hosts=4, deadline_s=120, long=True)
 def test_a_machine_that_is_away_hears_it_when_it_is_back(cluster: Cluster) -> None:
     """And with its old certificate, put back by hand, it gets nowhere."""
     one, two, three, four = cluster.hosts

@@ -81,7 +81,7 @@ def changed_at(client: Host, count: int) -> float:
                             accept=lambda words: words[-1:] == [str(count)])[-2])
 
 
-@lab_test(deadline_s=90, conf={"agent_ttl": f"{TTL_S}s"})
+@lab_test(deadline_s=90, conf={"agent_ttl": f"{TTL_S}s"}, long=True)
 def test_how_long_an_old_answer_lasts(cluster: Cluster) -> None:
     leader, home, client = begin(cluster)
     # Without a unit that refers to it, systemd would forget the timestamps of a stopped web@2.
@@ -136,7 +136,7 @@ def used_ticks(hosts: list[Host]) -> list[int]:
     return [now - then for now, then in zip(read(), before)]
 
 
-@lab_test(deadline_s=90)
+@lab_test(deadline_s=90, long=True)
 def test_many_queries_do_not_disturb_fleetd(cluster: Cluster) -> None:
     leader, _, client = begin(cluster)
     client.systemctl("stop", "watch")

@@ -137,7 +137,7 @@ def rss_mib(host: Host) -> float:
     return int(status["VmRSS"].split()[0]) / 1024
 
 
-@lab_test(deadline_s=60)
+@lab_test(deadline_s=60, long=True)
 def test_idling_costs_next_to_nothing(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     write_service(one, "idle@.service")

@@ -140,7 +140,7 @@ def test_a_voter_that_is_lost_for_good_is_replaced(cluster: Cluster) -> None:
                    accept=lambda s: s.startswith(("follows", "has a session to the leader")))
 
 
-@lab_test(hosts=5, spare=2, conf={**CONF, "voters": "3"}, deadline_s=180)
+@lab_test(hosts=5, spare=2, conf={**CONF, "voters": "3"}, deadline_s=180, long=True)
 def test_only_promoted_hosts_get_a_copy_where_hosts_do_not_administer(cluster: Cluster) -> None:
     """A join token alone is not worth the authority's key, which is in the data."""
     def data(host: Host) -> str:
@@ -188,7 +188,7 @@ def test_a_voter_that_comes_back_in_time_keeps_its_vote(cluster: Cluster) -> Non
     wait_until(lambda: doing(cluster, leader), 20, "nothing to be under way", accept=lambda said: said == "")
 
 
-@lab_test(hosts=5, spare=4, conf=CONF, deadline_s=240)
+@lab_test(hosts=5, spare=4, conf=CONF, deadline_s=240, long=True)
 def test_growing_and_shrinking_under_load(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     spare = [host for host in cluster.lab.hosts if host not in cluster.hosts]
@@ -219,7 +219,7 @@ def test_growing_and_shrinking_under_load(cluster: Cluster) -> None:
     assert acknowledged > 100 and len(refused) * 50 < acknowledged, refused
 
 
-@lab_test(hosts=3, conf=CONF, deadline_s=120)
+@lab_test(hosts=3, conf=CONF, deadline_s=120, long=True)
 def test_leadership_is_transferred_under_load(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     running = start_jobs(cluster)
