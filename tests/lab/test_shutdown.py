@@ -183,14 +183,15 @@ def test_a_shutdown_that_is_given_up(cluster: Cluster) -> None:
     host = cluster.others_of(cluster.wait_leader())[0]
     others = cluster.others_of(host)
     # Somebody else's lock lasts longer than ours, and meanwhile the reboot becomes impossible.
-    other = host.popen(["systemd-inhibit", "--what=shutdown", "--mode=delay", "--who=other", "sleep", "3"])
+    other = host.popen(["systemd-inhibit", "--what=shutdown", "--mode=delay", "--who=other", "cat"],
+                       stdin=subprocess.PIPE)
     wait_until(lambda: "other" in host.run(["systemd-inhibit", "--list"]).stdout, 10, "the other lock")
     host.systemctl("reboot")
     host.systemctl("mask", "--runtime", "reboot.target")
     wait_until(lambda: sorted(lives([host], *NAMES)), 10, "all to have left", accept=lambda seen: not seen)
     assert cluster.state_of(host, host) == "shutting-down"
+    other.communicate()
     wait_until(lambda: fleetd_said(host, "The shutdown was canceled"), 10, "the end of it")
-    other.wait(10)
     back(cluster, host)
     before = wait_once_each(cluster.hosts, NAMES, 5)
     assert not of_host(before, host)  # Nothing goes back.
