@@ -10,23 +10,6 @@
 #include "constraints/room.h"
 #include "constraints/spread.h"
 
-bool planner_replaces(const struct planner *p, uint32_t a, uint32_t b)
-{
-    return p->cluster.units[a].circle != p->cluster.units[b].circle;
-}
-
-bool planner_has(const struct planner *p, uint32_t peer, uint32_t machine)
-{
-    const struct cluster_unit *unit;
-
-    if (peer == NONE)
-        return false;
-    unit = &p->cluster.units[peer];
-    if (unit->global)
-        return unit->active && planner_global(p, peer, machine)->applies;
-    return p->places[peer].machine == machine;
-}
-
 bool planner_moves_alone(const struct planner *p, uint32_t id)
 {
     const struct cluster_unit *unit = &p->cluster.units[id];

@@ -112,7 +112,11 @@ struct planner {
 
 /* For a unit 'a' that has 'b' in its Replaces: whether that counts, because they are not in the same circle.
  */
-bool planner_replaces(const struct planner *p, uint32_t a, uint32_t b);
+static inline bool planner_replaces(const struct planner *p, uint32_t a, uint32_t b)
+{
+    return p->cluster.units[a].circle != p->cluster.units[b].circle;
+}
+
 
 /* Whether fleet may move the unit without regard to others: none is tied to it (MachineOf=, Replaces=), and
  * it is not moving already. */
@@ -145,7 +149,18 @@ static inline size_t planner_load(const struct planner *p, uint32_t machine)
 }
 
 /* Whether the unit 'peer' is on the machine, or applies to it. False for NONE. */
-bool planner_has(const struct planner *p, uint32_t peer, uint32_t machine);
+static inline bool planner_has(const struct planner *p, uint32_t peer, uint32_t machine)
+{
+    const struct cluster_unit *unit;
+
+    if (peer == NONE)
+        return false;
+    unit = &p->cluster.units[peer];
+    if (unit->global)
+        return unit->active && planner_global(p, peer, machine)->applies;
+    return p->places[peer].machine == machine;
+}
+
 
 /* A unit whose kept or held back copy is on the machine, and conflicts with 'unit'; or NONE. */
 uint32_t planner_old_rival(const struct planner *p, const struct plan_unit *unit, uint32_t machine);

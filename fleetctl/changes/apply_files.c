@@ -340,8 +340,12 @@ static void warn(const struct reader *rd)
         if (why != NULL)
             leave_out(path, why);
     }
-    for (size_t i = 0; i < rd->files->count; i++)
-        file_warnings_print(rd->files, &rd->files->items[i], rd->said);
+    for (size_t i = 0; i < rd->files->count; i++) {
+        const struct apply_file *file = &rd->files->items[i];
+        _cleanup_(freep) char *other = file_warnings_neighbour(file);
+
+        file_warnings_print(file, other != NULL ? apply_files_find(rd->files, other) : NULL, rd->said);
+    }
 }
 
 int apply_files_read(struct apply_files *files, const struct strlist *args)

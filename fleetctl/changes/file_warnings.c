@@ -25,7 +25,7 @@ static struct local_file *read_neighbour(const char *path, const char *name)
 
 /* Returns the name of the service that the timer starts, or of the timer that would start the service; NULL:
  * the unit is neither. */
-static char *name_neighbour(const struct apply_file *file)
+char *file_warnings_neighbour(const struct apply_file *file)
 {
     const char *name = file->name;
 
@@ -37,10 +37,9 @@ static char *name_neighbour(const struct apply_file *file)
 }
 
 /* A timer and its service are compared once, with the timer, if both are among the files. */
-static void warn_of_jobs(const struct apply_files *files, const struct apply_file *file, json_t *said)
+static void warn_of_jobs(const struct apply_file *file, const struct apply_file *given, json_t *said)
 {
-    _cleanup_(freep) char *other_name = name_neighbour(file);
-    const struct apply_file *given = other_name != NULL ? apply_files_find(files, other_name) : NULL;
+    _cleanup_(freep) char *other_name = file_warnings_neighbour(file);
     _cleanup_(local_file_freep) struct local_file *read =
         other_name != NULL && given == NULL ? read_neighbour(file->local->path, other_name) : NULL;
     struct job_surroundings around = {.other_name =
@@ -58,8 +57,8 @@ static void warn_of_jobs(const struct apply_files *files, const struct apply_fil
     unit_warnings_done(&warnings);
 }
 
-void file_warnings_print(const struct apply_files *files, const struct apply_file *file, json_t *said)
+void file_warnings_print(const struct apply_file *file, const struct apply_file *neighbour, json_t *said)
 {
     local_file_warn(file->local, file->local->path, file->name, said);
-    warn_of_jobs(files, file, said);
+    warn_of_jobs(file, neighbour, said);
 }

@@ -173,7 +173,7 @@ static bool had_content(const struct history *history, ssize_t i, const char *ha
 }
 
 /* What the rollout of a global unit holds back has the generation before the unit's
- * (rollouts/global_units.h). */
+ * (raftstore/registry/copies.h). */
 static bool is_to_run(const struct history *history, ssize_t i, const struct sim_host *host)
 {
     const struct version *version = &history->versions[i];

@@ -155,13 +155,6 @@ static int check_destroy(const struct batch *batch, const struct item *item, str
     return 0;
 }
 
-const struct requirements *batch_requirements(const struct item *item)
-{
-    if (item->requirements != NULL)
-        return item->requirements;
-    return item->before != NULL ? item->before->requirements : NULL;
-}
-
 bool batch_rolls(const struct batch *batch, const struct item *item)
 {
     return (item->apply && !item->requirements->job.run_once) || batch_restarts_in_steps(batch, item);

@@ -88,15 +88,16 @@ static void find_down(const struct batch *batch, const struct registry_unit *tem
 
 int batch_check_scale(struct batch *batch, struct err *err)
 {
-    const struct item *first = NULL;
+    const char *first = NULL;
 
     for (size_t i = 0; i < batch->count && !batch->force && !batch->at_once; i++) {
-        const size_t surplus = count_surplus(&batch->items[i]);
+        const struct item *item = &batch->items[i];
+        const size_t surplus = count_surplus(item);
 
         if (surplus > 0)
-            find_down(batch, batch->items[i].before, surplus, &batch->down);
+            find_down(batch, item->before, surplus, &batch->down);
         if (first == NULL && batch->down.count > 0)
-            first = &batch->items[i];
+            first = item->name;
     }
     if (first == NULL)
         return 0;
@@ -104,5 +105,5 @@ int batch_check_scale(struct batch *batch, struct err *err)
         err, -EBUSY,
         "unit %s: running replicas would be removed while %s is not active; start it first, or use "
         "\"fleetctl scale --force\"",
-        first->name, batch->down.items[0]);
+        first, batch->down.items[0]);
 }
