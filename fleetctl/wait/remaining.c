@@ -12,6 +12,7 @@
 #include "units/update_policy.h"
 
 #define WATCH_MIN_MS 1000u
+#define WATCHES_MAX  3u
 #define POLL_MS      250u
 
 bool remaining_are_down(const struct ctl *ctl)
@@ -37,7 +38,8 @@ static uint64_t watch_ms_of(struct ctl *ctl, const char *name)
     return ms;
 }
 
-/* A program that cannot run is often active for a moment. So the request must be acceptable for a while. */
+/* A program that cannot run is often active for a moment. So the request must be acceptable for a while.
+ * CTL_EXIT_NOT_ACTIVE: it was not. */
 static int watch(struct ctl *ctl, const struct change_request *request, const struct strlist *names)
 {
     _cleanup_(json_decrefp) json_t *replies = json_array();
@@ -56,10 +58,8 @@ static int watch(struct ctl *ctl, const struct change_request *request, const st
         if (pause_ms(POLL_MS) < 0)
             return CTL_EXIT_INTERRUPTED;
         json_array_clear(replies);
-        if (change_send(ctl->api, &trial, &err) < 0 && remaining_are_down(ctl)) {
-            print_error("Not active after the start: %s (see \"fleetctl status\")", ctl_api_detail(ctl->api));
-            return CTL_EXIT_FAILED;
-        }
+        if (change_send(ctl->api, &trial, &err) < 0 && remaining_are_down(ctl))
+            return CTL_EXIT_NOT_ACTIVE;
     }
     return CTL_EXIT_DONE;
 }
@@ -69,20 +69,27 @@ int remaining_start(struct ctl *ctl, const struct change_request *request)
     _cleanup_(json_decrefp) json_t *changes = json_array(), *generations = json_object();
     _cleanup_(strlist_done) struct strlist names = {0};
     struct err err = {0};
-    int r, code;
+    int r, code = CTL_EXIT_NOT_ACTIVE;
 
     strlist_add_split(&names, ctl_api_detail(ctl->api), ' ');
     for (size_t i = 0; i < names.count; i++) {
-        print_line("Starting %s before other replicas are removed", names.items[i]);
+        print_line("Waiting for %s to be active before other replicas are removed", names.items[i]);
         json_array_append_new(changes, json_pack("{s:s, s:s, s:b}", "name", names.items[i], "desiredState",
                                                  "launched", "again", 1));
     }
     r = change_post(ctl->api, changes, generations, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error starting the remaining replicas");
-    code = wait_for_units(ctl, WAIT_START, &names, generations, NULL);
-    if (code == CTL_EXIT_DONE)
-        code = watch(ctl, request, &names);
+    /* A silent machine interrupts the watch, too. The next wait tells that from a failure. */
+    for (unsigned round = 0; round < WATCHES_MAX && code == CTL_EXIT_NOT_ACTIVE; round++) {
+        code = wait_for_units(ctl, WAIT_START, &names, generations, NULL);
+        if (code == CTL_EXIT_DONE)
+            code = watch(ctl, request, &names);
+    }
+    if (code == CTL_EXIT_NOT_ACTIVE) {
+        print_error("Does not stay active: %s (see \"fleetctl status\")", ctl_api_detail(ctl->api));
+        code = CTL_EXIT_FAILED;
+    }
     if (code != CTL_EXIT_DONE)
         print_error("Not scaled down: running replicas stay until the remaining ones are active. "
                     "\"fleetctl scale --force\" removes them anyway.");
