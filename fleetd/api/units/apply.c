@@ -67,6 +67,15 @@ bool apply_is_healthy(const struct registry *registry, const struct scheduler *s
     return registry_rollout_instance(registry, unit, 0) != NULL;
 }
 
+/* Whether a rollout has passed over the replica's failure, and the replica has fallen back since. */
+static bool has_fallen_back(const struct registry_unit *unit, const struct registry_unit *instance)
+{
+    const struct registry_revision *newest = registry_newest_revision(unit);
+
+    return newest != NULL && registry_rollout(unit) == NULL && newest->failed.count > 0 &&
+           instance->desired == UNIT_STATE_LAUNCHED && instance->content != unit->content;
+}
+
 char *apply_failure(const struct registry *registry, const struct scheduler *scheduler,
                     const struct registry_unit *unit, char **waiting)
 {
@@ -78,6 +87,10 @@ char *apply_failure(const struct registry *registry, const struct scheduler *sch
 
         if (instance->desired == UNIT_STATE_LOADED)
             continue;
+        if (has_fallen_back(unit, instance))
+            return xasprintf(
+                "%s runs an earlier revision, because the new one has failed (to retry: fleetctl restart %s)",
+                instance->name, unit->name);
         if (status->outcome == OUTCOME_FAILED)
             return xasprintf("%s has failed: %s", instance->name, status->reason);
         if (status->outcome == OUTCOME_UNPLACED && !instance->requirements->global)
