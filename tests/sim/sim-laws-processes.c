@@ -3,6 +3,7 @@
 #include <config.h>
 
 #include <assert.h>
+#include <string.h>
 
 #include "base/alloc.h"
 #include "fleetd/agent/state.h"
@@ -229,6 +230,7 @@ void sim_law_started(struct sim_host *host, struct sim_unit *unit)
                                                         : unit->generation;
     unit->since_generation = assigned->began_generation = unit->generation;
     assigned->began_ms = sim.now_ms;
+    memcpy(assigned->began_hash, unit->running_hash, sizeof assigned->began_hash);
     if (!sim_is_global(unit->name) &&
         !sim_rules(unit->text != NULL ? unit->hash : unit->running_hash, unit->name)->global)
         check_alone(host, unit);

@@ -77,6 +77,7 @@ struct assigned {
     uint64_t failed_ms;     /* The last failure of the unit's process there; 0: none. */
     /* The last start of a process of the unit there, and the generation for which it was. */
     uint64_t began_ms, began_generation;
+    char began_hash[UNIT_HASH_SIZE];
     UT_hash_handle hh;
 };
 

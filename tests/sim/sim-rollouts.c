@@ -112,8 +112,10 @@ static bool has_content(const struct sim_host *host, const char *unit)
 {
     const struct sim_unit *there = sim_systemd_unit(host, unit);
 
-    return there != NULL && there->running &&
-           sim_same_content(there->running_hash, registry_unit(laws.truth, unit)->content->hash);
+    /* The leader cannot know at once that the host has lost its power. */
+    return (there == NULL || there->running) &&
+           sim_same_content(sim_assigned(host, unit)->began_hash,
+                            registry_unit(laws.truth, unit)->content->hash);
 }
 
 /* Whether the unit has run on the host for nearly the watched time since that version: the leader's clock may

@@ -147,6 +147,10 @@ static void trigger(struct systemd *systemd, struct sim_unit *timer)
         return;
     }
     sim_note(systemd->host, "    %s elapses", timer->name);
+    if (service->text == NULL && registry_unit(sim_truth(), timer->name) != NULL &&
+        streq(registry_unit(sim_truth(), timer->name)->target, systemd->host->machine_id) &&
+        registry_unit(sim_truth(), service->name) == NULL)
+        sim_fail("law 22: %s starts %s, which was destroyed", timer->name, service->name);
     timer->awaits_service = true;
     signal_timer(systemd, timer);
     if (!is_down(service))

@@ -37,7 +37,7 @@
 #include "tests/unit/support/effort.h"
 
 #define SEEDS_IN_CHECK 200u
-#define SWARM_SEEDS    100u
+#define SWARM_SEEDS    150u
 #define LIAR_SEEDS     10u
 #define HUNDRED_HOSTS  875u /* A seed with a hundred hosts. */
 #define SHRINK_MAX     400u /* The number of runs. */
