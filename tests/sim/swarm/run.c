@@ -6,6 +6,7 @@
  * All deeds are drawn before the run begins, so that a run can be repeated without some of them. */
 #include <config.h>
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -50,6 +51,7 @@ uint64_t swarm_draw(uint64_t *state, uint64_t below)
 {
     uint64_t x = *state += 0x9e3779b97f4a7c15u; /* splitmix64 */
 
+    assert(below > 0);
     x = (x ^ x >> 30) * 0xbf58476d1ce4e5b9u;
     x = (x ^ x >> 27) * 0x94d049bb133111ebu;
     return (x ^ x >> 31) % below;
@@ -141,7 +143,7 @@ static const struct kind *draw_kind(const struct menu *menu, uint64_t *chance)
     unsigned drawn = (unsigned)swarm_draw(chance, menu->weight);
     size_t i = 0;
 
-    for (; drawn >= menu->kinds[i]->weight; i++)
+    for (; i + 1 < menu->count && drawn >= menu->kinds[i]->weight; i++)
         drawn -= menu->kinds[i]->weight;
     return menu->kinds[i];
 }
