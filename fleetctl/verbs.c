@@ -151,8 +151,9 @@ const struct verb verbs[] = {
      "labels, hostname.",
      0, ANY, NULL, LIST | OPTION_STATES | OPTION_LABEL, false, verb_list_unit_files},
     {"list-units", VERBS_UNITS, "[UNIT|PATTERN...]", "List units and their state on each machine",
-     "Fields: unit, machine, active, sub (the default), load, hash, result, error, labels, hostname.", 0, ANY,
-     NULL, LIST | OPTION_STATES | OPTION_LABEL, false, verb_list_units},
+     "Fields: unit, machine, active, sub (the default), load, hash, result, error, labels, revision, copy, "
+     "hostname, restarts.",
+     0, ANY, NULL, LIST | OPTION_STATES | OPTION_LABEL, false, verb_list_units},
     {"load", VERBS_UNITS, "UNIT|PATTERN...", "Place units on machines without starting them", CREATE_DETAIL,
      1, ANY, "No units given", CREATE | WAIT | OPTION_LABEL, false, verb_load},
     {"pause", VERBS_UPDATES, "UNIT|PATTERN...", "Pause rolling updates",

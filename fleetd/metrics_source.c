@@ -143,6 +143,7 @@ char *metrics_source_text(const struct parts *parts, const struct http_server *h
             codes[metrics.code_count++] = (struct metrics_code){status, count};
     }
     agent_each(worker_agent(parts->worker), count_local, &metrics);
+    metrics.local_restarts = agent_restart_count(worker_agent(parts->worker));
     if (leader_is_open(parts->leader))
         observe_cluster(parts, &metrics);
     observe_process(&metrics.process);

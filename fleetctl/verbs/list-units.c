@@ -110,6 +110,11 @@ static char *cell_revision(struct ctl *ctl, const json_t *entity)
     return revision > 0 ? xasprintf("%" JSON_INTEGER_FORMAT, revision) : xstrdup("");
 }
 
+static char *cell_restarts(struct ctl *ctl, const json_t *entity)
+{
+    return xasprintf("%" JSON_INTEGER_FORMAT, json_integer_value(json_object_get(entity, "restarts")));
+}
+
 static char *cell_machine(struct ctl *ctl, const json_t *entity)
 {
     return listing_legend(ctl, ctl_api_text(entity, "machineID"));
@@ -135,6 +140,8 @@ static json_t *state_to_json(struct ctl *ctl, const json_t *entity)
     json_object_set_new(json, "revision",
                         json_integer(json_integer_value(json_object_get(entity, "revision"))));
     json_object_set_new(json, "copy", json_string(ctl_api_text(entity, "copy")));
+    json_object_set_new(json, "restarts",
+                        json_integer(json_integer_value(json_object_get(entity, "restarts"))));
     return json;
 }
 
@@ -143,6 +150,7 @@ static const struct listing_field state_fields[] = {
     {"sub", cell_sub},           {"machine", cell_machine}, {"hash", cell_state_hash},
     {"result", cell_result},     {"error", cell_error},     {"labels", listing_labels},
     {"revision", cell_revision}, {"copy", cell_copy},       {"hostname", listing_hostname},
+    {"restarts", cell_restarts},
 };
 
 static const struct listing states = {state_fields, ARRAY_SIZE(state_fields), "unit,machine,active,sub",

@@ -16,9 +16,13 @@
 
 #define ROWS_MAX 10 /* For one list. */
 
+#define RESTART_SHOWN_S     600 /* How long a restart by Restart= is listed. */
+#define CRASH_LOOP_RESTARTS 2   /* With this many, such a unit makes the cluster degraded. */
+
 struct overview {
     json_t *machines, *units, *states, *members; /* Answers of the API; 'members' is a whole answer. */
     struct strlist failed, moving;               /* Failed units, and units that are starting or stopping. */
+    struct strlist restarted;                    /* Units that systemd has restarted recently. */
     struct strlist troubles;                     /* Problems, for the first line. */
     struct strlist unreachable;                  /* The host names that 'troubles' has already. */
     json_t *by_name;                             /* Name -> the item of 'units'. */
@@ -33,6 +37,7 @@ static void overview_done(struct overview *o)
     json_decref(o->members);
     strlist_done(&o->failed);
     strlist_done(&o->moving);
+    strlist_done(&o->restarted);
     strlist_done(&o->troubles);
     strlist_done(&o->unreachable);
     json_decref(o->by_name);
@@ -212,6 +217,30 @@ static void sort_states(struct overview *o)
     }
 }
 
+/* Fills in o->restarted. Returns whether a unit is in a crash loop. */
+static bool find_restarted(struct overview *o)
+{
+    const json_t *state;
+    bool loops = false;
+    size_t i;
+
+    json_array_foreach (o->states, i, state) {
+        const json_t *ago = json_object_get(state, "restartedSecondsAgo");
+        const json_int_t count = json_integer_value(json_object_get(state, "restarts"));
+        _cleanup_(freep) char *host = NULL;
+
+        if (!json_is_integer(ago) || json_integer_value(ago) > RESTART_SHOWN_S)
+            continue;
+        host = hostname_of(o, ctl_api_text(state, "machineID"));
+        strlist_take(&o->restarted, xasprintf("%s on %s, %" JSON_INTEGER_FORMAT
+                                              " time%s, last %" JSON_INTEGER_FORMAT "s ago",
+                                              ctl_api_text(state, "name"), host, count, count == 1 ? "" : "s",
+                                              json_integer_value(ago)));
+        loops = loops || count >= CRASH_LOOP_RESTARTS;
+    }
+    return loops;
+}
+
 /* Adds the jobs that have ended without success to o->failed. */
 static void add_failed_jobs(struct overview *o)
 {
@@ -349,6 +378,7 @@ static void print_units(struct overview *o)
     find_waiting(o, &waiting);
     print_line("      Units: %s", units);
     print_rows("Failed", &o->failed);
+    print_rows("Restarted", &o->restarted);
     print_rows("Waiting", &waiting);
     if (doing[0] != '\0')
         strlist_take(&o->moving, xasprintf("voters: %s", doing));
@@ -439,6 +469,8 @@ int overview_print(struct ctl *ctl)
         strlist_add(&o.troubles, "no leader");
     if (o.failed.count > 0)
         strlist_add(&o.troubles, "units have failed");
+    if (find_restarted(&o))
+        strlist_add(&o.troubles, "units keep restarting");
     if (has_unmet_needs(&o))
         strlist_add(&o.troubles, "units cannot start");
     troubles = join(&o.troubles);

@@ -246,6 +246,11 @@ static struct local_unit **sorted_units(const struct agent *agent, size_t *ret_c
     return sorted;
 }
 
+uint64_t agent_restart_count(const struct agent *agent)
+{
+    return agent->restart_count;
+}
+
 void agent_each(const struct agent *agent, void (*each)(const struct agent_report *report, void *data),
                 void *data)
 {

@@ -65,6 +65,8 @@ struct agent_report {
     bool gone;                    /* Nothing of the unit is left on this host: its last report. */
     const char *skipped;          /* The condition for which systemd has skipped the start, or "". */
     uint64_t run;                 /* The first bytes of systemd's InvocationID; 0: unknown. */
+    uint32_t restarts;            /* By Restart=. */
+    uint64_t restarted_wall_ms;   /* The latest of them; 0: unknown. */
     const struct agent_run *runs; /* Those that have ended, and that the leader is yet to note. */
     size_t run_count;
     const char
@@ -127,6 +129,9 @@ bool agent_owns(const struct agent *agent, const char *name);
  * report. */
 void agent_each(const struct agent *agent, void (*each)(const struct agent_report *report, void *data),
                 void *data);
+
+/* How often systemd has restarted units (Restart=) since the agent began. */
+uint64_t agent_restart_count(const struct agent *agent);
 
 /* Calls 'each' for every unit of the share, ordered by name. */
 void agent_wanted_each(const struct agent *agent,

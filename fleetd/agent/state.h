@@ -130,7 +130,9 @@ struct local_unit {
     bool reason_pending; /* The journal is being searched for the reason of 'error': the report waits. */
     bool reason_known;   /* 'error' has the reason that was found in the journal. */
     uint64_t run;        /* The first bytes of systemd's InvocationID; 0: unknown. */
-    char *skipped;       /* The condition for which systemd has skipped the start; NULL: none. */
+    uint32_t restarts;   /* systemd's NRestarts, as last signalled. */
+    uint64_t restarted_wall_ms; /* When it last rose; 0: unknown. */
+    char *skipped;              /* The condition for which systemd has skipped the start; NULL: none. */
 
     /* systemd's view of the unit. */
     bool known;           /* The states are current. */
@@ -203,12 +205,13 @@ struct agent {
     void *done_data;
 
     struct bus *bus;
-    sd_bus *sd;     /* NULL: not connected. */
-    bool direct;    /* The connection leads to systemd itself, not to a message bus. */
-    bool attached;  /* systemd has answered on this connection. */
-    bool reloading; /* systemd is reloading. */
-    char *owner;    /* systemd's unique name on a message bus. */
-    sd_bus_slot *matches[6];
+    sd_bus *sd;             /* NULL: not connected. */
+    bool direct;            /* The connection leads to systemd itself, not to a message bus. */
+    bool attached;          /* systemd has answered on this connection. */
+    bool reloading;         /* systemd is reloading. */
+    char *owner;            /* systemd's unique name on a message bus. */
+    uint64_t restart_count; /* The restarts by Restart= of all units, since fleetd began. */
+    sd_bus_slot *matches[7];
     struct systemd_call *calls;
     struct agent_trial trial;
     uint64_t timer_trial; /* The generation of the timer that systemd is trying; 0: none. */

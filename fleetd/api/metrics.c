@@ -143,6 +143,8 @@ static void add_cluster(struct strbuf *out, const struct metrics *m)
                m->units_unplaced);
     add_by(out, "fleet_local_units", "gauge", "Units on this machine, by systemd active state.", "active",
            active_words, m->local, METRICS_ACTIVE_COUNT);
+    add_single(out, "fleet_local_restarts_total", "counter",
+               "Restarts by systemd (Restart=) of units on this machine.", m->local_restarts);
     add_single(out, "fleet_systemd_connected", "gauge", "Whether this host's systemd can be reached.",
                m->systemd);
 }

@@ -84,8 +84,9 @@ struct metrics {
     uint64_t machines_registered;
     uint64_t machines[METRICS_MACHINE_COUNT]; /* Known only to the leader. */
     uint64_t machines_cordoned, machines_draining;
-    uint64_t units[UNIT_STATE_COUNT];     /* By desired state. */
-    uint64_t units_unplaced;              /* Without a machine, although they should have one. */
+    uint64_t units[UNIT_STATE_COUNT]; /* By desired state. */
+    uint64_t units_unplaced;          /* Without a machine, although they should have one. */
+    uint64_t local_restarts;
     uint64_t local[METRICS_ACTIVE_COUNT]; /* Units on this host, by systemd's state. */
     uint64_t connections;
     const struct metrics_code *codes; /* HTTP responses by status. */

@@ -137,7 +137,8 @@ bool report_equals(const struct scheduler_report *report, const Fleet__UnitRepor
            report->generation == message->generation && report->asked == message->asked &&
            text_equals(report->skipped, message->skipped, REPORT_ERROR_MAX) &&
            report->launched == message->launched && report->run == message->run &&
-           run_equals(&report->present_run, &run) && timer_equals(report, message->timer);
+           report->restarts == message->restarts && run_equals(&report->present_run, &run) &&
+           timer_equals(report, message->timer);
 }
 
 static char *text_keep(const char *reported, size_t max)
@@ -159,6 +160,8 @@ void report_set(struct scheduler_report *report, const Fleet__UnitReport *messag
         .asked = message->asked,
         .launched = message->launched,
         .run = message->run,
+        .restarts = message->restarts,
+        .restarted_wall_ms = message->restarted_wall_ms,
         .skipped = text_keep(message->skipped, REPORT_ERROR_MAX),
         .present_run = run_of(message),
     };

@@ -28,6 +28,8 @@ struct scheduler_report {
     uint64_t run;  /* Another one for each start of the unit; 0: unknown. */
     char *skipped; /* The condition that kept systemd from starting the unit ("ConditionPathExists=/x"), or
                       "". */
+    uint32_t restarts;          /* By Restart=. */
+    uint64_t restarted_wall_ms; /* The latest of them, by the machine's clock; 0: unknown. */
     struct scheduler_run present_run;
     struct registry_timer timer; /* Of a timer: its last run there, */
     uint64_t timer_next_wall_ms; /* when it elapses next, */

@@ -72,6 +72,8 @@ static Fleet__UnitReport *report_message(const struct agent_report *report)
     message->asked = report->asked;
     message->gone = report->gone;
     message->run = report->run;
+    message->restarts = report->restarts;
+    message->restarted_wall_ms = report->restarted_wall_ms;
     message->skipped = xstrdup(report->skipped);
     message->n_ended_runs = report->run_count;
     message->ended_runs = xcalloc(report->run_count, sizeof *message->ended_runs);

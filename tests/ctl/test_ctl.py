@@ -1118,7 +1118,7 @@ def test_list_fields_are_checked_first(b: Bench) -> None:
     for fields, wrong in (("unit,Machine", "Machine"), ("unit,,sub", ""), ("unit,", "")):
         b.expect(["list-units", "--fields", fields], 2, "",
                  f'Invalid key in output format: "{wrong}" '
-                 "(valid keys: unit, load, active, sub, machine, hash, result, error, labels, revision, copy, hostname)\n")
+                 "(valid keys: unit, load, active, sub, machine, hash, result, error, labels, revision, copy, hostname, restarts)\n")
     assert b.fake.log == []
 
 

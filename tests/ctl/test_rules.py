@@ -178,7 +178,7 @@ RULES: list[tuple[str, list[str], int, Wanted, Wanted]] = [
     ("1.8 no fields; exits 2 on purpose", ["list-units", "--fields="], 2, "", "Must define output format\n"),
     ("1.8 unknown field; exits 2 on purpose", ["list-units", "--fields=unit,Unit"], 2, "",
      'Invalid key in output format: "Unit" (valid keys: unit, load, active, sub, machine, hash, result, error, labels, '
-     'revision, copy, hostname)\n'),
+     'revision, copy, hostname, restarts)\n'),
     ("1.8 a field may repeat", ["list-unit-files", "--no-legend", "--fields=unit,unit", "g"], 0,
      "g.service\tg.service\n", ""),
     ("1.8 one column has no tabs", ["list-unit-files", "--fields=unit", "g"], 0, "UNIT\ng.service\n", ""),

@@ -77,3 +77,18 @@ def test_a_pinned_unit_returns_with_its_drained_machine(cluster: Cluster) -> Non
     wait_until(lambda: home.is_active("db.service"), 30, "the unit to return")
     cluster.ctl(leader, "destroy", "db")
     cluster.ctl(leader, "uncordon", home.name)
+
+
+def test_a_crash_loop_is_visible(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    command = '/bin/sh -c "echo >>/run/starts; test $$(wc -l </run/starts) -gt 3 && exec sleep infinity; sleep 0.2; exit 1"'
+    cluster.ctl(one, "start", write_service(one, "crashy.service", {"MachineID": one.name}, command, {"Restart": "always"}))
+    wait_until(lambda: cluster.ctl(one, "list-units", "--no-legend", "--fields=active,restarts", "crashy").stdout.split(), 10,
+               "three restarts", accept=lambda row: row == ["active", "3"])
+    status = cluster.ctl(one, "status").stdout
+    assert "units keep restarting" in status and f"Restarted: crashy.service on {one.name}, 3 times" in status, status
+    metrics = one.run(["curl", "-s", "--unix-socket", "/run/fleet.sock", "http://fleet/metrics"]).stdout
+    assert "fleet_local_restarts_total 3\n" in metrics, metrics
+    cluster.ctl(one, "restart", "crashy")
+    wait_until(lambda: cluster.ctl(one, "status").stdout, 10, "a healthy cluster", accept=lambda text: "Restarted" not in text)
+    cluster.ctl(one, "destroy", "crashy")

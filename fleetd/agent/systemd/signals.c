@@ -10,6 +10,7 @@
 #include "base/hex.h"
 #include "base/log.h"
 #include "base/str.h"
+#include "base/times.h"
 #include "fleetd/agent/files/edited_files.h"
 #include "fleetd/agent/jobs/recorder.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
@@ -221,34 +222,59 @@ static int on_properties(sd_bus_message *m, void *data, sd_bus_error *ret_error)
     return 0;
 }
 
-/* Reads LastTriggerUSec; 0: the timer has not run since it was started. */
-static uint64_t read_last_trigger(sd_bus_message *m)
+/* Reads one property of PropertiesChanged. Returns false if the signal does not have it. */
+static bool read_property(sd_bus_message *m, const char *wanted, const char *type, void *ret)
 {
-    uint64_t last_us = 0;
     const char *name;
 
     if (sd_bus_message_skip(m, "s") < 0 || sd_bus_message_enter_container(m, 'a', "{sv}") < 0)
-        return 0;
-    while (sd_bus_message_enter_container(m, 'e', "sv") > 0)
-        if (sd_bus_message_read(m, "s", &name) < 0 ||
-            (streq(name, "LastTriggerUSec") ? sd_bus_message_read(m, "v", "t", &last_us)
-                                            : sd_bus_message_skip(m, "v")) < 0 ||
-            sd_bus_message_exit_container(m) < 0)
-            return 0;
-    return last_us;
+        return false;
+    while (sd_bus_message_enter_container(m, 'e', "sv") > 0 && sd_bus_message_read(m, "s", &name) >= 0) {
+        if (streq(name, wanted))
+            return sd_bus_message_read(m, "v", type, ret) >= 0;
+        if (sd_bus_message_skip(m, "v") < 0 || sd_bus_message_exit_container(m) < 0)
+            break;
+    }
+    return false;
+}
+
+/* The unit of fleet that a signal of systemd is about, or NULL. */
+static struct local_unit *signalled_unit(struct agent *agent, sd_bus_message *m)
+{
+    _cleanup_(freep) char *name = NULL;
+    struct local_unit *unit;
+
+    if (!is_from_systemd(agent, m) || sd_bus_path_decode(sd_bus_message_get_path(m), UNIT_PATH, &name) <= 0)
+        return NULL;
+    unit = agent_find(agent, name);
+    return unit != NULL && !unit->is_host_unit ? unit : NULL;
 }
 
 static int on_timer(sd_bus_message *m, void *data, sd_bus_error *ret_error)
 {
-    _cleanup_(freep) char *name = NULL;
-    struct agent *agent = data;
-    struct local_unit *unit;
+    struct local_unit *unit = signalled_unit(data, m);
+    uint64_t last_us; /* 0: the timer has not run since it was started. */
 
-    if (!is_from_systemd(agent, m) || sd_bus_path_decode(sd_bus_message_get_path(m), UNIT_PATH, &name) <= 0)
+    if (unit != NULL)
+        agent_timer_triggered(data, unit, read_property(m, "LastTriggerUSec", "t", &last_us) ? last_us : 0);
+    return 0;
+}
+
+static int on_service(sd_bus_message *m, void *data, sd_bus_error *ret_error)
+{
+    struct agent *agent = data;
+    struct local_unit *unit = signalled_unit(agent, m);
+    uint32_t restarts;
+
+    if (unit == NULL || !read_property(m, "NRestarts", "u", &restarts) || restarts == unit->restarts)
         return 0;
-    unit = agent_find(agent, name);
-    if (unit != NULL && !unit->is_host_unit)
-        agent_timer_triggered(agent, unit, read_last_trigger(m));
+    /* In other states the number is from before the agent began, or was reset. */
+    if (restarts > unit->restarts && str_has_prefix(unit->sub_state, "auto-restart")) {
+        unit->restarted_wall_ms = wall_ms();
+        agent->restart_count++;
+    }
+    unit->restarts = restarts;
+    agent_unit_mark_unreported(agent, unit);
     return 0;
 }
 
@@ -309,6 +335,9 @@ int systemd_signals_match(struct agent *agent, sd_bus *sd)
         {"interface='org.freedesktop.DBus.Properties',member='PropertiesChanged',path_namespace='" UNIT_PATH
          "',arg0='" SYSTEMD ".Timer'",
          on_timer},
+        {"interface='org.freedesktop.DBus.Properties',member='PropertiesChanged',path_namespace='" UNIT_PATH
+         "',arg0='" SYSTEMD ".Service'",
+         on_service},
     };
     int r = 0;
 

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/cleanup.h"
+#include "base/times.h"
 #include "fleetd/api/labels.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
@@ -38,6 +39,13 @@ static json_t *state_json(const struct registry *registry, const char *unit, con
     http_json_set_text(json, "result", report->result);
     http_json_set_text(json, "error", report->error);
     http_json_set_text(json, "skipped", report->skipped);
+    if (report->restarts > 0) {
+        const int64_t ago_ms = (int64_t)wall_ms() - (int64_t)(report->restarted_wall_ms & INT64_MAX);
+
+        http_json_set_count(json, "restarts", report->restarts);
+        if (report->restarted_wall_ms != 0)
+            http_json_set_count(json, "restartedSecondsAgo", ago_ms > 0 ? (uint64_t)ago_ms / 1000 : 0);
+    }
     if (known != NULL)
         set_copy(json, registry, known, machine_id, report);
     api_labels_set(json, known);
