@@ -354,6 +354,18 @@ static void say_not_asked(const struct journal *j, size_t lines)
     }
 }
 
+/* Whether a machine of a named unit could not be read. Those of removed replicas do not count. */
+static bool lacks_past_machine(const struct journal *j)
+{
+    const json_t *machine;
+    size_t i;
+
+    json_array_foreach (j->not_asked, i, machine)
+        if (strlist_has(j->units, ctl_api_text(machine, "name")))
+            return true;
+    return false;
+}
+
 int journal_reader_print(struct ctl *ctl, const struct journal_query *query)
 {
     _cleanup_(journal_done) struct journal j = {.ctl = ctl,
@@ -372,6 +384,8 @@ int journal_reader_print(struct ctl *ctl, const struct journal_query *query)
 
     if (r == 0)
         say_not_asked(&j, query->all ? SIZE_MAX : lines);
+    if (query->may_be_absent && (r == -ENOENT || r == -ENOTSUP || (r == 0 && j.machines == 0)))
+        return CTL_EXIT_NO_UNIT;
     if (r == 0 && j.machines == 0 && query->machine_id != NULL) {
         print_error("%s does not have unit %s. Reading the journal of a unit that has left a machine "
                     "requires the operator role and a leader with fleet 2.2.0 or newer",
@@ -392,6 +406,5 @@ int journal_reader_print(struct ctl *ctl, const struct journal_query *query)
     }
     if (r < 0)
         return ctl_fail(&err, r, "Error reading the journal of unit %s", first);
-    return j.reached < j.machines || (query->all && json_array_size(j.not_asked) > 0) ? CTL_EXIT_FAILED
-                                                                                      : CTL_EXIT_DONE;
+    return j.reached < j.machines || (query->all && lacks_past_machine(&j)) ? CTL_EXIT_FAILED : CTL_EXIT_DONE;
 }

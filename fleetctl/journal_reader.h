@@ -19,6 +19,8 @@ struct journal_query {
     const char *machine_name; /* That machine's name in messages. */
     size_t lines;
     bool all; /* All entries instead of the last 'lines'; needs 'search'. */
+    /* If there is no such journal, the result is CTL_EXIT_NO_UNIT, and the caller says why. */
+    bool may_be_absent;
 };
 
 /* The options --output, --follow and --run apply. Prints errors, too. Returns an enum ctl_exit. */

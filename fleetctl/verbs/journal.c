@@ -27,6 +27,8 @@ struct journal {
     json_t *patterns;    /* With --follow: the arguments that further units can come to match. */
     json_t *search;      /* See struct journal_query. */
     json_t *machine_ids; /* The ID of --machine, or nothing. */
+    size_t templates;    /* How many of 'units' are templates that stand for their removed replicas. */
+    bool has_missing;    /* One of 'units' does not exist. The machines may still have its entries. */
 };
 
 static void journal_done(struct journal *j)
@@ -47,6 +49,29 @@ static void find_patterns(struct journal *j, const struct strlist *words)
         if (is_pattern || unit_name_is_template(name))
             json_array_append_new(j->patterns, json_string(name));
     }
+}
+
+/* Adds the named templates that have replicas. The leader replaces them with their removed replicas. */
+static int add_templates(struct journal *j, struct cluster_units *stored, const struct strlist *words,
+                         struct err *err)
+{
+    for (size_t i = 0; i < words->count && j->units.count < API_UNITS_ASKED_MAX; i++) {
+        _cleanup_(freep) char *name = unit_name_mangle(words->items[i]);
+        const json_t *unit;
+        int r;
+
+        if (cluster_units_is_choice(j->ctl, words->items[i]) || !unit_name_is_template(name) ||
+            strlist_has(&j->units, name))
+            continue;
+        r = cluster_units_get(stored, name, &unit, err);
+        if (r < 0)
+            return r;
+        if (json_object_get(unit, "replicas") != NULL) {
+            strlist_add(&j->units, name);
+            j->templates++;
+        }
+    }
+    return 0;
 }
 
 /* Finds the units of the arguments and of --unit. */
@@ -79,11 +104,16 @@ static int find_units(struct journal *j, const struct strlist *args)
         aliased = cluster_units_find_aliased(j->ctl, j->units.items[i]);
         if (aliased == NULL) {
             cluster_units_say_missing(j->ctl, j->units.items[i]);
-            return CTL_EXIT_NO_UNIT;
+            if (j->ctl->options.past_run != 0 || j->ctl->options.follow)
+                return CTL_EXIT_NO_UNIT;
+            j->has_missing = true;
+            continue;
         }
         free(j->units.items[i]);
         j->units.items[i] = aliased;
     }
+    if (r == 0 && j->ctl->options.past_run == 0 && (j->units.count > 0 || !j->ctl->options.follow))
+        r = add_templates(j, &stored, &words, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error retrieving unit %s", words.items[0]);
     if (j->units.count > API_UNITS_ASKED_MAX) {
@@ -145,7 +175,8 @@ static int read_search(struct journal *j, bool all, struct err *err)
     int r;
 
     if (!all && j->units.count == 1 && o->since == NULL && o->until == NULL && o->grep == NULL &&
-        o->priority == NULL && o->past_run == 0 && json_array_size(j->patterns) == 0)
+        o->priority == NULL && o->past_run == 0 && json_array_size(j->patterns) == 0 && j->templates == 0 &&
+        !j->has_missing)
         return 0;
     if (o->past_run != 0 && j->units.count > 1)
         return err_set(err, -EINVAL, "--run needs exactly one unit, but %zu are selected", j->units.count);
@@ -199,11 +230,15 @@ int verb_journal(struct ctl *ctl, const struct strlist *args)
         print_error("%s", err.text);
         return CTL_EXIT_USAGE;
     }
-    return journal_reader_print(
+    code = journal_reader_print(
         ctl, &(struct journal_query){.units = &j.units,
                                      .search = j.search,
                                      .machine_id = json_string_value(json_array_get(j.machine_ids, 0)),
                                      .machine_name = machine,
                                      .lines = lines,
-                                     .all = all});
+                                     .all = all,
+                                     .may_be_absent = j.has_missing || j.templates == j.units.count});
+    if (j.has_missing)
+        return CTL_EXIT_NO_UNIT;
+    return code == CTL_EXIT_NO_UNIT && j.templates == j.units.count ? CTL_EXIT_DONE : code;
 }

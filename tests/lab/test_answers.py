@@ -169,7 +169,7 @@ ANSWERS: dict[str, dict[str, Answer]] = {
         "start": Answer(4, "", "unable to find Unit({unit}) in Registry or on filesystem\n"),
         "load": Answer(4, "", "unable to find Unit({unit}) in Registry or on filesystem\n"),
         "status": Answer(4, "", "Unit {unit} does not exist: it was destroyed at "),
-        "journal": Answer(4, "", "Unit {unit} does not exist: it was destroyed at "),
+        "journal": Answer(4, None, "Unit {unit} does not exist: it was destroyed at "),
         **dict.fromkeys(("restart", "try-restart", "reload", "kill", "reset-failed", "show", "cat", "explain"), GONE),
         "apply": Answer(0, "Unit {unit} is rolled out (revision 1)\n"),
         "history": Answer(4, "", "Unit {unit} not found: it was destroyed at "),

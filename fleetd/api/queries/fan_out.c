@@ -134,6 +134,20 @@ static bool should_ask(const struct api_hosts *hosts, const struct registry_unit
     return streq(only, machine_id) && (has_unit(hosts->request, unit, machine_id) || may_read_past(hosts));
 }
 
+/* The same for a unit that does not exist any more. If it is followed, it may have written its last entries
+ * since the previous request. */
+static bool should_ask_about_removed(const struct api_hosts *hosts, const char *machine_id)
+{
+    if (api_hosts_wants_past(hosts) && streq(api_query(hosts->request, "machineID"), machine_id))
+        return may_read_past(hosts);
+    return hosts->followed.patterns.count > 0 && may_read_on(hosts, machine_id);
+}
+
+bool api_hosts_wants_past(const struct api_hosts *hosts)
+{
+    return is_about_journals(hosts) && streq(api_query(hosts->request, "past"), "yes");
+}
+
 struct asked_host *api_hosts_find(const struct api_hosts *hosts, const char *machine_id)
 {
     for (size_t i = 0; i < hosts->count; i++)
@@ -177,9 +191,9 @@ static void add_hosts(struct api_hosts *hosts, char *name)
         registry_machines(api_registry(hosts->request), &machine_count);
     _cleanup_(freep) const char **ids = xcalloc(machine_count + 1, sizeof *ids);
 
-    /* A followed unit that was destroyed may have written its last entries since the previous request. */
-    for (size_t i = 0; i < machine_count && (unit != NULL || hosts->followed.patterns.count > 0); i++)
-        if (unit != NULL ? should_ask(hosts, unit, machines[i]->id) : may_read_on(hosts, machines[i]->id)) {
+    for (size_t i = 0; i < machine_count; i++)
+        if (unit != NULL ? should_ask(hosts, unit, machines[i]->id)
+                         : should_ask_about_removed(hosts, machines[i]->id)) {
             ids[count++] = machines[i]->id;
             new_count += api_hosts_find(hosts, machines[i]->id) == NULL;
         }
@@ -219,7 +233,7 @@ char *api_hosts_why_not_past(const struct api_hosts *hosts, const char *machine_
 /* Adds the machines that the units have left, as far as the request has places for them. */
 static void add_past_hosts(struct api_hosts *hosts)
 {
-    if (!streq(api_query(hosts->request, "past"), "yes") || api_query(hosts->request, "machineID")[0] != '\0')
+    if (!api_hosts_wants_past(hosts) || api_query(hosts->request, "machineID")[0] != '\0')
         return;
     hosts->past.count = 0;
     for (size_t i = 0; i < hosts->units.count; i++)
@@ -404,8 +418,7 @@ void api_hosts_ask(struct api_hosts *hosts)
 
     for (size_t i = 0; i < hosts->units.count; i++)
         add_hosts(hosts, hosts->units.items[i]);
-    if (is_about_journals(hosts))
-        add_past_hosts(hosts);
+    add_past_hosts(hosts);
     if (hosts->request->stale) { /* Without sessions no host can be asked: answer with the last reports. */
         hosts_answer(hosts);
         return;

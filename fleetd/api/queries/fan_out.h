@@ -97,6 +97,9 @@ void api_hosts_ask_later(struct api_hosts *hosts, uint64_t delay_ms);
  * any more. */
 void api_hosts_ask_finally(struct api_hosts *hosts);
 
+/* Whether the request also reads the journals of past machines and removed units (past=yes). */
+bool api_hosts_wants_past(const struct api_hosts *hosts);
+
 /* Why the request does not ask a machine that the unit has left; NULL: it may. The caller owns it. */
 char *api_hosts_why_not_past(const struct api_hosts *hosts, const char *machine_id);
 

@@ -270,14 +270,23 @@ void api_journals_begin(struct api_request *request, const Fleet__ApiRequest *me
                     api_hosts_journal_json, read_search);
 }
 
-/* Whether all units exist, or one of those that come and go. Otherwise answers. */
+/* The journal of a unit outlives the unit. */
+static bool is_known(const struct api_hosts *hosts, const char *unit)
+{
+    const struct registry *registry = api_registry(hosts->request);
+
+    return registry_unit(registry, unit) != NULL ||
+           (api_hosts_wants_past(hosts) && hosts->run == 0 && past_machines_knows(registry, unit));
+}
+
+/* Whether all units are known, or one of those that come and go. Otherwise answers. */
 static bool check_units(struct api_hosts *hosts)
 {
     if (hosts->followed.patterns.count > 0 &&
         followed_units_exist(&hosts->followed, api_registry(hosts->request), &hosts->units))
         return true;
     for (size_t i = 0; i < hosts->units.count; i++)
-        if (registry_unit(api_registry(hosts->request), hosts->units.items[i]) == NULL) {
+        if (!is_known(hosts, hosts->units.items[i])) {
             api_answer_error(hosts->request, 404, "unit %s does not exist", hosts->units.items[i]);
             return false;
         }
@@ -297,6 +306,8 @@ void api_units_ask(struct api_request *request)
         followed_units_add(&hosts->followed, api_registry(request), &hosts->units);
         if (!check_units(hosts))
             return;
+        if (api_hosts_wants_past(hosts) && hosts->run == 0)
+            past_machines_add_removed_replicas(api_registry(request), &hosts->units);
         r = run_journals_choose(hosts, &err);
         if (r < 0) {
             api_answer_failure(request, r, &err);

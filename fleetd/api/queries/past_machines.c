@@ -6,6 +6,9 @@
 #include <stdio.h>
 
 #include "base/alloc.h"
+#include "base/cleanup.h"
+#include "protocol/limits.h"
+#include "units/name.h"
 
 /* 'first' is where the unit's entries begin. */
 static struct past_machine *get_entry(struct past_machines *past, size_t first, char *unit,
@@ -47,6 +50,43 @@ static bool ends_placement(enum registry_event_kind kind)
            kind == EVENT_DESTROYED;
 }
 
+bool past_machines_knows(const struct registry *registry, const char *unit)
+{
+    for (const struct registry_event *event = registry_events(registry); event != NULL; event = event->next)
+        if (ends_placement(event->kind) && streq(event->unit, unit))
+            return true;
+    return false;
+}
+
+static bool stands_for_replicas(const struct registry *registry, const char *name)
+{
+    const struct registry_unit *stored = registry_unit(registry, name);
+
+    if (!unit_name_is_template(name))
+        return false;
+    return stored != NULL ? stored->replicas.file > 0 || stored->replicas.scaled
+                          : past_machines_knows(registry, name);
+}
+
+void past_machines_add_removed_replicas(const struct registry *registry, struct strlist *units)
+{
+    _cleanup_(strlist_done) struct strlist templates = {0};
+
+    for (size_t i = 0; i < units->count; i++)
+        if (stands_for_replicas(registry, units->items[i]))
+            strlist_add(&templates, units->items[i]);
+    for (const struct registry_event *event = registry_events(registry);
+         event != NULL && templates.count > 0 && units->count < API_UNITS_ASKED_MAX; event = event->next) {
+        _cleanup_(freep) char *template = unit_name_template(event->unit);
+
+        if (event->kind == EVENT_PLACED && template != NULL && strlist_has(&templates, template) &&
+            registry_unit(registry, event->unit) == NULL && !strlist_has(units, event->unit))
+            strlist_add(units, event->unit);
+    }
+    for (size_t i = 0; i < templates.count && units->count > 1; i++)
+        strlist_remove(units, templates.items[i]);
+}
+
 void past_machines_add(struct past_machines *past, const struct registry *registry, char *unit,
                        uint64_t since_wall_ms)
 {
@@ -57,22 +97,23 @@ void past_machines_add(struct past_machines *past, const struct registry *regist
     size_t count;
     const struct registry_machine *const *machines = registry_machines(registry, &count);
 
-    if (stored == NULL)
+    if (unit_name_is_template(unit))
         return;
     for (const struct registry_event *event = registry_events(registry); event != NULL; event = event->next) {
         if (!ends_placement(event->kind) || !streq(event->unit, unit))
             continue;
         if (event->wall_ms >= since_wall_ms && machine_id == NULL)
-            is_unknown = has_gap(registry, stored);
+            is_unknown = stored != NULL ? has_gap(registry, stored) : event->kind != EVENT_PLACED;
         else if (event->wall_ms >= since_wall_ms && machine_id[0] != '\0')
             add_known(get_entry(past, first, unit, machine_id), event->wall_ms);
         machine_id = event->machine_id;
     }
-    /* A replica leaves its machine without an event of its own when its template is unloaded. */
-    if (machine_id != NULL && machine_id[0] != '\0' && !streq(machine_id, stored->target))
+    /* A replica leaves its machine without an event of its own when its template is unloaded or
+     * scaled down. */
+    if (machine_id != NULL && machine_id[0] != '\0' && (stored == NULL || !streq(machine_id, stored->target)))
         add_known(get_entry(past, first, unit, machine_id), 0);
     /* A global unit has no placements. */
-    is_unknown = is_unknown || (stored->requirements->global && machine_id != NULL);
+    is_unknown = is_unknown || (stored != NULL && stored->requirements->global && machine_id != NULL);
     for (size_t i = 0; i < count && is_unknown && count <= API_HOSTS_ASKED_MAX; i++)
         get_entry(past, first, unit, machines[i]->id);
 }

@@ -7,6 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/str.h"
 #include "raftstore/registry/registry.h"
 
 struct past_machine {
@@ -21,6 +22,13 @@ struct past_machines {
     struct past_machine *items;
     size_t count, capacity;
 };
+
+/* Whether the events name the unit's machines or its end. The unit may not exist any more. */
+bool past_machines_knows(const struct registry *registry, const char *unit);
+
+/* For each template in 'units' that has replicas or was destroyed, adds its instances that do not exist any
+ * more, as far as one request can name them. The template itself is removed, unless it is the only unit. */
+void past_machines_add_removed_replicas(const struct registry *registry, struct strlist *units);
 
 /* Adds each machine that the unit has left since 'since_wall_ms', once. It may be there again. */
 void past_machines_add(struct past_machines *past, const struct registry *registry, char *unit,

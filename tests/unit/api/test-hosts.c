@@ -443,6 +443,26 @@ static void test_past_machines(void **state)
                "\"notAsked\":[{\"error\":\"it has not connected to the leader yet\",\"hostname\":\"node1\"");
 }
 
+static void test_the_journal_of_a_destroyed_unit(void **state)
+{
+    struct ask ask = {.method = "POST", .path = V1 "/journals", .body = "{\"units\":[\"a.service\"]}"};
+    struct world *world = *state;
+
+    populate(world);
+    ask_raw(world, &(struct ask){.method = "DELETE", .path = V1 "/units/a.service"});
+    assert_int_equal(ask_raw(world, &ask), 0);
+    assert_error(world, 404, "unit a.service does not exist");
+    ask.query = "past=yes";
+    assert_true(ask_raw(world, &ask) != 0);
+    assert_int_equal(world->asked_count, 1);
+    assert_string_equal(world->asked[0].machine_id, ID_A);
+    unit_answers(world, "{\"entries\":[" ENTRY(1) "],\"cursor\":\"a\"}", NULL);
+    assert_has(world, "\"MESSAGE\":\"m1\"");
+    ask.body = "{\"units\":[\"never.service\"]}";
+    assert_int_equal(ask_raw(world, &ask), 0);
+    assert_error(world, 404, "unit never.service does not exist");
+}
+
 static void test_ends_early(void **state)
 {
     struct world *world = *state;
@@ -878,6 +898,8 @@ int main(void)
         TEST(test_many_machines),
         TEST(test_journal),
         cmocka_unit_test_setup_teardown(test_past_machines, world_setup_newest, world_teardown),
+        cmocka_unit_test_setup_teardown(test_the_journal_of_a_destroyed_unit, world_setup_newest,
+                                        world_teardown),
         TEST(test_follow),
         TEST(test_follow_elsewhere),
         TEST(test_follow_hosts_that_come_back),

@@ -1,0 +1,35 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Journals, reasons and planned times remain available after a process or a unit has ended."""
+
+from __future__ import annotations
+
+from fleet import Cluster
+from lab import wait_until
+from testing import Needs, lab_test
+
+SHARED = True
+NEEDS = Needs(hosts=1)
+
+
+@lab_test(hosts=1, long=True)
+def test_the_journal_of_removed_replicas(cluster: Cluster) -> None:
+    [one] = cluster.hosts
+    one.write("/root/web/web@.service", "[Service]\nExecStart=/bin/sh -c 'echo replica %i; exec sleep 1000'\n"
+              "[X-Fleet]\nReplicas=2\nUpdateWatchSec=100ms\n")
+
+    def expect(word: str, code: int, numbers: str, *options: str) -> None:
+        got = cluster.ctl(one, "journal", "-o", "cat", "-n", "100", *options, word, check=False)
+        assert (got.returncode, "".join(n for n in "12" if f"replica {n}\n" in got.stdout)) == (code, numbers), got
+
+    cluster.ctl(one, "apply", "/root/web")
+    wait_until(lambda: cluster.ctl(one, "journal", "web@2").stdout, 30, "its output", accept=lambda text: "replica 2" in text)
+    cluster.ctl(one, "scale", "web@=1")
+    expect("web@", 0, "12")
+    expect("web@", 0, "12", f"--machine={one.name}")
+    expect("web@1", 0, "1")
+    expect("web@2", 4, "2")
+    expect("web@3", 4, "")
+    cluster.ctl(one, "scale", "web@=0")
+    expect("web@", 0, "12")
+    cluster.ctl(one, "destroy", "web@")
+    expect("web@", 4, "12")
