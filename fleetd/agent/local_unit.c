@@ -21,6 +21,10 @@
 #define JUST_LINKED_US UINT64_C(1000000)
 #define LOOK_AGAIN_MS  20u
 
+#define FAILED_LATER "it failed after it had started"
+/* Older journal entries may be about an earlier process of the unit. */
+#define FAILED_WITHIN_US UINT64_C(5000000)
+
 void agent_unit_set_skipped(struct agent *agent, struct local_unit *unit, bool skipped)
 {
     unit->record.skipped = skipped;
@@ -42,10 +46,33 @@ void agent_unit_set_result(struct agent *agent, struct local_unit *unit, uint64_
     agent_unit_mark_unreported(agent, unit);
 }
 
+/* A unit that fails after its start job has no error from that job. The runs of jobs have their own reasons.
+ */
+static void check_later_failure(struct agent *agent, struct local_unit *unit)
+{
+    const uint64_t now_us = uv_hrtime() / 1000;
+
+    if (!streq(unit->sub_state, "failed")) {
+        if (unit->error != NULL && str_has_prefix(unit->error, FAILED_LATER)) {
+            unit->reason_pending = false;
+            agent_unit_set_error(agent, unit, NULL);
+        }
+        return;
+    }
+    if (unit->error != NULL || unit->watch != NULL || unit->desired != AGENT_DESIRED_LAUNCHED || unit->busy ||
+        unit->job != AGENT_JOB_NONE || !unit->record.launched ||
+        unit->record.generation != unit->generation || !streq(unit->record.result, "done"))
+        return;
+    agent_unit_set_error(agent, unit, FAILED_LATER);
+    failure_reason_ask(
+        agent, unit, now_us > unit->asked_us + FAILED_WITHIN_US ? now_us - FAILED_WITHIN_US : unit->asked_us);
+}
+
 void agent_unit_check_recovery(struct agent *agent, struct local_unit *unit)
 {
     const struct agent_record *record = &unit->record;
 
+    check_later_failure(agent, unit);
     /* After other results, such as "dependency", the process from before a restart may still run. */
     if (!streq(unit->active_state, "active") || unit->job != AGENT_JOB_NONE || !record->launched ||
         (!streq(record->result, "failed") && !streq(record->result, "timeout")))

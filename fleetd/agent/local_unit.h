@@ -61,5 +61,5 @@ bool agent_unit_has_new_revision(const struct local_unit *unit);
 bool agent_unit_runs_alike(const struct local_unit *unit);
 
 /* The unit's states are new. If it runs although its start had failed, systemd has started it again
- * (Restart=), or a user has: the error is outdated. */
+ * (Restart=), or a user has: the error is outdated. If it has failed since its start, it gets an error. */
 void agent_unit_check_recovery(struct agent *agent, struct local_unit *unit);

@@ -33,3 +33,26 @@ def test_the_journal_of_removed_replicas(cluster: Cluster) -> None:
     expect("web@", 0, "12")
     cluster.ctl(one, "destroy", "web@")
     expect("web@", 4, "12")
+
+
+@lab_test(hosts=1, long=True)
+def test_the_exit_status_of_a_service_that_has_started(cluster: Cluster) -> None:
+    [one] = cluster.hosts
+    one.write("/root/late/late.service", "[Service]\nExecStart=/bin/sh -c 'test -e /root/works && exec sleep 1000; exit 7'\n")
+    cluster.ctl(one, "start", "/root/late/late.service", check=False)
+
+    def explain() -> str:
+        return str(cluster.ctl(one, "explain", "late", check=False).stdout)
+
+    wait_until(explain, 20, "the exit status", accept=lambda text: "it had started: Main process exited" in text and "=7" in text)
+    one.write("/root/works", "")
+    one.systemctl("start", "late.service")
+    wait_until(lambda: cluster.ctl(one, "status", "-o", "json", "late", check=False).stdout, 20, "no error",
+               accept=lambda text: "running" in text and "it had started" not in text)
+    cluster.ctl(one, "destroy", "late")
+
+    one.write("/root/late/late.service", "[Service]\nRestart=always\nExecStart=/bin/sh -c 'exit 8'\n")
+    cluster.ctl(one, "start", "/root/late/late.service", check=False)
+    wait_until(lambda: one.journal("late", 100), 20, "the start limit", accept=lambda text: "too quickly" in text)
+    wait_until(explain, 20, "the exit status", accept=lambda text: "it had started: Main process exited" in text and "=8" in text)
+    cluster.ctl(one, "destroy", "late")
