@@ -33,20 +33,27 @@ bool failure_log_is_new(struct failure_log *log, const char *unit, const char *m
     return true;
 }
 
-/* Takes over 'search', which may be NULL. */
+/* Takes over 'search', which may be NULL. If it finds no journal, the unit's last entries are printed: a run
+ * that systemd has not started has no entries of its own. */
 static void print_journal(struct ctl *ctl, const char *unit, const char *machine_id, json_t *search)
 {
     char *name = (char *)unit;
     const struct strlist list = {.items = &name, .count = 1};
     const bool global = machine_id[0] != '\0';
+    struct journal_query query = {.units = &list,
+                                  .search = search,
+                                  .machine_id = global ? machine_id : NULL,
+                                  .machine_name = machine_id,
+                                  .lines = LINES,
+                                  .may_be_absent = search != NULL};
 
     print_line("Last journal entries of %s%s%s:", unit, global ? " on " : "",
                global ? ctl_hostname(ctl, machine_id) : "");
-    journal_reader_print(ctl, &(struct journal_query){.units = &list,
-                                                      .search = search,
-                                                      .machine_id = global ? machine_id : NULL,
-                                                      .machine_name = machine_id,
-                                                      .lines = LINES});
+    if (journal_reader_print(ctl, &query) == CTL_EXIT_NO_UNIT && search != NULL) {
+        query.search = NULL;
+        query.may_be_absent = false;
+        journal_reader_print(ctl, &query);
+    }
     fflush(stdout);
     json_decref(search);
 }

@@ -56,3 +56,15 @@ def test_the_exit_status_of_a_service_that_has_started(cluster: Cluster) -> None
     wait_until(lambda: one.journal("late", 100), 20, "the start limit", accept=lambda text: "too quickly" in text)
     wait_until(explain, 20, "the exit status", accept=lambda text: "it had started: Main process exited" in text and "=8" in text)
     cluster.ctl(one, "destroy", "late")
+
+
+@lab_test(hosts=1, long=True)
+def test_the_journal_of_a_skipped_job(cluster: Cluster) -> None:
+    [one] = cluster.hosts
+    one.write("/root/skip/skip.service", "[Unit]\nConditionPathExists=/nonesuch\n[Service]\nType=oneshot\nExecStart=/bin/true\n"
+              "[X-Fleet]\nRunOnce=true\n")
+    got = cluster.ctl(one, "apply", "/root/skip", check=False)
+    assert got.returncode == 1 and "Error reading" not in got.stderr and "skipped" in got.stdout, got
+    got = cluster.ctl(one, "journal", "--run=1", "skip", check=False)
+    assert "are known: systemd did not start it" in got.stderr, got
+    cluster.ctl(one, "destroy", "skip")

@@ -71,8 +71,8 @@ static int choose_one(struct api_hosts *hosts, const struct registry_unit *unit,
         return err_set(err, -ENOENT, "unit %s: run %u was on a machine that has left the cluster", unit->name,
                        run->number);
     if (!is_known(run))
-        return err_set(err, -ENOENT, "unit %s: %s was lost before it reported run %u", unit->name,
-                       machine->hostname, run->number);
+        return err_set(err, -ENOENT, "unit %s: no journal entries of run %u on %s are known%s%s", unit->name,
+                       run->number, machine->hostname, run->reason[0] != '\0' ? ": " : "", run->reason);
     hosts->run = run->number;
     add_run(hosts, hosts->units.items[0], run);
     return 0;
