@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+import json
+
 from fleet import Cluster
 from lab import wait_until
 from testing import Needs, lab_test
@@ -68,3 +70,21 @@ def test_the_journal_of_a_skipped_job(cluster: Cluster) -> None:
     got = cluster.ctl(one, "journal", "--run=1", "skip", check=False)
     assert "are known: systemd did not start it" in got.stderr, got
     cluster.ctl(one, "destroy", "skip")
+
+
+@lab_test(hosts=1, long=True)
+def test_the_planned_time_outlives_fleetd(cluster: Cluster) -> None:
+    [one] = cluster.hosts
+    one.write("/root/tick/tick.timer", "[Timer]\nOnCalendar=*:*:0/1\nAccuracySec=1ms\n[X-Fleet]\nUpdateWatchSec=100ms\n")
+    one.write("/root/tick/tick.service", "[Service]\nType=oneshot\nExecStart=/bin/sleep 1000\n[X-Fleet]\nRunOnce=true\n")
+
+    def planned() -> list[int]:
+        got = cluster.ctl(one, "list-runs", "-o", "json", "tick", check=False)
+        return [run["planned"] for run in json.loads(got.stdout or "[]") if run["planned"]]
+
+    cluster.ctl(one, "apply", "/root/tick")
+    before = wait_until(planned, 30, "a run")
+    wait_until(lambda: json.loads(cluster.ctl(one, "list-timers", "-o", "json").stdout)[0]["planned"], 30, "its trigger")
+    one.systemctl("restart", "fleetd")
+    assert wait_until(planned, 30, "the planned time") == before
+    cluster.ctl(one, "destroy", "tick.timer", "tick.service")

@@ -119,6 +119,14 @@ static struct unit_runs *runs_get(struct agent *agent, const char *unit)
     return runs;
 }
 
+static void find_planned_time(const struct agent *agent, struct agent_run *run)
+{
+    if (run->planned_ms == 0)
+        run->planned_ms = agent_timer_planned_ms(agent, run->unit, run->begin_ms);
+    if (run->begin_ms < run->planned_ms && run->planned_ms <= run->end_ms)
+        run->begin_ms = run->planned_ms; /* The clock of files is a little behind. */
+}
+
 /* Adds the run in the order of the ends. */
 static void keep(struct agent *agent, const struct agent_run *run)
 {
@@ -139,10 +147,7 @@ static void keep(struct agent *agent, const struct agent_run *run)
     for (at = runs->count++; at > 0 && runs->items[at - 1].end_ms > run->end_ms; at--)
         runs->items[at] = runs->items[at - 1];
     runs->items[at] = *run;
-    if (run->planned_ms == 0)
-        runs->items[at].planned_ms = agent_timer_planned_ms(agent, run->unit, run->begin_ms);
-    if (run->begin_ms < runs->items[at].planned_ms && runs->items[at].planned_ms <= run->end_ms)
-        runs->items[at].begin_ms = runs->items[at].planned_ms; /* The clock of files is a little behind. */
+    find_planned_time(agent, &runs->items[at]);
     runs->unreported = true;
     if (run->result != RUN_SUCCEEDED)
         return;
@@ -244,6 +249,9 @@ void agent_runs_fill_report(const struct agent *agent, struct agent_report *repo
 
     if (runs == NULL)
         return;
+    for (size_t i = 0; i < runs->count;
+         i++) /* At the start of fleetd, notes are read before timers are known. */
+        find_planned_time(agent, &runs->items[i]);
     runs->unreported = false;
     report->runs = runs->items;
     report->run_count = runs->count;

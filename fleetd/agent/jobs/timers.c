@@ -82,9 +82,12 @@ static void set_seen(struct agent *agent, struct local_unit *unit, const struct 
 void agent_timer_want(struct agent *agent, struct local_unit *unit, const struct agent_unit *wanted)
 {
     struct unit_timer *timer = &unit->timer;
+    struct local_unit *service = service_of(agent, unit);
 
     if (!is_timer(unit))
         return;
+    if (service != NULL && wanted->timer.planned_ms > last_run(timer)->planned_ms)
+        agent_unit_mark_unreported(agent, service); /* Its run may have a planned time now. */
     timer->cluster = wanted->timer;
     timer->calendar_ms = wanted->calendar_ms;
     if (unit->generation != wanted->generation) /* The start is tried at once, if one is wanted. */

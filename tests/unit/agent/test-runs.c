@@ -599,6 +599,12 @@ static void test_the_planned_time_of_a_run(void **state)
     assert_int_equal(agent_timer_planned_ms(&w.agent, "a.service", 60132), 60000);
     assert_int_equal(agent_timer_planned_ms(&w.agent, "a.service", 59000), 0);
     assert_int_equal(agent_timer_planned_ms(&w.agent, "a.service", 90000), 0);
+
+    /* fleetd was restarted during the run. */
+    timer->timer.cluster = timer->timer.seen;
+    timer->timer.seen = (struct agent_timer){0};
+    assert_int_equal(agent_timer_planned_ms(&w.agent, "a.service", 60132), 60000);
+    assert_int_equal(agent_timer_planned_ms(&w.agent, "a.service", 90000), 0);
     end(&w);
 }
 
