@@ -91,9 +91,7 @@ static bool is_about_journals(const struct api_hosts *hosts)
            hosts->question.question == FLEET__HOST_QUESTION__HOST_QUESTION_SEARCH;
 }
 
-/* Whether the request may read journal entries from before the unit has left a machine. The machine may
- * have a service of its own with this name, so only operators may, who can read that one, too. */
-static bool may_read_past(const struct api_hosts *hosts)
+bool api_hosts_may_read_past(const struct api_hosts *hosts)
 {
     struct err err = {0};
 
@@ -106,7 +104,7 @@ static bool may_read_on(const struct api_hosts *hosts, const char *machine_id)
 {
     return cursor_of(hosts, machine_id)[0] != '\0' &&
            scheduler_machine_state(api_scheduler(hosts->request), machine_id) == MACHINE_READY &&
-           may_read_past(hosts);
+           api_hosts_may_read_past(hosts);
 }
 
 /* Whether a run of the job has ended on the machine, which may have no other trace of it. */
@@ -124,6 +122,8 @@ static bool should_ask(const struct api_hosts *hosts, const struct registry_unit
 {
     const char *only = api_query(hosts->request, "machineID");
 
+    if (hosts->run_machine_id[0] != '\0')
+        return streq(hosts->run_machine_id, machine_id) && (only[0] == '\0' || streq(only, machine_id));
     if (run_journals_has(hosts, unit->name, NULL))
         return run_journals_has(hosts, unit->name, machine_id) &&
                (only[0] == '\0' || streq(only, machine_id));
@@ -131,7 +131,8 @@ static bool should_ask(const struct api_hosts *hosts, const struct registry_unit
         return has_run(unit, machine_id) || has_unit(hosts->request, unit, machine_id);
     if (only[0] == '\0')
         return has_unit(hosts->request, unit, machine_id) || may_read_on(hosts, machine_id);
-    return streq(only, machine_id) && (has_unit(hosts->request, unit, machine_id) || may_read_past(hosts));
+    return streq(only, machine_id) &&
+           (has_unit(hosts->request, unit, machine_id) || api_hosts_may_read_past(hosts));
 }
 
 /* The same for a unit that does not exist any more. If it is followed, it may have written its last entries
@@ -139,13 +140,13 @@ static bool should_ask(const struct api_hosts *hosts, const struct registry_unit
 static bool should_ask_about_removed(const struct api_hosts *hosts, const char *machine_id)
 {
     if (api_hosts_wants_past(hosts) && streq(api_query(hosts->request, "machineID"), machine_id))
-        return may_read_past(hosts);
+        return api_hosts_may_read_past(hosts);
     return hosts->followed.patterns.count > 0 && may_read_on(hosts, machine_id);
 }
 
 bool api_hosts_wants_past(const struct api_hosts *hosts)
 {
-    return is_about_journals(hosts) && streq(api_query(hosts->request, "past"), "yes");
+    return is_about_journals(hosts) && hosts->run == 0 && streq(api_query(hosts->request, "past"), "yes");
 }
 
 struct asked_host *api_hosts_find(const struct api_hosts *hosts, const char *machine_id)
@@ -225,7 +226,7 @@ char *api_hosts_why_not_past(const struct api_hosts *hosts, const char *machine_
 
     if (machine == NULL || !machine->registered)
         return xstrdup("it was removed from the cluster");
-    if (!may_read_past(hosts))
+    if (!api_hosts_may_read_past(hosts))
         return xstrdup("reading the journal of a machine that a unit has left requires the operator role");
     return api_machine_silence(hosts->request, machine_id);
 }

@@ -60,8 +60,9 @@ struct api_hosts {
     int64_t run; /* The run that the client wants: its number; or -1, the last one, ...; 0: none. */
     struct asked_run *runs; /* See run_journals.h. */
     size_t run_count, run_capacity;
-    struct strlist left; /* Units for another request, because too many hosts have them. */
-    bool several;        /* The request names several units. */
+    char run_machine_id[MACHINE_ID_SIZE]; /* The machine of a run that is read by its times; "": none. */
+    struct strlist left;                  /* Units for another request, because too many hosts have them. */
+    bool several;                         /* The request names several units. */
     json_t *(*answer_json)(const struct api_hosts *hosts);
     struct asked_host *asked;
     size_t count, capacity, pending;
@@ -99,6 +100,10 @@ void api_hosts_ask_finally(struct api_hosts *hosts);
 
 /* Whether the request also reads the journals of past machines and removed units (past=yes). */
 bool api_hosts_wants_past(const struct api_hosts *hosts);
+
+/* Whether the request may read journal entries from before the unit has left a machine. The machine may
+ * have a service of its own with this name, so only operators may, who can read that one, too. */
+bool api_hosts_may_read_past(const struct api_hosts *hosts);
 
 /* Why the request does not ask a machine that the unit has left; NULL: it may. The caller owns it. */
 char *api_hosts_why_not_past(const struct api_hosts *hosts, const char *machine_id);

@@ -276,7 +276,7 @@ static bool is_known(const struct api_hosts *hosts, const char *unit)
     const struct registry *registry = api_registry(hosts->request);
 
     return registry_unit(registry, unit) != NULL ||
-           (api_hosts_wants_past(hosts) && hosts->run == 0 && past_machines_knows(registry, unit));
+           (api_hosts_wants_past(hosts) && past_machines_knows(registry, unit));
 }
 
 /* Whether all units are known, or one of those that come and go. Otherwise answers. */
@@ -306,7 +306,7 @@ void api_units_ask(struct api_request *request)
         followed_units_add(&hosts->followed, api_registry(request), &hosts->units);
         if (!check_units(hosts))
             return;
-        if (api_hosts_wants_past(hosts) && hosts->run == 0)
+        if (api_hosts_wants_past(hosts))
             past_machines_add_removed_replicas(api_registry(request), &hosts->units);
         r = run_journals_choose(hosts, &err);
         if (r < 0) {

@@ -50,6 +50,24 @@ static const struct registry_run *find_run(const struct registry_unit *unit,
     return wanted <= UINT32_MAX ? registry_run(unit, (uint32_t)wanted) : NULL;
 }
 
+/* The invocation ID of a run whose machine was lost is not recorded. Its entries are those of the unit on
+ * that machine between the run's begin and end. */
+static void choose_period(struct api_hosts *hosts, const struct registry_unit *unit,
+                          const struct registry_run *run)
+{
+    const struct registry_run *before = registry_run(unit, run->number - 1);
+    Fleet__JournalSearch *search = &hosts->search;
+    uint64_t begin_wall_ms = run->begin_wall_ms;
+
+    if (before != NULL && streq(before->machine_id, run->machine_id) && before->end_wall_ms > begin_wall_ms)
+        begin_wall_ms = before->end_wall_ms;
+    if (search->since_usec < begin_wall_ms * 1000)
+        search->since_usec = begin_wall_ms * 1000;
+    if (search->until_usec == 0 || search->until_usec > run->end_wall_ms * 1000)
+        search->until_usec = run->end_wall_ms * 1000;
+    snprintf(hosts->run_machine_id, sizeof hosts->run_machine_id, "%s", run->machine_id);
+}
+
 static int choose_one(struct api_hosts *hosts, const struct registry_unit *unit, struct err *err)
 {
     struct registry_run present;
@@ -70,10 +88,15 @@ static int choose_one(struct api_hosts *hosts, const struct registry_unit *unit,
     if (machine == NULL || !machine->registered)
         return err_set(err, -ENOENT, "unit %s: run %u was on a machine that has left the cluster", unit->name,
                        run->number);
+    hosts->run = run->number;
+    if (!is_known(run) && run->result == RUN_INTERRUPTED && run->begin_wall_ms != 0 &&
+        api_hosts_may_read_past(hosts)) {
+        choose_period(hosts, unit, run);
+        return 0;
+    }
     if (!is_known(run))
         return err_set(err, -ENOENT, "unit %s: no journal entries of run %u on %s are known%s%s", unit->name,
                        run->number, machine->hostname, run->reason[0] != '\0' ? ": " : "", run->reason);
-    hosts->run = run->number;
     add_run(hosts, hosts->units.items[0], run);
     return 0;
 }

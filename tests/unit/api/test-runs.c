@@ -3,6 +3,7 @@
 #include <config.h>
 
 #include "base/alloc.h"
+#include "raftstore/registry/state.h"
 #include "tests/unit/support/api-world.h"
 
 #define JOB(state)                                                                                   \
@@ -157,6 +158,30 @@ static void test_the_journal_of_a_run(void **state)
     assert_int_equal(world->status, 200);
 }
 
+static void test_the_journal_of_a_run_whose_machine_was_lost(void **state)
+{
+    struct world *world = *state;
+    Fleet__Placement placement = FLEET__PLACEMENT__INIT;
+    const struct registry_run *run;
+
+    put(world, "a.service", JOB("launched"), 201);
+    add_machine(world, ID_A, "host-a", "10.0.0.1", 1);
+    add_machine(world, ID_B, "host-b", "10.0.0.2", 2);
+    place(world, "a.service", ID_A);
+    placement.unit = (char *)"a.service";
+    registry_run_interrupt(world->registry, &placement,
+                           registry_unit(world->registry, "a.service")->placed_wall_ms + 5000);
+    place(world, "a.service", ID_B);
+    run = registry_run(registry_unit(world->registry, "a.service"), 1);
+    assert_true(post(world, "{\"units\":[\"a.service\"],\"run\":1}") != 0);
+    assert_int_equal(world->asked_count, 1);
+    assert_string_equal(world->asked[0].machine_id, ID_A);
+    assert_int_equal(world->asked[0].request.search->since_usec, run->begin_wall_ms * 1000);
+    assert_int_equal(world->asked[0].request.search->until_usec, run->end_wall_ms * 1000);
+    unit_answers(world, "{\"entries\":[],\"cursor\":\"c\"}", NULL);
+    assert_has(world, "\"run\":1");
+}
+
 /* One machine has a unit and a run of another unit, the other machine only a run. */
 static void test_the_journals_of_jobs_and_services(void **state)
 {
@@ -244,6 +269,7 @@ int main(void)
         RUN_TEST(test_a_run_that_goes_on),
         RUN_TEST(test_the_queue),
         RUN_TEST(test_the_journal_of_a_run),
+        RUN_TEST(test_the_journal_of_a_run_whose_machine_was_lost),
         RUN_TEST(test_the_journals_of_jobs_and_services),
         RUN_TEST(test_a_destroyed_unit),
         RUN_TEST(test_a_global_unit),
