@@ -9,6 +9,7 @@
 #include <systemd/sd-daemon.h>
 
 #include "base/alloc.h"
+#include "base/heap.h"
 #include "base/log.h"
 #include "base/times.h"
 #include "fleetd/debug_dump.h"
@@ -123,6 +124,7 @@ static void on_chores(uv_timer_t *timer)
         leader_tick(parts->leader);
     }
     status_update(parts->status);
+    heap_tick();
     /* By the clock: after a process was frozen, the watchdog must not wait for the next turn. */
     if (daemon->watchdog_ms > 0 && now_ms() - daemon->watchdog_sent_ms >= daemon->watchdog_ms) {
         sd_notify(0, "WATCHDOG=1");

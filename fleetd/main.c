@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <config.h>
 
-#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
@@ -9,6 +8,7 @@
 
 #include <uv.h>
 
+#include "base/heap.h"
 #include "base/log.h"
 #include "fleetd/config/command_line.h"
 #include "fleetd/config/config.h"
@@ -16,8 +16,6 @@
 #include "fleetd/journal/journal.h"
 #include "fleetd/machine/data_lock.h"
 #include "fleetd/membership/recovery.h"
-
-#define MMAP_THRESHOLD_BYTES (256 * 1024)
 
 /* Voters and standbys have the authority's private key in their memory. If LimitCORE= is 0, as in the
  * packaged fleetd.service, no core file may be written. The limit alone does not ensure that: with a program
@@ -62,9 +60,7 @@ static int run(const char *config_file)
     int r;
 
     daemon_block_signals();
-    /* libraft reads whole segments of 8 MiB at the start. By default glibc would take that for the usual size
-     * from then on, and keep the memory. */
-    mallopt(M_MMAP_THRESHOLD, MMAP_THRESHOLD_BYTES);
+    heap_init();
     journal_open();
     r = config_load(config_file, &config, &err);
     if (r < 0) {

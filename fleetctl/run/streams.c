@@ -4,6 +4,7 @@
 #include "fleetctl/run/streams.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
 #include <signal.h>
@@ -14,6 +15,7 @@
 #include "base/times.h"
 #include "fleetctl/run/output.h"
 #include "fleetctl/wait/pause.h"
+#include "protocol/pipe.h"
 
 #define READ_SIZE ((size_t)64 * 1024)
 #define GATHER_MS 30  /* A writer that has filled its pipe needs a moment to fill it again. */
@@ -25,6 +27,15 @@ static void drop(struct strbuf *buffer, size_t size)
         return;
     buffer->size -= size;
     memmove(buffer->text, buffer->text + size, buffer->size + 1);
+}
+
+/* If a long stream uses a pipe, lets that hold a whole request. Then the program at its other end works while
+ * a request is open. Short streams leave the user's quota of pipe buffers alone (pipe(7)). */
+static void widen(int fd, uint64_t old_offset, uint64_t new_offset)
+{
+    if (old_offset < PIPE_BULK_MAX && new_offset >= PIPE_BULK_MAX &&
+        fcntl(fd, F_GETPIPE_SZ) < (int)PIPE_BULK_MAX)
+        fcntl(fd, F_SETPIPE_SZ, PIPE_BULK_MAX);
 }
 
 /* ---- input ---- */
@@ -67,6 +78,7 @@ bool run_source_confirm(struct run_source *source, uint64_t offset)
     if (offset < source->offset || offset - source->offset > source->bytes.size)
         return false;
     drop(&source->bytes, offset - source->offset);
+    widen(source->fd, source->offset, offset);
     source->offset = offset;
     return true;
 }
@@ -75,6 +87,7 @@ bool run_source_confirm(struct run_source *source, uint64_t offset)
 
 void run_sink_add(struct run_sink *sink, const char *bytes, size_t size, bool last)
 {
+    widen(sink->fd, sink->offset, sink->offset + size);
     sink->offset += size;
     strbuf_add_bytes(sink->is_terminal ? &sink->held : &sink->bytes, bytes, size);
     if (sink->is_terminal)

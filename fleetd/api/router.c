@@ -12,6 +12,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/heap.h"
 #include "base/str.h"
 #include "fleetd/api/metrics.h"
 #include "fleetd/api/older_leader.h"
@@ -412,6 +413,8 @@ void router_request(struct router *router, struct http_request *request)
         reply_error(request, 400, err.text);
         return;
     }
+    if (str_has_suffix(request->path, "/pipe"))
+        heap_keep_blocks();
     pending = pending_new(router, request, &id);
     if (pending->once && request->idempotency_key != NULL) {
         pending_free(router, pending);

@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/heap.h"
 #include "fleetd/api/machines/machines.h"
 #include "fleetd/api/queries/ask.h"
 #include "fleetd/api/queries/output.h"
@@ -337,6 +338,7 @@ void api_pipe_begin(struct api_request *request, const Fleet__ApiRequest *messag
     struct err err = {0};
     int r;
 
+    heap_keep_blocks();
     pipe->request = request;
     fleet__pipe_request__init(&pipe->query);
     request->work = pipe;

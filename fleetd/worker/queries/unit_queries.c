@@ -14,6 +14,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/heap.h"
 #include "base/str.h"
 #include "fleetd/http/json.h"
 #include "fleetd/worker/pipe/query.h"
@@ -191,6 +192,8 @@ void unit_queries_begin(struct unit_queries *queries, const Fleet__HostRequest *
     int r;
 
     assert(!queries->closing);
+    if (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_PIPE)
+        heap_keep_blocks();
     query->queries = queries;
     query->user = queries->user;
     query->cancel_fd = -1;
