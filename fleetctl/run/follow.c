@@ -43,6 +43,7 @@ struct follow {
     json_t *told;   /* Job -> how many of its interrupted runs were told. */
     char *reason;   /* Why a job waits, as it was told last; NULL: it was not. */
     json_t *silent; /* Machine -> since when it does not answer. */
+    json_t *begins; /* Machine -> the time of its oldest journal entry at the first read. */
     struct strlist failed;
     size_t succeeded, failed_count;
     uint64_t deadline_ms, note_ms, lost_ms;
@@ -51,6 +52,7 @@ struct follow {
     bool is_storing;  /* say_storing() was called. */
     bool has_foreign; /* say_foreign() has printed its message. */
     bool has_deleted; /* The same for say_deleted(). */
+    bool has_doubt;   /* A line that was left out may be the job's own. */
     unsigned quick;   /* Answers without news since the last one that had some. */
 };
 
@@ -252,6 +254,27 @@ static bool is_given_up(const struct follow *f, const json_t *machine)
                              now_ms() - (uint64_t)json_integer_value(since) >= RETRY_LIMIT_MS);
 }
 
+/* Says once that journald has deleted entries before they were read. */
+static void say_deleted(struct follow *f, const json_t *machine)
+{
+    if (f->has_deleted)
+        return;
+    f->has_deleted = true;
+    print_error("The output may be incomplete: journald on %s has deleted entries before they were read. Use "
+                "--pipe for large output",
+                ctl_api_text(machine, "hostname"));
+}
+
+/* Whether the run is older than all that its machine's journal had at the first read. Both times are by that
+ * machine's clock. */
+static bool is_before_journal(const struct follow *f, const json_t *run)
+{
+    const json_int_t begin = json_integer_value(json_object_get(run, "begin"));
+
+    return begin > 0 &&
+           begin < json_integer_value(json_object_get(f->begins, ctl_api_text(run, "machineID")));
+}
+
 /* Takes the end of a job, unless the machine of its last run may still deliver output. */
 static void take_end(struct follow *f, const json_t *reply, const json_t *unit)
 {
@@ -268,6 +291,8 @@ static void take_end(struct follow *f, const json_t *reply, const json_t *unit)
 
         if (!streq(ctl_api_text(machine, "machineID"), id))
             continue;
+        if (is_before_journal(f, last_run(unit)))
+            say_deleted(f, machine);
         if (has_answered || is_given_up(f, machine))
             take_ended(f, unit, has_answered);
         return;
@@ -307,17 +332,6 @@ static void say_foreign(struct follow *f, const json_t *machine)
                 f->run->label, ctl_api_text(machine, "hostname"));
 }
 
-/* Says once that journald has deleted entries before they were read. */
-static void say_deleted(struct follow *f, const json_t *machine)
-{
-    if (f->has_deleted || !json_is_true(json_object_get(machine, "deletedLines")))
-        return;
-    f->has_deleted = true;
-    print_error("The output may be incomplete: journald on %s has deleted entries before they were read. Use "
-                "--pipe for large output",
-                ctl_api_text(machine, "hostname"));
-}
-
 /* A command that prints very much can keep journald busy long after its end. */
 static void say_storing(struct follow *f, const json_t *unit)
 {
@@ -326,6 +340,19 @@ static void say_storing(struct follow *f, const json_t *unit)
     f->is_storing = true;
     print_error("%s has ended: waiting until journald has stored the rest of its output",
                 ctl_api_text(unit, "name"));
+}
+
+/* Takes what a machine says about lines that are missing. */
+static void take_gaps(struct follow *f, const json_t *machine)
+{
+    json_t *begin = json_object_get(machine, "journalBegin");
+
+    say_foreign(f, machine);
+    f->has_doubt = f->has_doubt || json_is_true(json_object_get(machine, "unattributedLines"));
+    if (json_is_true(json_object_get(machine, "deletedLines")))
+        say_deleted(f, machine);
+    if (json_is_integer(begin))
+        json_object_set(f->begins, ctl_api_text(machine, "machineID"), begin);
 }
 
 static void print_entry(const struct follow *f, const json_t *entry)
@@ -348,8 +375,7 @@ static void take_answer(struct follow *f, const json_t *reply)
     fflush(stdout);
     json_array_foreach (json_object_get(reply, "machines"), i, item) {
         say_silent(f, item);
-        say_foreign(f, item);
-        say_deleted(f, item);
+        take_gaps(f, item);
     }
     json_array_foreach (json_object_get(reply, "units"), i, item) {
         say_interrupted(f, item);
@@ -515,7 +541,7 @@ static int follow_all(struct follow *f, enum run_fate *ret_fate)
     }
     *ret_fate = RUN_ENDED;
     code = f->several ? sum_up(f) : f->code;
-    return code == 0 && (f->has_foreign || f->has_deleted) ? RUN_EXIT_FAILED : code;
+    return code == 0 && (f->has_doubt || f->has_deleted) ? RUN_EXIT_FAILED : code;
 }
 
 static void on_ending_signal(int number)
@@ -541,6 +567,7 @@ int run_follow(const struct run_follow *run, enum run_fate *ret_fate)
         .cursor = xstrdup(""),
         .told = json_object(),
         .silent = json_object(),
+        .begins = json_object(),
         .deadline_ms = deadline_ms > 0 ? now + deadline_ms : UINT64_MAX,
         .note_ms = now + FIRST_NOTE_MS,
         .lost_ms = run->per_machine ? now + LOST_MS : UINT64_MAX,
@@ -563,5 +590,6 @@ int run_follow(const struct run_follow *run, enum run_fate *ret_fate)
     json_decref(f.told);
     free(f.reason);
     json_decref(f.silent);
+    json_decref(f.begins);
     return code;
 }

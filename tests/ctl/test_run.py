@@ -323,7 +323,7 @@ def test_run_refuses_to_wait_for_output_that_it_cannot_find(b: Bench) -> None:
 
 
 def ended_on(machine: Json | None, *entries: Json) -> Json:
-    run = {"run": 1, "result": "succeeded", "machineID": NODE1, "hostname": "node1"}
+    run = {"run": 1, "result": "succeeded", "begin": 1000, "machineID": NODE1, "hostname": "node1"}
     return {"entries": entries, "machines": [] if machine is None else [{"machineID": NODE1, "hostname": "node1"} | machine],
             "units": [{"name": "x.service", "ended": True, "result": "succeeded", "runs": [run]}]}
 
@@ -335,12 +335,17 @@ def test_run_waits_for_a_machine_that_has_the_output(b: Bench) -> None:
 
 
 def test_run_fails_if_output_is_missing(b: Bench) -> None:
-    machines: list[Json | None] = [{"error": "no heartbeat", "machineState": "lost"}, None, {"foreignLines": True},
-                                   {"deletedLines": True}]
+    machines: list[Json | None] = [{"error": "no heartbeat", "machineState": "lost"}, None, {"deletedLines": True},
+                                   {"foreignLines": True, "unattributedLines": True}, {"journalBegin": 1001}]
     for machine in machines:
         b.clean()
         b.fake.on("POST", "/output", json=ended_on(machine))
         b.expect(["run", "--wait", "-q", "-u", "x", "x"], 125, "", ["incomplete"])
+
+
+def test_run_only_warns_of_lines_of_others(b: Bench) -> None:
+    b.fake.on("POST", "/output", json=ended_on({"foreignLines": True, "journalBegin": 1000}))
+    b.expect(["run", "--wait", "-q", "-u", "x", "x"], 0, "", ["journalctl -t"])
 
 
 def test_run_uses_several_machines(b: Bench) -> None:

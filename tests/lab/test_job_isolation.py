@@ -273,7 +273,7 @@ def test_another_user_cannot_add_to_the_output(cluster: Cluster) -> None:
     wait_until(lambda: host.run(["journalctl", "-o", "cat", "-t", label]).stdout, 10, "the other line")
     host.write("/run/guarded", "")
     out, err = client.communicate(timeout=30)
-    assert (client.returncode, out) == (125, "own\n"), out
+    assert (client.returncode, out) == (0, "own\n"), out
     assert f"journalctl -t {label}" in err, err
     assert "not the job's" not in cluster.ctl(host, "journal", "--run=1", "guarded").stdout
 
@@ -349,7 +349,7 @@ def test_another_session_or_a_users_own_unit_adds_no_line(cluster: Cluster) -> N
                        accept=lambda result: "not-the-jobs" in result.stdout)
         host.write("/run/watched", "")
         out, _ = client.communicate(timeout=30)
-    assert (client.returncode, out) == (125, "own\n"), out
+    assert (client.returncode, out) == (0, "own\n"), out
     journal = cluster.ctl(host, "journal", "--run=1", "watched").stdout
     assert "own" in journal and "not-the-jobs" not in journal, journal
 

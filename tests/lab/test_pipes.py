@@ -215,6 +215,69 @@ def test_wait_fails_if_the_journal_has_dropped_lines(cluster: Cluster) -> None:
     cluster.wait_ready()
 
 
+@lab_test(long=True)
+def test_wait_fails_if_lines_were_dropped_before_its_first_read(cluster: Cluster) -> None:
+    client, home = followers(cluster)
+    cluster.ctl(client, "run", "--keep", "--unit=early", f"--machine={home.name}", "sh", "-c",
+                f"echo first; {WAIT}; echo second", input="")
+    shell(home, "until journalctl -o cat -n 20 | grep -qx first; do sleep 0.05; done; "
+                "journalctl --rotate; journalctl --vacuum-size=1; touch /run/go")
+    done = cluster.ctl(client, "run", "-q", "--wait", "--unit=early", check=False)
+    home.run(["rm", "/run/go"])
+    cluster.ctl(client, "destroy", "early")
+    assert (done.returncode, done.stdout) == (125, "second\n") and "has deleted" in done.stderr, done
+    assert cluster.ctl(client, "run", "-q", "--wait", f"--machine={home.name}", "echo", "x", input="").stdout == "x\n"
+
+
+@lab_test(long=True)
+def test_wait_fails_only_for_omitted_lines_that_may_be_the_jobs(cluster: Cluster) -> None:
+    client, home = followers(cluster)
+    line = "sh -c 'echo outside; until test -e /run/stored; do sleep 0.05; done'"
+    for name, script, code in (("scope", f"systemd-run -q --scope --uid=nobody {line}", 125),
+                               ("service", f"systemd-run -q --pipe {line}", 125),
+                               ("stranger", f"systemd-run -q --wait --uid=nobody -p SyslogIdentifier=$LABEL {line}", 0)):
+        cluster.ctl(client, "run", "--keep", f"--unit={name}", f"--machine={home.name}", "sh", "-c",
+                    f"LABEL=$(systemctl show -P SyslogIdentifier {name}); {script}", input="")
+        shell(home, f"until journalctl -o json -n 20 | grep '\"outside' | grep -q {name}-; do sleep 0.05; done; "
+                    "touch /run/stored")
+        wait_until(lambda: "succeeded" in cluster.ctl(client, "list-runs", name).stdout, 30, "the job to succeed")
+        done = cluster.ctl(client, "run", "-q", "--wait", f"--unit={name}", check=False)
+        home.run(["rm", "/run/stored"])
+        cluster.ctl(client, "destroy", name)
+        assert (done.returncode, done.stdout) == (code, "") and "journalctl -t" in done.stderr, done
+
+
+@lab_test(long=True)
+def test_a_drain_waits_for_the_command_until_its_deadline(cluster: Cluster) -> None:
+    client, home = followers(cluster)
+    there = f"Prefer=hostname={home.name}"
+    running = begin(client, "--pipe", "-p", there, "sh", "-c", "echo begun; cat; hostname")
+    cluster.ctl(client, "drain", "--no-block", home.name)
+    assert running.communicate("rest\n", timeout=30)[0] == f"rest\n{home.name}\n" and running.returncode == 0
+    cluster.ctl(client, "uncordon", home.name)
+    running = begin(client, "--pipe", "-p", there, "sh", "-c", RESTORE)
+    assert home.read("/root/runs") == "\n"
+    cluster.ctl(client, "drain", "--no-block", "--deadline=1", home.name)
+    code, err = end(running)
+    cluster.ctl(client, "uncordon", home.name)
+    assert code == 125 and "The output is incomplete" in err, err
+    ran_once_without_eof(cluster, home)
+
+
+@lab_test(long=True, deadline_s=150)
+def test_a_reboot_fails_the_command(cluster: Cluster) -> None:
+    cluster.wait_voters(3)
+    client, home = followers(cluster)
+    for place in (f"--machine={home.name}", f"--property=Prefer=hostname={home.name}"):
+        running = begin(client, "--pipe", place, "sh", "-c", RESTORE)
+        assert home.read("/root/runs") == "\n"
+        home.reboot()
+        code, err = end(running)
+        cluster.wait_ready()
+        assert code == 125 and "The output is incomplete" in err, err
+        ran_once_without_eof(cluster, home)
+
+
 @lab_test(long=True, deadline_s=240)
 def test_streams_continue_after_restarts_and_a_new_leader(cluster: Cluster) -> None:
     cluster.wait_voters(3)
@@ -243,6 +306,10 @@ def test_streams_continue_after_restarts_and_a_new_leader(cluster: Cluster) -> N
     nothing_is_left(cluster)
 
 
+def page_faults(cluster: Cluster) -> int:
+    return sum(int(host.read(f"/proc/{host.main_pid('fleetd')}/stat").split()[9]) for host in cluster.hosts)
+
+
 def peak_mib(host: Host, unit: str) -> int:
     return int(shell(host, f"grep VmHWM /proc/{host.main_pid(unit)}/status").stdout.split()[1]) // 1024
 
@@ -259,6 +326,7 @@ def test_a_gigabyte_in_bounded_memory(cluster: Cluster) -> None:
     dump = "for n in $(seq 1024); do cat /run/block; done"
     digest = shell(home, f"{dump} | cksum").stdout
     before = [peak_mib(host, "fleetd") for host in cluster.hosts]
+    faults = page_faults(cluster)
     run = f"prlimit --data={64 * MIB} fleetctl run -q --pipe --machine={home.name}"
     with home.popen(["python3", "-c", TCP_SOURCE, dump], stdout=subprocess.PIPE) as server:
         assert server.stdout and server.stdout.readline()
@@ -273,6 +341,8 @@ def test_a_gigabyte_in_bounded_memory(cluster: Cluster) -> None:
     print("       1 GiB:", ", ".join(f"{name} {s:.1f} s ({s / took['plain TCP']:.1f})" for name, s in took.items()),
           f"; the peak memory of the daemons grew by {growth} MiB")
     assert max(growth) < 32 and cluster.leader() is leader
+    # The daemons reuse their buffers. With new ones, each page of data would cost about 15 faults.
+    assert page_faults(cluster) - faults < 2 * 1024 * MIB // 4096
 
 
 @lab_test(long=True)

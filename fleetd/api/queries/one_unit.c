@@ -266,7 +266,9 @@ json_t *api_hosts_journal_json(const struct api_hosts *hosts)
             json_object_set_new(machine, "more", json_true());
         copy_member(machine, answer, "searchedFrom");
         copy_member(machine, answer, "foreignLines");
+        copy_member(machine, answer, "unattributedLines");
         copy_member(machine, answer, "deletedLines");
+        copy_member(machine, answer, "journalBegin");
         json_array_append_new(machines, machine);
     }
     if (!hosts->several)

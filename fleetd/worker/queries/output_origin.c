@@ -186,6 +186,19 @@ bool output_origin_is_job(struct output_origin *origin, sd_journal *journal)
     return is_own;
 }
 
+/* Only root can move a process, or pass a stream, to a scope or a transient service of the system. So no
+ * other user can make a line look like this. A login session or a user's own unit has an owner. */
+bool output_origin_may_be_job(sd_journal *journal)
+{
+    _cleanup_(freep) char *unit = journal_entry_field(journal, "_SYSTEMD_UNIT"),
+                          *owner = journal_entry_field(journal, "_SYSTEMD_OWNER_UID");
+
+    if (unit == NULL || owner != NULL)
+        return false;
+    return str_has_suffix(unit, ".scope") ? !streq(unit, "init.scope")
+                                          : str_has_prefix(unit, "run-") && has_field(journal, "_UID", "0");
+}
+
 void output_origin_done(struct output_origin *origin)
 {
     strlist_done(&origin->own);

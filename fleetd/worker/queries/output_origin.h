@@ -24,4 +24,7 @@ struct output_origin {
 /* Whether the journal's present entry is output of the jobs. */
 bool output_origin_is_job(struct output_origin *origin, sd_journal *journal);
 
+/* For an entry that is not known to be output of the jobs: whether it may be all the same. */
+bool output_origin_may_be_job(sd_journal *journal);
+
 void output_origin_done(struct output_origin *origin);

@@ -87,6 +87,19 @@ static int read_invocations(const Fleet__HostRequest *request, struct strlist *r
     return 0;
 }
 
+/* The time of the system journal's oldest entry, in milliseconds since 1970; the present if it has none.
+ * Other journals do not count: an idle one keeps its entries while journald deletes newer ones. */
+static uint64_t journal_begin_ms(void)
+{
+    _cleanup_(unit_journal_closep) sd_journal *journal = NULL;
+    uint64_t usec;
+
+    if (sd_journal_open(&journal, SD_JOURNAL_LOCAL_ONLY | SD_JOURNAL_SYSTEM) < 0 ||
+        sd_journal_get_cutoff_realtime_usec(journal, &usec, NULL) <= 0)
+        return wall_ms();
+    return usec / 1000;
+}
+
 static int read_journal(const struct asked *asked, json_t **ret, struct err *err)
 {
     const Fleet__HostRequest *request = asked->request;
@@ -97,6 +110,7 @@ static int read_journal(const struct asked *asked, json_t **ret, struct err *err
     _cleanup_(unit_journal_closep) sd_journal *journal = NULL;
     _cleanup_(pattern_freep) struct pattern *pattern = NULL;
     _cleanup_(strlist_done) struct strlist invocations = {0}, streams = {0};
+    uint64_t begin_ms = 0;
     bool busy = false;
     int r = 0;
 
@@ -121,12 +135,17 @@ static int read_journal(const struct asked *asked, json_t **ret, struct err *err
     query.invocation_count = invocations.count;
     if (r >= 0)
         r = unit_journal_open(&journal, err);
+    /* After the journal was opened: its files stay readable if journald deletes them. */
+    if (r >= 0 && query.output != NULL && query.cursor[0] == '\0' && !query.user)
+        begin_ms = journal_begin_ms();
     if (r >= 0 && invocations.count > 0)
         run_streams_find(journal, invocations.items, invocations.count, &streams);
     query.streams = streams.items;
     query.stream_count = streams.count;
     if (r >= 0)
         r = unit_journal_read(journal, &query, ret, err);
+    if (r >= 0 && begin_ms > 0)
+        http_json_set_count(*ret, "journalBegin", begin_ms);
     if (r >= 0 && busy)
         json_object_set_new(*ret, "more", json_true());
     return r;

@@ -45,6 +45,7 @@ struct reading {
     struct output_origin origin;
     bool more, full;
     bool has_foreign; /* A line with the identifier of the output was left out. */
+    bool has_doubt;   /* Such a line may be the job's own. */
     bool has_gap;     /* journald has deleted entries after the cursor. */
 };
 
@@ -145,6 +146,7 @@ static bool is_authentic(struct reading *reading)
         const bool is_own = output_origin_is_job(&reading->origin, reading->journal);
 
         reading->has_foreign = reading->has_foreign || !is_own;
+        reading->has_doubt = reading->has_doubt || (!is_own && output_origin_may_be_job(reading->journal));
         return is_own;
     }
     /* journald reads the InvocationID of a user's own unit from a directory of that user. */
@@ -552,6 +554,8 @@ int unit_journal_read(sd_journal *journal, const struct unit_journal_query *quer
         json_object_set_new(*ret, "searchedFrom", json_integer((json_int_t)reading.searched_from));
     if (r >= 0 && reading.has_foreign)
         json_object_set_new(*ret, "foreignLines", json_true());
+    if (r >= 0 && reading.has_doubt)
+        json_object_set_new(*ret, "unattributedLines", json_true());
     if (r >= 0 && reading.has_gap)
         json_object_set_new(*ret, "deletedLines", json_true());
     output_origin_done(&reading.origin);

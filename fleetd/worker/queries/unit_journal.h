@@ -51,7 +51,8 @@ static inline void unit_journal_closep(sd_journal **journal)
 /* *ret is an object that the caller owns: {"entries":[...], "cursor":"...", "more":true}. 'cursor' is where
  * to continue; "" if the journal has no entry. 'more': there are further entries already. "searchedFrom"
  * (microseconds since 1970) means that there was no time to search older entries. "foreignLines" means that
- * lines with the identifier of the output were left out. Fails with -ECANCELED, with -EINVAL if the cursor is
+ * lines with the identifier of the output were left out, "unattributedLines" that they may be the job's own,
+ * and "deletedLines" that the cursor's entry is gone. Fails with -ECANCELED, with -EINVAL if the cursor is
  * not valid, or with the errors of sd-journal. */
 int unit_journal_read(sd_journal *journal, const struct unit_journal_query *query, json_t **ret,
                       struct err *err);
