@@ -140,7 +140,9 @@ static void trigger(struct systemd *systemd, struct sim_unit *timer)
     timer->elapsed_wall_ms = now;
     if (is_persistent(timer))
         stamp_of(systemd->host, timer->name)->wall_ms = now;
+    /* systemd has unloaded a service that was removed before this start of the timer. */
     if (service == NULL || !sim_unit_is_found(service) ||
+        (service->text == NULL && service->began_ms < timer->began_ms) ||
         sim_is_placeholder(service->loaded_hash[0] != '\0' ? sim_content_text(service->loaded_hash)
                                                            : service->text)) {
         wait_from(systemd, timer, now);
