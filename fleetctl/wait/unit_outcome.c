@@ -220,8 +220,8 @@ static void say_bad(const struct outcome_goal *aim, const json_t *unit)
     else if (aim->what == WAIT_ELSEWHERE)
         print_error("Unit %s stays on %s: %s", name, legend, reason);
     else
-        print_error("Unit %s is %s, not %s: another request changed it%s%s", name, state,
-                    outcome_wanted(aim->what), colon, reason);
+        print_error("Unit %s is %s, not %s: another request changed it", name, state,
+                    outcome_wanted(aim->what));
     say_machines(unit);
 }
 
