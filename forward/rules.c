@@ -196,8 +196,11 @@ static void add_pool(struct strbuf *to, const struct network *network, const cha
     if (own_address != NULL) {
         if (pool->udp) /* Rewriting its port would give a datagram without a checksum a wrong one. */
             add_dnat(to, head, "udp checksum 0 ", &all);
-        strbuf_addf(to, "%s numgen random mod %zu < %zu %s daddr set %s %s dport set ", head, all.count,
-                    local.count, family_of(network), own_address, pool->udp ? "udp" : "tcp");
+        strbuf_addf(to, "%s ", head);
+        if (remote.count > 0) /* nft refuses a comparison that is always true. */
+            strbuf_addf(to, "numgen random mod %zu < %zu ", all.count, local.count);
+        strbuf_addf(to, "%s daddr set %s %s dport set ", family_of(network), own_address,
+                    pool->udp ? "udp" : "tcp");
         add_choice(to, &local);
         strbuf_add(to, " accept; ");
     }

@@ -102,6 +102,14 @@ static void test_local_instances_are_not_translated(void **state)
                                   "tcp dport set numgen random mod 2 map { 0 : 81, 1 : 83 } accept; "
                                   "add rule ip fleet service_0a600005 tcp dport { 81, 82, 83 } "
                                   "dnat to numgen random mod 1 map { 0 : 10.0.0.2 . 82 }; "));
+
+    /* nft would refuse "mod 3 < 3", and the service would keep its earlier rules. */
+    list[1]->machine_id = "here";
+    list[1]->addresses = &addresses[0];
+    free(rules);
+    rules = rules_serve(&network, &record, "here");
+    assert_non_null(strstr(rules, "tcp dport { 81, 82, 83 } ip daddr set 10.0.0.1 tcp dport set "
+                                  "numgen random mod 3 map { 0 : 81, 1 : 82, 2 : 83 } accept; "));
 }
 
 #define INSTANCES_MAX 200
