@@ -182,6 +182,7 @@ def test_a_shutdown_that_is_given_up(cluster: Cluster) -> None:
     begin(cluster)
     host = cluster.others_of(cluster.wait_leader())[0]
     others = cluster.others_of(host)
+    set_delay(host, 60)
     # Somebody else's lock lasts longer than ours, and meanwhile the reboot becomes impossible.
     other = host.popen(["systemd-inhibit", "--what=shutdown", "--mode=delay", "--who=other", "cat"],
                        stdin=subprocess.PIPE)
