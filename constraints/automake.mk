@@ -10,7 +10,7 @@ constraints_libconstraints_a_SOURCES = \
 	constraints/make_room.c constraints/make_room.h \
 	constraints/plan.c constraints/plan.h \
 	constraints/planner.c constraints/planner.h \
-	constraints/planner_state.c constraints/planner_state.h \
+	constraints/placing.c constraints/placing.h constraints/planner_state.h \
 	constraints/ports.c constraints/ports.h \
 	constraints/queue.c constraints/queue.h \
 	constraints/reasons.c constraints/reasons.h \

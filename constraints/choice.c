@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "constraints/domains.h"
+#include "constraints/placing.h"
 #include "constraints/room.h"
 #include "constraints/spread.h"
 

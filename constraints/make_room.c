@@ -3,6 +3,7 @@
 
 #include "constraints/make_room.h"
 
+#include "constraints/placing.h"
 #include "constraints/room.h"
 
 #define CANDIDATES_MAX 32

@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "constraints/choice.h"
 #include "constraints/conflicts.h"
+#include "constraints/placing.h"
 #include "constraints/ports.h"
 #include "constraints/queue.h"
 #include "constraints/room.h"

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The working state of a plan: where each unit is now, and whether one more fits on a machine. Internal to
- * constraints/. */
+/* The working state of a plan: where each unit is now. Internal to constraints/. */
 #pragma once
 
 #include <string.h>
@@ -117,11 +116,6 @@ static inline bool planner_replaces(const struct planner *p, uint32_t a, uint32_
     return p->cluster.units[a].circle != p->cluster.units[b].circle;
 }
 
-
-/* Whether fleet may move the unit without regard to others: none is tied to it (MachineOf=, Replaces=), and
- * it is not moving already. */
-bool planner_moves_alone(const struct planner *p, uint32_t unit);
-
 /* Of an active global unit. */
 static inline struct global_place *planner_global(const struct planner *p, uint32_t unit, uint32_t machine)
 {
@@ -160,22 +154,6 @@ static inline bool planner_has(const struct planner *p, uint32_t peer, uint32_t 
         return unit->active && planner_global(p, peer, machine)->applies;
     return p->places[peer].machine == machine;
 }
-
-
-/* A unit whose kept or held back copy is on the machine, and conflicts with 'unit'; or NONE. */
-uint32_t planner_old_rival(const struct planner *p, const struct plan_unit *unit, uint32_t machine);
-
-/* Puts the unit, which is on no machine, on this one, or takes it off its machine. The machine's list of
- * units keeps it until planner.c sweeps that. */
-void planner_put(struct planner *p, uint32_t unit, uint32_t machine);
-void planner_take(struct planner *p, uint32_t unit);
-
-/* planner_mark() notes which machines have a unit that excludes 'unit', which is not placed yet.
- * planner_fit() then says whether that unit fits on a machine. */
-void planner_mark(struct planner *p, uint32_t unit);
-enum fit planner_fit(const struct planner *p, uint32_t unit, uint32_t machine);
-/* The same, but a machine may be cordoned or drained. */
-enum fit planner_fit_cordoned(const struct planner *p, uint32_t unit, uint32_t machine);
 
 /* The order of the job queue (queue.h). */
 static inline int queue_compare(const struct plan_unit *a, const struct plan_unit *b)

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "constraints/placing.h"
 #include "constraints/reasons.h"
 #include "constraints/room.h"
 #include "constraints/spread.h"

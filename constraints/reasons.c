@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "constraints/conflicts.h"
 #include "constraints/make_room.h"
+#include "constraints/placing.h"
 #include "constraints/ports.h"
 #include "constraints/room.h"
 #include "constraints/spread.h"

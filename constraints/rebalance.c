@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "constraints/choice.h"
 #include "constraints/make_room.h"
+#include "constraints/placing.h"
 #include "constraints/planner.h"
 #include "constraints/room.h"
 #include "constraints/spread.h"

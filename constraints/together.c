@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "constraints/placing.h"
 
 /* Jobs do not count: they wait in their own order (queue.h). */
 static bool is_new(const struct planner *p, uint32_t id)

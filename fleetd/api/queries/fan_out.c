@@ -91,7 +91,9 @@ static bool is_about_journals(const struct api_hosts *hosts)
            hosts->question.question == FLEET__HOST_QUESTION__HOST_QUESTION_SEARCH;
 }
 
-bool api_hosts_may_read_past(const struct api_hosts *hosts)
+/* Whether the request may read journal entries from before the unit has left a machine. The machine may
+ * have a service of its own with this name, so only operators may, who can read that one, too. */
+static bool may_read_past(const struct api_hosts *hosts)
 {
     struct err err = {0};
 
@@ -104,7 +106,7 @@ static bool may_read_on(const struct api_hosts *hosts, const char *machine_id)
 {
     return cursor_of(hosts, machine_id)[0] != '\0' &&
            scheduler_machine_state(api_scheduler(hosts->request), machine_id) == MACHINE_READY &&
-           api_hosts_may_read_past(hosts);
+           may_read_past(hosts);
 }
 
 /* Whether a run of the job has ended on the machine, which may have no other trace of it. */
@@ -131,8 +133,7 @@ static bool should_ask(const struct api_hosts *hosts, const struct registry_unit
         return has_run(unit, machine_id) || has_unit(hosts->request, unit, machine_id);
     if (only[0] == '\0')
         return has_unit(hosts->request, unit, machine_id) || may_read_on(hosts, machine_id);
-    return streq(only, machine_id) &&
-           (has_unit(hosts->request, unit, machine_id) || api_hosts_may_read_past(hosts));
+    return streq(only, machine_id) && (has_unit(hosts->request, unit, machine_id) || may_read_past(hosts));
 }
 
 /* The same for a unit that does not exist any more. If it is followed, it may have written its last entries
@@ -140,7 +141,7 @@ static bool should_ask(const struct api_hosts *hosts, const struct registry_unit
 static bool should_ask_about_removed(const struct api_hosts *hosts, const char *machine_id)
 {
     if (api_hosts_wants_past(hosts) && streq(api_query(hosts->request, "machineID"), machine_id))
-        return api_hosts_may_read_past(hosts);
+        return may_read_past(hosts);
     return hosts->followed.patterns.count > 0 && may_read_on(hosts, machine_id);
 }
 
@@ -226,7 +227,7 @@ char *api_hosts_why_not_past(const struct api_hosts *hosts, const char *machine_
 
     if (machine == NULL || !machine->registered)
         return xstrdup("it was removed from the cluster");
-    if (!api_hosts_may_read_past(hosts))
+    if (!may_read_past(hosts))
         return xstrdup("reading the journal of a machine that a unit has left requires the operator role");
     return api_machine_silence(hosts->request, machine_id);
 }

@@ -101,10 +101,6 @@ void api_hosts_ask_finally(struct api_hosts *hosts);
 /* Whether the request also reads the journals of past machines and removed units (past=yes). */
 bool api_hosts_wants_past(const struct api_hosts *hosts);
 
-/* Whether the request may read journal entries from before the unit has left a machine. The machine may
- * have a service of its own with this name, so only operators may, who can read that one, too. */
-bool api_hosts_may_read_past(const struct api_hosts *hosts);
-
 /* Why the request does not ask a machine that the unit has left; NULL: it may. The caller owns it. */
 char *api_hosts_why_not_past(const struct api_hosts *hosts, const char *machine_id);
 

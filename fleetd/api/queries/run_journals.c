@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/str.h"
+#include "fleetd/api/authorize.h"
 #include "fleetd/api/units/runs.h"
 
 /* The journals of at most so many runs are read together: each makes the search slower. */
@@ -51,7 +52,8 @@ static const struct registry_run *find_run(const struct registry_unit *unit,
 }
 
 /* The invocation ID of a run whose machine was lost is not recorded. Its entries are those of the unit on
- * that machine between the run's begin and end. */
+ * that machine between the run's begin and end. Only operators may read by time: the machine may have a
+ * service of its own with this name. */
 static void choose_period(struct api_hosts *hosts, const struct registry_unit *unit,
                           const struct registry_run *run)
 {
@@ -90,7 +92,7 @@ static int choose_one(struct api_hosts *hosts, const struct registry_unit *unit,
                        run->number);
     hosts->run = run->number;
     if (!is_known(run) && run->result == RUN_INTERRUPTED && run->begin_wall_ms != 0 &&
-        api_hosts_may_read_past(hosts)) {
+        api_admit(hosts->request, PKI_ROLE_OPERATOR, &(struct err){0}) == 0) {
         choose_period(hosts, unit, run);
         return 0;
     }

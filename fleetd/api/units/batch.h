@@ -85,12 +85,7 @@ void batch_find_port_clashes(struct batch *batch);
 int batch_check_scale(struct batch *batch, struct err *err);
 
 /* The requirements that the unit will have after this request; NULL: it will not exist. */
-static inline const struct requirements *batch_requirements(const struct item *item)
-{
-    if (item->requirements != NULL)
-        return item->requirements;
-    return item->before != NULL ? item->before->requirements : NULL;
-}
+const struct requirements *batch_requirements(const struct item *item);
 
 /* Whether a rollout brings the change to the instances. New content of a job applies at once. */
 bool batch_rolls(const struct batch *batch, const struct item *item);

@@ -11,6 +11,13 @@
 #include "units/name.h"
 
 /* The numbers are chosen as in the registry: the lowest ones that no unit has. */
+const struct requirements *batch_requirements(const struct item *item)
+{
+    if (item->requirements != NULL)
+        return item->requirements;
+    return item->before != NULL ? item->before->requirements : NULL;
+}
+
 void batch_add_replicas(const struct batch *batch, const struct item *item, struct strlist *ret)
 {
     const size_t wanted = item->replicas != UINT64_MAX

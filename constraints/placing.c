@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <config.h>
 
-#include "constraints/planner_state.h"
+#include "constraints/placing.h"
 
 #include <assert.h>
 
