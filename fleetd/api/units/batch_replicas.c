@@ -10,7 +10,6 @@
 #include "units/check.h"
 #include "units/name.h"
 
-/* The numbers are chosen as in the registry: the lowest ones that no unit has. */
 const struct requirements *batch_requirements(const struct item *item)
 {
     if (item->requirements != NULL)
@@ -18,6 +17,7 @@ const struct requirements *batch_requirements(const struct item *item)
     return item->before != NULL ? item->before->requirements : NULL;
 }
 
+/* The numbers are chosen as in the registry: the lowest ones that no unit has. */
 void batch_add_replicas(const struct batch *batch, const struct item *item, struct strlist *ret)
 {
     const size_t wanted = item->replicas != UINT64_MAX
