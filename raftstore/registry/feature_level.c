@@ -27,6 +27,8 @@ static const struct feature_level levels[] = {
     [7] = {"2.7.0", "client certificates for external schedulers (client-cert --role scheduler)"},
     [8] = {"2.8.0", "a revision for each running copy, waiting for jobs (Needs=NAME.service), run --pipe, "
                     "and updates that restart nothing or let a run finish"},
+    [9] = {"2.9.0",
+           "events, files (%Y/), credentials, ExecPrepare=, Sticky=, DynamicPort= and health checks"},
 };
 
 _Static_assert(ARRAY_SIZE(levels) == FEATURE_LEVEL + 1, "each level has its row");

@@ -17,7 +17,7 @@
  * - Let level_of_command() return N for the commands that need it.
  * - Give new fields of SnapshotHeader (protocol/fleet.proto) higher numbers than all existing ones. An older
  *   version computes the snapshot's checksum with unknown fields last. */
-#define FEATURE_LEVEL 8u /* Of this version. */
+#define FEATURE_LEVEL 9u /* Of this version. */
 /* A secure cluster begins with this level, because older hosts cannot be in one. */
 #define FEATURE_LEVEL_SECURE 1u
 #define FEATURE_LEVEL_TRUST  2u /* Each machine is trusted with the data separately. */
@@ -44,6 +44,10 @@
 #define FEATURE_LEVEL_NEEDED_JOBS 8u
 /* The registry records the revision of each copy that is to run (copies.h). */
 #define FEATURE_LEVEL_COPIES 8u
+/* Events are numbered, and also tell of machines, settings and problems. */
+#define FEATURE_LEVEL_EVENTS 9u
+/* Units have files, credentials, a prepare phase, a home, dynamic ports and health checks. */
+#define FEATURE_LEVEL_APPLICATIONS 9u
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */
