@@ -47,9 +47,10 @@ struct requirements_metadata {
 /* When fleet has learned options without which an older version would place the unit wrongly. */
 enum requirements_era {
     REQUIREMENTS_FIRST,
-    REQUIREMENTS_PLACEMENT,   /* FEATURE_LEVEL_PLACEMENT */
-    REQUIREMENTS_JOBS,        /* FEATURE_LEVEL_JOBS */
-    REQUIREMENTS_NEEDED_JOBS, /* FEATURE_LEVEL_NEEDED_JOBS */
+    REQUIREMENTS_PLACEMENT,    /* FEATURE_LEVEL_PLACEMENT */
+    REQUIREMENTS_JOBS,         /* FEATURE_LEVEL_JOBS */
+    REQUIREMENTS_NEEDED_JOBS,  /* FEATURE_LEVEL_NEEDED_JOBS */
+    REQUIREMENTS_APPLICATIONS, /* FEATURE_LEVEL_APPLICATIONS */
 };
 
 struct requirements_error {

@@ -66,6 +66,8 @@ static unsigned level_of_changes(const Fleet__ChangeMachines *command)
 
 static unsigned level_of_unit(const Fleet__UnitChange *change)
 {
+    if (change->is_application)
+        return FEATURE_LEVEL_APPLICATIONS;
     if (change->keep_run)
         return FEATURE_LEVEL_KEEP_RUNS;
     if (change->needs_jobs || change->keeps_result)

@@ -113,6 +113,7 @@ void api_change_describe_options(const struct requirements *requirements, Fleet_
     change->places = era >= REQUIREMENTS_PLACEMENT;
     change->runs = era >= REQUIREMENTS_JOBS;
     change->needs_jobs = era >= REQUIREMENTS_NEEDED_JOBS;
+    change->is_application = era >= REQUIREMENTS_APPLICATIONS;
 }
 
 void api_change_describe(const struct registry *registry, const struct requirements *requirements,
