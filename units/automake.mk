@@ -9,6 +9,7 @@ units_libunits_a_SOURCES = \
 	units/environment.c units/environment.h \
 	units/exec_line.c units/exec_line.h \
 	units/file.c units/file.h \
+	units/files/manifest.c units/files/manifest.h \
 	units/instances.c units/instances.h \
 	units/job.c units/job.h \
 	units/job_warnings.c units/job_warnings.h \

@@ -275,6 +275,9 @@ static bool fill(Fleet__SessionUp *message)
         break;
     case FLEET__SESSION_UP__MESSAGE_CAPACITY: message->capacity = some_capacity(); break;
     case FLEET__SESSION_UP__MESSAGE_WATCH_SERVICES: fill_watch(message->watch_services); break;
+    case FLEET__SESSION_UP__MESSAGE_FILES_REQUEST:
+        message->files_request->manifest_hash = some_text("0");
+        break;
     case FLEET__SESSION_UP__MESSAGE_UNDECODED:
         message->undecoded->kind = some_text("share");
         message->undecoded->size = some_number(1);
