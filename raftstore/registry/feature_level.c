@@ -151,6 +151,9 @@ unsigned level_of_command(const Fleet__Command *command)
     case FLEET__COMMAND__BODY_ASSIGN_ADDRESSES: return FEATURE_LEVEL_JOBS;
     case FLEET__COMMAND__BODY_STORE_FILES: return FEATURE_LEVEL_APPLICATIONS;
     case FLEET__COMMAND__BODY_CHANGE_ROLLOUTS: return level_of_rollouts(command->change_rollouts);
+    case FLEET__COMMAND__BODY_SET_CREDENTIAL:
+    case FLEET__COMMAND__BODY_REMOVE_CREDENTIAL:
+    case FLEET__COMMAND__BODY_COMPACT_LOG: return FEATURE_LEVEL_APPLICATIONS;
     case FLEET__COMMAND__BODY__NOT_SET:
     case _FLEET__COMMAND__BODY__CASE_IS_INT_SIZE: break;
     }
