@@ -696,5 +696,6 @@ void scheduler_status_free(struct scheduler_status *status)
     free(status->active_state);
     free(status->sub_state);
     free(status->reason);
+    free(status->advice);
     free(status);
 }

@@ -15,6 +15,10 @@ struct scheduler_status {
     bool includes_error;  /* The reason includes the error that 'machine_id' reports. */
     const char *result;   /* Of a finished job: "succeeded", "failed" or "expired"; "": it is none. Static. */
     unsigned exit_status; /* Of that job's last run. */
+    /* The unit waits for something that does not come by itself. That is a problem at once, and not only
+     * after some minutes. */
+    bool blocked;
+    char *advice; /* The command that helps if the unit has a problem; NULL: the usual one. */
     /* The other scheduler (Scheduler=) that must place or move the unit; NULL: none. Borrowed until the unit
      * changes. */
     const char *awaited;
