@@ -158,7 +158,10 @@ int greeting_check_hello(const struct port_identity *identity, const Fleet__Hell
     if (!is_machine_id(hello->machine_id) || hello->boot_id.len != 16)
         return err_set(err, -EBADMSG, "the greeting has no valid machine id and boot id");
     if (hello->purpose != FLEET__PURPOSE__PURPOSE_RAFT && hello->purpose != FLEET__PURPOSE__PURPOSE_SESSION &&
-        hello->purpose != FLEET__PURPOSE__PURPOSE_JOIN && hello->purpose != FLEET__PURPOSE__PURPOSE_IDENTIFY)
+        hello->purpose != FLEET__PURPOSE__PURPOSE_JOIN &&
+        hello->purpose != FLEET__PURPOSE__PURPOSE_IDENTIFY &&
+        hello->purpose != FLEET__PURPOSE__PURPOSE_FILE_TRANSFER &&
+        hello->purpose != FLEET__PURPOSE__PURPOSE_FILE_STORE)
         return err_set(err, -EPROTO, "unknown connection purpose %d", (int)hello->purpose);
     r = check_cluster(identity, hello, err);
     if (r >= 0)

@@ -111,6 +111,8 @@ void store_propose(struct store *store, const Fleet__Command *command, store_don
  * this call. Then this host's registry has everything that any host had acknowledged before the call.
  * Concurrent calls share one barrier. */
 void store_barrier(struct store *store, store_done *done, void *data);
+/* Whether proposals wait for their place in the log. A barrier may overtake those. */
+bool store_has_queued(const struct store *store);
 
 enum store_role store_role(const struct store *store);
 /* Whether this host leads and has applied the barrier of its term. */

@@ -314,6 +314,11 @@ void store_barrier(struct store *store, store_done *done, void *data)
 
 /* ---- proposals and barriers ---- */
 
+bool store_has_queued(const struct store *store)
+{
+    return store->queued_count > 0;
+}
+
 bool store_is_idle(const struct store *store)
 {
     return store->in_flight == 0 && !store->barrier_in_flight;

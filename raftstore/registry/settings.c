@@ -15,10 +15,12 @@
 #include "base/times.h"
 #include "protocol/limits.h"
 #include "units/requirements.h"
+#include "units/reservation.h"
 
 /* In the order of enum pki_role. */
 static const char *const roles[] = {"none", "viewer", "operator", "admin"};
 #define DAY_MS (24ull * 3600 * 1000)
+#define GIB    (1ull << 30)
 
 #define DOMAIN     "fleet.internal"
 #define DOMAIN_MAX 125u /* A DNS name has 253 bytes, and two labels stand before the domain. */
@@ -38,6 +40,9 @@ static const struct setting rows[SETTING_COUNT] = {
                                         FAILURE_INTERVAL_MAX_MS, false,
                                         "Time window in which failure_limit_burst counts failures", NULL,
                                         NULL},
+    [SETTING_FILE_STORE_SIZE] = {"file_store_size", SETTING_SIZE, 10 * GIB, 0, 1024 * GIB, false,
+                                 "Maximum size of all large files that the voters store for units", NULL,
+                                 NULL},
     [SETTING_HOST_ROLE] = {"host_role", SETTING_WORD, ARRAY_SIZE(roles) - 1, 0, ARRAY_SIZE(roles) - 1, false,
                            "Highest role of callers on machines that do not store the cluster's data", roles,
                            NULL},
@@ -183,6 +188,9 @@ int settings_parse(enum setting_id id, const char *text, uint64_t *ret, struct e
 
         if (r < 0)
             return -EINVAL;
+    } else if (row->type == SETTING_SIZE) {
+        if (!reservation_parse_size(text, &value))
+            return err_set(err, -EINVAL, "\"%.64s\" is not a size such as 500M or 10G", text);
     } else if (row->type == SETTING_WORD) {
         limits = settings_limits(id);
         if (!read_word(row, text, ret))
@@ -230,12 +238,24 @@ char *settings_fallback(enum setting_id id)
     return is_text(id) ? xstrdup(row->text != NULL ? row->text : "") : settings_format(id, row->fallback);
 }
 
+/* Unlike size_format(), this does not round. */
+static char *format_size(uint64_t value)
+{
+    static const char *const suffixes[] = {"", "K", "M", "G", "T"};
+    size_t i = 0;
+
+    for (; value > 0 && value % 1024 == 0 && i + 1 < ARRAY_SIZE(suffixes); i++)
+        value /= 1024;
+    return xasprintf("%" PRIu64 "%s", value, suffixes[i]);
+}
+
 char *settings_format(enum setting_id id, uint64_t value)
 {
     const struct setting *row = settings_row(id);
 
     switch (row->type) {
     case SETTING_DURATION: return duration_format(value);
+    case SETTING_SIZE: return format_size(value);
     case SETTING_WORD: return xstrdup(row->words[value]);
     case SETTING_TEXT:
     case SETTING_DOMAIN:

@@ -22,6 +22,7 @@ enum setting_id {
     /* After this many failures on one machine a unit is tried elsewhere; 0: never. */
     SETTING_FAILURE_LIMIT_BURST,
     SETTING_FAILURE_LIMIT_INTERVAL, /* The failures must happen within this time, in milliseconds. */
+    SETTING_FILE_STORE_SIZE,        /* The bytes of all files in the file store together. */
     /* The highest role (enum pki_role) of a request that comes through a host without the cluster's data. */
     SETTING_HOST_ROLE,
     SETTING_REBALANCE_MOVES_PER_HOUR, /* So many units the leader moves by itself in an hour; 0: none. */
@@ -35,6 +36,7 @@ enum setting_id {
 enum setting_type {
     SETTING_NUMBER,
     SETTING_DURATION, /* In milliseconds; as text in the format of systemd.time(7). */
+    SETTING_SIZE,     /* In bytes; as text with a suffix such as G. */
     SETTING_WORD,     /* One of the words in struct setting; the number is its index. */
     SETTING_TEXT,     /* 'min' to 'max' bytes without blanks. */
     SETTING_DOMAIN,   /* A DNS domain, in lower case. */

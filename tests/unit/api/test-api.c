@@ -761,6 +761,8 @@ static void test_settings_refused(void **state)
     "a unit is moved; 0: never\",\"name\":\"failure_limit_burst\",\"value\":\"" burst "\"},"                 \
     "{\"default\":\"10min\",\"limits\":\"1ms to 1d\",\"meaning\":\"Time window in which "                    \
     "failure_limit_burst counts failures\",\"name\":\"failure_limit_interval\",\"value\":\"" interval "\"}," \
+    "{\"default\":\"10G\",\"limits\":\"0 to 1T\",\"meaning\":\"Maximum size of all large files that the "    \
+    "voters store for units\",\"name\":\"file_store_size\",\"value\":\"10G\"},"                              \
     "{\"default\":\"admin\",\"limits\":\"none, viewer, operator or admin\",\"meaning\":\"Highest role of "   \
     "callers on machines that do not store the cluster's "                                                   \
     "data\",\"name\":\"host_role\",\"value\":\"admin\"},"                                                    \
