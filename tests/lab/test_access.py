@@ -270,7 +270,7 @@ def test_users_of_the_unix_socket(cluster: Cluster) -> None:
     assert set(one.run(["find", "/var/lib/fleet/tls", "-type", "f", "-printf", "%m\n"]).stdout.split()) == {"600"}
 
 
-@lab_test(hosts=2, conf=CONF, deadline_s=120)
+@lab_test(long=True, hosts=2, conf=CONF, deadline_s=120)
 def test_new_certificates_without_a_restart(cluster: Cluster) -> None:
     """Hosts renew theirs, and the authority is rotated; the remote API shows the new ones, and the same daemon serves."""
     one, two = cluster.hosts

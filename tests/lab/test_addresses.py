@@ -97,7 +97,7 @@ def test_the_only_voter_has_moved_away_from_its_standby(cluster: Cluster) -> Non
     check_log(cluster, standby)
 
 
-@lab_test(hosts=2, spare=1, conf=CONF, deadline_s=120)
+@lab_test(long=True, hosts=2, spare=1, conf=CONF, deadline_s=120)
 def test_a_copy_of_the_only_voter_is_told_so(cluster: Cluster) -> None:
     """While the original answers at its address, who has its disk at another one does not take its place."""
     original, copy = cluster.lab.hosts

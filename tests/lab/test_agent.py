@@ -446,7 +446,7 @@ def test_a_unit_that_does_not_stop_holds_up_nobody(lab: Lab) -> None:
     probe.quit()
 
 
-@lab_test(hosts=1, deadline_s=120)
+@lab_test(long=True, hosts=1, deadline_s=120)
 def test_a_restart_happens_exactly_once_also_when_the_agent_is_killed(lab: Lab) -> None:
     probe = Probe(lab)
     # Slow enough to be killed in every part of it: while it stops, between, and while it starts.

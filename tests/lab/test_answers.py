@@ -290,7 +290,7 @@ def test_a_fleetd_that_hangs(cluster: Cluster) -> None:
         check(cluster, "hung", home, asked)
 
 
-@lab_test(deadline_s=150)
+@lab_test(long=True, deadline_s=150)
 def test_a_fleetd_that_was_stopped(cluster: Cluster) -> None:
     with situation(cluster, "stopped") as (home, asked):
         home.systemctl("stop", "fleetd")

@@ -113,7 +113,7 @@ def test_the_authority_is_rotated_under_load(cluster: Cluster) -> None:
     del token
 
 
-@lab_test(hosts=4, spare=1, deadline_s=120)
+@lab_test(long=True, hosts=4, spare=1, deadline_s=120)
 def test_a_token_from_before_a_rotation(cluster: Cluster) -> None:
     """What members show proves the old authority, too, for as long as there was only one rotation."""
     one, late = cluster.hosts[0], cluster.lab.hosts[3]
@@ -181,7 +181,7 @@ def test_a_stolen_authority_is_rotated_away(cluster: Cluster) -> None:
     assert all(line.startswith("ended") for line in refused), refused
 
 
-@lab_test(hosts=4, deadline_s=120)
+@lab_test(long=True, hosts=4, deadline_s=120)
 def test_a_rotation_waits_for_who_is_away(cluster: Cluster) -> None:
     one, two, three, four = cluster.hosts
     cluster.wait_voters(3)

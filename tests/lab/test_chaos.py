@@ -82,7 +82,7 @@ def nobody_reaches_anybody(cluster: Cluster, seconds: float) -> None:
     cluster.ctl(cluster.hosts[0], "start", "/root/units/new.service")
 
 
-@lab_test(deadline_s=120)
+@lab_test(long=True, deadline_s=120)
 def test_nobody_reaches_anybody(cluster: Cluster) -> None:
     nobody_reaches_anybody(cluster, 20)
 
@@ -134,12 +134,12 @@ def test_a_leader_that_is_heard_and_does_not_hear(cluster: Cluster) -> None:
     one_way(cluster, cluster.wait_leader(), deaf)
 
 
-@lab_test(deadline_s=60)
+@lab_test(long=True, deadline_s=60)
 def test_a_follower_that_hears_and_is_not_heard(cluster: Cluster) -> None:
     one_way(cluster, cluster.others_of(cluster.wait_leader())[0], mute)
 
 
-@lab_test(deadline_s=60)
+@lab_test(long=True, deadline_s=60)
 def test_a_follower_that_is_heard_and_does_not_hear(cluster: Cluster) -> None:
     one_way(cluster, cluster.others_of(cluster.wait_leader())[0], deaf)
 

@@ -78,13 +78,13 @@ def test_a_copied_disk_of_the_leader(cluster: Cluster) -> None:
     is_refused(cluster, cluster.lab.hosts[3], cluster.wait_leader())
 
 
-@lab_test(deadline_s=120)
+@lab_test(long=True, deadline_s=120)
 def test_a_copied_disk_of_a_follower(cluster: Cluster) -> None:
     leader = cluster.wait_leader()
     is_refused(cluster, cluster.lab.hosts[3], next(host for host in cluster.hosts if host is not leader))
 
 
-@lab_test(deadline_s=120)
+@lab_test(long=True, deadline_s=120)
 def test_a_copied_disk_has_no_vote(cluster: Cluster) -> None:
     """Of three voters two go on together, the third is left alone with a copy of one of those two. If the copy had a
     vote, or could ask for one, the two of them would be a majority as well."""

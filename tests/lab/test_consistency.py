@@ -128,7 +128,7 @@ def test_a_leader_that_is_cut_off_refuses_nothing(cluster: Cluster) -> None:
         cluster.wait_ready()
 
 
-@lab_test(hosts=3, conf=CONF, deadline_s=120)
+@lab_test(long=True, hosts=3, conf=CONF, deadline_s=120)
 def test_a_wait_for_what_is_gone_ends_with_the_last_host(cluster: Cluster) -> None:
     """After a change of leader nobody knows what a host has that has not called yet."""
     cluster.wait_voters(3)
@@ -185,7 +185,7 @@ def test_a_wait_keeps_its_deadline_with_other_leaders(cluster: Cluster) -> None:
     assert max(took_s.values()) < 8, took_s
 
 
-@lab_test(hosts=3, conf=CONF, deadline_s=120)
+@lab_test(long=True, hosts=3, conf=CONF, deadline_s=120)
 def test_lists_have_what_nobody_touches(cluster: Cluster) -> None:
     names = [f"stays-{number:03}.service" for number in range(250)]
     one, *others = cluster.hosts

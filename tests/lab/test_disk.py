@@ -58,7 +58,7 @@ def stored(cluster: Cluster, asked: Host, prefix: str) -> set[str]:
     return set(cluster.ctl(asked, "list-unit-files", "--no-legend", "--fields=unit", f"{prefix}-*").stdout.split())
 
 
-@lab_test(deadline_s=90)
+@lab_test(long=True, deadline_s=90)
 def test_full_disk_of_a_follower(cluster: Cluster) -> None:
     before = start_jobs(cluster)
     leader = cluster.wait_leader()

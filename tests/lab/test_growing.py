@@ -156,7 +156,7 @@ def test_the_leader_is_killed_at_the_promotion_of_the_second(cluster: Cluster) -
     grow_and_kill(cluster, ["leader"])
 
 
-@lab_test(hosts=3, spare=2, conf=CONF, deadline_s=120)
+@lab_test(long=True, hosts=3, spare=2, conf=CONF, deadline_s=120)
 def test_both_are_killed_at_the_promotion_of_the_second(cluster: Cluster) -> None:
     grow_and_kill(cluster, ["leader", "second"])
 
@@ -258,7 +258,7 @@ def kills_by_chance(cluster: Cluster, rounds: int) -> None:
     assert acknowledged > 10 * rounds, acknowledged
 
 
-@lab_test(hosts=3, conf=CONF, deadline_s=120)
+@lab_test(long=True, hosts=3, conf=CONF, deadline_s=120)
 def test_two_rounds_of_shrinking_and_growing_with_a_kill_in_each(cluster: Cluster) -> None:
     kills_by_chance(cluster, 2)
 

@@ -85,7 +85,7 @@ def test_impostor_at_the_leaders_address(cluster: Cluster) -> None:
     print(f"       the impostor was called {len(rows)} times, and told nothing")
 
 
-@lab_test(hosts=4, deadline_s=180, conf={"agent_ttl": f"{TTL_S}s", "voters": "3"})
+@lab_test(long=True, hosts=4, deadline_s=180, conf={"agent_ttl": f"{TTL_S}s", "voters": "3"})
 def test_old_disk_of_a_machine_that_has_joined_anew(cluster: Cluster) -> None:
     """Its certificate is good for a year. It is neither told what the cluster's data are, nor taken for the host that is off."""
     cluster.wait_voters(3)

@@ -60,7 +60,7 @@ def test_a_power_cut_of_the_majority_hides_no_run(cluster: Cluster) -> None:
     assert listed[0].startswith("interrupted") and "its machine went down" in listed[0], listed
 
 
-@lab_test(hosts=2, deadline_s=180, conf={"insecure": "true"})
+@lab_test(long=True, hosts=2, deadline_s=180, conf={"insecure": "true"})
 def test_a_success_after_the_backup_counts_in_the_restored_cluster(cluster: Cluster) -> None:
     """The cluster is gone before it has heard of the success, which was in a later try than the one in the backup."""
     one, home = cluster.hosts

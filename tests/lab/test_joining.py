@@ -250,7 +250,7 @@ def test_nobody_else_hears_the_secret(lab: Lab) -> None:
         "the cluster now has 2 machines" in join(cluster, two, token, one.ip).stdout
 
 
-@lab_test(hosts=3, deadline_s=90)
+@lab_test(long=True, hosts=3, deadline_s=90)
 def test_secure_and_insecure_do_not_mix(lab: Lab) -> None:
     cluster = Cluster(lab, conf=BY_HAND, host_conf={3: {"insecure": "true"}})
     cluster.start_waiting()
@@ -305,7 +305,7 @@ def test_a_removed_machine_stays_out(cluster: Cluster) -> None:
     cluster.wait_ready(4)
 
 
-@lab_test(hosts=4, deadline_s=150)
+@lab_test(long=True, hosts=4, deadline_s=150)
 def test_what_a_removed_machine_stops_is_started_when_it_has_stopped(cluster: Cluster) -> None:
     """However long it takes, here some ttls, and whoever leads."""
     one, two, three, four = cluster.hosts

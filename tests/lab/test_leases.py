@@ -105,7 +105,7 @@ def test_fleetd_is_killed_and_its_host_cut_off(cluster: Cluster) -> None:
     check_moves(cluster, home, before, end)
 
 
-@lab_test(deadline_s=60)
+@lab_test(long=True, deadline_s=60)
 def test_fleetd_is_frozen(cluster: Cluster) -> None:
     for freeze, thaw in (("kill", "--signal=STOP", "fleetd"), ("kill", "--signal=CONT", "fleetd")), \
                         (("freeze", "fleetd.service"), ("thaw", "fleetd.service")):

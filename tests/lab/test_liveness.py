@@ -106,7 +106,7 @@ def test_a_hung_host_that_dies_is_replaced(cluster: Cluster) -> None:
     cluster.wait_ready(3)
 
 
-@lab_test(deadline_s=120)
+@lab_test(long=True, deadline_s=120)
 def test_a_hung_host_dies_and_another_one_has_its_address(cluster: Cluster) -> None:
     """Then somebody accepts connections at its address, but that proves nothing."""
     before = start_jobs(cluster, NAMES)

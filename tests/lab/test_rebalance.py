@@ -72,6 +72,7 @@ def test_a_move_that_fails_leaves_the_old_copy(cluster: Cluster) -> None:
     assert loads(cluster) == [3, 3, 0]
 
 
+@lab_test(long=True)
 def test_another_leader_goes_on(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     cluster.wait_voters(3)

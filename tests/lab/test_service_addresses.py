@@ -145,7 +145,7 @@ def test_no_connection_is_refused_during_a_rollout(cluster: Cluster) -> None:
         assert all(answer.endswith(("first", "second")) for answer in seen), seen
 
 
-@lab_test(deadline_s=120)
+@lab_test(long=True, deadline_s=120)
 def test_instances_with_ports_of_their_own(cluster: Cluster) -> None:
     """The client knows only the port of web@1. Nothing listens at the other announced ports, so a mix-up would be refused."""
     one = cluster.hosts[0]

@@ -227,7 +227,7 @@ def test_all_are_shut_down_together(cluster: Cluster) -> None:
     wait_holding(*cluster.hosts)
 
 
-@lab_test(deadline_s=120)
+@lab_test(long=True, deadline_s=120)
 def test_without_a_leader_nothing_is_held_up(cluster: Cluster) -> None:
     begin(cluster)
     host, *others = cluster.hosts

@@ -33,7 +33,7 @@ def test_units_fill_the_cluster(cluster: Cluster) -> None:
     print(f"       it runs {time.monotonic() - begin:.2f} s after another one was asked to go")
 
 
-@lab_test(hosts=4)
+@lab_test(long=True, hosts=4)
 def test_a_zone_fails(cluster: Cluster) -> None:
     """The instances are as even over the other zones as can be, also with a zone that has more machines."""
     one = cluster.hosts[0]

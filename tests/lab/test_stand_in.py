@@ -63,7 +63,7 @@ def test_a_configuration_that_cannot_be_used(cluster: Cluster) -> None:
     assert_nothing_bounced(cluster, before)
 
 
-@lab_test(deadline_s=120)
+@lab_test(long=True, deadline_s=120)
 def test_data_that_are_damaged(cluster: Cluster) -> None:
     """fleetd ends later still: it listens already."""
     before = start_jobs(cluster, NAMES)

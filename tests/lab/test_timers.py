@@ -250,7 +250,7 @@ def test_a_job_that_a_drain_interrupts_is_run_again(lab: Lab) -> None:
     assert len(runs(others)) == 1, shown(runs(cluster.hosts))
 
 
-@lab_test(hosts=3, deadline_s=120)
+@lab_test(long=True, hosts=3, deadline_s=120)
 def test_a_job_whose_host_is_back_at_once_is_run_again(lab: Lab) -> None:
     """Its machine has no power for a moment, too short to be lost. It does not matter whether it leads."""
     cluster = start_cluster(lab, clock.parse("2027-01-14 23:59:55 UTC"))

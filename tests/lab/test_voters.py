@@ -171,7 +171,7 @@ def test_only_promoted_hosts_get_a_copy_where_hosts_do_not_administer(cluster: C
     assert data(strangers[1]) == "unpromoted"
 
 
-@lab_test(hosts=4, conf={**CONF, "voters": "3"}, deadline_s=90)
+@lab_test(long=True, hosts=4, conf={**CONF, "voters": "3"}, deadline_s=90)
 def test_a_voter_that_comes_back_in_time_keeps_its_vote(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     leader = cluster.wait_leader()
