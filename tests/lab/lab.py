@@ -48,8 +48,8 @@ sys.path.insert(0, str(Path(__file__).resolve().parent / "harness"))
 
 from disks import make_disks  # noqa: E402
 from host import HOST_ENVIRONMENT, CommandFailed, Host  # noqa: E402
-from kernel import (REMOVE_DEADLINE_S, LabError, ProcessRecord, cgroup_name, is_running, loop_devices_of,  # noqa: E402
-                    process_record, start_time, wait_until)
+from kernel import (PYTHON, REMOVE_DEADLINE_S, LabError, ProcessRecord, cgroup_name, is_running,  # noqa: E402
+                    loop_devices_of, process_record, start_time, wait_until)
 
 # All that a test needs comes from here.
 __all__ = ["CommandFailed", "Host", "Lab", "LabError", "loop_devices_of", "start_time", "wait_until"]
@@ -177,7 +177,7 @@ class Lab:
 
     def _start_janitor(self) -> None:
         # A session of its own: Ctrl-C is for the test, and what comes after it is the janitor's.
-        self._janitor = subprocess.Popen([sys.executable, "-B", JANITOR, self.dir], start_new_session=True,
+        self._janitor = subprocess.Popen([*PYTHON, JANITOR, self.dir], start_new_session=True,
                                          stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         # The janitor would do it anyway, but whoever waits for our end shall find all of it gone.
         atexit.register(self.close)
@@ -257,7 +257,7 @@ def exit_on_signals() -> None:
 def remove_lab(directory: Path) -> None:
     """Removes a lab that has no owner: held, or left behind."""
     # A janitor with nobody to listen to does just that.
-    result = subprocess.run([sys.executable, "-B", JANITOR, directory.absolute()],
+    result = subprocess.run([*PYTHON, JANITOR, directory.absolute()],
                             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
     if result.returncode != 0:
         raise LabError(f"the lab in {directory} could not be removed: {result.stdout.strip()}")

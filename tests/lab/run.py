@@ -23,6 +23,7 @@ import re
 import signal
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 import traceback
@@ -36,7 +37,7 @@ from typing import NoReturn
 
 HERE = Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE / "harness")]
-sys.dont_write_bytecode = True  # The checkout may belong to somebody else than root.
+sys.dont_write_bytecode = not sys.pycache_prefix  # The checkout may belong to somebody else than root.
 
 import patience  # noqa: E402  (the path comes first)
 import release  # noqa: E402
@@ -287,7 +288,7 @@ class Jobs:
         with self._lock:
             if self.failed and not self.keep_going:
                 return
-            process = subprocess.Popen([sys.executable, "-B", __file__, *self.options, *file.tests], text=True,
+            process = subprocess.Popen([sys.executable, __file__, *self.options, *file.tests], text=True,
                                        stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                                        env=os.environ | {"FLEET_TEST_PATIENCE": str(max(self._patience, patience.FACTOR))})
             self._running.add(process)
@@ -400,7 +401,9 @@ def main() -> int:
         return 0
     try:
         if arguments.jobs > 1:
-            passed, failed = run_jobs(arguments, [file_of(module, tests) for module, tests in plan])
+            with tempfile.TemporaryDirectory(prefix="fleet-pycache.") as cache:  # Each host's boot starts Python.
+                os.environ["PYTHONPYCACHEPREFIX"] = cache
+                passed, failed = run_jobs(arguments, [file_of(module, tests) for module, tests in plan])
         else:
             passed, failed = run_here(arguments, plan)
     except KeyboardInterrupt:

@@ -126,8 +126,7 @@ class Cluster:
         host.run(["ln", "-sfn", "fleetd.service", "/etc/systemd/system/fleet.service"])  # As "make install" does.
         if sanitizers.is_sanitized(build):
             sanitizers.install(host)
-        host.run(["systemctl", "daemon-reload"])
-        # Enabled: after a power cut, the host is to find its way back by itself.
+        # Enabled: after a power cut, the host is to find its way back by itself. This also reloads systemd.
         host.run(["systemctl", "enable", "--quiet", "fleetd.service"])
 
     def start(self) -> None:

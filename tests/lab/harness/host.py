@@ -7,15 +7,14 @@ import os
 import shutil
 import signal
 import subprocess
-import sys
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import patience
-from kernel import (REMOVE_DEADLINE_S, LabError, ProcessRecord, cgroup_end, cgroup_event, cgroup_processes, is_running,
-                    parent_of, process_record, run_ip, wait_until)
+from kernel import (PYTHON, REMOVE_DEADLINE_S, LabError, ProcessRecord, cgroup_end, cgroup_event, cgroup_processes,
+                    is_running, parent_of, process_record, run_ip, wait_until)
 
 if TYPE_CHECKING:
     from lab import Lab
@@ -153,7 +152,7 @@ class Host:
             target.write_text(text)
             target.chmod(mode)
             return
-        script = 'mkdir -p "${1%/*}" && cat >"$1.new~" && chmod "$2" "$1.new~" && mv "$1.new~" "$1"'
+        script = '{ [ -d "${1%/*}" ] || mkdir -p "${1%/*}"; } && cat >"$1.new~" && chmod "$2" "$1.new~" && exec mv "$1.new~" "$1"'
         self.run(["sh", "-c", script, "sh", path, f"{mode:o}"], input=text)
 
     def read(self, path: str) -> str:
@@ -182,7 +181,7 @@ class Host:
             self._gone()  # It went off by itself.
         with open(self.dir / "console.log", "ab") as console:
             self._supervisors.append(subprocess.Popen(
-                [sys.executable, "-B", SUPERVISOR, self.lab.dir, self.name],
+                [*PYTHON, SUPERVISOR, self.lab.dir, self.name],
                 stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=console, start_new_session=True))
 
     def boot_finish(self) -> None:

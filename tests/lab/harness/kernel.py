@@ -9,6 +9,7 @@ from __future__ import annotations
 import ctypes
 import os
 import subprocess
+import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -23,6 +24,8 @@ T_co = TypeVar("T_co", covariant=True)
 REMOVE_DEADLINE_S = 30.0  # For processes to end and devices to be let go.
 # A probe starts processes, and several tests share the processors. So wait_until() pauses for a fifth of the time that it
 # has waited, within these bounds.
+# Starts a script of the lab. It writes no bytecode into the checkout, which may belong to another user than root.
+PYTHON = [sys.executable] if sys.pycache_prefix else [sys.executable, "-B"]
 POLL_INTERVAL_MIN_S = 0.02
 POLL_INTERVAL_MAX_S = 0.25
 
