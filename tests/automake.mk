@@ -101,7 +101,8 @@ EXTRA_DIST += tests/valgrind.supp tests/valgrind-store.supp
 EXTRA_DIST += tests/sim/README.md tests/data
 
 # fleetctl itself, against a pretended fleetd.
-TESTS += tests/ctl/test-ctl.sh
+CTL_TESTS = tests/ctl/test-ctl.sh
+TESTS += $(CTL_TESTS)
 EXTRA_DIST += tests/ctl/test-ctl.sh $(srcdir)/tests/ctl/*.py
 
 # The lab: hosts with real systemd on one machine, and the scenarios that run there (tests/lab/README.md).

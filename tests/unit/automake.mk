@@ -25,6 +25,9 @@ include tests/unit/scheduler/automake.mk
 include tests/unit/units/automake.mk
 include tests/unit/worker/automake.mk
 
+# Optimizing the tests' own code takes longer than it saves.
+$(addsuffix .$(OBJEXT),$(UNIT_TESTS)): override CFLAGS += -O0
+
 CHECK_DIRECTORIES = $(sort $(patsubst tests/unit/%/,check-%,$(dir $(UNIT_TESTS))))
 .PHONY: $(CHECK_DIRECTORIES) chosen-directories
 # One inner make for all goals, because several would build the same files at once.
