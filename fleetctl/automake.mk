@@ -2,6 +2,12 @@
 noinst_LIBRARIES += fleetctl/libfleetctl.a
 fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/ctl.c fleetctl/ctl.h \
+	fleetctl/files/attach.c fleetctl/files/attach.h \
+	fleetctl/files/local_tree.c fleetctl/files/local_tree.h \
+	fleetctl/files/stored.c fleetctl/files/stored.h \
+	fleetctl/files/text_diff.c fleetctl/files/text_diff.h \
+	fleetctl/files/unit_diff.c fleetctl/files/unit_diff.h \
+	fleetctl/files/upload.c fleetctl/files/upload.h \
 	fleetctl/journal_reader.c fleetctl/journal_reader.h \
 	fleetctl/labels.c fleetctl/labels.h \
 	fleetctl/machine.c fleetctl/machine.h \

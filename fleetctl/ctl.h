@@ -29,6 +29,7 @@ struct ctl {
     bool stale;               /* Without a leader: one host answers from its own registry. */
     json_t *hostnames;        /* Host name -> how many of 'machines' have it. */
     json_t *machines;         /* Machine id -> machine; NULL: not read yet. */
+    json_t *file_hashes;      /* Real path -> SHA-256 of the local files that were read; NULL: none. */
 };
 
 void ctl_done(struct ctl *ctl);

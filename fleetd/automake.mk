@@ -9,6 +9,7 @@ fleetd_leader_libleader_a_SOURCES = \
 	fleetd/leader/downlink.c fleetd/leader/downlink.h \
 	fleetd/leader/effects.c fleetd/leader/effects.h \
 	fleetd/leader/feature_level.c fleetd/leader/feature_level.h \
+	fleetd/leader/files/small_files.c fleetd/leader/files/small_files.h \
 	fleetd/leader/host_clocks.c fleetd/leader/host_clocks.h \
 	fleetd/leader/host_names.c fleetd/leader/host_names.h \
 	fleetd/leader/host_queries.c fleetd/leader/host_queries.h \
@@ -83,6 +84,8 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/api.c fleetd/api/api.h \
 	fleetd/api/authorize.c fleetd/api/authorize.h \
 	fleetd/api/discovery_document.c \
+	fleetd/api/files/check.c fleetd/api/files/check.h \
+	fleetd/api/files/small_files.c \
 	fleetd/api/labels.c fleetd/api/labels.h \
 	fleetd/api/metrics.c fleetd/api/metrics.h \
 	fleetd/api/older_leader.c fleetd/api/older_leader.h \
@@ -207,7 +210,9 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/systemd/link.c fleetd/agent/systemd/link.h \
 	fleetd/agent/systemd/signals.c fleetd/agent/systemd/signals.h \
 	fleetd/agent/systemd/states.c fleetd/agent/systemd/states.h \
-	fleetd/agent/systemd/unload.c fleetd/agent/systemd/unload.h
+	fleetd/agent/systemd/unload.c fleetd/agent/systemd/unload.h \
+	fleetd/agent/trees/tree_disk.c fleetd/agent/trees/tree_disk.h \
+	fleetd/agent/trees/trees.c fleetd/agent/trees/trees.h
 
 # Who this host is: ids, certificate, member file.
 noinst_LIBRARIES += fleetd/machine/libmachine.a

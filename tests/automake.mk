@@ -11,6 +11,7 @@ FUZZ_TARGETS = \
 	tests/fuzz/fuzz-pattern tests/fuzz/fuzz-pem tests/fuzz/fuzz-raft-message tests/fuzz/fuzz-reading \
 	tests/fuzz/fuzz-registry tests/fuzz/fuzz-requirements tests/fuzz/fuzz-session-down tests/fuzz/fuzz-session-up \
 	tests/fuzz/fuzz-progress-file tests/fuzz/fuzz-snapshot tests/fuzz/fuzz-tls-stream tests/fuzz/fuzz-unit-file \
+	tests/fuzz/fuzz-manifest tests/fuzz/fuzz-named-paths \
 	tests/fuzz/fuzz-unit-name tests/fuzz/fuzz-url
 if FUZZ
 tests/fuzz/fuzz-%: AM_LDFLAGS += -fsanitize=fuzzer
@@ -76,6 +77,7 @@ tests_sim_test_sim_SOURCES = \
 	tests/sim/swarm/client.c \
 	tests/sim/swarm/commands.c \
 	tests/sim/swarm/drafts.c \
+	tests/sim/swarm/files.c \
 	tests/sim/swarm/law-commands.c \
 	tests/sim/swarm/law-copies.c \
 	tests/sim/swarm/law-leader.c \

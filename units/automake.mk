@@ -10,6 +10,8 @@ units_libunits_a_SOURCES = \
 	units/exec_line.c units/exec_line.h \
 	units/file.c units/file.h \
 	units/files/manifest.c units/files/manifest.h \
+	units/files/named_paths.c units/files/named_paths.h \
+	units/files/path_warnings.c units/files/path_warnings.h \
 	units/instances.c units/instances.h \
 	units/job.c units/job.h \
 	units/job_warnings.c units/job_warnings.h \

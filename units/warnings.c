@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/str.h"
+#include "units/files/path_warnings.h"
 #include "units/name.h"
 #include "units/options.h"
 #include "units/requirements.h"
@@ -541,6 +542,15 @@ static void check_elsewhere(struct finder *f, size_t index)
     }
 }
 
+static void check_path(struct finder *f, const struct unit_option *option)
+{
+    const char *suggestion = NULL;
+    char *what = path_warning(f->file, option, &suggestion);
+
+    if (what != NULL)
+        warn(f, option, what, xstrdup(suggestion));
+}
+
 /* These names were free in earlier versions, so they cannot be refused as those of unit_name_is_own() are. */
 static void check_name(struct finder *f)
 {
@@ -573,6 +583,7 @@ void unit_warnings_find(const struct unit_file *file, const char *name, struct u
             check_option(&f, kind, option);
         else
             check_unknown(&f, option);
+        check_path(&f, option);
     }
     free(f.example);
 }

@@ -17,6 +17,7 @@
 #include "fleetctl/changes/dropin_files.h"
 #include "fleetctl/changes/file_warnings.h"
 #include "fleetctl/changes/unit_directory.h"
+#include "fleetctl/files/attach.h"
 #include "fleetctl/output/output.h"
 #include "units/directory/dropins.h"
 #include "units/name.h"
@@ -25,6 +26,7 @@
 /* The objects are indexes, which keep the cost linear in the number of files. */
 struct reader {
     struct apply_files *files;
+    struct ctl *ctl;
     json_t *paths;         /* Unit name -> the path of its file. */
     json_t *aliases;       /* Directory, with a slash or "" -> unit_directory_aliases(). */
     json_t *used;          /* The real paths of the directories that were read. */
@@ -66,6 +68,17 @@ static void mark_used(struct reader *rd, const char *path)
 
     if (real != NULL)
         json_object_set_new_nocheck(rd->used, real, json_true());
+}
+
+/* A file that a unit names is not left out, even if it looks like a part of a unit. */
+static void mark_files_used(struct reader *rd, const struct local_tree *tree)
+{
+    for (size_t i = 0; i < tree->manifest.count; i++) {
+        const char *path = tree->manifest.entries[i].path;
+        _cleanup_(freep) char *top = xasprintf("%s/%.*s", tree->directory, (int)strcspn(path, "/"), path);
+
+        mark_used(rd, top);
+    }
 }
 
 static bool is_used(const struct reader *rd, const char *path)
@@ -120,7 +133,10 @@ static int read_unit(struct reader *rd, const char *path, struct apply_file *fil
         return err_prefix(err, r, "%s", path);
     for (size_t i = 0; i < file->local->directories.count; i++)
         mark_used(rd, file->local->directories.items[i]);
-    r = local_file_check(file->local, file->name, err);
+    r = files_attach(rd->ctl, file->local, file->name, err);
+    mark_files_used(rd, &file->local->tree);
+    if (r == 0)
+        r = local_file_check(file->local, file->name, err);
     return r < 0 ? err_prefix(err, r, "%s%s", path, file->local->parts.count > 0 ? " with its drop-ins" : "")
                  : 0;
 }
@@ -348,9 +364,10 @@ static void warn(const struct reader *rd)
     }
 }
 
-int apply_files_read(struct apply_files *files, const struct strlist *args)
+int apply_files_read(struct apply_files *files, struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(reader_done) struct reader rd = {.files = files,
+                                               .ctl = ctl,
                                                .paths = json_object(),
                                                .aliases = json_object(),
                                                .used = json_object(),

@@ -5,6 +5,7 @@
 
 #include "base/str.h"
 #include "fleetctl/changes/local_files.h"
+#include "fleetctl/ctl.h"
 #include "units/directory/starts.h"
 
 struct apply_file {
@@ -28,7 +29,7 @@ struct apply_files {
 /* Reads and checks all files. Prints every error, and returns -EINVAL if there are any. Warns about mistakes
  * in the files, and about everything in a directory that looks like a unit or a part of one and is left out.
  * With 'prunes', returns -E2BIG without a message as soon as there are more units than one request takes. */
-int apply_files_read(struct apply_files *files, const struct strlist *args);
+int apply_files_read(struct apply_files *files, struct ctl *ctl, const struct strlist *args);
 void apply_files_done(struct apply_files *files);
 
 /* Completes the files by starts_place(), and warns about its problems. */

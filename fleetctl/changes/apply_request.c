@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/changes/missing_needs.h"
+#include "fleetctl/files/upload.h"
 #include "fleetctl/output/output.h"
 #include "units/name.h"
 #include "units/requirements.h"
@@ -93,7 +94,7 @@ static int refuse_prune(struct err *err)
                    CHANGE_UNITS_MAX, CHANGE_BYTES_MAX / 1024);
 }
 
-int apply_request_read(struct apply_request *request, const struct ctl *ctl, const struct strlist *args)
+int apply_request_read(struct apply_request *request, struct ctl *ctl, const struct strlist *args)
 {
     struct err err = {0};
     int r;
@@ -104,7 +105,7 @@ int apply_request_read(struct apply_request *request, const struct ctl *ctl, con
     if (read_options(&ctl->options, request->change.more) < 0)
         return CTL_EXIT_USAGE;
     request->files.prunes = ctl->options.prune;
-    r = apply_files_read(&request->files, args);
+    r = apply_files_read(&request->files, ctl, args);
     if (r == -E2BIG)
         return ctl_fail(&err, refuse_prune(&err), "Error applying units");
     if (r < 0)
@@ -224,12 +225,23 @@ static int check_aliases(const struct apply_files *files, struct ctl *ctl, struc
     return 0;
 }
 
+static int upload_files(const struct apply_files *files, struct ctl *ctl, bool dry_run, struct err *err)
+{
+    _cleanup_(freep) const struct local_file **units = xcalloc(files->count, sizeof(struct local_file *));
+
+    for (size_t i = 0; i < files->count; i++)
+        units[i] = files->items[i].local;
+    return files_upload(ctl, units, files->count, dry_run, err);
+}
+
 int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_run, struct err *err)
 {
     int r = check_aliases(&request->files, ctl, err);
 
     if (r == 0 && !dry_run)
         r = warn_of_needs(request, ctl, err);
+    if (r == 0)
+        r = upload_files(&request->files, ctl, dry_run, err);
     if (r < 0)
         return r;
     request->change.dry_run = dry_run;

@@ -19,7 +19,7 @@ struct apply_request {
 
 /* Reads the options and the files, without the cluster. Prints all errors and warnings. Returns an enum
  * ctl_exit. */
-int apply_request_read(struct apply_request *request, const struct ctl *ctl, const struct strlist *args);
+int apply_request_read(struct apply_request *request, struct ctl *ctl, const struct strlist *args);
 void apply_request_done(struct apply_request *request);
 
 /* Completes the files and the request for a cluster of this feature level, or for the newest one. Fails with

@@ -26,6 +26,7 @@ void local_file_free(struct local_file *s)
     unit_warnings_done(&s->notes);
     strlist_done(&s->parts);
     strlist_done(&s->directories);
+    local_tree_done(&s->tree);
     free(s->path);
     free(s);
 }

@@ -7,6 +7,7 @@
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/str.h"
+#include "fleetctl/files/local_tree.h"
 #include "units/file.h"
 #include "units/warnings.h"
 
@@ -20,6 +21,7 @@ struct local_file {
     struct unit_warnings notes; /* Of unit_file_read(). */
     struct strlist parts;       /* The paths of its drop-ins (dropin_files.h). */
     struct strlist directories; /* The paths of the directories that belong to it. */
+    struct local_tree tree;     /* The files that it names (fleetctl/files/attach.h). */
     char hash[UNIT_HASH_SIZE];
 };
 

@@ -12,6 +12,8 @@
 #include "base/cleanup.h"
 #include "fleetctl/changes/dropin_files.h"
 #include "fleetctl/changes/unit_directory.h"
+#include "fleetctl/files/attach.h"
+#include "fleetctl/files/upload.h"
 #include "fleetctl/output/output.h"
 #include "units/name.h"
 #include "units/requirements.h"
@@ -48,14 +50,17 @@ static void __attribute__((format(printf, 2, 3))) say(struct strlist *lines, con
 
 /* ---- local files ---- */
 
-static int read_source(const char *path, const char *name, struct local_file **ret, struct err *err)
+static int read_source(struct ctl *ctl, const char *path, const char *name, struct local_file **ret,
+                       struct err *err)
 {
     _cleanup_(local_file_freep) struct local_file *source = NULL;
     int r = dropin_files_read_unit(path, name, NULL, &source, err);
 
     if (r < 0)
         return r == -ENOENT ? 0 : err_prefix(err, r, "failed getting Unit(%s) from file", path);
-    r = local_file_check(source, name, err);
+    r = files_attach(ctl, source, name, err);
+    if (r == 0)
+        r = local_file_check(source, name, err);
     if (r < 0)
         return err_prefix(err, r, "%s", path);
     *ret = TAKE_PTR(source);
@@ -79,17 +84,19 @@ static int refuse_template(const char *name, struct err *err)
 }
 
 /* An instance with drop-ins of its own gets them together with the local template, as its own file. */
-static int read_template(struct unit_plan_item *item, struct err *err)
+static int read_template(struct ctl *ctl, struct unit_plan_item *item, struct err *err)
 {
     _cleanup_(local_file_freep) struct local_file *own = NULL;
-    int r = read_source(item->template_path, item->template_name, &item->local_template, err);
+    int r = read_source(ctl, item->template_path, item->template_name, &item->local_template, err);
 
     if (r < 0 || item->local_template == NULL)
         return r;
     r = dropin_files_read_unit(item->template_path, item->name, NULL, &own, err);
     if (r < 0 || own->directories.count == item->local_template->directories.count)
         return r;
-    r = local_file_check(own, item->name, err);
+    r = files_attach(ctl, own, item->name, err);
+    if (r == 0)
+        r = local_file_check(own, item->name, err);
     if (r < 0)
         return err_prefix(err, r, "%s", item->path);
     item->local = TAKE_PTR(own);
@@ -102,7 +109,7 @@ static int read_item(const struct unit_plan *c, struct unit_plan_item *item, str
 
     if (r < 0)
         return err_prefix(err, r, "unit \"%s\"", item->name);
-    r = read_source(item->path, item->name, &item->local, err);
+    r = read_source(c->ctl, item->path, item->name, &item->local, err);
     if (r < 0)
         return r;
     item->template_name = unit_name_template(item->name);
@@ -110,7 +117,7 @@ static int read_item(const struct unit_plan *c, struct unit_plan_item *item, str
         return 0;
     item->template_path = local_file_template_path(item->path, item->template_name);
     /* The template is not used if the instance has its own file, so errors in it do not matter. */
-    return item->local != NULL ? 0 : read_template(item, err);
+    return item->local != NULL ? 0 : read_template(c->ctl, item, err);
 }
 
 static void warn_of_item(const struct unit_plan_item *item, json_t *said)
@@ -244,6 +251,7 @@ static int plan_new(struct unit_plan *c, struct unit_plan_item *item, struct err
     }
 
     item->created = true;
+    item->sent = source;
     item->global = source != NULL ? file_is_global(source->file) : cluster_units_is_global(template);
     json_object_set_new(add_change(c, item, source != NULL ? source->file : NULL), "ifAbsent", json_true());
     if (template == NULL || item->local_template == NULL)
@@ -342,6 +350,7 @@ static int plan_replace(struct unit_plan *c, struct unit_plan_item *item, const 
     if (source == NULL)
         template_file = cluster_units_options(template);
     item->created = true;
+    item->sent = source;
     item->global = file_is_global(source != NULL ? source->file : template_file);
     json_object_set_new(add_change(c, item, source != NULL ? source->file : template_file), "ifHash",
                         json_string(old_hash));
@@ -356,6 +365,7 @@ static int plan_item(struct unit_plan *c, struct unit_plan_item *item, struct er
     int r;
 
     item->created = false;
+    item->sent = NULL;
     r = cluster_units_get(&c->stored, item->name, &unit, err);
     if (r < 0)
         return err_prefix(err, r, "error retrieving Unit(%s) from Registry", item->name);
@@ -396,4 +406,15 @@ int unit_plan_compute(struct unit_plan *c, const json_t *applied, struct err *er
         r = plan_item(c, item, err);
     }
     return r;
+}
+
+int unit_plan_upload(const struct unit_plan *c, struct err *err)
+{
+    _cleanup_(freep) const struct local_file **units = xcalloc(c->count, sizeof(struct local_file *));
+    size_t count = 0;
+
+    for (size_t i = 0; i < c->count; i++)
+        if (c->items[i].sent != NULL)
+            units[count++] = c->items[i].sent;
+    return files_upload(c->ctl, units, count, false, err);
 }

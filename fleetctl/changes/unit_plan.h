@@ -20,6 +20,7 @@ struct unit_plan_item {
     char *template_name, *template_path;       /* Of its template; NULL: it is no instance. */
     struct local_file *local, *local_template; /* NULL: there is no such file. */
     bool created, global;                      /* Set by unit_plan_compute(). */
+    const struct local_file *sent; /* Set by unit_plan_compute(): one of the two; NULL: neither is sent. */
     /* An earlier attempt has changed the unit, or wanted to create it when another client did. */
     bool attempted;
 };
@@ -42,5 +43,8 @@ int unit_plan_read(struct unit_plan *c, const struct strlist *args);
  * earlier requests of the command have changed. Fails with -ENXIO if a unit is neither stored nor a local
  * file, and like ctl_api_call(). */
 int unit_plan_compute(struct unit_plan *c, const json_t *applied, struct err *err);
+
+/* Sends the files that the units in 'changes' name. Fails like files_upload(). */
+int unit_plan_upload(const struct unit_plan *c, struct err *err);
 
 void unit_plan_done(struct unit_plan *c);

@@ -2,8 +2,11 @@
 /* cat: prints stored unit files. */
 #include <config.h>
 
+#include <inttypes.h>
+
 #include "base/cleanup.h"
 #include "fleetctl/changes/cluster_units.h"
+#include "fleetctl/files/stored.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/output/unit_sections.h"
 #include "fleetctl/revisions.h"
@@ -28,6 +31,25 @@ static int read_text(struct ctl *ctl, const char *name, char **ret)
     return CTL_EXIT_DONE;
 }
 
+/* As comments, so that the output is a unit file. */
+static int list_files(struct ctl *ctl, const char *name, const char *text)
+{
+    _cleanup_(manifest_done) struct manifest manifest = {0};
+    struct err err = {0};
+    const int r = stored_manifest_read(ctl, text, &manifest, &err);
+
+    for (size_t i = 0; i < manifest.count; i++) {
+        const struct manifest_entry *entry = &manifest.entries[i];
+
+        if (entry->kind == MANIFEST_DIRECTORY)
+            print_line("# %%Y/%s/ (empty)", entry->path);
+        else
+            print_line("# %%Y/%s (%" PRIu64 " bytes%s, SHA-256 %s)", entry->path, entry->size,
+                       entry->kind == MANIFEST_PROGRAM ? ", executable" : "", entry->hash);
+    }
+    return r < 0 ? ctl_fail(&err, r, "Error retrieving the files of %s", name) : CTL_EXIT_DONE;
+}
+
 static int print_file(struct ctl *ctl, const char *name, struct unit_sections *printed)
 {
     _cleanup_(freep) char *text = NULL;
@@ -39,7 +61,7 @@ static int print_file(struct ctl *ctl, const char *name, struct unit_sections *p
     if (printed->several)
         print_line("# %s", name);
     print_content(text);
-    return CTL_EXIT_DONE;
+    return list_files(ctl, name, text);
 }
 
 int verb_cat(struct ctl *ctl, const struct strlist *args)

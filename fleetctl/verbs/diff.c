@@ -2,77 +2,15 @@
 /* diff: compares unit files with the stored units, or two revisions of a unit, by diff(1). */
 #include <config.h>
 
-#include <errno.h>
-#include <spawn.h>
-#include <stdio.h>
-#include <string.h>
-#include <sys/mman.h>
-#include <sys/wait.h>
-#include <unistd.h>
-
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetctl/changes/apply_request.h"
 #include "fleetctl/changes/cluster_units.h"
+#include "fleetctl/files/text_diff.h"
+#include "fleetctl/files/unit_diff.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/revisions.h"
 #include "fleetctl/verbs.h"
-
-#define DIFF_SAME   0 /* The exit codes of diff(1). */
-#define DIFF_OTHER  1
-#define DIFF_FAILED 2
-
-extern char **environ;
-
-/* A file in memory that diff(1) can read by its path. */
-static int memory_file(const char *text)
-{
-    _cleanup_(closep) int fd = memfd_create("unit", 0);
-    const size_t size = strlen(text);
-
-    if (fd < 0 || write(fd, text, size) != (ssize_t)size || lseek(fd, 0, SEEK_SET) < 0)
-        return -errno;
-    return TAKE_FD(fd);
-}
-
-static int print_output(int fd)
-{
-    const off_t size = lseek(fd, 0, SEEK_END);
-    _cleanup_(freep) char *text = xcalloc(1, (size_t)size + 1);
-
-    if (pread(fd, text, (size_t)size, 0) != size)
-        return -EIO;
-    print_content(text);
-    return 0;
-}
-
-/* Returns diff's exit code. */
-static int run_diff(const char *old_label, const char *old_text, const char *new_label, const char *new_text)
-{
-    _cleanup_(closep) int old_fd = memory_file(old_text), new_fd = memory_file(new_text),
-                          out = memory_file("");
-    _cleanup_(freep) char *old_path = xasprintf("/dev/fd/%d", old_fd),
-                          *new_path = xasprintf("/dev/fd/%d", new_fd);
-    char *argv[] = {"diff",   "-u",     "--label", (char *)old_label, "--label", (char *)new_label,
-                    old_path, new_path, NULL};
-    posix_spawn_file_actions_t actions;
-    int status, r;
-    pid_t pid;
-
-    if (old_fd < 0 || new_fd < 0 || out < 0)
-        return DIFF_FAILED;
-    posix_spawn_file_actions_init(&actions);
-    posix_spawn_file_actions_adddup2(&actions, out, STDOUT_FILENO);
-    r = posix_spawnp(&pid, argv[0], &actions, NULL, argv, environ);
-    posix_spawn_file_actions_destroy(&actions);
-    if (r != 0) {
-        print_error("fleetctl diff needs the program diff: %s", strerror(r));
-        return DIFF_FAILED;
-    }
-    if (waitpid(pid, &status, 0) != pid || !WIFEXITED(status) || print_output(out) < 0)
-        return DIFF_FAILED;
-    return WEXITSTATUS(status);
-}
 
 static int compare(struct cluster_units *stored, const struct apply_file *file)
 {
@@ -90,11 +28,11 @@ static int compare(struct cluster_units *stored, const struct apply_file *file)
     if (unit != NULL) {
         options = cluster_units_options(unit);
         old_text = unit_file_serialize(options, NULL);
-        if (streq(old_text, text))
-            return DIFF_SAME;
     }
     label = xasprintf("%s (%s)", file->name, unit != NULL ? "stored" : "not stored");
-    return run_diff(label, unit != NULL ? old_text : "", file->local->path, text);
+    return unit_diff_print(
+        stored->ctl, &(struct diff_side){.label = label, .text = unit != NULL ? old_text : ""},
+        &(struct diff_side){.label = file->local->path, .text = text, .tree = &file->local->tree});
 }
 
 static int worse(int a, int b)
@@ -111,7 +49,8 @@ static int compare_revisions(struct ctl *ctl, const char *name, unsigned from, u
         return DIFF_FAILED;
     old_label = xasprintf("%s (revision %u)", name, from);
     new_label = xasprintf("%s (revision %u)", name, to);
-    return run_diff(old_label, old_text, new_label, new_text);
+    return unit_diff_print(ctl, &(struct diff_side){.label = old_label, .text = old_text},
+                           &(struct diff_side){.label = new_label, .text = new_text});
 }
 
 static int diff_revisions(struct ctl *ctl, const struct strlist *args)

@@ -13,6 +13,7 @@
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/changes/dropin_files.h"
 #include "fleetctl/changes/pattern_jobs.h"
+#include "fleetctl/files/attach.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/wait/rollout.h"
@@ -93,6 +94,8 @@ static void compare_file(struct restart *m, const char *path, const json_t *unit
 
     if (dropin_files_read_unit(path, name, NULL, &source, NULL) == -ENOENT && template_path != NULL)
         dropin_files_read_unit(template_path, name, NULL, &source, NULL);
+    if (source != NULL)
+        files_attach(m->ctl, source, name, NULL);
     cluster_units_hash(unit, hash);
     if (source == NULL || streq(source->hash, hash) || strlist_has(&m->changed, source->path))
         return;

@@ -38,7 +38,9 @@ static int commit(struct unit_plan *c, json_t *generations)
             ctl_fail(&err, r, "%s", actions[UNIT_STATE_INACTIVE].failure);
             return r == -ENXIO ? CTL_EXIT_NO_UNIT : CTL_EXIT_FAILED;
         }
-        r = change_post(c->ctl->api, c->changes, generations, &err);
+        r = unit_plan_upload(c, &err);
+        if (r == 0)
+            r = change_post(c->ctl->api, c->changes, generations, &err);
         if (!change_try_again(r, try))
             break;
     }

@@ -11,34 +11,42 @@
 #define PROBE_MS           2000u
 #define LEVEL_CHECKS_NEEDS 8 /* From this feature level on, the cluster warns of missing needs. */
 
-/* The feature level of the cluster, if one responds at once. */
+/* The feature level of the cluster, if one responds. */
 static json_int_t probe_cluster(struct ctl *ctl)
 {
     _cleanup_(json_decrefp) json_t *level = NULL;
+
+    if (ctl->api == NULL || ctl_api_call(ctl->api, "GET", "level", NULL, 0, &level, NULL) < 0)
+        return APPLY_LEVEL_UNKNOWN;
+    return json_integer_value(json_object_get(level, "level"));
+}
+
+/* Until the cluster has responded, a request waits only for a moment. Returns an enum ctl_exit. */
+static int read_and_probe(struct apply_request *request, struct ctl *ctl, const struct strlist *args,
+                          json_int_t *ret_level)
+{
     const uint64_t timeout_ms = ctl->options.request_timeout_ms;
-    struct err err = {0};
-    int r;
+    int code;
 
     if (timeout_ms == 0 || timeout_ms > PROBE_MS)
         ctl->options.request_timeout_ms = PROBE_MS;
-    r = ctl_api_new(&ctl->options, &ctl->api, &err);
-    if (r == 0)
-        r = ctl_api_call(ctl->api, "GET", "level", NULL, 0, &level, &err);
+    ctl_api_new(&ctl->options, &ctl->api, NULL);
+    code = apply_request_read(request, ctl, args);
+    *ret_level = code == CTL_EXIT_DONE ? probe_cluster(ctl) : APPLY_LEVEL_UNKNOWN;
     ctl->options.request_timeout_ms = timeout_ms;
-    return r == 0 ? json_integer_value(json_object_get(level, "level")) : APPLY_LEVEL_UNKNOWN;
+    return code;
 }
 
 int verb_verify(struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(apply_request_done) struct apply_request request = {.files.may_repeat = true};
-    const int code = apply_request_read(&request, ctl, args);
-    const json_t *unit;
     json_int_t level;
+    const int code = read_and_probe(&request, ctl, args, &level);
+    const json_t *unit;
     size_t i;
 
     if (code != CTL_EXIT_DONE)
         return code;
-    level = probe_cluster(ctl);
     if (!missing_needs_check(&request.files, level < LEVEL_CHECKS_NEEDS))
         return CTL_EXIT_FAILED;
     apply_request_preview(&request, ctl, level);

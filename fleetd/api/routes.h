@@ -141,3 +141,9 @@ void api_usage_get(struct api_request *request);
 /* wait.c */
 void api_wait_begin(struct api_request *request, const Fleet__ApiRequest *message);
 void api_wait_start(struct api_request *request);
+
+/* files/small_files.c */
+void api_files_post(struct api_request *request, const Fleet__ApiRequest *message);
+void api_file_get(struct api_request *request);
+void api_missing_files_begin(struct api_request *request, const Fleet__ApiRequest *message);
+void api_missing_files_get(struct api_request *request);

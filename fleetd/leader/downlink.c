@@ -417,6 +417,9 @@ static void dispatch(const Fleet__SessionUp *message, void *data)
         downlink->callbacks.on_capacity(link->machine_id, message->capacity, downlink->data);
         break;
     case FLEET__SESSION_UP__MESSAGE_WATCH_SERVICES: on_watch_services(link, message->watch_services); break;
+    case FLEET__SESSION_UP__MESSAGE_FILES_REQUEST:
+        downlink->callbacks.on_files_request(link->machine_id, message->files_request, downlink->data);
+        break;
     case FLEET__SESSION_UP__MESSAGE_UNDECODED: on_host_undecoded(link, message->undecoded); break;
     default: break; /* A message of a newer version. */
     }

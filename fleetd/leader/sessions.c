@@ -12,6 +12,7 @@
 #include "fleetd/leader/admission.h"
 #include "fleetd/leader/commands.h"
 #include "fleetd/leader/effects.h"
+#include "fleetd/leader/files/small_files.h"
 #include "fleetd/leader/state.h"
 #include "fleetd/scheduler/machine_budget.h"
 #include "protocol/limits.h"
@@ -288,6 +289,13 @@ static void on_api_cancel(uint64_t handle, void *data)
         api_cancel(leader->api, handle);
 }
 
+static void on_files_request(const char *machine_id, const Fleet__FilesRequest *request, void *data)
+{
+    struct leader *leader = data;
+
+    small_files_send(leader->downlink, store_registry(leader->store), machine_id, request);
+}
+
 static uint64_t on_version(void *data)
 {
     struct leader *leader = data;
@@ -350,6 +358,7 @@ struct downlink *leader_downlink_new(struct leader *leader)
         .on_capacity = on_capacity,
         .on_watch_services = on_watch_services,
         .on_certificate_request = on_certificate_request,
+        .on_files_request = on_files_request,
         .on_machine = on_machine,
         .on_settings = on_settings,
         .on_api_request = on_api_request,

@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "raftstore/registry/feature_level.h"
+#include "raftstore/registry/file_state.h"
 #include "raftstore/registry/state.h"
 #include "units/name.h"
 #include "units/restart.h"
@@ -45,6 +46,7 @@ struct registry_content *registry_content_get(struct registry *registry, const v
     copy[size] = '\0';
     content->text = copy;
     content->text_size = size;
+    content->manifest = registry_manifest_get(registry, copy, size);
     HASH_ADD_STR(registry->contents, hash, content);
     return content;
 }
@@ -56,6 +58,15 @@ const struct registry_content *registry_content_ref(const struct registry_conten
     return content;
 }
 
+static void free_if_unused(struct registry_content *content)
+{
+    if (content->references > 0 || content->pins > 0)
+        return;
+    free(content->record);
+    free((char *)content->text);
+    free(content);
+}
+
 void registry_content_put(struct registry *registry, const struct registry_content *borrowed)
 {
     struct registry_content *content = (struct registry_content *)borrowed;
@@ -65,11 +76,16 @@ void registry_content_put(struct registry *registry, const struct registry_conte
     assert(content->references > 0);
     if (--content->references > 0)
         return;
-    if (!content->detached)
-        HASH_DEL(registry->contents, content);
-    free(content->record);
-    free((char *)content->text);
-    free(content);
+    HASH_DEL(registry->contents, content);
+    registry_manifest_put(registry, TAKE_PTR(content->manifest));
+    free_if_unused(content);
+}
+
+void registry_content_unpin(struct registry_content *content)
+{
+    assert(content->pins > 0);
+    content->pins--;
+    free_if_unused(content);
 }
 
 ProtobufCBinaryData registry_text_of(const struct registry_content *content)

@@ -11,6 +11,7 @@
 #include "base/alloc.h"
 #include "protocol/decode.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/file_state.h"
 #include "raftstore/registry/state.h"
 
 /* ---- commands ---- */
@@ -86,6 +87,7 @@ static int apply_body(struct registry *registry, const Fleet__Command *command)
     case FLEET__COMMAND__BODY_RECORD_RUNS: return registry_apply_record_runs(registry, command->record_runs);
     case FLEET__COMMAND__BODY_ASSIGN_ADDRESSES:
         return registry_apply_assign_addresses(registry, command->assign_addresses);
+    case FLEET__COMMAND__BODY_STORE_FILES: return registry_apply_store_files(registry, command->store_files);
     case FLEET__COMMAND__BODY_SCHEDULE:
         return registry_apply_schedule(registry, command->schedule, command->wall_ms);
     case FLEET__COMMAND__BODY_REGISTER_MACHINE:
@@ -243,12 +245,7 @@ void registry_clear(struct registry *registry)
     registry_clients_clear(registry);
     registry_addresses_clear(registry);
     registry_requests_forget(registry);
-    /* A snapshot in progress still refers to the remaining contents. */
-    for (struct registry_content *content = registry->contents, *next; content != NULL; content = next) {
-        next = content->hh.next;
-        HASH_DEL(registry->contents, content);
-        content->detached = true;
-    }
+    registry_uploads_clear(registry);
     registry_settings_done(registry);
     free(registry->sorted_units);
     free(registry->sorted_machines);
@@ -261,6 +258,6 @@ void registry_free(struct registry *registry)
     if (registry == NULL)
         return;
     registry_clear(registry);
-    assert(registry->contents == NULL);
+    assert(registry->contents == NULL && registry->files == NULL);
     free(registry);
 }

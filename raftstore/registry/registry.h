@@ -46,8 +46,8 @@ struct registry_content {
     const char *text; /* The serialised unit file, NUL-terminated. */
     size_t text_size;
     unsigned references;
-    /* The registry was replaced, and only a snapshot in progress still refers to this content. */
-    bool detached;
+    unsigned pins;                  /* By snapshots that are being written. They keep only the memory. */
+    struct registry_file *manifest; /* files.h; NULL: the unit has no files. */
     uint8_t *record; /* The content as a snapshot record, with the record's length before it. */
     size_t record_size;
     UT_hash_handle hh;
@@ -281,8 +281,10 @@ struct registry_snapshot {
     size_t count, capacity;
     /* The pieces before and after the contents, made for this snapshot. */
     uint8_t *head, *tail;
-    struct registry_content **contents; /* The snapshot holds a reference to each. */
+    struct registry_content **contents; /* The snapshot pins these, and the files. */
     size_t content_count;
+    struct registry_file **files;
+    size_t file_count;
 };
 struct registry_snapshot *registry_snapshot_new(struct registry *registry);
 void registry_snapshot_free(struct registry *registry, struct registry_snapshot *snapshot);

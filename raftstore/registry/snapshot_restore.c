@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "protocol/decode.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/file_state.h"
 #include "raftstore/registry/registry.h"
 #include "raftstore/registry/replicas.h"
 #include "raftstore/registry/state.h"
@@ -355,6 +356,7 @@ static int restore_record(struct registry *registry, const Fleet__SnapshotRecord
     case FLEET__SNAPSHOT_RECORD__RECORD_REMOVED: return restore_removed(registry, record->removed, err);
     case FLEET__SNAPSHOT_RECORD__RECORD_CLIENT: return registry_restore_client(registry, record->client, err);
     case FLEET__SNAPSHOT_RECORD__RECORD_EVENT: return restore_event(registry, record->event, err);
+    case FLEET__SNAPSHOT_RECORD__RECORD_FILE: return registry_restore_file(registry, record->file, err);
     case FLEET__SNAPSHOT_RECORD__RECORD_ADDRESS:
         return registry_restore_address(registry, record->address, err);
     default: return restore_request(registry, record->request, err);
@@ -412,7 +414,11 @@ static int restore_all(struct registry *registry, Fleet__SnapshotHeader *header,
         strlist_add(&registry->destroyed_jobs, header->destroyed_jobs[i]);
     r = restore_settings(registry, header, reader->err);
     if (r >= 0)
+        r = restore_records(registry, reader, header->files, FLEET__SNAPSHOT_RECORD__RECORD_FILE);
+    if (r >= 0)
         r = restore_contents(registry, reader, header->contents);
+    if (r >= 0)
+        r = registry_restore_uploads(registry, header, reader->err);
     if (r >= 0)
         r = check_sum(header, reader, reader->err);
     if (r >= 0)

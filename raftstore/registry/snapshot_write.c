@@ -8,6 +8,7 @@
 #include <nettle/sha2.h>
 
 #include "base/alloc.h"
+#include "raftstore/registry/file_state.h"
 #include "raftstore/registry/registry.h"
 #include "raftstore/registry/state.h"
 
@@ -442,6 +443,34 @@ static uint32_t explicit_voters(const struct registry *registry)
     return (uint32_t)registry_setting_number(registry, SETTING_VOTERS);
 }
 
+/* A backup leaves out the files that no unit uses. */
+static bool has_record(const struct registry_file *file, bool for_backup)
+{
+    return file->uses > 0 || !for_backup;
+}
+
+/* The caller frees the list of uploads, which includes the messages. */
+static Fleet__SnapshotUpload **fill_files(const struct registry *registry, bool for_backup,
+                                          Fleet__SnapshotHeader *header)
+{
+    Fleet__SnapshotUpload *uploads;
+    size_t count = 0;
+
+    for (const struct registry_file *file = registry->files; file != NULL; file = file->hh.next) {
+        header->files += has_record(file, for_backup);
+        count += file->is_upload && !for_backup;
+    }
+    header->uploads = xmalloc(count * (sizeof *header->uploads + sizeof *uploads) + 1);
+    uploads = (Fleet__SnapshotUpload *)(header->uploads + count);
+    for (struct registry_file *file = registry->uploads; header->n_uploads < count; file = file->next) {
+        fleet__snapshot_upload__init(uploads);
+        uploads->hash = file->hash;
+        uploads->wall_ms = file->upload_wall_ms;
+        header->uploads[header->n_uploads++] = uploads++;
+    }
+    return header->uploads;
+}
+
 static uint8_t *make_header(const struct registry *registry, bool for_backup, const struct strbuf *tail,
                             size_t *ret_size)
 {
@@ -452,6 +481,7 @@ static uint8_t *make_header(const struct registry *registry, bool for_backup, co
     Fleet__SnapshotAuthorities authorities = FLEET__SNAPSHOT_AUTHORITIES__INIT;
     Fleet__Authority issuing = authority_message(&known->issuing), next = authority_message(&known->next),
                      old = authority_message(&known->old);
+    _cleanup_(freep) Fleet__SnapshotUpload **uploads = fill_files(registry, for_backup, &message);
     uint8_t sum[SHA256_DIGEST_SIZE];
 
     message.format = registry->level > 0 ? SNAPSHOT_FORMAT : 1;
@@ -496,6 +526,17 @@ static void add_piece(struct registry_snapshot *snapshot, const void *base, size
     snapshot->pieces[snapshot->count++] = (struct registry_piece){.base = base, .size = size};
 }
 
+static void add_files(struct registry_snapshot *snapshot, const struct registry *registry, bool for_backup)
+{
+    snapshot->files = xcalloc(HASH_COUNT(registry->files), sizeof *snapshot->files);
+    for (struct registry_file *file = registry->files; file != NULL; file = file->hh.next)
+        if (has_record(file, for_backup)) {
+            file->pins++;
+            snapshot->files[snapshot->file_count++] = file;
+            add_piece(snapshot, file->record, file->record_size);
+        }
+}
+
 /* A backup must not give power over this cluster (docs/guide/recovery.md). So 'for_backup' leaves out every
  * key and secret. */
 static struct registry_snapshot *snapshot_take(struct registry *registry, bool for_backup)
@@ -533,9 +574,10 @@ static struct registry_snapshot *snapshot_take(struct registry *registry, bool f
     snapshot->tail = (uint8_t *)strbuf_take(&tail);
 
     add_piece(snapshot, snapshot->head, head_size);
+    add_files(snapshot, registry, for_backup);
     snapshot->contents = xcalloc(HASH_COUNT(registry->contents), sizeof *snapshot->contents);
     for (struct registry_content *content = registry->contents; content != NULL; content = content->hh.next) {
-        content->references++;
+        content->pins++;
         snapshot->contents[snapshot->content_count++] = content;
         add_piece(snapshot, content->record, content->record_size);
     }
@@ -568,7 +610,10 @@ void registry_snapshot_free(struct registry *registry, struct registry_snapshot 
     if (snapshot == NULL)
         return;
     for (size_t i = 0; i < snapshot->content_count; i++)
-        registry_content_put(registry, snapshot->contents[i]);
+        registry_content_unpin(snapshot->contents[i]);
+    for (size_t i = 0; i < snapshot->file_count; i++)
+        registry_file_unpin(snapshot->files[i]);
+    free(snapshot->files);
     free(snapshot->contents);
     free(snapshot->pieces);
     free(snapshot->head);

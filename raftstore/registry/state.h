@@ -42,6 +42,9 @@ struct registry {
     uint64_t setting_numbers[SETTING_COUNT]; /* The current values, defaults included. */
     uint64_t lease_ms;
     struct registry_content *contents;
+    struct registry_file *files;
+    struct registry_file *uploads; /* Oldest first. */
+    uint64_t file_bytes;
     struct registry_unit *units;
     struct registry_unit *rollouts; /* Those for which registry_rollout() is not NULL. */
     struct registry_machine *machines;
@@ -104,6 +107,7 @@ uint8_t *registry_pack_record(const Fleet__SnapshotRecord *record, size_t *ret_s
 struct registry_content *registry_content_get(struct registry *registry, const void *text, size_t size);
 const struct registry_content *registry_content_ref(const struct registry_content *content);
 void registry_content_put(struct registry *registry, const struct registry_content *content);
+void registry_content_unpin(struct registry_content *content);
 ProtobufCBinaryData registry_text_of(const struct registry_content *content); /* Borrowed. */
 
 /* ---- copies.c ---- */

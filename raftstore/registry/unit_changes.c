@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/file_state.h"
 #include "raftstore/registry/job_state.h"
 #include "raftstore/registry/replicas.h"
 #include "raftstore/registry/state.h"
@@ -301,6 +302,9 @@ int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUn
         if (r < 0)
             return r;
     }
+    r = registry_files_begin_command(registry, command);
+    if (r < 0)
+        return r;
     registry->version++;
     /* A command may name a unit twice. Each change must be valid after the one before it. */
     for (size_t i = 0; i < command->n_changes; i++) {
@@ -325,5 +329,6 @@ int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUn
             note_event(registry, change, before, &about, wall_ms);
     }
     registry_forget_unused_successes(registry);
+    registry_files_end_command(registry, command);
     return 0;
 }

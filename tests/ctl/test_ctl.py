@@ -37,6 +37,7 @@ import test_rules
 import test_run
 import test_runs
 import test_top
+import test_unit_files
 from bench import Bench, Skip
 from fake_fleetd import Json
 
@@ -1362,7 +1363,8 @@ def main() -> int:
     passed, failed = 0, 0
     modules = (test_access, test_completions, test_directories, test_habits, test_hostile, test_labels, test_lists,
                test_membership,
-               test_rebalance, test_remote, test_retry, test_rollouts, test_rules, test_run, test_runs, test_top)
+               test_rebalance, test_remote, test_retry, test_rollouts, test_rules, test_run, test_runs, test_top,
+               test_unit_files)
     tests = {**globals(), **{name: value for module in modules for name, value in vars(module).items()}}
     for name, test in sorted(tests.items()):
         if not name.startswith("test_") or not callable(test) or (sys.argv[2:] and not any(part in name for part in sys.argv[2:])):

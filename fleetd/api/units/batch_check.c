@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/api/files/check.h"
 #include "fleetd/api/units/launch.h"
 #include "fleetd/api/units/needs.h"
 #include "fleetd/http/json.h"
@@ -252,7 +253,7 @@ static int instantiate(struct batch *batch, struct item *item, struct err *err)
 }
 
 /* Checks only the item's own options. References to other units are checked when all items are read. */
-static int check_options(struct item *item, struct err *err)
+static int check_options(const struct batch *batch, struct item *item, struct err *err)
 {
     _cleanup_(unit_file_freep) struct unit_file *file = NULL;
     int r;
@@ -264,6 +265,8 @@ static int check_options(struct item *item, struct err *err)
         return r;
     api_text_set(&item->text, file);
     r = api_change_check_text(item->name, file, &item->text, err);
+    if (r >= 0)
+        r = api_files_check(batch->registry, item->name, file, batch->dry_run, err);
     if (r >= 0)
         item->requirements = requirements_new(file, item->name);
     return r;
@@ -429,7 +432,7 @@ int batch_check(struct batch *batch, struct err *err)
     int r;
 
     for (size_t i = 0; i < batch->count; i++) {
-        r = check_options(&batch->items[i], err);
+        r = check_options(batch, &batch->items[i], err);
         if (r < 0)
             return err_prefix(err, r, "unit %s", batch->items[i].name);
     }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "fleetd/api/files/check.h"
 #include "fleetd/api/labels.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/api/units/needs.h"
@@ -354,6 +355,8 @@ static void put_create(struct put *put, struct api_request *request, const struc
     struct err err = {0};
     int r = api_change_check_text(request->name, put->file, &put->text, &err);
 
+    if (r >= 0)
+        r = api_files_check(api_registry(request), request->name, put->file, false, &err);
     if (r >= 0)
         r = api_change_check_template(before, requirements, &err);
     if (r >= 0)

@@ -93,6 +93,25 @@ static void apply_again(const struct sim_deed *deed)
                    GOAL_ROLLED_OUT, main_unit(app));
 }
 
+static void on_uploaded(const json_t *reply, void *data)
+{
+    _cleanup_(freep) struct sim_deed *deed = data;
+    struct app *app;
+
+    if (reply == NULL || sim.observer == NULL || (app = app_of(deed))->draft.round == 0)
+        return;
+    app->draft.files = 1 + deed->variant;
+    sim_note(host_a(deed), "client: edits a file of %s: version %u", app->name, app->draft.files);
+    post_units(deed, files_of(app, true), app->kind == APP_JOB, GOAL_ROLLED_OUT, main_unit(app));
+}
+
+/* Only a file changes. Later revisions keep it. */
+static void apply_file(const struct sim_deed *deed)
+{
+    swarm_change(host_a(deed), (struct change){"POST", "files", swarm_files_upload(1 + deed->variant),
+                                               .answered = on_uploaded, .data = xmemdup(deed, sizeof *deed)});
+}
+
 static void apply_at_once(const struct sim_deed *deed)
 {
     json_t *body;
@@ -419,6 +438,7 @@ const struct command swarm_commands[] = {
     {{"apply", 24, apply}, "POST units", 1},
     {{"apply-again", 4, apply_again}, "POST units", 3},
     {{"apply-all-at-once", 4, apply_at_once}, "POST units", 6},
+    {{"apply-file", 16, apply_file}, "POST files", 3},
     {{"dry-run", 2, dry_run}, "POST units", 8},
     {{"start-replace", 4, replace}, "POST units", 5},
     {{"put", 3, put}, "PUT units/", 8},

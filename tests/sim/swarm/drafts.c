@@ -99,6 +99,8 @@ static struct unit_file *service_file(const struct app *app, const struct draft 
     for (unsigned i = 0; i < XFLEET_OPTION_COUNT; i++)
         if (draft->values[i][0] != '\0')
             unit_file_add(file, XFLEET_SECTION, xfleet_row((enum xfleet_option)i)->name, draft->values[i]);
+    if (draft->files != 0)
+        swarm_files_add(file, draft->files);
     return file;
 }
 
@@ -203,6 +205,7 @@ static void edit_service(struct app *app, uint64_t *chance)
                          : "/bin/work";
     if (!is_first && swarm_draw(chance, 3) > 0)
         return;
+    draft->files = 0;
     draft->memory_max = swarm.has_memory_max ? memory[swarm_draw(chance, ARRAY_SIZE(memory))] : NULL;
     draft->installs = swarm.has_install && (app->kind & LASTING) && swarm_draw(chance, 2) == 0;
     draft->work_ms = works_ms[swarm_draw(chance, ARRAY_SIZE(works_ms))];

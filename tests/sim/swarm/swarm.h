@@ -33,6 +33,7 @@ struct draft {
     unsigned round;                               /* Tells the files apart; 0: there is none yet. */
     const char *program, *memory_max;
     unsigned work_ms, period_s;
+    unsigned files; /* The version of its files (files.c); 0: it has none. */
     bool installs, persists;
 };
 
@@ -104,6 +105,11 @@ void swarm_choose_options(uint64_t *chance);
 void swarm_edit(struct app *app, uint64_t *chance);
 /* The "options" of the app's service or timer for the API. The caller owns them. */
 json_t *swarm_options(const struct app *app, bool timer);
+
+/* ---- files.c ---- */
+
+json_t *swarm_files_upload(unsigned version); /* The body of POST /files. The caller owns it. */
+void swarm_files_add(struct unit_file *file, unsigned version);
 
 /* ---- commands.c ---- */
 

@@ -14,6 +14,7 @@ API_TESTS = \
 	tests/unit/api/test-retry \
 	tests/unit/api/test-runs \
 	tests/unit/api/test-services \
+	tests/unit/api/test-small-files \
 	tests/unit/api/test-truth \
 	tests/unit/api/test-usage \
 	tests/unit/api/test-wait \

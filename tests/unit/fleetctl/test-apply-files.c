@@ -40,10 +40,12 @@ static void write_unit(const char *name)
 static int read_folder(struct apply_files *files, const char *path)
 {
     struct strlist args = {0};
+    struct ctl ctl = {0};
     int r;
 
     strlist_add(&args, path);
-    r = apply_files_read(files, &args);
+    r = apply_files_read(files, &ctl, &args);
+    ctl_done(&ctl);
     strlist_done(&args);
     return r;
 }

@@ -3,6 +3,7 @@ UNIT_TESTS += \
 	tests/unit/units/test-exec-line \
 	tests/unit/units/test-instances \
 	tests/unit/units/test-job-warnings \
+	tests/unit/units/test-named-files \
 	tests/unit/units/test-options \
 	tests/unit/units/test-placement \
 	tests/unit/units/test-reading \

@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/files/attach.h"
+
+#include "base/alloc.h"
+#include "fleetctl/changes/cluster_units.h"
+#include "units/files/named_paths.h"
+#include "units/name.h"
+
+#define LEVEL_FILES 9
+
+static bool is_stored_without_files(struct ctl_api *api, const char *name)
+{
+    _cleanup_(json_decrefp) json_t *unit = NULL;
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+
+    if (name == NULL || ctl_api_get(api, "units", name, &unit, NULL) < 0)
+        return false;
+    file = cluster_units_options(unit);
+    return named_paths_predate_files(file);
+}
+
+static bool is_accepted_without_files(struct ctl_api *api, const char *name)
+{
+    _cleanup_(freep) char *template = unit_name_template(name);
+    _cleanup_(json_decrefp) json_t *level = NULL;
+    const int r = ctl_api_call(api, "GET", "level", NULL, 0, &level, NULL);
+
+    if (r < 0)
+        return r == -ENOENT;
+    return json_integer_value(json_object_get(level, "level")) < LEVEL_FILES ||
+           is_stored_without_files(api, name) || is_stored_without_files(api, template);
+}
+
+int files_attach(struct ctl *ctl, struct local_file *unit, const char *name, struct err *err)
+{
+    struct err why = {0};
+    int r;
+
+    if (ctl->file_hashes == NULL)
+        ctl->file_hashes = json_object();
+    r = local_tree_read(unit->path, unit->file, ctl->file_hashes, &unit->tree, &why);
+    if (r == 0 && unit->tree.manifest.count > 0) {
+        manifest_set_in_unit(unit->file, unit->tree.hash);
+        local_file_update_hash(unit);
+    }
+    if (r == 0)
+        return 0;
+    if (ctl->api == NULL || !named_paths_predate_files(unit->file) ||
+        !is_accepted_without_files(ctl->api, name))
+        return err_set(err, r, "%s", why.text);
+    unit_warnings_add(&unit->notes, 0, xstrdup("it is sent without files, as before version 2.9.0"),
+                      xstrdup(why.text));
+    return 0;
+}

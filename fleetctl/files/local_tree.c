@@ -1,0 +1,356 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/files/local_tree.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <nettle/sha2.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/hex.h"
+#include "units/files/named_paths.h"
+
+#define READ_SIZE ((size_t)256 * 1024)
+
+struct walk {
+    struct local_tree *tree;
+    struct strlist paths; /* All that were met, in this order. A directory appends its entries. */
+    json_t *seen;         /* The same, as keys. */
+    bool has_any;         /* One of the named paths exists. */
+};
+
+static void walk_done(struct walk *walk)
+{
+    strlist_done(&walk->paths);
+    json_decref(walk->seen);
+}
+
+void local_tree_done(struct local_tree *tree)
+{
+    free(tree->directory);
+    manifest_done(&tree->manifest);
+    *tree = (struct local_tree){0};
+}
+
+static char *path_in(const struct local_tree *tree, const char *path)
+{
+    return xasprintf("%s%s%s", tree->directory, streq(tree->directory, "/") ? "" : "/", path);
+}
+
+char *local_tree_path(const struct local_tree *tree, const struct manifest_entry *entry)
+{
+    return path_in(tree, entry->path);
+}
+
+static bool is_within(const char *path, const char *directory)
+{
+    const size_t size = streq(directory, "/") ? 0 : strlen(directory);
+
+    return strncmp(path, directory, size) == 0 && (path[size] == '/' || path[size] == '\0');
+}
+
+/* ---- the named paths ---- */
+
+static void add_matches(const struct local_tree *tree, const char *pattern, struct strlist *ret)
+{
+    _cleanup_(freep) char *prefix = path_in(tree, "");
+    _cleanup_(strbuf_done) struct strbuf whole = {0};
+    glob_t matches = {0};
+
+    for (const char *p = prefix; *p != '\0'; p++)
+        strbuf_addf(&whole, "%s%c", strchr("*?[\\", *p) != NULL ? "\\" : "", *p);
+    strbuf_add(&whole, pattern);
+    if (glob(whole.text, 0, NULL, &matches) == 0)
+        for (size_t i = 0; i < matches.gl_pathc; i++)
+            if (!str_has_suffix(matches.gl_pathv[i], "/.") && !str_has_suffix(matches.gl_pathv[i], "/.."))
+                strlist_add(ret, matches.gl_pathv[i] + strlen(prefix));
+    globfree(&matches);
+}
+
+/* A path that cannot be examined counts, so that the error says why. */
+static bool is_on_disk(const char *path, bool is_pattern, void *data)
+{
+    struct walk *walk = data;
+    _cleanup_(strlist_done) struct strlist matches = {0};
+    _cleanup_(freep) char *whole = path_in(walk->tree, path);
+    struct stat st;
+    bool exists;
+
+    if (is_pattern)
+        add_matches(walk->tree, path, &matches);
+    exists = is_pattern ? matches.count > 0 : lstat(whole, &st) == 0 || errno == EACCES || errno == ELOOP;
+    walk->has_any = walk->has_any || exists;
+    return exists;
+}
+
+static bool is_assumed(const char *path, bool is_pattern, void *data)
+{
+    is_on_disk(path, strpbrk(path, "*?[") != NULL, data);
+    return false;
+}
+
+/* Whether a file exists for any path of the unit, also behind a path that is missing. */
+static bool has_any_file(struct walk *walk, const struct unit_file *file)
+{
+    for (size_t i = 0; i < file->count && !walk->has_any; i++) {
+        _cleanup_(strlist_done) struct strlist none = {0};
+
+        named_paths_find(&(struct unit_file){.options = &file->options[i], .count = 1}, is_assumed, walk,
+                         &none, NULL);
+    }
+    return walk->has_any;
+}
+
+/* ---- directories ---- */
+
+static void enqueue(struct walk *walk, const char *path)
+{
+    if (json_object_get(walk->seen, path) != NULL)
+        return;
+    json_object_set_new_nocheck(walk->seen, path, json_true());
+    strlist_add(&walk->paths, path);
+}
+
+static void enqueue_named(struct walk *walk, const char *path)
+{
+    _cleanup_(strlist_done) struct strlist matches = {0};
+
+    if (is_on_disk(path, false, walk))
+        enqueue(walk, path);
+    else
+        add_matches(walk->tree, path, &matches);
+    for (size_t i = 0; i < matches.count; i++)
+        enqueue(walk, matches.items[i]);
+}
+
+/* Whether the directory 'real' contains the place where 'path' is listed. */
+static bool leads_upwards(const struct local_tree *tree, const char *path, const char *real)
+{
+    _cleanup_(freep) char *parent = path_in(tree, path), *real_parent = NULL;
+
+    *strrchr(parent, '/') = '\0';
+    real_parent = realpath(parent, NULL);
+    return real_parent != NULL && is_within(real_parent, real);
+}
+
+static int visit_directory(struct walk *walk, const char *path, const char *real, struct err *err)
+{
+    _cleanup_(closedirp) DIR *dir = opendir(real);
+    _cleanup_(strlist_done) struct strlist paths = {0};
+    const struct dirent *entry;
+
+    if (dir == NULL)
+        return err_set(err, -EINVAL, "%s", strerror(errno));
+    if (leads_upwards(walk->tree, path, real))
+        return err_set(err, -EINVAL, "it is a link to a directory that contains it");
+    while (paths.count <= MANIFEST_ENTRIES_MAX && (errno = 0, entry = readdir(dir)) != NULL)
+        if (!streq(entry->d_name, ".") && !streq(entry->d_name, ".."))
+            strlist_take(&paths, xasprintf("%s/%s", path, entry->d_name));
+    if (paths.count <= MANIFEST_ENTRIES_MAX && errno != 0)
+        return err_set(err, -EINVAL, "%s", strerror(errno));
+    strlist_sort(&paths);
+    for (size_t i = 0; i < paths.count; i++)
+        enqueue(walk, paths.items[i]);
+    if (paths.count == 0)
+        manifest_add(&walk->tree->manifest,
+                     &(struct manifest_entry){.path = (char *)path, .kind = MANIFEST_DIRECTORY});
+    return 0;
+}
+
+static const char *type_of(mode_t mode)
+{
+    return S_ISFIFO(mode) ? "FIFO" : S_ISSOCK(mode) ? "socket" : "device";
+}
+
+/* Resolves all links of the path. The caller owns *ret. */
+static int resolve(const struct local_tree *tree, const char *path, char **ret, struct err *err)
+{
+    _cleanup_(freep) char *whole = path_in(tree, path), *real = realpath(whole, NULL);
+
+    if (real == NULL)
+        return err_set(err, -EINVAL, "%s",
+                       errno == ENOENT ? "it is a link to a missing file" : strerror(errno));
+    if (!is_within(real, tree->directory))
+        return err_set(err, -EINVAL,
+                       "a link leads out of the unit's directory, to %s; copy the file into the directory",
+                       real);
+    *ret = TAKE_PTR(real);
+    return 0;
+}
+
+static int visit(struct walk *walk, const char *path, struct err *err)
+{
+    struct manifest_entry entry = {.path = (char *)path};
+    _cleanup_(freep) char *real = NULL;
+    struct stat st;
+    int r = manifest_check_path(path, err);
+
+    if (r == 0)
+        r = resolve(walk->tree, path, &real, err);
+    if (r < 0)
+        return r;
+    if (stat(real, &st) < 0)
+        return err_set(err, -EINVAL, "%s", strerror(errno));
+    if (S_ISDIR(st.st_mode))
+        return visit_directory(walk, path, real, err);
+    if (!S_ISREG(st.st_mode))
+        return err_set(err, -EINVAL, "it is a %s; only files and directories can be sent",
+                       type_of(st.st_mode));
+    entry.kind = (st.st_mode & S_IXUSR) != 0 ? MANIFEST_PROGRAM : MANIFEST_FILE;
+    entry.size = (uint64_t)st.st_size;
+    memset(entry.hash, '0', FILE_HASH_SIZE - 1); /* The limits are checked before anything is read. */
+    manifest_add(&walk->tree->manifest, &entry);
+    return 0;
+}
+
+static int visit_all(struct walk *walk, struct err *err)
+{
+    const struct manifest *manifest = &walk->tree->manifest;
+
+    for (size_t i = 0; i < walk->paths.count; i++) {
+        const char *path = walk->paths.items[i];
+        const int r = visit(walk, path, err);
+
+        if (r < 0)
+            return err_prefix(err, r, "%%Y/%.300s", path);
+        if (manifest->count > MANIFEST_ENTRIES_MAX ||
+            walk->paths.count > (size_t)MANIFEST_ENTRIES_MAX * MANIFEST_DEPTH_MAX)
+            return err_set(err, -E2BIG,
+                           "the unit has more than %u files: send an archive, or an image for MountImages=",
+                           MANIFEST_ENTRIES_MAX);
+    }
+    return 0;
+}
+
+/* ---- bytes ---- */
+
+static int refuse_changed(struct err *err)
+{
+    return err_set(err, -EINVAL, "it has changed while fleetctl was reading it");
+}
+
+/* Hashes the file, and appends it to 'ret_bytes' if that is not NULL. */
+static int read_file(const char *real, uint64_t size, char ret_hash[static FILE_HASH_SIZE],
+                     struct strbuf *ret_bytes, struct err *err)
+{
+    _cleanup_(closep) int fd = open(real, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    _cleanup_(freep) uint8_t *buffer = NULL;
+    uint8_t digest[SHA256_DIGEST_SIZE];
+    struct sha256_ctx ctx;
+    uint64_t total = 0;
+    ssize_t n = 0;
+
+    if (fd < 0)
+        return err_set(err, -EINVAL, "%s", strerror(errno));
+    buffer = xmalloc(READ_SIZE);
+    sha256_init(&ctx);
+    while (total <= size && (n = read(fd, buffer, READ_SIZE)) > 0) {
+        total += (uint64_t)n;
+        sha256_update(&ctx, (size_t)n, buffer);
+        if (ret_bytes != NULL)
+            strbuf_add_bytes(ret_bytes, buffer, (size_t)n);
+    }
+    if (n < 0)
+        return err_set(err, -EINVAL, "%s", strerror(errno));
+    sha256_digest(&ctx, sizeof digest, digest);
+    id_to_hex(digest, sizeof digest, ret_hash);
+    return total == size ? 0 : refuse_changed(err);
+}
+
+static int hash_entry(const struct local_tree *tree, struct manifest_entry *entry, json_t *hashes,
+                      struct err *err)
+{
+    _cleanup_(freep) char *real = NULL;
+    const char *known;
+    int r = resolve(tree, entry->path, &real, err);
+
+    if (r < 0)
+        return r;
+    known = json_string_value(json_object_get(hashes, real));
+    if (known != NULL) {
+        memcpy(entry->hash, known, sizeof entry->hash);
+        return 0;
+    }
+    r = read_file(real, entry->size, entry->hash, NULL, err);
+    if (r == 0)
+        json_object_set_new_nocheck(hashes, real, json_string(entry->hash));
+    return r;
+}
+
+static int hash_all(struct local_tree *tree, json_t *hashes, struct err *err)
+{
+    _cleanup_(freep) char *bytes = NULL;
+    size_t size;
+
+    for (size_t i = 0; i < tree->manifest.count; i++) {
+        struct manifest_entry *entry = &tree->manifest.entries[i];
+        const int r = entry->kind != MANIFEST_DIRECTORY ? hash_entry(tree, entry, hashes, err) : 0;
+
+        if (r < 0)
+            return err_prefix(err, r, "%%Y/%.300s", entry->path);
+    }
+    bytes = manifest_encode(&tree->manifest, &size);
+    file_hash(bytes, size, tree->hash);
+    return 0;
+}
+
+int local_tree_load(const struct local_tree *tree, const struct manifest_entry *entry, struct strbuf *ret,
+                    struct err *err)
+{
+    _cleanup_(freep) char *real = NULL, *path = local_tree_path(tree, entry);
+    char hash[FILE_HASH_SIZE];
+    int r = resolve(tree, entry->path, &real, err);
+
+    if (r == 0)
+        r = read_file(real, entry->size, hash, ret, err);
+    if (r == 0 && !streq(hash, entry->hash))
+        r = refuse_changed(err);
+    return r < 0 ? err_prefix(err, r, "%s", path) : 0;
+}
+
+/* ---- a unit ---- */
+
+/* Not the directory to which a link at 'path' leads: a link must not open other directories to a unit. */
+static char *directory_of(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    _cleanup_(freep) char *directory =
+        slash != NULL ? xstrndup(path, (size_t)(slash + 1 - path)) : xstrdup(".");
+
+    return realpath(directory, NULL);
+}
+
+int local_tree_read(const char *path, const struct unit_file *file, json_t *hashes, struct local_tree *ret,
+                    struct err *err)
+{
+    _cleanup_(local_tree_done) struct local_tree tree = {.directory = directory_of(path)};
+    _cleanup_(walk_done) struct walk walk = {.tree = &tree, .seen = json_object()};
+    _cleanup_(strlist_done) struct strlist named = {0};
+    int r;
+
+    if (tree.directory == NULL)
+        return err_set(err, -EINVAL, "%s", strerror(errno));
+    if (manifest_of_unit(file) != NULL && !has_any_file(&walk, file))
+        return 0;
+    r = named_paths_find(file, is_on_disk, &walk, &named, err);
+    for (size_t i = 0; i < named.count; i++)
+        enqueue_named(&walk, named.items[i]);
+    if (r == 0)
+        r = visit_all(&walk, err);
+    if (r < 0 || tree.manifest.count == 0)
+        return r;
+    r = manifest_finish(&tree.manifest, err);
+    if (r == 0)
+        r = hash_all(&tree, hashes, err);
+    if (r < 0)
+        return r;
+    *ret = tree;
+    tree = (struct local_tree){0};
+    return 0;
+}

@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The files on this computer's disk that a unit names below %Y/ (docs/design/files.md). */
+#pragma once
+
+#include <jansson.h>
+
+#include "base/err.h"
+#include "base/str.h"
+#include "units/file.h"
+#include "units/files/manifest.h"
+
+/* All zero is an empty one. */
+struct local_tree {
+    char *directory;          /* The real path of the unit file's directory. */
+    struct manifest manifest; /* Empty: the unit names no file. */
+    char hash[FILE_HASH_SIZE];
+};
+
+/* Finds and hashes the files that the unit file at 'path' names. Links are followed, but not out of its
+ * directory. The object 'hashes' remembers files, so that one is read once for all units of a command.
+ *
+ * If the unit names a manifest and none of its files is there, the tree is empty and there is no error: that
+ * is the output of "fleetctl cat". Fails with -EINVAL or -E2BIG and a text. */
+int local_tree_read(const char *path, const struct unit_file *file, json_t *hashes, struct local_tree *ret,
+                    struct err *err);
+
+void local_tree_done(struct local_tree *tree);
+
+/* The caller owns the path. */
+char *local_tree_path(const struct local_tree *tree, const struct manifest_entry *entry);
+
+/* Appends the bytes of a file to 'ret'. Fails if the file has changed since local_tree_read(). */
+int local_tree_load(const struct local_tree *tree, const struct manifest_entry *entry, struct strbuf *ret,
+                    struct err *err);

@@ -1,0 +1,179 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/files/upload.h"
+
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "protocol/base64.h"
+#include "protocol/file_limits.h"
+
+struct upload {
+    struct ctl *ctl;
+    json_t *missing; /* The hashes that are yet to be sent, as keys. */
+    json_t *batch;   /* The files of the next request. */
+    size_t batch_bytes;
+};
+
+static void upload_done(struct upload *upload)
+{
+    json_decref(upload->missing);
+    json_decref(upload->batch);
+}
+
+static int refuse_old_cluster(const struct local_file *unit, struct err *err)
+{
+    return err_set(err, -EPROTO,
+                   "%s names files below %%Y/, which requires fleet 2.9.0 or newer on all machines (fleetctl "
+                   "list-machines shows the older ones)",
+                   unit->path);
+}
+
+/* ---- which files the cluster lacks ---- */
+
+static int ask(struct upload *upload, json_t *hashes, struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *body = json_pack("{s:O}", "hashes", hashes), *reply = NULL;
+    const json_t *hash;
+    size_t i;
+    const int r = ctl_api_call(upload->ctl->api, "POST", "missing-files", body, 0, &reply, err);
+
+    json_array_foreach (json_object_get(reply, "missing"), i, hash)
+        json_object_set_new(upload->missing, json_string_value(hash), json_true());
+    json_array_clear(hashes);
+    return r;
+}
+
+static int ask_for_all(struct upload *upload, const struct strlist *hashes, struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *part = json_array();
+    int r = 0;
+
+    for (size_t i = 0; i < hashes->count && r == 0; i++) {
+        json_array_append_new(part, json_string(hashes->items[i]));
+        if (json_array_size(part) == API_FILES_MAX || i + 1 == hashes->count)
+            r = ask(upload, part, err);
+    }
+    return r;
+}
+
+static void add_hashes(const struct local_file *unit, struct strlist *hashes)
+{
+    const struct manifest *manifest = &unit->tree.manifest;
+
+    strlist_add(hashes, manifest_of_unit(unit->file));
+    for (size_t i = 0; i < manifest->count; i++)
+        if (manifest_entry_is_small(&manifest->entries[i]))
+            strlist_add(hashes, manifest->entries[i].hash);
+}
+
+/* ---- sending ---- */
+
+static int flush(struct upload *upload, struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *body = json_pack("{s:O}", "files", upload->batch);
+    const int r = json_array_size(upload->batch) > 0
+                      ? ctl_api_call(upload->ctl->api, "POST", "files", body, 0, NULL, err)
+                      : 0;
+
+    json_array_clear(upload->batch);
+    upload->batch_bytes = 0;
+    return r;
+}
+
+static int add_to_batch(struct upload *upload, const char *bytes, size_t size, struct err *err)
+{
+    _cleanup_(freep) char *text = base64_from_bytes(bytes, size);
+    const bool is_full =
+        upload->batch_bytes + size > API_FILES_BYTES_MAX || json_array_size(upload->batch) == API_FILES_MAX;
+    const int r = is_full ? flush(upload, err) : 0;
+
+    json_array_append_new(upload->batch, json_string(text));
+    upload->batch_bytes += size;
+    return r;
+}
+
+/* True once for each hash that the cluster lacks. */
+static bool take_missing(struct upload *upload, const char *hash)
+{
+    return json_object_del(upload->missing, hash) == 0;
+}
+
+static int send_small(struct upload *upload, const struct local_tree *tree, struct err *err)
+{
+    _cleanup_(freep) char *manifest = NULL;
+    size_t size;
+    int r = 0;
+
+    for (size_t i = 0; i < tree->manifest.count && r == 0; i++) {
+        const struct manifest_entry *entry = &tree->manifest.entries[i];
+        _cleanup_(strbuf_done) struct strbuf bytes = {0};
+
+        if (!manifest_entry_is_small(entry) || !take_missing(upload, entry->hash))
+            continue;
+        r = local_tree_load(tree, entry, &bytes, err);
+        if (r == 0)
+            r = add_to_batch(upload, bytes.text, bytes.size, err);
+    }
+    if (r < 0 || !take_missing(upload, tree->hash))
+        return r;
+    manifest = manifest_encode(&tree->manifest, &size);
+    return add_to_batch(upload, manifest, size, err);
+}
+
+static int send_large(const struct local_file *const *units, size_t count, struct err *err)
+{
+    for (size_t i = 0; i < count; i++)
+        for (size_t j = 0; j < units[i]->tree.manifest.count; j++)
+            if (units[i]->tree.manifest.entries[j].is_large)
+                return err_set(err, -E2BIG, "%s: the unit's files exceed 256 files or 512 KiB",
+                               units[i]->path);
+    return 0;
+}
+
+/* ---- a command ---- */
+
+/* The output of "fleetctl cat" names a manifest, and has no files beside it. */
+static int check_kept(const struct upload *upload, const struct local_file *unit, struct err *err)
+{
+    const char *hash = manifest_of_unit(unit->file);
+
+    if (hash == NULL || unit->tree.manifest.count > 0 || json_object_get(upload->missing, hash) == NULL)
+        return 0;
+    return err_set(
+        err, -EINVAL,
+        "%s: the files that it names below %%Y/ are neither beside it nor in the cluster: copy them "
+        "into its directory",
+        unit->path);
+}
+
+int files_upload(struct ctl *ctl, const struct local_file *const *units, size_t count, bool dry_run,
+                 struct err *err)
+{
+    _cleanup_(upload_done) struct upload upload = {
+        .ctl = ctl, .missing = json_object(), .batch = json_array()};
+    _cleanup_(strlist_done) struct strlist hashes = {0};
+    const struct local_file *first = NULL;
+    int r;
+
+    for (size_t i = count; i-- > 0;)
+        if (manifest_of_unit(units[i]->file) != NULL) {
+            add_hashes(units[i], &hashes);
+            first = units[i];
+        }
+    if (first == NULL)
+        return 0;
+    r = ask_for_all(&upload, &hashes, err);
+    if (r == -ENOENT || r == -EEXIST)
+        return refuse_old_cluster(first, err);
+    for (size_t i = 0; i < count && r == 0; i++)
+        r = check_kept(&upload, units[i], err);
+    if (r == 0)
+        r = send_large(units, count, err);
+    for (size_t i = 0; i < count && r == 0 && !dry_run; i++)
+        r = send_small(&upload, &units[i]->tree, err);
+    if (r == 0)
+        r = flush(&upload, err);
+    return r == -ENOENT || r == -EEXIST ? -EINVAL : r;
+}

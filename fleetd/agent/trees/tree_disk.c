@@ -1,0 +1,251 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/trees/tree_disk.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <fts.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/file.h"
+#include "base/log.h"
+#include "base/times.h"
+
+#define NEW_NAME    ".new"
+#define OLD_PREFIX  ".old-"
+#define LARGE_NAME  ".large"
+#define PART_SUFFIX ".part"
+
+static void list_names(const char *directory, struct strlist *ret)
+{
+    _cleanup_(closedirp) DIR *dir = opendir(directory);
+    const struct dirent *entry;
+
+    while (dir != NULL && (entry = readdir(dir)) != NULL)
+        strlist_add(ret, entry->d_name);
+}
+
+/* Calls 'visit' for all entries, for a directory after those in it. Returns the first error. */
+static int walk(const char *path, int (*visit)(const char *path, bool is_directory))
+{
+    char *const paths[] = {(char *)path, NULL};
+    FTS *fts = fts_open(paths, FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV, NULL);
+    int result = 0;
+
+    if (fts == NULL)
+        return -errno;
+    for (const FTSENT *entry; (entry = fts_read(fts)) != NULL;) {
+        const int r = entry->fts_info != FTS_D ? visit(entry->fts_path, entry->fts_info == FTS_DP) : 0;
+
+        result = result < 0 ? result : r;
+    }
+    fts_close(fts);
+    return result;
+}
+
+static int remove_entry(const char *path, bool is_directory)
+{
+    return remove(path) < 0 && errno != ENOENT ? -errno : 0;
+}
+
+static int sync_path(const char *path)
+{
+    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+    return fd < 0 || fsync(fd) < 0 ? -errno : 0;
+}
+
+static int sync_entry(const char *path, bool is_directory)
+{
+    return is_directory ? sync_path(path) : 0;
+}
+
+static mode_t mode_of(bool is_program)
+{
+    return is_program ? 0755 : 0644;
+}
+
+/* Returns the descriptor of a new file whose mode does not depend on the umask. */
+static int create(const char *path, mode_t mode)
+{
+    _cleanup_(closep) int fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
+
+    return fd < 0 || fchmod(fd, mode) < 0 ? -errno : TAKE_FD(fd);
+}
+
+/* ---- trees ---- */
+
+bool tree_disk_has(const char *directory, const char *hash)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/%s", directory, hash);
+
+    return access(path, F_OK) == 0;
+}
+
+/* Creates the directories of 'path' that lie behind its first 'start' bytes. */
+static int make_parents(char *path, size_t start)
+{
+    int r = 0;
+
+    for (char *slash = strchr(path + start, '/'); slash != NULL && r == 0; slash = strchr(slash + 1, '/')) {
+        *slash = '\0';
+        r = file_make_directory(path);
+        *slash = '/';
+    }
+    return r;
+}
+
+static int write_small(const char *path, const struct manifest_entry *entry, const ProtobufCBinaryData *bytes)
+{
+    _cleanup_(closep) int fd = create(path, mode_of(entry->kind == MANIFEST_PROGRAM));
+    const int r = fd < 0 ? fd : file_write_all(fd, bytes->data, bytes->len);
+
+    return r == 0 && fsync(fd) < 0 ? -errno : r;
+}
+
+static int link_large(const char *directory, const char *path, const struct manifest_entry *entry)
+{
+    _cleanup_(freep) char *source = xasprintf("%s/" LARGE_NAME "/%s%s", directory, entry->hash,
+                                              entry->kind == MANIFEST_PROGRAM ? ".x" : "");
+
+    return link(source, path) < 0 ? -errno : 0;
+}
+
+static int write_entries(const char *directory, const struct manifest *manifest,
+                         const ProtobufCBinaryData *small, struct err *err)
+{
+    for (size_t i = 0; i < manifest->count; i++) {
+        const struct manifest_entry *entry = &manifest->entries[i];
+        _cleanup_(freep) char *path = xasprintf("%s/" NEW_NAME "/%s", directory, entry->path);
+        int r = make_parents(path, strlen(directory));
+
+        if (r == 0 && entry->kind == MANIFEST_DIRECTORY)
+            r = file_make_directory(path);
+        else if (r == 0)
+            r = entry->is_large ? link_large(directory, path, entry) : write_small(path, entry, small++);
+        if (r < 0)
+            return err_set(err, r, "cannot write %s in %s: %s", entry->path, directory, strerror(-r));
+    }
+    return 0;
+}
+
+static int publish(const char *directory, const char *from, const char *hash, struct err *err)
+{
+    _cleanup_(freep) char *to = xasprintf("%s/%s", directory, hash);
+    int r = walk(from, sync_entry);
+
+    if (r == 0)
+        r = rename(from, to) < 0 ? -errno : sync_path(directory);
+    return r < 0 ? err_set(err, r, "cannot write %s: %s", to, strerror(-r)) : 0;
+}
+
+int tree_disk_build(const char *directory, const char *hash, const struct manifest *manifest,
+                    const ProtobufCBinaryData *small, struct err *err)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/" NEW_NAME, directory);
+    int r;
+
+    walk(path, remove_entry);
+    r = write_entries(directory, manifest, small, err);
+    if (r == 0)
+        r = publish(directory, path, hash, err);
+    if (r < 0)
+        walk(path, remove_entry);
+    return r;
+}
+
+void tree_disk_list(const char *directory, struct strlist *ret)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    list_names(directory, &names);
+    for (size_t i = 0; i < names.count; i++)
+        if (file_hash_is_valid(names.items[i]))
+            strlist_add(ret, names.items[i]);
+}
+
+void tree_disk_discard(const char *directory, const char *hash)
+{
+    _cleanup_(freep) char *from = xasprintf("%s/%s", directory, hash),
+                          *to = xasprintf("%s/" OLD_PREFIX "%s-%" PRIu64, directory, hash, now_ms());
+
+    if (rename(from, to) < 0)
+        log_warn("Cannot remove %s: %s", from, strerror(errno));
+}
+
+/* ---- large files ---- */
+
+bool tree_disk_has_large(const char *directory, const char *name)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/" LARGE_NAME "/%s", directory, name);
+
+    return access(path, F_OK) == 0;
+}
+
+int tree_disk_begin_large(const char *directory, const char *name, struct err *err)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/" LARGE_NAME "/%s" PART_SUFFIX, directory, name);
+    int r = make_parents(path, strlen(directory));
+
+    unlink(path);
+    if (r == 0)
+        r = create(path, mode_of(str_has_suffix(name, ".x")));
+    return r < 0 ? err_set(err, r, "cannot write in %s: %s", directory, strerror(-r)) : r;
+}
+
+int tree_disk_end_large(const char *directory, const char *name, int fd, bool is_complete, struct err *err)
+{
+    _cleanup_(freep) char *to = xasprintf("%s/" LARGE_NAME "/%s", directory, name),
+                          *from = xasprintf("%s" PART_SUFFIX, to);
+
+    close(fd);
+    if (!is_complete)
+        unlink(from);
+    else if (rename(from, to) < 0)
+        return err_set(err, -errno, "cannot write %s: %s", to, strerror(errno));
+    return 0;
+}
+
+/* ---- deleting ---- */
+
+static void sweep_large(const char *directory, const struct strlist *keep)
+{
+    _cleanup_(freep) char *large = xasprintf("%s/" LARGE_NAME, directory);
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    list_names(large, &names);
+    for (size_t i = 0; i < names.count; i++) {
+        _cleanup_(freep) char *path = xasprintf("%s/%s", large, names.items[i]);
+        struct stat st;
+
+        if (str_has_suffix(names.items[i], PART_SUFFIX))
+            *strrchr(names.items[i], '.') = '\0';
+        if (lstat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_nlink == 1 &&
+            !strlist_has(keep, names.items[i]))
+            unlink(path);
+    }
+}
+
+void tree_disk_sweep(const char *directory, const struct strlist *keep)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    list_names(directory, &names);
+    sync_path(directory); /* After a power cut, a tree that is half deleted must not have its name again. */
+    for (size_t i = 0; i < names.count; i++) {
+        _cleanup_(freep) char *path = xasprintf("%s/%s", directory, names.items[i]);
+        const bool is_old = str_has_prefix(names.items[i], OLD_PREFIX) || streq(names.items[i], NEW_NAME);
+        const int r = is_old ? walk(path, remove_entry) : 0;
+
+        if (r < 0)
+            log_warn("Cannot remove %s: %s", path, strerror(-r));
+    }
+    sweep_large(directory, keep);
+}

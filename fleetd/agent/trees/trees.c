@@ -1,0 +1,507 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/trees/trees.h"
+
+#include <assert.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <uthash.h>
+#include <utlist.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/times.h"
+#include "fleetd/agent/trees/tree_disk.h"
+#include "protocol/decode.h"
+
+#define PAUSE_MS      3000u
+#define DOWNLOADS_MAX 8u /* At once, for one tree. */
+
+struct tree_request {
+    struct tree *tree;
+    void (*wake)(void *data);
+    void *data;
+    struct tree_request *prev, *next;
+};
+
+struct tree {
+    struct trees *trees;
+    char hash[FILE_HASH_SIZE];
+    struct tree_request *requests;
+    enum tree_status status;
+    char *text;
+    uint64_t paused_until_ms;
+    Fleet__FilesReply *reply; /* NULL: the leader is yet to be asked, or the tree is ready. */
+    struct manifest manifest; /* Of the reply. */
+    size_t next_large;        /* The host has the large files of all entries before this one. */
+    struct tree *prev, *next; /* Among those that are not ready. */
+    UT_hash_handle hh;
+};
+
+/* Of a large file. Other trees that need the file wait for it. */
+struct download {
+    struct tree *tree;
+    const struct manifest_entry *entry;
+    char *name;
+    int fd;
+    void *handle;
+    struct download *prev, *next;
+};
+
+/* What the thread does: it builds 'tree', or else it sweeps. */
+struct job {
+    uv_work_t work;
+    struct tree *tree;
+    struct strlist keep;
+    int result;
+    struct err err;
+};
+
+struct trees {
+    char *directory;
+    const struct trees_source *source;
+    void *data;
+    uv_timer_t timer; /* Runs step(). */
+    struct tree *by_hash, *unready;
+    struct download *downloads;
+    char asked[FILE_HASH_SIZE]; /* The manifest whose reply is awaited; "": none. */
+    bool is_working, must_sweep, has_swept;
+    struct job job;
+    void (*closed)(void *data); /* NULL until trees_close(). */
+    void *closed_data;
+};
+
+static void on_timer(uv_timer_t *timer);
+
+static void step_soon(struct trees *trees)
+{
+    if (trees->closed == NULL)
+        uv_timer_start(&trees->timer, on_timer, 0, 0);
+}
+
+static void __attribute__((format(printf, 3, 4)))
+set_status(struct tree *tree, enum tree_status status, const char *format, ...)
+{
+    _cleanup_(freep) char *before = TAKE_PTR(tree->text);
+    const bool is_same_status = tree->status == status;
+    va_list ap;
+
+    va_start(ap, format);
+    tree->text = xvasprintf(format, ap);
+    va_end(ap);
+    tree->status = status;
+    if (is_same_status && before != NULL && streq(before, tree->text))
+        return;
+    for (const struct tree_request *request = tree->requests; request != NULL; request = request->next)
+        request->wake(request->data);
+}
+
+static void pause_tree(struct tree *tree)
+{
+    tree->paused_until_ms = now_ms() + PAUSE_MS;
+}
+
+static void fail(struct tree *tree, const char *why)
+{
+    pause_tree(tree);
+    set_status(tree, TREE_FAILED, "%s", why);
+}
+
+/* ---- large files ---- */
+
+static char *large_name(const struct manifest_entry *entry)
+{
+    return xasprintf("%s%s", entry->hash, entry->kind == MANIFEST_PROGRAM ? ".x" : "");
+}
+
+static int download_end(struct download *download, bool is_complete, struct err *err)
+{
+    struct trees *trees = download->tree->trees;
+    const int r = tree_disk_end_large(trees->directory, download->name, download->fd, is_complete, err);
+
+    DL_DELETE(trees->downloads, download);
+    free(download->name);
+    free(download);
+    return r;
+}
+
+static void cancel_downloads(struct tree *tree)
+{
+    struct trees *trees = tree->trees;
+    struct download *download, *next;
+
+    DL_FOREACH_SAFE (trees->downloads, download, next)
+        if (download->tree == tree) {
+            trees->source->cancel(download->handle, trees->data);
+            download_end(download, false, NULL);
+        }
+}
+
+static void on_progress(const char *text, void *data)
+{
+    const struct download *download = data;
+
+    set_status(download->tree, TREE_WAITING, "fetching %s: %s", download->entry->path, text);
+}
+
+static void on_downloaded(int r, const char *why, void *data)
+{
+    struct download *download = data;
+    struct tree *tree = download->tree;
+    const char *path = download->entry->path;
+    struct err err = {0};
+
+    if (r < 0)
+        err_set(&err, r, "cannot fetch %s: %s", path, why);
+    if (download_end(download, r >= 0, &err) < 0 || (r < 0 && r != -ENOENT)) {
+        cancel_downloads(tree);
+        fail(tree, err.text);
+    } else if (r < 0) {
+        pause_tree(tree);
+        set_status(tree, TREE_WAITING,
+                   "file %s is missing from the file store: apply the unit again to upload it", path);
+    }
+    step_soon(tree->trees);
+}
+
+/* Takes over 'name'. */
+static int download_begin(struct tree *tree, const struct manifest_entry *entry, char *name, struct err *err)
+{
+    struct trees *trees = tree->trees;
+    const int fd = tree_disk_begin_large(trees->directory, name, err);
+    struct download *download;
+
+    if (fd < 0) {
+        free(name);
+        return fd;
+    }
+    download = NEW0(struct download);
+    *download = (struct download){.tree = tree, .entry = entry, .name = name, .fd = fd};
+    DL_APPEND(trees->downloads, download);
+    download->handle =
+        trees->source->fetch(entry->hash, entry->size, fd, on_progress, on_downloaded, download, trees->data);
+    return 0;
+}
+
+static bool is_downloading(const struct trees *trees, const char *name)
+{
+    for (const struct download *download = trees->downloads; download != NULL; download = download->next)
+        if (streq(download->name, name))
+            return true;
+    return false;
+}
+
+/* Begins the next downloads. Returns whether the host has all large files of the tree. */
+static bool fetch_large(struct tree *tree)
+{
+    const struct trees *trees = tree->trees;
+    struct err err = {0};
+    unsigned lacking = 0;
+
+    for (size_t i = tree->next_large; i < tree->manifest.count && lacking < DOWNLOADS_MAX; i++) {
+        const struct manifest_entry *entry = &tree->manifest.entries[i];
+        _cleanup_(freep) char *name = large_name(entry);
+
+        if (!entry->is_large || tree_disk_has_large(trees->directory, name)) {
+            tree->next_large += lacking == 0;
+            continue;
+        }
+        lacking++;
+        if (!is_downloading(trees, name) && download_begin(tree, entry, TAKE_PTR(name), &err) < 0) {
+            fail(tree, err.text);
+            break;
+        }
+    }
+    return lacking == 0;
+}
+
+/* ---- a tree ---- */
+
+static void forget_reply(struct tree *tree)
+{
+    decode_free(TAKE_PTR(tree->reply));
+    manifest_done(&tree->manifest);
+    tree->next_large = 0;
+}
+
+static void tree_free(struct tree *tree)
+{
+    struct trees *trees = tree->trees;
+
+    cancel_downloads(tree);
+    if (tree->status != TREE_READY) {
+        DL_DELETE(trees->unready, tree);
+        trees->must_sweep = trees->must_sweep || tree->reply != NULL;
+        step_soon(trees);
+    }
+    HASH_DEL(trees->by_hash, tree);
+    forget_reply(tree);
+    free(tree->text);
+    free(tree);
+}
+
+static bool is_being_built(const struct tree *tree)
+{
+    return tree->trees->is_working && tree->trees->job.tree == tree;
+}
+
+static int check_reply(const Fleet__FilesReply *reply, struct manifest *manifest, struct err *err)
+{
+    char hash[FILE_HASH_SIZE];
+    size_t count = 0;
+    int r;
+
+    file_hash(reply->manifest.data, reply->manifest.len, hash);
+    if (!streq(hash, reply->manifest_hash))
+        return err_set(err, -EBADMSG, "the leader has sent a manifest that does not match its hash");
+    r = manifest_parse(reply->manifest.data, reply->manifest.len, manifest, err);
+    for (size_t i = 0; i < manifest->count && r == 0; i++) {
+        const struct manifest_entry *entry = &manifest->entries[i];
+
+        if (!manifest_entry_is_small(entry))
+            continue;
+        if (count < reply->n_files)
+            file_hash(reply->files[count].data, reply->files[count].len, hash);
+        if (count++ >= reply->n_files || !streq(hash, entry->hash))
+            r = err_set(err, -EBADMSG, "the leader has sent a file %s that does not match its hash",
+                        entry->path);
+    }
+    return r;
+}
+
+/* ---- the thread ---- */
+
+static void on_work(uv_work_t *work)
+{
+    struct trees *trees = work->data;
+    struct job *job = &trees->job;
+
+    if (job->tree != NULL)
+        job->result = tree_disk_build(trees->directory, job->tree->hash, &job->tree->manifest,
+                                      job->tree->reply->files, &job->err);
+    else
+        tree_disk_sweep(trees->directory, &job->keep);
+}
+
+static void end_build(struct trees *trees, struct tree *tree)
+{
+    if (tree->requests == NULL) {
+        /* No unit was told of the tree, so none uses it. */
+        if (trees->job.result == 0)
+            tree_disk_discard(trees->directory, tree->hash);
+        tree_free(tree);
+    } else if (trees->job.result < 0) {
+        tree->next_large = 0;
+        fail(tree, trees->job.err.text);
+    } else {
+        forget_reply(tree);
+        DL_DELETE(trees->unready, tree);
+        set_status(tree, TREE_READY, "ready");
+    }
+}
+
+static void on_timer_closed(uv_handle_t *handle)
+{
+    struct trees *trees = handle->data;
+    void (*closed)(void *data) = trees->closed;
+    void *data = trees->closed_data;
+
+    assert(trees->by_hash == NULL);
+    free(trees->directory);
+    free(trees);
+    closed(data);
+}
+
+static void on_work_done(uv_work_t *work, int status)
+{
+    struct trees *trees = work->data;
+
+    trees->is_working = false;
+    strlist_done(&trees->job.keep);
+    if (trees->job.tree != NULL)
+        end_build(trees, trees->job.tree);
+    if (trees->closed != NULL)
+        uv_close((uv_handle_t *)&trees->timer, on_timer_closed);
+    step_soon(trees);
+}
+
+/* 'tree' NULL: sweeps, and keeps the large files of the trees that are not built yet. */
+static void begin_job(struct trees *trees, struct tree *tree)
+{
+    trees->job = (struct job){.work.data = trees, .tree = tree};
+    for (const struct tree *t = trees->unready; t != NULL && tree == NULL; t = t->next)
+        for (size_t i = 0; i < t->manifest.count; i++)
+            if (t->manifest.entries[i].is_large)
+                strlist_take(&trees->job.keep, large_name(&t->manifest.entries[i]));
+    trees->is_working = true;
+    if (uv_queue_work(trees->timer.loop, &trees->job.work, on_work, on_work_done) < 0)
+        abort(); /* Fails only without a callback. */
+}
+
+/* ---- the step ---- */
+
+static void advance(struct trees *trees, struct tree *tree)
+{
+    if (tree->reply == NULL) {
+        /* One at a time, so that the replies cannot fill the session's queue. */
+        if (trees->asked[0] == '\0' && trees->source->ask(tree->hash, trees->data))
+            memcpy(trees->asked, tree->hash, sizeof trees->asked);
+    } else if (!trees->is_working && fetch_large(tree)) {
+        begin_job(trees, tree);
+    }
+}
+
+/* Sweeping comes first, because it frees space. */
+static void on_timer(uv_timer_t *timer)
+{
+    struct trees *trees = timer->data;
+    const uint64_t now = now_ms();
+    uint64_t next_ms = UINT64_MAX;
+
+    if (trees->must_sweep && !trees->is_working) {
+        trees->must_sweep = false;
+        begin_job(trees, NULL);
+    }
+    for (struct tree *tree = trees->unready; tree != NULL; tree = tree->next) {
+        if (tree->paused_until_ms <= now)
+            advance(trees, tree);
+        if (tree->paused_until_ms > now && tree->paused_until_ms < next_ms)
+            next_ms = tree->paused_until_ms;
+    }
+    if (next_ms != UINT64_MAX)
+        uv_timer_start(timer, on_timer, next_ms - now, 0);
+}
+
+/* ---- interface ---- */
+
+struct trees *trees_new(uv_loop_t *loop, const char *directory, const struct trees_source *source, void *data)
+{
+    struct trees *trees = NEW0(struct trees);
+
+    trees->directory = xstrdup(directory);
+    trees->source = source;
+    trees->data = data;
+    uv_timer_init(loop, &trees->timer);
+    trees->timer.data = trees;
+    return trees;
+}
+
+void trees_close(struct trees *trees, void (*done)(void *data), void *data)
+{
+    trees->closed = done;
+    trees->closed_data = data;
+    uv_timer_stop(&trees->timer);
+    if (!trees->is_working)
+        uv_close((uv_handle_t *)&trees->timer, on_timer_closed);
+}
+
+char *trees_path(const struct trees *trees, const char *hash)
+{
+    return xasprintf("%s/%s", trees->directory, hash);
+}
+
+static struct tree *find(const struct trees *trees, const char *hash)
+{
+    struct tree *tree;
+
+    HASH_FIND_STR(trees->by_hash, hash, tree);
+    return tree;
+}
+
+struct tree_request *trees_request(struct trees *trees, const char *hash, void (*wake)(void *data),
+                                   void *data)
+{
+    struct tree_request *request = NEW0(struct tree_request);
+    struct tree *tree = find(trees, hash);
+
+    assert(file_hash_is_valid(hash));
+    if (tree == NULL) {
+        tree = NEW0(struct tree);
+        *tree = (struct tree){.trees = trees, .status = TREE_READY};
+        memcpy(tree->hash, hash, sizeof tree->hash);
+        HASH_ADD_STR(trees->by_hash, hash, tree);
+    }
+    if (tree->status == TREE_READY && !tree_disk_has(trees->directory, hash)) {
+        tree->status = TREE_WAITING;
+        free(tree->text);
+        tree->text = xstrdup("fetching its files");
+        DL_APPEND(trees->unready, tree);
+        step_soon(trees);
+    }
+    *request = (struct tree_request){.tree = tree, .wake = wake, .data = data};
+    DL_APPEND(tree->requests, request);
+    return request;
+}
+
+void tree_request_release(struct tree_request *request)
+{
+    struct tree *tree = request->tree;
+
+    DL_DELETE(tree->requests, request);
+    free(request);
+    if (tree->requests == NULL && !is_being_built(tree))
+        tree_free(tree);
+}
+
+enum tree_status tree_request_status(const struct tree_request *request, const char **ret_text)
+{
+    *ret_text = request->tree->text;
+    return request->tree->status;
+}
+
+static int compare_texts(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+/* The names go at once, so that no later request finds a tree that the thread is about to delete. */
+void trees_collect(struct trees *trees, const struct strlist *used)
+{
+    _cleanup_(strlist_done) struct strlist hashes = {0};
+
+    tree_disk_list(trees->directory, &hashes);
+    for (size_t i = 0; i < hashes.count; i++) {
+        if (find(trees, hashes.items[i]) != NULL ||
+            (used->count > 0 &&
+             bsearch(&hashes.items[i], used->items, used->count, sizeof(char *), compare_texts) != NULL))
+            continue;
+        tree_disk_discard(trees->directory, hashes.items[i]);
+        trees->must_sweep = true;
+    }
+    /* An earlier fleetd may have left something behind. */
+    trees->must_sweep = trees->must_sweep || !trees->has_swept;
+    trees->has_swept = true;
+    if (trees->must_sweep)
+        step_soon(trees);
+}
+
+void trees_receive(struct trees *trees, const Fleet__FilesReply *reply)
+{
+    struct tree *tree = find(trees, reply->manifest_hash);
+    struct err err = {0};
+
+    if (!streq(trees->asked, reply->manifest_hash))
+        return;
+    trees->asked[0] = '\0';
+    step_soon(trees);
+    if (tree == NULL || tree->status == TREE_READY || tree->reply != NULL)
+        return;
+    if (reply->manifest.len == 0) {
+        fail(tree, "the cluster no longer has the files of this revision");
+    } else if (check_reply(reply, &tree->manifest, &err) < 0) {
+        forget_reply(tree);
+        fail(tree, err.text);
+    } else {
+        tree->reply = decode_copy(reply);
+    }
+}
+
+void trees_session_opened(struct trees *trees)
+{
+    trees->asked[0] = '\0';
+    if (trees->unready != NULL)
+        step_soon(trees);
+}

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/api/files/check.h"
+
+#include "base/cleanup.h"
+#include "raftstore/registry/contents.h"
+#include "raftstore/registry/files.h"
+#include "units/files/named_paths.h"
+#include "units/name.h"
+
+static bool predates_files(const struct registry *registry, const char *name)
+{
+    const struct registry_unit *unit = name != NULL ? registry_unit(registry, name) : NULL;
+    _cleanup_(unit_file_freep) struct unit_file *file =
+        unit != NULL ? registry_content_parse(unit->content) : NULL;
+
+    return file != NULL && named_paths_predate_files(file);
+}
+
+static int check_without_manifest(const struct registry *registry, const char *name,
+                                  const struct unit_file *file, struct err *err)
+{
+    _cleanup_(freep) char *template = NULL;
+
+    if (registry_level(registry) < FEATURE_LEVEL_APPLICATIONS ||
+        named_paths_check(file, &(struct manifest){0}, err) == 0)
+        return 0;
+    template = unit_name_template(name);
+    if (predates_files(registry, name) || predates_files(registry, template))
+        return 0;
+    return err_prefix(err, -EINVAL, "the request has no files (fleetctl sends them since version %s)",
+                      level_row(FEATURE_LEVEL_APPLICATIONS)->version);
+}
+
+/* The registry and the agents search the text for the hash. They must find what the options say. */
+static bool names_one_manifest(const struct unit_file *file, const char *hash)
+{
+    size_t size;
+    _cleanup_(freep) char *text = unit_file_serialize(file, &size);
+    char found[FILE_HASH_SIZE];
+
+    return manifest_of_text(text, size, found) ? hash != NULL && streq(found, hash) : hash == NULL;
+}
+
+int api_files_check(const struct registry *registry, const char *name, const struct unit_file *file,
+                    bool dry_run, struct err *err)
+{
+    _cleanup_(manifest_done) struct manifest manifest = {0};
+    const char *hash = manifest_of_unit(file);
+    int r;
+
+    if (!names_one_manifest(file, hash))
+        return err_set(err, -EINVAL,
+                       "[" MANIFEST_SECTION
+                       "] must follow the unit's other sections, and begin with " MANIFEST_OPTION
+                       "= and a SHA-256 in hex");
+    if (hash == NULL)
+        return check_without_manifest(registry, name, file, err);
+    r = registry_read_manifest(registry, hash, &manifest, err);
+    if (r == -ENODATA)
+        return dry_run ? 0 : -EINVAL;
+    return r < 0 ? r : named_paths_check(file, &manifest, err);
+}
