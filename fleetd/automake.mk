@@ -202,6 +202,17 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/jobs/timers.c fleetd/agent/jobs/timers.h \
 	fleetd/agent/lease/lease.c fleetd/agent/lease/lease.h \
 	fleetd/agent/lease/page.c fleetd/agent/lease/page.h \
+	fleetd/agent/prepare/attempt.c fleetd/agent/prepare/attempt.h \
+	fleetd/agent/prepare/command.c fleetd/agent/prepare/command.h \
+	fleetd/agent/prepare/helper.c fleetd/agent/prepare/helper.h \
+	fleetd/agent/prepare/helper_io.c fleetd/agent/prepare/helper_io.h \
+	fleetd/agent/prepare/helper_unit.c fleetd/agent/prepare/helper_unit.h \
+	fleetd/agent/prepare/phase.c fleetd/agent/prepare/phase.h \
+	fleetd/agent/prepare/step.c fleetd/agent/prepare/step.h \
+	fleetd/agent/prepare/steps.c fleetd/agent/prepare/steps.h \
+	fleetd/agent/prepare/ties.c fleetd/agent/prepare/ties.h \
+	fleetd/agent/prepare/tokens.c fleetd/agent/prepare/tokens.h \
+	fleetd/agent/prepare/written_unit.c fleetd/agent/prepare/written_unit.h \
 	fleetd/agent/systemd/bus.c fleetd/agent/systemd/bus.h \
 	fleetd/agent/systemd/call.c fleetd/agent/systemd/call.h \
 	fleetd/agent/systemd/connection.c fleetd/agent/systemd/connection.h \

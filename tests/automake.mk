@@ -48,6 +48,7 @@ tests_sim_test_sim_SOURCES = \
 	tests/sim/sim-calls.c \
 	tests/sim/sim-consensus.c tests/sim/sim-consensus.h \
 	tests/sim/sim-faults.c \
+	tests/sim/sim-helpers.c \
 	tests/sim/sim-history.c \
 	tests/sim/sim-host.c \
 	tests/sim/sim-keeper.c \

@@ -18,6 +18,7 @@ units_libunits_a_SOURCES = \
 	units/name.c units/name.h \
 	units/options.c units/options.h \
 	units/placement.c units/placement.h \
+	units/prepare/rules.c units/prepare/rules.h \
 	units/reading.c units/reading.h \
 	units/requirements.c units/requirements.h \
 	units/reservation.c units/reservation.h \

@@ -249,6 +249,10 @@ static const struct xfleet_row rows[XFLEET_OPTION_COUNT] = {
          .restricts = true},
     [XFLEET_NEEDS] =
         {"Needs", NULL, XFLEET_INSTANCE_WORDS, service_parse_need, .era = JOBS, .is_list = true},
+    [XFLEET_EXEC_PREPARE] =
+        {"ExecPrepare", NULL, XFLEET_LINE, prepare_parse_command, .era = REQUIREMENTS_APPLICATIONS, .is_list = true},
+    [XFLEET_PREPARE_TIMEOUT] =
+        {"PrepareTimeoutSec", NULL, XFLEET_LINE, prepare_parse_timeout, .era = REQUIREMENTS_APPLICATIONS},
 };
 /* clang-format on */
 

@@ -240,6 +240,7 @@ void requirements_free(struct requirements *r)
     free(r->restrictions);
     placement_done(&r->placement);
     service_done(&r->service);
+    strlist_done(&r->prepare.commands);
     dependencies_done(&r->dependencies);
     free(r->timer_starts);
     free(r);

@@ -22,6 +22,7 @@
 #include "units/file.h"
 #include "units/job.h"
 #include "units/placement.h"
+#include "units/prepare/rules.h"
 #include "units/reservation.h"
 #include "units/service.h"
 #include "units/update_policy.h"
@@ -82,6 +83,7 @@ struct requirements {
     struct reservation reservation;
     struct job_rules job;
     struct service_rules service;
+    struct prepare_rules prepare;
     struct dependencies dependencies;
     char *timer_starts;        /* Of a timer: the unit that it starts; NULL: it is none. */
     bool timer_persists;       /* It has Persistent=yes. */

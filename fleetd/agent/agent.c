@@ -19,6 +19,8 @@
 #include "fleetd/agent/jobs/systemd_runs.h"
 #include "fleetd/agent/jobs/timers.h"
 #include "fleetd/agent/local_unit.h"
+#include "fleetd/agent/prepare/phase.h"
+#include "fleetd/agent/prepare/written_unit.h"
 #include "fleetd/agent/reconcile.h"
 #include "fleetd/agent/systemd/connection.h"
 #include "fleetd/agent/systemd/failure_reason.h"
@@ -68,6 +70,12 @@ static int check_wanted(const struct agent *agent, const struct agent_unit *want
     return 0;
 }
 
+static void drop_text(struct agent *agent, struct local_unit *unit)
+{
+    agent->prepare.collect_due = agent->prepare.collect_due || unit->text != NULL;
+    free(TAKE_PTR(unit->text));
+}
+
 static void want_absent(struct agent *agent, struct local_unit *unit)
 {
     if (unit->desired == AGENT_DESIRED_ABSENT)
@@ -75,11 +83,17 @@ static void want_absent(struct agent *agent, struct local_unit *unit)
     unit->desired = AGENT_DESIRED_ABSENT;
     agent_unit_leave_stopped(agent, unit);
     unit->batch = agent->batch;
-    free(TAKE_PTR(unit->text));
+    drop_text(agent, unit);
     agent_unit_reset_retry(unit); /* A new desired state is tried at once. */
     agent_runs_update_unit(agent, unit);
     agent_unit_mark_dirty(agent, unit);
     agent_unit_mark_unreported(agent, unit);
+}
+
+static void unassign(struct agent *agent, struct local_unit *unit)
+{
+    prepare_cancel(unit);
+    want_absent(agent, unit);
 }
 
 static enum agent_desired desired_of(enum unit_state desired)
@@ -89,20 +103,33 @@ static enum agent_desired desired_of(enum unit_state desired)
                                           : AGENT_DESIRED_ABSENT;
 }
 
+static bool has_text(const struct agent_unit *wanted, const char *text, size_t size)
+{
+    return text != NULL && size == wanted->text_size && memcmp(text, wanted->text, size) == 0;
+}
+
+/* The same revision can be written differently: the steps of the prepare phase add to it. */
+static bool is_written(const struct local_unit *unit, const struct agent_unit *wanted)
+{
+    return streq(unit->file_hash, wanted->hash) && has_text(wanted, unit->file_text, unit->file_text_size);
+}
+
 static bool is_wanted_already(const struct local_unit *unit, const struct agent_unit *wanted)
 {
+    if (wanted->text != NULL &&
+        !(unit->text != NULL ? has_text(wanted, unit->text, unit->text_size) : is_written(unit, wanted)))
+        return false;
     return unit->desired == desired_of(wanted->desired) && unit->generation == wanted->generation &&
            unit->is_job == wanted->job && unit->launch == wanted->launch && streq(unit->hash, wanted->hash);
 }
 
 static void want_content(struct agent *agent, struct local_unit *unit, const struct agent_unit *wanted)
 {
-    if (wanted->text != NULL && !has_content(unit, wanted->hash)) {
-        free(unit->text);
+    if (wanted->text != NULL || !streq(unit->hash, wanted->hash))
+        drop_text(agent, unit);
+    if (wanted->text != NULL && !is_written(unit, wanted)) {
         unit->text = xmemdup(wanted->text, wanted->text_size);
         unit->text_size = wanted->text_size;
-    } else if (unit->text != NULL && !streq(unit->hash, wanted->hash)) {
-        free(TAKE_PTR(unit->text));
     }
     memcpy(unit->hash, wanted->hash, sizeof unit->hash);
     agent_templates_update_needs(agent, unit, false);
@@ -185,6 +212,8 @@ static void on_reconcile(uv_idle_t *idle)
 {
     struct agent *agent = idle->data;
 
+    if (prepare_advance(agent, want_one))
+        want_placeholders(agent);
     for (const struct local_unit *unit = agent->dirty; unit != NULL && agent->timers != NULL;
          unit = unit->dirty_next)
         if (placeholder_must_replace(agent, unit)) {
@@ -193,6 +222,9 @@ static void on_reconcile(uv_idle_t *idle)
             want_one(agent, &placeholder);
         }
     agent_reconcile(idle);
+    prepare_collect(agent);
+    if (agent->prepare.changed)
+        agent_wake(agent);
 }
 
 int agent_want(struct agent *agent, const struct agent_unit *wanted, size_t wanted_count,
@@ -211,16 +243,31 @@ int agent_want(struct agent *agent, const struct agent_unit *wanted, size_t want
     for (size_t i = 0; i < removed_count; i++) {
         unit = agent_find(agent, removed[i]);
         if (unit != NULL)
-            want_absent(agent, unit);
+            unassign(agent, unit);
     }
-    for (size_t i = 0; i < wanted_count; i++)
-        want_one(agent, &wanted[i]);
-    if (complete)
+    prepare_accept(agent, wanted, wanted_count, want_one);
+    if (complete) {
         HASH_ITER (hh, agent->units, unit, tmp)
             if (unit->named_batch != agent->batch)
-                want_absent(agent, unit);
+                unassign(agent, unit);
+        prepare_note_complete(agent);
+    }
     want_placeholders(agent);
     return 0;
+}
+
+int agent_prepare(struct agent *agent, const struct agent_unit *wanted, struct err *err)
+{
+    const int r = check_wanted(agent, wanted, err);
+
+    if (r >= 0)
+        prepare_ahead(agent, wanted);
+    return r;
+}
+
+void agent_cancel_preparation(struct agent *agent, const char *name)
+{
+    prepare_end_ahead(agent, name);
 }
 
 /* ---- the units and their states ---- */
@@ -316,6 +363,7 @@ static struct local_unit *find_on_host(struct agent *agent, const char *name)
     struct local_unit *unit = agent_unit_new(agent, name);
 
     unit->known = false;
+    unit->has_unknown_tokens = true;
     if (agent->dropin_directory != NULL) {
         unit->dropin = agent_dropin_read(agent->dropin_directory, name);
         unit->has_environment = agent_environment_exists(agent->dropin_directory, name);
@@ -360,7 +408,7 @@ static void on_file(const char *name, const char *text, size_t size, void *data)
     unit->file_text_size = size;
     unit->install = agent_files_install(text, size);
     agent_unit_complete_dropin(agent, unit, &unit->dropin);
-    unit_hash(text, size, unit->file_hash);
+    written_unit_hash(text, size, unit->file_hash);
     agent_timer_new_content(agent, unit);
     systemd_runs_new_content(agent, unit);
     agent_templates_update_needs(agent, unit, true);
@@ -469,6 +517,7 @@ int agent_new(uv_loop_t *loop, const struct agent_config *config, const struct a
     agent->idle.data = agent->retry.data = agent;
     agent->reconcile = on_reconcile;
     agent_runs_start(agent);
+    prepare_start(agent);
     agent->bus =
         bus_new(loop, config->user_bus ? BUS_SYSTEMD_USER : BUS_SYSTEMD, &agent_bus_callbacks, agent);
     agent->clock_watch = clock_watch_new(loop, agent_timers_clock_set, agent);
@@ -505,6 +554,7 @@ void agent_close(struct agent *agent, void (*done)(void *data), void *data)
     agent->done = done;
     agent->done_data = data;
     agent->open_parts = 3 + agent->why_works + agent_runs_close(agent) + (agent->clock_watch != NULL);
+    agent->open_parts += prepare_close(agent);
     systemd_start_halfway(agent);
     agent_records_flush(&agent->records);
     agent_detach(agent);

@@ -13,6 +13,7 @@
 
 #include "base/err.h"
 #include "fleetd/agent/jobs/run_note.h"
+#include "protocol/fleet.pb-c.h"
 #include "units/file.h"
 #include "units/state.h"
 
@@ -46,6 +47,7 @@ struct agent_unit {
     const char *environment;  /* Of a service: further variables, a line for each; "": none. */
     char *const *jobs;        /* The jobs in its Requires= and Wants= (jobs/placeholder.h). */
     size_t job_count;
+    const Fleet__ShareUnit *share; /* For the steps of the prepare phase; may be NULL. */
 };
 
 /* The state of one unit on this host. Valid during the callback. */
@@ -58,8 +60,9 @@ struct agent_report {
     /* How that ended: "done", the result of systemd's job ("failed", "timeout", "dependency", ...), or
      * "error". */
     const char *result;
-    const char *error; /* For people; "" if there is none. */
-    bool launched;     /* The agent's last request was a start, not a stop. */
+    const char *error;     /* For people; "" if there is none. */
+    const char *preparing; /* The progress of the preparation of a newer generation; "": there is none. */
+    bool launched;         /* The agent's last request was a start, not a stop. */
     /* The latest generation for which the unit was started, or was running already. */
     uint64_t asked;
     bool gone;                    /* Nothing of the unit is left on this host: its last report. */
@@ -78,12 +81,22 @@ struct agent_report {
     uint64_t timer_held_ms;   /* It is not started before this time, because the host's clock is behind. */
 };
 
+/* The state of a revision that is prepared ahead. Valid during the callback. */
+struct agent_preparation {
+    const char *name;
+    uint64_t request;
+    bool done, failed;
+    const char *text; /* The progress, or the reason of the failure. */
+};
+
 struct agent_callbacks {
     /* A unit's report has changed. Called from the loop, never inside a function of the agent. */
     void (*on_report)(const struct agent_report *report, void *data);
     /* The connection to systemd is open, or lost. While it is lost no unit can be changed; the agent
      * connects again by itself. */
     void (*on_bus)(bool connected, const char *why, void *data);
+    /* The state of a request of agent_prepare() has changed. Called from the loop. May be NULL. */
+    void (*on_preparation)(const struct agent_preparation *preparation, void *data);
 };
 
 struct agent_config {
@@ -110,6 +123,11 @@ int agent_new(uv_loop_t *loop, const struct agent_config *config, const struct a
  * text does not match its hash; -E2BIG, a text is too long. */
 int agent_want(struct agent *agent, const struct agent_unit *wanted, size_t wanted_count,
                const char *const *removed, size_t removed_count, bool complete, struct err *err);
+
+/* Prepares a revision ahead of its assignment (docs/design/prepare.md). Its 'generation' is the number of the
+ * request, which replaces an earlier one for the unit. Fails like agent_want(). */
+int agent_prepare(struct agent *agent, const struct agent_unit *wanted, struct err *err);
+void agent_cancel_preparation(struct agent *agent, const char *name);
 
 /* A template that units of the share may need (templates.h). Called before agent_want() names these units.
  * Fails with -EINVAL or -E2BIG, for the reasons given at agent_want(). */

@@ -13,6 +13,7 @@
 #include "base/str.h"
 #include "fleetd/agent/files/log_limit.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
+#include "fleetd/agent/prepare/tokens.h"
 #include "fleetd/agent/systemd/failure_reason.h"
 #include "units/environment.h"
 #include "units/name.h"
@@ -219,6 +220,7 @@ void agent_unit_removed(struct agent *agent, struct local_unit *unit)
         agent_unit_fail(agent, unit, "remove", err.text);
         return;
     }
+    prepare_retire_tokens(unit);
     unit->file_hash[0] = '\0';
     unit->file_missing = false;
     unit->install = AGENT_INSTALL_NONE;
@@ -275,7 +277,7 @@ static bool is_done(const struct local_unit *unit)
 
 bool agent_unit_has_new_revision(const struct local_unit *unit)
 {
-    return unit->text != NULL && unit->file_hash[0] != '\0' && !streq(unit->file_hash, unit->hash);
+    return unit->text != NULL && unit->file_hash[0] != '\0';
 }
 
 bool agent_unit_runs_alike(const struct local_unit *unit)
@@ -309,7 +311,7 @@ static enum agent_file file_of(const struct local_unit *unit)
     if (unit->file_hash[0] == '\0')
         return unit->file_missing || (unit->host_unit_checked && !unit->known) ? AGENT_FILE_OTHER
                                                                                : AGENT_FILE_NONE;
-    return streq(unit->file_hash, unit->hash) ? AGENT_FILE_SAME : AGENT_FILE_OTHER;
+    return streq(unit->file_hash, unit->hash) && unit->text == NULL ? AGENT_FILE_SAME : AGENT_FILE_OTHER;
 }
 
 static bool needs_other_dropin(const struct local_unit *unit)

@@ -19,6 +19,8 @@
 #include "fleetd/agent/jobs/timer_update.h"
 #include "fleetd/agent/jobs/timers.h"
 #include "fleetd/agent/local_unit.h"
+#include "fleetd/agent/prepare/step.h"
+#include "fleetd/agent/prepare/tokens.h"
 #include "fleetd/agent/systemd/call.h"
 #include "fleetd/agent/systemd/jobs.h"
 #include "fleetd/agent/systemd/link.h"
@@ -86,15 +88,15 @@ static void carry_over(struct agent *agent, struct local_unit *unit)
 
 static bool has_file(const struct local_unit *unit)
 {
-    return streq(unit->file_hash, unit->hash);
+    return streq(unit->file_hash, unit->hash) && unit->text == NULL;
 }
 
 /* Whether somebody has changed the file while fleetd was not running: it differs from the content that was
  * carried out. */
 static bool was_edited(const struct local_unit *unit)
 {
-    return unit->file_hash[0] != '\0' && unit->record.generation == unit->generation &&
-           streq(unit->record.hash, unit->hash);
+    return unit->file_hash[0] != '\0' && !streq(unit->file_hash, unit->hash) &&
+           unit->record.generation == unit->generation && streq(unit->record.hash, unit->hash);
 }
 
 /* Writes or removes the drop-in beside the unit's file. */
@@ -164,6 +166,7 @@ static void write_one(struct agent *agent, struct local_unit *unit)
         unit->record.restarting = unit->generation;
         agent_unit_save_record(agent, unit);
     }
+    prepare_retire_tokens(unit);
     memcpy(unit->file_hash, unit->hash, sizeof unit->file_hash);
     free(unit->file_text);
     unit->file_text = TAKE_PTR(unit->text);
@@ -233,6 +236,7 @@ void agent_report_unit(const struct agent *agent, const struct local_unit *unit,
         .generation = unit->lease_ended || unit->timer.held_ms != 0 ? 0 : unit->record.generation,
         .result = unit->record.result,
         .error = unit->error != NULL ? unit->error : "",
+        .preparing = "",
         .launched = unit->record.launched,
         .asked = unit->record.asked,
         .gone = gone || placeholder_is(unit),
@@ -248,6 +252,7 @@ void agent_report_unit(const struct agent *agent, const struct local_unit *unit,
 
     agent_runs_fill_report(agent, &report);
     systemd_runs_fill_report(agent, unit, &report);
+    prepare_fill_report(unit, &report);
     each(&report, data);
 }
 
@@ -371,6 +376,7 @@ static bool step_once(struct agent *agent)
         placeholder_update_job(agent, unit);
         agent_lease_update_unit(agent, unit);
         agent_edit_check(agent, unit);
+        prepare_review_tokens(agent, unit);
         items[count] = (struct agent_plan_item){
             .name = unit->name, .data = unit, .batch = unit->batch, .content = unit->file_hash};
         agent_facts(unit, &items[count++].facts);
@@ -404,7 +410,7 @@ static void records_flush(struct agent *agent)
 static bool is_gone(const struct local_unit *unit)
 {
     return unit->desired == AGENT_DESIRED_ABSENT && unit->file_hash[0] == '\0' && !unit->file_missing &&
-           !unit->busy && unit->retry_at_ms == 0;
+           !unit->busy && unit->retry_at_ms == 0 && unit->pending == NULL;
 }
 
 static void reports_flush(struct agent *agent)
@@ -437,6 +443,8 @@ void agent_reconcile(uv_idle_t *idle)
         agent_templates_step(agent);
     if (agent->attached)
         agent_timers_read(agent);
+    if (agent->attached)
+        helpers_step(agent);
     while (agent->attached && step_once(agent))
         ;
     records_flush(agent);

@@ -54,6 +54,9 @@ void agent_unit_free(struct agent *agent, struct local_unit *unit)
         agent_wake(agent);
     }
     strlist_done(&unit->templates);
+    if (unit->retired_tokens.count > 0 || unit->has_unknown_tokens)
+        agent->prepare.collect_due = true;
+    strlist_done(&unit->retired_tokens);
     free(unit->name);
     free(unit->text);
     free(unit->environment);

@@ -26,6 +26,7 @@
 #include "fleetd/agent/jobs/timer_rules.h"
 #include "fleetd/agent/lease/lease.h"
 #include "fleetd/agent/plan.h"
+#include "fleetd/agent/prepare/helper.h"
 #include "fleetd/agent/state_file.h"
 #include "fleetd/agent/systemd/bus.h"
 
@@ -61,6 +62,19 @@ struct unit_update {
     uint64_t stopped_generation; /* For which the timer was stopped. */
 };
 
+struct preparation;
+
+/* The prepare phase (prepare/phase.h). */
+struct agent_prepare {
+    struct preparation *all;
+    struct preparation *ahead; /* uthash by name. */
+    uv_timer_t timer;
+    uint64_t leftovers_due_ms; /* When the helpers of an earlier fleetd are stopped; 0: there are none. */
+    bool changed;              /* A preparation may have something to do. */
+    bool collect_due;          /* A token may have lost its last user. */
+    bool has_all_assignments;
+};
+
 typedef void recorder_done(struct agent *agent, struct local_unit *unit);
 
 struct local_unit {
@@ -70,7 +84,7 @@ struct local_unit {
     /* The desired state, as the leader sent it. */
     enum agent_desired desired;
     char hash[UNIT_HASH_SIZE];
-    char *text; /* The new content, until it is written to the file; then NULL. */
+    char *text; /* The new written unit (prepare/written_unit.h), until it is in the file; then NULL. */
     size_t text_size;
     uint64_t generation, token, stop_ms, restart, stop;
     uint64_t batch;       /* The batch that changed the desired state last. */
@@ -79,6 +93,11 @@ struct local_unit {
     uint64_t launch;      /* Of a job: the generation since which a new run is wanted. */
     bool is_noted;        /* The job's drop-in has its success noted (dropin.h). */
     bool has_succeeded;   /* The job has succeeded for this launch: it is not started again. */
+
+    /* The prepare phase. */
+    struct preparation *pending;   /* The assignment that waits to become the desired state; NULL: none. */
+    struct strlist retired_tokens; /* Of earlier files, whose processes may still run (prepare/tokens.h). */
+    bool has_unknown_tokens;       /* An earlier fleetd may have replaced the file of a running process. */
 
     /* The files on this host. */
     char file_hash[UNIT_HASH_SIZE]; /* "": there is no file. */
@@ -187,6 +206,8 @@ struct agent {
     struct agent_records records;
     struct agent_templates templates;
     struct agent_runs runs;
+    struct agent_prepare prepare;
+    struct agent_helpers helpers;
     struct run_question *run_questions; /* systemd is asked how these runs have failed. */
     struct local_unit *units;           /* uthash by name. */
     struct local_unit *dirty, *unreported, *preparing;

@@ -197,7 +197,8 @@ static void fill_share_unit(const struct leader *leader, const char *machine_id,
         ret->stop = unit->runs.stop > 0 ? unit->runs.stop : 1;
     ret->calendar_wall_ms = unit->runs.calendar_wall_ms;
     fill_timer(leader, unit, ret, ret_timer);
-    if (report == NULL || !streq(report->hash, part.hash))
+    if (report == NULL || !streq(report->hash, part.hash) ||
+        (part.content != NULL && part.requirements->prepare.needed))
         ret->text = text_of(part.content);
     fill_needs(leader, part.requirements, ret, needs);
 }

@@ -86,6 +86,7 @@ void report_done(struct scheduler_report *report)
     free(report->result);
     free(report->error);
     free(report->skipped);
+    free(report->preparing);
 }
 
 static bool text_equals(const char *kept, const char *reported, size_t max)
@@ -136,6 +137,7 @@ bool report_equals(const struct scheduler_report *report, const Fleet__UnitRepor
            text_equals(report->error, message->error, REPORT_ERROR_MAX) &&
            report->generation == message->generation && report->asked == message->asked &&
            text_equals(report->skipped, message->skipped, REPORT_ERROR_MAX) &&
+           text_equals(report->preparing, message->preparing, REPORT_ERROR_MAX) &&
            report->launched == message->launched && report->run == message->run &&
            report->restarts == message->restarts && run_equals(&report->present_run, &run) &&
            timer_equals(report, message->timer);
@@ -163,6 +165,7 @@ void report_set(struct scheduler_report *report, const Fleet__UnitReport *messag
         .restarts = message->restarts,
         .restarted_wall_ms = message->restarted_wall_ms,
         .skipped = text_keep(message->skipped, REPORT_ERROR_MAX),
+        .preparing = text_keep(message->preparing, REPORT_ERROR_MAX),
         .present_run = run_of(message),
     };
     if (message->timer == NULL)

@@ -265,6 +265,8 @@ static char *waiting_text(const struct scheduler *scheduler, const struct regist
         return xasprintf("waiting for %s to stop first, because it needs this unit (Needs=)", client);
     if (report == NULL)
         return xasprintf("assigned to %s; waiting for its first report", name);
+    if (report->preparing[0] != '\0')
+        return xasprintf("preparing: %s", report->preparing);
     if (lacks_restart(unit, report))
         return xasprintf(
             "fleetd on %s is too old to restart units: the unit restarts after fleetd is upgraded there",

@@ -68,6 +68,8 @@ static Fleet__UnitReport *report_message(const struct agent_report *report)
     message->generation = report->generation;
     message->result = xstrdup(report->result);
     message->error = xstrdup(report->error);
+    if (report->preparing != NULL)
+        message->preparing = xstrdup(report->preparing);
     message->launched = report->launched;
     message->asked = report->asked;
     message->gone = report->gone;

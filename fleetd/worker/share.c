@@ -44,10 +44,28 @@ static int want_unit(const Fleet__ShareUnit *message, struct agent_unit *ret)
         .stop = message->stop,
         .calendar_ms = message->calendar_wall_ms,
         .environment = message->environment[0] != '\0' ? message->environment : NULL,
+        .share = message,
     };
     if (message->timer != NULL)
         ret->timer = (struct agent_timer){message->timer->planned_wall_ms, message->timer->triggered_wall_ms};
     return 0;
+}
+
+/* After the assignments, which take over what was prepared for them. */
+static int prepare_ahead(struct worker *worker, const Fleet__Share *piece, struct err *err)
+{
+    int r = 0;
+
+    for (size_t i = 0; i < piece->n_prepare_cancelled; i++)
+        agent_cancel_preparation(worker->agent, piece->prepare_cancelled[i]);
+    for (size_t i = 0; i < piece->n_prepare && r >= 0; i++) {
+        struct agent_unit wanted;
+
+        r = want_unit(piece->prepare[i], &wanted);
+        if (r >= 0)
+            r = agent_prepare(worker->agent, &wanted, err);
+    }
+    return r;
 }
 
 /* Gives the whole share to the agent in one call, because its units belong together. */
@@ -82,6 +100,8 @@ static int carry_out_share(struct worker *worker, const struct share_buffer *sha
     }
     if (r >= 0)
         r = agent_want(worker->agent, wanted, wanted_count, removed, removed_count, complete, &err);
+    for (size_t i = 0; i < share->count && r >= 0; i++)
+        r = prepare_ahead(worker, share->pieces[i], &err);
     /* The agent starts units with a lease only when the leader has answered this heartbeat. */
     if (r >= 0 && agent_wants_lease(worker->agent) && worker->uplink != NULL)
         uplink_send_heartbeat(worker->uplink);

@@ -74,6 +74,25 @@ static void on_report(const struct agent_report *report, void *data)
             1 + uplink_share_count(worker->uplink);
 }
 
+/* A report that is lost with the session does no harm: the next session asks again. */
+static void on_preparation(const struct agent_preparation *preparation, void *data)
+{
+    struct worker *worker = data;
+    Fleet__PreparationReport report = FLEET__PREPARATION_REPORT__INIT;
+    Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
+
+    report.unit = (char *)preparation->name;
+    report.request = preparation->request;
+    report.state = preparation->done     ? FLEET__PREPARATION_STATE__PREPARATION_DONE
+                   : preparation->failed ? FLEET__PREPARATION_STATE__PREPARATION_FAILED
+                                         : FLEET__PREPARATION_STATE__PREPARATION_RUNNING;
+    report.text = (char *)preparation->text;
+    message.message_case = FLEET__SESSION_UP__MESSAGE_PREPARATION;
+    message.preparation = &report;
+    if (worker->uplink != NULL && uplink_is_open(worker->uplink))
+        uplink_send(worker->uplink, &message);
+}
+
 static void on_bus(bool connected, const char *why, void *data)
 {
     _cleanup_(freep) char *reason = xasprintf("FLEET_REASON=%s", why);
@@ -364,7 +383,8 @@ struct worker *worker_new(uv_loop_t *loop, const struct config *config, struct l
 
 int worker_start(struct worker *worker, struct err *err)
 {
-    static const struct agent_callbacks callbacks = {.on_report = on_report, .on_bus = on_bus};
+    static const struct agent_callbacks callbacks = {
+        .on_report = on_report, .on_bus = on_bus, .on_preparation = on_preparation};
     const struct config *config = worker->config;
     _cleanup_(freep) char *state_file = xasprintf("%s/" AGENT_STATE_NAME, worker->directory),
                           *runs_directory = xasprintf("%s/runs", config->data_dir);

@@ -70,6 +70,17 @@ static void call_job(struct systemd *systemd, const sd_bus_message *m, sd_bus_me
     sim_message_add_text(reply, path);
 }
 
+static void call_helper_job(struct systemd *systemd, const char *name, sd_bus_message *reply, int job)
+{
+    const uint32_t id = sim_helper_job(systemd, name, job == SIM_JOB_STOP);
+    _cleanup_(freep) char *path = xasprintf(JOB_PATH "%u", id);
+
+    if (id == 0)
+        fail(reply, SYSTEMD ".NoSuchUnit", xasprintf("Unit %s not found.", name));
+    else
+        sim_message_add_text(reply, path);
+}
+
 static void do_job(struct systemd *systemd, const sd_bus_message *m, int job)
 {
     struct sim_unit *unit = sim_systemd_unit(systemd->host, m->values[0].text);
@@ -265,7 +276,9 @@ static void execute(struct systemd *systemd, const struct call *call)
     for (size_t i = 0; i < ARRAY_SIZE(questions); i++)
         deed_question = deed_question || streq(m->member, questions[i]);
     sim.actions += sim.calm && !deed_question;
-    if (job != SIM_JOB_NONE)
+    if (job != SIM_JOB_NONE && sim_is_helper(m->values[0].text))
+        call_helper_job(systemd, m->values[0].text, reply, job);
+    else if (job != SIM_JOB_NONE)
         call_job(systemd, m, reply, job);
     else if (streq(m->member, "ListUnitsByNames"))
         call_list(systemd, m, reply);
@@ -283,7 +296,8 @@ static void execute(struct systemd *systemd, const struct call *call)
         call_get_all(systemd, m, reply);
     else if (streq(m->member, "ResetFailedUnit"))
         call_reset(systemd, sim_systemd_get(systemd, m->values[0].text));
-    job = reply->failed ? SIM_JOB_NONE : job;
+    if (job != SIM_JOB_NONE && (reply->failed || sim_is_helper(m->values[0].text)))
+        job = SIM_JOB_NONE;
     call->slot->references++;
     sim_bus_answer(systemd, call->slot, reply,
                    job != SIM_JOB_NONE ? sim_systemd_get(systemd, m->values[0].text) : NULL);
@@ -297,7 +311,7 @@ static void check_call(struct systemd *systemd, const sd_bus_message *m)
     bool start = streq(m->member, "StartUnit"), restart = streq(m->member, "RestartUnit");
     struct sim_unit *unit;
 
-    if (!start && !restart && !streq(m->member, "StopUnit"))
+    if ((!start && !restart && !streq(m->member, "StopUnit")) || sim_is_helper(m->values[0].text))
         return;
     unit = sim_systemd_get(systemd, m->values[0].text);
     sim_note(systemd->host, "    asks: %s %s", m->member, unit->name);

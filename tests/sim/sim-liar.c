@@ -278,6 +278,12 @@ static bool fill(Fleet__SessionUp *message)
     case FLEET__SESSION_UP__MESSAGE_FILES_REQUEST:
         message->files_request->manifest_hash = some_text("0");
         break;
+    case FLEET__SESSION_UP__MESSAGE_PREPARATION:
+        message->preparation->unit = some_text("a.service");
+        message->preparation->request = some_number(1);
+        message->preparation->state = (Fleet__PreparationState)sim_random(4);
+        message->preparation->text = some_text("running");
+        break;
     case FLEET__SESSION_UP__MESSAGE_UNDECODED:
         message->undecoded->kind = some_text("share");
         message->undecoded->size = some_number(1);

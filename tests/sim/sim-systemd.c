@@ -75,6 +75,7 @@ void sim_systemd_off(struct sim_host *host)
         free(unit->text);
         free(unit);
     }
+    sim_helpers_off(systemd);
     free(systemd);
 }
 
@@ -116,14 +117,14 @@ void sim_systemd_signal(struct systemd *systemd, const char *name, enum sim_stat
     sim_bus_post(systemd, NULL, m);
 }
 
-static void signal_job(struct systemd *systemd, const struct sim_unit *unit, uint32_t id, const char *result)
+void sim_signal_job(struct systemd *systemd, const char *name, uint32_t id, const char *result)
 {
     sd_bus_message *m = sim_signal_new("JobRemoved");
     _cleanup_(freep) char *path = xasprintf(JOB_PATH "%u", id);
 
     sim_message_add_number(m, id);
     sim_message_add_text(m, path);
-    sim_message_add_text(m, unit->name);
+    sim_message_add_text(m, name);
     sim_message_add_text(m, result);
     sim_bus_post(systemd, NULL, m);
 }
@@ -187,7 +188,7 @@ static void end_job(struct systemd *systemd, struct sim_unit *unit, const char *
     unit->job_id = 0;
     unit->waits = false;
     if (id != 0)
-        signal_job(systemd, unit, id, result);
+        sim_signal_job(systemd, unit->name, id, result);
 }
 
 static void end_process(struct systemd *systemd, struct sim_unit *unit, enum sim_state state)
@@ -246,10 +247,12 @@ static void on_oneshot_done(void *data, bool lost)
     free(step);
 }
 
-static bool fails_on(const struct sim_host *host, const char *text)
+bool sim_text_fails_on(const struct sim_host *host, const char *text)
 {
-    const char *word = strstr(text, SIM_FALSE);
+    const char *word = strstr(text, "ExecStart=" SIM_FALSE);
 
+    if (word != NULL)
+        word += strlen("ExecStart=");
     return word != NULL && (word[strlen(SIM_FALSE)] != '-' ||
                             host->index % 3 == (unsigned)atoi(word + strlen(SIM_FALSE) + 1));
 }
@@ -261,7 +264,7 @@ bool sim_is_placeholder(const char *text)
 
 bool sim_text_runs_on(const struct sim_host *host, const char *text)
 {
-    return !fails_on(host, text) && strstr(text, "oneshot") == NULL;
+    return !sim_text_fails_on(host, text) && strstr(text, "oneshot") == NULL;
 }
 
 const char *sim_process_text(const struct sim_unit *unit)
@@ -282,7 +285,7 @@ static void begin_process(struct systemd *systemd, struct sim_unit *unit)
     sim_law_started(systemd->host, unit);
     if (sim.observer != NULL)
         sim.observer->began(systemd->host, unit);
-    if (fails_on(systemd->host, text)) {
+    if (sim_text_fails_on(systemd->host, text)) {
         fail_process(systemd, unit);
         end_job(systemd, unit, "failed");
     } else if (strstr(text, "oneshot") != NULL) {

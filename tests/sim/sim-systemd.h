@@ -70,6 +70,7 @@ struct sim_keeper {
 struct systemd {
     struct sim_host *host;
     struct sim_unit *units;
+    struct sim_helper *helpers;
     struct sim_keeper keeper;
     uint32_t last_job;
     unsigned starts;        /* How many were asked for. */
@@ -84,6 +85,8 @@ const char *sim_sub_word(enum sim_state state);                              /* 
 /* 'run': the unit's InvocationID; 0: none. */
 void sim_systemd_signal(struct systemd *systemd, const char *name, enum sim_state state, uint32_t run);
 
+void sim_signal_job(struct systemd *systemd, const char *name, uint32_t id, const char *result);
+
 void sim_unit_set_state(struct systemd *systemd, struct sim_unit *unit, enum sim_state state);
 bool sim_unit_is_found(const struct sim_unit *unit); /* systemd has loaded it, or can. */
 void sim_unit_load(struct sim_unit *unit);           /* systemd reads the unit's files. */
@@ -96,6 +99,13 @@ bool sim_unit_is_bound(const struct sim_unit *unit); /* To the keeper, as system
 void sim_systemd_keeper_is(struct systemd *systemd, bool active);
 /* The keeper has ended: stops the units that are bound to it. */
 void sim_systemd_unbind(struct systemd *systemd);
+
+/* ---- sim-helpers.c ---- */
+
+bool sim_is_helper(const char *name);
+/* Begins a start or a stop. Returns the job's id; 0: there is no such service. */
+uint32_t sim_helper_job(struct systemd *systemd, const char *name, bool stops);
+void sim_helpers_off(struct systemd *systemd);
 
 /* ---- sim-timers.c ---- */
 

@@ -18,6 +18,7 @@
 #include "fleetd/agent/files/log_limit.h"
 #include "fleetd/agent/files/unit_files.h"
 #include "fleetd/agent/lease/page.h"
+#include "fleetd/agent/prepare/written_unit.h"
 #include "fleetd/agent/state_file.h"
 #include "fleetd/worker/discovery/names_note.h"
 #include "fleetd/worker/followed_leader.h"
@@ -160,7 +161,7 @@ int agent_files_write(int fd, const char *name, const char *text, size_t size, b
     unit = sim_systemd_get(sim.current->systemd, name);
     free(unit->text);
     unit->text = xstrndup(text, size);
-    unit_hash(text, size, unit->hash);
+    written_unit_hash(text, size, unit->hash);
     sim_note_content(unit->hash, unit->text);
     unit->stamp += !keep_time;
     unit->leased = unit->leased && strstr(unit->text, SIM_STOPS) != NULL;

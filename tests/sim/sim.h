@@ -289,11 +289,13 @@ struct sim_unit {
 /* Parts of a unit's text that decide how it behaves. */
 #define SIM_STOPS "OnDisconnect=stop"
 #define SIM_FALSE "/bin/false"
+#define SIM_SLOW  "/bin/slow"
 #define SIM_WORK  "WORK=" /* A oneshot with this in its text runs for so many milliseconds. */
 /* Whether the text is that of a placeholder (fleetd/agent/jobs/placeholder.h). systemd skips each start. */
 bool sim_is_placeholder(const char *text);
 /* It neither fails there nor finishes. */
 bool sim_text_runs_on(const struct sim_host *host, const char *text);
+bool sim_text_fails_on(const struct sim_host *host, const char *text);
 
 /* The unit file that the unit's last process was started from. */
 const char *sim_process_text(const struct sim_unit *unit);

@@ -137,6 +137,14 @@ void systemd_send(struct agent *agent, sd_bus_message *m, systemd_reply *reply,
         bus_fail(agent->bus, strerror(-r)); /* The call ends with the connection. */
 }
 
+void systemd_send_tagged(struct agent *agent, sd_bus_message *m, systemd_reply *reply, uint64_t tag)
+{
+    if (m == NULL)
+        return;
+    systemd_send(agent, m, reply, NULL, 0);
+    agent->calls->prev->tag = tag; /* The newest call. */
+}
+
 const char *systemd_error_text(const sd_bus_error *error)
 {
     return error->message != NULL && error->message[0] != '\0' ? error->message : error->name;

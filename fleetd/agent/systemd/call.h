@@ -20,6 +20,7 @@ struct systemd_call {
     struct local_unit *
         *units; /* The units of the call; busy until the reply, if the caller has set them so. */
     size_t count;
+    uint64_t tag; /* Of systemd_send_tagged(). */
     struct systemd_call *prev, *next;
 };
 
@@ -40,6 +41,8 @@ void systemd_append_names(sd_bus_message *m, struct local_unit *const *units, si
 /* Sends 'm', and takes it over. Does nothing if it is NULL. */
 void systemd_send(struct agent *agent, sd_bus_message *m, systemd_reply *reply,
                   struct local_unit *const *units, size_t count);
+/* The same for a call that concerns no unit of the cluster. The reply finds its subject by the tag. */
+void systemd_send_tagged(struct agent *agent, sd_bus_message *m, systemd_reply *reply, uint64_t tag);
 systemd_reply systemd_ignore_reply;
 
 /* For a reply with an error: calls 'send' for each unit of the call alone; or, if it is the only one, sets

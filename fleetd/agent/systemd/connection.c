@@ -67,6 +67,7 @@ void agent_detach(struct agent *agent)
         agent->matches[i] = sd_bus_slot_unref(agent->matches[i]);
     systemd_calls_drop(agent);
     systemd_runs_drop(agent);
+    helpers_connection_lost(agent);
     free(TAKE_PTR(agent->owner));
     agent->sd = NULL;
     agent->reloading = false;

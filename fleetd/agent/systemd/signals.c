@@ -82,6 +82,7 @@ static int on_job_removed(sd_bus_message *m, void *data, sd_bus_error *ret_error
     if (unit == NULL) {
         agent_templates_job_removed(agent, name);
         recorder_job_removed(agent, name);
+        helpers_job_removed(agent, name, id, result);
     } else if (!unit->is_host_unit) {
         systemd_runs_job_removed(agent, unit, result);
     }
@@ -188,6 +189,8 @@ static int on_properties(sd_bus_message *m, void *data, sd_bus_error *ret_error)
         return 0;
     is_keeper = streq(name, AGENT_KEEPER_UNIT);
     unit = is_keeper ? NULL : agent_find(agent, name);
+    if (!is_keeper && unit == NULL && agent->helpers.all != NULL && read_changes(m, &c) && c.active != NULL)
+        helpers_note_state(agent, name, c.active);
     if (!is_keeper && (unit == NULL || unit->is_host_unit))
         return 0;
     whole = read_changes(m, &c);

@@ -59,6 +59,8 @@ static const struct samples samples[XFLEET_OPTION_COUNT] = {
     [XFLEET_REMOVE_AFTER] = {8, APP_JOB, 0, {"0", "20s"}},
     [XFLEET_ANNOUNCE] = {3, LASTING, 0, {"http:$port", "http:$port", "web:$port", "$port", "http:80%i0"}},
     [XFLEET_NEEDS] = {5, ANY, 0, {"$service", "$service", "http", "$job", "$job"}},
+    [XFLEET_EXEC_PREPARE] = {3, ANY, 0, {"/bin/true"}},
+    [XFLEET_PREPARE_TIMEOUT] = {6, ANY, 0, {"10s", "1h"}},
 };
 
 char *sim_swarm_missing_option(void)

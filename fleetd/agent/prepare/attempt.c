@@ -1,0 +1,277 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/prepare/attempt.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/log.h"
+#include "base/times.h"
+#include "fleetd/agent/prepare/steps.h"
+#include "protocol/decode.h"
+
+/* ---- the assignment ---- */
+
+static struct agent_unit assignment_copy(const struct agent_unit *wanted)
+{
+    struct agent_unit copy = *wanted;
+    char **jobs = xcalloc(wanted->job_count, sizeof *jobs);
+
+    for (size_t i = 0; i < wanted->job_count; i++)
+        jobs[i] = xstrdup(wanted->jobs[i]);
+    copy.jobs = jobs;
+    copy.name = xstrdup(wanted->name);
+    copy.hash = xstrdup(wanted->hash);
+    copy.text = wanted->text != NULL ? xstrndup(wanted->text, wanted->text_size) : NULL;
+    copy.environment = xstrdup(wanted->environment);
+    copy.share = wanted->share != NULL ? decode_copy(wanted->share) : NULL;
+    return copy;
+}
+
+static void assignment_done(struct agent_unit *copy)
+{
+    for (size_t i = 0; i < copy->job_count; i++)
+        free(copy->jobs[i]);
+    free((void *)copy->jobs);
+    free((void *)copy->name);
+    free((void *)copy->hash);
+    free((void *)copy->text);
+    free((void *)copy->environment);
+    if (copy->share != NULL)
+        decode_free((void *)copy->share);
+}
+
+static void revision_point_to(struct revision *revision, const struct agent_unit *assignment)
+{
+    revision->name = assignment->name;
+    revision->hash = assignment->hash;
+    revision->text = assignment->text;
+    revision->text_size = assignment->text_size;
+    revision->share = assignment->share;
+}
+
+static bool applies(const struct prepare_step *step, const struct revision *revision)
+{
+    return revision->text != NULL && step->applies(revision);
+}
+
+bool preparation_is_needed(const struct agent_unit *wanted)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    _cleanup_(requirements_freep) struct requirements *requirements = NULL;
+    const struct prepare_step *step;
+    struct revision revision;
+
+    if (wanted->text == NULL || unit_file_parse(wanted->text, wanted->text_size, &file, NULL) < 0)
+        return false;
+    requirements = requirements_new(file, wanted->name);
+    revision = (struct revision){.file = file, .requirements = requirements};
+    revision_point_to(&revision, wanted);
+    for (size_t i = 0; (step = prepare_step_at(i)) != NULL; i++)
+        if (applies(step, &revision))
+            return true;
+    return false;
+}
+
+/* ---- attempts ---- */
+
+static void release_steps(struct preparation *p)
+{
+    const struct prepare_step *step;
+
+    for (size_t i = 0; (step = prepare_step_at(i)) != NULL; i++) {
+        void *state = TAKE_PTR(p->states[i]);
+
+        if (state != NULL && step->release != NULL)
+            step->release(p, state);
+    }
+}
+
+/* The steps keep their states, so work that is under way goes on. They name their tokens again. */
+static void rewind_steps(struct preparation *p)
+{
+    if (p->result != PREPARE_WAITING || p->deadline_ms == 0)
+        p->deadline_ms = uv_now(p->agent->loop) + prepare_timeout_ms(&p->revision.requirements->prepare);
+    p->result = PREPARE_WAITING;
+    p->step = 0;
+    p->agent->prepare.collect_due = p->agent->prepare.collect_due || p->tokens.count > 0;
+    for (size_t i = 0; i < p->tokens.count; i++)
+        if (!strlist_has(&p->earlier_tokens, p->tokens.items[i]))
+            strlist_add(&p->earlier_tokens, p->tokens.items[i]);
+    strlist_done(&p->tokens);
+    p->tokens = (struct strlist){0};
+    written_unit_done(&p->written);
+    free(TAKE_PTR(p->text));
+    prepare_wake(p);
+}
+
+static void log_about(const struct preparation *p, int priority, const char *text)
+{
+    _cleanup_(freep) char *field = xasprintf("UNIT=%s", p->name);
+
+    log_message(priority, log_fields(field), "%s: %s", p->name, text);
+}
+
+static void end_with_failure(struct preparation *p)
+{
+    _cleanup_(freep) char *text = NULL;
+    const bool is_first = p->retry_ms == 0;
+
+    release_steps(p);
+    p->retry_ms = is_first ? PREPARE_RETRY_MIN_MS : 2 * p->retry_ms;
+    if (p->retry_ms > PREPARE_RETRY_MAX_MS)
+        p->retry_ms = PREPARE_RETRY_MAX_MS;
+    p->deadline_ms = uv_now(p->agent->loop) + p->retry_ms;
+    text = xasprintf("%s; retrying in %" PRIu64 " s", p->failure, p->retry_ms / 1000);
+    log_about(p, is_first ? LOG_WARNING : LOG_INFO, text);
+}
+
+static enum prepare_result run_steps(struct preparation *p)
+{
+    const struct prepare_step *step;
+    struct err err = {0};
+    int r;
+
+    for (; (step = prepare_step_at(p->step)) != NULL; p->step++) {
+        enum prepare_result result = PREPARE_DONE;
+
+        if (!applies(step, &p->revision))
+            continue;
+        p->step_name = step->name;
+        if (step->prepare != NULL)
+            result = step->prepare(p, &p->states[p->step]);
+        if (result != PREPARE_DONE)
+            return result;
+        if (step->write != NULL)
+            step->write(p, p->states[p->step], &p->written);
+    }
+    r = p->revision.text != NULL ? prepare_render(p, &p->text, &err) : 0;
+    return r < 0 ? prepare_fail(p, "%s", err_text(&err, r)) : PREPARE_DONE;
+}
+
+static void attempt(struct preparation *p)
+{
+    const uint64_t now_ms = uv_now(p->agent->loop),
+                   timeout_ms = prepare_timeout_ms(&p->revision.requirements->prepare);
+
+    if (p->unlimited)
+        p->deadline_ms = now_ms + timeout_ms;
+    p->woken = p->unlimited = false;
+    p->wake_ms = 0;
+    p->result = run_steps(p);
+    if (p->result == PREPARE_WAITING && !p->unlimited && now_ms >= p->deadline_ms) {
+        _cleanup_(freep) char *time = duration_format(timeout_ms);
+
+        p->result = prepare_fail(p, "timed out after %s (PrepareTimeoutSec=): %s", time, p->progress);
+    }
+    if (p->result == PREPARE_WAITING)
+        return;
+    if (p->result == PREPARE_FAILED) {
+        end_with_failure(p);
+    } else {
+        if (p->progress != NULL || p->failure != NULL)
+            log_about(p, LOG_INFO, "its revision is prepared");
+        free(TAKE_PTR(p->failure));
+    }
+    free(TAKE_PTR(p->progress));
+    prepare_mark_unreported(p);
+}
+
+static uint64_t due_ms(const struct preparation *p)
+{
+    const uint64_t deadline_ms = p->unlimited ? UINT64_MAX : p->deadline_ms;
+
+    if (p->result != PREPARE_WAITING)
+        return p->result == PREPARE_FAILED ? p->deadline_ms : UINT64_MAX;
+    return p->wake_ms != 0 && p->wake_ms < deadline_ms ? p->wake_ms : deadline_ms;
+}
+
+uint64_t preparation_advance(struct preparation *p)
+{
+    const bool is_due = uv_now(p->agent->loop) >= due_ms(p);
+
+    if (p->result == PREPARE_FAILED && is_due)
+        rewind_steps(p);
+    if (p->result == PREPARE_WAITING && (p->woken || is_due))
+        attempt(p);
+    return due_ms(p);
+}
+
+/* ---- begin and end ---- */
+
+/* Without a text, the unit's present file tells which units it is tied to. */
+static struct unit_file *parse(const struct agent *agent, const struct agent_unit *wanted)
+{
+    const struct local_unit *unit = agent_find(agent, wanted->name);
+    struct unit_file *file = NULL;
+
+    if (wanted->text != NULL)
+        unit_file_parse(wanted->text, wanted->text_size, &file, NULL);
+    else if (unit != NULL && streq(unit->file_hash, wanted->hash))
+        unit_file_parse(unit->file_text, unit->file_text_size, &file, NULL);
+    return file;
+}
+
+struct preparation *preparation_new(struct agent *agent, const struct agent_unit *wanted)
+{
+    struct unit_file *file = parse(agent, wanted);
+    struct preparation *p;
+
+    if (file == NULL)
+        return NULL;
+    p = NEW0(struct preparation);
+    p->agent = agent;
+    p->name = xstrdup(wanted->name);
+    p->assignment = assignment_copy(wanted);
+    p->revision = (struct revision){.file = file, .requirements = requirements_new(file, wanted->name)};
+    revision_point_to(&p->revision, &p->assignment);
+    DL_APPEND(agent->prepare.all, p);
+    rewind_steps(p);
+    return p;
+}
+
+void preparation_renew(struct preparation *p, const struct agent_unit *wanted, bool is_new)
+{
+    struct agent_unit merged = *wanted, old = p->assignment;
+
+    if (merged.text == NULL) {
+        merged.text = old.text;
+        merged.text_size = old.text_size;
+    }
+    p->assignment = assignment_copy(&merged);
+    revision_point_to(&p->revision, &p->assignment);
+    assignment_done(&old);
+    if (is_new) {
+        free(TAKE_PTR(p->failure));
+        p->retry_ms = 0;
+    }
+    rewind_steps(p);
+    prepare_mark_unreported(p);
+}
+
+void preparation_free(struct preparation *p)
+{
+    struct agent *agent = p->agent;
+
+    release_steps(p);
+    DL_DELETE(agent->prepare.all, p);
+    agent->prepare.changed = true;
+    agent->prepare.collect_due =
+        agent->prepare.collect_due || p->tokens.count > 0 || p->earlier_tokens.count > 0;
+    agent_wake(agent);
+    requirements_free((struct requirements *)p->revision.requirements);
+    unit_file_free((struct unit_file *)p->revision.file);
+    assignment_done(&p->assignment);
+    written_unit_done(&p->written);
+    strlist_done(&p->tokens);
+    strlist_done(&p->earlier_tokens);
+    free(p->name);
+    free(p->progress);
+    free(p->failure);
+    free(p->text);
+    free(p->tie);
+    free(p);
+}

@@ -1,0 +1,220 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/prepare/helper_io.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include <systemd/sd-id128.h>
+#include <systemd/sd-journal.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/utf8.h"
+#include "fleetd/agent/files/unit_files.h"
+#include "units/prepare/rules.h"
+
+#define HEADER "# A temporary service of fleetd."
+
+#define JOURNAL_DELAY_US UINT64_C(300000) /* journald has stored all output by then. */
+#define LAST_LINES       3
+#define LINE_BYTES_MAX   300u
+
+/* ---- unit files ---- */
+
+/* Returns NULL if the file is missing, or is no helper's. */
+static char *read_own(int directory, const char *name)
+{
+    _cleanup_(closep) int fd = openat(directory, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+    _cleanup_(freep) char *text = NULL;
+    struct stat st;
+
+    if (fd < 0 || fstat(fd, &st) < 0 || !S_ISREG(st.st_mode) || st.st_size > (off_t)2 * UNIT_FILE_SIZE_MAX)
+        return NULL;
+    text = xcalloc((size_t)st.st_size + 1, 1);
+    if (read(fd, text, (size_t)st.st_size) != st.st_size || !str_has_prefix(text, HEADER) ||
+        strchr(text, '\n') == NULL)
+        return NULL;
+    return TAKE_PTR(text);
+}
+
+/* systemd searches for new unit files when the directory has another mtime. The kernel's own timestamps are
+ * too coarse for two changes in a row. */
+static void touch(int directory)
+{
+    struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}};
+
+    if (clock_gettime(CLOCK_REALTIME, &times[1]) == 0)
+        futimens(directory, times);
+}
+
+int helper_file_write(const char *directory, const char *name, const char *text, const struct strlist *tokens,
+                      struct err *err)
+{
+    _cleanup_(freep) char *words = strlist_join(tokens, " "),
+                          *file = xasprintf(HEADER " %s\n%s", words, text);
+    _cleanup_(freep) char *old = NULL;
+    _cleanup_(closep) int fd = -1;
+    int r = agent_files_open(directory, &fd, err);
+
+    if (r < 0)
+        return r;
+    old = read_own(fd, name);
+    if (old == NULL && faccessat(fd, name, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
+        return err_set(err, -EEXIST, "%s/%s exists already", directory, name);
+    r = agent_files_write(fd, name, file, strlen(file), false, err);
+    touch(fd);
+    return r;
+}
+
+void helper_file_remove(const char *directory, const char *name)
+{
+    _cleanup_(closep) int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    _cleanup_(freep) char *text = fd >= 0 ? read_own(fd, name) : NULL;
+
+    if (text != NULL)
+        unlinkat(fd, name, 0);
+}
+
+void helper_files_scan(const char *directory, helper_file_found *found, void *data)
+{
+    _cleanup_(closedirp) DIR *dir = opendir(directory);
+    const struct dirent *entry;
+
+    while (dir != NULL && (entry = readdir(dir)) != NULL) {
+        const bool has_prefix =
+            str_has_prefix(entry->d_name, HELPER_PREPARE) || str_has_prefix(entry->d_name, HELPER_SURGE);
+        _cleanup_(freep) char *file = has_prefix ? read_own(dirfd(dir), entry->d_name) : NULL;
+        _cleanup_(strlist_done) struct strlist tokens = {0};
+        char *end;
+
+        if (file == NULL)
+            continue;
+        end = strchrnul(file, '\n');
+        *end = '\0';
+        strlist_add_split(&tokens, file + strlen(HEADER), ' ');
+        found(entry->d_name, end + 1, &tokens, data);
+    }
+}
+
+/* ---- the journal ---- */
+
+struct failure_search {
+    uv_work_t work;
+    char *name;
+    uint64_t begin_us, end_us;
+    void (*done)(const char *name, const char *text, void *data);
+    void *data;
+    char *status;            /* NULL: not found. */
+    char *lines[LAST_LINES]; /* The newest last. */
+};
+
+static char *read_field(sd_journal *journal, const char *field)
+{
+    const size_t name_size = strlen(field) + 1;
+    const void *data;
+    size_t size;
+    char *text;
+
+    if (sd_journal_get_data(journal, field, &data, &size) < 0 || size < name_size)
+        return NULL;
+    text = xstrndup((const char *)data + name_size, size - name_size);
+    if (strlen(text) > LINE_BYTES_MAX)
+        utf8_cut(text, LINE_BYTES_MAX);
+    utf8_make_plain(text);
+    return text;
+}
+
+/* Of systemd's own messages, only errors count as lines: a missing program, for example. */
+static char *read_line(sd_journal *journal, const char *name)
+{
+    _cleanup_(freep) char *about = read_field(journal, "UNIT"), *priority = read_field(journal, "PRIORITY"),
+                          *job = read_field(journal, "JOB_RESULT"), *message = read_field(journal, "MESSAGE");
+
+    if (message == NULL || message[0] == '\0' ||
+        (about != NULL && (job != NULL || priority == NULL || priority[0] > '3')))
+        return NULL;
+    if (str_has_prefix(message, name) && str_has_prefix(message + strlen(name), ": "))
+        return xstrdup(message + strlen(name) + 2);
+    return TAKE_PTR(message);
+}
+
+/* Reads backwards, because the service may have written any number of lines. */
+static void read_entries(sd_journal *journal, struct failure_search *search, sd_id128_t boot)
+{
+    size_t left = LAST_LINES;
+    sd_id128_t entry_boot;
+    uint64_t time_us;
+
+    while ((left > 0 || search->status == NULL) && sd_journal_previous(journal) > 0 &&
+           sd_journal_get_monotonic_usec(journal, &time_us, &entry_boot) >= 0 &&
+           sd_id128_equal(boot, entry_boot) && time_us >= search->begin_us) {
+        _cleanup_(freep) char *code = read_field(journal, "EXIT_CODE"),
+                              *status = read_field(journal, "EXIT_STATUS");
+
+        if (code != NULL && status != NULL && search->status == NULL)
+            search->status =
+                xasprintf("%s %s", streq(code, "exited") ? "exit status" : "killed by signal", status);
+        else if (left > 0 && (search->lines[left - 1] = read_line(journal, search->name)) != NULL)
+            left--;
+    }
+}
+
+static void on_search(uv_work_t *work)
+{
+    struct failure_search *search = work->data;
+    _cleanup_(freep) char *by = xasprintf("_SYSTEMD_UNIT=%s", search->name),
+                          *about = xasprintf("UNIT=%s", search->name);
+    const uint64_t now_us = uv_hrtime() / 1000;
+    sd_journal *journal;
+    sd_id128_t boot;
+
+    if (now_us < search->end_us + JOURNAL_DELAY_US)
+        uv_sleep((unsigned)((search->end_us + JOURNAL_DELAY_US - now_us) / 1000));
+    if (sd_journal_open(&journal, SD_JOURNAL_LOCAL_ONLY) < 0)
+        return;
+    if (sd_journal_add_match(journal, by, 0) >= 0 && sd_journal_add_disjunction(journal) >= 0 &&
+        sd_journal_add_match(journal, about, 0) >= 0 && sd_journal_add_match(journal, "_UID=0", 0) >= 0 &&
+        sd_id128_get_boot(&boot) >= 0 && sd_journal_seek_tail(journal) >= 0)
+        read_entries(journal, search, boot);
+    sd_journal_close(journal);
+}
+
+static void on_searched(uv_work_t *work, int status)
+{
+    struct failure_search *search = work->data;
+    _cleanup_(strbuf_done) struct strbuf text = {0};
+    const char *separator = search->status != NULL ? ": " : "";
+
+    strbuf_add(&text, search->status != NULL ? search->status : "");
+    for (size_t i = 0; i < LAST_LINES; i++) {
+        if (search->lines[i] == NULL)
+            continue;
+        strbuf_addf(&text, "%s%s", separator, search->lines[i]);
+        separator = " | ";
+        free(search->lines[i]);
+    }
+    search->done(search->name, text.text != NULL ? text.text : "", search->data);
+    free(search->status);
+    free(search->name);
+    free(search);
+}
+
+void helper_read_failure(uv_loop_t *loop, const char *name, uint64_t begin_us, uint64_t end_us,
+                         void (*done)(const char *name, const char *text, void *data), void *data)
+{
+    struct failure_search *search = NEW0(struct failure_search);
+
+    *search = (struct failure_search){
+        .name = xstrdup(name), .begin_us = begin_us, .end_us = end_us, .done = done, .data = data};
+    search->work.data = search;
+    if (uv_queue_work(loop, &search->work, on_search, on_searched) < 0)
+        abort(); /* Fails only without a callback. */
+}

@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/prepare/helper_unit.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/agent/prepare/written_unit.h"
+#include "units/name.h"
+#include "units/xfleet.h"
+
+#define USER_NAME_MAX 31 /* systemd's limit for the name of a dynamic user. */
+
+static char *prefix_of(const char *unit)
+{
+    struct unit_name_parts parts;
+
+    return xstrndup(unit, unit_name_split(unit, &parts) >= 0 ? parts.prefix_size : strlen(unit));
+}
+
+/* The helper has another prefix than the unit, so the specifiers that depend on it are replaced here. */
+static char *serialize_for(const char *unit, const struct unit_file *file)
+{
+    _cleanup_(freep) char *text = unit_file_serialize(file, NULL), *prefix = prefix_of(unit),
+                          *path = xstrdup(prefix),
+                          *stem = xstrndup(unit, (size_t)(strrchr(unit, '.') - unit));
+    const char *last = strrchr(prefix, '-') != NULL ? strrchr(prefix, '-') + 1 : prefix;
+
+    for (char *c = strchr(path, '-'); c != NULL; c = strchr(c, '-'))
+        *c = '/';
+    return written_unit_expand(text, "nNpPjJ", (const char *const[]){unit, stem, prefix, path, last, last});
+}
+
+static bool is_user_name(const char *name)
+{
+    if (strlen(name) > USER_NAME_MAX || (!isalpha((unsigned char)name[0]) && name[0] != '_'))
+        return false;
+    for (const char *c = name; *c != '\0'; c++)
+        if (!isalnum((unsigned char)*c) && *c != '_' && *c != '-')
+            return false;
+    return true;
+}
+
+static const char *last_value(const struct unit_file *file, const char *section, const char *name)
+{
+    for (size_t i = file->count; i-- > 0;)
+        if (streq(file->options[i].section, section) && streq(file->options[i].name, name))
+            return file->options[i].value;
+    return "";
+}
+
+/* Adds the defaults that systemd would take from the unit's name. Returns false if the helper gets another
+ * dynamic user than the unit. */
+static bool add_identity(struct unit_file *file, const char *unit, const struct unit_file *written)
+{
+    _cleanup_(freep) char *prefix = prefix_of(unit);
+
+    if (!xfleet_is_true(last_value(written, "Service", "DynamicUser")) ||
+        last_value(written, "Service", "User")[0] != '\0')
+        return true;
+    if (is_user_name(prefix))
+        unit_file_add(file, "Service", "User", prefix);
+    return is_user_name(prefix);
+}
+
+static bool is_passed_to_commands(const char *name)
+{
+    static const char *const names[] = {
+        "DynamicUser",
+        "Environment",
+        "EnvironmentFile",
+        "ExecSearchPath",
+        "Group",
+        "ImportCredential",
+        "LoadCredential",
+        "LoadCredentialEncrypted",
+        "NoNewPrivileges",
+        "PassEnvironment",
+        "SetCredential",
+        "SetCredentialEncrypted",
+        "SupplementaryGroups",
+        "SyslogIdentifier",
+        "UMask",
+        "UnsetEnvironment",
+        "User",
+    };
+
+    return STR_INDEX(names, name) >= 0;
+}
+
+/* systemd gives these directories to the service's user. */
+static bool is_directory(const char *name)
+{
+    return str_has_prefix(name, "StateDirectory") || str_has_prefix(name, "CacheDirectory");
+}
+
+char *helper_unit_for_commands(const char *unit, const struct unit_file *written, bool keeps_user)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = unit_file_new();
+    const char *directory = last_value(written, "Service", "WorkingDirectory");
+    bool has_directories;
+
+    unit_file_add(file, "Unit", "Description", "Prepare %n");
+    unit_file_add(file, "Unit", "CollectMode", "inactive-or-failed");
+    unit_file_add(file, "Unit", "StartLimitIntervalSec", "0");
+    unit_file_add(file, "Service", "Type", "oneshot");
+    unit_file_add(file, "Service", "RemainAfterExit", "yes"); /* For a fleetd that has missed its end. */
+    unit_file_add(file, "Service", "TimeoutStopSec", "10s");
+    has_directories = add_identity(file, unit, written) && keeps_user;
+    if (directory[0] != '\0') { /* A command may have to create it. */
+        _cleanup_(freep) char *optional = xasprintf("-%s", directory + (directory[0] == '-'));
+
+        unit_file_add(file, "Service", "WorkingDirectory", optional);
+    }
+    for (size_t i = 0; i < written->count; i++) {
+        const struct unit_option *option = &written->options[i];
+
+        if (streq(option->section, XFLEET_SECTION) && streq(option->name, "ExecPrepare"))
+            unit_file_add(file, "Service", "ExecStart", option->value);
+        else if (streq(option->section, "Service") &&
+                 (is_passed_to_commands(option->name) || (has_directories && is_directory(option->name))))
+            unit_file_add(file, "Service", option->name, option->value);
+    }
+    return serialize_for(unit, file);
+}
+
+bool helper_unit_keeps_user(const struct unit_file *before, const struct unit_file *after)
+{
+    static const char *const names[] = {"User", "Group", "DynamicUser"};
+
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++)
+        if (!streq(last_value(before, "Service", names[i]), last_value(after, "Service", names[i])))
+            return false;
+    return true;
+}

@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/prepare/step.h"
+
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+
+void prepare_mark_unreported(struct preparation *p)
+{
+    p->unreported = true;
+    p->agent->prepare.changed = true;
+    agent_wake(p->agent);
+    if (p->unit != NULL && !p->is_carried_out)
+        agent_unit_mark_unreported(p->agent, p->unit);
+}
+
+static void __attribute__((format(printf, 3, 0)))
+set_text(struct preparation *p, char **text, const char *format, va_list ap)
+{
+    char *new = xvasprintf(format, ap);
+
+    if (*text == NULL || !streq(*text, new))
+        prepare_mark_unreported(p);
+    free(*text);
+    *text = new;
+}
+
+enum prepare_result prepare_wait(struct preparation *p, const char *format, ...)
+{
+    va_list ap;
+
+    va_start(ap, format);
+    set_text(p, &p->progress, format, ap);
+    va_end(ap);
+    return PREPARE_WAITING;
+}
+
+enum prepare_result prepare_wait_unlimited(struct preparation *p, const char *format, ...)
+{
+    va_list ap;
+
+    va_start(ap, format);
+    set_text(p, &p->progress, format, ap);
+    va_end(ap);
+    p->unlimited = true;
+    return PREPARE_WAITING;
+}
+
+enum prepare_result prepare_fail(struct preparation *p, const char *format, ...)
+{
+    _cleanup_(freep) char *why = NULL;
+    va_list ap;
+
+    va_start(ap, format);
+    why = xvasprintf(format, ap);
+    va_end(ap);
+    free(p->failure);
+    p->failure = xasprintf("cannot prepare it: %s", why);
+    prepare_mark_unreported(p);
+    return PREPARE_FAILED;
+}
+
+void prepare_wake(struct preparation *p)
+{
+    p->woken = p->agent->prepare.changed = true;
+    agent_wake(p->agent);
+}
+
+void prepare_wake_in(struct preparation *p, uint64_t ms)
+{
+    p->wake_ms = uv_now(p->agent->loop) + ms;
+}
+
+void prepare_use(struct preparation *p, const char *token)
+{
+    _cleanup_(freep) char *word = xasprintf("%s:%s", p->step_name, token);
+
+    if (!strlist_has(&p->tokens, word))
+        strlist_add(&p->tokens, word);
+}
+
+int prepare_render(const struct preparation *p, char **ret, struct err *err)
+{
+    return written_unit_render(&p->written, p->revision.text, p->revision.text_size, &p->tokens, ret, err);
+}
+
+/* The report keeps the hash and the states of the previous revision. */
+void prepare_fill_report(const struct local_unit *unit, struct agent_report *report)
+{
+    const struct preparation *p = unit->pending;
+    const char *failure;
+
+    if (p == NULL)
+        return;
+    if (report->gone) /* The unit's file is a placeholder. */
+        report->hash = "";
+    report->gone = false;
+    if (p->is_carried_out && report->hash[0] == '\0') { /* It is to be stopped, and has never run. */
+        report->generation = p->assignment.generation;
+        report->result = "done";
+    }
+    if (p->is_carried_out)
+        return;
+    failure = p->failure != NULL ? p->failure : p->tie_failed ? p->tie : NULL;
+    if (failure != NULL) {
+        report->generation = p->assignment.generation;
+        report->result = "error";
+        report->error = failure;
+        return;
+    }
+    if (report->generation >= p->assignment.generation) /* Only its stop was carried out. */
+        report->generation = p->assignment.generation - 1;
+    report->preparing = p->progress != NULL ? p->progress : p->tie != NULL ? p->tie : "";
+}

@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/prepare/steps.h"
+
+#include "base/cleanup.h"
+#include "fleetd/agent/prepare/command.h"
+
+/* ExecPrepare= comes after the steps whose results it may use. */
+static const struct prepare_step *const steps[] = {
+    &prepare_command_step,
+};
+
+_Static_assert(ARRAY_SIZE(steps) <= PREPARE_STEPS_MAX, "a preparation has a state for each step");
+
+const struct prepare_step *prepare_step_at(size_t index)
+{
+    return index < ARRAY_SIZE(steps) ? steps[index] : NULL;
+}
