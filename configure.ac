@@ -69,6 +69,17 @@ AS_IF([test "$enable_fuzz" = yes], [
 AM_CONDITIONAL([FUZZ], [test "$enable_fuzz" = yes])
 AC_SUBST([WARN_CFLAGS])
 
+# For fleet-health. The sanitizers need the dynamic loader.
+AC_MSG_CHECKING([how to link statically])
+saved_LDFLAGS=$LDFLAGS
+for STATIC_LDFLAGS in -static-pie -static ""; do
+    LDFLAGS="$saved_LDFLAGS $STATIC_LDFLAGS"
+    AS_CASE([$CFLAGS], [*-fsanitize=*], [], [AC_LINK_IFELSE([AC_LANG_PROGRAM([], [])], [break])])
+done
+LDFLAGS=$saved_LDFLAGS
+AC_MSG_RESULT([${STATIC_LDFLAGS:-not at all: health checks need libc in a RootDirectory=}])
+AC_SUBST([STATIC_LDFLAGS])
+
 AC_ARG_WITH([systemdsystemunitdir],
     [AS_HELP_STRING([--with-systemdsystemunitdir=DIR], [where fleetd.service goes])],
     [], [with_systemdsystemunitdir='${prefix}/lib/systemd/system'])

@@ -184,6 +184,8 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/files/log_limit.c fleetd/agent/files/log_limit.h \
 	fleetd/agent/files/templates.c fleetd/agent/files/templates.h \
 	fleetd/agent/files/unit_files.c fleetd/agent/files/unit_files.h \
+	fleetd/agent/health/probe.c fleetd/agent/health/probe.h \
+	fleetd/agent/health/step.c fleetd/agent/health/step.h \
 	fleetd/agent/jobs/clock_watch.c fleetd/agent/jobs/clock_watch.h \
 	fleetd/agent/jobs/placeholder.c fleetd/agent/jobs/placeholder.h \
 	fleetd/agent/jobs/planned_time.c fleetd/agent/jobs/planned_time.h \
@@ -356,6 +358,12 @@ fleetd_fleet_lease_LDADD = fleetd/agent/libagent.a base/libbase.a $(SYSTEMD_LIBS
 libexec_PROGRAMS += fleetd/fleet-job-done
 fleetd_fleet_job_done_SOURCES = fleetd/agent/jobs/job_done.c
 fleetd_fleet_job_done_LDADD = fleetd/agent/libagent.a base/libbase.a $(SYSTEMD_LIBS)
+
+# Checks the health of a service from within its sandbox. Static, because the sandbox may have no libraries.
+libexec_PROGRAMS += fleetd/fleet-health
+fleetd_fleet_health_SOURCES = fleetd/agent/health/checker.c
+fleetd_fleet_health_LDADD = fleetd/agent/libagent.a units/libunits.a base/libbase.a
+fleetd_fleet_health_LDFLAGS = $(AM_LDFLAGS) $(STATIC_LDFLAGS)
 
 # Holds the standard streams of a job of "fleetctl run --pipe", without fleetd.
 libexec_PROGRAMS += fleetd/fleet-pipe

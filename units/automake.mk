@@ -12,6 +12,9 @@ units_libunits_a_SOURCES = \
 	units/files/manifest.c units/files/manifest.h \
 	units/files/named_paths.c units/files/named_paths.h \
 	units/files/path_warnings.c units/files/path_warnings.h \
+	units/health/health.c units/health/health.h \
+	units/health/target.c units/health/target.h \
+	units/health/warning.c units/health/warning.h \
 	units/instances.c units/instances.h \
 	units/job.c units/job.h \
 	units/job_warnings.c units/job_warnings.h \

@@ -509,6 +509,14 @@ const char *unit_file_get(const struct unit_file *file, const char *section, con
     return NULL;
 }
 
+const char *unit_file_last(const struct unit_file *file, const char *section, const char *name)
+{
+    for (size_t i = file->count; i-- > 0;)
+        if (streq(file->options[i].section, section) && streq(file->options[i].name, name))
+            return file->options[i].value;
+    return "";
+}
+
 void unit_hash(const char *text, size_t size, char ret[static UNIT_HASH_SIZE])
 {
     uint8_t digest[SHA1_DIGEST_SIZE];

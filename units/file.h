@@ -62,5 +62,8 @@ int unit_file_check(const struct unit_file *file, struct err *err);
 /* The first value of an option, or NULL. Borrowed. */
 const char *unit_file_get(const struct unit_file *file, const char *section, const char *name);
 
+/* The last value of an option, which is the one that systemd uses; "": there is none. Borrowed. */
+const char *unit_file_last(const struct unit_file *file, const char *section, const char *name);
+
 /* The SHA-1 of the serialised text, in lower-case hex: it identifies the unit's content. */
 void unit_hash(const char *text, size_t size, char ret[static UNIT_HASH_SIZE]);

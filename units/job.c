@@ -33,17 +33,6 @@ const char *job_parse_remove_after(struct requirements *r, const char *value)
     return duration_parse(value, &r->job.remove_after_ms, NULL) < 0 ? EXPECTED_TIME : NULL;
 }
 
-/* The last value of one of systemd's options; "": there is none. */
-static const char *service_option(const struct unit_file *file, const char *name)
-{
-    const char *value = "";
-
-    for (size_t i = 0; i < file->count; i++)
-        if (streq(file->options[i].section, "Service") && streq(file->options[i].name, name))
-            value = file->options[i].value;
-    return value;
-}
-
 static bool has_section(const struct unit_file *file, const char *name)
 {
     for (size_t i = 0; i < file->count; i++)
@@ -54,14 +43,14 @@ static bool has_section(const struct unit_file *file, const char *name)
 
 void job_read_service(struct job_rules *job, const struct unit_file *file)
 {
-    job->ends = streq(service_option(file, "Type"), "oneshot");
+    job->ends = streq(unit_file_last(file, "Service", "Type"), "oneshot");
     if (!job->run_once)
         return;
     if (has_section(file, "Timer"))
         job->unfit = "RunOnce=yes belongs in the file of the service that the timer starts";
     else if (!job->ends)
         job->unfit = "RunOnce=yes is only for services that end by themselves: set Type=oneshot in [Service]";
-    else if (xfleet_is_true(service_option(file, "RemainAfterExit")))
+    else if (xfleet_is_true(unit_file_last(file, "Service", "RemainAfterExit")))
         job->unfit = "RunOnce=yes cannot be used with RemainAfterExit=yes: a job that has succeeded leaves"
                      " its machine";
 }

@@ -244,6 +244,16 @@ static const struct xfleet_row rows[XFLEET_OPTION_COUNT] = {
         {"ExpireSec", NULL, XFLEET_LINE, job_parse_expire, .era = JOBS},
     [XFLEET_REMOVE_AFTER] =
         {"RemoveAfterSec", NULL, XFLEET_LINE, job_parse_remove_after, .era = JOBS},
+    [XFLEET_HEALTH_CHECK] =
+        {"HealthCheck", NULL, XFLEET_LINE, health_parse_url, .era = REQUIREMENTS_APPLICATIONS},
+    [XFLEET_EXEC_HEALTH_CHECK] =
+        {"ExecHealthCheck", NULL, XFLEET_LINE, health_parse_command, .era = REQUIREMENTS_APPLICATIONS},
+    [XFLEET_HEALTH_INTERVAL] =
+        {"HealthIntervalSec", NULL, XFLEET_LINE, health_parse_interval, .era = REQUIREMENTS_APPLICATIONS},
+    [XFLEET_HEALTH_TIMEOUT] =
+        {"HealthTimeoutSec", NULL, XFLEET_LINE, health_parse_timeout, .era = REQUIREMENTS_APPLICATIONS},
+    [XFLEET_HEALTH_RETRIES] =
+        {"HealthRetries", NULL, XFLEET_LINE, health_parse_retries, .era = REQUIREMENTS_APPLICATIONS},
     [XFLEET_ANNOUNCE] =
         {"Announce", NULL, XFLEET_INSTANCE_WORDS, service_parse_announce, .era = JOBS, .is_list = true,
          .restricts = true},

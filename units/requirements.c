@@ -207,6 +207,8 @@ struct requirements *requirements_new(const struct unit_file *file, const char *
     }
     read_stop_timeout(rd.r, file);
     reservation_read_limits(&rd.r->reservation, file);
+    health_read_service(&rd.r->health, file);
+    rd.r->prepare.needed |= health_is_checked(&rd.r->health);
     job_read_service(&rd.r->job, file);
     dependencies_read(&rd.r->dependencies, file, name);
     rd.r->timer_starts = timer_starts(file, name);
@@ -238,6 +240,7 @@ void requirements_free(struct requirements *r)
         free(r->errors[i].text);
     free(r->errors);
     free(r->restrictions);
+    health_done(&r->health);
     placement_done(&r->placement);
     service_done(&r->service);
     strlist_done(&r->prepare.commands);
@@ -333,6 +336,8 @@ int requirements_check(const struct requirements *r, struct err *err)
             return err_set(err, -EINVAL, "%s", rules[i].text);
     if (r->error_count > 0)
         return err_set(err, -EINVAL, "%s", r->errors[0].text);
+    if (r->health.unfit != NULL)
+        return err_set(err, -EINVAL, "%s", r->health.unfit);
     code = placement_check(&r->placement, r->global, err);
     return code < 0 ? code : job_check(&r->job, r->global, err);
 }

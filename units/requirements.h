@@ -20,6 +20,7 @@
 #include "base/str.h"
 #include "units/dependencies.h"
 #include "units/file.h"
+#include "units/health/health.h"
 #include "units/job.h"
 #include "units/placement.h"
 #include "units/prepare/rules.h"
@@ -81,6 +82,7 @@ struct requirements {
     struct update_policy update;
     struct placement_rules placement;
     struct reservation reservation;
+    struct health_rules health;
     struct job_rules job;
     struct service_rules service;
     struct prepare_rules prepare;

@@ -57,11 +57,19 @@ enum unit_difference unit_difference(const struct unit_file *before, const struc
     return streq(old, new) ? UNIT_DIFFERS_OUTSIDE : UNIT_DIFFERS_INSIDE;
 }
 
+/* The checker is a process of the unit. */
+static bool checks_differ(const struct requirements *a, const struct requirements *b)
+{
+    _cleanup_(freep) char *x = health_arguments(&a->health), *y = health_arguments(&b->health);
+
+    return !streq(x, y);
+}
+
 bool unit_needs_restart(const char *name, const struct unit_file *before, const struct unit_file *after)
 {
     _cleanup_(requirements_freep) struct requirements *old = requirements_new(before, name),
                                                       *new = requirements_new(after, name);
 
-    return unit_name_restarts(name) &&
-           ((old->stop_ms == 0 && new->stop_ms > 0) || unit_difference(before, after) == UNIT_DIFFERS_INSIDE);
+    return unit_name_restarts(name) && ((old->stop_ms == 0 && new->stop_ms > 0) || checks_differ(old, new) ||
+                                        unit_difference(before, after) == UNIT_DIFFERS_INSIDE);
 }

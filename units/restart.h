@@ -15,6 +15,6 @@ enum unit_difference {
 
 enum unit_difference unit_difference(const struct unit_file *before, const struct unit_file *after);
 
-/* Whether a running unit is restarted for the new file: it differs inside and is no target or slice, or it
- * gets OnDisconnect=stop and must run under a lease. */
+/* Whether a running unit is restarted for the new file: it differs inside and is no target or slice, its
+ * health check changes, or it gets OnDisconnect=stop and must run under a lease. */
 bool unit_needs_restart(const char *name, const struct unit_file *before, const struct unit_file *after);

@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/str.h"
 #include "units/files/path_warnings.h"
+#include "units/health/warning.h"
 #include "units/name.h"
 #include "units/options.h"
 #include "units/requirements.h"
@@ -542,10 +543,12 @@ static void check_elsewhere(struct finder *f, size_t index)
     }
 }
 
-static void check_path(struct finder *f, const struct unit_option *option)
+/* For warnings that have a file of their own. */
+static void check_with(struct finder *f, const struct unit_option *option,
+                       char *(*find)(const struct unit_file *, const struct unit_option *, const char **))
 {
     const char *suggestion = NULL;
-    char *what = path_warning(f->file, option, &suggestion);
+    char *what = find(f->file, option, &suggestion);
 
     if (what != NULL)
         warn(f, option, what, xstrdup(suggestion));
@@ -583,7 +586,8 @@ void unit_warnings_find(const struct unit_file *file, const char *name, struct u
             check_option(&f, kind, option);
         else
             check_unknown(&f, option);
-        check_path(&f, option);
+        check_with(&f, option, path_warning);
+        check_with(&f, option, health_warning);
     }
     free(f.example);
 }

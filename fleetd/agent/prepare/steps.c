@@ -4,10 +4,12 @@
 #include "fleetd/agent/prepare/steps.h"
 
 #include "base/cleanup.h"
+#include "fleetd/agent/health/step.h"
 #include "fleetd/agent/prepare/command.h"
 
 /* ExecPrepare= comes after the steps whose results it may use. */
 static const struct prepare_step *const steps[] = {
+    &health_step,
     &prepare_command_step,
 };
 

@@ -115,6 +115,8 @@ class Cluster:
             host.install(DATA / "fleet-mask-guard.service", "/etc/systemd/system/fleet-mask-guard.service", 0o644)
         if (build / "fleetd/fleet-job-done").exists():  # Versions before 2.6 have none.
             host.install(build / "fleetd/fleet-job-done", f"{helpers_directory(build)}/fleet-job-done")
+        if (build / "fleetd/fleet-health").exists():  # Versions before 2.9 have none.
+            host.install(build / "fleetd/fleet-health", f"{helpers_directory(build)}/fleet-health")
         if (build / "fleetd/fleet-pipe").exists():  # Versions before 2.8 have none.
             host.install(build / "fleetd/fleet-pipe", "/usr/libexec/fleet-pipe")
             for name in ("fleet-pipe@.service", "fleet-pipe-once@.service"):

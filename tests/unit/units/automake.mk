@@ -1,6 +1,7 @@
 UNIT_TESTS += \
 	tests/unit/units/test-calendar \
 	tests/unit/units/test-exec-line \
+	tests/unit/units/test-health \
 	tests/unit/units/test-instances \
 	tests/unit/units/test-job-warnings \
 	tests/unit/units/test-named-files \

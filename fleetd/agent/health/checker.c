@@ -1,0 +1,275 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* fleet-health checks a service for readiness and liveness (docs/design/health.md). It needs no fleetd.
+ *
+ * It is the unit's last ExecStartPost=, with the unit's user and sandbox. It returns after the first good
+ * check, and goes on in the background. When the retries have failed, it makes systemd fail the unit.
+ *
+ * It is linked statically, so it also runs in the unit's RootDirectory=. */
+#include <config.h>
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <getopt.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/str.h"
+#include "base/times.h"
+#include "fleetd/agent/health/probe.h"
+
+#define FIRST_PAUSE_MS 10u
+#define READY_PAUSE_MS 500u  /* The longest pause between checks during the start. */
+#define QUIET_START_MS 2000u /* Until then, failed checks of a starting service are not worth a line. */
+#define PROC_TEXT_MAX  1024
+
+struct checker {
+    char *url; /* With its variables replaced; NULL: none. */
+    struct health_target target;
+    char **command; /* NULL: none. */
+    uint64_t interval_ms, timeout_ms;
+    unsigned long retries;
+    bool ends_with_main; /* systemd does not end the unit's other processes. */
+    pid_t main_pid;      /* 0: the unit has no main process. */
+    int main_fd;         /* Readable when it has ended; -1: none. */
+};
+
+/* Standard error may also be a file or a socket of the service. Then nothing is written. */
+__attribute__((format(printf, 1, 2))) static void say(const char *format, ...)
+{
+    const char *stream = getenv("JOURNAL_STREAM");
+    _cleanup_(freep) char *identity = NULL, *text = NULL;
+    struct stat st;
+    va_list ap;
+
+    if (fstat(STDERR_FILENO, &st) < 0)
+        return;
+    identity = xasprintf("%llu:%llu", (unsigned long long)st.st_dev, (unsigned long long)st.st_ino);
+    if (getenv("INVOCATION_ID") != NULL && (stream == NULL || !streq(stream, identity)))
+        return;
+    va_start(ap, format);
+    text = xvasprintf(format, ap);
+    va_end(ap);
+    dprintf(STDERR_FILENO, "%s\n", text);
+}
+
+/* The protocol of sd_notify(3). libsystemd has no static library. */
+static bool notify(const char *text)
+{
+    const char *path = getenv("NOTIFY_SOCKET");
+    _cleanup_(closep) int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+
+    if (fd < 0 || path == NULL || strlen(path) >= sizeof address.sun_path)
+        return false;
+    memcpy(address.sun_path, path, strlen(path));
+    if (path[0] == '@')
+        address.sun_path[0] = '\0';
+    return sendto(fd, text, strlen(text), MSG_NOSIGNAL, (struct sockaddr *)&address,
+                  (socklen_t)(offsetof(struct sockaddr_un, sun_path) + strlen(path))) >= 0;
+}
+
+/* ---- checking ---- */
+
+/* Returns NULL if all checks pass. Otherwise the caller owns the reason. */
+static char *check(const struct checker *c)
+{
+    struct err err;
+
+    if (c->url != NULL && probe_target(&c->target, c->timeout_ms, &err) < 0)
+        return xasprintf("%s: %s", c->url, err.text);
+    if (c->command != NULL && probe_command(c->command, c->timeout_ms, &err) < 0)
+        return xasprintf("%s: %s", c->command[0], err.text);
+    return NULL;
+}
+
+/* Waits, and returns early and true if the main process has ended. */
+static bool main_ends_within(const struct checker *c, uint64_t ms)
+{
+    struct pollfd item = {.fd = c->main_fd, .events = POLLIN};
+
+    return poll(&item, 1, (int)ms) > 0 || (c->main_pid > 0 && kill(c->main_pid, 0) < 0 && errno == ESRCH);
+}
+
+/* TimeoutStartSec= limits the wait. systemd waits for this program even if the main process has ended. */
+static bool await_readiness(const struct checker *c)
+{
+    const uint64_t begin = now_ms();
+    _cleanup_(freep) char *said = NULL;
+
+    for (uint64_t pause = FIRST_PAUSE_MS;; pause = pause < READY_PAUSE_MS ? pause + pause / 2 : pause) {
+        _cleanup_(freep) char *reason = check(c);
+
+        if (reason == NULL)
+            return !main_ends_within(c, 0);
+        if (now_ms() - begin >= QUIET_START_MS && (said == NULL || !streq(said, reason))) {
+            say("Waiting for the health check to pass: %s", reason);
+            free(said);
+            said = TAKE_PTR(reason);
+        }
+        if (main_ends_within(c, pause))
+            return false;
+    }
+}
+
+static void fail_unit(const struct checker *c, const char *reason)
+{
+    _cleanup_(freep) char *message = xasprintf("STATUS=Health check failed: %s\nWATCHDOG=trigger", reason);
+
+    /* systemd finds the sender's unit by its process, so the process must still be there. */
+    if (notify(message)) {
+        main_ends_within(c, c->timeout_ms + 10000);
+    } else if (c->main_pid > 0) {
+        say("Killing the service, because its sandbox blocks notifications to systemd");
+        kill(c->main_pid, SIGKILL);
+    }
+}
+
+/* Pauses vary by a tenth, and the first one by a half, so that replicas do not fail at the same moment. */
+static uint64_t vary(uint64_t ms, unsigned divisor)
+{
+    return ms - ms / divisor + arc4random_uniform((uint32_t)(2 * (ms / divisor) + 1));
+}
+
+static void watch_liveness(struct checker *c)
+{
+    unsigned long failures = 0;
+
+    for (uint64_t pause = vary(c->interval_ms, 2);; pause = vary(c->interval_ms, 10)) {
+        _cleanup_(freep) char *reason = NULL;
+
+        if (main_ends_within(c, pause)) {
+            if (c->ends_with_main)
+                return;
+            c->main_pid = 0; /* Either systemd ends this program now, or the unit has a new main process. */
+            c->main_fd = -1;
+            continue;
+        }
+        reason = check(c);
+        if (reason == NULL) {
+            if (failures > 0)
+                say("Health check passes again");
+            failures = 0;
+        } else if (!main_ends_within(c, 0)) {
+            say("Health check failed (%lu of %lu): %s", ++failures, c->retries, reason);
+            if (failures == c->retries) {
+                fail_unit(c, reason);
+                return;
+            }
+        }
+    }
+}
+
+/* ---- --stop ---- */
+
+static bool read_proc(const char *pid, const char *name, char ret[static PROC_TEXT_MAX])
+{
+    _cleanup_(freep) char *path = xasprintf("/proc/%s/%s", pid, name);
+    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
+    const ssize_t size = fd < 0 ? -1 : read(fd, ret, PROC_TEXT_MAX - 1);
+
+    ret[size > 0 ? size : 0] = '\0';
+    return size > 0;
+}
+
+static bool is_like_self(const char *pid, const char *name)
+{
+    char own[PROC_TEXT_MAX], other[PROC_TEXT_MAX];
+
+    return read_proc(pid, name, other) && read_proc("self", name, own) && streq(own, other);
+}
+
+/* Ends the unit's checker, so that it does not take a slow stop for a failure. */
+static int stop_checker(void)
+{
+    DIR *proc = opendir("/proc");
+    const struct dirent *entry;
+
+    if (proc == NULL)
+        return EXIT_FAILURE;
+    while ((entry = readdir(proc)) != NULL) {
+        const pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
+
+        if (pid > 1 && pid != getpid() && is_like_self(entry->d_name, "comm") &&
+            is_like_self(entry->d_name, "cgroup"))
+            kill(pid, SIGKILL);
+    }
+    closedir(proc);
+    return EXIT_SUCCESS;
+}
+
+/* ---- the start ---- */
+
+static int set_url(struct checker *c, const char *url, struct err *err)
+{
+    const int r = health_target_expand(url, getenv, &c->url, err);
+    const char *problem = r == 0 ? health_target_parse(c->url, &c->target) : NULL;
+
+    return problem != NULL ? err_set(err, -EINVAL, "%s: %s", c->url, problem) : r;
+}
+
+static int parse_arguments(struct checker *c, int argc, char **argv, struct err *err)
+{
+    static const struct option options[] = {
+        {"url", required_argument, NULL, 'u'},     {"interval", required_argument, NULL, 'i'},
+        {"timeout", required_argument, NULL, 't'}, {"retries", required_argument, NULL, 'r'},
+        {"end-with-main", no_argument, NULL, 'e'}, {0},
+    };
+    int option, r = 0;
+
+    while (r == 0 && (option = getopt_long(argc, argv, "+", options, NULL)) != -1)
+        switch (option) {
+        case 'u': r = set_url(c, optarg, err); break;
+        case 'i': r = duration_parse(optarg, &c->interval_ms, err); break;
+        case 't': r = duration_parse(optarg, &c->timeout_ms, err); break;
+        case 'r': c->retries = strtoul(optarg, NULL, 10); break;
+        case 'e': c->ends_with_main = true; break;
+        default: r = err_set(err, -EINVAL, "unknown option");
+        }
+    c->command = optind < argc ? argv + optind : NULL;
+    if (r == 0 && (c->interval_ms == 0 || c->timeout_ms == 0 || c->retries == 0 || (!c->url && !c->command)))
+        return err_set(err, -EINVAL, "arguments are missing; see HealthCheck= in fleet.unit(5)");
+    return r;
+}
+
+int main(int argc, char **argv)
+{
+    static struct checker c = {.main_fd = -1};
+    struct err err;
+    pid_t pid;
+
+    if (argc == 2 && streq(argv[1], "--stop"))
+        return stop_checker();
+    if (parse_arguments(&c, argc, argv, &err) < 0) {
+        say("Cannot run the health check: %s", err.text);
+        return EXIT_FAILURE;
+    }
+    c.main_pid = (pid_t)strtol(getenv("MAINPID") ?: "0", NULL, 10);
+    if (c.main_pid > 0)
+        c.main_fd = (int)syscall(SYS_pidfd_open, c.main_pid, 0);
+    if (!await_readiness(&c)) {
+        say("The service exited before its health check passed");
+        return EXIT_FAILURE;
+    }
+    pid = fork();
+    if (pid < 0)
+        say("Cannot run the health check in the background: %s", strerror(errno));
+    if (pid != 0)
+        return pid < 0 ? EXIT_FAILURE : EXIT_SUCCESS;
+    /* "systemctl kill" and many reload commands signal all processes of the unit. */
+    signal(SIGHUP, SIG_IGN);
+    signal(SIGUSR1, SIG_IGN);
+    signal(SIGUSR2, SIG_IGN);
+    watch_liveness(&c);
+    return EXIT_SUCCESS;
+}

@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/health/step.h"
+
+#include "base/cleanup.h"
+
+#define CHECKER       LIBEXEC_DIR "/fleet-health"
+#define BOUND_CHECKER "/run/fleet-health" /* In a root of the unit's own, /run is writable for systemd. */
+
+static const char *option(const struct unit_file *file, const char *name)
+{
+    return unit_file_last(file, "Service", name);
+}
+
+static bool is_set(const struct unit_file *file, const char *name)
+{
+    return option(file, name)[0] != '\0';
+}
+
+static bool applies(const struct revision *revision)
+{
+    return health_is_checked(&revision->requirements->health);
+}
+
+/* Returns the checker's path within the unit's sandbox. */
+static const char *make_checker_reachable(const struct unit_file *file, struct written_unit *unit)
+{
+    const bool has_own_root =
+        is_set(file, "RootDirectory") || is_set(file, "RootImage") || is_set(file, "TemporaryFileSystem");
+
+    if (has_own_root)
+        written_unit_add(unit, "Service", "BindReadOnlyPaths", CHECKER ":" BOUND_CHECKER);
+    if (is_set(file, "NoExecPaths"))
+        written_unit_add(unit, "Service", "ExecPaths", "%s", has_own_root ? "+" BOUND_CHECKER : CHECKER);
+    return has_own_root ? BOUND_CHECKER : CHECKER;
+}
+
+static void write_unit(const struct preparation *p, const void *state, struct written_unit *unit)
+{
+    const struct unit_file *file = p->revision.file;
+    _cleanup_(freep) char *arguments = health_arguments(&p->revision.requirements->health);
+    const char *checker = make_checker_reachable(file, unit), *mode = option(file, "KillMode");
+    const bool spares_checker = streq(mode, "process") || streq(mode, "none");
+
+    written_unit_add(unit, "Service", "ExecStartPost", "%s%s %s", checker,
+                     spares_checker ? " --end-with-main" : "", arguments);
+    written_unit_add(unit, "Service", "NotifyAccess", "all");
+    /* Usually the checker gets SIGTERM as the first step of a stop. */
+    if (spares_checker || streq(mode, "mixed") || is_set(file, "ExecStop") || is_set(file, "KillSignal") ||
+        is_set(file, "RestartKillSignal"))
+        written_unit_add_default(unit, "Service", "ExecStop", "-%s --stop", checker);
+    if (!is_set(file, "WatchdogSec"))
+        written_unit_add_default(unit, "Service", "WatchdogSignal", "%s",
+                                 is_set(file, "KillSignal") ? option(file, "KillSignal") : "SIGTERM");
+}
+
+const struct prepare_step health_step = {.name = "health", .applies = applies, .write = write_unit};
