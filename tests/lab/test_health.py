@@ -144,7 +144,7 @@ def test_a_failed_start_says_why(cluster: Cluster) -> None:
     assert never.returncode == 1 and "500 Internal Server Error" in never.stderr, never
     path = write_unit(host, "crash", "Restart=no", "Environment=PORT=x", "TimeoutStartSec=1h", check="ExecHealthCheck=false")
     crash = cluster.ctl(host, "start", path, check=False)
-    assert crash.returncode == 1 and "exited before its health check passed" in crash.stderr, crash
+    assert crash.returncode == 1 and "Main process exited, code=exited, status=1" in crash.stderr, crash
     cluster.ctl(host, "destroy", "never", "crash")
 
 

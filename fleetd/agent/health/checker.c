@@ -28,6 +28,10 @@
 #include "base/times.h"
 #include "fleetd/agent/health/probe.h"
 
+/* Priorities for the journal (sd-daemon(3)). */
+#define ERROR   "<3>"
+#define WARNING "<4>"
+
 #define FIRST_PAUSE_MS 10u
 #define READY_PAUSE_MS 500u  /* The longest pause between checks during the start. */
 #define QUIET_START_MS 2000u /* Until then, failed checks of a starting service are not worth a line. */
@@ -45,22 +49,51 @@ struct checker {
 };
 
 /* Standard error may also be a file or a socket of the service. Then nothing is written. */
-__attribute__((format(printf, 1, 2))) static void say(const char *format, ...)
+static bool may_write(void)
 {
     const char *stream = getenv("JOURNAL_STREAM");
-    _cleanup_(freep) char *identity = NULL, *text = NULL;
+    _cleanup_(freep) char *identity = NULL;
     struct stat st;
+
+    if (getenv("INVOCATION_ID") == NULL)
+        return true;
+    if (stream == NULL || fstat(STDERR_FILENO, &st) < 0)
+        return false;
+    identity = xasprintf("%llu:%llu", (unsigned long long)st.st_dev, (unsigned long long)st.st_ino);
+    return streq(stream, identity);
+}
+
+__attribute__((format(printf, 1, 2))) static void say(const char *format, ...)
+{
+    _cleanup_(freep) char *text = NULL;
     va_list ap;
 
-    if (fstat(STDERR_FILENO, &st) < 0)
-        return;
-    identity = xasprintf("%llu:%llu", (unsigned long long)st.st_dev, (unsigned long long)st.st_ino);
-    if (getenv("INVOCATION_ID") != NULL && (stream == NULL || !streq(stream, identity)))
-        return;
     va_start(ap, format);
     text = xvasprintf(format, ap);
     va_end(ap);
-    dprintf(STDERR_FILENO, "%s\n", text);
+    if (may_write())
+        dprintf(STDERR_FILENO, "%s\n", text);
+}
+
+/* What is written if systemd ends the start. The agent reports it as the reason of the failure. */
+static char last_words[2 * ERR_TEXT_MAX];
+static volatile sig_atomic_t last_words_size;
+
+static void say_last_words(int number)
+{
+    if (write(STDERR_FILENO, last_words, (size_t)last_words_size) < 0)
+        last_words_size = 0;
+    signal(number, SIG_DFL);
+    raise(number);
+}
+
+/* NULL: there are none. */
+static void set_last_words(const char *reason)
+{
+    last_words_size = 0;
+    if (reason != NULL && may_write())
+        last_words_size = snprintf(last_words, sizeof last_words, ERROR "Health check has not passed: %.*s\n",
+                                   ERR_TEXT_MAX, reason);
 }
 
 /* The protocol of sd_notify(3). libsystemd has no static library. */
@@ -107,9 +140,13 @@ static bool await_readiness(const struct checker *c)
     const uint64_t begin = now_ms();
     _cleanup_(freep) char *said = NULL;
 
+    signal(SIGTERM, say_last_words);
+    signal(SIGINT, say_last_words);
+    set_last_words("no result yet");
     for (uint64_t pause = FIRST_PAUSE_MS;; pause = pause < READY_PAUSE_MS ? pause + pause / 2 : pause) {
         _cleanup_(freep) char *reason = check(c);
 
+        set_last_words(reason);
         if (reason == NULL)
             return !main_ends_within(c, 0);
         if (now_ms() - begin >= QUIET_START_MS && (said == NULL || !streq(said, reason))) {
@@ -161,7 +198,9 @@ static void watch_liveness(struct checker *c)
                 say("Health check passes again");
             failures = 0;
         } else if (!main_ends_within(c, 0)) {
-            say("Health check failed (%lu of %lu): %s", ++failures, c->retries, reason);
+            failures++;
+            say("%sHealth check failed (%lu of %lu): %s", failures == c->retries ? ERROR : WARNING, failures,
+                c->retries, reason);
             if (failures == c->retries) {
                 fail_unit(c, reason);
                 return;
@@ -251,7 +290,7 @@ int main(int argc, char **argv)
     if (argc == 2 && streq(argv[1], "--stop"))
         return stop_checker();
     if (parse_arguments(&c, argc, argv, &err) < 0) {
-        say("Cannot run the health check: %s", err.text);
+        say(ERROR "Cannot run the health check: %s", err.text);
         return EXIT_FAILURE;
     }
     c.main_pid = (pid_t)strtol(getenv("MAINPID") ?: "0", NULL, 10);
@@ -263,7 +302,7 @@ int main(int argc, char **argv)
     }
     pid = fork();
     if (pid < 0)
-        say("Cannot run the health check in the background: %s", strerror(errno));
+        say(ERROR "Cannot run the health check in the background: %s", strerror(errno));
     if (pid != 0)
         return pid < 0 ? EXIT_FAILURE : EXIT_SUCCESS;
     /* "systemctl kill" and many reload commands signal all processes of the unit. */

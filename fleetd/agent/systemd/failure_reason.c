@@ -118,16 +118,25 @@ static void read_entries(sd_journal *journal, struct question *q, enum rank *bes
     }
 }
 
+/* The messages of systemd about the unit, and those of the unit's health checker. */
+static bool match_unit(sd_journal *journal, const char *unit)
+{
+    _cleanup_(freep) char *about = xasprintf("UNIT=%s", unit), *by = xasprintf("_SYSTEMD_UNIT=%s", unit);
+
+    sd_journal_flush_matches(journal);
+    return sd_journal_add_match(journal, about, 0) >= 0 && sd_journal_add_match(journal, "_UID=0", 0) >= 0 &&
+           sd_journal_add_disjunction(journal) >= 0 && sd_journal_add_match(journal, by, 0) >= 0 &&
+           sd_journal_add_match(journal, "SYSLOG_IDENTIFIER=fleet-health", 0) >= 0;
+}
+
 static void answer(sd_journal *journal, struct question *q, uint64_t deadline_us)
 {
-    _cleanup_(freep) char *match = xasprintf("UNIT=%s", q->unit);
     enum rank best = RANK_NONE;
     sd_id128_t boot;
     uint64_t now_us;
 
-    sd_journal_flush_matches(journal);
-    if (sd_journal_add_match(journal, match, 0) < 0 || sd_journal_add_match(journal, "_UID=0", 0) < 0 ||
-        sd_id128_get_boot(&boot) < 0 || sd_journal_seek_monotonic_usec(journal, boot, q->since_us) < 0)
+    if (!match_unit(journal, q->unit) || sd_id128_get_boot(&boot) < 0 ||
+        sd_journal_seek_monotonic_usec(journal, boot, q->since_us) < 0)
         return;
     for (;;) {
         read_entries(journal, q, &best);
