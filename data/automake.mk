@@ -15,6 +15,9 @@ uninstall-local:
 logindexampledir = $(docdir)/examples/logind.conf.d
 dist_logindexample_DATA = data/logind.conf.d/50-fleet.conf
 
+webhookexampledir = $(docdir)/examples
+dist_webhookexample_DATA = docs/examples/fleet-webhook.service
+
 sysusersdir = $(prefix)/lib/sysusers.d
 dist_sysusers_DATA = data/sysusers.d/fleet.conf
 catalogdir = $(prefix)/lib/systemd/catalog

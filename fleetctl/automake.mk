@@ -2,6 +2,10 @@
 noinst_LIBRARIES += fleetctl/libfleetctl.a
 fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/ctl.c fleetctl/ctl.h \
+	fleetctl/events/cursor_file.c fleetctl/events/cursor_file.h \
+	fleetctl/events/events.c \
+	fleetctl/events/output.c fleetctl/events/output.h \
+	fleetctl/events/query.c fleetctl/events/query.h \
 	fleetctl/files/attach.c fleetctl/files/attach.h \
 	fleetctl/files/local_tree.c fleetctl/files/local_tree.h \
 	fleetctl/files/stored.c fleetctl/files/stored.h \
@@ -10,6 +14,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/files/upload.c fleetctl/files/upload.h \
 	fleetctl/journal_reader.c fleetctl/journal_reader.h \
 	fleetctl/labels.c fleetctl/labels.h \
+	fleetctl/priorities.c fleetctl/priorities.h \
 	fleetctl/machine.c fleetctl/machine.h \
 	fleetctl/options.c fleetctl/options.h \
 	fleetctl/revisions.c fleetctl/revisions.h \

@@ -65,6 +65,15 @@ static const struct row {
      "show entries of this job run (see list-runs); -1 is the latest run, -2 the one before"},
     {"pager-end", 'e', BOOL, OPTION_SEARCH, FIELD(end), NULL, "show the last 1000 lines"},
     {"catalog", 'x', IGNORED_BOOL, OPTION_SEARCH, 0, NULL, NULL}, /* For "-xeu UNIT". */
+    {"kind", 0, LIST, OPTION_EVENTS, FIELD(events.kinds), "KIND,...",
+     "show these kinds: unit.crashed, machine, 'rollout.*'"},
+    {"user", 0, LIST, OPTION_EVENTS, FIELD(events.users), "NAME", "show what this user or client has done"},
+    {"after-cursor", 0, TEXT, OPTION_EVENTS, FIELD(events.after_cursor), "CURSOR",
+     "begin after the event with this cursor"},
+    {"cursor-file", 0, TEXT, OPTION_EVENTS, FIELD(events.cursor_file), "FILE",
+     "begin after the cursor in this file, and update the file"},
+    {"exec", 0, TEXT, OPTION_EVENTS, FIELD(events.exec), "COMMAND",
+     "run this shell command for each event, with JSON on stdin"},
     {"state", 0, TEXT, OPTION_STATES, FIELD(state), "STATE,...",
      "list units in these states: failed, running, ..."},
     {"label", 0, LIST, OPTION_LABEL, FIELD(labels), "KEY=VALUE",
@@ -119,6 +128,7 @@ static const struct row {
     {"ttl", 0, TEXT, OPTION_TTL, FIELD(ttl), "TIME",
      "expire after this time (default 1h for a join token, 365d for a client certificate)"},
     {"uses", 0, INT, OPTION_JOIN_TOKEN, FIELD(uses), "N", "admit at most N hosts (default: no limit)"},
+    {"use", 0, INT, OPTION_JOIN_TOKEN, FIELD(uses), "N", NULL}, /* An abbreviation from before --user. */
     {"list", 0, BOOL, OPTION_JOIN_TOKEN, FIELD(list), NULL, "list join tokens"},
     {"revoke", 0, TEXT, OPTION_JOIN_TOKEN, FIELD(revoke), "ID", "revoke this token"},
     {"rev", 0, TEXT, OPTION_JOIN_TOKEN, FIELD(revoke), "ID",
@@ -635,6 +645,9 @@ void ctl_options_done(struct ctl_options *o)
                            o->whom,
                            o->message,
                            o->if_unchanged,
+                           o->events.cursor_file,
+                           o->events.after_cursor,
+                           o->events.exec,
                            o->run.description,
                            o->run.slice,
                            o->run.uid,
@@ -651,6 +664,8 @@ void ctl_options_done(struct ctl_options *o)
     strlist_done(&o->revisions);
     strlist_done(&o->properties);
     strlist_done(&o->run.environment);
+    strlist_done(&o->events.kinds);
+    strlist_done(&o->events.users);
     strlist_done(&o->shared);
     *o = (struct ctl_options){0};
 }

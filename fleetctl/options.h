@@ -19,7 +19,7 @@
 #define OPTIONS_REQUEST_TIMEOUT_DEFAULT 10000 /* ms */
 #define OPTIONS_LINES_DEFAULT           10
 #define OPTIONS_LINES_ALL               INT_MAX /* --lines=all */
-#define OPTIONS_ROWS_MAX                128
+#define OPTIONS_ROWS_MAX                160
 
 /* Bits for struct verb's 'options' and struct ctl_options' 'used'. */
 enum option_bit {
@@ -69,6 +69,7 @@ enum option_bit {
     OPTION_VALUE = 1ull << 45,
     OPTION_PAST_RUN = 1ull << 46, /* Only journal. */
     OPTION_REVISION = 1ull << 50,
+    OPTION_EVENTS = 1ull << 60, /* Only events. */
 };
 
 enum tristate {
@@ -94,6 +95,12 @@ struct run_options {
     char *description, *slice, *uid, *gid, *nice, *working_directory;
     struct strlist environment; /* NAME or NAME=VALUE. */
     int times, parallel;        /* -1: not given. */
+};
+
+/* Of "events"; the texts are NULL if they are not given. */
+struct events_options {
+    struct strlist kinds, users;
+    char *cursor_file, *after_cursor, *exec;
 };
 
 struct ctl_options {
@@ -138,6 +145,7 @@ struct ctl_options {
     int iterations;               /* 0: not given. */
     uint64_t delay_ms;            /* 0: not given. */
     struct run_options run;
+    struct events_options events;
     uint64_t request_timeout_ms;
     uint64_t deadline_ms;         /* 0: see block_attempts. */
     uint64_t used;                /* The bits of the options on the command line. */

@@ -70,6 +70,14 @@ const struct verb verbs[] = {
      "fits on no other machine also stays, and is listed with the reason. A running service with "
      "Type=oneshot may finish until the --deadline (default 1h). \"undrain\" returns the machine to service.",
      1, ANY, "No machines given", OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_FULL, false, verb_drain},
+    {"events", VERBS_CLUSTER, "[UNIT|PATTERN...]", "Show what has happened in the cluster",
+     "Lists events of units, rollouts, machines, settings and problems, oldest first, with the user who "
+     "caused "
+     "them. Exits with 1 if events after the cursor are no longer kept; --follow warns and continues.",
+     0, ANY, NULL,
+     OPTION_LINES | OPTION_FOLLOW | OPTION_OUTPUT | OPTION_FORMAT | OPTION_SEARCH | OPTION_UNIT |
+         OPTION_MACHINE | OPTION_LABEL | OPTION_EVENTS,
+     false, verb_events},
     {"explain", VERBS_UNITS, "UNIT|PATTERN...", "Show why units are or are not on each machine", NULL, 1, ANY,
      "One unit must be provided", OPTION_FULL | OPTION_OUTPUT | OPTION_LABEL, false, verb_explain},
     {"fd-forward", VERBS_OWN, "SOCKET", "Connect stdin and stdout to a Unix socket",
@@ -288,9 +296,9 @@ static bool was_in_first_fleet(const char *name)
 static bool came_later(const char *name)
 {
     static const char *const names[] = {
-        "apply",       "diff",  "history",   "kill",   "list-rollouts", "list-runs",  "list-services",
-        "list-timers", "pause", "rebalance", "reload", "reset-failed",  "resolve",    "resume",
-        "rollback",    "run",   "scale",     "show",   "top",           "try-restart"};
+        "apply",         "diff",        "events", "history",   "kill",   "list-rollouts", "list-runs",
+        "list-services", "list-timers", "pause",  "rebalance", "reload", "reset-failed",  "resolve",
+        "resume",        "rollback",    "run",    "scale",     "show",   "top",           "try-restart"};
 
     return STR_INDEX(names, name) >= 0;
 }

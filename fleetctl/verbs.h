@@ -56,6 +56,7 @@ verb_run verb_demote;
 verb_run verb_destroy;
 verb_run verb_diff;
 verb_run verb_drain;
+verb_run verb_events;
 verb_run verb_explain;
 verb_run verb_fd_forward;
 verb_run verb_help;

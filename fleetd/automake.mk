@@ -84,6 +84,9 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/api.c fleetd/api/api.h \
 	fleetd/api/authorize.c fleetd/api/authorize.h \
 	fleetd/api/discovery_document.c \
+	fleetd/api/events/cursor.c fleetd/api/events/cursor.h \
+	fleetd/api/events/events.c fleetd/api/events/events.h \
+	fleetd/api/events/filter.c fleetd/api/events/filter.h \
 	fleetd/api/files/check.c fleetd/api/files/check.h \
 	fleetd/api/files/small_files.c \
 	fleetd/api/labels.c fleetd/api/labels.h \
@@ -256,6 +259,8 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/checked_report.c fleetd/scheduler/checked_report.h \
 	fleetd/scheduler/checked_report_fields.h \
 	fleetd/scheduler/effects.c fleetd/scheduler/effects.h \
+	fleetd/scheduler/events/crashes.c fleetd/scheduler/events/crashes.h \
+	fleetd/scheduler/events/notes.c fleetd/scheduler/events/notes.h \
 	fleetd/scheduler/gate.c fleetd/scheduler/gate.h \
 	fleetd/scheduler/machine_budget.c fleetd/scheduler/machine_budget.h \
 	fleetd/scheduler/machine_reasons.c fleetd/scheduler/machine_reasons.h \

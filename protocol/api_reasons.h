@@ -18,6 +18,9 @@
  * that are not active, separated by spaces. */
 #define API_REASON_REPLICAS_DOWN "replicas-down"
 
+/* With status 410. The reader of /events has missed some; "detail" is the cursor with which it can go on. */
+#define API_REASON_EVENTS_MISSED "events-missed"
+
 /* fleetctl before 2.7.0 reads these parts of a message instead of the reason, so they must stay. */
 #define API_NO_LEADER_PREFIX "no leader: "
 #define API_DESTROYED_PREFIX "unit does not exist: "

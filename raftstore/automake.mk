@@ -49,6 +49,7 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/clients.c raftstore/registry/clients.h \
 	raftstore/registry/contents.c raftstore/registry/contents.h \
 	raftstore/registry/copies.c raftstore/registry/copies.h \
+	raftstore/registry/event_kinds.c raftstore/registry/event_kinds.h \
 	raftstore/registry/events.c raftstore/registry/events.h \
 	raftstore/registry/feature_level.c raftstore/registry/feature_level.h \
 	raftstore/registry/file_state.h \
@@ -57,6 +58,7 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/machines.c \
 	raftstore/registry/new_history.c \
 	raftstore/registry/peers.c raftstore/registry/peers.h \
+	raftstore/registry/problems.c raftstore/registry/problems.h \
 	raftstore/registry/record_runs.c \
 	raftstore/registry/registry.c raftstore/registry/registry.h \
 	raftstore/registry/replicas.c raftstore/registry/replicas.h \

@@ -81,6 +81,7 @@ tests_sim_test_sim_SOURCES = \
 	tests/sim/swarm/files.c \
 	tests/sim/swarm/law-commands.c \
 	tests/sim/swarm/law-copies.c \
+	tests/sim/swarm/law-events.c \
 	tests/sim/swarm/law-leader.c \
 	tests/sim/swarm/law-revisions.c \
 	tests/sim/swarm/law-runs.c \

@@ -75,9 +75,8 @@ static char *field_text(const json_t *entry, const char *name)
     return xstrdup(json_string_value(value));
 }
 
-static void print_time(const json_t *entry, enum output_mode mode)
+void journal_line_print_time(uint64_t usec, enum output_mode mode)
 {
-    const uint64_t usec = journal_line_usec(entry);
     const time_t seconds = (time_t)(usec / 1000000);
     const unsigned rest = (unsigned)(usec % 1000000);
     struct tm tm = {0};
@@ -132,7 +131,7 @@ static void print_short(const json_t *entry, enum output_mode mode)
         name = field_plain(entry, "_COMM");
     if (pid == NULL)
         pid = field_plain(entry, "SYSLOG_PID");
-    print_time(entry, mode);
+    journal_line_print_time(journal_line_usec(entry), mode);
     printf(" %s %s", host != NULL ? host : "-", name != NULL ? name : "unknown");
     if (pid != NULL)
         printf("[%s]", pid);

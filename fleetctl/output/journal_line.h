@@ -12,5 +12,8 @@
  * has several lines. OUTPUT_TEXT means OUTPUT_SHORT. */
 void journal_line_print(const json_t *entry, enum output_mode mode);
 
+/* Prints the time with which a line begins. */
+void journal_line_print_time(uint64_t usec, enum output_mode mode);
+
 /* The entry's time in microseconds since 1970; 0: unknown. */
 uint64_t journal_line_usec(const json_t *entry);

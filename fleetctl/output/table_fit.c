@@ -3,7 +3,9 @@
 
 #include "fleetctl/output/table_fit.h"
 
+#include <stdint.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
@@ -50,15 +52,34 @@ size_t table_fit_width(const struct table *t)
     return least_width(t, widths);
 }
 
-/* Takes a character from the widest column before the last one. Returns false if none has one to give. */
-static bool narrow(const struct table *t, size_t *widths)
+static bool is_time(const char *cell)
 {
-    size_t widest = 0;
+    struct tm tm;
+    const char *end = strptime(cell, "%Y-%m-%d %H:%M:%S", &tm);
 
-    for (size_t i = 1; i + 1 < t->column_count; i++)
-        if (widths[i] >= widths[widest])
+    return end != NULL && *end == '\0';
+}
+
+/* Which columns have times. These are not cut, because they differ most at their ends. The caller owns the
+ * array. */
+static bool *find_times(const struct table *t)
+{
+    bool *has_times = xcalloc(t->column_count, sizeof *has_times);
+
+    for (size_t i = 0; i < t->cells.count; i++)
+        has_times[i % t->column_count] = has_times[i % t->column_count] || is_time(t->cells.items[i]);
+    return has_times;
+}
+
+/* Takes a character from the widest column before the last one. Returns false if none has one to give. */
+static bool narrow(const struct table *t, size_t *widths, const bool *has_times)
+{
+    size_t widest = SIZE_MAX;
+
+    for (size_t i = 0; i + 1 < t->column_count; i++)
+        if (!has_times[i] && (widest == SIZE_MAX || widths[i] >= widths[widest]))
             widest = i;
-    if (t->column_count < 2 || widths[widest] <= CUT_MIN)
+    if (widest == SIZE_MAX || widths[widest] <= CUT_MIN)
         return false;
     widths[widest]--;
     return true;
@@ -106,11 +127,12 @@ static void add_wrapped(struct strbuf *b, const char *cell, size_t indent, size_
 char *table_fit(const struct table *t, size_t width, bool *ret_cut)
 {
     _cleanup_(freep) size_t *widths = measure(t);
+    _cleanup_(freep) bool *has_times = find_times(t);
     struct strbuf b = {0};
     size_t indent;
 
     *ret_cut = false;
-    while (least_width(t, widths) > width && narrow(t, widths))
+    while (least_width(t, widths) > width && narrow(t, widths, has_times))
         *ret_cut = true;
     indent = indent_of(t, widths);
     for (size_t i = 0; i < t->cells.count; i++)

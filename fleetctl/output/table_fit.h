@@ -12,5 +12,5 @@ size_t table_fit_width(const struct table *t);
 
 /* Returns the table with two spaces between columns, in at most 'width' columns if that leaves each cell a
  * few characters. The last column is wrapped. If that is not enough, the widest others are cut, end in "…",
- * and *ret_cut is set. The caller owns the text. */
+ * and *ret_cut is set. Times are never cut. The caller owns the text. */
 char *table_fit(const struct table *t, size_t width, bool *ret_cut);

@@ -15,6 +15,7 @@
 #include "fleetctl/machine.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/output/timestamp.h"
+#include "fleetctl/priorities.h"
 #include "fleetctl/verbs.h"
 #include "protocol/limits.h"
 #include "units/name.h"
@@ -124,35 +125,6 @@ static int find_units(struct journal *j, const struct strlist *args)
     return CTL_EXIT_DONE;
 }
 
-/* Parses "err" or "3", this priority and more serious ones, or a range "warning..err". Bit N of *ret
- * stands for priority N. */
-static int parse_priorities(const char *text, unsigned *ret, struct err *err)
-{
-    static const char *const names[] = {"emerg",   "alert",  "crit", "err",
-                                        "warning", "notice", "info", "debug"};
-    const char *dots = strstr(text, "..");
-    _cleanup_(freep) char *first = dots != NULL ? xstrndup(text, (size_t)(dots - text)) : NULL;
-    const char *const words[] = {first != NULL ? first : "0", dots != NULL ? dots + 2 : text};
-    unsigned ends[2], low;
-
-    for (size_t i = 0; i < 2; i++) {
-        for (ends[i] = 0; ends[i] < ARRAY_SIZE(names); ends[i]++)
-            if (streq(names[ends[i]], words[i]) ||
-                (words[i][0] == (char)('0' + ends[i]) && words[i][1] == '\0'))
-                break;
-        if (ends[i] == ARRAY_SIZE(names))
-            return err_set(err, -EINVAL,
-                           "--priority: \"%s\" is not a priority (use emerg, alert, crit, err, warning, "
-                           "notice, info, debug, 0 to 7, or a range such as err..info)",
-                           text);
-    }
-    low = ends[0] < ends[1] ? ends[0] : ends[1];
-    *ret = 0;
-    for (unsigned i = low; i <= ends[0] + ends[1] - low; i++)
-        *ret |= 1u << i;
-    return 0;
-}
-
 static int add_moment(json_t *search, const char *key, const char *option, const char *text, struct err *err)
 {
     uint64_t usec;
@@ -195,7 +167,7 @@ static int read_search(struct journal *j, bool all, struct err *err)
     if (r == 0)
         r = add_moment(j->search, "untilUsec", "--until", o->until, err);
     if (r == 0 && o->priority != NULL)
-        r = parse_priorities(o->priority, &priorities, err);
+        r = priorities_parse(o->priority, &priorities, err);
     json_object_set_new(j->search, "priorities", json_integer(priorities));
     return r;
 }

@@ -69,6 +69,7 @@ struct agent_report {
     const char *skipped;          /* The condition for which systemd has skipped the start, or "". */
     uint64_t run;                 /* The first bytes of systemd's InvocationID; 0: unknown. */
     uint32_t restarts;            /* By Restart=. */
+    const char *last_exit;        /* "exit status 1", "signal SEGV"; NULL or "": unknown. */
     uint64_t restarted_wall_ms;   /* The latest of them; 0: unknown. */
     const struct agent_run *runs; /* Those that have ended, and that the leader is yet to note. */
     size_t run_count;

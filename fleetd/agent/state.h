@@ -151,6 +151,7 @@ struct local_unit {
     uint64_t run;        /* The first bytes of systemd's InvocationID; 0: unknown. */
     uint32_t restarts;   /* systemd's NRestarts, as last signalled. */
     uint64_t restarted_wall_ms; /* When it last rose; 0: unknown. */
+    char last_exit[64];         /* How its main process has last ended; "": unknown. */
     char *skipped;              /* The condition for which systemd has skipped the start; NULL: none. */
 
     /* systemd's view of the unit. */

@@ -44,6 +44,7 @@ struct api_backend {
     void (*ask_cancel)(uint64_t id, void *data);
     /* scheduler_place(). api_placed() is called with the outcome, perhaps inside this call. */
     void (*place)(const struct scheduler_request *request, void *data);
+    void (*note)(const struct registry_event *event, void *data); /* scheduler_note_event(); may be NULL. */
 };
 
 struct api_answer {

@@ -162,6 +162,20 @@ size_t api_query_count(const struct api_request *request, const char *key)
     return count;
 }
 
+int api_query_number(const struct api_request *request, const char *key, uint64_t otherwise, uint64_t *ret,
+                     struct err *err)
+{
+    const char *text = api_query(request, key);
+
+    *ret = otherwise;
+    if (text[0] == '\0')
+        return 0;
+    if (strlen(text) > 18 || strspn(text, "0123456789") != strlen(text))
+        return err_set(err, -EINVAL, "\"%s\" must be a whole number, not \"%.40s\"", key, text);
+    *ret = strtoull(text, NULL, 10);
+    return 0;
+}
+
 uint64_t api_time_left_ms(const struct api_request *request, uint64_t asked_ms)
 {
     return asked_ms > request->waited_ms ? asked_ms - request->waited_ms : 0;
@@ -426,6 +440,8 @@ void api_propose(struct api_request *request, Fleet__Command *command,
         if (command->body_case == FLEET__COMMAND__BODY_CHANGE_ROLLOUTS)
             command->change_rollouts->user = user;
     }
+    if (registry_level(api_registry(request)) >= FEATURE_LEVEL_EVENTS)
+        command->user = user;
     command->format = COMMAND_FORMAT;
     if (request->has_request_id)
         command->request_id = (ProtobufCBinaryData){.len = REQUEST_ID_SIZE, .data = request->request_id};
@@ -442,6 +458,17 @@ void api_propose(struct api_request *request, Fleet__Command *command,
     ticket = ticket_new(request);
     ticket->turn = TAKE_PTR(request->turn);
     request->api->backend.propose(command, on_proposed, ticket, request->api->data);
+}
+
+void api_note_event(const struct api_request *request, enum registry_event_kind kind, const char *unit,
+                    const char *reason)
+{
+    _cleanup_(freep) char *user = api_describe_user(request);
+    const struct registry_event event = {
+        .kind = kind, .unit = (char *)unit, .user = user, .reason = (char *)reason};
+
+    if (request->api->backend.note != NULL)
+        request->api->backend.note(&event, request->api->data);
 }
 
 /* ---- reads ---- */

@@ -45,6 +45,7 @@ struct api_turn_queue;
 struct api_backup;
 struct api_cluster_pages;
 struct api_cluster_wait;
+struct api_events_read;
 struct api_hosts;
 struct api_pipe;
 struct api_wait;
@@ -132,6 +133,7 @@ struct api {
     struct api_hosts *following; /* Requests that follow a journal. */
     struct api_pipe *pipes;      /* Open exchanges with the pipes of jobs. */
     struct api_cluster_wait *cluster_waits;
+    struct api_events_read *event_reads; /* Those that wait. */
     struct api_cluster_pages *cluster_pages;
     uint64_t cluster_pause_ms; /* Until then, no request gets a newer state that it has waited for. */
 };
@@ -144,6 +146,9 @@ const struct scheduler *api_scheduler(const struct api_request *request);
 /* The first value of a query parameter; "" if there is none. */
 const char *api_query(const struct api_request *request, const char *key);
 size_t api_query_count(const struct api_request *request, const char *key);
+/* Reads a whole number from the query. -EINVAL with a text: it is something else. */
+int api_query_number(const struct api_request *request, const char *key, uint64_t otherwise, uint64_t *ret,
+                     struct err *err);
 
 /* What is left of the time that the client wants to wait. */
 uint64_t api_time_left_ms(const struct api_request *request, uint64_t asked_ms);
@@ -189,6 +194,10 @@ char *api_describe_user(const struct api_request *request);
  * the store refuses the command, or its outcome is unknown, that is answered here. */
 void api_propose(struct api_request *request, Fleet__Command *command,
                  void (*applied)(struct api_request *request, const struct registry_result *result));
+
+/* Records an event for a request that changes nothing in the registry. 'unit' may be "". */
+void api_note_event(const struct api_request *request, enum registry_event_kind kind, const char *unit,
+                    const char *reason);
 
 /* Answers with the registry's refusal. */
 void api_answer_refused(struct api_request *request, const struct registry_result *result);

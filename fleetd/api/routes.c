@@ -95,6 +95,7 @@ static const struct route routes[] = {
     {"runs", COLLECTION, .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_runs_get}}},
     {"timers", COLLECTION, .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_timers_get}}},
     {"history", ITEM, .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_history_get}}},
+    {"events", COLLECTION, .methods = {{"GET", PKI_ROLE_VIEWER, API_WAIT, NULL, api_events_get}}},
     {"rebalance", COLLECTION,
      .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_rebalance_get},
                  {"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_rebalance_post, NULL}}},

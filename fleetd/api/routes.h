@@ -38,6 +38,9 @@ void api_clients_get(struct api_request *request);
 void api_clients_post(struct api_request *request, const Fleet__ApiRequest *message);
 void api_client_delete(struct api_request *request, const Fleet__ApiRequest *message);
 
+/* events/events.c */
+void api_events_get(struct api_request *request);
+
 /* cluster.c */
 void api_cluster_begin(struct api_request *request, const Fleet__ApiRequest *message);
 void api_cluster_get(struct api_request *request);

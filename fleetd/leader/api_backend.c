@@ -6,6 +6,7 @@
 #include "base/times.h"
 #include "fleetd/leader/effects.h"
 #include "fleetd/leader/state.h"
+#include "fleetd/scheduler/events/notes.h"
 
 static const struct registry *backend_registry(void *data)
 {
@@ -114,6 +115,13 @@ static void backend_place(const struct scheduler_request *request, void *data)
     leader_carry_out(leader, &effects);
 }
 
+static void backend_note(const struct registry_event *event, void *data)
+{
+    struct leader *leader = data;
+
+    scheduler_note_event(leader->scheduler, event);
+}
+
 const struct api_backend leader_api_backend = {
     .registry = backend_registry,
     .scheduler = backend_core,
@@ -130,4 +138,5 @@ const struct api_backend leader_api_backend = {
     .ask = backend_ask,
     .ask_cancel = backend_ask_cancel,
     .place = backend_place,
+    .note = backend_note,
 };

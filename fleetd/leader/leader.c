@@ -21,6 +21,7 @@
 #include "fleetd/leader/members.h"
 #include "fleetd/leader/sessions.h"
 #include "fleetd/leader/state.h"
+#include "fleetd/scheduler/events/notes.h"
 #include "net/identify.h"
 
 /* ---- silent hosts ---- */
@@ -104,6 +105,17 @@ void leader_tick(struct leader *leader)
 
 /* ---- leadership ---- */
 
+static void note_leadership(struct leader *leader, uint64_t term)
+{
+    _cleanup_(freep) char *reason = xasprintf("leads in term %" PRIu64, term);
+
+    scheduler_note_event(
+        leader->scheduler,
+        &(struct registry_event){.kind = EVENT_LEADER_CHANGED,
+                                 .machine_id = (char *)local_machine_member(leader->machine)->machine_id,
+                                 .reason = reason});
+}
+
 void leader_start(struct leader *leader, uint64_t term)
 {
     _cleanup_(freep) char *field = xasprintf("FLEET_TERM=%" PRIu64, term);
@@ -118,6 +130,7 @@ void leader_start(struct leader *leader, uint64_t term)
     scheduler_set_wall_clock(leader->scheduler, wall_ms(), now_ms());
     scheduler_lead(leader->scheduler, term, now_ms(), &effects);
     leader_carry_out(leader, &effects);
+    note_leadership(leader, term);
     removals_begin(leader->removals);
     do_chores(leader);
 }

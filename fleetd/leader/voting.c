@@ -13,6 +13,7 @@
 #include "fleetd/leader/members.h"
 #include "fleetd/leader/relocation.h"
 #include "fleetd/leader/state.h"
+#include "fleetd/scheduler/events/notes.h"
 #include "protocol/limits.h"
 #include "raftstore/voters.h"
 
@@ -39,8 +40,9 @@ struct voting {
     struct leader *leader;
     bool busy; /* A change of the Raft configuration is under way. */
     struct relocation *relocation;
-    uint64_t offered_ms; /* When leadership was last offered to another server; 0: never. */
-    uint64_t stepped_ms; /* When voting_step() was called last. */
+    struct registry_event *event; /* For when that change is committed; NULL: it changes no vote. */
+    uint64_t offered_ms;          /* When leadership was last offered to another server; 0: never. */
+    uint64_t stepped_ms;          /* When voting_step() was called last. */
     struct voting_wait waits[RAFT_SERVERS_MAX];
     size_t wait_count;
 
@@ -218,12 +220,22 @@ static bool trust_keepers(struct voting *voting)
 
 /* ---- steps ---- */
 
+static void end_event(struct voting *voting, bool happened)
+{
+    if (voting->event == NULL)
+        return;
+    if (happened)
+        scheduler_note_event(voting->leader->scheduler, voting->event);
+    registry_event_free(TAKE_PTR(voting->event));
+}
+
 static void on_changed(enum store_outcome outcome, const struct registry_result *result, const char *reason,
                        void *data)
 {
     struct voting *voting = data;
 
     voting->busy = false;
+    end_event(voting, outcome == STORE_APPLIED);
     if (outcome != STORE_APPLIED) {
         log_warn("A change of the voters failed (%s); retrying", reason);
     } else if (!voting->leader->stopping) {
@@ -243,12 +255,37 @@ static const char *role_text(enum server_role role)
     }
 }
 
+static const char *machine_of_server(const struct registry *registry, uint64_t server_id)
+{
+    const struct registry_removed *removed = registry_removed_server(registry, server_id);
+    size_t count;
+    const struct registry_machine *const *machines = registry_machines(registry, &count);
+
+    for (size_t i = 0; i < count; i++)
+        if (machines[i]->server_id == server_id)
+            return machines[i]->id;
+    return removed != NULL ? removed->machine_id : "";
+}
+
+static void begin_event(struct voting *voting, const struct voters_plan *plan)
+{
+    const struct store_server *server = find_server(voting, plan->server_id);
+    const bool voted = server != NULL && server->role == SERVER_VOTER;
+
+    if (voted != (plan->role == SERVER_VOTER))
+        voting->event = registry_event_copy(&(struct registry_event){
+            .kind = voted ? EVENT_VOTER_REMOVED : EVENT_VOTER_ADDED,
+            .machine_id = (char *)machine_of_server(store_registry(voting->leader->store), plan->server_id),
+            .reason = (char *)plan->why});
+}
+
 static void change(struct voting *voting, const struct voters_plan *plan)
 {
     _cleanup_(freep) char *reason = xasprintf("FLEET_REASON=%s", plan->why);
 
     log_message(LOG_INFO, log_fields(MESSAGE_VOTERS, reason), "%s %s: %s", plan->address,
                 role_text(plan->role), plan->why);
+    begin_event(voting, plan);
     voting->busy = true;
     store_change_server(voting->leader->store, plan->server_id, plan->address, plan->role, on_changed,
                         voting);
@@ -342,6 +379,7 @@ void voting_free(struct voting *voting)
 {
     if (voting == NULL)
         return;
+    end_event(voting, false);
     relocation_free(voting->relocation);
     free(voting->machines);
     free(voting->spread_by);

@@ -201,7 +201,8 @@ static int renew(const struct config *config, struct self *self, struct offline_
                  struct err *err)
 {
     struct registry_renewal renewal = {.history = {.recoveries = self->member.history.recoveries + 1},
-                                       .machine_id = self->identity.machine_id};
+                                       .machine_id = self->identity.machine_id,
+                                       .wall_ms = wall_ms()};
     struct offline_seed seed = {
         .address = self->address, .index = log->last_index, .term = log->term + 1, .registry = log->registry};
     int r;
@@ -378,7 +379,8 @@ static int make_authority(const struct config *config, const struct self *self, 
 static int write_cluster(const struct config *config, struct self *self, struct registry *registry,
                          const Fleet__Authority *authority, char **ret_aside, struct err *err)
 {
-    struct registry_renewal renewal = {.machine_id = self->identity.machine_id, .authority = authority};
+    struct registry_renewal renewal = {
+        .machine_id = self->identity.machine_id, .authority = authority, .wall_ms = wall_ms()};
     /* Not 1: libraft 0.22 takes a snapshot at index 1 for a log that others can have entry by entry, and
      * never sends it. */
     struct offline_seed seed = {.address = self->address, .index = 2, .term = 1, .registry = registry};

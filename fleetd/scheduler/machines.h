@@ -113,7 +113,8 @@ struct host {
     size_t trigger_count; /* Reports of timers, sockets and paths that are up: they start other units. */
     size_t stray_count;
     struct host_gate gate;
-    struct budget budget; /* machine_budget.h */
+    struct budget budget;                  /* machine_budget.h */
+    struct budget unit_events, own_events; /* events/notes.h */
 
     size_t open_run_count; /* Its ended runs that the registry does not have yet (runs.h). */
     struct host_run *global_runs;

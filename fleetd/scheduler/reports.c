@@ -87,6 +87,7 @@ void report_done(struct scheduler_report *report)
     free(report->error);
     free(report->skipped);
     free(report->preparing);
+    free(report->last_exit);
 }
 
 static bool text_equals(const char *kept, const char *reported, size_t max)
@@ -166,6 +167,7 @@ void report_set(struct scheduler_report *report, const Fleet__UnitReport *messag
         .restarted_wall_ms = message->restarted_wall_ms,
         .skipped = text_keep(message->skipped, REPORT_ERROR_MAX),
         .preparing = text_keep(message->preparing, REPORT_ERROR_MAX),
+        .last_exit = text_keep(message->last_exit, REPORT_WORD_MAX),
         .present_run = run_of(message),
     };
     if (message->timer == NULL)

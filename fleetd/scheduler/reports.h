@@ -31,6 +31,7 @@ struct scheduler_report {
     char *preparing; /* The progress of the preparation of a newer generation, or "". */
     uint32_t restarts;          /* By Restart=. */
     uint64_t restarted_wall_ms; /* The latest of them, by the machine's clock; 0: unknown. */
+    char *last_exit;            /* How its main process has last ended: "exit status 1"; "": unknown. */
     struct scheduler_run present_run;
     struct registry_timer timer; /* Of a timer: its last run there, */
     uint64_t timer_next_wall_ms; /* when it elapses next, */

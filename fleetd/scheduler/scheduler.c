@@ -12,6 +12,8 @@
 #include "fleetd/scheduler/discovery/index.h"
 #include "fleetd/scheduler/discovery/services.h"
 #include "fleetd/scheduler/discovery/starts.h"
+#include "fleetd/scheduler/events/crashes.h"
+#include "fleetd/scheduler/events/notes.h"
 #include "fleetd/scheduler/jobs/moves.h"
 #include "fleetd/scheduler/jobs/runs.h"
 #include "fleetd/scheduler/jobs/state.h"
@@ -41,6 +43,7 @@ struct scheduler *scheduler_new(const struct registry *registry, uint64_t ttl_ms
     scheduler->jobs = NEW0(struct jobs);
     scheduler->leases = NEW0(struct leases);
     scheduler->services = NEW0(struct services);
+    scheduler->notes = notes_new();
     scheduler->failures_due_ms = UINT64_MAX;
     scheduler->updates_due_ms = scheduler->rollouts->due_ms = scheduler->own_move_ms = UINT64_MAX;
     scheduler->handovers_due_ms = scheduler->budget_due_ms = UINT64_MAX;
@@ -69,6 +72,8 @@ void scheduler_step_down(struct scheduler *scheduler)
     scheduler_forget_own_moves(scheduler);
     service_index_clear(scheduler);
     scheduler_forget_timers(scheduler);
+    scheduler_forget_notes(scheduler);
+    scheduler_forget_crashes(scheduler);
     scheduler_forget_plan(scheduler);
     scheduler_clear_marks(scheduler);
 }
@@ -82,6 +87,7 @@ void scheduler_free(struct scheduler *scheduler)
     free(scheduler->jobs);
     free(scheduler->leases);
     free(scheduler->services);
+    free(scheduler->notes);
     free(scheduler);
 }
 
@@ -187,6 +193,7 @@ void scheduler_lead(struct scheduler *scheduler, uint64_t term, uint64_t now_ms,
     expect_machines(scheduler, now_ms);
     expect_departed(scheduler, now_ms);
     scheduler_lease_lead(scheduler);
+    scheduler_recall_crashes(scheduler);
     scheduler_pace_own_moves(scheduler);
     service_index_all(scheduler);
     scheduler_check_addresses(scheduler);
@@ -284,7 +291,7 @@ void scheduler_proposal_done(struct scheduler *scheduler, enum proposal_kind kin
                                              struct effects *out) = {
         [PROPOSAL_SCHEDULE] = scheduler_end_decision,     [PROPOSAL_ROLLOUTS] = scheduler_end_rollout_steps,
         [PROPOSAL_STARTS] = scheduler_end_starts,         [PROPOSAL_RUNS] = scheduler_end_runs,
-        [PROPOSAL_TIMER_JOBS] = scheduler_end_timer_jobs,
+        [PROPOSAL_TIMER_JOBS] = scheduler_end_timer_jobs, [PROPOSAL_NOTES] = scheduler_end_notes,
     };
 
     if (!scheduler->leads || term != scheduler->term)

@@ -98,6 +98,8 @@ struct scheduler {
     struct jobs *jobs;         /* jobs/state.h */
     struct leases *leases;     /* liveness/leases.h */
     struct services *services; /* discovery/index.h */
+    struct notes *notes;       /* events/notes.h */
+    struct crashes *crashes;   /* events/crashes.h */
 };
 
 /* What this host's clock counts at most while another host's clock counts 'ms': the clocks of two hosts

@@ -7,6 +7,7 @@
 #include "fleetd/scheduler/discovery/addresses.h"
 #include "fleetd/scheduler/discovery/services.h"
 #include "fleetd/scheduler/discovery/starts.h"
+#include "fleetd/scheduler/events/notes.h"
 #include "fleetd/scheduler/gate.h"
 #include "fleetd/scheduler/jobs/dependents.h"
 #include "fleetd/scheduler/jobs/moves.h"
@@ -171,6 +172,7 @@ void scheduler_end_turn(struct scheduler *scheduler, uint64_t now_ms, struct eff
     for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
         strlist_add(&effects_add(out, EFFECT_SETTLED)->names, mark->unit);
     announce_all_called(scheduler, out);
+    scheduler_propose_notes(scheduler, out);
     scheduler_clear_marks(scheduler);
 }
 
@@ -196,6 +198,7 @@ uint64_t scheduler_deadline_ms(const struct scheduler *scheduler)
     deadline_ms = earlier_ms(deadline_ms, scheduler_timer_jobs_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_services_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_starts_deadline_ms(scheduler));
+    deadline_ms = earlier_ms(deadline_ms, scheduler_notes_deadline_ms(scheduler));
     if (!scheduler->plan_wanted)
         deadline_ms = earlier_ms(deadline_ms, scheduler->own_move_ms);
     deadline_ms = earlier_ms(deadline_ms, scheduler_lease_deadline_ms(scheduler));

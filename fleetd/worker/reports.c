@@ -75,6 +75,7 @@ static Fleet__UnitReport *report_message(const struct agent_report *report)
     message->gone = report->gone;
     message->run = report->run;
     message->restarts = report->restarts;
+    message->last_exit = xstrdup(report->last_exit != NULL ? report->last_exit : "");
     message->restarted_wall_ms = report->restarted_wall_ms;
     message->skipped = xstrdup(report->skipped);
     message->n_ended_runs = report->run_count;

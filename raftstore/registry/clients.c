@@ -83,6 +83,8 @@ int registry_apply_add_client(struct registry *registry, const Fleet__ClientCert
                                "there are %u valid client certificates already: revoke some", CLIENTS_MAX);
     client = add(registry, command);
     client->issued_wall_ms = wall_ms;
+    registry_note(registry, EVENT_CERTIFICATE_ISSUED, "", "", "client %s, serial number %s", client->name,
+                  client->serial);
     if (request_id->len == REQUEST_ID_SIZE)
         memcpy(client->request_id, request_id->data, REQUEST_ID_SIZE);
     registry->version++;
@@ -105,6 +107,7 @@ int registry_apply_revoke_client(struct registry *registry, const Fleet__RevokeC
     if (!any)
         return registry_refuse(registry, -ENOENT, "no client certificate has the serial number or name %s",
                                command->which);
+    registry_note(registry, EVENT_CERTIFICATE_REVOKED, "", "", "%s", command->which);
     registry->version++;
     return 0;
 }

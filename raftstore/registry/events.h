@@ -1,36 +1,70 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What has happened to units: who started or stopped them, where they were placed, when and why. The registry
- * keeps the latest events of all units together. Pure. */
+/* What has happened in the cluster, in order, and who wanted it (docs/design/events.md). Pure.
+ *
+ * All events share one sequence of numbers. They are kept in two rings, so that many jobs do not displace the
+ * loss of a machine. The ring of the cluster has two queues, so that hosts do not displace what users did.
+ *
+ * Below FEATURE_LEVEL_EVENTS there is only the history of units, without numbers. */
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
-#define REGISTRY_EVENTS_MAX 10000u
+#include "raftstore/registry/event_kinds.h"
+
+#define REGISTRY_EVENTS_MAX         10000u /* Events of units. */
+#define REGISTRY_CLUSTER_EVENTS_MAX 2000u  /* All others. Each of their queues is sure of one half. */
+#define EVENT_REASON_MAX            512u   /* In bytes. A longer text is cut. */
+#define EVENT_USER_MAX              256u
 
 struct registry;
 
-enum registry_event_kind {
-    EVENT_STARTED,
-    EVENT_STOPPED,
-    EVENT_UNLOADED,
-    EVENT_RESTARTED,
-    EVENT_SCALED,
-    EVENT_PLACED,
-    EVENT_UNPLACED,
-    EVENT_DESTROYED, /* Of a unit that may exist again. */
-    EVENT_KIND_COUNT,
+enum event_queue_id {
+    EVENT_QUEUE_UNITS,
+    EVENT_QUEUE_AUDIT,   /* Other events that have a user. */
+    EVENT_QUEUE_CLUSTER, /* The rest. */
+    EVENT_QUEUE_COUNT,
 };
 
+/* A stored event has no NULL text. In an event that is to be added, NULL means "". */
 struct registry_event {
-    char *unit;
+    uint64_t number; /* From 1. */
     enum registry_event_kind kind;
-    uint64_t wall_ms;
-    char *machine_id; /* Where the unit was placed; "": nowhere. */
-    char *user;       /* Who wanted it; "": the leader has decided. */
-    char *reason;     /* "": none is known. */
-    struct registry_event *prev, *next;
+    enum severity severity;
+    uint64_t wall_ms; /* By the leader's clock, which may jump. Only the numbers give the order. */
+    char *unit;
+    char *machine_id;
+    char *user;                         /* Who wanted it; "": the leader has decided or seen it. */
+    char *reason;                       /* "": none is known. */
+    char *problem;                      /* The kind of the problem that has begun or ended. */
+    struct registry_event *prev, *next; /* In its queue. The first one's 'prev' is the last one. */
 };
 
-/* The oldest event; 'next' leads to the newest. NULL: there is none. */
+/* A copy whose texts are within their limits. */
+struct registry_event *registry_event_copy(const struct registry_event *what);
+void registry_event_free(struct registry_event *event);
+
+/* The oldest event of a unit; 'next' leads to the newest. NULL: there is none. */
 const struct registry_event *registry_events(const struct registry *registry);
+/* Whether the ring of units is full, so that events may have been dropped from it. */
+bool registry_events_are_full(const struct registry *registry);
+
+uint64_t registry_last_event_number(const struct registry *registry); /* 0: there is none. */
+
+/* Events that were dropped, or never recorded, are not later than this time. 0: none is missing. */
+uint64_t registry_events_kept_since_ms(const struct registry *registry);
+
+/* Whether an event after number 'after' was dropped since the last event had number 'seen'. */
+bool registry_events_dropped(const struct registry *registry, uint64_t after, uint64_t seen);
+
+/* A position between two events of all queues. It is valid until the next command. */
+struct event_reader {
+    const struct registry *registry;
+    const struct registry_event *before[EVENT_QUEUE_COUNT]; /* The last one before it; NULL: none. */
+};
+
+/* Sets the position behind event number 'after'. Takes a step for each later event. */
+void event_reader_init(struct event_reader *reader, const struct registry *registry, uint64_t after);
+/* These step over one event and return it. NULL: there is none. */
+const struct registry_event *event_reader_next(struct event_reader *reader);
+const struct registry_event *event_reader_previous(struct event_reader *reader);

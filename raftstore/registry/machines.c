@@ -126,6 +126,27 @@ static int check_machine_id(struct registry *registry, const char *id)
     return 0;
 }
 
+/* Called before the machine gets the command's values. */
+static void note_registration(struct registry *registry, const struct registry_machine *machine,
+                              const Fleet__RegisterMachine *command)
+{
+    if (!machine->registered || machine->awaited || machine->server_id != command->server_id) {
+        registry_note(registry, EVENT_MACHINE_JOINED, "", machine->id, "%s at %s%s%s", command->hostname,
+                      command->cluster_address, command->join_token[0] != '\0' ? ", with join token " : "",
+                      command->join_token);
+        return;
+    }
+    if (machine->boot_id[0] != '\0' && command->boot_id[0] != '\0' &&
+        !streq(machine->boot_id, command->boot_id))
+        registry_note(registry, EVENT_MACHINE_REBOOTED, "", machine->id, "%s", "");
+    if (!streq(machine->version, command->version))
+        registry_note(registry, EVENT_MACHINE_CHANGED, "", machine->id, "runs fleet %s", command->version);
+    if (!streq(machine->hostname, command->hostname) ||
+        !streq(machine->cluster_address, command->cluster_address))
+        registry_note(registry, EVENT_MACHINE_CHANGED, "", machine->id, "is now %s at %s", command->hostname,
+                      command->cluster_address);
+}
+
 int registry_apply_register_machine(struct registry *registry, const Fleet__RegisterMachine *command,
                                     uint64_t wall_ms)
 {
@@ -138,6 +159,7 @@ int registry_apply_register_machine(struct registry *registry, const Fleet__Regi
         return r;
     registry->version++;
     machine = registry_machine_get(registry, command->machine_id);
+    note_registration(registry, machine, command);
     registry_note_join(registry, machine, command);
     if (!machine->registered || machine->awaited) {
         machine->registered = true;
@@ -177,6 +199,7 @@ int registry_apply_remove_machine(struct registry *registry, const Fleet__Remove
     if (machine == NULL || !machine->registered)
         return registry_refuse(registry, -ENOENT, "machine %s does not exist", command->machine_id);
     registry->version++;
+    registry_note(registry, EVENT_MACHINE_REMOVED, "", machine->id, "%s", machine->hostname);
     /* Older versions do not remember removed machines, and let them register again. */
     if (registry->level >= 1)
         remember_removed(registry, machine, wall_ms);
@@ -203,8 +226,13 @@ int registry_apply_change_metadata(struct registry *registry, const Fleet__Chang
             return r;
     }
     registry->version++;
-    for (size_t i = 0; i < command->n_changes; i++)
-        registry_change_metadata(registry, command->changes[i]);
+    for (size_t i = 0; i < command->n_changes; i++) {
+        const Fleet__MetadataChange *change = command->changes[i];
+
+        registry_change_metadata(registry, change);
+        registry_note(registry, EVENT_MACHINE_CHANGED, "", change->machine_id, "metadata %s%s%s", change->key,
+                      change->remove ? " removed" : "=", change->remove ? "" : change->value);
+    }
     registry_machines_changed(registry);
     return 0;
 }
@@ -248,6 +276,35 @@ static void change_machine(struct registry *registry, const Fleet__MachineChange
     machine->lost_wall_ms = lost ? wall_ms : 0;
 }
 
+static void note_changes(struct registry *registry, const struct registry_machine *before,
+                         const struct registry_machine *after)
+{
+    static const enum registry_event_kind availabilities[] = {
+        [MACHINE_ACTIVE] = EVENT_MACHINE_UNCORDONED,
+        [MACHINE_CORDONED] = EVENT_MACHINE_CORDONED,
+        [MACHINE_DRAINING] = EVENT_MACHINE_DRAINING,
+    };
+    static const char *const votes[] = {
+        [VOTE_AUTOMATIC] = "the leader decides whether it votes",
+        [VOTE_ALWAYS] = "promoted",
+        [VOTE_NEVER] = "demoted",
+    };
+
+    if (after->availability != before->availability)
+        registry_note(registry, availabilities[after->availability], "", after->id, "%s", "");
+    if (after->vote != before->vote)
+        registry_note(registry, EVENT_VOTER_CHANGED, "", after->id, "%s", votes[after->vote]);
+    if (after->daemon_stopped && !before->daemon_stopped)
+        registry_note(registry, EVENT_MACHINE_STOPPED, "", after->id,
+                      "fleetd was stopped; its units keep running");
+    if (after->lost_confirmed && !before->lost_confirmed)
+        registry_note(registry, EVENT_MACHINE_LOST, "", after->id, "confirmed: nothing runs there any more");
+    else if (after->lost && !before->lost)
+        registry_note(registry, EVENT_MACHINE_LOST, "", after->id, "it does not answer");
+    else if (!after->lost && (before->lost || (before->daemon_stopped && !after->daemon_stopped)))
+        registry_note(registry, EVENT_MACHINE_BACK, "", after->id, "%s", "");
+}
+
 int registry_apply_change_machines(struct registry *registry, const Fleet__ChangeMachines *command,
                                    uint64_t wall_ms)
 {
@@ -258,8 +315,13 @@ int registry_apply_change_machines(struct registry *registry, const Fleet__Chang
             return r;
     }
     registry->version++;
-    for (size_t i = 0; i < command->n_changes; i++)
+    for (size_t i = 0; i < command->n_changes; i++) {
+        const struct registry_machine *machine = registry_machine(registry, command->changes[i]->machine_id);
+        const struct registry_machine before = *machine;
+
         change_machine(registry, command->changes[i], wall_ms);
+        note_changes(registry, &before, machine);
+    }
     registry_machines_changed(registry);
     return 0;
 }

@@ -54,6 +54,12 @@ void registry_renew(struct registry *registry, const struct registry_renewal *re
     HASH_FIND_STR(registry->machines, renewal->machine_id, own);
     if (own != NULL)
         begin_machine(own, renewal->server_id);
+    registry->wall_ms = renewal->wall_ms;
+    if (renewal->cluster_id != NULL)
+        registry_note(registry, EVENT_CLUSTER_RESTORED, "", renewal->machine_id, "from a backup");
+    else
+        registry_note(registry, EVENT_CLUSTER_RECOVERED, "", renewal->machine_id,
+                      "from the data of this machine");
     registry_machines_changed(registry);
     registry->changes.everything = true;
 }

@@ -19,6 +19,8 @@ static void record_run(struct registry *registry, const Fleet__Run *message)
     before = registry_run_store(&unit->runs, &run);
     if (is_current && run.result == RUN_FAILED && before != RUN_FAILED)
         unit->runs.failures++;
+    if ((run.result == RUN_FAILED || run.result == RUN_EXPIRED) && before != run.result)
+        registry_note(registry, EVENT_RUN_FAILED, unit->name, run.machine_id, "%s", run.reason);
     strlist_add(&registry->changes.units, unit->name);
     /* If the unit was placed elsewhere meanwhile, it is stopped there. */
     if (message->final && is_current && unit->desired == UNIT_STATE_LAUNCHED)

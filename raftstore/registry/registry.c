@@ -38,6 +38,7 @@ static int apply_create_cluster(struct registry *registry, const Fleet__CreateCl
     set_level(registry, command->level);
     if (command->authority != NULL)
         set_level(registry, FEATURE_LEVEL_SECURE);
+    registry_note(registry, EVENT_CLUSTER_CREATED, "", "", "with feature level %u", registry->level);
     return 0;
 }
 
@@ -65,10 +66,15 @@ static int apply_set_lease(struct registry *registry, const Fleet__SetLease *com
 
 static int apply_set_level(struct registry *registry, const Fleet__SetLevel *command)
 {
-    const bool had_copies = registry->level >= FEATURE_LEVEL_COPIES;
+    const unsigned before = registry->level;
+    const bool had_copies = before >= FEATURE_LEVEL_COPIES;
 
     registry->version++;
     set_level(registry, command->level);
+    if (before < FEATURE_LEVEL_EVENTS && registry->level >= FEATURE_LEVEL_EVENTS)
+        registry_events_begin(registry);
+    if (registry->level > before)
+        registry_note(registry, EVENT_CLUSTER_UPGRADED, "", "", "to feature level %u", registry->level);
     /* Nothing has recorded why units are without a machine, and an upgrade must not fail their rollouts. */
     for (struct registry_unit *unit = registry->units; unit != NULL && !had_copies; unit = unit->hh.next)
         registry_unit_excuse(registry, unit);
@@ -113,6 +119,7 @@ static int apply_body(struct registry *registry, const Fleet__Command *command)
                                          command->wall_ms);
     case FLEET__COMMAND__BODY_REVOKE_CLIENT:
         return registry_apply_revoke_client(registry, command->revoke_client);
+    case FLEET__COMMAND__BODY_NOTE_EVENTS: return registry_apply_note_events(registry, command->note_events);
     default:
         /* A leader proposes only commands that every host knows. So this host should not be in this
          * cluster. */
@@ -187,7 +194,9 @@ const struct registry_result *registry_apply(struct registry *registry, const vo
     earlier = has_id ? registry_request(registry, command->request_id.data) : NULL;
     if (earlier == NULL) {
         registry->wall_ms = command->wall_ms;
+        registry->user = command->user;
         registry->last.status = apply_body(registry, command);
+        registry->user = NULL;
         registry->last.version = registry->version;
         if (has_id)
             registry_request_remember(registry, command->request_id.data, &registry->last);
@@ -241,6 +250,7 @@ void registry_clear(struct registry *registry)
         registry_forget_destroyed(registry, registry->destroyed);
     strlist_done(&registry->destroyed_jobs);
     registry_events_clear(registry);
+    registry_problems_clear(registry);
     registry_security_clear(registry);
     registry_clients_clear(registry);
     registry_addresses_clear(registry);

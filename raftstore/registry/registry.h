@@ -24,6 +24,7 @@
 #include "raftstore/registry/copies.h"
 #include "raftstore/registry/events.h"
 #include "raftstore/registry/feature_level.h"
+#include "raftstore/registry/problems.h"
 #include "raftstore/registry/revisions.h"
 #include "raftstore/registry/runs.h"
 #include "raftstore/registry/servers.h"
@@ -308,6 +309,7 @@ struct registry_renewal {
      * same. */
     const uint8_t *cluster_id;
     const Fleet__Authority *authority; /* The new cluster's authority; NULL: the new cluster is insecure. */
+    uint64_t wall_ms;                  /* The present time, for the event. */
 };
 
 /* Makes the registry the beginning of a new history. Units, contents, desired states, placements, tokens,

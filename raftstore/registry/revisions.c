@@ -282,6 +282,24 @@ struct registry_revision *registry_revision_add(struct registry *registry, struc
     return revision;
 }
 
+static void note_revision(struct registry *registry, enum registry_event_kind kind,
+                          const struct registry_unit *unit, const char *reason)
+{
+    registry_note(registry, kind, unit->name, "", "revision %u%s%s", registry_newest_revision(unit)->number,
+                  reason[0] != '\0' ? ": " : "", reason);
+}
+
+static enum registry_event_kind event_of_state(enum rollout_state state)
+{
+    switch (state) {
+    case ROLLOUT_RUNNING: return EVENT_ROLLOUT_RESUMED;
+    case ROLLOUT_PAUSED: return EVENT_ROLLOUT_PAUSED;
+    case ROLLOUT_FAILED: return EVENT_ROLLOUT_FAILED;
+    case ROLLOUT_REPLACED: return EVENT_ROLLOUT_REPLACED;
+    default: return EVENT_ROLLOUT_DONE;
+    }
+}
+
 void registry_rollout_set_state(struct registry *registry, struct registry_unit *unit,
                                 enum rollout_state state, const char *reason, uint64_t wall_ms)
 {
@@ -293,6 +311,7 @@ void registry_rollout_set_state(struct registry *registry, struct registry_unit 
     if (newest->state != state) {
         newest->state = state;
         newest->changed_wall_ms = wall_ms;
+        note_revision(registry, event_of_state(state), unit, reason);
     }
     registry_set_string(&newest->reason, reason);
     strlist_done(&newest->failed);
@@ -350,6 +369,10 @@ void registry_revision_begin(struct registry *registry, struct registry_unit *un
     revision.wall_ms = revision.changed_wall_ms = wall_ms;
     revision.since = registry->version;
     registry_revision_add(registry, unit, &revision);
+    if (revision.restart == 0 || revision.content != unit->content)
+        note_revision(registry, EVENT_CHANGED, unit, revision.message);
+    if (revision.state == ROLLOUT_RUNNING)
+        note_revision(registry, EVENT_ROLLOUT_STARTED, unit, revision.message);
     registry_copies_hold_back(registry, unit);
     forget_oldest(registry, unit);
     strlist_add(&registry->changes.units, unit->name);

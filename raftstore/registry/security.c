@@ -127,6 +127,18 @@ static void issue(struct registry *registry)
     drop_unprovable_tokens(registry);
 }
 
+static const char *rotation_text(Fleet__RotationStep step)
+{
+    switch (step) {
+    case FLEET__ROTATION_STEP__ROTATION_STEP_BEGIN: return "a new certificate authority is trusted";
+    case FLEET__ROTATION_STEP__ROTATION_STEP_ISSUE:
+        return "the new certificate authority issues certificates";
+    case FLEET__ROTATION_STEP__ROTATION_STEP_FINISH:
+        return "the old certificate authority is no longer trusted";
+    default: return "the rotation was cancelled";
+    }
+}
+
 int registry_apply_rotate_authority(struct registry *registry, const Fleet__RotateAuthority *command,
                                     uint64_t wall_ms)
 {
@@ -167,6 +179,7 @@ int registry_apply_rotate_authority(struct registry *registry, const Fleet__Rota
     if (r < 0)
         return r;
     registry->version++;
+    registry_note(registry, EVENT_CERTIFICATE_ROTATED, "", "", "%s", rotation_text(command->step));
     authorities->since_wall_ms = wall_ms;
     registry->changes.machines = true;
     return 0;
@@ -237,6 +250,7 @@ int registry_apply_add_join_token(struct registry *registry, const Fleet__AddJoi
     token->expires_wall_ms = command->expires_wall_ms;
     token->uses = command->uses;
     memcpy(token->authority, registry_pinned_authority(registry)->fingerprint, sizeof token->authority);
+    registry_note(registry, EVENT_TOKEN_CREATED, "", "", "join token %s", token->id);
     registry->version++;
     return 0;
 }
@@ -249,6 +263,7 @@ int registry_apply_revoke_join_token(struct registry *registry, const Fleet__Rev
     if (token == NULL)
         return registry_refuse(registry, -ENOENT, "join token %s does not exist", command->id);
     token->revoked = true;
+    registry_note(registry, EVENT_TOKEN_REVOKED, "", "", "join token %s", token->id);
     prune_tokens(registry, wall_ms);
     registry->version++;
     return 0;

@@ -315,19 +315,6 @@ static int restore_removed(struct registry *registry, const Fleet__SnapshotRemov
     return 0;
 }
 
-static int restore_event(struct registry *registry, const Fleet__SnapshotEvent *message, struct err *err)
-{
-    if ((unsigned)message->kind >= EVENT_KIND_COUNT || registry->event_count >= REGISTRY_EVENTS_MAX)
-        return err_set(err, -EBADMSG, "the snapshot has an invalid event");
-    registry_event_add(registry, &(struct registry_event){.unit = message->unit,
-                                                          .kind = (enum registry_event_kind)message->kind,
-                                                          .wall_ms = message->wall_ms,
-                                                          .machine_id = message->machine_id,
-                                                          .user = message->user,
-                                                          .reason = message->reason});
-    return 0;
-}
-
 static int restore_authorities(struct registry *registry, const Fleet__SnapshotAuthorities *message,
                                struct err *err)
 {
@@ -355,7 +342,9 @@ static int restore_record(struct registry *registry, const Fleet__SnapshotRecord
         return restore_join_token(registry, record->join_token, err);
     case FLEET__SNAPSHOT_RECORD__RECORD_REMOVED: return restore_removed(registry, record->removed, err);
     case FLEET__SNAPSHOT_RECORD__RECORD_CLIENT: return registry_restore_client(registry, record->client, err);
-    case FLEET__SNAPSHOT_RECORD__RECORD_EVENT: return restore_event(registry, record->event, err);
+    case FLEET__SNAPSHOT_RECORD__RECORD_EVENT: return registry_restore_event(registry, record->event, err);
+    case FLEET__SNAPSHOT_RECORD__RECORD_PROBLEM:
+        return registry_restore_problem(registry, record->problem, err);
     case FLEET__SNAPSHOT_RECORD__RECORD_FILE: return registry_restore_file(registry, record->file, err);
     case FLEET__SNAPSHOT_RECORD__RECORD_ADDRESS:
         return registry_restore_address(registry, record->address, err);
@@ -410,6 +399,7 @@ static int restore_all(struct registry *registry, Fleet__SnapshotHeader *header,
     registry->version = header->version;
     registry->level = header->level;
     registry->lease_ms = header->lease_ms;
+    registry_restore_event_queues(registry, header);
     for (size_t i = 0; i < header->n_destroyed_jobs; i++)
         strlist_add(&registry->destroyed_jobs, header->destroyed_jobs[i]);
     r = restore_settings(registry, header, reader->err);
@@ -439,6 +429,8 @@ static int restore_all(struct registry *registry, Fleet__SnapshotHeader *header,
         r = restore_records(registry, reader, header->clients, FLEET__SNAPSHOT_RECORD__RECORD_CLIENT);
     if (r >= 0)
         r = restore_records(registry, reader, header->events, FLEET__SNAPSHOT_RECORD__RECORD_EVENT);
+    if (r >= 0)
+        r = restore_records(registry, reader, header->problems, FLEET__SNAPSHOT_RECORD__RECORD_PROBLEM);
     if (r >= 0)
         r = restore_records(registry, reader, header->addresses, FLEET__SNAPSHOT_RECORD__RECORD_ADDRESS);
     return r;

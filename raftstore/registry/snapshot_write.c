@@ -355,21 +355,33 @@ static void add_removed(struct strbuf *to, struct registry_removed *removed)
     add_record(to, &record);
 }
 
-/* The numbers of the kinds are the same in both enums. */
-static void add_event(struct strbuf *to, const struct registry_event *event)
+static void add_events(struct strbuf *to, const struct registry *registry)
 {
-    Fleet__SnapshotEvent message = FLEET__SNAPSHOT_EVENT__INIT;
+    struct event_reader reader = {.registry = registry}; /* Before the first event. */
+    const struct registry_event *event;
+    Fleet__SnapshotEvent message;
     Fleet__SnapshotRecord record = FLEET__SNAPSHOT_RECORD__INIT;
 
-    message.unit = event->unit;
-    message.kind = (Fleet__EventKind)event->kind;
-    message.wall_ms = event->wall_ms;
-    message.machine_id = event->machine_id;
-    message.user = event->user;
-    message.reason = event->reason;
     record.record_case = FLEET__SNAPSHOT_RECORD__RECORD_EVENT;
     record.event = &message;
-    add_record(to, &record);
+    while ((event = event_reader_next(&reader)) != NULL) {
+        registry_event_message(event, &message);
+        add_record(to, &record);
+    }
+}
+
+static void add_problems(struct strbuf *to, const struct registry *registry)
+{
+    Fleet__Problem message;
+    Fleet__SnapshotRecord record = FLEET__SNAPSHOT_RECORD__INIT;
+
+    record.record_case = FLEET__SNAPSHOT_RECORD__RECORD_PROBLEM;
+    record.problem = &message;
+    for (const struct registry_problem *problem = registry->problems; problem != NULL;
+         problem = problem->hh.next) {
+        registry_problem_message(problem, &message);
+        add_record(to, &record);
+    }
 }
 
 static void add_client(struct strbuf *to, const struct registry_client *client)
@@ -482,6 +494,7 @@ static uint8_t *make_header(const struct registry *registry, bool for_backup, co
     Fleet__Authority issuing = authority_message(&known->issuing), next = authority_message(&known->next),
                      old = authority_message(&known->old);
     _cleanup_(freep) Fleet__SnapshotUpload **uploads = fill_files(registry, for_backup, &message);
+    struct event_queue_messages event_queues;
     uint8_t sum[SHA256_DIGEST_SIZE];
 
     message.format = registry->level > 0 ? SNAPSHOT_FORMAT : 1;
@@ -505,7 +518,9 @@ static uint8_t *make_header(const struct registry *registry, bool for_backup, co
     message.clients = for_backup ? 0 : HASH_COUNT(registry->clients);
     message.destroyed_jobs = registry->destroyed_jobs.items;
     message.n_destroyed_jobs = registry->destroyed_jobs.count;
-    message.events = registry->event_count;
+    message.events = registry_event_count(registry);
+    registry_event_queue_messages(registry, &event_queues, &message);
+    message.problems = HASH_COUNT(registry->problems);
     message.addresses = HASH_COUNT(registry->addresses);
     authorities.issuing = &issuing;
     authorities.next = known->next.certificate != NULL ? &next : NULL;
@@ -564,8 +579,8 @@ static struct registry_snapshot *snapshot_take(struct registry *registry, bool f
     for (struct registry_client *client = registry->clients; client != NULL && !for_backup;
          client = client->hh.next)
         add_client(&tail, client);
-    for (const struct registry_event *event = registry->events; event != NULL; event = event->next)
-        add_event(&tail, event);
+    add_events(&tail, registry);
+    add_problems(&tail, registry);
     for (const struct registry_address *address = registry->addresses; address != NULL;
          address = address->hh.next)
         add_address(&tail, address);

@@ -30,11 +30,25 @@ struct destroyed_unit {
     UT_hash_handle hh;
 };
 
+/* The latest event that a queue has dropped. All zero: none. */
+struct event_drop {
+    uint64_t number;
+    uint64_t wall_ms;      /* The latest time of all dropped events. */
+    uint64_t displaced_by; /* The number of the event that took its place. */
+};
+
+struct event_queue {
+    struct registry_event *events; /* Oldest first. */
+    size_t count;
+    struct event_drop dropped;
+};
+
 struct registry {
     uint8_t cluster_id[CLUSTER_ID_SIZE];
     struct cluster_history history;
     uint64_t version;
     uint64_t wall_ms; /* The leader's wall clock when it received the command that is being applied. */
+    const char *user; /* Who has asked for that command; NULL or "": no user has. */
     unsigned level;
     bool behind;
     struct registry_setting *settings; /* By name. */
@@ -51,8 +65,10 @@ struct registry {
     struct request *requests;         /* Oldest first: uthash keeps the order of insertion. */
     struct destroyed_unit *destroyed; /* Oldest first. */
     struct strlist destroyed_jobs;    /* Those that had succeeded (job_state.h). Oldest first. */
-    struct registry_event *events;    /* Oldest first. */
-    size_t event_count;
+    struct event_queue event_queues[EVENT_QUEUE_COUNT];
+    uint64_t last_event_number;
+    struct registry_problem *problems; /* Oldest first. */
+    size_t unit_problem_count;
     struct registry_authorities authorities;
     struct registry_join_token *join_tokens; /* Oldest first. */
     struct registry_removed *removed;        /* Oldest first. */
@@ -176,9 +192,33 @@ void registry_change_content(struct registry *registry, const Fleet__UnitChange 
 
 /* ---- events.c ---- */
 
-/* Stores a copy, and forgets the oldest one if there are too many. */
+/* Stores a copy with the next number and the command's time. Drops the oldest event if the ring is full. */
 void registry_event_add(struct registry *registry, const struct registry_event *what);
+/* The same with the command's user. 'unit' and 'machine_id' may be "". The format gives the reason. */
+void registry_note(struct registry *registry, enum registry_event_kind kind, const char *unit,
+                   const char *machine_id, const char *format, ...) __attribute__((format(printf, 5, 6)));
+/* The cluster has reached FEATURE_LEVEL_EVENTS: numbers the events that it has. */
+void registry_events_begin(struct registry *registry);
 void registry_events_clear(struct registry *registry);
+
+struct event_queue_messages {
+    Fleet__SnapshotEventQueue items[EVENT_QUEUE_COUNT], *list[EVENT_QUEUE_COUNT];
+};
+
+size_t registry_event_count(const struct registry *registry);
+void registry_event_message(const struct registry_event *event, Fleet__SnapshotEvent *ret);
+/* 'messages' becomes a part of the header. */
+void registry_event_queue_messages(const struct registry *registry, struct event_queue_messages *messages,
+                                   Fleet__SnapshotHeader *header);
+void registry_restore_event_queues(struct registry *registry, const Fleet__SnapshotHeader *header);
+int registry_restore_event(struct registry *registry, const Fleet__SnapshotEvent *message, struct err *err);
+
+/* ---- problems.c ---- */
+
+int registry_apply_note_events(struct registry *registry, const Fleet__NoteEvents *command);
+void registry_problem_message(const struct registry_problem *problem, Fleet__Problem *ret);
+int registry_restore_problem(struct registry *registry, const Fleet__Problem *message, struct err *err);
+void registry_problems_clear(struct registry *registry);
 
 /* ---- runs.c ---- */
 

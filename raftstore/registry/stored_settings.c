@@ -103,11 +103,17 @@ char *registry_settings_refusal(const struct registry *registry, Fleet__Setting 
 void registry_settings_change(struct registry *registry, const Fleet__ChangeSettings *command)
 {
     for (size_t i = 0; i < command->n_changes; i++) {
-        if (command->changes[i]->reset)
-            reset(registry, command->changes[i]->name);
+        const Fleet__Setting *change = command->changes[i];
+
+        if (change->reset)
+            reset(registry, change->name);
         else
-            registry_setting_set(registry, command->changes[i]->name, command->changes[i]->value);
+            registry_setting_set(registry, change->name, change->value);
+        registry_note(registry, EVENT_SETTING_CHANGED, "", "", "%s%s%s", change->name,
+                      change->reset ? " has its default" : "=", change->reset ? "" : change->value);
     }
+    if (command->voters != 0)
+        registry_note(registry, EVENT_SETTING_CHANGED, "", "", "voters=%" PRIu32, command->voters);
     registry_set_voters(registry, command->voters);
     registry->changes.settings = true;
 }

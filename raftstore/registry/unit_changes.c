@@ -267,7 +267,7 @@ static enum registry_event_kind event_of(const struct registry *registry, const 
 }
 
 static void note_event(struct registry *registry, const Fleet__UnitChange *change, enum unit_state before,
-                       const struct registry_revision *about, uint64_t wall_ms)
+                       const struct registry_revision *about)
 {
     const enum registry_event_kind kind =
         event_of(registry, registry_unit(registry, change->name), change, before);
@@ -277,8 +277,6 @@ static void note_event(struct registry *registry, const Fleet__UnitChange *chang
             registry,
             &(struct registry_event){.unit = change->name,
                                      .kind = kind,
-                                     .wall_ms = wall_ms,
-                                     .machine_id = (char *)"",
                                      .user = about->user,
                                      .reason = change->reason[0] != '\0' ? change->reason : about->message});
 }
@@ -326,7 +324,7 @@ int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUn
             change_any(registry, &now);
         /* A request that stops a unit is two changes (fleetd/api/units/batch.c), but one event. */
         if (i + 1 == command->n_changes || !streq(command->changes[i + 1]->name, change->name))
-            note_event(registry, change, before, &about, wall_ms);
+            note_event(registry, change, before, &about);
     }
     registry_forget_unused_successes(registry);
     registry_files_end_command(registry, command);

@@ -374,9 +374,8 @@ static void place_unit(struct registry *registry, struct registry_unit *unit,
     registry_event_add(registry, &(struct registry_event){
                                      .unit = unit->name,
                                      .kind = placement->to[0] != '\0' ? EVENT_PLACED : EVENT_UNPLACED,
-                                     .wall_ms = wall_ms,
                                      .machine_id = placement->to,
-                                     .user = (char *)"",
+                                     .user = (char *)registry->user,
                                      .reason = placement->reason,
                                  });
     unit_set_target(registry, unit, placement->to, placement->reason);

@@ -24,6 +24,7 @@ import fake_fleetd
 import test_access
 import test_completions
 import test_directories
+import test_events
 import test_habits
 import test_hostile
 import test_labels
@@ -1361,9 +1362,8 @@ def main() -> int:
     signal.signal(signal.SIGINT, signal.default_int_handler)
     bench = Bench(sys.argv[1])
     passed, failed = 0, 0
-    modules = (test_access, test_completions, test_directories, test_habits, test_hostile, test_labels, test_lists,
-               test_membership,
-               test_rebalance, test_remote, test_retry, test_rollouts, test_rules, test_run, test_runs, test_top,
+    modules = (test_access, test_completions, test_directories, test_events, test_habits, test_hostile, test_labels, test_lists,
+               test_membership, test_rebalance, test_remote, test_retry, test_rollouts, test_rules, test_run, test_runs, test_top,
                test_unit_files)
     tests = {**globals(), **{name: value for module in modules for name, value in vars(module).items()}}
     for name, test in sorted(tests.items()):

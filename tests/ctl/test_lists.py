@@ -61,7 +61,7 @@ def test_tables_fit_the_terminal(b: Bench) -> None:
         assert max(map(len, lines)) <= columns and hint in said and bool(hint) == bool(said), (lines, said)
         assert REASON in " ".join(" ".join(lines).split()), lines
     lines, said = on_terminal(b, "list-runs", "--fields=unit,planned,run", columns=40)
-    assert lines[1] == "nightly-backup.s…  2023-11-14 22:1…  3" and "Shortened" in said, (lines, said)
+    assert lines[1] == "nightly-backu…  2023-11-14 22:13:20  3" and "Shortened" in said, (lines, said)
     assert len(on_terminal(b, "list-runs", "--full", columns=40)[0]) == 2
     b.expect(["list-runs", "--fields=planned?"], 2, "", ["Invalid key"])
 

@@ -3,6 +3,8 @@
 
 #include "fleetd/agent/systemd/signals.h"
 
+#include <signal.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/alloc.h"
@@ -263,20 +265,77 @@ static int on_timer(sd_bus_message *m, void *data, sd_bus_error *ret_error)
     return 0;
 }
 
+/* The properties of a service in PropertiesChanged. Valid as long as the message. */
+struct service_changes {
+    bool has_restarts;
+    uint32_t restarts;
+    const char *result; /* NULL: the signal does not have it. */
+    int code, status;   /* Of the main process, as in waitid(2); 0: it has not ended. */
+};
+
+static void read_service_changes(sd_bus_message *m, struct service_changes *ret)
+{
+    const char *name;
+    int r = 0;
+
+    *ret = (struct service_changes){0};
+    if (sd_bus_message_skip(m, "s") < 0 || sd_bus_message_enter_container(m, 'a', "{sv}") < 0)
+        return;
+    while (r >= 0 && sd_bus_message_enter_container(m, 'e', "sv") > 0 &&
+           sd_bus_message_read(m, "s", &name) >= 0) {
+        if (streq(name, "NRestarts")) {
+            r = sd_bus_message_read(m, "v", "u", &ret->restarts);
+            ret->has_restarts = r >= 0;
+        } else if (streq(name, "Result")) {
+            r = sd_bus_message_read(m, "v", "s", &ret->result);
+        } else if (streq(name, "ExecMainCode")) {
+            r = sd_bus_message_read(m, "v", "i", &ret->code);
+        } else if (streq(name, "ExecMainStatus")) {
+            r = sd_bus_message_read(m, "v", "i", &ret->status);
+        } else {
+            r = sd_bus_message_skip(m, "v");
+        }
+        if (r >= 0)
+            r = sd_bus_message_exit_container(m);
+    }
+}
+
+/* systemd forgets how a process has ended when it restarts the service. It sends this signal before the one
+ * with the unit's new state, which causes the report. */
+static void note_exit(struct local_unit *unit, const struct service_changes *c)
+{
+    static const char *const obvious[] = {"success", "exit-code", "signal", "core-dump"};
+    int size = 0;
+
+    if (c->result == NULL || (c->code == 0 && streq(c->result, "success")))
+        return;
+    if (c->code == CLD_EXITED && (c->status != 0 || streq(c->result, "success")))
+        size = snprintf(unit->last_exit, sizeof unit->last_exit, "exit status %d", c->status);
+    else if ((c->code == CLD_KILLED || c->code == CLD_DUMPED) && sigabbrev_np(c->status) != NULL)
+        size = snprintf(unit->last_exit, sizeof unit->last_exit, "signal %s", sigabbrev_np(c->status));
+    if (size == 0 || STR_INDEX(obvious, c->result) < 0)
+        snprintf(unit->last_exit + size, sizeof unit->last_exit - (size_t)size, "%sresult %.24s",
+                 size > 0 ? ", " : "", c->result);
+}
+
 static int on_service(sd_bus_message *m, void *data, sd_bus_error *ret_error)
 {
     struct agent *agent = data;
     struct local_unit *unit = signalled_unit(agent, m);
-    uint32_t restarts;
+    struct service_changes c;
 
-    if (unit == NULL || !read_property(m, "NRestarts", "u", &restarts) || restarts == unit->restarts)
+    if (unit == NULL)
+        return 0;
+    read_service_changes(m, &c);
+    note_exit(unit, &c);
+    if (!c.has_restarts || c.restarts == unit->restarts)
         return 0;
     /* In other states the number is from before the agent began, or was reset. */
-    if (restarts > unit->restarts && str_has_prefix(unit->sub_state, "auto-restart")) {
+    if (c.restarts > unit->restarts && str_has_prefix(unit->sub_state, "auto-restart")) {
         unit->restarted_wall_ms = wall_ms();
         agent->restart_count++;
     }
-    unit->restarts = restarts;
+    unit->restarts = c.restarts;
     agent_unit_mark_unreported(agent, unit);
     return 0;
 }

@@ -124,6 +124,7 @@ void api_backup_get(struct api_request *request)
     backup->size = registry_snapshot_size(backup->snapshot);
     backup_keep(api, backup, API_BACKUP_IDLE_MS);
     log_notice("Creating a backup for %s", request->peer);
+    api_note_event(request, EVENT_BACKUP_MADE, "", "");
 
     json = json_object();
     id_to_hex(registry_cluster_id(registry), CLUSTER_ID_SIZE, cluster);

@@ -180,21 +180,6 @@ uint64_t api_cluster_deadline_ms(const struct api *api)
 
 /* ---- requests ---- */
 
-/* Reads a whole number from the query. */
-static int read_number(const struct api_request *request, const char *key, uint64_t otherwise, uint64_t *ret,
-                       struct err *err)
-{
-    const char *text = api_query(request, key);
-
-    *ret = otherwise;
-    if (text[0] == '\0')
-        return 0;
-    if (strlen(text) > 18 || strspn(text, "0123456789") != strlen(text))
-        return err_set(err, -EINVAL, "\"%s\" must be a whole number, not \"%.40s\"", key, text);
-    *ret = strtoull(text, NULL, 10);
-    return 0;
-}
-
 void api_cluster_begin(struct api_request *request, const Fleet__ApiRequest *message)
 {
     struct api_cluster_wait *wait = NEW0(struct api_cluster_wait);
@@ -206,9 +191,9 @@ void api_cluster_begin(struct api_request *request, const Fleet__ApiRequest *mes
     wait->request = request;
     request->work = wait;
     request->work_free = wait_free;
-    r = read_number(request, "after", UINT64_MAX, &wait->after, &err);
+    r = api_query_number(request, "after", UINT64_MAX, &wait->after, &err);
     if (r >= 0)
-        r = read_number(request, "waitMs", WAIT_DEFAULT_MS, &wait_ms, &err);
+        r = api_query_number(request, "waitMs", WAIT_DEFAULT_MS, &wait_ms, &err);
     if (r < 0) {
         api_answer_failure(request, r, &err);
         return;

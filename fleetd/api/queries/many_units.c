@@ -293,6 +293,13 @@ static bool check_units(struct api_hosts *hosts)
     return true;
 }
 
+/* An order for many units is one event, which names the first ones. */
+static void note_order(const struct api_hosts *hosts)
+{
+    api_note_event(hosts->request, EVENT_ORDER_SENT, hosts->units.count == 1 ? hosts->units.items[0] : "",
+                   hosts->request->outcome);
+}
+
 void api_units_ask(struct api_request *request)
 {
     struct api_hosts *hosts = request->work;
@@ -319,6 +326,7 @@ void api_units_ask(struct api_request *request)
         if (!check_units(hosts))
             return;
         request->proposed = true; /* From now on hosts may carry out the order. */
+        note_order(hosts);
         break;
     default: break;
     }

@@ -37,11 +37,9 @@ static void add_known(struct past_machine *entry, uint64_t left_wall_ms)
 static bool has_gap(const struct registry *registry, const struct registry_unit *unit)
 {
     const struct registry_unit *owner = registry_history_owner(registry, unit);
-    size_t count = 0;
 
-    for (const struct registry_event *event = registry_events(registry); event != NULL; event = event->next)
-        count++;
-    return count >= REGISTRY_EVENTS_MAX || owner->revision_count == 0 || owner->revisions[0].wall_ms == 0;
+    return registry_events_are_full(registry) || owner->revision_count == 0 ||
+           owner->revisions[0].wall_ms == 0;
 }
 
 static bool ends_placement(enum registry_event_kind kind)

@@ -49,12 +49,18 @@ static uint64_t trusted_wall_ms(struct expiry *expiry, uint64_t wall_ms, uint64_
     return now_ms + (uint64_t)expiry->offset_ms;
 }
 
-/* When the last event has happened, by the clock of the leader of that time; 0: there is none. */
+/* When a unit was last changed or placed, by the clock of the leader of that time; 0: never. Other events do
+ * not count: a leader with a wrong clock makes them without any request. */
 static uint64_t last_known_wall_ms(const struct registry *registry)
 {
-    const struct registry_event *first = registry_events(registry);
+    struct event_reader reader;
+    const struct registry_event *event;
 
-    return first != NULL ? first->prev->wall_ms : 0; /* The list's first item knows the last one. */
+    event_reader_init(&reader, registry, UINT64_MAX);
+    while ((event = event_reader_previous(&reader)) != NULL)
+        if (event_kind_is_history(event->kind))
+            return event->wall_ms;
+    return 0;
 }
 
 /* ---- one unit ---- */

@@ -12,6 +12,7 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/assignments.h"
 #include "fleetd/scheduler/discovery/index.h"
+#include "fleetd/scheduler/events/crashes.h"
 #include "fleetd/scheduler/gate.h"
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/jobs/runs.h"
@@ -162,6 +163,7 @@ void scheduler_session_report(struct scheduler *scheduler, const char *machine_i
         _cleanup_(checked_report_freep) struct checked_report *checked =
             gate_check(scheduler, host, reports[i]);
 
+        scheduler_detect_crash(scheduler, host, reports[i]);
         if (!take_report(scheduler, host, checked, out))
             continue;
         handle_report(scheduler, host, reports[i]->name, was_failing, was_busy, out);

@@ -449,6 +449,7 @@ bool sim_swarm_run(uint64_t seed, const uint8_t *mask)
     sim.observer = &observer;
     swarm_copies_begin();
     swarm_runs_begin();
+    swarm_events_begin();
     if (setjmp(fails) != 0)
         return false; /* The run's memory is not freed: its state is broken. */
     sim.hosts[swarm.host_count].is_copy = true;
@@ -459,6 +460,7 @@ bool sim_swarm_run(uint64_t seed, const uint8_t *mask)
     for (unsigned round = 0; round < run.rounds; round++)
         play_round(round, mask);
     check_end();
+    swarm_events_end();
     sim_end();
     swarm_copies_end();
     swarm_runs_end();

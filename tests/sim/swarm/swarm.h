@@ -6,7 +6,8 @@
  * 22. A job that succeeded, or a planned time that ran, does not run again (law-runs.c).
  * 23. Names, ports and reservations are those of the revision that each copy runs (law-revisions.c).
  * 24. A command that reports success has made true what it was asked (law-commands.c).
- * 25. A change of leader changes no decision (law-leader.c). */
+ * 25. A change of leader changes no decision (law-leader.c).
+ * 26. A reader of /events gets each event once, in order (law-events.c). */
 #pragma once
 
 #include <jansson.h>
@@ -192,6 +193,11 @@ enum goal {
  * for; for a drain, 'about' is the host. */
 void swarm_pursue(struct sim_host *at, struct change change, enum goal goal, const char *unit,
                   const struct sim_host *about);
+
+/* ---- law-events.c ---- */
+
+void swarm_events_begin(void);
+void swarm_events_end(void); /* Waits until the reader has all events. */
 
 /* ---- law-leader.c ---- */
 

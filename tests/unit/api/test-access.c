@@ -204,6 +204,7 @@ static const struct {
     {"POST", "rollouts", false, OPERATE},
     {"GET", "rollouts", true, VIEWER},
     {"GET", "history", true, VIEWER},
+    {"GET", "events", false, VIEWER},
     {"GET", "runs", false, VIEWER},
     {"GET", "timers", false, VIEWER},
     {"GET", "cluster", false, VIEWER},

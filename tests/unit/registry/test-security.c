@@ -654,11 +654,13 @@ static void test_backup_and_the_cluster_that_begins_with_it(void **state)
         strbuf_add_bytes(&all, taken->pieces[i].base, taken->pieces[i].size);
     registry_snapshot_free(registry, taken);
     assert_false(holds(&all, "its key") || holds(&all, "key B") || holds(&all, "key C"));
-    assert_false(holds(&all, "digest digest") || holds(&all, "root B") || holds(&all, ID_B));
+    assert_false(holds(&all, "digest digest") || holds(&all, "root B"));
     assert_true(holds(&all, ID_A));
     assert_int_equal(registry_restore(copy, all.text, all.size, &err), 0);
     strbuf_done(&all);
     assert_true(is_stripped(copy));
+    assert_true(registry_removed(copy, ID_B) == NULL &&
+                registry_machine(copy, ID_B) == NULL); /* Only events name it. */
 
     /* This must also hold for a snapshot that still has the secrets. */
     registry_renew(registry, &renewal);

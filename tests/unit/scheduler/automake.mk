@@ -17,6 +17,7 @@ UNIT_TESTS += \
 	tests/unit/scheduler/test-leases \
 	tests/unit/scheduler/test-moving \
 	tests/unit/scheduler/test-needs \
+	tests/unit/scheduler/test-notes \
 	tests/unit/scheduler/test-queue \
 	tests/unit/scheduler/test-rebalance \
 	tests/unit/scheduler/test-records \

@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/events/crashes.h"
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/utf8.h"
+#include "fleetd/scheduler/events/notes.h"
+
+/* The crashes of a unit that have become events. The list is ordered by the latest one. */
+struct crashes {
+    char *unit;
+    uint64_t until_ms[CRASH_EVENTS_MAX]; /* When each one stops counting, the latest first. */
+    UT_hash_handle hh;
+};
+
+static void forget(struct scheduler *scheduler, struct crashes *crashes)
+{
+    HASH_DEL(scheduler->crashes, crashes);
+    free(crashes->unit);
+    free(crashes);
+}
+
+/* Counts a crash until that time. Returns false if the unit has had too many. */
+static bool count_crash(struct scheduler *scheduler, const char *unit, uint64_t until_ms)
+{
+    struct crashes *crashes;
+
+    while (scheduler->crashes != NULL && scheduler->crashes->until_ms[0] <= scheduler->now_ms)
+        forget(scheduler, scheduler->crashes);
+    HASH_FIND_STR(scheduler->crashes, unit, crashes);
+    if (crashes != NULL && crashes->until_ms[CRASH_EVENTS_MAX - 1] > scheduler->now_ms)
+        return false;
+    if (crashes != NULL) {
+        HASH_DEL(scheduler->crashes, crashes);
+    } else {
+        crashes = NEW0(struct crashes);
+        crashes->unit = xstrdup(unit);
+    }
+    memmove(crashes->until_ms + 1, crashes->until_ms, (CRASH_EVENTS_MAX - 1) * sizeof *crashes->until_ms);
+    crashes->until_ms[0] = until_ms;
+    HASH_ADD_KEYPTR(hh, scheduler->crashes, crashes->unit, strlen(crashes->unit), crashes);
+    return true;
+}
+
+static bool is_failing(const char *active_state, const char *sub_state)
+{
+    return streq(active_state, "failed") || str_has_prefix(sub_state, "auto-restart");
+}
+
+/* systemd counts a restart while the unit is still failing, or when it is up again. The reports may skip
+ * either state. */
+static bool has_crashed(const struct scheduler_report *before, const Fleet__UnitReport *now)
+{
+    const bool was_failing = is_failing(before->active_state, before->sub_state);
+
+    if (is_failing(now->active_state, now->sub_state))
+        return !was_failing || (now->run != before->run && now->run != 0 && before->run != 0);
+    return !was_failing && now->restarts > before->restarts && now->run != before->run && before->run != 0;
+}
+
+void scheduler_detect_crash(struct scheduler *scheduler, const struct host *host,
+                            const Fleet__UnitReport *message)
+{
+    const struct scheduler_report *before = host_report(host, message->name);
+    const struct registry_unit *unit;
+    _cleanup_(freep) char *reason = NULL;
+
+    if (before == NULL || message->gone || !message->launched || !has_crashed(before, message))
+        return;
+    unit = registry_unit(scheduler->registry, message->name);
+    /* The failure of a job is an event of its run. */
+    if (unit == NULL || unit->requirements->job.run_once || host_has_stray(host, unit->name) ||
+        !count_crash(scheduler, unit->name, scheduler->now_ms + CRASH_PERIOD_MS))
+        return;
+    reason =
+        utf8_plain(message->last_exit[0] != '\0' ? message->last_exit : message->error, EVENT_REASON_MAX);
+    scheduler_note_event(scheduler, &(struct registry_event){.kind = EVENT_CRASHED,
+                                                             .unit = unit->name,
+                                                             .machine_id = (char *)host->id,
+                                                             .reason = reason});
+}
+
+void scheduler_recall_crashes(struct scheduler *scheduler)
+{
+    const uint64_t wall_ms = scheduler->now_ms + (uint64_t)scheduler->wall_offset_ms;
+
+    for (const struct registry_event *event = registry_events(scheduler->registry); event != NULL;
+         event = event->next) {
+        const uint64_t age_ms = wall_ms > event->wall_ms ? wall_ms - event->wall_ms : 0;
+
+        if (event->kind == EVENT_CRASHED && age_ms < CRASH_PERIOD_MS)
+            count_crash(scheduler, event->unit, scheduler->now_ms + CRASH_PERIOD_MS - age_ms);
+    }
+}
+
+void scheduler_forget_crashes(struct scheduler *scheduler)
+{
+    while (scheduler->crashes != NULL)
+        forget(scheduler, scheduler->crashes);
+}

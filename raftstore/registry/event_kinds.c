@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "raftstore/registry/event_kinds.h"
+
+#include <assert.h>
+
+#include "base/str.h"
+
+static const char *const severities[SEVERITY_COUNT] = {
+    [SEVERITY_INFO] = "info",
+    [SEVERITY_WARNING] = "warning",
+    [SEVERITY_ERROR] = "error",
+};
+
+static const struct {
+    const char *name;
+    enum severity severity;
+} kinds[EVENT_KIND_COUNT] = {
+    [EVENT_STARTED] = {"unit.started", SEVERITY_INFO},
+    [EVENT_STOPPED] = {"unit.stopped", SEVERITY_INFO},
+    [EVENT_UNLOADED] = {"unit.unloaded", SEVERITY_INFO},
+    [EVENT_RESTARTED] = {"unit.restarted", SEVERITY_INFO},
+    [EVENT_SCALED] = {"unit.scaled", SEVERITY_INFO},
+    [EVENT_PLACED] = {"unit.placed", SEVERITY_INFO},
+    [EVENT_UNPLACED] = {"unit.unplaced", SEVERITY_INFO},
+    [EVENT_DESTROYED] = {"unit.destroyed", SEVERITY_INFO},
+    [EVENT_CHANGED] = {"unit.changed", SEVERITY_INFO},
+    [EVENT_CRASHED] = {"unit.crashed", SEVERITY_WARNING},
+    [EVENT_MOVED] = {"unit.moved", SEVERITY_INFO},
+    [EVENT_CLEANED] = {"unit.cleaned", SEVERITY_INFO},
+    [EVENT_ROLLOUT_STARTED] = {"rollout.started", SEVERITY_INFO},
+    [EVENT_ROLLOUT_PAUSED] = {"rollout.paused", SEVERITY_INFO},
+    [EVENT_ROLLOUT_RESUMED] = {"rollout.resumed", SEVERITY_INFO},
+    [EVENT_ROLLOUT_DONE] = {"rollout.done", SEVERITY_INFO},
+    [EVENT_ROLLOUT_FAILED] = {"rollout.failed", SEVERITY_ERROR},
+    [EVENT_ROLLOUT_REPLACED] = {"rollout.replaced", SEVERITY_INFO},
+    [EVENT_RUN_FAILED] = {"run.failed", SEVERITY_ERROR},
+    [EVENT_ORDER_SENT] = {"order.sent", SEVERITY_INFO},
+    [EVENT_MACHINE_JOINED] = {"machine.joined", SEVERITY_INFO},
+    [EVENT_MACHINE_REBOOTED] = {"machine.rebooted", SEVERITY_INFO},
+    [EVENT_MACHINE_CHANGED] = {"machine.changed", SEVERITY_INFO},
+    [EVENT_MACHINE_CORDONED] = {"machine.cordoned", SEVERITY_INFO},
+    [EVENT_MACHINE_DRAINING] = {"machine.draining", SEVERITY_INFO},
+    [EVENT_MACHINE_UNCORDONED] = {"machine.uncordoned", SEVERITY_INFO},
+    [EVENT_MACHINE_STOPPED] = {"machine.stopped", SEVERITY_INFO},
+    [EVENT_MACHINE_LOST] = {"machine.lost", SEVERITY_ERROR},
+    [EVENT_MACHINE_BACK] = {"machine.back", SEVERITY_INFO},
+    [EVENT_MACHINE_REMOVED] = {"machine.removed", SEVERITY_INFO},
+    [EVENT_LEADER_CHANGED] = {"leader.changed", SEVERITY_INFO},
+    [EVENT_VOTER_ADDED] = {"voter.added", SEVERITY_INFO},
+    [EVENT_VOTER_REMOVED] = {"voter.removed", SEVERITY_INFO},
+    [EVENT_VOTER_CHANGED] = {"voter.changed", SEVERITY_INFO},
+    [EVENT_SETTING_CHANGED] = {"setting.changed", SEVERITY_INFO},
+    [EVENT_TOKEN_CREATED] = {"token.created", SEVERITY_INFO},
+    [EVENT_TOKEN_REVOKED] = {"token.revoked", SEVERITY_INFO},
+    [EVENT_CERTIFICATE_ISSUED] = {"certificate.issued", SEVERITY_INFO},
+    [EVENT_CERTIFICATE_REVOKED] = {"certificate.revoked", SEVERITY_INFO},
+    [EVENT_CERTIFICATE_ROTATED] = {"certificate.rotated", SEVERITY_INFO},
+    [EVENT_CREDENTIAL_SET] = {"credential.set", SEVERITY_INFO},
+    [EVENT_CREDENTIAL_REMOVED] = {"credential.removed", SEVERITY_INFO},
+    [EVENT_BACKUP_MADE] = {"backup.made", SEVERITY_INFO},
+    [EVENT_CLUSTER_CREATED] = {"cluster.created", SEVERITY_INFO},
+    [EVENT_CLUSTER_UPGRADED] = {"cluster.upgraded", SEVERITY_INFO},
+    [EVENT_CLUSTER_RECOVERED] = {"cluster.recovered", SEVERITY_WARNING},
+    [EVENT_CLUSTER_RESTORED] = {"cluster.restored", SEVERITY_WARNING},
+    [EVENT_PROBLEM_BEGAN] = {"problem.began", SEVERITY_INFO}, /* The event has the severity of its problem. */
+    [EVENT_PROBLEM_ENDED] = {"problem.ended", SEVERITY_INFO},
+    [EVENT_OMITTED] = {"events.omitted", SEVERITY_WARNING},
+};
+
+const char *severity_to_string(enum severity severity)
+{
+    assert(severity < SEVERITY_COUNT);
+    return severities[severity];
+}
+
+bool severity_from_string(const char *word, enum severity *ret)
+{
+    const int index = STR_INDEX(severities, word);
+
+    if (index >= 0)
+        *ret = (enum severity)index;
+    return index >= 0;
+}
+
+const char *event_kind_to_string(enum registry_event_kind kind)
+{
+    assert(kind < EVENT_KIND_COUNT);
+    return kinds[kind].name;
+}
+
+bool event_kind_from_string(const char *name, enum registry_event_kind *ret)
+{
+    for (size_t i = 0; i < EVENT_KIND_COUNT; i++)
+        if (streq(kinds[i].name, name)) {
+            *ret = (enum registry_event_kind)i;
+            return true;
+        }
+    return false;
+}
+
+enum severity event_kind_severity(enum registry_event_kind kind)
+{
+    assert(kind < EVENT_KIND_COUNT);
+    return kinds[kind].severity;
+}
