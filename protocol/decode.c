@@ -39,9 +39,10 @@ struct limits {
 
 _Static_assert(LABELS_PER_MACHINE_MAX + ROOTS_MAX <= ELEMENTS_FEW, "a request to join must decode");
 _Static_assert(RAFT_ENTRIES_PER_MESSAGE_MAX + RAFT_SERVERS_MAX <= ELEMENTS_RAFT, "a Raft frame must decode");
-_Static_assert(2 * UNITS_MAX <= ELEMENTS_HOST, "a report and a run of each unit must decode");
+_Static_assert(2 * UNITS_PER_MESSAGE_MAX <= ELEMENTS_HOST, "a report and a run of each unit must decode");
 _Static_assert(2 * SERVICES_WATCHED_MAX <= ELEMENTS_HOST, "a change of all watched names must decode");
-_Static_assert(3 * UNITS_MAX <= ELEMENTS_MANY, "added units, removed units and templates must decode");
+_Static_assert(3 * UNITS_PER_MESSAGE_MAX <= ELEMENTS_MANY,
+               "added units, removed units and templates must decode");
 
 static const struct limits *limits_of(const ProtobufCMessageDescriptor *type)
 {

@@ -17,8 +17,9 @@
 #define TLS_HANDSHAKES_MAX           128u                /* Simultaneous TLS handshakes in one thread. */
 #define ADDRESS_MAX                  261u /* Bytes of "host:port": a DNS name of 255, a colon, five digits. */
 #define CHANGES_PER_COMMAND_MAX      2000u
-#define MACHINES_MAX                 2000u
-#define UNITS_MAX                    50000u
+#define MACHINES_MAX                 10000u
+#define UNITS_MAX                    200000u /* See level_units_max(). */
+#define UNITS_PER_MESSAGE_MAX        50000u
 #define LABELS_PER_MACHINE_MAX       128u
 #define LABEL_MAX                    1024u  /* Bytes of a metadata key or value. */
 #define SETTING_NAME_MAX             64u    /* Bytes of a setting's name. */

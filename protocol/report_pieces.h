@@ -13,7 +13,7 @@
 #define REPORT_PIECE_BYTES (FRAME_MAX / 4)
 /* All pieces before a SessionOpen together: their bytes, and their reports and ended runs. */
 #define OPENING_BYTES_MAX    (CONN_QUEUE_MAX - FRAME_MAX)
-#define OPENING_ELEMENTS_MAX (4 * UNITS_MAX)
+#define OPENING_ELEMENTS_MAX (4 * UNITS_PER_MESSAGE_MAX)
 
 /* Cuts the explanations in the reports to the same length, so that they have about half a frame together. */
 void reports_cut_texts(Fleet__UnitReport *const *reports, size_t count);

@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "protocol/limits.h"
 #include "raftstore/registry/clients.h"
 #include "units/file.h"
 #include "units/name.h"
@@ -194,4 +195,9 @@ char *level_refusal(const Fleet__Command *command)
                          levels[level].version, hint);
     return xasprintf("this waits until all hosts of the cluster run fleet %s or newer (%s), which adds: %s",
                      levels[level].version, hint, levels[level].features);
+}
+
+unsigned level_units_max(unsigned level)
+{
+    return level >= FEATURE_LEVEL_MORE_UNITS ? UNITS_MAX : 50000;
 }

@@ -48,6 +48,7 @@
 #define FEATURE_LEVEL_EVENTS 9u
 /* Units have files, credentials, a prepare phase, a home, dynamic ports and health checks. */
 #define FEATURE_LEVEL_APPLICATIONS 9u
+#define FEATURE_LEVEL_MORE_UNITS   9u /* See level_units_max(). */
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */
@@ -56,6 +57,9 @@ struct feature_level {
 
 /* The row of a level up to FEATURE_LEVEL. Static. */
 const struct feature_level *level_row(unsigned level);
+
+/* The most units of a cluster. The registry creates no replicas beyond it, so all hosts must agree. */
+unsigned level_units_max(unsigned level);
 
 /* The lowest feature level at which the leader may propose this command. */
 unsigned level_of_command(const Fleet__Command *command);

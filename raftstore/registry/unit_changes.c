@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/feature_level.h"
 #include "raftstore/registry/file_state.h"
 #include "raftstore/registry/job_state.h"
 #include "raftstore/registry/replicas.h"
@@ -93,7 +94,7 @@ static void add_missing(struct registry *registry, struct registry_unit *templat
     for (uint32_t number = 1; template->replicas.number_count < wanted; number++) {
         _cleanup_(freep) char *name = registry_replica_name(template->name, number);
 
-        if (registry_unit_count(registry) >= UNITS_MAX)
+        if (registry_unit_count(registry) >= level_units_max(registry->level))
             return;
         if (registry_unit(registry, name) != NULL)
             continue;

@@ -8,6 +8,7 @@
 
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/feature_level.h"
 #include "raftstore/registry/replicas.h"
 #include "units/check.h"
 #include "units/name.h"
@@ -139,11 +140,12 @@ int api_change_check_replica(const struct registry *registry, const char *name, 
 
 int api_change_check_room(const struct registry *registry, size_t created, size_t destroyed, struct err *err)
 {
+    const unsigned limit = level_units_max(registry_level(registry));
     size_t count = registry_unit_count(registry);
 
-    if (created > destroyed && count + created - destroyed > UNITS_MAX)
+    if (created > destroyed && count + created - destroyed > limit)
         return err_set(err, -ENOSPC, "the cluster has %zu units, the limit is %u: destroy some first", count,
-                       UNITS_MAX);
+                       limit);
     return 0;
 }
 

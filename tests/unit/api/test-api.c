@@ -860,7 +860,7 @@ static void test_patch_room(void **state)
 
         ask(world, "PATCH", V1 "/machines", body);
     }
-    assert_error(world, 507, "more than 2000 machines would have metadata");
+    assert_error(world, 507, "more than 10000 machines would have metadata");
     assert_int_equal(machines, MACHINES_MAX);
 }
 

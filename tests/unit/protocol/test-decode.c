@@ -369,10 +369,10 @@ static void reports(const char *what, const char *prefix, bool gone)
     _cleanup_(freep) uint8_t *bytes = decode_honest(FRAME_MAX - 256, prefix, gone, &size);
     Fleet__SessionUp *message = fleet__session_up__unpack(NULL, size, bytes);
 
-    if (message->reports->n_reports > UNITS_MAX) {
-        for (size_t i = UNITS_MAX; i < message->reports->n_reports; i++)
+    if (message->reports->n_reports > UNITS_PER_MESSAGE_MAX) {
+        for (size_t i = UNITS_PER_MESSAGE_MAX; i < message->reports->n_reports; i++)
             fleet__unit_report__free_unpacked(message->reports->reports[i], NULL);
-        message->reports->n_reports = UNITS_MAX;
+        message->reports->n_reports = UNITS_PER_MESSAGE_MAX;
     }
     print_message("%zu reports: ", message->reports->n_reports);
     assert_decodes(what, &message->base);
@@ -384,19 +384,19 @@ static void shares(const char *what, bool removed)
     Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
     Fleet__Share share = FLEET__SHARE__INIT;
     Fleet__ShareUnit unit = FLEET__SHARE_UNIT__INIT;
-    _cleanup_(freep) Fleet__ShareUnit **units = xcalloc(UNITS_MAX, sizeof *units);
-    _cleanup_(freep) char **names = xcalloc(UNITS_MAX, sizeof *names);
+    _cleanup_(freep) Fleet__ShareUnit **units = xcalloc(UNITS_PER_MESSAGE_MAX, sizeof *units);
+    _cleanup_(freep) char **names = xcalloc(UNITS_PER_MESSAGE_MAX, sizeof *names);
 
     unit.name = (char *)"abc.service";
     unit.hash = (char *)"0123456789abcdef0123456789abcdef01234567";
     unit.generation = unit.token = 1;
-    for (size_t i = 0; i < UNITS_MAX; i++) {
+    for (size_t i = 0; i < UNITS_PER_MESSAGE_MAX; i++) {
         units[i] = &unit;
         names[i] = unit.name;
     }
     share.units = units;
     share.removed = names;
-    *(removed ? &share.n_removed : &share.n_units) = UNITS_MAX;
+    *(removed ? &share.n_removed : &share.n_units) = UNITS_PER_MESSAGE_MAX;
     message.message_case = FLEET__SESSION_DOWN__MESSAGE_SHARE;
     message.share = &share;
     assert_decodes(what, &message.base);

@@ -61,8 +61,9 @@ static bool receive(const Fleet__SessionUp *piece, void *data)
 
 static void test_every_piece_decodes(void **state)
 {
-    static const size_t cases[][3] = {
-        {1, 9, 2 * (size_t)FRAME_MAX}, {UNITS_MAX, 256, 200}, {3 * (size_t)UNITS_MAX, 9, 0}};
+    static const size_t cases[][3] = {{1, 9, 2 * (size_t)FRAME_MAX},
+                                      {UNITS_PER_MESSAGE_MAX, 256, 200},
+                                      {3 * (size_t)UNITS_PER_MESSAGE_MAX, 9, 0}};
 
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         const size_t count = cases[i][0];
