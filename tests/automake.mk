@@ -99,6 +99,9 @@ tests_sim_test_sim_LDADD = $(FLEET_LIBS) $(GNUTLS_LIBS) $(NETTLE_LIBS) $(JANSSON
 if HAVE_CMOCKA
 check_PROGRAMS += tests/bench/bench-planner tests/bench/bench-port
 endif
+check_PROGRAMS += tests/bench/bench-hosts
+tests_bench_bench_hosts_LDADD = $(FLEET_LIBS) $(SYSTEM_LIBS)
+EXTRA_DIST += $(srcdir)/tests/bench/*.py
 check_PROGRAMS += tests/lab/harness/agent-probe tests/lab/harness/forger
 
 EXTRA_DIST += tests/valgrind.supp tests/valgrind-store.supp

@@ -1,0 +1,432 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Plays many hosts of a cluster, for cluster.py. Each has its own key, joins with the token, and keeps a
+ * session with fleetd's own port and uplink. It reports every assigned unit as started, and starts nothing.
+ *
+ *      bench-hosts ADDRESS TOKEN
+ *
+ * Each line of the standard input is a command, and gets one line of JSON with the counters:
+ *
+ *      join N      lets N more hosts join
+ *      lose N      ends the sessions of the last N hosts, which never call again
+ *      count       does nothing else */
+#include <config.h>
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+#include <uthash.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/hex.h"
+#include "fleetd/membership/join_client.h"
+#include "fleetd/worker/uplink.h"
+#include "net/conn_state.h"
+#include "protocol/decode.h"
+#include "protocol/report_pieces.h"
+#include "raftstore/registry/feature_level.h"
+
+#define JOINING_MAX 8u
+
+struct unit {
+    char *name;
+    char hash[41];
+    uint64_t generation, run;
+    uint64_t share; /* The latest share that named it, counted over all sessions. */
+    bool launched;
+    UT_hash_handle hh;
+};
+
+struct host {
+    struct port *port;
+    struct port_identity identity;
+    Fleet__RegisterMachine machine;
+    char hostname[24], ip[16], address[24], boot_id[33];
+    struct pki_key *key;
+    struct pki_blob request;
+    struct pki_info certificate, root;
+    ProtobufCBinaryData root_fingerprint;
+    struct join_client *join_client;
+    struct uplink *uplink;
+    struct unit *units;
+    uint64_t share;
+};
+
+static struct {
+    uv_loop_t loop;
+    struct tls_handshaker *handshaker;
+    struct strlist addresses;
+    struct join_token token;
+    struct host **hosts;
+    size_t host_count, host_capacity;
+    size_t wanted, joining, sessions, units;
+    uint64_t opened, removed; /* Sessions and units, since the start. */
+} crowd;
+
+static void check(int r, const struct err *err)
+{
+    if (r >= 0)
+        return;
+    fprintf(stderr, "bench-hosts: %s\n", err_text(err, r));
+    _exit(EXIT_FAILURE);
+}
+
+static void fill_random(void *bytes, size_t size)
+{
+    if (getrandom(bytes, size, 0) != (ssize_t)size)
+        abort();
+}
+
+static void on_closed(void *data)
+{
+}
+
+/* ---- units ---- */
+
+struct reports {
+    Fleet__UnitReport **items;
+    size_t count, capacity;
+};
+
+static Fleet__UnitReport *add_report(struct reports *reports, const struct unit *unit, bool runs)
+{
+    Fleet__UnitReport *report = NEW0(Fleet__UnitReport);
+
+    fleet__unit_report__init(report);
+    report->name = xstrdup(unit->name);
+    report->load_state = xstrdup("loaded");
+    report->active_state = xstrdup(runs ? "active" : "inactive");
+    report->sub_state = xstrdup(runs ? "running" : "dead");
+    report->hash = xstrdup(unit->hash);
+    report->result = xstrdup("done");
+    report->generation = unit->generation;
+    report->launched = runs;
+    report->asked = runs ? unit->generation : 0;
+    report->run = runs ? unit->run : 0;
+    GROW(reports->items, reports->capacity, reports->count + 1);
+    reports->items[reports->count++] = report;
+    return report;
+}
+
+static void assign_unit(struct host *host, const Fleet__ShareUnit *wanted, struct reports *reports)
+{
+    struct unit *unit;
+
+    HASH_FIND_STR(host->units, wanted->name, unit);
+    if (unit == NULL) {
+        unit = NEW0(struct unit);
+        unit->name = xstrdup(wanted->name);
+        HASH_ADD_KEYPTR(hh, host->units, unit->name, strlen(unit->name), unit);
+        crowd.units++;
+    }
+    unit->share = host->share;
+    if (unit->generation == wanted->generation)
+        return;
+    snprintf(unit->hash, sizeof unit->hash, "%s", wanted->hash);
+    unit->generation = wanted->generation;
+    unit->launched = wanted->desired == FLEET__DESIRED_STATE__DESIRED_LAUNCHED;
+    unit->run++;
+    add_report(reports, unit, unit->launched);
+}
+
+static void remove_unit(struct host *host, struct unit *unit, struct reports *reports)
+{
+    Fleet__UnitReport *report = add_report(reports, unit, false);
+
+    report->gone = true;
+    report->after_share = 1 + uplink_share_count(host->uplink);
+    HASH_DEL(host->units, unit);
+    free(unit->name);
+    free(unit);
+    crowd.units--;
+    crowd.removed++;
+}
+
+static bool send_piece(const Fleet__SessionUp *piece, void *data)
+{
+    return uplink_send(data, piece);
+}
+
+static int on_share(const Fleet__Share *share, void *data)
+{
+    struct host *host = data;
+    struct reports reports = {0};
+    struct unit *unit, *next;
+
+    for (size_t i = 0; i < share->n_units; i++)
+        assign_unit(host, share->units[i], &reports);
+    for (size_t i = 0; i < share->n_removed; i++) {
+        HASH_FIND_STR(host->units, share->removed[i], unit);
+        if (unit != NULL)
+            remove_unit(host, unit, &reports);
+    }
+    if (share->complete && !share->more)
+        HASH_ITER (hh, host->units, unit, next)
+            if (unit->share != host->share)
+                remove_unit(host, unit, &reports);
+    host->share += !share->more;
+    if (reports.count > 0)
+        reports_send_pieces(reports.items, reports.count, send_piece, host->uplink);
+    for (size_t i = 0; i < reports.count; i++)
+        fleet__unit_report__free_unpacked(reports.items[i], NULL);
+    free(reports.items);
+    return 0;
+}
+
+/* ---- the session ---- */
+
+static bool is_informed(void *data)
+{
+    return true;
+}
+
+static Fleet__SessionOpen *on_open(void *data)
+{
+    struct host *host = data;
+    Fleet__SessionOpen *open = NEW0(Fleet__SessionOpen);
+    struct reports reports = {0};
+
+    fleet__session_open__init(open);
+    fill_random(&open->session_id, sizeof open->session_id);
+    open->session_id |= 1;
+    open->machine = decode_copy(&host->machine);
+    open->complete = true;
+    open->capacity = NEW0(Fleet__HostCapacity);
+    fleet__host_capacity__init(open->capacity);
+    open->capacity->memory = open->capacity->installed_memory = (uint64_t)64 << 30;
+    open->capacity->cpu = 1600;
+    for (const struct unit *unit = host->units; unit != NULL; unit = unit->hh.next)
+        add_report(&reports, unit, unit->launched);
+    open->reports = reports.items;
+    open->n_reports = reports.count;
+    host->share++;
+    return open;
+}
+
+static void set_members(struct host *host, char *const *addresses, size_t count)
+{
+    struct strlist members = {0};
+
+    for (size_t i = 0; i < count; i++)
+        strlist_add(&members, addresses[i]);
+    uplink_set_members(host->uplink, &members);
+    strlist_done(&members);
+}
+
+static int on_accepted(const Fleet__SessionAccepted *accepted, void *data)
+{
+    set_members(data, accepted->members, accepted->n_members);
+    crowd.sessions++;
+    crowd.opened++;
+    return 0;
+}
+
+static void on_members(const Fleet__Members *members, void *data)
+{
+    set_members(data, members->addresses, members->n_addresses);
+}
+
+static bool on_heartbeat(uint64_t sequence, void *data)
+{
+    return false;
+}
+
+static void on_credentials(const Fleet__Credentials *message, void *data)
+{
+}
+
+static void on_lost(const char *why, void *data)
+{
+    crowd.sessions--;
+}
+
+static void on_refused(const char *why, void *data)
+{
+    fprintf(stderr, "bench-hosts: a session was refused: %s\n", why);
+}
+
+/* The benchmark causes no other messages. */
+static const struct uplink_callbacks uplink_callbacks = {
+    .is_informed = is_informed,
+    .on_open = on_open,
+    .on_accepted = on_accepted,
+    .on_members = on_members,
+    .on_share = on_share,
+    .on_heartbeat = on_heartbeat,
+    .on_credentials = on_credentials,
+    .on_lost = on_lost,
+    .on_refused = on_refused,
+};
+
+/* ---- joining ---- */
+
+static void join_next(void);
+
+static const Fleet__RegisterMachine *get_machine(void *data)
+{
+    return &((struct host *)data)->machine;
+}
+
+static int get_token(struct join_token *ret, struct err *err, void *data)
+{
+    *ret = crowd.token;
+    return 0;
+}
+
+static const struct pki_blob *get_request(void *data)
+{
+    return &((struct host *)data)->request;
+}
+
+static void use_certificate(struct host *host, const Fleet__JoinReply *reply)
+{
+    const struct pki_blob own = {reply->chain[0].data, reply->chain[0].len};
+    const struct pki_blob root = {reply->roots[0].data, reply->roots[0].len};
+    _cleanup_(tls_credentials_unrefp) struct tls_credentials *credentials = NULL;
+    struct err err = {0};
+
+    check(tls_credentials_new(host->key, &own, 1, &root, 1, &credentials, &err), &err);
+    check(pki_read(root.data, root.size, &host->root, &err), &err);
+    host->certificate = *tls_credentials_own(credentials);
+    host->root_fingerprint = (ProtobufCBinaryData){PKI_FINGERPRINT_SIZE, host->root.fingerprint};
+    host->machine.roots = &host->root_fingerprint;
+    host->machine.n_roots = 1;
+    host->machine.certified_by = (ProtobufCBinaryData){PKI_KEY_ID_SIZE, host->certificate.issuer};
+    port_set_credentials(host->port, credentials);
+}
+
+static int on_admitted(const Fleet__JoinReply *reply, struct err *err, void *data)
+{
+    struct host *host = data;
+
+    if (reply->n_chain != 1 || reply->n_roots != 1)
+        check(err_set(err, -1, "the cluster must have exactly one CA"), err);
+    use_certificate(host, reply);
+    host->identity.has_cluster = true;
+    memcpy(host->identity.cluster_id, reply->cluster_id.data, sizeof host->identity.cluster_id);
+    port_set_identity(host->port, &host->identity);
+    host->uplink = uplink_new(&crowd.loop, host->port, &uplink_callbacks, host);
+    set_members(host, reply->members, reply->n_members);
+    join_client_close(TAKE_PTR(host->join_client), on_closed, NULL);
+    crowd.joining--;
+    join_next();
+    return 0;
+}
+
+static void on_trouble(const char *why, bool final, void *data)
+{
+    struct err err = {0};
+
+    if (final)
+        check(err_set(&err, -1, "a host cannot join: %s", why), &err);
+}
+
+static void describe(struct host *host, size_t number)
+{
+    uint8_t id[16];
+
+    fill_random(id, sizeof id);
+    id_to_hex(id, sizeof id, host->identity.machine_id);
+    fill_random(host->identity.boot_id, sizeof host->identity.boot_id);
+    id_to_hex(host->identity.boot_id, sizeof host->identity.boot_id, host->boot_id);
+    fill_random(&host->identity.server_id, sizeof host->identity.server_id);
+    host->identity.level = FEATURE_LEVEL;
+    snprintf(host->hostname, sizeof host->hostname, "host%u", (unsigned)number);
+    /* The range for benchmarks (RFC 2544). The benchmark's network namespace has no route to it. */
+    snprintf(host->ip, sizeof host->ip, "198.18.%u.%u", (uint8_t)(number / 250), (uint8_t)(number % 250 + 1));
+    snprintf(host->address, sizeof host->address, "%s:7390", host->ip);
+    fleet__register_machine__init(&host->machine);
+    host->machine.machine_id = host->identity.machine_id;
+    host->machine.boot_id = host->boot_id;
+    host->machine.server_id = host->identity.server_id;
+    host->machine.hostname = host->hostname;
+    host->machine.public_ip = host->ip;
+    host->machine.cluster_address = host->address;
+    host->machine.version = (char *)PACKAGE_VERSION;
+    host->machine.level = FEATURE_LEVEL;
+    host->machine.no_store = true; /* So the leader does not make it a standby. */
+}
+
+static struct host *host_new(size_t number)
+{
+    static const struct port_callbacks port_callbacks;
+    static const struct join_client_callbacks callbacks = {.machine = get_machine,
+                                                           .token = get_token,
+                                                           .request = get_request,
+                                                           .on_admitted = on_admitted,
+                                                           .on_trouble = on_trouble};
+    struct host *host = NEW0(struct host);
+    struct err err = {0};
+
+    describe(host, number);
+    check(pki_key_new(&host->key, &err), &err);
+    check(pki_request_new(host->key, &host->request, &err), &err);
+    host->port = port_new(&crowd.loop, &host->identity, &port_callbacks, host);
+    host->port->handshaker = crowd.handshaker; /* One thread for all. No port is ever closed. */
+    host->join_client = join_client_new(&crowd.loop, host->port, &crowd.addresses, &callbacks, host);
+    return host;
+}
+
+static void join_next(void)
+{
+    for (; crowd.wanted > 0 && crowd.joining < JOINING_MAX; crowd.wanted--, crowd.joining++) {
+        GROW(crowd.hosts, crowd.host_capacity, crowd.host_count + 1);
+        crowd.hosts[crowd.host_count] = host_new(crowd.host_count);
+        crowd.host_count++;
+    }
+}
+
+/* ---- commands ---- */
+
+static void lose(size_t count)
+{
+    for (size_t i = crowd.host_count; i > 0 && count > 0; i--) {
+        struct host *host = crowd.hosts[i - 1];
+
+        if (host->uplink == NULL)
+            continue;
+        crowd.sessions -= uplink_is_open(host->uplink);
+        crowd.units -= HASH_COUNT(host->units);
+        uplink_close(TAKE_PTR(host->uplink), on_closed, NULL);
+        count--;
+    }
+}
+
+/* The caller waits for each reply, so one read returns one line. */
+static void on_command(uv_poll_t *poll, int status, int events)
+{
+    char line[64] = "";
+
+    if (read(STDIN_FILENO, line, sizeof line - 1) <= 0)
+        _exit(EXIT_SUCCESS);
+    if (str_has_prefix(line, "join "))
+        crowd.wanted += strtoul(line + strlen("join "), NULL, 10);
+    else if (str_has_prefix(line, "lose "))
+        lose(strtoul(line + strlen("lose "), NULL, 10));
+    join_next();
+    printf("{\"sessions\": %zu, \"units\": %zu, \"opened\": %" PRIu64 ", \"removed\": %" PRIu64 "}\n",
+           crowd.sessions, crowd.units, crowd.opened, crowd.removed);
+    fflush(stdout);
+}
+
+int main(int argc, char **argv)
+{
+    struct err err = {0};
+    uv_poll_t input;
+
+    if (argc != 3) {
+        fprintf(stderr, "usage: bench-hosts ADDRESS TOKEN\n");
+        return 2;
+    }
+    check(join_token_parse(argv[2], &crowd.token, &err), &err);
+    strlist_add(&crowd.addresses, argv[1]);
+    uv_loop_init(&crowd.loop);
+    crowd.handshaker = tls_handshaker_new(&crowd.loop);
+    check(uv_poll_init(&crowd.loop, &input, STDIN_FILENO), &err);
+    uv_poll_start(&input, UV_READABLE, on_command);
+    return uv_run(&crowd.loop, UV_RUN_DEFAULT);
+}
