@@ -11,6 +11,7 @@ AM_CFLAGS = -std=gnu11 $(WARN_CFLAGS) $(CMOCKA_CFLAGS)
 # fleetd's, from the top of the architecture to its bottom; and what they need of the system.
 FLEET_LIBS = \
 	fleetd/leader/libleader.a fleetd/membership/libmembership.a fleetd/worker/libworker.a fleetd/api/libapi.a \
+	fleetd/filestore/libfilestore.a \
 	fleetd/http/libhttp.a fleetd/agent/libagent.a fleetd/machine/libmachine.a fleetd/security/libsecurity.a \
 	fleetd/scheduler/libscheduler.a fleetd/config/libconfig.a fleetd/journal/libjournal.a \
 	raftstore/libraftstore.a raftstore/raft/libconsensus.a raftstore/registry/libregistry.a \

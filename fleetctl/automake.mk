@@ -8,6 +8,8 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/events/query.c fleetctl/events/query.h \
 	fleetctl/files/attach.c fleetctl/files/attach.h \
 	fleetctl/files/local_tree.c fleetctl/files/local_tree.h \
+	fleetctl/files/progress.c fleetctl/files/progress.h \
+	fleetctl/files/store_upload.c fleetctl/files/store_upload.h \
 	fleetctl/files/stored.c fleetctl/files/stored.h \
 	fleetctl/files/text_diff.c fleetctl/files/text_diff.h \
 	fleetctl/files/unit_diff.c fleetctl/files/unit_diff.h \

@@ -151,8 +151,12 @@ static void on_request(struct http_request *request, void *data)
 {
     struct api_service *service = data;
 
-    if (!membership_request(service->parts->membership, request))
+    if (api_path_is_uploads(request->path) && router_member(service)) {
+        if (router_admits(service->router, request, PKI_ROLE_OPERATOR))
+            file_store_upload(service->parts->file_store, request);
+    } else if (!membership_request(service->parts->membership, request)) {
         router_request(service->router, request);
+    }
 }
 
 static void on_gone(struct http_request *request, void *data)
@@ -160,6 +164,7 @@ static void on_gone(struct http_request *request, void *data)
     struct api_service *service = data;
 
     membership_client_gone(service->parts->membership, request);
+    file_store_client_gone(service->parts->file_store, request);
     router_gone(service->router, request);
 }
 

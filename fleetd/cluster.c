@@ -105,6 +105,8 @@ static void on_lead(uint64_t term, void *data)
 {
     struct cluster *cluster = data;
 
+    file_store_lead(cluster->parts->file_store, cluster->store,
+                    api_catalog(leader_api(cluster->parts->leader)));
     leader_start(cluster->parts->leader, term);
     status_update(cluster->parts->status);
 }
@@ -114,6 +116,7 @@ static void on_yield(void *data)
     struct cluster *cluster = data;
 
     leader_stop(cluster->parts->leader);
+    file_store_yield(cluster->parts->file_store);
     worker_report_all(cluster->parts->worker); /* The scheduler knows only this host's units from now on. */
 }
 
@@ -261,6 +264,11 @@ static int on_accept(struct conn *conn, const Fleet__Hello *hello, const struct 
     }
     if (cluster->stopping) /* Consensus goes on until leadership is handed over. */
         return err_set(err, -EAGAIN, "fleetd is stopping there");
+    if (hello->purpose == FLEET__PURPOSE__PURPOSE_FILE_TRANSFER ||
+        hello->purpose == FLEET__PURPOSE__PURPOSE_FILE_STORE) {
+        r = admission_check_peer(cluster->parts->leader, conn, hello, err);
+        return r < 0 ? r : file_store_accept(cluster->parts->file_store, conn, hello, ret, ret_data, err);
+    }
     if (!store_leads(cluster->store)) {
         strncpy(leader_address, leader_hint(cluster), ADDRESS_MAX);
         return err_set(err, -EAGAIN, "this host does not lead");
@@ -393,6 +401,7 @@ int cluster_enter(struct cluster *cluster, struct err *err)
         return r;
     local_machine_set_active(parts->machine);
     set_port_identity(cluster);
+    file_store_connect(parts->file_store, cluster->port);
     worker_connect(parts->worker, cluster->port);
     leader_prepare(parts->leader, cluster->port);
     if (is_superseded(cluster))

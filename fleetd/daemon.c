@@ -81,11 +81,20 @@ static void on_timer(uv_timer_t *timer)
     leader_timeout(daemon->parts.leader);
 }
 
+static void turn_file_store(const struct parts *parts)
+{
+    const struct uplink *uplink = worker_uplink(parts->worker);
+
+    file_store_turn(parts->file_store, uplink != NULL ? uplink_leader(uplink) : "",
+                    leader_store(parts->leader));
+}
+
 static void on_prepare(uv_prepare_t *prepare)
 {
     struct daemon *daemon = prepare->data;
 
     worker_turn(daemon->parts.worker); /* Also without a cluster: reports must not pile up. */
+    turn_file_store(&daemon->parts);
     if (!leader_is_open(daemon->parts.leader))
         return;
     leader_turn(daemon->parts.leader);
@@ -122,6 +131,7 @@ static void on_chores(uv_timer_t *timer)
         moved_address_tick(parts->membership, leader_store(parts->leader));
         removal_tick(parts->membership);
         leader_tick(parts->leader);
+        file_store_tick(parts->file_store);
     }
     status_update(parts->status);
     heap_tick();
@@ -284,6 +294,7 @@ static void on_api_closed(void *data)
 {
     struct daemon *daemon = data;
 
+    file_store_stop(daemon->parts.file_store);
     stop_notice_begin(daemon->parts.worker, on_stop_noticed, daemon);
 }
 
@@ -387,6 +398,7 @@ static int make_parts(struct daemon *daemon, struct err *err)
         r = local_machine_new(config, &identity, &parts->machine, err);
     if (r < 0)
         return r;
+    parts->file_store = file_store_new(parts->loop, config->data_dir, parts->machine);
     parts->worker = worker_new(parts->loop, config, parts->machine, &worker_callbacks, daemon);
     parts->membership =
         membership_new(parts->loop, config, parts->machine, parts->worker, &membership_callbacks, daemon);
@@ -448,6 +460,7 @@ void daemon_free(struct daemon *daemon)
 
     leader_free(parts->leader);
     worker_free(parts->worker);
+    file_store_free(parts->file_store);
     membership_free(parts->membership);
     cluster_free(parts->cluster);
     api_service_free(parts->api_service);

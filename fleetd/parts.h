@@ -8,6 +8,7 @@
 #include "fleetd/api_service.h"
 #include "fleetd/cluster.h"
 #include "fleetd/config/config.h"
+#include "fleetd/filestore/file_store.h"
 #include "fleetd/leader/leader.h"
 #include "fleetd/machine/local_machine.h"
 #include "fleetd/membership/membership.h"
@@ -18,6 +19,7 @@ struct parts {
     uv_loop_t *loop;
     struct config *config;
     struct local_machine *machine;
+    struct file_store *file_store;
     struct worker *worker;
     struct membership *membership;
     struct leader *leader;

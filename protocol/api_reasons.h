@@ -21,6 +21,10 @@
 /* With status 410. The reader of /events has missed some; "detail" is the cursor with which it can go on. */
 #define API_REASON_EVENTS_MISSED "events-missed"
 
+/* With status 409, from POST /uploads: */
+#define API_REASON_NOT_RESERVED "not-reserved" /* The present leader has no reservation for the file. */
+#define API_REASON_WRONG_HASH   "wrong-hash"   /* The bytes were dropped. */
+
 /* fleetctl before 2.7.0 reads these parts of a message instead of the reason, so they must stay. */
 #define API_NO_LEADER_PREFIX "no leader: "
 #define API_DESTROYED_PREFIX "unit does not exist: "

@@ -107,7 +107,7 @@ static bool demote(const struct voters_view *view, struct voters_plan *plan)
 
     if (candidate == NULL ||
         !(even ? is_out_for_good(candidate) || !held : view->voters > view->goal && !held) ||
-        !voters_can_spare(view, candidate))
+        !voters_can_spare(view, candidate) || candidate_guards_files(candidate))
         return false;
     return change(plan, candidate, candidate->machine != NULL ? SERVER_STANDBY : SERVER_REMOVED);
 }
@@ -208,7 +208,8 @@ static bool remove_standby(const struct voters_view *view, struct voters_plan *p
         const struct candidate *candidate = &view->candidates[i];
 
         /* The last copy beyond the voters is kept, even on a lost host. */
-        if (is_surplus(candidate) && (spare || candidate_is_barred(candidate)))
+        if (is_surplus(candidate) && (spare || candidate_is_barred(candidate)) &&
+            !candidate_guards_files(candidate))
             best = candidate;
     }
     return best != NULL && change(plan, best, SERVER_REMOVED);

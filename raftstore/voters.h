@@ -27,10 +27,11 @@ struct voters_machine {
     bool no_leader; /* It must not lead (disable_engine). */
     /* If neither is set, the machine is silent, or had no session with this leader yet. */
     bool alive, lost;
-    bool present;     /* Its fleetd has a session, whether its server is heard or not. */
-    bool gone;        /* It has been away for longer than the setting voters_grace. */
-    bool ready;       /* It is a standby that has caught up and answers. */
-    uint64_t away_ms; /* For people. */
+    bool present;      /* Its fleetd has a session, whether its server is heard or not. */
+    bool gone;         /* It has been away for longer than the setting voters_grace. */
+    bool ready;        /* It is a standby that has caught up and answers. */
+    bool guards_files; /* It answers, and without it a file would be on no majority of the voters. */
+    uint64_t away_ms;  /* For people. */
 };
 
 struct voters_facts {

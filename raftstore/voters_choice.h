@@ -63,6 +63,12 @@ static inline bool candidate_is_ready(const struct candidate *candidate)
            candidate->machine->ready;
 }
 
+/* It keeps its part in consensus until enough voters have its files. */
+static inline bool candidate_guards_files(const struct candidate *candidate)
+{
+    return candidate->machine != NULL && candidate->machine->guards_files;
+}
+
 /* It votes, but should not. */
 static inline bool candidate_drops_out(const struct candidate *candidate)
 {

@@ -153,6 +153,8 @@ static bool explain_loss(const struct voters_view *view, const struct voters_pla
             to,
             ") keeps its vote for now: the other voters that respond (%zu of %zu) would not be a majority",
             view->answering - 1, view->voters - 1);
+    } else if (plan->act == VOTERS_NOTHING && candidate_guards_files(out)) {
+        return true; /* See explain_files(). */
     } else if (plan->act == VOTERS_NOTHING) {
         strbuf_addf(to, "%s keeps its vote until unreachable machines have connected or are lost",
                     candidate_name(out));
@@ -201,6 +203,18 @@ static void explain_taken_addresses(const struct voters_view *view, struct strbu
     }
 }
 
+/* Hosts that should leave, but have files that too few voters have. */
+static void explain_files(const struct voters_view *view, struct strbuf *to)
+{
+    for (size_t i = 0; i < view->count; i++) {
+        const struct candidate *candidate = &view->candidates[i];
+
+        if (candidate->order == 0 && !candidate->spare && candidate_guards_files(candidate))
+            strbuf_addf(to, "%s%s stays until a majority of the other voters has its files",
+                        to->size > 0 ? "; " : "", candidate_name(candidate));
+    }
+}
+
 /* Hosts that could vote, but are not trusted with the data. */
 static void explain_untrusted(const struct voters_view *view, struct strbuf *to)
 {
@@ -245,6 +259,7 @@ void voters_explain(const struct voters_view *view, struct voters_plan *plan)
         strbuf_addf(&text, "%s %s", candidate_name(changed),
                     plan->role == SERVER_REMOVED ? "needs no copy of the data any more"
                                                  : "gets a copy of the data, so that it can replace a voter");
+    explain_files(view, &text);
     explain_absence(view, &text);
     explain_taken_addresses(view, &text);
     explain_untrusted(view, &text);
@@ -353,6 +368,12 @@ int voters_may_remove(const struct voters_facts *facts, uint64_t server_id, stru
                         "(fleetctl list-members)",
                         candidate_name(candidate), view.voters - 1, view.answering - 1,
                         view.answering - 1 == 1 ? "s" : "");
+        else if (candidate_guards_files(candidate) && candidate->machine->server_id == server_id)
+            r = err_set(
+                err, -EBUSY,
+                "%s has files of the file store that a majority of the other voters lacks: retry when "
+                "they have been copied. If that fails, the journal of fleetd on those voters says why",
+                candidate_name(candidate));
     }
     voters_view_done(&view);
     return r;

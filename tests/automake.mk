@@ -6,7 +6,7 @@ check_PROGRAMS += $(FUZZ_TARGETS)
 FUZZ_TARGETS = \
 	tests/fuzz/fuzz-agent-state-file tests/fuzz/fuzz-api tests/fuzz/fuzz-snapshot-assembly tests/fuzz/fuzz-backup tests/fuzz/fuzz-calendar \
 	tests/fuzz/fuzz-certificate-request tests/fuzz/fuzz-certificate tests/fuzz/fuzz-config tests/fuzz/fuzz-decode tests/fuzz/fuzz-dns \
-	tests/fuzz/fuzz-frame tests/fuzz/fuzz-glob tests/fuzz/fuzz-greeting tests/fuzz/fuzz-health tests/fuzz/fuzz-http \
+	tests/fuzz/fuzz-file-store tests/fuzz/fuzz-frame tests/fuzz/fuzz-glob tests/fuzz/fuzz-greeting tests/fuzz/fuzz-health tests/fuzz/fuzz-http \
 	tests/fuzz/fuzz-join-reply tests/fuzz/fuzz-join-request tests/fuzz/fuzz-join-token tests/fuzz/fuzz-member-file tests/fuzz/fuzz-names \
 	tests/fuzz/fuzz-pattern tests/fuzz/fuzz-pem tests/fuzz/fuzz-raft-message tests/fuzz/fuzz-reading \
 	tests/fuzz/fuzz-registry tests/fuzz/fuzz-requirements tests/fuzz/fuzz-session-down tests/fuzz/fuzz-session-up \
@@ -26,6 +26,7 @@ tests_fuzz_libfuzz_a_SOURCES = \
 	tests/fuzz/replay.c tests/fuzz/fuzz.h \
 	tests/fuzz/snapshot.c tests/fuzz/snapshot.h
 tests_fuzz_fuzz_api_SOURCES = tests/fuzz/fuzz-api.c tests/unit/support/fake-scheduler.c tests/unit/support/fake-scheduler.h
+tests_fuzz_fuzz_file_store_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=fallocate
 tests_fuzz_fuzz_decode_SOURCES = tests/fuzz/fuzz-decode.c $(COUNT_DECODING)
 tests_fuzz_fuzz_decode_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=xmalloc
 # A leader without Raft or a network; and a host without either.
@@ -49,6 +50,7 @@ tests_sim_test_sim_SOURCES = \
 	tests/sim/sim-consensus.c tests/sim/sim-consensus.h \
 	tests/sim/sim-faults.c \
 	tests/sim/sim-helpers.c \
+	tests/sim/sim-file-store.c \
 	tests/sim/sim-history.c \
 	tests/sim/sim-host.c \
 	tests/sim/sim-keeper.c \

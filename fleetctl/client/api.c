@@ -147,8 +147,9 @@ void ctl_api_set_interrupt(struct ctl_api *api, int fd)
 
 static bool is_write(const char *method, const char *path, const json_t *body)
 {
-    static const char *const reads[] = {"wait", "statuses",  "journals", "output",
-                                        "pipe", "properties"}; /* They read, although they have a body. */
+    static const char *const reads[] = {
+        "wait", "statuses",   "journals", "output",
+        "pipe", "file-store", "uploads",  "properties"}; /* They read, although they have a body. */
 
     return STR_INDEX(reads, path) < 0 && !streq(method, "GET") &&
            !json_is_true(json_object_get(body, "dryRun"));

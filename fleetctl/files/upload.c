@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "fleetctl/files/store_upload.h"
 #include "protocol/base64.h"
 #include "protocol/file_limits.h"
 
@@ -122,14 +123,31 @@ static int send_small(struct upload *upload, const struct local_tree *tree, stru
     return add_to_batch(upload, manifest, size, err);
 }
 
-static int send_large(const struct local_file *const *units, size_t count, struct err *err)
+static int send_large(struct ctl *ctl, const struct local_file *const *units, size_t count, bool dry_run,
+                      struct err *err)
 {
+    _cleanup_(json_decrefp) json_t *seen = json_object();
+    _cleanup_(freep) struct store_source *sources = NULL;
+    size_t source_count = 0, capacity = 0;
+    int r;
+
     for (size_t i = 0; i < count; i++)
-        for (size_t j = 0; j < units[i]->tree.manifest.count; j++)
-            if (units[i]->tree.manifest.entries[j].is_large)
-                return err_set(err, -E2BIG, "%s: the unit's files exceed 256 files or 512 KiB",
-                               units[i]->path);
-    return 0;
+        for (size_t j = 0; j < units[i]->tree.manifest.count; j++) {
+            const struct manifest_entry *entry = &units[i]->tree.manifest.entries[j];
+
+            if (!entry->is_large || json_object_get(seen, entry->hash) != NULL)
+                continue;
+            json_object_set_new(seen, entry->hash, json_true());
+            GROW(sources, capacity, source_count + 1);
+            sources[source_count++] = (struct store_source){.path = local_tree_path(&units[i]->tree, entry),
+                                                            .name = entry->path,
+                                                            .hash = entry->hash,
+                                                            .size = entry->size};
+        }
+    r = store_upload(ctl, sources, source_count, dry_run, err);
+    for (size_t i = 0; i < source_count; i++)
+        free(sources[i].path);
+    return r;
 }
 
 /* ---- a command ---- */
@@ -170,7 +188,7 @@ int files_upload(struct ctl *ctl, const struct local_file *const *units, size_t 
     for (size_t i = 0; i < count && r == 0; i++)
         r = check_kept(&upload, units[i], err);
     if (r == 0)
-        r = send_large(units, count, err);
+        r = send_large(ctl, units, count, dry_run, err);
     for (size_t i = 0; i < count && r == 0 && !dry_run; i++)
         r = send_small(&upload, &units[i]->tree, err);
     if (r == 0)

@@ -17,6 +17,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/size.h"
 #include "base/str.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
@@ -101,6 +102,24 @@ static int fetch_piece(struct ctl *ctl, const char *id, uint64_t offset, struct 
     return 0;
 }
 
+static void name_left_out(const json_t *answer)
+{
+    const json_t *files = json_object_get(answer, "filesLeftOut"), *file;
+    const uint64_t count = count_of(answer, "filesLeftOutCount");
+    size_t i;
+
+    if (count == 0)
+        return;
+    print_error("The backup leaves out the file store. After a restore, apply the units again to upload:");
+    json_array_foreach (files, i, file) {
+        _cleanup_(freep) char *size = size_format(count_of(file, "size"));
+
+        print_error("  %s: %s (%s)", ctl_api_text(file, "unit"), ctl_api_text(file, "path"), size);
+    }
+    if (count > json_array_size(files))
+        print_error("  and %" PRIu64 " more files", count - json_array_size(files));
+}
+
 /* Writes the whole backup to 'fd', from its present position. Fails with -ENOENT if the leader has
  * changed: then the download must begin again. */
 static int fetch(struct ctl *ctl, int fd, struct backup_header *ret, struct err *err)
@@ -127,7 +146,10 @@ static int fetch(struct ctl *ctl, int fd, struct backup_header *ret, struct err 
         offset += size;
     }
     r = backup_end(&writer);
-    return r < 0 ? err_set(err, r, "cannot write: %s", strerror(-r)) : 0;
+    if (r < 0)
+        return err_set(err, r, "cannot write: %s", strerror(-r));
+    name_left_out(answer);
+    return 0;
 }
 
 /* ---- files ---- */

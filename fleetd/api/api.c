@@ -259,6 +259,7 @@ struct api *api_new(const struct api_backend *backend, void *data, unsigned toke
 
     api->backend = *backend;
     api->data = data;
+    api->catalog = catalog_new();
     api_set_token_limit(api, token_limit);
     return api;
 }
@@ -268,6 +269,11 @@ void api_set_token_limit(struct api *api, unsigned token_limit)
     if (token_limit == 0)
         token_limit = PAGE_LIMIT_DEFAULT;
     api->token_limit = token_limit < PAGE_LIMIT_MAX ? token_limit : PAGE_LIMIT_MAX;
+}
+
+struct catalog *api_catalog(const struct api *api)
+{
+    return api->catalog;
 }
 
 void api_free(struct api *api)
@@ -281,5 +287,6 @@ void api_free(struct api *api)
     api_backup_end_all(api);
     api_cluster_forget(api);
     api_restart_free(api);
+    catalog_free(api->catalog);
     free(api);
 }

@@ -15,6 +15,7 @@
 #include "raftstore/voters.h"
 
 struct api;
+struct catalog;
 
 /* The answer of a host, called once for every question that was not cancelled. 'reply' (borrowed) is NULL if
  * there is none; then 'why' has the reason. */
@@ -63,6 +64,8 @@ typedef void api_done(const struct api_answer *answer, void *data);
 struct api *api_new(const struct api_backend *backend, void *data, unsigned token_limit);
 void api_free(struct api *api); /* Answers open requests first, like api_yield(). */
 void api_set_token_limit(struct api *api, unsigned token_limit);
+struct catalog *
+api_catalog(const struct api *api); /* Of the file store. It is empty unless this host leads. */
 
 /* Handles a request. This host must lead, unless the request may be answered from its own registry
  * (stale=yes); then the answer comes at once. 'done' is called exactly once, perhaps inside this call.
@@ -96,6 +99,9 @@ bool api_request_is_local(const Fleet__ApiRequest *request);
 
 /* Whether this request changes the registry or units. Then it needs the leader, and a request id. */
 bool api_request_changes(const Fleet__ApiRequest *request);
+
+/* Whether the path is /uploads, which the client's host serves itself (fleetd/filestore/uploads.h). */
+bool api_path_is_uploads(const char *path);
 
 /* The role that this caller needs for a request. It is PKI_ROLE_VIEWER if there is no such route. */
 enum pki_role api_role_needed(const char *path, const char *method, const struct access_caller *caller);

@@ -14,6 +14,7 @@
 #include "base/cleanup.h"
 #include "base/utf8.h"
 #include "fleetd/api/unit_turns.h"
+#include "fleetd/filestore/catalog/commands.h"
 #include "fleetd/http/json.h"
 #include "protocol/api_reasons.h"
 #include "protocol/limits.h"
@@ -426,6 +427,27 @@ char *api_describe_user(const struct api_request *request)
     return TAKE_PTR(who);
 }
 
+struct catalog_view api_catalog_view(const struct api *api, struct store_server servers[RAFT_SERVERS_MAX])
+{
+    return (struct catalog_view){.registry = api->backend.registry(api->data),
+                                 .servers = servers,
+                                 .server_count = api->backend.servers(servers, RAFT_SERVERS_MAX, api->data),
+                                 .now_ms = api->backend.now_ms(api->data)};
+}
+
+/* Answers the request if its command names a large file that is not on a majority of the voters. */
+static bool has_its_files(struct api_request *request, const Fleet__Command *command)
+{
+    struct store_server servers[RAFT_SERVERS_MAX];
+    const struct catalog_view view = api_catalog_view(request->api, servers);
+    struct err err = {0};
+    const int r = catalog_admit_command(request->api->catalog, &view, command, &err);
+
+    if (r < 0)
+        api_answer_error(request, r == -EAGAIN ? 503 : 409, "%s", err.text);
+    return r >= 0;
+}
+
 void api_propose(struct api_request *request, Fleet__Command *command,
                  void (*applied)(struct api_request *request, const struct registry_result *result))
 {
@@ -453,6 +475,8 @@ void api_propose(struct api_request *request, Fleet__Command *command,
             COMMAND_MAX);
         return;
     }
+    if (!has_its_files(request, command))
+        return;
     request->applied = applied;
     request->proposed = true;
     ticket = ticket_new(request);

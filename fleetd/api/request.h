@@ -28,6 +28,7 @@
 #include "fleetd/api/api.h"
 #include "fleetd/api/pages.h"
 #include "fleetd/api/read_queue.h"
+#include "fleetd/filestore/catalog/catalog.h"
 #include "fleetd/security/audit.h"
 #include "fleetd/security/quota.h"
 #include "pki/pki.h"
@@ -129,6 +130,7 @@ struct api {
     struct audit_refusals refusals;
     struct api_restart restarts[API_RESTARTS_MAX];
     unsigned next_restart;
+    struct catalog *catalog;
     struct api_backup *backups;  /* API_BACKUPS_MAX of them, or NULL. */
     struct api_hosts *following; /* Requests that follow a journal. */
     struct api_pipe *pipes;      /* Open exchanges with the pipes of jobs. */
@@ -142,6 +144,8 @@ struct api {
 
 const struct registry *api_registry(const struct api_request *request);
 const struct scheduler *api_scheduler(const struct api_request *request);
+/* The result borrows 'servers'. */
+struct catalog_view api_catalog_view(const struct api *api, struct store_server servers[RAFT_SERVERS_MAX]);
 
 /* The first value of a query parameter; "" if there is none. */
 const char *api_query(const struct api_request *request, const char *key);

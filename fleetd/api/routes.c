@@ -87,6 +87,10 @@ static const struct route routes[] = {
                  {"POST", PKI_ROLE_ADMIN, API_CHANGE, api_clients_post, NULL}}},
     {"client-certificates", ITEM,
      .methods = {{"DELETE", PKI_ROLE_ADMIN, API_CHANGE, api_client_delete, NULL}}},
+    {"file-store", COLLECTION,
+     .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, api_file_store_begin, api_file_store_get},
+                 {"POST", PKI_ROLE_OPERATOR, API_READ, api_file_store_reserve_begin,
+                  api_file_store_reserve}}},
     {"level", COLLECTION, .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_level_get}}},
     {"rollouts", COLLECTION,
      .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_rollouts_get},
@@ -204,6 +208,13 @@ const struct api_method *api_route(const char *path, const char *method, const c
     return found;
 }
 
+bool api_path_is_uploads(const char *path)
+{
+    const char *rest = below_prefix(path);
+
+    return rest != NULL && streq(rest, "uploads");
+}
+
 enum pki_role api_role_needed(const char *path, const char *method_name, const struct access_caller *caller)
 {
     const char *rest = below_prefix(path), *name;
@@ -212,6 +223,8 @@ enum pki_role api_role_needed(const char *path, const char *method_name, const s
 
     if (rest != NULL && (streq(rest, "init") || streq(rest, "join")) && streq(method_name, "POST"))
         return PKI_ROLE_ADMIN; /* The client's host serves these itself (fleetd/membership/). */
+    if (api_path_is_uploads(path))
+        return PKI_ROLE_OPERATOR;
     if (method == NULL)
         return PKI_ROLE_VIEWER;
     return route->schedulers && caller->role == PKI_ROLE_SCHEDULER ? PKI_ROLE_SCHEDULER : method->needs;

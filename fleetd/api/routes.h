@@ -51,6 +51,12 @@ void api_discovery_get(struct api_request *request, const Fleet__ApiRequest *mes
 /* feature_level.c */
 void api_level_get(struct api_request *request);
 
+/* file_store.c */
+void api_file_store_begin(struct api_request *request, const Fleet__ApiRequest *message);
+void api_file_store_get(struct api_request *request);
+void api_file_store_reserve_begin(struct api_request *request, const Fleet__ApiRequest *message);
+void api_file_store_reserve(struct api_request *request);
+
 /* output.c */
 void api_output_begin(struct api_request *request, const Fleet__ApiRequest *message);
 void api_output_ask(struct api_request *request);

@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/times.h"
+#include "fleetd/filestore/catalog/catalog.h"
 #include "fleetd/journal/message_ids.h"
 #include "fleetd/leader/members.h"
 #include "fleetd/leader/relocation.h"
@@ -108,6 +109,21 @@ static const char *value_of(const struct registry_machine *machine, const char *
     return "";
 }
 
+/* A change of the voters waits for the file store, as far as the server answers. */
+static void describe_files(struct voting *voting, const struct store_server *server, uint64_t now,
+                           struct voters_machine *ret)
+{
+    struct catalog *catalog = api_catalog(voting->leader->api);
+    const struct catalog_view view = {.registry = store_registry(voting->leader->store),
+                                      .servers = voting->servers,
+                                      .server_count = voting->facts.server_count,
+                                      .now_ms = now};
+
+    ret->guards_files = catalog_needs_server(catalog, &view, server->id);
+    if (server->role == SERVER_STANDBY && catalog_is_catching_up(catalog, &view, server->id))
+        ret->ready = false;
+}
+
 static void describe(struct voting *voting, const struct registry_machine *machine, uint64_t now,
                      struct voters_machine *ret)
 {
@@ -133,6 +149,8 @@ static void describe(struct voting *voting, const struct registry_machine *machi
             state == MACHINE_READY ? silent_ms : scheduler_machine_silent_ms(scheduler, machine->id, now),
     };
     ret->ready = ret->alive && server != NULL && server->caught_up && silent_ms < IN_TOUCH_MS;
+    if (server != NULL && silent_ms < IN_TOUCH_MS)
+        describe_files(voting, server, now, ret);
     /* Machines that the mass-failure brake holds, and machines that have not called this leader yet, are
      * waited for. */
     ret->gone = !ret->alive && state != MACHINE_MISSING && state != MACHINE_EXPECTED &&

@@ -10,6 +10,7 @@ include tests/unit/api/automake.mk
 include tests/unit/base/automake.mk
 include tests/unit/constraints/automake.mk
 include tests/unit/dns/automake.mk
+include tests/unit/filestore/automake.mk
 include tests/unit/fleetctl/automake.mk
 include tests/unit/fleetd/automake.mk
 include tests/unit/forward/automake.mk

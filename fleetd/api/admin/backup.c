@@ -19,6 +19,7 @@
 #include "base/hex.h"
 #include "base/log.h"
 #include "base/times.h"
+#include "fleetd/api/files/file_store.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
@@ -138,6 +139,7 @@ void api_backup_get(struct api_request *request)
     http_json_set_count(json, "contents", backup->snapshot->content_count);
     http_json_set_count(json, "machines", registry_machine_count(registry));
     http_json_set_count(json, "size", backup->size);
+    api_file_store_add_left_out(registry, json);
     api_answer_json(request, json);
 }
 

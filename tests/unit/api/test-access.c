@@ -197,6 +197,8 @@ static const struct {
     {"GET", "client-certificates", false, VIEWER},
     {"POST", "client-certificates", false, ADMIN},
     {"DELETE", "client-certificates", true, ADMIN},
+    {"GET", "file-store", false, VIEWER},
+    {"POST", "file-store", false, OPERATE},
     {"GET", "level", false, VIEWER},
     {"GET", "rebalance", false, VIEWER},
     {"POST", "rebalance", false, OPERATE},

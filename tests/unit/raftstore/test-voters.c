@@ -1068,6 +1068,32 @@ static void test_leaving(void **state)
     assert_int_equal(f.part[1], PART_VOTER);
 }
 
+static void test_a_host_stays_until_the_others_have_its_files(void **state)
+{
+    struct fleet f = {.count = 4,
+                      .life = {LIFE_ALIVE, LIFE_ALIVE, LIFE_ALIVE, LIFE_ALIVE},
+                      .part = {PART_VOTER, PART_VOTER, PART_VOTER, PART_VOTER},
+                      .will = {[3] = WILL_LEAVE}};
+
+    for (enum part part = PART_VOTER; part <= PART_STANDBY; part++) {
+        struct voters_plan plan;
+        struct facts facts;
+
+        f.part[3] = part;
+        fill(&f, 3, &facts);
+        voters_plan(&facts.facts, &plan);
+        assert_int_equal(plan.act, VOTERS_CHANGE);
+        assert_int_equal(voters_may_remove(&facts.facts, 4, NULL), 0);
+
+        facts.machines[3].guards_files = true;
+        voters_plan(&facts.facts, &plan);
+        assert_int_equal(plan.act, VOTERS_NOTHING);
+        assert_string_equal(plan.why, "four stays until a majority of the other voters has its files");
+        assert_int_equal(voters_may_remove(&facts.facts, 4, NULL), -EBUSY);
+        assert_int_equal(voters_may_remove(&facts.facts, 3, NULL), 0);
+    }
+}
+
 static void test_leadership_goes_before_the_vote(void **state)
 {
     struct fleet f = three_and_a_standby();
@@ -1261,6 +1287,7 @@ int main(void)
         cmocka_unit_test(test_leaving_while_another_is_away),
         cmocka_unit_test(test_leaving),
         cmocka_unit_test(test_the_last_one_leaves),
+        cmocka_unit_test(test_a_host_stays_until_the_others_have_its_files),
         cmocka_unit_test(test_a_removed_machine_is_the_only_one_that_could_vote),
         cmocka_unit_test(test_leadership_goes_before_the_vote),
         cmocka_unit_test(test_spread),

@@ -1,0 +1,349 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/files/store_upload.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <sys/param.h>
+#include <sys/stat.h>
+
+#include <nettle/sha2.h>
+
+#include "base/alloc.h"
+#include "base/hex.h"
+#include "base/size.h"
+#include "base/times.h"
+#include "fleetctl/files/progress.h"
+#include "fleetctl/output/output.h"
+#include "fleetctl/wait/pause.h"
+#include "fleetctl/wait/retry.h"
+#include "protocol/api_reasons.h"
+#include "units/files/manifest.h"
+
+#define PIECE_SIZE ((size_t)1024 * 1024)
+#define PIECE_EXTRA_MS                                                                                    \
+    50000u                  /* For a slow network, and for verifying the whole file after its last piece. \
+                             */
+#define RENEW_MS      5000u /* A reservation lasts 30 s. */
+#define POLL_LEAST_MS 10u
+#define POLL_MOST_MS  250u
+#define BLOCKED_MS    10000u /* The command fails if too few voters can get a copy for this long. */
+#define RESTARTS_MAX  3u     /* Of one file, from its first byte. */
+
+struct file {
+    const struct store_source *source;
+    uint64_t offset; /* This host's fleetd has this many bytes. */
+    unsigned restarts;
+    bool counted; /* In 'count' and 'bytes' of the upload. */
+};
+
+struct upload {
+    struct ctl *ctl;
+    struct file *files;
+    json_t *places;      /* Hash -> index in 'files'. */
+    json_t *reservation; /* The body of POST /file-store. */
+    json_t *state;       /* Its latest response. */
+    uint64_t reserved_ms;
+    char *piece;
+    struct retry retry; /* Of transient errors. */
+
+    struct progress progress;
+    size_t count; /* The files that the cluster has lacked. */
+    uint64_t bytes, sent_bytes;
+    const char *first_name;
+};
+
+static void upload_done(struct upload *upload)
+{
+    progress_done(&upload->progress);
+    free(upload->files);
+    free(upload->piece);
+    json_decref(upload->places);
+    json_decref(upload->reservation);
+    json_decref(upload->state);
+}
+
+/* ---- reservations ---- */
+
+static int reserve(struct upload *upload, struct err *err)
+{
+    json_t *state = NULL;
+    const int r = ctl_api_call(upload->ctl->api, "POST", "file-store", upload->reservation, 0, &state, err);
+
+    if (r < 0)
+        return r;
+    json_decref(upload->state);
+    upload->state = state;
+    upload->reserved_ms = now_ms();
+    return json_is_array(json_object_get(state, "pending"))
+               ? 0
+               : err_set(err, -EBADMSG, "fleetd's response is invalid");
+}
+
+/* The pending file with this index, if no voter or standby has it; or NULL. */
+static struct file *missing_file(const struct upload *upload, const json_t *pending, size_t index)
+{
+    const json_t *json = json_array_get(pending, index);
+    const json_t *place = json_object_get(upload->places, ctl_api_text(json, "sha256"));
+
+    return place != NULL && streq(ctl_api_text(json, "state"), "missing")
+               ? &upload->files[json_integer_value(place)]
+               : NULL;
+}
+
+static void count_missing(struct upload *upload, const json_t *pending)
+{
+    for (size_t i = 0; i < json_array_size(pending); i++) {
+        struct file *file = missing_file(upload, pending, i);
+
+        if (file == NULL || file->counted)
+            continue;
+        file->counted = true;
+        upload->bytes += file->source->size;
+        if (upload->count++ == 0)
+            upload->first_name = file->source->name;
+    }
+}
+
+/* "bin/web (100M)", "3 files (1.5G)". The caller owns the text. */
+static char *describe(const struct upload *upload)
+{
+    _cleanup_(freep) char *size = size_format(upload->bytes);
+
+    return upload->count == 1 ? xasprintf("%s (%s)", upload->first_name, size)
+                              : xasprintf("%zu files (%s)", upload->count, size);
+}
+
+/* ---- the local file ---- */
+
+static int changed(const struct file *file, struct err *err)
+{
+    return err_set(err, -EINVAL, "%s has changed while it was read: run the command again",
+                   file->source->path);
+}
+
+static int read_piece(struct upload *upload, const struct file *file, int fd, uint64_t offset, size_t size,
+                      struct err *err)
+{
+    for (size_t done = 0; done < size;) {
+        const ssize_t n = pread(fd, upload->piece + done, size - done, (off_t)(offset + done));
+
+        if (n == 0)
+            return changed(file, err);
+        if (n < 0 && errno != EINTR)
+            return err_set(err, -EIO, "cannot read %s: %m", file->source->path);
+        done += n > 0 ? (size_t)n : 0;
+    }
+    return 0;
+}
+
+static int check_hash(struct upload *upload, const struct file *file, int fd, struct err *err)
+{
+    uint8_t digest[SHA256_DIGEST_SIZE];
+    char hex[FILE_HASH_SIZE];
+    struct sha256_ctx hash;
+
+    sha256_init(&hash);
+    for (uint64_t offset = 0; offset < file->source->size; offset += PIECE_SIZE) {
+        const size_t size = MIN(PIECE_SIZE, file->source->size - offset);
+        const int r = read_piece(upload, file, fd, offset, size, err);
+
+        if (r < 0)
+            return r;
+        sha256_update(&hash, size, (const uint8_t *)upload->piece);
+    }
+    sha256_digest(&hash, sizeof digest, digest);
+    id_to_hex(digest, sizeof digest, hex);
+    return streq(hex, file->source->hash) ? 0 : changed(file, err);
+}
+
+static int check_unchanged(const struct file *file, int fd, const struct stat *before, struct err *err)
+{
+    struct stat st;
+
+    return fstat(fd, &st) < 0 || (uint64_t)st.st_size != file->source->size ||
+                   st.st_mtim.tv_sec != before->st_mtim.tv_sec ||
+                   st.st_mtim.tv_nsec != before->st_mtim.tv_nsec
+               ? changed(file, err)
+               : 0;
+}
+
+/* ---- sending ---- */
+
+static void set_offset(struct upload *upload, struct file *file, uint64_t offset)
+{
+    _cleanup_(freep) char *what = describe(upload);
+
+    if (offset > file->offset)
+        retry_reset(&upload->retry);
+    file->restarts += offset < file->offset;
+    upload->sent_bytes += offset - file->offset;
+    file->offset = offset;
+    progress_show(&upload->progress, "Uploading %s: %" PRIu64 "%%", what,
+                  upload->bytes > 0 ? 100 * upload->sent_bytes / upload->bytes : 100);
+}
+
+/* Sends 'size' bytes, and learns where to continue. Returns 1 if fleetd has the whole file. */
+static int send_piece(struct upload *upload, struct file *file, size_t size, struct err *err)
+{
+    const struct store_source *source = file->source;
+    _cleanup_(strbuf_done) struct strbuf received = {0};
+    _cleanup_(json_decrefp) json_t *reply = NULL;
+    _cleanup_(json_decrefp) json_t *body =
+        json_pack("{s:s,s:I,s:I}", "sha256", source->hash, "size", (json_int_t)source->size, "offset",
+                  (json_int_t)file->offset);
+    const int r = ctl_api_exchange(upload->ctl->api, "uploads", body,
+                                   &(struct ctl_api_bytes){upload->piece, size, &received}, PIECE_EXTRA_MS,
+                                   &reply, err);
+    const json_t *offset = json_object_get(reply, "offset");
+
+    if (r < 0)
+        return r;
+    if (!json_is_integer(offset) || (uint64_t)json_integer_value(offset) > source->size ||
+        (size > 0 && (uint64_t)json_integer_value(offset) == file->offset))
+        return err_set(err, -EBADMSG, "fleetd's response is invalid");
+    set_offset(upload, file, (uint64_t)json_integer_value(offset));
+    if (json_is_true(json_object_get(reply, "complete")))
+        return 1;
+    return file->offset < source->size ? 0 : err_set(err, -EBADMSG, "fleetd's response is invalid");
+}
+
+/* The first request has no bytes, because fleetd may have a part of the file from an earlier attempt. */
+static int send_pieces(struct upload *upload, struct file *file, int fd, const struct stat *before,
+                       struct err *err)
+{
+    int r = file->source->size > PIECE_SIZE || file->offset > 0 ? send_piece(upload, file, 0, err) : 0;
+
+    while (r == 0) {
+        const size_t size = MIN(PIECE_SIZE, file->source->size - file->offset);
+
+        if (file->restarts > RESTARTS_MAX)
+            return err_set(err, -EIO, "fleetd has lost or damaged the file %u times: see its journal",
+                           file->restarts);
+        if (now_ms() - upload->reserved_ms >= RENEW_MS) { /* The upload goes on without a leader. */
+            (void)reserve(upload, NULL);
+            upload->reserved_ms = now_ms();
+        }
+        r = read_piece(upload, file, fd, file->offset, size, err);
+        if (r == 0)
+            r = check_unchanged(file, fd, before, err);
+        if (r == 0)
+            r = send_piece(upload, file, size, err);
+    }
+    return r < 0 ? r : 0;
+}
+
+static int send_file(struct upload *upload, struct file *file, struct err *err)
+{
+    _cleanup_(closep) int fd = open(file->source->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    struct stat before;
+    int r;
+
+    if (fd < 0 || fstat(fd, &before) < 0)
+        return err_set(err, -EIO, "cannot read %s: %m", file->source->path);
+    r = send_pieces(upload, file, fd, &before, err);
+    if (r == -EEXIST && streq(ctl_api_reason(upload->ctl->api), API_REASON_WRONG_HASH)) {
+        r = check_hash(upload, file, fd, err);
+        if (r < 0)
+            return r;
+        file->restarts += file->offset == 0;
+        r = -EAGAIN; /* The part from an earlier attempt was damaged. */
+    }
+    if (r == -EEXIST && streq(ctl_api_reason(upload->ctl->api), API_REASON_NOT_RESERVED))
+        r = -EAGAIN; /* There is a new leader. */
+    if (r == -ENOENT)
+        return err_set(err, -EINVAL, "this host's fleetd has no file store: upgrade it");
+    return r < 0 && r != -EINTR ? err_prefix(err, r, "cannot upload %s", file->source->name) : r;
+}
+
+/* Returns 1 if the store has all files. */
+static int do_round(struct upload *upload, struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *pending = NULL;
+    int r = reserve(upload, err);
+
+    if (r < 0)
+        return r;
+    pending = json_incref(json_object_get(upload->state, "pending"));
+    count_missing(upload, pending);
+    for (size_t i = 0; i < json_array_size(pending) && r == 0; i++) {
+        struct file *file = missing_file(upload, pending, i);
+
+        if (file != NULL)
+            r = send_file(upload, file, err);
+    }
+    return r < 0 ? r : json_array_size(pending) == 0;
+}
+
+static int send_and_wait(struct upload *upload, struct err *err)
+{
+    uint64_t poll_ms = POLL_LEAST_MS, blocked_ms = 0;
+
+    for (;;) {
+        int r = do_round(upload, err);
+        const char *error = ctl_api_text(upload->state, "copyError");
+
+        if (r < 0 && ctl_api_is_transient(r))
+            r = retry_wait(&upload->retry, r);
+        else if (r == 0)
+            retry_reset(&upload->retry);
+        if (r != 0)
+            return r < 0 ? r : 0;
+        blocked_ms += error[0] != '\0' ? poll_ms : 0;
+        if (blocked_ms >= BLOCKED_MS)
+            return err_set(err, -EIO, "cannot store the files on a majority of the voters: %s", error);
+        if (!upload->retry.waiting && upload->progress.shown_ms != 0)
+            progress_show(&upload->progress, "Copying the files to the voters");
+        r = pause_ms(poll_ms);
+        if (r < 0)
+            return r;
+        poll_ms = MIN(poll_ms + poll_ms / 8, POLL_MOST_MS);
+    }
+}
+
+static int check_only(struct upload *upload, struct err *err)
+{
+    int r;
+
+    do
+        r = reserve(upload, err);
+    while (ctl_api_is_transient(r) && (r = retry_wait(&upload->retry, r)) == 0);
+    if (r == 0)
+        count_missing(upload, json_object_get(upload->state, "pending"));
+    return r;
+}
+
+int store_upload(struct ctl *ctl, const struct store_source *sources, size_t count, bool dry_run,
+                 struct err *err)
+{
+    _cleanup_(upload_done) struct upload upload = {
+        .ctl = ctl,
+        .progress = {.quiet = ctl->options.quiet},
+        .retry = {.limit_ms = RETRY_TIMEOUT_MS, .pause_ms = RETRY_PAUSE_MS}};
+    _cleanup_(freep) char *what = NULL;
+    json_t *list;
+    int r;
+
+    if (count == 0)
+        return 0;
+    list = json_array();
+    upload.reservation = json_pack("{s:o,s:b}", "files", list, "dryRun", dry_run);
+    upload.files = xcalloc(count, sizeof *upload.files);
+    upload.places = json_object();
+    upload.piece = xmalloc(PIECE_SIZE);
+    for (size_t i = 0; i < count; i++) {
+        upload.files[i].source = &sources[i];
+        json_object_set_new(upload.places, sources[i].hash, json_integer((json_int_t)i));
+        json_array_append_new(
+            list, json_pack("{s:s,s:I}", "sha256", sources[i].hash, "size", (json_int_t)sources[i].size));
+    }
+    r = dry_run ? check_only(&upload, err) : send_and_wait(&upload, err);
+    if (r < 0 || upload.count == 0 || ctl->options.quiet)
+        return r;
+    progress_done(&upload.progress);
+    what = describe(&upload);
+    print_error(dry_run ? "Would upload %s" : "Uploaded %s", what);
+    return 0;
+}

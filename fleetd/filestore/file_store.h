@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The file store, as the rest of fleetd sees it: large files by hash, outside the Raft log
+ * (docs/design/file-store.md). catalog/ decides, on the leader. The other files move bytes:
+ *
+ *      client -- uploads -- local_store -- serve ~~~ (other hosts') links -- download -- agent
+ *                               |                                               |
+ *                             keeper ~~~ (the leader's) coordinator          keeper
+ *
+ * All work on the disk is in jobs (disk_queue.h), and all connections are the store's own. */
+#pragma once
+
+#include <uv.h>
+
+#include "fleetd/filestore/catalog/catalog.h"
+#include "fleetd/filestore/download.h"
+#include "fleetd/http/server.h"
+#include "fleetd/machine/local_machine.h"
+#include "raftstore/store.h"
+
+struct file_store;
+
+/* 'machine' must outlive it. */
+struct file_store *file_store_new(uv_loop_t *loop, const char *data_dir, const struct local_machine *machine);
+void file_store_connect(struct file_store *files, struct port *port); /* This host is a member now. */
+void file_store_stop(struct file_store *files);                       /* After the HTTP server has closed. */
+void file_store_free(struct file_store *files);                       /* When the loop has ended. */
+
+/* Once in each turn of the loop. 'leader' is the address of this host's session, or "". 'store' may be NULL.
+ */
+void file_store_turn(struct file_store *files, const char *leader, const struct store *store);
+void file_store_tick(struct file_store *files); /* Once a second. */
+
+/* This host leads from now on, or no longer. Both are borrowed meanwhile. */
+void file_store_lead(struct file_store *files, struct store *store, struct catalog *catalog);
+void file_store_yield(struct file_store *files);
+
+/* For port_callbacks.on_accept, with the store's two purposes. The caller has checked the peer. */
+int file_store_accept(struct file_store *files, struct conn *conn, const Fleet__Hello *hello,
+                      const struct conn_callbacks **ret, void **ret_data, struct err *err);
+
+/* POST /uploads. The caller has checked the client's role. */
+void file_store_upload(struct file_store *files, struct http_request *request);
+void file_store_client_gone(struct file_store *files, const struct http_request *request);
+
+/* Writes a file of the store into 'fd', as download.h says. Takes over 'fd'. */
+struct download *file_store_fetch(struct file_store *files, const struct file_id *id, int fd,
+                                  const struct download_callbacks *callbacks, void *data);
+void file_store_cancel(struct download *download);

@@ -1,0 +1,5 @@
+UNIT_TESTS += \
+	tests/unit/filestore/test-catalog \
+	tests/unit/filestore/test-transfer
+
+tests_unit_filestore_test_transfer_LDFLAGS = -Wl,--wrap=fstatvfs
