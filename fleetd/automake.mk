@@ -44,6 +44,7 @@ fleetd_membership_libmembership_a_SOURCES = \
 # What every host does: session, share, reports, questions, shutdown.
 noinst_LIBRARIES += fleetd/worker/libworker.a
 fleetd_worker_libworker_a_SOURCES = \
+	fleetd/worker/files.c fleetd/worker/files.h \
 	fleetd/worker/followed_leader.c fleetd/worker/followed_leader.h \
 	fleetd/worker/members.c fleetd/worker/members.h \
 	fleetd/worker/reports.c fleetd/worker/reports.h \
@@ -235,6 +236,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/lease/page.c fleetd/agent/lease/page.h \
 	fleetd/agent/prepare/attempt.c fleetd/agent/prepare/attempt.h \
 	fleetd/agent/prepare/command.c fleetd/agent/prepare/command.h \
+	fleetd/agent/prepare/files.c fleetd/agent/prepare/files.h \
 	fleetd/agent/prepare/helper.c fleetd/agent/prepare/helper.h \
 	fleetd/agent/prepare/helper_io.c fleetd/agent/prepare/helper_io.h \
 	fleetd/agent/prepare/helper_unit.c fleetd/agent/prepare/helper_unit.h \
@@ -253,6 +255,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/systemd/signals.c fleetd/agent/systemd/signals.h \
 	fleetd/agent/systemd/states.c fleetd/agent/systemd/states.h \
 	fleetd/agent/systemd/unload.c fleetd/agent/systemd/unload.h \
+	fleetd/agent/trees/template_trees.c fleetd/agent/trees/template_trees.h \
 	fleetd/agent/trees/tree_disk.c fleetd/agent/trees/tree_disk.h \
 	fleetd/agent/trees/trees.c fleetd/agent/trees/trees.h
 

@@ -72,6 +72,7 @@ tests_sim_test_sim_SOURCES = \
 	tests/sim/sim-systemd.c tests/sim/sim-systemd.h \
 	tests/sim/sim-timers.c \
 	tests/sim/sim-tmpfs.c \
+	tests/sim/sim-trees.c \
 	tests/sim/sim-usage.c \
 	tests/sim/sim-users.c \
 	tests/sim/sim-uv.c \

@@ -213,8 +213,10 @@ struct requirements *requirements_new(const struct unit_file *file, const char *
     dependencies_read(&rd.r->dependencies, file, name);
     rd.r->timer_starts = timer_starts(file, name);
     rd.r->timer_persists = timer_options_read(file).persistent;
-    if (manifest_of_unit(file) != NULL)
+    if (manifest_of_unit(file) != NULL) {
         rd.r->era = REQUIREMENTS_APPLICATIONS;
+        rd.r->prepare.needed = true;
+    }
     if (rd.r->job.run_once)
         placement_set_job(&rd.r->placement);
     rd.r->restrictions = TAKE_PTR(rd.restrictions.text);

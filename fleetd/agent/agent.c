@@ -526,6 +526,12 @@ int agent_new(uv_loop_t *loop, const struct agent_config *config, const struct a
     return 0;
 }
 
+void agent_set_trees(struct agent *agent, struct trees *trees)
+{
+    agent->trees = trees;
+    agent_templates_adopt_trees(agent);
+}
+
 static void on_closed(struct agent *agent)
 {
     void (*done)(void *data) = agent->done;

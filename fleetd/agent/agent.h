@@ -117,6 +117,10 @@ struct agent_config {
 int agent_new(uv_loop_t *loop, const struct agent_config *config, const struct agent_callbacks *callbacks,
               void *data, struct agent **ret, struct err *err);
 
+/* Gives the agent the files of its units (trees/trees.h), before the first share. They must outlive it. */
+struct trees;
+void agent_set_trees(struct agent *agent, struct trees *trees);
+
 /* Changes the share. 'wanted' are new or changed units, 'removed' are names that are no longer desired.
  * 'complete': 'wanted' is the whole share, and the agent removes all other units that it has. Calls in the
  * same loop turn are carried out together. On an error nothing of the call takes effect: -ENODATA, a unit

@@ -206,6 +206,7 @@ struct agent {
     struct agent_lease lease;
     struct agent_records records;
     struct agent_templates templates;
+    struct trees *trees; /* NULL: this host takes no units with files. */
     struct agent_runs runs;
     struct agent_prepare prepare;
     struct agent_helpers helpers;

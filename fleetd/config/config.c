@@ -614,6 +614,10 @@ static const struct key {
      set_directory,
      get_string,
      offsetof(struct config, data_dir)},
+    {{"files_directory", "/var/lib/fleet-files", .live = false},
+     set_directory,
+     get_string,
+     offsetof(struct config, files_directory)},
     {{"cluster_listen", "[::]:7390", .live = false},
      set_listen,
      get_string,
@@ -723,9 +727,11 @@ void config_init(struct config *config)
 void config_done(struct config *config)
 {
     char **const strings[] = {
-        &config->public_ip,  &config->units_directory,  &config->data_dir,        &config->cluster_listen,
-        &config->join_token, &config->cluster_address,  &config->join_token_file, &config->api_listen,
-        &config->api_socket, &config->api_socket_group, &config->api_http_listen, &config->dns_listen,
+        &config->public_ip,        &config->units_directory, &config->data_dir,
+        &config->cluster_listen,   &config->join_token,      &config->cluster_address,
+        &config->join_token_file,  &config->api_listen,      &config->api_socket,
+        &config->api_socket_group, &config->api_http_listen, &config->dns_listen,
+        &config->files_directory,
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(strings); i++)

@@ -50,6 +50,7 @@ struct config {
     uint64_t agent_ttl_ms;
 
     char *data_dir;
+    char *files_directory;
     char *cluster_listen;                /* "host:port" or "[v6]:port", like all addresses. */
     char *cluster_address;               /* "": see config_cluster_address(). */
     struct strlist moved_from, moved_to; /* 'cluster_moved': pairs of an old and a new address. */

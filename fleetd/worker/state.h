@@ -31,6 +31,7 @@ struct worker {
 
     char *directory; /* The one that has the units directory, and notes for the next fleetd. */
     struct agent *agent;
+    struct trees *trees;
     struct unit_queries *queries;
     struct usage *usage;
     struct names *names;

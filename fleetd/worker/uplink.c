@@ -337,6 +337,9 @@ static void on_message(struct conn *conn, const uint8_t *bytes, size_t size, voi
             uplink->callbacks.on_lease(message->heartbeat->sequence, message->heartbeat->lease_ms,
                                        uplink->data);
         break;
+    case FLEET__SESSION_DOWN__MESSAGE_FILES_REPLY:
+        uplink->callbacks.on_files(message->files_reply, uplink->data);
+        break;
     case FLEET__SESSION_DOWN__MESSAGE_CREDENTIALS:
         uplink->callbacks.on_credentials(message->credentials, uplink->data);
         break;

@@ -44,6 +44,7 @@ struct uplink_callbacks {
     void (*on_host_request)(const Fleet__HostRequest *request, void *data);
     void (*on_host_cancel)(uint64_t id, void *data);
     void (*on_service_records)(const Fleet__ServiceRecords *message, void *data);
+    void (*on_files)(const Fleet__FilesReply *message, void *data);
     void (*on_credentials)(const Fleet__Credentials *message, void *data);
     void (*on_certificate)(const Fleet__Certificate *message, void *data);
     /* This host was removed from the cluster. The callback may close the uplink. */

@@ -17,6 +17,7 @@
 #include "fleetd/agent/lease/page.h"
 #include "fleetd/journal/message_ids.h"
 #include "fleetd/worker/discovery/names_note.h"
+#include "fleetd/worker/files.h"
 #include "fleetd/worker/members.h"
 #include "fleetd/worker/reports.h"
 #include "fleetd/worker/share.h"
@@ -152,6 +153,7 @@ static int on_accepted(const Fleet__SessionAccepted *accepted, void *data)
     worker_announce(worker); /* The registration may have changed while the session was opening. */
     shutdown_delay_accepted(worker->shutdown_delay, accepted->moves_on_shutdown);
     names_session_opened(worker->names);
+    trees_session_opened(worker->trees);
     worker->callbacks->on_connected(worker->data);
     if (!worker->config->systemd_user)
         stand_in_note(worker->config);
@@ -253,6 +255,14 @@ static void on_service_records(const Fleet__ServiceRecords *message, void *data)
     names_received(worker->names, message);
 }
 
+static void on_files(const Fleet__FilesReply *message, void *data)
+{
+    struct worker *worker = data;
+
+    if (worker->trees != NULL)
+        trees_receive(worker->trees, message);
+}
+
 static void on_credentials(const Fleet__Credentials *message, void *data)
 {
     struct worker *worker = data;
@@ -327,6 +337,7 @@ void worker_connect(struct worker *worker, struct port *port)
         .on_host_request = on_host_request,
         .on_host_cancel = on_host_cancel,
         .on_service_records = on_service_records,
+        .on_files = on_files,
         .on_credentials = on_credentials,
         .on_certificate = on_certificate,
         .on_runs_noted = on_runs_noted,
@@ -401,6 +412,8 @@ int worker_start(struct worker *worker, struct err *err)
 
     if (r < 0)
         return r;
+    worker->trees = trees_new(worker->loop, config->files_directory, &worker_trees_source, worker);
+    agent_set_trees(worker->agent, worker->trees);
     worker->shutdown_delay = shutdown_delay_new(worker);
     worker->queries = unit_queries_new(worker->loop, config->systemd_user, on_host_reply, worker);
     worker->usage = usage_new(worker);
@@ -423,13 +436,20 @@ void worker_set_stopping(struct worker *worker)
     worker->stopping = true;
 }
 
+static void on_trees_closed(void *data)
+{
+    struct worker *worker = data;
+
+    shutdown_delay_close(TAKE_PTR(worker->shutdown_delay));
+    worker->closed(worker->closed_data);
+}
+
 static void on_agent_closed(void *data)
 {
     struct worker *worker = data;
 
     worker->agent = NULL;
-    shutdown_delay_close(TAKE_PTR(worker->shutdown_delay));
-    worker->closed(worker->closed_data);
+    trees_close(TAKE_PTR(worker->trees), on_trees_closed, worker);
 }
 
 static void on_usage_closed(void *data)

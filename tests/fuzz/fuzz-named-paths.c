@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Any bytes as a unit file with paths below %Y/. No path that is looked up leaves the directory, the API
- * accepts the files that fleetctl would find, and replacing %Y leaves none. */
+/* Any bytes as a unit file with paths below %Y/. No path that is looked up leaves the directory, and the API
+ * accepts the files that fleetctl would find. */
 #include <config.h>
 
 #include <assert.h>
@@ -36,12 +36,9 @@ static void check_agreement(const struct unit_file *file)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     _cleanup_(unit_file_freep) struct unit_file *file = NULL;
-    _cleanup_(freep) char *once = named_paths_expand((const char *)data, size, "/d"),
-                          *twice = named_paths_expand(once, strlen(once), "/d");
     char hash[FILE_HASH_SIZE];
     const char *suggestion;
 
-    assert(streq(once, twice));
     assert(!manifest_of_text((const char *)data, size, hash) || file_hash_is_valid(hash));
     if (unit_file_parse((const char *)data, size, &file, NULL) < 0)
         return 0;

@@ -82,6 +82,8 @@ void fuzz_host_begin(struct fuzz_host *host)
     config_init(&host->config);
     free(host->config.data_dir);
     host->config.data_dir = xstrdup(directory);
+    free(host->config.files_directory);
+    host->config.files_directory = xasprintf("%s/files", directory);
     must(local_machine_new(&host->config, &identity, &host->machine, NULL));
 }
 

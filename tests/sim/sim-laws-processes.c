@@ -224,6 +224,7 @@ void sim_law_started(struct sim_host *host, struct sim_unit *unit)
 {
     struct assigned *assigned = sim_assigned(host, unit->name);
 
+    sim_law_has_files(host, unit);
     /* systemd may have refused a later start. */
     unit->generation = unit->triggered_for_wall_ms != 0 ? 0
                        : unit->turned_away              ? unit->job_generation

@@ -620,6 +620,7 @@ void sim_end(void)
         member_done(&sim.hosts[i].member);
         sim_runs_free(&sim.hosts[i]);
         sim_stamps_free(&sim.hosts[i]);
+        strlist_done(&sim.hosts[i].trees);
         sim_uv_done(&sim.hosts[i]);
     }
     while (next_event(UINT64_MAX, &item))

@@ -114,6 +114,7 @@ struct sim_host {
     struct disk *disk;        /* The part of its data directory that belongs to consensus. */
     struct sim_run *runs;     /* The notes of ended runs. */
     struct sim_stamp *stamps; /* The stamp files of timers. */
+    struct strlist trees;     /* The manifests whose files it has. */
 };
 
 struct sim {
@@ -324,6 +325,10 @@ void sim_systemd_hiccup(struct sim_host *host, uint64_t ms);
 /* ---- sim-timers.c ---- */
 
 void sim_stamps_free(struct sim_host *host);
+
+/* ---- sim-trees.c ---- */
+
+void sim_law_has_files(const struct sim_host *host, const struct sim_unit *unit); /* Of its process. */
 
 /* ---- sim-keeper.c ---- */
 

@@ -341,17 +341,3 @@ bool named_paths_has_stray(const struct unit_option *option)
     search_option(&search, option);
     return search.has_stray;
 }
-
-char *named_paths_expand(const char *text, size_t size, const char *directory)
-{
-    struct strbuf b = {0};
-
-    for (size_t i = 0, step; i < size; i += step) {
-        step = text[i] == '%' && i + 1 < size ? 2 : 1;
-        if (step == 2 && text[i + 1] == 'Y')
-            strbuf_add(&b, directory);
-        else
-            strbuf_add_bytes(&b, text + i, step);
-    }
-    return strbuf_take(&b);
-}

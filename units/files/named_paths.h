@@ -31,6 +31,3 @@ bool named_paths_predate_files(const struct unit_file *file);
 
 /* Whether the option has a %Y that begins no path, as in "date +%Y". */
 bool named_paths_has_stray(const struct unit_option *option);
-
-/* Replaces each specifier %Y of the text by 'directory'. The caller owns the result. */
-char *named_paths_expand(const char *text, size_t size, const char *directory);

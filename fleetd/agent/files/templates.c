@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "fleetd/agent/files/edited_files.h"
 #include "fleetd/agent/files/host_unit.h"
+#include "fleetd/agent/prepare/step.h"
 #include "fleetd/agent/systemd/call.h"
 #include "units/instances.h"
 #include "units/name.h"
@@ -26,6 +27,14 @@ static struct agent_template *find(const struct agent *agent, const char *name)
     return template;
 }
 
+static void on_trees_changed(void *data)
+{
+    struct agent *agent = data;
+
+    agent->templates.changed = true;
+    agent_wake(agent);
+}
+
 static struct agent_template *get(struct agent *agent, const char *name)
 {
     struct agent_template *template = find(agent, name);
@@ -34,6 +43,7 @@ static struct agent_template *get(struct agent *agent, const char *name)
         return template;
     template = NEW0(struct agent_template);
     template->name = xstrdup(name);
+    template->trees = (struct template_trees){.wake = on_trees_changed, .data = agent};
     HASH_ADD_KEYPTR(hh, agent->templates.items, template->name, strlen(template->name), template);
     return template;
 }
@@ -42,6 +52,11 @@ static void forget(struct agent *agent, struct agent_template *template)
 {
     HASH_DEL(agent->templates.items, template);
     strlist_done(&template->needs);
+    if (template->trees.hashes.count > 0 && !agent->closing) {
+        agent->prepare.collect_due = true;
+        agent_wake(agent);
+    }
+    template_trees_done(&template->trees);
     free(template->name);
     free(template->text);
     free(template->file_text);
@@ -92,13 +107,37 @@ int agent_want_template(struct agent *agent, const char *name, const char *text,
         return err_prefix(err, r, "template %s", name);
     template = get(agent, name);
     free(template->text);
-    template->text = xmemdup(text, size);
-    template->text_size = size;
+    template->text = template_trees_render(&template->trees, agent->trees, text, size, &template->text_size);
+    if (!manifest_of_text(text, size, template->manifest))
+        template->manifest[0] = '\0';
     strlist_done(&template->needs);
     add_needs(name, text, size, &template->needs);
     agent->templates.changed = true;
     agent_wake(agent);
     return 0;
+}
+
+void agent_templates_adopt_trees(struct agent *agent)
+{
+    for (struct agent_template *t = agent->templates.items; t != NULL; t = t->hh.next)
+        template_trees_adopt(&t->trees, agent->trees, t->file_text, t->file_text_size);
+}
+
+void agent_templates_add_manifests(const struct agent *agent, const char *name, const char *text, size_t size,
+                                   struct strlist *ret)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    add_needs(name, text, size, &names);
+    for (size_t i = 0; i < names.count; i++) {
+        const struct agent_template *template = find(agent, names.items[i]);
+
+        if (template != NULL && template->manifest[0] != '\0')
+            strlist_add(ret, template->manifest);
+        for (size_t j = 0; template != NULL && j < template->needs.count; j++)
+            if (!strlist_has(&names, template->needs.items[j]))
+                strlist_add(&names, template->needs.items[j]);
+    }
 }
 
 void agent_templates_update_needs(struct agent *agent, struct local_unit *unit, bool settled)
@@ -110,6 +149,9 @@ void agent_templates_update_needs(struct agent *agent, struct local_unit *unit, 
         add_needs(unit->name, unit->file_text, unit->file_text_size, &unit->templates);
     }
     add_needs(unit->name, unit->text, unit->text_size, &unit->templates);
+    if (unit->pending != NULL)
+        add_needs(unit->name, unit->pending->revision.text, unit->pending->revision.text_size,
+                  &unit->templates);
     agent->templates.changed = agent->templates.changed || had || unit->templates.count > 0;
 }
 
@@ -370,6 +412,9 @@ static void install_and_remove(struct agent *agent)
 
     find_needed(agent);
     HASH_ITER (hh, agent->templates.items, template, next) {
+        if (template->needed && template->manifest[0] != '\0' &&
+            !template_trees_has(&template->trees, template->manifest))
+            continue; /* The previous revision stays until the files are there. */
         if (template->needed && template->text != NULL && (template->installed || is_free(agent, template)))
             install(agent, template);
         free(TAKE_PTR(template->text));

@@ -11,6 +11,8 @@
 
 #include "base/str.h"
 #include "fleetd/agent/files/unit_files.h"
+#include "fleetd/agent/trees/template_trees.h"
+#include "units/files/manifest.h"
 
 struct agent;
 struct local_unit;
@@ -23,6 +25,8 @@ struct agent_template {
     size_t file_text_size;
     struct agent_file_id file_id; /* The file's identity when it was last found to have this content. */
     struct strlist needs;         /* Other templates that the instances need. */
+    struct template_trees trees;
+    char manifest[FILE_HASH_SIZE]; /* Of the latest revision that the leader has sent; "": none. */
     bool installed;
     bool needed;
     bool edit_reported; /* The journal says that the changed file cannot be written again. */
@@ -41,6 +45,13 @@ struct agent_templates {
 
 /* When fleetd started, this template was installed. */
 void agent_templates_add_installed(struct agent *agent, const char *name, const char *text, size_t size);
+
+/* Keeps the files of the templates that were installed when fleetd started. */
+void agent_templates_adopt_trees(struct agent *agent);
+
+/* Appends the manifests of the templates that a unit with this text needs, directly or not. */
+void agent_templates_add_manifests(const struct agent *agent, const char *name, const char *text, size_t size,
+                                   struct strlist *ret);
 
 /* The unit's content has changed: finds the templates that it needs. 'settled': no process of an older
  * content is running, so the templates of the older content may be removed. */

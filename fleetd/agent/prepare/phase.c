@@ -217,6 +217,7 @@ static void hold(struct agent *agent, const struct agent_unit *wanted, prepare_a
         unit = agent_unit_new(agent, wanted->name);
     unit->named_batch = agent->batch;
     p = take_preparation(agent, unit, wanted);
+    agent_templates_update_needs(agent, unit, false); /* The leader sends them only once. */
     if (p == NULL) {
         apply(agent, wanted);
     } else if (is_carried_out) { /* The steps only check that all is still there. */

@@ -6,9 +6,11 @@
 #include "base/cleanup.h"
 #include "fleetd/agent/health/step.h"
 #include "fleetd/agent/prepare/command.h"
+#include "fleetd/agent/prepare/files.h"
 
 /* ExecPrepare= comes after the steps whose results it may use. */
 static const struct prepare_step *const steps[] = {
+    &prepare_files_step,
     &health_step,
     &prepare_command_step,
 };

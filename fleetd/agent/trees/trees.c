@@ -161,7 +161,7 @@ static void on_downloaded(int r, const char *why, void *data)
         fail(tree, err.text);
     } else if (r < 0) {
         pause_tree(tree);
-        set_status(tree, TREE_WAITING,
+        set_status(tree, TREE_LACKING,
                    "file %s is missing from the file store: apply the unit again to upload it", path);
     }
     step_soon(tree->trees);

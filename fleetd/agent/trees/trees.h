@@ -16,8 +16,6 @@
 #include "base/str.h"
 #include "protocol/fleet.pb-c.h"
 
-#define TREES_DIRECTORY "/var/lib/fleet-files"
-
 struct trees;
 struct tree_request;
 
@@ -35,6 +33,7 @@ struct trees_source {
 enum tree_status {
     TREE_READY,
     TREE_WAITING,
+    TREE_LACKING, /* It waits for a file that a user must upload again. */
     TREE_FAILED,
 };
 

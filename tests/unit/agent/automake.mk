@@ -7,6 +7,7 @@ UNIT_TESTS += \
 	tests/unit/agent/test-runs \
 	tests/unit/agent/test-state-file \
 	tests/unit/agent/test-timer-rules \
+	tests/unit/agent/test-trees \
 	tests/unit/agent/test-unit
 
 tests_unit_agent_test_runs_SOURCES = tests/unit/agent/test-runs.c $(STEPS)

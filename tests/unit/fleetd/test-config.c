@@ -650,6 +650,7 @@ static void test_every_key_there_and_back(void **state)
         {"systemd_user", "true"},
         {"agent_ttl", "2500ms"},
         {"data_dir", "/d"},
+        {"files_directory", "/f"},
         {"cluster_listen", "0.0.0.0:1"},
         {"cluster_address", "a:1"},
         {"cluster_moved", "a:1=b:2,[::1]:3=c:4"},

@@ -223,14 +223,6 @@ static void test_refused_paths(void **state)
     }
 }
 
-static void test_expanding(void **state)
-{
-    static const char text[] = "%Y/a %%Y %%%Y %i %";
-    _cleanup_(freep) char *expanded = named_paths_expand(text, strlen(text), "/d");
-
-    assert_string_equal(expanded, "/d/a %%Y %%/d %i %");
-}
-
 static void test_warnings(void **state)
 {
     static const char *const cases[][2] = {
@@ -268,7 +260,6 @@ int main(void)
         cmocka_unit_test(test_a_changed_file_restarts_the_unit),
         cmocka_unit_test(test_named_paths),
         cmocka_unit_test(test_refused_paths),
-        cmocka_unit_test(test_expanding),
         cmocka_unit_test(test_warnings),
     };
 

@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/prepare/files.h"
+
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/agent/trees/trees.h"
+#include "units/files/manifest.h"
+#include "units/instances.h"
+
+struct files_state {
+    struct tree_request **requests;
+    size_t count;
+};
+
+static bool applies(const struct revision *revision)
+{
+    _cleanup_(strlist_done) struct strlist instances = {0};
+
+    instances_find(revision->file, revision->name, &instances);
+    return manifest_of_unit(revision->file) != NULL || instances.count > 0;
+}
+
+static void wake(void *data)
+{
+    prepare_wake(data);
+}
+
+static struct files_state *request_all(struct preparation *p, const struct strlist *hashes)
+{
+    struct files_state *state = NEW0(struct files_state);
+
+    state->requests = xcalloc(hashes->count, sizeof(struct tree_request *));
+    for (; state->count < hashes->count; state->count++)
+        state->requests[state->count] = trees_request(p->agent->trees, hashes->items[state->count], wake, p);
+    return state;
+}
+
+static enum prepare_result check_all(struct preparation *p, const struct files_state *state)
+{
+    for (size_t i = 0; i < state->count; i++) {
+        const char *text;
+
+        switch (tree_request_status(state->requests[i], &text)) {
+        case TREE_READY: break;
+        case TREE_WAITING: return prepare_wait(p, "%s", text);
+        case TREE_LACKING: return prepare_wait_unlimited(p, "%s", text);
+        case TREE_FAILED: return prepare_fail(p, "%s", text);
+        }
+    }
+    return PREPARE_DONE;
+}
+
+static enum prepare_result prepare(struct preparation *p, void **state)
+{
+    const struct revision *revision = &p->revision;
+    _cleanup_(strlist_done) struct strlist hashes = {0};
+    char hash[FILE_HASH_SIZE];
+
+    if (*state != NULL)
+        return check_all(p, *state);
+    if (manifest_of_text(revision->text, revision->text_size, hash)) {
+        prepare_use(p, hash);
+        strlist_add(&hashes, hash);
+    }
+    agent_templates_add_manifests(p->agent, revision->name, revision->text, revision->text_size, &hashes);
+    if (hashes.count > 0 && p->agent->trees == NULL)
+        return prepare_fail(p, "this machine takes no units with files");
+    *state = request_all(p, &hashes);
+    return check_all(p, *state);
+}
+
+static void release(struct preparation *p, void *data)
+{
+    struct files_state *state = data;
+
+    for (size_t i = 0; i < state->count; i++)
+        tree_request_release(state->requests[i]);
+    free(state->requests);
+    free(state);
+}
+
+static void write_directory(const struct preparation *p, const void *state, struct written_unit *unit)
+{
+    _cleanup_(freep) char *directory = NULL;
+    char hash[FILE_HASH_SIZE];
+
+    if (!manifest_of_text(p->revision.text, p->revision.text_size, hash))
+        return;
+    directory = trees_path(p->agent->trees, hash);
+    written_unit_set_directory(unit, directory);
+}
+
+static void collect(struct agent *agent, const struct strlist *used)
+{
+    if (agent->trees != NULL)
+        trees_collect(agent->trees, used);
+}
+
+const struct prepare_step prepare_files_step = {
+    .name = "files",
+    .applies = applies,
+    .prepare = prepare,
+    .release = release,
+    .write = write_directory,
+    .collect = collect,
+};

@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/trees/template_trees.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/agent/prepare/written_unit.h"
+#include "units/files/manifest.h"
+
+#define KEPT_PREFIX "# files="
+
+static void keep(struct template_trees *kept, struct trees *trees, const char *hash)
+{
+    if (strlist_has(&kept->hashes, hash))
+        return;
+    kept->requests = xrealloc(kept->requests, (kept->hashes.count + 1) * sizeof(struct tree_request *));
+    kept->requests[kept->hashes.count] = trees_request(trees, hash, kept->wake, kept->data);
+    strlist_add(&kept->hashes, hash);
+}
+
+char *template_trees_render(struct template_trees *kept, struct trees *trees, const char *text, size_t size,
+                            size_t *ret_size)
+{
+    _cleanup_(freep) char *directory = NULL, *stored = NULL, *expanded = NULL;
+    char hash[FILE_HASH_SIZE];
+    struct strbuf written = {0};
+
+    if (trees != NULL && manifest_of_text(text, size, hash)) {
+        keep(kept, trees, hash);
+        directory = trees_path(trees, hash);
+        stored = xstrndup(text, size);
+        expanded = written_unit_expand(stored, "Y", (const char *const[]){directory});
+    }
+    for (size_t i = 0; i < kept->hashes.count; i++)
+        strbuf_addf(&written, KEPT_PREFIX "%s\n", kept->hashes.items[i]);
+    strbuf_add_bytes(&written, expanded != NULL ? expanded : text,
+                     expanded != NULL ? strlen(expanded) : size);
+    *ret_size = written.size;
+    return strbuf_take(&written);
+}
+
+void template_trees_adopt(struct template_trees *kept, struct trees *trees, const char *text, size_t size)
+{
+    const size_t prefix_size = strlen(KEPT_PREFIX), line_size = prefix_size + FILE_HASH_SIZE;
+
+    for (size_t at = 0; size - at >= line_size && memcmp(text + at, KEPT_PREFIX, prefix_size) == 0;
+         at += line_size) {
+        _cleanup_(freep) char *hash = xstrndup(text + at + prefix_size, FILE_HASH_SIZE - 1);
+
+        if (trees != NULL && file_hash_is_valid(hash))
+            keep(kept, trees, hash);
+    }
+}
+
+bool template_trees_has(const struct template_trees *kept, const char *hash)
+{
+    const char *text;
+
+    for (size_t i = 0; i < kept->hashes.count; i++)
+        if (streq(kept->hashes.items[i], hash))
+            return tree_request_status(kept->requests[i], &text) == TREE_READY;
+    return false;
+}
+
+void template_trees_done(struct template_trees *kept)
+{
+    for (size_t i = 0; i < kept->hashes.count; i++)
+        tree_request_release(kept->requests[i]);
+    free(kept->requests);
+    strlist_done(&kept->hashes);
+}

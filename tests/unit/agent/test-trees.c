@@ -1,0 +1,289 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* How the files of units get onto a host's disk, and off it again. The leader and the file store are fakes.
+ */
+#include <config.h>
+
+#include <ftw.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include <cmocka.h>
+
+#include "base/alloc.h"
+#include "base/file.h"
+#include "fleetd/agent/trees/trees.h"
+#include "units/files/manifest.h"
+
+#define PROGRAM "a large program"
+
+/* A manifest with the file conf/it's "a" file, an empty directory, and perhaps the program. */
+struct sample {
+    const char *conf;
+    char hash[FILE_HASH_SIZE];
+    char *manifest;
+    size_t size;
+};
+
+struct world {
+    uv_loop_t loop;
+    char directory[32];
+    struct trees *trees;
+    struct sample samples[2];
+    char asked[FILE_HASH_SIZE];
+    unsigned asks, fetches, cancels;
+    int fd;
+    void (*done)(int r, const char *why, void *data);
+    void *done_data;
+};
+
+static bool ask(const char *hash, void *data)
+{
+    struct world *world = data;
+
+    memcpy(world->asked, hash, sizeof world->asked);
+    world->asks++;
+    return true;
+}
+
+static void *fetch(const char *hash, uint64_t size, int fd, void (*progress)(const char *text, void *data),
+                   void (*done)(int r, const char *why, void *data), void *done_data, void *data)
+{
+    struct world *world = data;
+
+    world->fetches++;
+    world->fd = fd;
+    world->done = done;
+    world->done_data = done_data;
+    return world;
+}
+
+static void cancel(void *handle, void *data)
+{
+    ((struct world *)data)->cancels++;
+}
+
+static void ignore(void *data)
+{
+}
+
+static void make_sample(struct sample *sample, const char *conf)
+{
+    _cleanup_(manifest_done) struct manifest manifest = {0};
+    struct manifest_entry program = {"bin/web", MANIFEST_PROGRAM, true, strlen(PROGRAM), ""},
+                          file = {.path = "conf/it's \"a\" file", .size = strlen(conf)};
+
+    file_hash(PROGRAM, program.size, program.hash);
+    file_hash(conf, file.size, file.hash);
+    manifest_add(&manifest, &program);
+    manifest_add(&manifest, &file);
+    manifest_add(&manifest, &(struct manifest_entry){.path = "empty/too", .kind = MANIFEST_DIRECTORY});
+    sample->conf = conf;
+    sample->manifest = manifest_encode(&manifest, &sample->size);
+    file_hash(sample->manifest, sample->size, sample->hash);
+}
+
+static int setup(void **state)
+{
+    static const struct trees_source source = {.ask = ask, .fetch = fetch, .cancel = cancel};
+    struct world *world = *state = NEW0(struct world);
+
+    umask(077); /* As in fleetd.service. */
+    strcpy(world->directory, "/tmp/test-trees-XXXXXX");
+    assert_non_null(mkdtemp(world->directory));
+    uv_loop_init(&world->loop);
+    world->trees = trees_new(&world->loop, world->directory, &source, world);
+    make_sample(&world->samples[0], "one\r\n");
+    make_sample(&world->samples[1], "");
+    return 0;
+}
+
+static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *ftw)
+{
+    return remove(path);
+}
+
+static int teardown(void **state)
+{
+    struct world *world = *state;
+
+    trees_close(world->trees, ignore, NULL);
+    uv_run(&world->loop, UV_RUN_DEFAULT);
+    assert_int_equal(uv_loop_close(&world->loop), 0);
+    nftw(world->directory, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+    free(world->samples[0].manifest);
+    free(world->samples[1].manifest);
+    free(world);
+    return 0;
+}
+
+static void settle(struct world *world)
+{
+    uv_run(&world->loop, UV_RUN_DEFAULT);
+}
+
+static void reply(struct world *world, const struct sample *sample, const char *conf)
+{
+    ProtobufCBinaryData file = {.len = strlen(conf), .data = (uint8_t *)conf};
+    Fleet__FilesReply message = FLEET__FILES_REPLY__INIT;
+
+    assert_string_equal(world->asked, sample->hash);
+    message.manifest_hash = (char *)sample->hash;
+    message.manifest = (ProtobufCBinaryData){.len = sample->size, .data = (uint8_t *)sample->manifest};
+    message.files = &file;
+    message.n_files = 1;
+    trees_receive(world->trees, &message);
+}
+
+static struct tree_request *request(struct world *world, const struct sample *sample)
+{
+    struct tree_request *ret = trees_request(world->trees, sample->hash, ignore, NULL);
+
+    settle(world);
+    reply(world, sample, sample->conf);
+    settle(world);
+    return ret;
+}
+
+static void deliver_program(struct world *world)
+{
+    assert_int_equal(file_write_all(world->fd, PROGRAM, strlen(PROGRAM)), 0);
+    world->done(0, "", world->done_data);
+    settle(world);
+}
+
+static void assert_status(const struct tree_request *request, enum tree_status status, const char *part)
+{
+    const char *text;
+
+    assert_int_equal(tree_request_status(request, &text), status);
+    assert_true(part == NULL || strstr(text, part) != NULL);
+}
+
+/* All zero if there is no such file. */
+static struct stat stat_of(const struct world *world, const char *top, const char *path)
+{
+    _cleanup_(freep) char *whole = xasprintf("%s/%s/%s", world->directory, top, path);
+    struct stat st = {0};
+
+    lstat(whole, &st);
+    return st;
+}
+
+static void assert_nothing_is_left(const struct world *world)
+{
+    _cleanup_(freep) char *large = xasprintf("%s/.large", world->directory);
+
+    assert_int_equal(rmdir(large), 0);
+    assert_int_equal(rmdir(world->directory), 0);
+}
+
+static void test_modes_and_bytes(void **state)
+{
+    struct world *world = *state;
+    const char *hash = world->samples[0].hash;
+    struct tree_request *one = request(world, &world->samples[0]);
+
+    assert_status(one, TREE_WAITING, NULL);
+    assert_int_equal(stat_of(world, hash, "").st_mode, 0);
+    deliver_program(world);
+    assert_status(one, TREE_READY, NULL);
+    assert_int_equal(stat_of(world, hash, "").st_mode, S_IFDIR | 0755);
+    assert_int_equal(stat_of(world, hash, "empty/too").st_mode, S_IFDIR | 0755);
+    assert_int_equal(stat_of(world, hash, "bin/web").st_mode, S_IFREG | 0755);
+    assert_int_equal(stat_of(world, hash, "conf/it's \"a\" file").st_mode, S_IFREG | 0644);
+    assert_int_equal(stat_of(world, hash, "conf/it's \"a\" file").st_size, 5);
+    tree_request_release(one);
+    one = trees_request(world->trees, hash, ignore, NULL);
+    assert_status(one, TREE_READY, NULL);
+    tree_request_release(one);
+}
+
+static void test_a_program_is_fetched_once_and_goes_with_its_last_tree(void **state)
+{
+    struct world *world = *state;
+    struct tree_request *one = request(world, &world->samples[0]), *two = request(world, &world->samples[1]);
+    _cleanup_(strlist_done) struct strlist used = {0};
+
+    deliver_program(world);
+    assert_status(two, TREE_READY, NULL);
+    assert_int_equal(world->fetches, 1);
+    tree_request_release(one);
+    strlist_add(&used, world->samples[0].hash);
+    trees_collect(world->trees, &used);
+    settle(world);
+    assert_int_equal(stat_of(world, world->samples[1].hash, "bin/web").st_nlink, 3);
+    tree_request_release(two);
+    trees_collect(world->trees, &used);
+    settle(world);
+    assert_int_equal(stat_of(world, world->samples[0].hash, "bin/web").st_nlink, 2);
+    trees_collect(world->trees, &(struct strlist){0});
+    settle(world);
+    assert_nothing_is_left(world);
+}
+
+static void test_another_tree_continues_a_cancelled_download(void **state)
+{
+    struct world *world = *state;
+    struct tree_request *one = request(world, &world->samples[0]), *two = request(world, &world->samples[1]);
+
+    tree_request_release(one);
+    settle(world);
+    assert_true(world->cancels == 1 && world->fetches == 2);
+    tree_request_release(two);
+    settle(world);
+    assert_nothing_is_left(world);
+}
+
+static void test_failures(void **state)
+{
+    struct world *world = *state;
+    struct tree_request *one = request(world, &world->samples[0]), *two;
+
+    world->done(-ENOENT, "", world->done_data);
+    assert_status(one, TREE_LACKING, "file bin/web is missing from the file store");
+    tree_request_release(one);
+    one = request(world, &world->samples[0]);
+    world->done(-ENOSPC, "the disk is full", world->done_data);
+    assert_status(one, TREE_FAILED, "cannot fetch bin/web: the disk is full");
+    tree_request_release(one);
+
+    two = trees_request(world->trees, world->samples[1].hash, ignore, NULL);
+    settle(world);
+    reply(world, &world->samples[1], "other bytes");
+    assert_status(two, TREE_FAILED, "does not match its hash");
+    tree_request_release(two);
+    settle(world);
+    assert_nothing_is_left(world);
+}
+
+static void test_a_new_leader_is_asked_again(void **state)
+{
+    struct world *world = *state;
+    struct tree_request *one = trees_request(world->trees, world->samples[0].hash, ignore, NULL),
+                        *two = trees_request(world->trees, world->samples[1].hash, ignore, NULL);
+
+    settle(world);
+    assert_int_equal(world->asks, 1);
+    trees_session_opened(world->trees);
+    settle(world);
+    assert_int_equal(world->asks, 2);
+    tree_request_release(one);
+    tree_request_release(two);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_modes_and_bytes),
+        TEST(test_a_program_is_fetched_once_and_goes_with_its_last_tree),
+        TEST(test_another_tree_continues_a_cancelled_download),
+        TEST(test_failures),
+        TEST(test_a_new_leader_is_asked_again),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
