@@ -399,7 +399,8 @@ static int make_parts(struct daemon *daemon, struct err *err)
     if (r < 0)
         return r;
     parts->file_store = file_store_new(parts->loop, config->data_dir, parts->machine);
-    parts->worker = worker_new(parts->loop, config, parts->machine, &worker_callbacks, daemon);
+    parts->worker =
+        worker_new(parts->loop, config, parts->machine, parts->file_store, &worker_callbacks, daemon);
     parts->membership =
         membership_new(parts->loop, config, parts->machine, parts->worker, &membership_callbacks, daemon);
     parts->leader = leader_new(parts->loop, config, parts->machine, &leader_callbacks, daemon);

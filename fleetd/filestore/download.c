@@ -69,6 +69,8 @@ static void advance(struct download *d);
 
 static void download_free(struct download *d)
 {
+    if (d->fd >= 0)
+        disk_queue_discard(d->all->queue, d->fd, NULL);
     strlist_done(&d->sources);
     free(d);
 }
@@ -86,7 +88,6 @@ static void end(struct download *d)
     } else {
         DL_DELETE(all->waiting, d);
     }
-    disk_queue_discard(all->queue, d->fd, NULL);
     if (d->jobs == 0)
         download_free(d);
 }
@@ -172,7 +173,11 @@ static int write_piece(struct disk_job *base)
     if (d->hashed < d->id.size)
         return 0;
     r = file_check_hash(&d->hash, &d->id, &base->err);
-    return r < 0 ? r : disk_sync(d->fd, &base->err);
+    if (r >= 0)
+        r = disk_sync(d->fd, &base->err);
+    if (r >= 0) /* Before the download ends: a program cannot be run while it is open for writing. */
+        close(TAKE_FD(d->fd));
+    return r;
 }
 
 static void complain(struct download *d, const char *why)

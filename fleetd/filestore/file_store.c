@@ -3,9 +3,11 @@
 
 #include "fleetd/filestore/file_store.h"
 
-#include <errno.h>
+#include <assert.h>
+#include <fcntl.h>
 
 #include "base/alloc.h"
+#include "base/size.h"
 #include "base/times.h"
 #include "fleetd/filestore/coordinator.h"
 #include "fleetd/filestore/serve.h"
@@ -92,7 +94,7 @@ void file_store_yield(struct file_store *files)
     coordinator_yield(files->coordinator);
 }
 
-/* ---- other hosts, clients and the agent ---- */
+/* ---- other hosts, and clients ---- */
 
 int file_store_accept(struct file_store *files, struct conn *conn, const Fleet__Hello *hello,
                       const struct conn_callbacks **ret, void **ret_data, struct err *err)
@@ -112,25 +114,62 @@ void file_store_client_gone(struct file_store *files, const struct http_request 
     uploads_client_gone(files->uploads, request);
 }
 
-struct download *file_store_fetch(struct file_store *files, const struct file_id *id, int fd,
-                                  const struct download_callbacks *callbacks, void *data)
+/* ---- the agent ---- */
+
+struct file_fetch {
+    struct download *download;
+    uint64_t size;
+    void (*progress)(const char *text, void *data);
+    void (*done)(int r, const char *why, void *data);
+    void *data;
+};
+
+static void on_progress(uint64_t bytes, void *data)
 {
-    const struct member *member = local_machine_member(files->machine);
-    _cleanup_(strlist_done) struct strlist sources = {0};
+    const struct file_fetch *fetch = data;
+    _cleanup_(freep) char *part = size_format(bytes), *all = size_format(fetch->size);
+    _cleanup_(freep) char *text = xasprintf("%s of %s", part, all);
 
-    /* Server ids are random, so the machines spread over the voters and standbys. */
-    for (size_t i = 0; i < member->peers.count; i++) {
-        const char *address = member->peers.items[(member->server_id + i) % member->peers.count];
-
-        if (!streq(address, local_machine_address(files->machine)))
-            strlist_add(&sources, address);
-    }
-    return download_begin(files->downloads, id, fd, &sources, callbacks, data);
+    fetch->progress(text, fetch->data);
 }
 
-void file_store_cancel(struct download *download)
+static void on_fetched(int r, const char *why, void *data)
 {
-    download_cancel(download);
+    _cleanup_(freep) struct file_fetch *fetch = data;
+
+    fetch->done(r, why, fetch->data);
+}
+
+struct file_fetch *file_store_fetch(struct file_store *files, const char *hash, uint64_t size, int fd,
+                                    void (*progress)(const char *text, void *data),
+                                    void (*done)(int r, const char *why, void *data), void *data)
+{
+    static const struct download_callbacks callbacks = {.on_progress = on_progress, .on_done = on_fetched};
+    const struct member *member = local_machine_member(files->machine);
+    _cleanup_(strlist_done) struct strlist sources = {0};
+    struct file_fetch *fetch = NEW0(struct file_fetch);
+    struct file_id id;
+    const bool is_valid = file_id_make(hash, size, &id);
+
+    assert(is_valid); /* manifest_parse() has checked both. */
+    /* Server ids are random, so the machines spread over the voters and standbys. */
+    for (size_t i = 0; i < member->peers.count; i++) {
+        const size_t index = (member->server_id % member->peers.count + i) % member->peers.count;
+
+        if (!streq(member->peers.items[index], local_machine_address(files->machine)))
+            strlist_add(&sources, member->peers.items[index]);
+    }
+    *fetch = (struct file_fetch){.size = size, .progress = progress, .done = done, .data = data};
+    /* Without a duplicate, the download fails at its first write. */
+    fetch->download =
+        download_begin(files->downloads, &id, fcntl(fd, F_DUPFD_CLOEXEC, 0), &sources, &callbacks, fetch);
+    return fetch;
+}
+
+void file_store_cancel(struct file_fetch *fetch)
+{
+    download_cancel(fetch->download);
+    free(fetch);
 }
 
 /* ---- life ---- */

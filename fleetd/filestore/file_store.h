@@ -12,11 +12,11 @@
 #include <uv.h>
 
 #include "fleetd/filestore/catalog/catalog.h"
-#include "fleetd/filestore/download.h"
 #include "fleetd/http/server.h"
 #include "fleetd/machine/local_machine.h"
 #include "raftstore/store.h"
 
+struct file_fetch;
 struct file_store;
 
 /* 'machine' must outlive it. */
@@ -42,7 +42,9 @@ int file_store_accept(struct file_store *files, struct conn *conn, const Fleet__
 void file_store_upload(struct file_store *files, struct http_request *request);
 void file_store_client_gone(struct file_store *files, const struct http_request *request);
 
-/* Writes a file of the store into 'fd', as download.h says. Takes over 'fd'. */
-struct download *file_store_fetch(struct file_store *files, const struct file_id *id, int fd,
-                                  const struct download_callbacks *callbacks, void *data);
-void file_store_cancel(struct download *download);
+/* Writes a file of a manifest into a duplicate of 'fd', as download.h says. 'progress' gets a text such as
+ * "45M of 100M". The result is valid until 'done' is called. */
+struct file_fetch *file_store_fetch(struct file_store *files, const char *hash, uint64_t size, int fd,
+                                    void (*progress)(const char *text, void *data),
+                                    void (*done)(int r, const char *why, void *data), void *data);
+void file_store_cancel(struct file_fetch *fetch);

@@ -3,6 +3,7 @@
 
 #include "fleetd/worker/files.h"
 
+#include "fleetd/filestore/file_store.h"
 #include "fleetd/worker/state.h"
 
 static bool ask(const char *manifest_hash, void *data)
@@ -20,11 +21,14 @@ static bool ask(const char *manifest_hash, void *data)
 static void *fetch(const char *hash, uint64_t size, int fd, void (*progress)(const char *text, void *data),
                    void (*done)(int r, const char *why, void *data), void *done_data, void *data)
 {
-    return NULL;
+    const struct worker *worker = data;
+
+    return file_store_fetch(worker->file_store, hash, size, fd, progress, done, done_data);
 }
 
 static void cancel(void *handle, void *data)
 {
+    file_store_cancel(handle);
 }
 
 const struct trees_source worker_trees_source = {.ask = ask, .fetch = fetch, .cancel = cancel};

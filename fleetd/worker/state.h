@@ -32,6 +32,7 @@ struct worker {
     char *directory; /* The one that has the units directory, and notes for the next fleetd. */
     struct agent *agent;
     struct trees *trees;
+    struct file_store *file_store;
     struct unit_queries *queries;
     struct usage *usage;
     struct names *names;

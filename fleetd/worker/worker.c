@@ -378,7 +378,7 @@ void worker_report_all(struct worker *worker)
 /* ---- life ---- */
 
 struct worker *worker_new(uv_loop_t *loop, const struct config *config, struct local_machine *machine,
-                          const struct worker_callbacks *callbacks, void *data)
+                          struct file_store *file_store, const struct worker_callbacks *callbacks, void *data)
 {
     struct worker *worker = NEW0(struct worker);
     const char *units = config->units_directory; /* Without a slash at its end. */
@@ -386,6 +386,7 @@ struct worker *worker_new(uv_loop_t *loop, const struct config *config, struct l
     worker->loop = loop;
     worker->config = config;
     worker->machine = machine;
+    worker->file_store = file_store;
     worker->callbacks = callbacks;
     worker->data = data;
     worker->directory = xasprintf("%.*s", (int)(strrchr(units, '/') - units), units);

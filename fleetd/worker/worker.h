@@ -16,6 +16,7 @@
 #include "net/cluster_port.h"
 #include "protocol/fleet.pb-c.h"
 
+struct file_store;
 struct worker;
 
 struct worker_callbacks {
@@ -32,9 +33,10 @@ struct worker_callbacks {
     void (*on_status)(void *data); /* The status line may have changed. */
 };
 
-/* 'config' and 'machine' must outlive it. */
+/* 'config', 'machine' and 'file_store' must outlive it. */
 struct worker *worker_new(uv_loop_t *loop, const struct config *config, struct local_machine *machine,
-                          const struct worker_callbacks *callbacks, void *data);
+                          struct file_store *file_store, const struct worker_callbacks *callbacks,
+                          void *data);
 int worker_start(struct worker *worker, struct err *err); /* Begins to run units. */
 void worker_free(struct worker *worker);                  /* NULL-safe; after worker_close(). */
 

@@ -249,7 +249,7 @@ static void begin(void)
     host.machine->member.server_id = 1;
     strlist_add(&host.machine->member.peers, FUZZ_HOST_LEADER);
     local_machine_set_active(host.machine);
-    worker = worker_new(host.loop, &host.config, host.machine, &callbacks, NULL);
+    worker = worker_new(host.loop, &host.config, host.machine, NULL, &callbacks, NULL);
     membership = (struct membership){.config = &host.config, .machine = host.machine, .worker = worker};
     r = worker_start(worker, &err);
     assert(r == 0);

@@ -2,7 +2,7 @@
 /* The file store is not simulated: no simulated unit has large files. */
 #include <config.h>
 
-#include <errno.h>
+#include <stdlib.h>
 
 #include "fleetd/filestore/file_store.h"
 
@@ -54,13 +54,14 @@ void file_store_client_gone(struct file_store *files, const struct http_request 
 {
 }
 
-struct download *file_store_fetch(struct file_store *files, const struct file_id *id, int fd,
-                                  const struct download_callbacks *callbacks, void *data)
+struct file_fetch *file_store_fetch(struct file_store *files, const char *hash, uint64_t size, int fd,
+                                    void (*progress)(const char *text, void *data),
+                                    void (*done)(int r, const char *why, void *data), void *data)
 {
     abort();
 }
 
-void file_store_cancel(struct download *download)
+void file_store_cancel(struct file_fetch *fetch)
 {
     abort();
 }
