@@ -57,6 +57,11 @@ bool tree_disk_has_large(const char *directory, const char *name)
     return true;
 }
 
+bool tree_disk_verify_large(const char *directory, const char *name, const struct manifest_entry *entry)
+{
+    return true;
+}
+
 int tree_disk_begin_large(const char *directory, const char *name, struct err *err)
 {
     return err_set(err, -ENOTSUP, "large files are not simulated");

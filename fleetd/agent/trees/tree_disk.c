@@ -12,9 +12,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <nettle/sha2.h>
+
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/hex.h"
 #include "base/log.h"
 #include "base/times.h"
 
@@ -22,6 +25,7 @@
 #define OLD_PREFIX  ".old-"
 #define LARGE_NAME  ".large"
 #define PART_SUFFIX ".part"
+#define READ_SIZE   ((size_t)64 * 1024)
 
 static void list_names(const char *directory, struct strlist *ret)
 {
@@ -187,6 +191,27 @@ bool tree_disk_has_large(const char *directory, const char *name)
     _cleanup_(freep) char *path = xasprintf("%s/" LARGE_NAME "/%s", directory, name);
 
     return access(path, F_OK) == 0;
+}
+
+bool tree_disk_verify_large(const char *directory, const char *name, const struct manifest_entry *entry)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/" LARGE_NAME "/%s", directory, name);
+    _cleanup_(freep) uint8_t *buffer = xmalloc(READ_SIZE);
+    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
+    uint8_t digest[SHA256_DIGEST_SIZE];
+    char hash[FILE_HASH_SIZE];
+    struct sha256_ctx context;
+    uint64_t size = 0;
+    ssize_t n;
+
+    sha256_init(&context);
+    for (; fd >= 0 && size <= entry->size && (n = read(fd, buffer, READ_SIZE)) > 0; size += (uint64_t)n)
+        sha256_update(&context, (size_t)n, buffer);
+    sha256_digest(&context, sizeof digest, digest);
+    id_to_hex(digest, sizeof digest, hash);
+    if (streq(hash, entry->hash))
+        return true;
+    return unlink(path) < 0 && errno != ENOENT; /* On a read-only disk, the build fails next. */
 }
 
 int tree_disk_begin_large(const char *directory, const char *name, struct err *err)

@@ -35,6 +35,10 @@ void tree_disk_sweep(const char *directory, const struct strlist *keep);
 /* 'name' is a large file's hash, with ".x" if it is executable: hard links share the mode. */
 bool tree_disk_has_large(const char *directory, const char *name);
 
+/* Slow. Verifies a large file that the host has, and removes it if it has changed: a unit that runs as root
+ * can write to it through its tree. Returns whether the host still has the file. */
+bool tree_disk_verify_large(const char *directory, const char *name, const struct manifest_entry *entry);
+
 /* Returns the descriptor of an empty file for the bytes. The caller closes it by tree_disk_end_large(), which
  * gives the file its name if it is complete, and otherwise removes it. */
 int tree_disk_begin_large(const char *directory, const char *name, struct err *err);

@@ -37,6 +37,7 @@ struct tree {
     Fleet__FilesReply *reply; /* NULL: the leader is yet to be asked, or the tree is ready. */
     struct manifest manifest; /* Of the reply. */
     size_t next_large;        /* The host has the large files of all entries before this one. */
+    struct strlist fetched;   /* The names of the large files that have arrived for this tree, verified. */
     struct tree *prev, *next; /* Among those that are not ready. */
     UT_hash_handle hh;
 };
@@ -56,6 +57,7 @@ struct job {
     uv_work_t work;
     struct tree *tree;
     struct strlist keep;
+    struct strlist verified; /* Large files that need not be read again. */
     int result;
     struct err err;
 };
@@ -156,6 +158,8 @@ static void on_downloaded(int r, const char *why, void *data)
 
     if (r < 0)
         err_set(&err, r, "cannot fetch %s: %s", path, why);
+    else
+        strlist_add(&tree->fetched, download->name);
     if (download_end(download, r >= 0, &err) < 0 || (r < 0 && r != -ENOENT)) {
         cancel_downloads(tree);
         fail(tree, err.text);
@@ -224,6 +228,7 @@ static void forget_reply(struct tree *tree)
 {
     decode_free(TAKE_PTR(tree->reply));
     manifest_done(&tree->manifest);
+    strlist_done(&tree->fetched);
     tree->next_large = 0;
 }
 
@@ -274,14 +279,30 @@ static int check_reply(const Fleet__FilesReply *reply, struct manifest *manifest
 
 /* ---- the thread ---- */
 
+/* Fails with -ESTALE if a large file from an earlier tree was damaged, and is gone now. */
+static int build(const char *directory, struct job *job)
+{
+    const struct tree *tree = job->tree;
+    int r = 0;
+
+    for (size_t i = 0; i < tree->manifest.count; i++) {
+        const struct manifest_entry *entry = &tree->manifest.entries[i];
+        _cleanup_(freep) char *name = large_name(entry);
+
+        if (entry->is_large && !strlist_has(&job->verified, name) &&
+            !tree_disk_verify_large(directory, name, entry))
+            r = err_set(&job->err, -ESTALE, "this host's copy of %s has changed", entry->path);
+    }
+    return r < 0 ? r : tree_disk_build(directory, tree->hash, &tree->manifest, tree->reply->files, &job->err);
+}
+
 static void on_work(uv_work_t *work)
 {
     struct trees *trees = work->data;
     struct job *job = &trees->job;
 
     if (job->tree != NULL)
-        job->result = tree_disk_build(trees->directory, job->tree->hash, &job->tree->manifest,
-                                      job->tree->reply->files, &job->err);
+        job->result = build(trees->directory, job);
     else
         tree_disk_sweep(trees->directory, &job->keep);
 }
@@ -293,6 +314,9 @@ static void end_build(struct trees *trees, struct tree *tree)
         if (trees->job.result == 0)
             tree_disk_discard(trees->directory, tree->hash);
         tree_free(tree);
+    } else if (trees->job.result == -ESTALE) {
+        tree->next_large = 0;
+        set_status(tree, TREE_WAITING, "%s: fetching it again", trees->job.err.text);
     } else if (trees->job.result < 0) {
         tree->next_large = 0;
         fail(tree, trees->job.err.text);
@@ -321,6 +345,7 @@ static void on_work_done(uv_work_t *work, int status)
 
     trees->is_working = false;
     strlist_done(&trees->job.keep);
+    strlist_done(&trees->job.verified);
     if (trees->job.tree != NULL)
         end_build(trees, trees->job.tree);
     if (trees->closed != NULL)
@@ -332,6 +357,8 @@ static void on_work_done(uv_work_t *work, int status)
 static void begin_job(struct trees *trees, struct tree *tree)
 {
     trees->job = (struct job){.work.data = trees, .tree = tree};
+    if (tree != NULL)
+        strlist_copy(&trees->job.verified, &tree->fetched);
     for (const struct tree *t = trees->unready; t != NULL && tree == NULL; t = t->next)
         for (size_t i = 0; i < t->manifest.count; i++)
             if (t->manifest.entries[i].is_large)

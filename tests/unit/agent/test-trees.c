@@ -223,6 +223,24 @@ static void test_a_program_is_fetched_once_and_goes_with_its_last_tree(void **st
     assert_nothing_is_left(world);
 }
 
+static void test_a_changed_program_is_not_passed_on_to_the_next_tree(void **state)
+{
+    struct world *world = *state;
+    struct tree_request *one = request(world, &world->samples[0]), *two;
+    _cleanup_(freep) char *path = xasprintf("%s/%s/bin/web", world->directory, world->samples[0].hash);
+
+    deliver_program(world);
+    assert_int_equal(truncate(path, 1), 0);
+    two = request(world, &world->samples[1]);
+    assert_status(two, TREE_WAITING, "this host's copy of bin/web has changed");
+    assert_int_equal(world->fetches, 2);
+    deliver_program(world);
+    assert_status(two, TREE_READY, NULL);
+    assert_int_equal(stat_of(world, world->samples[1].hash, "bin/web").st_size, strlen(PROGRAM));
+    tree_request_release(one);
+    tree_request_release(two);
+}
+
 static void test_another_tree_continues_a_cancelled_download(void **state)
 {
     struct world *world = *state;
@@ -281,6 +299,7 @@ int main(void)
         TEST(test_modes_and_bytes),
         TEST(test_a_program_is_fetched_once_and_goes_with_its_last_tree),
         TEST(test_another_tree_continues_a_cancelled_download),
+        TEST(test_a_changed_program_is_not_passed_on_to_the_next_tree),
         TEST(test_failures),
         TEST(test_a_new_leader_is_asked_again),
     };
