@@ -191,7 +191,7 @@ static int visit(struct walk *walk, const char *path, struct err *err)
     struct stat st;
     int r = manifest_check_path(path, err);
 
-    if (r == 0)
+    if (r >= 0)
         r = resolve(walk->tree, path, &real, err);
     if (r < 0)
         return r;

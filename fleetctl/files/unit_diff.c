@@ -105,7 +105,7 @@ static int compare_file(struct ctl *ctl, const struct version versions[static 2]
         return 0;
     if (shows_lines)
         r = load(ctl, &versions[0], old, &before, err);
-    if (shows_lines && r == 0)
+    if (shows_lines && r >= 0)
         r = load(ctl, &versions[1], new, &after, err);
     if (r < 0)
         return r;

@@ -73,6 +73,7 @@ static void remove_if_unused(struct registry *registry, struct registry_file *fi
 {
     if (is_kept(file))
         return;
+    assert(registry->files != NULL);
     HASH_DEL(registry->files, file);
     registry->file_bytes -= file->size + FILE_OVERHEAD;
     free_if_unused(file);

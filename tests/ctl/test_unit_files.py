@@ -148,7 +148,9 @@ def test_diff_shows_changed_files(b: Bench) -> None:
     serve(b, manifest_of(old), *old.values())
     lack(b)
     _, out, _ = b.expect(["diff", "d"], 1, [
-        "File %Y/conf/binary of d/web.service differs: 2 bytes, SHA-256", "File %Y/conf/empty of d/web.service differs: absent -> 0 bytes",
-        "-bye\n", "-> 1 bytes, executable", "--- %Y/conf/text of web.service (stored)\n+++ %Y/conf/text of d/web.service\n", " a\n-b\n+c\n",
+        "File %Y/conf/binary of d/web.service differs: 2 bytes, SHA-256",
+        "File %Y/conf/empty of d/web.service differs: absent -> 0 bytes",
+        "-bye\n", "-> 1 bytes, executable",
+        "--- %Y/conf/text of web.service (stored)\n+++ %Y/conf/text of d/web.service\n", " a\n-b\n+c\n",
     ], "")
     assert "same" not in out and "Manifest" not in out, out

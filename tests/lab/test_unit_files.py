@@ -45,7 +45,8 @@ def trees(host: Host) -> list[str]:
 def wait_logged(cluster: Cluster, tag: str, *lines: str) -> None:
     """By the identifier, because journald may not find the unit of a process that has ended."""
     def logged() -> list[str]:
-        return sorted(line for host in cluster.hosts for line in host.run(["journalctl", "-q", "-o", "cat", "-t", tag]).stdout.splitlines())
+        return sorted(line for host in cluster.hosts
+                      for line in host.run(["journalctl", "-q", "-o", "cat", "-t", tag]).stdout.splitlines())
 
     wait_until(logged, 20, f"{tag} to log {lines}", accept=lambda found: found == sorted(lines))
 
@@ -104,9 +105,11 @@ def test_jobs_timers_and_handlers(cluster: Cluster) -> None:
     oneshot = "[Service]\nType=oneshot\nSyslogIdentifier=tasks\nExecStart=%Y/{}\n"
     path = write(cluster, "tasks", {
         "migrate.service": oneshot.format("migrate") + "[X-Fleet]\nRunOnce=yes\n", "migrate": "#!/bin/sh\necho migrate 1\n",
-        "tick.service": oneshot.format("tick"), "tick": "#!/bin/sh\necho tick\n", "tick.timer": f"[Timer]\nOnActiveSec=10ms\nAccuracySec=1ms\n{QUICK}",
+        "tick.service": oneshot.format("tick"), "tick": "#!/bin/sh\necho tick\n",
+        "tick.timer": f"[Timer]\nOnActiveSec=10ms\nAccuracySec=1ms\n{QUICK}",
         "hello@.service": oneshot.format("hello %i"), "hello": "#!/bin/sh\necho hello $1\n",
-        "main.service": f"[Unit]\nRequires=hello@x.service\nAfter=hello@x.service\n[Service]\nExecStart=/bin/sleep infinity\n{QUICK}",
+        "main.service": "[Unit]\nRequires=hello@x.service\nAfter=hello@x.service\n"
+                        f"[Service]\nExecStart=/bin/sleep infinity\n{QUICK}",
     })
     ctl(cluster, "apply", path)
     wait_logged(cluster, "tasks", "migrate 1", "tick", "hello x")
@@ -123,8 +126,8 @@ def test_a_full_disk_stops_nothing(cluster: Cluster) -> None:
     two = cluster.hosts[1]
     two.run(["mount", "-t", "tmpfs", "-o", "size=256k,mode=755", "small", TREES])
     two.systemctl("restart", "fleetd")
-    path = write(cluster, "full", {"full.service": f"[Service]\nExecStart=/usr/bin/tail -f %Y/data\n{QUICK}MachineID={two.machine_id}\n",
-                                   "data": "x"})
+    unit = f"[Service]\nExecStart=/usr/bin/tail -f %Y/data\n{QUICK}MachineID={two.machine_id}\n"
+    path = write(cluster, "full", {"full.service": unit, "data": "x"})
     ctl(cluster, "apply", path)
     before = lives(cluster.hosts, "full.service")
     write(cluster, "full", {"data": "x\n" * 200000})
@@ -139,8 +142,8 @@ def test_a_full_disk_stops_nothing(cluster: Cluster) -> None:
 @lab_test(long=True)
 def test_files_return_after_a_reboot_and_a_deletion(cluster: Cluster) -> None:
     two = cluster.hosts[1]
-    path = write(cluster, "back", {"back.service": f"{WEB}SyslogIdentifier=back\n{QUICK}MachineID={two.machine_id}\n", "bin/web": PROGRAM,
-                                   "my web.env": "WORD=hi", "conf/version": "1"})
+    path = write(cluster, "back", {"back.service": f"{WEB}SyslogIdentifier=back\n{QUICK}MachineID={two.machine_id}\n",
+                                   "bin/web": PROGRAM, "my web.env": "WORD=hi", "conf/version": "1"})
     ctl(cluster, "apply", path)
     wait_logged(cluster, "back", "start 1 hi")
     two.run(["rm", "-r", f"{TREES}/{trees(two)[0]}"])

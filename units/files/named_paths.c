@@ -100,8 +100,8 @@ static const char *add_escaped(struct strbuf *word, const char *p)
     const char *letter = strchr(letters, *p);
 
     if (is_hex || strspn(p, "01234567") >= 3) {
-        const char digits[] = {is_hex ? '0' : p[0], p[1], p[2], '\0'};
-        const char byte = (char)strtoul(digits, NULL, is_hex ? 16 : 8);
+        const char digits[] = {p[0], p[1], p[2], '\0'};
+        const char byte = (char)strtoul(digits + is_hex, NULL, is_hex ? 16 : 8);
 
         strbuf_add_bytes(word, &byte, 1);
         return p + 3;
@@ -163,12 +163,10 @@ static bool is_optional(const struct word *word, const char *at)
 /* The size of the most likely reading of the text at 'at'. */
 static size_t likely_size(const struct word *word, const char *at)
 {
-    const char quote[] = {at > word->text && strchr("\"'", at[-1]) != NULL ? at[-1] : '\0', '\0'};
-
     if (word->is_whole)
         return strlen(at);
-    if (quote[0] != '\0')
-        return strcspn(at, quote);
+    if (at > word->text && strchr("\"'", at[-1]) != NULL)
+        return (size_t)(strchrnul(at, at[-1]) - at);
     return strcspn(at, word->is_script || word->text + strcspn(word->text, BLANKS) < at ? SCRIPT_ENDS
                                                                                         : LIST_ENDS);
 }

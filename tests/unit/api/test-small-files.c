@@ -223,7 +223,9 @@ static void test_snapshots_and_backups(void **state)
     assert_true(has(other, &used) && !has(other, &unused));
     assert_string_equal(registry_manifest_of(registry_unit(other, "a.service")->content)->entries[0].path,
                         "conf");
-    *(char *)memmem(backup.text, backup.size, "in use", strlen("in use")) = 'I';
+    for (size_t i = 0; i < backup.size; i++)
+        if (str_has_prefix(backup.text + i, "in use"))
+            backup.text[i] = 'I';
     assert_int_equal(registry_restore(other, backup.text, backup.size, NULL), -EBADMSG);
     registry_free(other);
 }
