@@ -18,6 +18,7 @@ static const char *const words[FIT_COUNT] = {
     [FIT_NOT_AVAILABLE] = "taking no new units",
     [FIT_MACHINE_ID] = "MachineID",
     [FIT_METADATA] = "MachineMetadata",
+    [FIT_CREDENTIAL] = "credential not allowed",
     [FIT_MACHINE_OF] = "MachineOf",
     [FIT_CONFLICTS] = "Conflicts",
     [FIT_REPLACES] = "Replaces",
@@ -130,6 +131,23 @@ static void explain_metadata(const struct requirements_metadata *wanted, const c
                     wanted->key);
 }
 
+const char *fit_denied_credential(const struct plan_machine *m, const struct requirements *r)
+{
+    if (r->credentials.count == 0 || m->denied_credential == NULL)
+        return NULL;
+    return m->denied_credential(m->credential_data, r, m->id);
+}
+
+static enum fit fit_credentials(const struct plan_machine *m, const struct requirements *r,
+                                struct strbuf *why)
+{
+    const char *denied = fit_denied_credential(m, r);
+
+    if (denied != NULL && why != NULL)
+        strbuf_addf(why, "credential %s is limited to other machines (set-credential --only-on)", denied);
+    return denied != NULL ? FIT_CREDENTIAL : FIT_YES;
+}
+
 enum fit fit_machine(const struct cluster *c, const struct requirements *r, uint32_t machine, bool placed,
                      struct strbuf *why)
 {
@@ -148,5 +166,5 @@ enum fit fit_machine(const struct cluster *c, const struct requirements *r, uint
             explain_metadata(&r->metadata[i], value, why);
         return FIT_METADATA;
     }
-    return FIT_YES;
+    return fit_credentials(c->machines[machine], r, why);
 }

@@ -13,6 +13,7 @@ enum fit {
     FIT_NOT_AVAILABLE,
     FIT_MACHINE_ID,
     FIT_METADATA,
+    FIT_CREDENTIAL,
     FIT_MACHINE_OF,
     FIT_CONFLICTS,
     FIT_REPLACES,
@@ -32,11 +33,14 @@ const char *fit_find_label(const struct plan_machine *m, const char *key);
 /* The word for a summary: "MachineMetadata". Static. */
 const char *fit_to_string(enum fit fit);
 
-/* Checks MachineID and MachineMetadata: returns FIT_YES, FIT_MACHINE_ID or FIT_METADATA, and appends the
+/* Checks MachineID, MachineMetadata and the machines of credentials. Appends the
  * reason to 'why', which may be NULL. 'placed': the unit is there already. Then a prefix in its MachineID
  * still counts if the id of a machine that has joined since begins with it, too. */
 enum fit fit_machine(const struct cluster *c, const struct requirements *r, uint32_t machine, bool placed,
                      struct strbuf *why);
+
+/* The name of a credential that the unit needs and the machine may not get; or NULL. */
+const char *fit_denied_credential(const struct plan_machine *m, const struct requirements *r);
 
 /* "zone=a or zone=b". The caller owns it. */
 char *fit_metadata_text(const struct requirements_metadata *wanted);

@@ -352,6 +352,10 @@ static char *unmet_option(const struct cluster *c, const struct requirements *r)
 
     if (any_fits(c, r))
         return NULL;
+    for (uint32_t m = 0; m < c->machine_count; m++)
+        if (fit_machine(c, r, m, false, NULL) == FIT_CREDENTIAL)
+            return xasprintf("both access to credential %s and what the unit requires",
+                             fit_denied_credential(c->machines[m], r));
     if (!any_fits(c, &id))
         return xasprintf("MachineID=%s", r->has_machine_id ? r->machine_id : "");
     for (size_t i = 0; i < r->metadata_count; i++) {

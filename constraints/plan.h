@@ -26,6 +26,10 @@ struct plan_capacity {
     unsigned cpus;      /* How many it has; 0 means 1. */
 };
 
+/* Returns the name of a credential that the unit needs and the machine may not get; or NULL. */
+typedef const char *plan_denied_credential(const void *data, const struct requirements *requirements,
+                                           const char *machine);
+
 /* A machine that is neither available nor lost keeps its units, and gets no new ones. */
 struct plan_machine {
     const char *id, *hostname;       /* 'hostname' may be NULL. */
@@ -38,6 +42,8 @@ struct plan_machine {
     const char *drain_cause; /* Why 'lost' is set for a machine that is not lost, as in "is being drained";
                                 begins with "is". */
     struct plan_capacity capacity;
+    plan_denied_credential *denied_credential; /* NULL: it may get all. */
+    const void *credential_data;
 };
 
 /* A copy of a unit reserves what its own revision says. If the unit is placed on its machine, it replaces the

@@ -1,6 +1,9 @@
 # The client. All but main() is a library, so that tests can reach it.
 noinst_LIBRARIES += fleetctl/libfleetctl.a
 fleetctl_libfleetctl_a_SOURCES = \
+	fleetctl/credentials/list.c \
+	fleetctl/credentials/set.c \
+	fleetctl/credentials/value.c fleetctl/credentials/value.h \
 	fleetctl/ctl.c fleetctl/ctl.h \
 	fleetctl/events/cursor_file.c fleetctl/events/cursor_file.h \
 	fleetctl/events/events.c \

@@ -125,6 +125,18 @@ static const struct row {
     {"role", 0, TEXT, OPTION_CLIENT_CERT, FIELD(role), "ROLE", "grant admin, operator, viewer or scheduler"},
     {"file", 0, TEXT, OPTION_CLIENT_CERT, FIELD(file), "FILE",
      "write to this file (default NAME.pem; - is stdout)"},
+    {"file", 0, TEXT, OPTION_CREDENTIAL, FIELD(file), "FILE",
+     "read the value from this file (default: stdin)"},
+    {"only-on", 0, LIST, OPTION_CREDENTIAL, FIELD(only_on), "MACHINE,...",
+     "give the value only to these machines ('*': to all again)"},
+    {"no-restart", 0, BOOL, OPTION_CREDENTIAL, FIELD(no_restart), NULL,
+     "let running units keep the old value"},
+    {"with-credentials", 0, BOOL, OPTION_WITH_CREDENTIALS, FIELD(with_credentials), NULL,
+     "include the values of credentials, unencrypted"},
+    /* Abbreviations from before these options. */
+    {"fil", 0, TEXT, OPTION_CLIENT_CERT, FIELD(file), "FILE", NULL},
+    {"on", 0, BOOL, OPTION_TOP, FIELD(once), NULL, NULL},
+    {"w", 0, BOOL, OPTION_RUN, FIELD(run.wait), NULL, NULL},
     {"ttl", 0, TEXT, OPTION_TTL, FIELD(ttl), "TIME",
      "expire after this time (default 1h for a join token, 365d for a client certificate)"},
     {"uses", 0, INT, OPTION_JOIN_TOKEN, FIELD(uses), "N", "admit at most N hosts (default: no limit)"},
@@ -573,7 +585,7 @@ static int read_command_line(struct ctl_options *o, int argc, char **argv, struc
     return r;
 }
 
-/* getopt_long() finds the first row of a switch, but the verb may have a later one. */
+/* getopt_long() finds the first row of a name, but the verb may have a later one. */
 static void settle_switch(struct ctl_options *o, size_t row, uint64_t allowed)
 {
     for (size_t i = row + 1; i < ARRAY_SIZE(rows); i++)
@@ -592,7 +604,8 @@ int ctl_options_settle(struct ctl_options *o, uint64_t allowed, struct err *err)
     int r = 0;
 
     for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
-        if (o->given[i] && rows[i].kind == BOOL && (rows[i].bit & allowed) == 0)
+        if (o->given[i] && (rows[i].kind == BOOL || streq(rows[i].name, "file")) &&
+            (rows[i].bit & allowed) == 0)
             settle_switch(o, i, allowed);
     for (size_t i = 0; i < o->shared.count && r == 0; i++) {
         const char letter = o->shared.items[i][0];
@@ -662,6 +675,7 @@ void ctl_options_done(struct ctl_options *o)
     strlist_done(&o->units);
     strlist_done(&o->labels);
     strlist_done(&o->revisions);
+    strlist_done(&o->only_on);
     strlist_done(&o->properties);
     strlist_done(&o->run.environment);
     strlist_done(&o->events.kinds);

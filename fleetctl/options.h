@@ -69,7 +69,9 @@ enum option_bit {
     OPTION_VALUE = 1ull << 45,
     OPTION_PAST_RUN = 1ull << 46, /* Only journal. */
     OPTION_REVISION = 1ull << 50,
-    OPTION_EVENTS = 1ull << 60, /* Only events. */
+    OPTION_CREDENTIAL = 1ull << 57,       /* Only set-credential. */
+    OPTION_WITH_CREDENTIALS = 1ull << 58, /* Only backup. */
+    OPTION_EVENTS = 1ull << 60,           /* Only events. */
 };
 
 enum tristate {
@@ -144,6 +146,8 @@ struct ctl_options {
     bool once;                    /* This and the next two: for top. */
     int iterations;               /* 0: not given. */
     uint64_t delay_ms;            /* 0: not given. */
+    struct strlist only_on;       /* Each may be several machines with commas. */
+    bool no_restart, with_credentials;
     struct run_options run;
     struct events_options events;
     uint64_t request_timeout_ms;

@@ -34,9 +34,10 @@ const struct verb verbs[] = {
      false, verb_apply},
     {"backup", VERBS_CLUSTER, "FILE|-", "Save the cluster's data to a file",
      "The backup has all acknowledged changes: units, their desired states and placements, machines and "
-     "settings. It has none of the cluster's keys or tokens, but it has any secrets in unit files. \"fleetd "
+     "settings. It has none of the cluster's keys or tokens, and the values of credentials only with "
+     "--with-credentials, but it has any secrets in unit files. \"fleetd "
      "--restore FILE\" creates a new cluster from it. - is standard output.",
-     1, 1, "One file must be provided", OPTION_VERIFY, false, verb_backup},
+     1, 1, "One file must be provided", OPTION_VERIFY | OPTION_WITH_CREDENTIALS, false, verb_backup},
     {"cat", VERBS_UNITS, "UNIT|PATTERN...", "Show stored unit files", NULL, 1, ANY,
      "One unit file must be provided", OPTION_LABEL | OPTION_REVISION, false, verb_cat},
     {"client-cert", VERBS_CLUSTER, "NAME", "Create a client certificate for the remote API",
@@ -125,6 +126,11 @@ const struct verb verbs[] = {
     {"list-client-certs", VERBS_CLUSTER, "", "List client certificates for the remote API",
      "Fields: name, role, state, expires, serial (the default), issued.", 0, 0, NULL, LIST, false,
      verb_list_client_certs},
+    {"list-credentials", VERBS_UNITS, "[NAME|PATTERN...]", "List credentials and the units that use them",
+     "No command shows a value. Fields: name, version, state, changed, only-on, units, outdated (the "
+     "default), "
+     "user.",
+     0, ANY, NULL, LIST, false, verb_list_credentials},
     {"list-machines", VERBS_MACHINES, "", "List the machines of the cluster",
      "Fields: machine, ip, metadata (the default), hostname, state, availability, address, units, version, "
      "level, memory, othermemory, cpus, othercpus.",
@@ -179,6 +185,10 @@ const struct verb verbs[] = {
     {"reload", VERBS_UNITS, "UNIT|PATTERN...", "Reload the configuration of units",
      "Runs ExecReload= on every machine that has the units.", 1, ANY, "No units given",
      OPTION_NO_BLOCK | OPTION_FULL | OPTION_LABEL, false, verb_reload},
+    {"remove-credential", VERBS_UNITS, "NAME...", "Remove credentials",
+     "Refused while a loaded or launched unit uses the credential, unless --force is given. Running units "
+     "then keep it, but wait for it at their next start.",
+     1, ANY, "No credentials given", OPTION_FORCE, false, verb_remove_credential},
     {"remove-machine", VERBS_CLUSTER, "MACHINE...", "Remove machines from the cluster permanently",
      "A removed machine stops its units, and needs a new token to join again. Drain a machine that has units "
      "first, or use --force: its units are then stopped before they start elsewhere. A voter cannot be "
@@ -236,6 +246,13 @@ const struct verb verbs[] = {
      "\"list-settings\" shows all settings. NAME= restores the default. Either all given settings change, or "
      "none.",
      1, ANY, "No settings given", 0, false, verb_set},
+    {"set-credential", VERBS_UNITS, "NAME", "Store a password or key for units",
+     "Reads the value from standard input or --file, and stores its bytes unchanged. On a terminal it reads "
+     "one line without showing it. Units get it with LoadCredential=NAME or ImportCredential=. A new value "
+     "restarts them in a rolling update; exits with 1 if they do not become healthy.",
+     1, ANY, "One name must be provided",
+     OPTION_CREDENTIAL | OPTION_FORCE | OPTION_MESSAGE | OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_FULL,
+     false, verb_set_credential},
     {"show", VERBS_UNITS, "UNIT|PATTERN...", "Show the systemd properties of units",
      "The output is meant for scripts. A unit on several machines has one block for each machine.", 1, ANY,
      "No units given", OPTION_PROPERTY | OPTION_VALUE | OPTION_LABEL, false, verb_show},
@@ -296,9 +313,31 @@ static bool was_in_first_fleet(const char *name)
 static bool came_later(const char *name)
 {
     static const char *const names[] = {
-        "apply",         "diff",        "events", "history",   "kill",   "list-rollouts", "list-runs",
-        "list-services", "list-timers", "pause",  "rebalance", "reload", "reset-failed",  "resolve",
-        "resume",        "rollback",    "run",    "scale",     "show",   "top",           "try-restart"};
+        "apply",
+        "diff",
+        "events",
+        "history",
+        "kill",
+        "list-rollouts",
+        "list-runs",
+        "list-services",
+        "list-timers",
+        "pause",
+        "rebalance",
+        "reload",
+        "reset-failed",
+        "resolve",
+        "resume",
+        "rollback",
+        "run",
+        "scale",
+        "show",
+        "top",
+        "try-restart",
+        "list-credentials",
+        "remove-credential",
+        "set-credential",
+    };
 
     return STR_INDEX(names, name) >= 0;
 }

@@ -84,6 +84,13 @@ noinst_LIBRARIES += fleetd/api/libapi.a
 fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/api.c fleetd/api/api.h \
 	fleetd/api/authorize.c fleetd/api/authorize.h \
+	fleetd/api/credentials/change.c fleetd/api/credentials/change.h \
+	fleetd/api/credentials/change_check.c \
+	fleetd/api/credentials/change_read.c \
+	fleetd/api/credentials/check.c fleetd/api/credentials/check.h \
+	fleetd/api/credentials/list.c \
+	fleetd/api/credentials/survey.c fleetd/api/credentials/survey.h \
+	fleetd/api/credentials/users.c fleetd/api/credentials/users.h \
 	fleetd/api/discovery_document.c \
 	fleetd/api/events/cursor.c fleetd/api/events/cursor.h \
 	fleetd/api/events/events.c fleetd/api/events/events.h \
@@ -130,6 +137,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/units/apply.c fleetd/api/units/apply.h \
 	fleetd/api/units/batch.c fleetd/api/units/batch.h \
 	fleetd/api/units/batch_check.c \
+	fleetd/api/units/batch_credentials.c \
 	fleetd/api/units/batch_folders.c \
 	fleetd/api/units/batch_places.c \
 	fleetd/api/units/batch_preview.c \
@@ -204,6 +212,10 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/reconcile.c fleetd/agent/reconcile.h \
 	fleetd/agent/state.c fleetd/agent/state.h \
 	fleetd/agent/state_file.c fleetd/agent/state_file.h \
+	fleetd/agent/credentials/credstore.c fleetd/agent/credentials/credstore.h \
+	fleetd/agent/credentials/grant.c fleetd/agent/credentials/grant.h \
+	fleetd/agent/credentials/step.c fleetd/agent/credentials/step.h \
+	fleetd/agent/credentials/values.c fleetd/agent/credentials/values.h \
 	fleetd/agent/files/aliases.c fleetd/agent/files/aliases.h \
 	fleetd/agent/files/claim.c fleetd/agent/files/claim.h \
 	fleetd/agent/files/dropin.c fleetd/agent/files/dropin.h \
@@ -305,6 +317,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/templates.c fleetd/scheduler/templates.h \
 	fleetd/scheduler/turn.c fleetd/scheduler/turn.h \
 	fleetd/scheduler/copies.c fleetd/scheduler/copies.h \
+	fleetd/scheduler/credentials.c fleetd/scheduler/credentials.h \
 	fleetd/scheduler/discovery/addresses.c fleetd/scheduler/discovery/addresses.h \
 	fleetd/scheduler/discovery/index.c fleetd/scheduler/discovery/index.h \
 	fleetd/scheduler/discovery/needs.c fleetd/scheduler/discovery/needs.h \

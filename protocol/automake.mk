@@ -11,6 +11,7 @@ protocol_libprotocol_a_SOURCES = \
 	protocol/pipe.h \
 	protocol/record_queue.c protocol/record_queue.h \
 	protocol/report_pieces.c protocol/report_pieces.h \
+	protocol/share_values.c protocol/share_values.h \
 	protocol/watch.c protocol/watch.h \
 	protocol/wire.c protocol/wire.h
 protocol_libprotocol_a_SOURCES += protocol/fleet.proto

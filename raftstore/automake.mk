@@ -8,6 +8,7 @@ raftstore_libraftstore_a_SOURCES = \
 	raftstore/progress_file.c raftstore/progress_file.h \
 	raftstore/store.c raftstore/store.h \
 	raftstore/store_addresses.c \
+	raftstore/store_compact.c \
 	raftstore/store_disk.c \
 	raftstore/store_fsm.c \
 	raftstore/store_handover.c \
@@ -49,6 +50,7 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/clients.c raftstore/registry/clients.h \
 	raftstore/registry/contents.c raftstore/registry/contents.h \
 	raftstore/registry/copies.c raftstore/registry/copies.h \
+	raftstore/registry/credentials.c raftstore/registry/credentials.h \
 	raftstore/registry/event_kinds.c raftstore/registry/event_kinds.h \
 	raftstore/registry/events.c raftstore/registry/events.h \
 	raftstore/registry/feature_level.c raftstore/registry/feature_level.h \

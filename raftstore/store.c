@@ -27,6 +27,7 @@
 #define CATCH_UP_ROUND_MS 10000u
 #define CLOSE_MS          10000u
 #define REFUSED_LOG_MS    10000u
+#define COMPACTION_MS     10000u
 
 static_assert((int)SERVER_STANDBY == RAFT_STANDBY && (int)SERVER_VOTER == RAFT_VOTER &&
                   (int)SERVER_SPARE == RAFT_SPARE,
@@ -283,6 +284,9 @@ static struct store *store_new(uv_loop_t *loop, const struct store_config *confi
     store->address = xstrdup(config->address);
     store->election_ms = config->election_ms != 0 ? config->election_ms : ELECTION_MS_DEFAULT;
     store->snapshot_log_bytes = config->snapshot_log_bytes;
+    store->compaction.pause_ms =
+        config->compaction_pause_ms != 0 ? config->compaction_pause_ms : COMPACTION_MS;
+    store->compaction.idle_ms = uv_now(loop);
     store->on_idle = store_handover_step;
     store_fsm_init(store);
     return store;

@@ -77,8 +77,9 @@ struct store_config {
     /* This is the first server of a new cluster. It has no effect if there is a log. If the log was lost,
      * store_open() fails, because the same cluster must not begin twice. */
     bool bootstrap;
-    unsigned election_ms;        /* 0: the default. */
-    uint64_t snapshot_log_bytes; /* The store takes a snapshot after this many bytes of log; 0: 16 MiB. */
+    unsigned election_ms;         /* 0: the default. */
+    uint64_t snapshot_log_bytes;  /* The store takes a snapshot after this many bytes of log; 0: 16 MiB. */
+    unsigned compaction_pause_ms; /* Between the snapshots that remove old credentials; 0: 10 s. */
 };
 
 /* Whether the disk has enough room to open the log in this directory and continue it for a while. -ENOSPC

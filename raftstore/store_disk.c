@@ -161,6 +161,7 @@ static void on_timer(uv_timer_t *timer)
 
     if ((++disk->turn % IDLE_TURNS == 0 || is_new || disk->level != DISK_LEVEL_OK) && !disk->space.busy)
         begin(store, &disk->space, measure_space, on_space_measured);
+    store_compact_turn(store);
 }
 
 void store_disk_start(struct store *store)

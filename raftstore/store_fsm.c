@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/log.h"
+#include "raftstore/registry/credentials.h"
 #include "raftstore/store_state.h"
 
 /* A snapshot is taken after THRESHOLD entries, or earlier if they are large (docs/design/consensus.md §4).
@@ -35,9 +36,35 @@ static struct registry_result *keep_result(struct store *store, const struct reg
     return kept;
 }
 
+/* Says when libraft takes the next snapshot, and how many entries it keeps then. 'compacts': the entry that
+ * was just applied is a CompactLog command. */
+static void plan_snapshot(struct store *store, bool compacts)
+{
+    struct store_compaction *compaction = &store->compaction;
+
+    if (compacts && compaction->snapshots < CREDENTIAL_COMPACTIONS)
+        compaction->snapshots++;
+    if (store->snapshot != NULL)
+        return;
+    if (compaction->snapshots > 0) {
+        if (compacts || !compaction->failed || store->log_bytes > store->snapshot_log_bytes)
+            raft_set_snapshot_threshold(&store->raft, 1);
+        /* All entries of the segment that the last snapshot has closed must go. */
+        raft_set_snapshot_trailing(&store->raft, store->log_entries > 1 ? store->log_entries / 2 : 1);
+    } else if (store->log_bytes > store->snapshot_log_bytes) {
+        raft_set_snapshot_threshold(&store->raft, 1);
+        raft_set_snapshot_trailing(&store->raft,
+                                   store->log_entries < TRAILING ? store->log_entries : TRAILING);
+    } else {
+        /* Here and not in fsm_snapshot_finalize(), because 0.22 trims its log after that. */
+        raft_set_snapshot_trailing(&store->raft, TRAILING);
+    }
+}
+
 static int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void **result)
 {
     struct store *store = fsm->data;
+    const unsigned compactions_due = registry_compactions_due(store->registry);
 
     *result = keep_result(store, registry_apply(store->registry, buf->base, buf->len));
     if (registry_is_behind(store->registry))
@@ -45,14 +72,7 @@ static int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void *
                            ") does not understand: upgrade it on this host, too");
     store->log_bytes += buf->len;
     store->log_entries++;
-    if (store->log_bytes > store->snapshot_log_bytes && store->snapshot == NULL) {
-        raft_set_snapshot_threshold(&store->raft, 1);
-        raft_set_snapshot_trailing(&store->raft,
-                                   store->log_entries < TRAILING ? store->log_entries : TRAILING);
-    } else if (store->snapshot == NULL) {
-        /* Here and not in fsm_snapshot_finalize(), because 0.22 trims its log after that. */
-        raft_set_snapshot_trailing(&store->raft, TRAILING);
-    }
+    plan_snapshot(store, registry_compactions_due(store->registry) < compactions_due);
     changed(store);
     return 0;
 }
@@ -74,7 +94,20 @@ static int fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsign
     }
     store->log_bytes = 0;
     store->log_entries = 0;
+    store->compaction.snapshot_index = store->compaction.snapshots > 0 ? raft_last_applied(&store->raft) : 0;
     return 0;
+}
+
+/* 'behind': the number of applied entries after the last snapshot on the disk. */
+static void end_compaction(struct store *store, unsigned behind)
+{
+    struct store_compaction *compaction = &store->compaction;
+
+    if (compaction->snapshot_index == 0)
+        return;
+    compaction->failed = raft_last_applied(&store->raft) - behind < compaction->snapshot_index;
+    compaction->snapshots -= !compaction->failed;
+    compaction->snapshot_index = 0;
 }
 
 /* Called once for each fsm_snapshot(), even if the snapshot could not be written. */
@@ -88,6 +121,7 @@ static int fsm_snapshot_finalize(struct raft_fsm *fsm, struct raft_buffer *bufs[
     *n_bufs = 0;
     registry_snapshot_free(store->registry, store->snapshot);
     store->snapshot = NULL;
+    end_compaction(store, behind);
     /* If a snapshot could not be written, 0.15 would retry at every entry (docs/design/consensus.md §4). */
     raft_set_snapshot_threshold(&store->raft, behind < THRESHOLD ? THRESHOLD : behind + RETRY_AFTER_FAILED);
     return 0;
@@ -105,6 +139,10 @@ static int fsm_restore(struct raft_fsm *fsm, struct raft_buffer *buf)
         return RAFT_CORRUPT;
     }
     raft_free(buf->base);
+    /* This server may have missed the compactions. libraft has removed its log, but keeps one old snapshot.
+     */
+    if (store->started && registry_has_credentials(store->registry))
+        store_remove_older_snapshots(store);
     store->log_bytes = 0;
     store->log_entries = 0;
     changed(store);

@@ -2,6 +2,7 @@
 /* What the store's sources share, from the bottom to the top:
  *
  *      store_state.c      leadership, servers, fatal errors
+ *      store_compact.c    takes old values of credentials off the disk
  *      store_fsm.c        the registry as libraft's state machine; when a snapshot is due
  *      store_propose.c    proposals and barriers
  *      store_members.c    changes of the Raft configuration
@@ -105,6 +106,15 @@ struct store_disk {
     void (*closed)(struct store *store);
 };
 
+struct store_compaction {
+    uint64_t pause_ms; /* Before each CompactLog command. */
+    uint64_t idle_ms;  /* When the leader last had no reason or no chance to propose one. */
+    bool in_flight;
+    unsigned snapshots;        /* How many of the next snapshots keep hardly any entries. */
+    raft_index snapshot_index; /* Of the one that is being written; 0: none. */
+    bool failed;               /* The last one was not written. */
+};
+
 struct store {
     uv_loop_t *loop;
     struct store_callbacks callbacks;
@@ -130,6 +140,7 @@ struct store {
     uint64_t snapshot_log_bytes;        /* A snapshot is due when log_bytes exceeds this. */
     uint64_t log_bytes;                 /* The size of the log since the last snapshot. */
     unsigned log_entries;               /* The number of commands since the last snapshot. */
+    struct store_compaction compaction;
     struct err restore_error;
     int restore_status;
     /* Only set in store_open(), for the check of the directory when libraft has loaded it. */
@@ -182,6 +193,13 @@ struct store {
 void store_fatal(struct store *store, const char *why) __attribute__((noreturn));
 /* NULL: there is no such server, or raft is closed. */
 const struct raft_server *store_find_server(const struct store *store, uint64_t id);
+
+/* ---- store_compact.c ---- */
+
+/* Called every second: proposes a CompactLog command if one is due. */
+void store_compact_turn(struct store *store);
+/* Leaves only the newest snapshot. */
+void store_remove_older_snapshots(const struct store *store);
 
 /* ---- store_fsm.c ---- */
 

@@ -80,6 +80,7 @@ tests_sim_test_sim_SOURCES = \
 	tests/sim/sim-swarm.h tests/sim/swarm/swarm.h \
 	tests/sim/swarm/client.c \
 	tests/sim/swarm/commands.c \
+	tests/sim/swarm/credentials.c \
 	tests/sim/swarm/drafts.c \
 	tests/sim/swarm/files.c \
 	tests/sim/swarm/law-commands.c \
@@ -92,6 +93,7 @@ tests_sim_test_sim_SOURCES = \
 	tests/sim/swarm/world.c \
 	fleetd/api_service.c fleetd/cluster.c fleetd/daemon.c fleetd/metrics_source.c fleetd/reload.c fleetd/status.c
 tests_sim_test_sim_LDFLAGS = \
+	-Wl,--wrap=credential_change_check_access \
 	-Wl,--wrap=now_ms -Wl,--wrap=wall_ms -Wl,--wrap=getrandom -Wl,--wrap=downlink_send \
 	-Wl,--wrap=config_load_strict -Wl,--wrap=_exit -Wl,--wrap=agent_new -Wl,--wrap=scheduler_new
 # Neither libuv nor libsystemd: the linker reports functions that are not simulated.

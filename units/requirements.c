@@ -211,6 +211,8 @@ struct requirements *requirements_new(const struct unit_file *file, const char *
     rd.r->prepare.needed |= health_is_checked(&rd.r->health);
     job_read_service(&rd.r->job, file);
     dependencies_read(&rd.r->dependencies, file, name);
+    credential_uses_read(&rd.r->credentials, file, name);
+    rd.r->prepare.needed = rd.r->prepare.needed || rd.r->credentials.count > 0;
     rd.r->timer_starts = timer_starts(file, name);
     rd.r->timer_persists = timer_options_read(file).persistent;
     if (manifest_of_unit(file) != NULL) {
@@ -247,6 +249,7 @@ void requirements_free(struct requirements *r)
     service_done(&r->service);
     strlist_done(&r->prepare.commands);
     dependencies_done(&r->dependencies);
+    credential_uses_done(&r->credentials);
     free(r->timer_starts);
     free(r);
 }

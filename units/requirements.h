@@ -18,6 +18,7 @@
 
 #include "base/cleanup.h"
 #include "base/str.h"
+#include "units/credentials/uses.h"
 #include "units/dependencies.h"
 #include "units/file.h"
 #include "units/health/health.h"
@@ -87,6 +88,7 @@ struct requirements {
     struct service_rules service;
     struct prepare_rules prepare;
     struct dependencies dependencies;
+    struct credential_uses credentials;
     char *timer_starts;        /* Of a timer: the unit that it starts; NULL: it is none. */
     bool timer_persists;       /* It has Persistent=yes. */
     enum requirements_era era; /* Of its newest options. */

@@ -138,6 +138,15 @@ void ctl_api_free(struct ctl_api *api)
     free(api);
 }
 
+int ctl_api_check_private(const struct ctl_api *api, struct err *err)
+{
+    if (api->endpoint.socket != NULL || api->endpoint.tls)
+        return 0;
+    return err_set(err, -EACCES,
+                   "credentials are refused over plain HTTP (%s): use the local socket, --tunnel or HTTPS",
+                   api->endpoint.where);
+}
+
 void ctl_api_set_interrupt(struct ctl_api *api, int fd)
 {
     api->interrupt_fd = fd;

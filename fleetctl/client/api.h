@@ -24,6 +24,9 @@ int ctl_api_new(const struct ctl_options *o, struct ctl_api **ret, struct err *e
 void ctl_api_free(struct ctl_api *api);
 DEFINE_FREEP(struct ctl_api, ctl_api)
 
+/* Fails with -EACCES and a text if others on the network could read the requests and their responses. */
+int ctl_api_check_private(const struct ctl_api *api, struct err *err);
+
 /* From now on ctl_api_call() returns -EINTR as soon as 'fd' is readable. -1 ends this. 'fd' is borrowed. */
 void ctl_api_set_interrupt(struct ctl_api *api, int fd);
 

@@ -120,14 +120,29 @@ static void name_left_out(const json_t *answer)
         print_error("  and %" PRIu64 " more files", count - json_array_size(files));
 }
 
+static void say_credentials(const json_t *answer)
+{
+    if (count_of(answer, "credentials") > 0)
+        print_error("WARNING: the backup has the unencrypted values of all credentials (%" PRIu64 ")",
+                    count_of(answer, "credentials"));
+    if (count_of(answer, "credentialsLeftOut") > 0)
+        print_error("The values of credentials (%" PRIu64 ") are left out: "
+                    "after a restore, set them again (to include them: --with-credentials)",
+                    count_of(answer, "credentialsLeftOut"));
+}
+
 /* Writes the whole backup to 'fd', from its present position. Fails with -ENOENT if the leader has
  * changed: then the download must begin again. */
 static int fetch(struct ctl *ctl, int fd, struct backup_header *ret, struct err *err)
 {
     _cleanup_(json_decrefp) json_t *answer = NULL;
     struct backup_writer writer;
-    int r = ctl_api_call(ctl->api, "GET", "backup", NULL, 0, &answer, err);
+    const bool with_credentials = ctl->options.with_credentials;
+    int r = with_credentials ? ctl_api_check_private(ctl->api, err) : 0;
 
+    if (r >= 0)
+        r = ctl_api_call(ctl->api, "GET", with_credentials ? "backup?credentials=yes" : "backup", NULL, 0,
+                         &answer, err);
     if (r == -ENOENT)
         return err_set(err, -ENOTSUP, "the leader's fleetd is too old to make a backup; upgrade it");
     if (r >= 0)
@@ -145,6 +160,7 @@ static int fetch(struct ctl *ctl, int fd, struct backup_header *ret, struct err 
             return r;
         offset += size;
     }
+    say_credentials(answer);
     r = backup_end(&writer);
     if (r < 0)
         return err_set(err, r, "cannot write: %s", strerror(-r));

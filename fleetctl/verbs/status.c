@@ -221,6 +221,20 @@ static bool is_error_in_reason(const json_t *answer, const json_t *machine)
     return streq(ctl_api_text(answer, "quotedMachineID"), ctl_api_text(machine, "machineID"));
 }
 
+static void print_warnings(const json_t *machine)
+{
+    const json_t *warning;
+    size_t i;
+
+    json_array_foreach (json_object_get(machine, "warnings"), i, warning) {
+        _cleanup_(freep) char *text =
+            json_is_string(warning) ? utf8_plain(json_string_value(warning), SIZE_MAX) : NULL;
+
+        if (text != NULL)
+            printf("    Warning: %s\n", text);
+    }
+}
+
 static void print_fleet(const json_t *answer, const json_t *machine)
 {
     _cleanup_(freep) char *desired = plain(answer, "desiredState"), *reason = plain(answer, "reason"),
@@ -230,6 +244,7 @@ static void print_fleet(const json_t *answer, const json_t *machine)
            reason[0] != '\0' ? ")" : "");
     if (error[0] != '\0' && !is_error_in_reason(answer, machine))
         printf("             %s\n", error);
+    print_warnings(machine);
 }
 
 static void print_journal(const json_t *machine)

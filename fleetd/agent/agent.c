@@ -453,6 +453,7 @@ static void agent_free(struct agent *agent)
     if (agent->directory_fd >= 0)
         close(agent->directory_fd);
     free(agent->directory);
+    free(agent->credentials_directory);
     free(agent->links);
     free(agent->own_unit);
     free(agent);
@@ -488,6 +489,7 @@ int agent_new(uv_loop_t *loop, const struct agent_config *config, const struct a
     agent->callbacks = callbacks;
     agent->data = data;
     agent->directory = without_slashes(config->units_directory);
+    agent->credentials_directory = xstrdup(config->credentials_directory);
     agent->links = links_directory(config->user_bus);
     agent->user = config->user_bus;
     if ((config->user_bus ? sd_pid_get_user_unit : sd_pid_get_unit)(0, &agent->own_unit) < 0)

@@ -73,6 +73,10 @@ struct agent_report {
     uint64_t restarted_wall_ms;   /* The latest of them; 0: unknown. */
     const struct agent_run *runs; /* Those that have ended, and that the leader is yet to note. */
     size_t run_count;
+    /* The newest "since" among the unit's credentials (0: it has none), and the names that neither the
+     * cluster nor the host had (may be NULL). */
+    uint64_t credentials_since;
+    const char *absent_credentials;
     const char
         *present_run; /* Of a service that has runs: the InvocationID of the one that goes on, or "". */
     uint64_t present_run_planned_ms, present_run_begin_ms;
@@ -109,6 +113,7 @@ struct agent_config {
     const char *runs_directory;   /* For the notes of ended runs; NULL: this host runs no jobs. */
     const char *lease_file;       /* LEASE_PAGE_FILE; NULL: this host runs no units with OnDisconnect=stop. */
     const char *dropin_directory; /* AGENT_DROPIN_DIRECTORY; NULL: where systemd_user has its links. */
+    const char *credentials_directory; /* "/run/fleet/credentials"; NULL: units get no credentials. */
     bool user_bus; /* systemd_user of the first fleet: the user's manager instead of the system's. */
 };
 
@@ -138,6 +143,9 @@ void agent_cancel_preparation(struct agent *agent, const char *name);
  * Fails with -EINVAL or -E2BIG, for the reasons given at agent_want(). */
 int agent_want_template(struct agent *agent, const char *name, const char *text, size_t size,
                         struct err *err);
+
+/* The same for a template of a share, which may have credentials. */
+int agent_want_shared_template(struct agent *agent, const Fleet__ShareTemplate *message, struct err *err);
 
 /* Whether this host has the unit with the content of 'hash', so that the text need not be sent again. */
 bool agent_has(const struct agent *agent, const char *name, const char *hash);

@@ -197,9 +197,10 @@ struct agent {
     uv_loop_t *loop;
     const struct agent_callbacks *callbacks;
     void *data;
-    char *directory; /* Of the unit files. */
-    char *links;     /* The directory in which systemd links them; NULL: unknown. */
-    char *own_unit;  /* The unit that fleetd runs in; NULL: none. */
+    char *directory;             /* Of the unit files. */
+    char *credentials_directory; /* NULL: this host gives units no credentials. */
+    char *links;                 /* The directory in which systemd links them; NULL: unknown. */
+    char *own_unit;              /* The unit that fleetd runs in; NULL: none. */
     int directory_fd;
     bool user; /* systemd is a user's manager. */
     char *dropin_directory;

@@ -26,6 +26,12 @@ static void hash_text(struct sha256_ctx *hash, const char *text)
     sha256_update(hash, strlen(text) + 1, (const uint8_t *)text);
 }
 
+/* The registry and the journal keep the id, so it must not help to guess the value of a credential. */
+static bool has_secret_body(const struct http_request *request)
+{
+    return strstr(request->path, "/credentials/") != NULL;
+}
+
 /* The hosts of a cluster may have different versions, so the fields and their order must stay. */
 static void derive(const struct http_request *request, uint8_t ret[REQUEST_ID_SIZE])
 {
@@ -45,7 +51,8 @@ static void derive(const struct http_request *request, uint8_t ret[REQUEST_ID_SI
         hash_text(&hash, request->query[i].key);
         hash_text(&hash, request->query[i].value);
     }
-    sha256_update(&hash, request->body_size, request->body);
+    if (!has_secret_body(request))
+        sha256_update(&hash, request->body_size, request->body);
     sha256_digest(&hash, REQUEST_ID_SIZE, ret);
 }
 

@@ -156,3 +156,8 @@ void api_files_post(struct api_request *request, const Fleet__ApiRequest *messag
 void api_file_get(struct api_request *request);
 void api_missing_files_begin(struct api_request *request, const Fleet__ApiRequest *message);
 void api_missing_files_get(struct api_request *request);
+
+/* credentials/list.c, credentials/change.c */
+void api_credentials_get(struct api_request *request);
+void api_credential_put(struct api_request *request, const Fleet__ApiRequest *message);
+void api_credential_delete(struct api_request *request, const Fleet__ApiRequest *message);

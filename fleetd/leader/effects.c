@@ -15,7 +15,9 @@
 #include "fleetd/leader/admission.h"
 #include "fleetd/leader/commands.h"
 #include "fleetd/leader/state.h"
+#include "fleetd/scheduler/credentials.h"
 #include "fleetd/scheduler/jobs/dependents.h"
+#include "protocol/share_values.h"
 #include "units/name.h"
 
 #define SHARE_PIECE_BYTES (1024u * 1024)
@@ -150,6 +152,7 @@ struct share_needs {
     struct unit_needs {
         char *environment;
         struct strlist jobs;
+        struct share_credentials credentials;
     } * items;
     size_t count;
 };
@@ -159,6 +162,7 @@ static void share_needs_done(struct share_needs *needs)
     for (size_t i = 0; i < needs->count; i++) {
         free(needs->items[i].environment);
         strlist_done(&needs->items[i].jobs);
+        share_credentials_done(&needs->items[i].credentials);
     }
     free(needs->items);
 }
@@ -201,6 +205,10 @@ static void fill_share_unit(const struct leader *leader, const char *machine_id,
         (part.content != NULL && part.requirements->prepare.needed))
         ret->text = text_of(part.content);
     fill_needs(leader, part.requirements, ret, needs);
+    share_credentials_of_unit(store_registry(leader->store), machine_id, unit, part.requirements,
+                              &needs->credentials);
+    ret->credentials = needs->credentials.list;
+    ret->n_credentials = needs->credentials.count;
 }
 
 static bool send_share(struct leader *leader, const char *machine_id, Fleet__Share *share)
@@ -224,11 +232,15 @@ static bool send_templates(struct leader *leader, const struct effect *effect, F
     for (size_t i = 0; i < effect->templates.count && sent; i++) {
         const struct registry_unit *unit =
             registry_unit(store_registry(leader->store), effect->templates.items[i]);
+        _cleanup_(share_credentials_done) struct share_credentials credentials = {0};
 
         if (unit == NULL)
             continue;
         template.name = unit->name;
         template.text = text_of(unit->content);
+        share_credentials_of_template(store_registry(leader->store), effect->machine_id, unit, &credentials);
+        template.credentials = credentials.list;
+        template.n_credentials = credentials.count;
         sent = send_share(leader, effect->machine_id, share);
     }
     share->n_templates = 0;
@@ -262,6 +274,7 @@ static void do_share(struct leader *leader, const struct effect *effect)
     _cleanup_(freep) Fleet__ShareUnit **list = xcalloc(count, sizeof *list);
     _cleanup_(freep) Fleet__TimerRun *timers = xcalloc(count, sizeof *timers);
     _cleanup_(share_needs_done) struct share_needs needs = {xcalloc(count, sizeof *needs.items), count};
+    _cleanup_(strlist_done) struct strlist sent_values = {0};
     Fleet__Share share = FLEET__SHARE__INIT;
 
     share.version = effect->share_number;
@@ -283,6 +296,7 @@ static void do_share(struct leader *leader, const struct effect *effect)
             bytes = 0;
         }
         fill_share_unit(leader, effect->machine_id, unit, &needs.items[used], &units[used], &timers[used]);
+        share_values_omit(&units[used], &sent_values);
         list[used] = &units[used];
         bytes += fleet__share_unit__get_packed_size(&units[used]);
         used++;

@@ -88,6 +88,7 @@ void report_done(struct scheduler_report *report)
     free(report->skipped);
     free(report->preparing);
     free(report->last_exit);
+    free(report->absent_credentials);
 }
 
 static bool text_equals(const char *kept, const char *reported, size_t max)
@@ -139,6 +140,8 @@ bool report_equals(const struct scheduler_report *report, const Fleet__UnitRepor
            report->generation == message->generation && report->asked == message->asked &&
            text_equals(report->skipped, message->skipped, REPORT_ERROR_MAX) &&
            text_equals(report->preparing, message->preparing, REPORT_ERROR_MAX) &&
+           report->credentials_since == message->credentials_since &&
+           text_equals(report->absent_credentials, message->absent_credentials, REPORT_ERROR_MAX) &&
            report->launched == message->launched && report->run == message->run &&
            report->restarts == message->restarts && run_equals(&report->present_run, &run) &&
            timer_equals(report, message->timer);
@@ -168,6 +171,8 @@ void report_set(struct scheduler_report *report, const Fleet__UnitReport *messag
         .skipped = text_keep(message->skipped, REPORT_ERROR_MAX),
         .preparing = text_keep(message->preparing, REPORT_ERROR_MAX),
         .last_exit = text_keep(message->last_exit, REPORT_WORD_MAX),
+        .credentials_since = message->credentials_since,
+        .absent_credentials = text_keep(message->absent_credentials, REPORT_ERROR_MAX),
         .present_run = run_of(message),
     };
     if (message->timer == NULL)

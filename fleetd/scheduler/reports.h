@@ -32,6 +32,8 @@ struct scheduler_report {
     uint32_t restarts;          /* By Restart=. */
     uint64_t restarted_wall_ms; /* The latest of them, by the machine's clock; 0: unknown. */
     char *last_exit;            /* How its main process has last ended: "exit status 1"; "": unknown. */
+    uint64_t credentials_since; /* The newest "since" among the credentials that the unit has; 0: none. */
+    char *absent_credentials;   /* Names that neither the cluster nor the host had at its start, or "". */
     struct scheduler_run present_run;
     struct registry_timer timer; /* Of a timer: its last run there, */
     uint64_t timer_next_wall_ms; /* when it elapses next, */

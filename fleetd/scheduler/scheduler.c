@@ -275,6 +275,8 @@ void scheduler_registry_changed(struct scheduler *scheduler, const struct regist
         service_index_unit(scheduler, changes->units.items[i]);
         scheduler_mark(scheduler, changes->units.items[i]);
     }
+    for (size_t i = 0; i < changes->credential_users.count; i++)
+        scheduler_mark(scheduler, changes->credential_users.items[i])->environment = true;
     scheduler_mark_templates(scheduler, changes);
     if (changes->units.count > 0) {
         scheduler_mark_globals(scheduler); /* Placed units may conflict with global ones. */

@@ -30,6 +30,8 @@
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/rollouts/state.h"
 #include "fleetd/scheduler/separated_units.h"
+#include "raftstore/registry/credentials.h"
+#include "units/credentials/missing.h"
 
 static void set_outcome(struct scheduler_status *status, enum unit_outcome outcome, char *reason)
 {
@@ -655,6 +657,30 @@ static void status_global(struct scheduler_status *status, const struct schedule
 
 /* ---- any unit ---- */
 
+/* A unit that waits for a credential without a value waits for a user. */
+static void note_missing_credential(struct scheduler_status *status, const struct scheduler *scheduler,
+                                    const struct registry_unit *unit)
+{
+    _cleanup_(credential_list_done) struct credential_list needed = {0};
+
+    if (unit == NULL || unit->desired == UNIT_STATE_INACTIVE || status->outcome != OUTCOME_WAITING)
+        return;
+    registry_credentials_for(scheduler->registry, &unit->requirements->credentials, &needed);
+    for (size_t i = 0; i < needed.count && status->advice == NULL; i++) {
+        const struct registry_credential *credential = needed.items[i];
+        const struct host *host = host_find(scheduler->hosts, unit->target);
+        const struct scheduler_report *report = host != NULL ? host_report(host, unit->name) : NULL;
+
+        if (registry_credential_is_set(credential) ||
+            (!unit->requirements->global && (report == NULL || report->preparing[0] == '\0')))
+            continue;
+        status->blocked = true;
+        status->advice = xasprintf("fleetctl set-credential %s", credential->name);
+        set_outcome(status, OUTCOME_WAITING,
+                    credential_missing_text(credential->name, (enum credential_state)credential->state));
+    }
+}
+
 struct scheduler_status *scheduler_status_new(const struct scheduler *scheduler, const char *name)
 {
     const struct registry_unit *unit = registry_unit(scheduler->registry, name);
@@ -682,6 +708,7 @@ struct scheduler_status *scheduler_status_new(const struct scheduler *scheduler,
         status_to_be_placed(status, scheduler, unit);
     else
         status_unplaced(status, scheduler, unit);
+    note_missing_credential(status, scheduler, unit);
     if (scheduler->leads)
         scheduler_add_unreachable(scheduler, name, &status->unheard);
     return status;

@@ -70,6 +70,9 @@ static Fleet__UnitReport *report_message(const struct agent_report *report)
     message->error = xstrdup(report->error);
     if (report->preparing != NULL)
         message->preparing = xstrdup(report->preparing);
+    message->credentials_since = report->credentials_since;
+    if (report->absent_credentials != NULL)
+        message->absent_credentials = xstrdup(report->absent_credentials);
     message->launched = report->launched;
     message->asked = report->asked;
     message->gone = report->gone;

@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "protocol/decode.h"
+#include "protocol/share_values.h"
 
 #define SHARE_BYTES_MAX (512u * 1024 * 1024)
 
@@ -87,12 +88,8 @@ static int carry_out_share(struct worker *worker, const struct share_buffer *sha
     removed = xcalloc(removed_count, sizeof *removed);
     wanted_count = removed_count = 0;
     for (size_t i = 0; i < share->count && r >= 0; i++) {
-        for (size_t j = 0; j < share->pieces[i]->n_templates && r >= 0; j++) {
-            const Fleet__ShareTemplate *template = share->pieces[i]->templates[j];
-
-            r = agent_want_template(worker->agent, template->name, (const char *)template->text.data,
-                                    template->text.len, &err);
-        }
+        for (size_t j = 0; j < share->pieces[i]->n_templates && r >= 0; j++)
+            r = agent_want_shared_template(worker->agent, share->pieces[i]->templates[j], &err);
         for (size_t j = 0; j < share->pieces[i]->n_units && r >= 0; j++)
             r = want_unit(share->pieces[i]->units[j], &wanted[wanted_count++]);
         for (size_t j = 0; j < share->pieces[i]->n_removed; j++)
@@ -124,6 +121,8 @@ int share_add(struct worker *worker, const Fleet__Share *borrowed)
     share->pieces[share->count++] = decode_copy(borrowed);
     if (borrowed->more)
         return 0;
+    if (share_values_restore(share->pieces, share->count, SHARE_BYTES_MAX) > SHARE_BYTES_MAX)
+        return -E2BIG;
     r = carry_out_share(worker, share);
     share_clear(share);
     return r;

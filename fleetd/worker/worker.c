@@ -393,15 +393,25 @@ struct worker *worker_new(uv_loop_t *loop, const struct config *config, struct l
     return worker;
 }
 
+/* The agent removes all unknown files there, so it must not be another program's, such as /run/credentials.
+ */
+static char *credentials_directory(const struct worker *worker)
+{
+    return xasprintf("%s/%scredentials", worker->directory,
+                     str_has_suffix(worker->directory, "/fleet") ? "" : "fleet-");
+}
+
 int worker_start(struct worker *worker, struct err *err)
 {
     static const struct agent_callbacks callbacks = {
         .on_report = on_report, .on_bus = on_bus, .on_preparation = on_preparation};
     const struct config *config = worker->config;
     _cleanup_(freep) char *state_file = xasprintf("%s/" AGENT_STATE_NAME, worker->directory),
+                          *credentials = credentials_directory(worker),
                           *runs_directory = xasprintf("%s/runs", config->data_dir);
     struct agent_config agent_config = {
         .units_directory = config->units_directory,
+        .credentials_directory = credentials,
         .state_file = state_file,
         .boot_id = local_machine_identity(worker->machine)->boot_id,
         .runs_directory = runs_directory,

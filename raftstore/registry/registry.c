@@ -114,6 +114,11 @@ static int apply_body(struct registry *registry, const Fleet__Command *command)
         return registry_apply_add_join_token(registry, command->add_join_token, command->wall_ms);
     case FLEET__COMMAND__BODY_REVOKE_JOIN_TOKEN:
         return registry_apply_revoke_join_token(registry, command->revoke_join_token, command->wall_ms);
+    case FLEET__COMMAND__BODY_SET_CREDENTIAL:
+        return registry_apply_set_credential(registry, command->set_credential);
+    case FLEET__COMMAND__BODY_REMOVE_CREDENTIAL:
+        return registry_apply_remove_credential(registry, command->remove_credential);
+    case FLEET__COMMAND__BODY_COMPACT_LOG: return registry_apply_compact_log(registry);
     case FLEET__COMMAND__BODY_ADD_CLIENT:
         return registry_apply_add_client(registry, command->add_client, &command->request_id,
                                          command->wall_ms);
@@ -253,6 +258,7 @@ void registry_clear(struct registry *registry)
     registry_problems_clear(registry);
     registry_security_clear(registry);
     registry_clients_clear(registry);
+    registry_credentials_clear(registry);
     registry_addresses_clear(registry);
     registry_requests_forget(registry);
     registry_uploads_clear(registry);

@@ -190,9 +190,10 @@ struct registry_result {
 struct registry_changes {
     struct strlist units;    /* Names of units that were created, changed or destroyed. A name may repeat. */
     struct strlist services; /* Services that have got or lost an address, and these addresses. */
+    struct strlist credential_users; /* Those of 'units' that use a credential that has changed. */
     bool machines;
     bool settings;   /* The cluster's settings. */
-    bool everything; /* A snapshot was restored. */
+    bool everything; /* A snapshot was restored, or a credential is for other machines. */
 };
 
 struct registry;
@@ -320,8 +321,9 @@ struct registry_renewal {
 void registry_renew(struct registry *registry, const struct registry_renewal *renewal);
 
 /* The same without what is useless in another cluster or gives power over this one: requests, keys and
- * tokens. */
+ * tokens. The first one also leaves out the values of credentials. */
 struct registry_snapshot *registry_snapshot_for_backup(struct registry *registry);
+struct registry_snapshot *registry_snapshot_for_backup_with_credentials(struct registry *registry);
 
 /* The size of all pieces together, in bytes. */
 uint64_t registry_snapshot_size(const struct registry_snapshot *snapshot);

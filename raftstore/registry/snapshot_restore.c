@@ -341,6 +341,8 @@ static int restore_record(struct registry *registry, const Fleet__SnapshotRecord
     case FLEET__SNAPSHOT_RECORD__RECORD_JOIN_TOKEN:
         return restore_join_token(registry, record->join_token, err);
     case FLEET__SNAPSHOT_RECORD__RECORD_REMOVED: return restore_removed(registry, record->removed, err);
+    case FLEET__SNAPSHOT_RECORD__RECORD_CREDENTIAL:
+        return registry_restore_credential(registry, record->credential, err);
     case FLEET__SNAPSHOT_RECORD__RECORD_CLIENT: return registry_restore_client(registry, record->client, err);
     case FLEET__SNAPSHOT_RECORD__RECORD_EVENT: return registry_restore_event(registry, record->event, err);
     case FLEET__SNAPSHOT_RECORD__RECORD_PROBLEM:
@@ -400,6 +402,7 @@ static int restore_all(struct registry *registry, Fleet__SnapshotHeader *header,
     registry->level = header->level;
     registry->lease_ms = header->lease_ms;
     registry_restore_event_queues(registry, header);
+    registry->credentials.compactions_due = header->compactions_due;
     for (size_t i = 0; i < header->n_destroyed_jobs; i++)
         strlist_add(&registry->destroyed_jobs, header->destroyed_jobs[i]);
     r = restore_settings(registry, header, reader->err);
@@ -427,6 +430,8 @@ static int restore_all(struct registry *registry, Fleet__SnapshotHeader *header,
         r = restore_records(registry, reader, header->removed, FLEET__SNAPSHOT_RECORD__RECORD_REMOVED);
     if (r >= 0)
         r = restore_records(registry, reader, header->clients, FLEET__SNAPSHOT_RECORD__RECORD_CLIENT);
+    if (r >= 0)
+        r = restore_records(registry, reader, header->credentials, FLEET__SNAPSHOT_RECORD__RECORD_CREDENTIAL);
     if (r >= 0)
         r = restore_records(registry, reader, header->events, FLEET__SNAPSHOT_RECORD__RECORD_EVENT);
     if (r >= 0)

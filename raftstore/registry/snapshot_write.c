@@ -407,6 +407,20 @@ static void add_address(struct strbuf *to, const struct registry_address *addres
     add_record(to, &record);
 }
 
+static void add_unit_credentials(struct strbuf *to, const struct registry *registry, bool with_values)
+{
+    Fleet__SnapshotCredential message;
+    Fleet__SnapshotRecord record = FLEET__SNAPSHOT_RECORD__INIT;
+
+    record.record_case = FLEET__SNAPSHOT_RECORD__RECORD_CREDENTIAL;
+    record.credential = &message;
+    for (const struct registry_credential *credential = registry->credentials.by_name; credential != NULL;
+         credential = credential->hh.next) {
+        registry_credential_message(credential, with_values, &message);
+        add_record(to, &record);
+    }
+}
+
 void registry_snapshot_checksum(Fleet__SnapshotHeader *header, const void *tail, size_t tail_size,
                                 uint8_t ret[FINGERPRINT_SIZE])
 {
@@ -516,6 +530,8 @@ static uint8_t *make_header(const struct registry *registry, bool for_backup, co
     message.join_tokens = for_backup ? 0 : HASH_COUNT(registry->join_tokens);
     message.removed = for_backup ? 0 : HASH_COUNT(registry->removed);
     message.clients = for_backup ? 0 : HASH_COUNT(registry->clients);
+    message.credentials = HASH_COUNT(registry->credentials.by_name);
+    message.compactions_due = for_backup ? 0 : registry->credentials.compactions_due;
     message.destroyed_jobs = registry->destroyed_jobs.items;
     message.n_destroyed_jobs = registry->destroyed_jobs.count;
     message.events = registry_event_count(registry);
@@ -553,8 +569,8 @@ static void add_files(struct registry_snapshot *snapshot, const struct registry 
 }
 
 /* A backup must not give power over this cluster (docs/guide/recovery.md). So 'for_backup' leaves out every
- * key and secret. */
-static struct registry_snapshot *snapshot_take(struct registry *registry, bool for_backup)
+ * key and token. 'with_values' is about the credentials of units. */
+static struct registry_snapshot *snapshot_take(struct registry *registry, bool for_backup, bool with_values)
 {
     struct registry_snapshot *snapshot = NEW0(struct registry_snapshot);
     struct strbuf tail = {0};
@@ -579,6 +595,7 @@ static struct registry_snapshot *snapshot_take(struct registry *registry, bool f
     for (struct registry_client *client = registry->clients; client != NULL && !for_backup;
          client = client->hh.next)
         add_client(&tail, client);
+    add_unit_credentials(&tail, registry, with_values);
     add_events(&tail, registry);
     add_problems(&tail, registry);
     for (const struct registry_address *address = registry->addresses; address != NULL;
@@ -603,12 +620,17 @@ static struct registry_snapshot *snapshot_take(struct registry *registry, bool f
 
 struct registry_snapshot *registry_snapshot_new(struct registry *registry)
 {
-    return snapshot_take(registry, false);
+    return snapshot_take(registry, false, true);
 }
 
 struct registry_snapshot *registry_snapshot_for_backup(struct registry *registry)
 {
-    return snapshot_take(registry, true);
+    return snapshot_take(registry, true, false);
+}
+
+struct registry_snapshot *registry_snapshot_for_backup_with_credentials(struct registry *registry)
+{
+    return snapshot_take(registry, true, true);
 }
 
 uint64_t registry_snapshot_size(const struct registry_snapshot *snapshot)

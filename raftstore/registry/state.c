@@ -200,4 +200,5 @@ void registry_changes_done(struct registry_changes *changes)
 {
     strlist_done(&changes->units);
     strlist_done(&changes->services);
+    strlist_done(&changes->credential_users);
 }

@@ -9,6 +9,7 @@
 
 #include "raftstore/registry/addresses.h"
 #include "raftstore/registry/clients.h"
+#include "raftstore/registry/credentials.h"
 #include "raftstore/registry/registry.h"
 #include "raftstore/registry/security.h"
 
@@ -43,6 +44,13 @@ struct event_queue {
     struct event_drop dropped;
 };
 
+struct registry_credentials {
+    struct registry_credential *by_name; /* Oldest first. */
+    struct registry_credential *scoped;  /* Those that only some machines may get. */
+    size_t bytes;                        /* Of all values. */
+    unsigned compactions_due;
+};
+
 struct registry {
     uint8_t cluster_id[CLUSTER_ID_SIZE];
     struct cluster_history history;
@@ -73,6 +81,7 @@ struct registry {
     struct registry_join_token *join_tokens; /* Oldest first. */
     struct registry_removed *removed;        /* Oldest first. */
     struct registry_client *clients;         /* Oldest first. */
+    struct registry_credentials credentials;
     struct registry_address *addresses, *addresses_by_text;
     struct registry_result last;
     struct registry_changes changes;
@@ -338,6 +347,18 @@ void registry_client_message(const struct registry_client *client, Fleet__Client
 int registry_restore_client(struct registry *registry, const Fleet__ClientCertificate *message,
                             struct err *err);
 void registry_clients_clear(struct registry *registry);
+
+/* ---- credentials.c ---- */
+
+int registry_apply_set_credential(struct registry *registry, const Fleet__SetCredential *command);
+int registry_apply_remove_credential(struct registry *registry, const Fleet__RemoveCredential *command);
+int registry_apply_compact_log(struct registry *registry);
+/* Borrows from 'credential'. */
+void registry_credential_message(const struct registry_credential *credential, bool with_value,
+                                 Fleet__SnapshotCredential *ret);
+int registry_restore_credential(struct registry *registry, const Fleet__SnapshotCredential *message,
+                                struct err *err);
+void registry_credentials_clear(struct registry *registry);
 
 /* ---- addresses.c ---- */
 

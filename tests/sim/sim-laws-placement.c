@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "raftstore/registry/credentials.h"
 #include "raftstore/registry/job_state.h"
 #include "tests/sim/sim-laws.h"
 
@@ -30,6 +31,19 @@ static bool meets(const struct requirements_metadata *wanted, const char *value)
             (strlist_has(&wanted->values, value) || requirements_glob_any(&wanted->patterns, value)));
 }
 
+static bool may_get_credentials(const struct requirements *rules, const struct sim_host *host)
+{
+    _cleanup_(credential_list_done) struct credential_list all = {0};
+
+    if (rules->credentials.count > 0)
+        registry_list_credentials(laws.truth, &all);
+    for (size_t i = 0; i < all.count; i++)
+        if (credential_uses_have(&rules->credentials, all.items[i]->name) &&
+            all.items[i]->only_on.count > 0 && !strlist_has(&all.items[i]->only_on, host->machine_id))
+            return false;
+    return true;
+}
+
 bool sim_machine_matches(const struct requirements *rules, const struct sim_host *host)
 {
     if (rules->has_machine_id && !streq(rules->machine_id, host->machine_id) &&
@@ -38,7 +52,7 @@ bool sim_machine_matches(const struct requirements *rules, const struct sim_host
     for (size_t i = 0; i < rules->metadata_count; i++)
         if (!meets(&rules->metadata[i], label_of(host->machine_id, rules->metadata[i].key)))
             return false;
-    return true;
+    return may_get_credentials(rules, host);
 }
 
 bool sim_conflict(const char *name, const struct requirements *rules, const char *other,

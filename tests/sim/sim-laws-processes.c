@@ -9,6 +9,7 @@
 #include "fleetd/agent/state.h"
 #include "fleetd/leader/downlink.h"
 #include "tests/sim/sim-laws.h"
+#include "tests/sim/sim-swarm.h"
 
 #define BUS_PATIENCE_MS 900u
 #define TTL_MS_MAX      20000u
@@ -43,6 +44,8 @@ bool __wrap_downlink_send(struct downlink *downlink, const char *machine_id,
         sim_note(sim.current, "to %s:%s%s", host->name, share->complete ? " all" : "",
                  text.text != NULL ? text.text : "");
     }
+    if (!sim.current->dead)
+        swarm_check_credentials(store_registry(sim.current->store), host, message);
     return __real_downlink_send(downlink, machine_id, message);
 }
 

@@ -462,7 +462,8 @@ void sim_law_committed(const uint8_t *bytes, size_t size, uint64_t term)
     check_request(command, result);
     sim_note_places();
     sim_law_applied(NULL, laws.truth);
-    if (command->body_case == FLEET__COMMAND__BODY_CHANGE_METADATA)
+    if (command->body_case == FLEET__COMMAND__BODY_CHANGE_METADATA ||
+        (command->body_case == FLEET__COMMAND__BODY_SET_CREDENTIAL && command->set_credential->n_only_on > 0))
         laws.metadata_version = registry_version(laws.truth);
     registry_changes_take(laws.truth, &changes);
     for (size_t i = 0; i < changes.units.count; i++)

@@ -14,3 +14,7 @@ bool sim_swarm_run(uint64_t seed, const uint8_t *mask);
  * text. */
 char *sim_swarm_missing_option(void);
 char *sim_swarm_missing_command(void); /* A route that changes something, or a setting. */
+
+/* Law 29, for each message of a leader with this registry to a host. */
+void swarm_check_credentials(const struct registry *registry, const struct sim_host *host,
+                             const Fleet__SessionDown *message);

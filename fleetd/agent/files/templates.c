@@ -51,6 +51,7 @@ static struct agent_template *get(struct agent *agent, const char *name)
 static void forget(struct agent *agent, struct agent_template *template)
 {
     HASH_DEL(agent->templates.items, template);
+    agent->prepare.collect_due = true; /* Its credentials. */
     strlist_done(&template->needs);
     if (template->trees.hashes.count > 0 && !agent->closing) {
         agent->prepare.collect_due = true;
@@ -225,6 +226,7 @@ static void install(struct agent *agent, struct agent_template *template)
     log_info("%s: template %s", template->name, template->installed ? "updated" : "installed");
     agent->templates.stale = agent->templates.stale || template->installed;
     template->installed = true;
+    agent->prepare.collect_due = true;
     free(template->file_text);
     template->file_text = TAKE_PTR(template->text);
     template->file_text_size = template->text_size;

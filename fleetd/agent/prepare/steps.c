@@ -4,6 +4,7 @@
 #include "fleetd/agent/prepare/steps.h"
 
 #include "base/cleanup.h"
+#include "fleetd/agent/credentials/step.h"
 #include "fleetd/agent/health/step.h"
 #include "fleetd/agent/prepare/command.h"
 #include "fleetd/agent/prepare/files.h"
@@ -11,6 +12,7 @@
 /* ExecPrepare= comes after the steps whose results it may use. */
 static const struct prepare_step *const steps[] = {
     &prepare_files_step,
+    &prepare_credentials_step,
     &health_step,
     &prepare_command_step,
 };

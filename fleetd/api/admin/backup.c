@@ -23,6 +23,7 @@
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/credentials.h"
 
 #define ID_SIZE       8
 #define LAST_GRACE_MS 3000u /* The time in which the last piece may be requested again. */
@@ -31,6 +32,7 @@ struct api_backup {
     char id[2 * ID_SIZE + 1]; /* "": the place is free. */
     struct registry_snapshot *snapshot;
     uint64_t size, until_ms;
+    bool has_credentials;
     bool fetched; /* The last piece was sent; it is kept in case the answer was lost. */
 };
 
@@ -102,6 +104,32 @@ static void draw_id(char ret[2 * ID_SIZE + 1])
     id_to_hex(id, sizeof id, ret);
 }
 
+static bool wants_credentials(const struct api_request *request)
+{
+    return streq(api_query(request, "credentials"), "yes");
+}
+
+/* Answers, and returns true, if others could read the response. */
+static bool refuse_plain_http(struct api_request *request)
+{
+    if (request->caller.kind != ACCESS_OPEN)
+        return false;
+    api_answer_error(request, 400, "credentials are refused over plain HTTP: use the local socket or HTTPS");
+    return true;
+}
+
+static void set_credentials(json_t *json, const struct registry *registry, const struct api_backup *backup)
+{
+    _cleanup_(credential_list_done) struct credential_list all = {0};
+    size_t count = 0;
+
+    registry_list_credentials(registry, &all);
+    for (size_t i = 0; i < all.count; i++)
+        count += registry_credential_is_set(all.items[i]);
+    if (count > 0)
+        http_json_set_count(json, backup->has_credentials ? "credentials" : "credentialsLeftOut", count);
+}
+
 void api_backup_get(struct api_request *request)
 {
     struct api *api = request->api;
@@ -111,6 +139,8 @@ void api_backup_get(struct api_request *request)
     char cluster[2 * CLUSTER_ID_SIZE + 1];
     json_t *json;
 
+    if (wants_credentials(request) && refuse_plain_http(request))
+        return;
     if (api->backups == NULL)
         api->backups = xcalloc(API_BACKUPS_MAX, sizeof *api->backups);
     backup = find_room(api);
@@ -121,11 +151,14 @@ void api_backup_get(struct api_request *request)
         return;
     }
     draw_id(backup->id);
-    backup->snapshot = registry_snapshot_for_backup(registry);
+    backup->has_credentials = wants_credentials(request);
+    backup->snapshot = backup->has_credentials ? registry_snapshot_for_backup_with_credentials(registry)
+                                               : registry_snapshot_for_backup(registry);
     backup->size = registry_snapshot_size(backup->snapshot);
     backup_keep(api, backup, API_BACKUP_IDLE_MS);
-    log_notice("Creating a backup for %s", request->peer);
-    api_note_event(request, EVENT_BACKUP_MADE, "", "");
+    log_notice("Creating a backup%s for %s", backup->has_credentials ? " with credentials" : "",
+               request->peer);
+    api_note_event(request, EVENT_BACKUP_MADE, "", backup->has_credentials ? "with credentials" : "");
 
     json = json_object();
     id_to_hex(registry_cluster_id(registry), CLUSTER_ID_SIZE, cluster);
@@ -140,6 +173,7 @@ void api_backup_get(struct api_request *request)
     http_json_set_count(json, "machines", registry_machine_count(registry));
     http_json_set_count(json, "size", backup->size);
     api_file_store_add_left_out(registry, json);
+    set_credentials(json, registry, backup);
     api_answer_json(request, json);
 }
 
@@ -200,6 +234,8 @@ void api_backup_piece(struct api_request *request, const Fleet__ApiRequest *mess
                          API_BACKUP_IDLE_MS / 1000);
         return;
     }
+    if (backup->has_credentials && refuse_plain_http(request))
+        return;
     if (!read_offset(request, backup, &offset)) {
         api_answer_error(request, 400, "offset must be the start of the chunk, and less than %llu",
                          (unsigned long long)backup->size);

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/api/credentials/users.h"
 #include "fleetd/api/machines/machines.h"
 #include "fleetd/api/queries/run_journals.h"
 #include "fleetd/api/routes.h"
@@ -84,6 +85,7 @@ json_t *api_hosts_status_json(const struct api_hosts *hosts, const struct asked_
     json_object_set_new(json, "unit", unit_json(answer, report));
     if (report != NULL)
         json_object_set_new(json, "fleet", report_json(report));
+    http_json_set_array(json, "warnings", credential_warnings(hosts->request, unit, asked->machine_id));
     copy_member(json, answer, "processes");
     copy_member(json, answer, "processesLeftOut");
     copy_member(json, answer, "journal");

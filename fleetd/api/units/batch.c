@@ -7,9 +7,11 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/api/routes.h"
+#include "fleetd/api/unit_turns.h"
 #include "fleetd/api/units/needs.h"
 #include "fleetd/http/json.h"
 #include "protocol/api_reasons.h"
+#include "raftstore/registry/credentials.h"
 #include "raftstore/registry/replicas.h"
 
 /* ---- answering ---- */
@@ -45,6 +47,14 @@ static const struct registry_revision *find_rollout(const struct registry_unit *
         if (unit->revisions[i].since == version && unit->revisions[i].state != ROLLOUT_NONE)
             return &unit->revisions[i];
     return registry_rollout(unit);
+}
+
+static void add_warnings(json_t *json, const struct strlist *warnings)
+{
+    if (warnings->count > 0 && json_object_get(json, "warnings") == NULL)
+        json_object_set_new(json, "warnings", json_array());
+    for (size_t i = 0; i < warnings->count; i++)
+        json_array_append_new(json_object_get(json, "warnings"), http_json_text(warnings->items[i]));
 }
 
 static json_t *item_json(const struct batch *batch, const struct item *item, uint64_t version, bool repeated)
@@ -83,6 +93,7 @@ static json_t *item_json(const struct batch *batch, const struct item *item, uin
         http_json_set_count(json, "pausedRevision", rollout->number);
     if (item->port_clash != NULL)
         json_object_set_new(json, "warnings", json_pack("[o]", http_json_text(item->port_clash)));
+    add_warnings(json, &item->credential_warnings);
     api_needs_warn(json, item->requirements, &batch->missing_needs);
     return json;
 }
@@ -265,7 +276,30 @@ static bool take_turn(const struct batch *batch, struct api_request *request,
     return ret;
 }
 
-void api_units_post(struct api_request *request, const Fleet__ApiRequest *message)
+static survey_done on_surveyed;
+
+static bool supplies_credentials(const struct api_request *request)
+{
+    return registry_has_credentials(api_registry(request)) ||
+           (registry_level(api_registry(request)) >= FEATURE_LEVEL_APPLICATIONS &&
+            request->api->backend.secure(request->api->data));
+}
+
+/* Returns 1 if the request waits for a survey. */
+static int check_credentials(struct batch *batch, struct api_request *request,
+                             const Fleet__ApiRequest *message, struct err *err)
+{
+    _cleanup_(strlist_done) struct strlist unknown = {0}, none = {0};
+    const int r = supplies_credentials(request) ? batch_check_credentials(batch, &unknown, err) : 0;
+
+    if (r < 0 || unknown.count == 0)
+        return r;
+    batch->survey = survey_begin(request, message, &unknown, on_surveyed);
+    return survey_is_pending(batch->survey) ? 1 : batch_check_credentials(batch, &none, err);
+}
+
+/* Takes over 'survey', which may be NULL. */
+static void decide(struct api_request *request, const Fleet__ApiRequest *message, struct survey *survey)
 {
     const struct registry_result *earlier = api_earlier(request);
     struct batch *batch = NEW0(struct batch);
@@ -274,6 +308,7 @@ void api_units_post(struct api_request *request, const Fleet__ApiRequest *messag
 
     request->work = batch;
     request->work_free = batch_free;
+    batch->survey = survey;
     batch->registry = api_registry(request);
     batch->scheduler = api_scheduler(request);
     batch->wall_ms = request->api->backend.wall_ms(request->api->data);
@@ -286,6 +321,10 @@ void api_units_post(struct api_request *request, const Fleet__ApiRequest *messag
         return;
     if (r >= 0)
         r = batch_check(batch, &err);
+    if (r >= 0)
+        r = check_credentials(batch, request, message, &err);
+    if (r > 0)
+        return;
     if (batch->down.count > 0)
         answer_down(request, batch, &err);
     else if (r < 0)
@@ -294,4 +333,23 @@ void api_units_post(struct api_request *request, const Fleet__ApiRequest *messag
         answer_units(request, batch, registry_version(batch->registry), false);
     else
         batch_propose(batch, request);
+}
+
+/* The registry may have changed meanwhile, so the request is decided again, in a new turn. */
+static void on_surveyed(struct api_request *request, const Fleet__ApiRequest *message)
+{
+    struct batch *batch = request->work;
+    struct survey *survey = TAKE_PTR(batch->survey);
+
+    api_request_end_work(request);
+    api_request_hold(request);
+    decide(request, message, survey);
+    if (!api_turn_waits(request->turn))
+        api_turn_end(TAKE_PTR(request->turn));
+    api_request_release(request);
+}
+
+void api_units_post(struct api_request *request, const Fleet__ApiRequest *message)
+{
+    decide(request, message, NULL);
 }

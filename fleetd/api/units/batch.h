@@ -6,6 +6,7 @@
 #include <jansson.h>
 #include <uthash.h>
 
+#include "fleetd/api/credentials/survey.h"
 #include "fleetd/api/request.h"
 #include "fleetd/api/units/apply.h"
 #include "fleetd/api/units/rules.h"
@@ -29,6 +30,7 @@ struct item {
     bool waits_for_needs; /* With 'apply': an unchanged unit has not started yet because of its Needs=. */
     char *scaling;        /* With 'replicas': the numbers, for the history; NULL: none. */
     char *port_clash;     /* With 'apply': a warning that a port of the global unit is taken; NULL: none. */
+    struct strlist credential_warnings;
     Fleet__DesiredState desired;
     struct api_text text;              /* With a NULL text the content stays. */
     struct requirements *requirements; /* Of 'text'. */
@@ -50,6 +52,7 @@ struct batch {
     struct strlist pruned;        /* Units that are destroyed because their folder has them no more. */
     struct strlist missing_needs; /* The services and jobs that no unit will provide. */
     const char *message;          /* For the history. Borrowed from the body. */
+    struct survey *survey;        /* Of the hosts' credentials; NULL: the machines were not asked. */
     uint64_t if_version; /* Refused if the history of a unit has gone on since; UINT64_MAX: not given. */
 };
 
@@ -74,6 +77,10 @@ void batch_add_replicas(const struct batch *batch, const struct item *item, stru
 
 /* Refuses replicas and new instances for which Announce= is invalid (units/check.h). -EINVAL. */
 int batch_check_instances(const struct batch *batch, const struct item *item, struct err *err);
+
+/* Refuses new unit files with credentials that are not available, and sets 'credential_warnings'. Without a
+ * survey, it lists the names that need one in 'ret_unknown'. -EINVAL or -E2BIG. */
+int batch_check_credentials(struct batch *batch, struct strlist *ret_unknown, struct err *err);
 
 /* Completes 'units', the response to a dry run, which has an object for each item. */
 void batch_preview(const struct batch *batch, json_t *units);

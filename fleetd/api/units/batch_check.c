@@ -27,6 +27,7 @@ void batch_free(void *data)
         free(batch->items[i].waiting);
         free(batch->items[i].scaling);
         free(batch->items[i].port_clash);
+        strlist_done(&batch->items[i].credential_warnings);
         api_text_done(&batch->items[i].text);
         requirements_free(batch->items[i].requirements);
     }
@@ -34,6 +35,7 @@ void batch_free(void *data)
     strlist_done(&batch->pruned);
     strlist_done(&batch->missing_needs);
     strlist_done(&batch->down);
+    survey_free(batch->survey);
     json_decref(batch->body);
     free(batch);
 }

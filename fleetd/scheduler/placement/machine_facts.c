@@ -4,6 +4,16 @@
 #include "fleetd/scheduler/placement/machine_facts.h"
 
 #include "base/alloc.h"
+#include "raftstore/registry/credentials.h"
+
+static const char *denied_credential(const void *registry, const struct requirements *requirements,
+                                     const char *machine)
+{
+    const struct registry_credential *denied =
+        registry_denied_credential(registry, &requirements->credentials, machine);
+
+    return denied != NULL ? denied->name : NULL;
+}
 
 struct plan_machine *machine_facts_new(const struct registry *registry, struct plan_label **ret_labels,
                                        size_t *ret_count)
@@ -19,7 +29,9 @@ struct plan_machine *machine_facts_new(const struct registry *registry, struct p
         facts[i] = (struct plan_machine){.id = machines[i]->id,
                                          .hostname = machines[i]->hostname,
                                          .labels = *ret_labels + used,
-                                         .label_count = machines[i]->label_count};
+                                         .label_count = machines[i]->label_count,
+                                         .denied_credential = denied_credential,
+                                         .credential_data = registry};
         for (size_t j = 0; j < machines[i]->label_count; j++)
             (*ret_labels)[used++] =
                 (struct plan_label){machines[i]->labels[j].key, machines[i]->labels[j].value};

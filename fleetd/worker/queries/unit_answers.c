@@ -12,6 +12,7 @@
 #include "base/pattern.h"
 #include "base/str.h"
 #include "base/times.h"
+#include "fleetd/agent/credentials/credstore.h"
 #include "fleetd/http/json.h"
 #include "fleetd/worker/queries/journal_sync.h"
 #include "fleetd/worker/queries/run_streams.h"
@@ -274,6 +275,15 @@ static int ask_systemd(const struct asked *asked, json_t **ret, struct err *err)
     return r;
 }
 
+static int read_credstore(const Fleet__HostRequest *request, json_t **ret)
+{
+    *ret = json_object();
+    for (size_t i = 0; i < request->n_credentials; i++)
+        json_object_set_new(*ret, request->credentials[i],
+                            json_boolean(credstore_may_have(request->credentials[i])));
+    return 0;
+}
+
 int unit_answer(const Fleet__HostRequest *request, bool user, int cancel_fd, json_t **ret, size_t *ret_max,
                 struct err *err)
 {
@@ -291,6 +301,8 @@ int unit_answer(const Fleet__HostRequest *request, bool user, int cancel_fd, jso
 
     /* The outcome of an order is always returned in full. */
     *ret_max = request->question == FLEET__HOST_QUESTION__HOST_QUESTION_ORDER ? UNIT_ANSWER_MAX : asked.max;
+    if (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_CREDSTORE)
+        return read_credstore(request, ret);
     if (asked.unit_count > API_UNITS_ASKED_MAX)
         return err_set(err, -E2BIG, "the query names %zu units, the limit is %u", asked.unit_count,
                        API_UNITS_ASKED_MAX);

@@ -454,6 +454,8 @@ const struct command swarm_commands[] = {
     {{"pause", 4, pause_rollout}, "POST rollouts", 3},
     {{"resume", 12, resume}, "POST rollouts", 2},
     {{"rollback", 6, rollback}, "POST rollouts", 3},
+    {{"set-credential", 10, swarm_set_credential}, "PUT credentials/", 2},
+    {{"remove-credential", 3, swarm_remove_credential}, "DELETE credentials/", 3},
     {{"rebalance", 6, rebalance}, "POST rebalance", 4},
     {{"place", 4, place}, "POST placements", 1},
     {{"cordon", 3, cordon}, "POST availability", 4},

@@ -101,6 +101,8 @@ static struct unit_file *service_file(const struct app *app, const struct draft 
     unit_file_add(file, "Service", "Environment", environment);
     if (draft->memory_max != NULL)
         unit_file_add(file, "Service", "MemoryMax", draft->memory_max);
+    if (draft->has_credentials)
+        unit_file_add(file, "Service", "ImportCredential", "work.*");
     if (draft->installs)
         unit_file_add(file, "Install", "WantedBy", "multi-user.target");
     for (unsigned i = 0; i < XFLEET_OPTION_COUNT; i++)
@@ -218,6 +220,7 @@ static void edit_service(struct app *app, uint64_t *chance)
     draft->work_ms = works_ms[swarm_draw(chance, ARRAY_SIZE(works_ms))];
     draft->period_s = PERIOD_MS / 1000 / (swarm_draw(chance, 4) == 0 ? 2 : 1);
     draft->persists = swarm_draw(chance, 4) > 0;
+    draft->has_credentials = swarm_draw(chance, 3) == 0;
 }
 
 void swarm_edit(struct app *app, uint64_t *chance)

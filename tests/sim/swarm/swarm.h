@@ -7,7 +7,8 @@
  * 23. Names, ports and reservations are those of the revision that each copy runs (law-revisions.c).
  * 24. A command that reports success has made true what it was asked (law-commands.c).
  * 25. A change of leader changes no decision (law-leader.c).
- * 26. A reader of /events gets each event once, in order (law-events.c). */
+ * 26. A reader of /events gets each event once, in order (law-events.c).
+ * 29. No machine gets a credential for a unit that it is not assigned (credentials.c). */
 #pragma once
 
 #include <jansson.h>
@@ -36,6 +37,7 @@ struct draft {
     unsigned work_ms, period_s;
     unsigned files; /* The version of its files (files.c); 0: it has none. */
     bool installs, persists;
+    bool has_credentials;
 };
 
 /* The changes that users have requested of one thing. */
@@ -111,6 +113,11 @@ json_t *swarm_options(const struct app *app, bool timer);
 
 json_t *swarm_files_upload(unsigned version); /* The body of POST /files. The caller owns it. */
 void swarm_files_add(struct unit_file *file, unsigned version);
+
+/* ---- credentials.c ---- */
+
+void swarm_set_credential(const struct sim_deed *deed);
+void swarm_remove_credential(const struct sim_deed *deed);
 
 /* ---- commands.c ---- */
 

@@ -4,6 +4,7 @@ API_TESTS = \
 	tests/unit/api/test-api \
 	tests/unit/api/test-apply \
 	tests/unit/api/test-cluster \
+	tests/unit/api/test-credentials \
 	tests/unit/api/test-events \
 	tests/unit/api/test-hosts \
 	tests/unit/api/test-labels \

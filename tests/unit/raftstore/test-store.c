@@ -21,11 +21,13 @@
 #include "base/log.h"
 #include "base/str.h"
 #include "raftstore/progress_file.h"
+#include "raftstore/registry/credentials.h"
 #include "tests/unit/support/deadline.h"
 #include "tests/unit/support/store-node.h"
 #include "tests/unit/support/under-valgrind.h"
 
-#define NODES_MAX 5u
+#define NODES_MAX      5u
+#define SEARCHED_BYTES (256u * 1024) /* Of each file. The rest of a segment is empty. */
 /* Up to five servers share one thread here. If it is slow, they would not hear their leader in time. */
 #define ELECTION_MS patient_ms(NODE_ELECTION_MS)
 
@@ -661,6 +663,87 @@ static void test_late_joiner_gets_the_snapshot(void **state)
     assert_equal_everywhere(w, 51);
 }
 
+/* ---- old values of credentials ---- */
+
+/* The number of files of the server that have the text. */
+static unsigned count_files_with(const struct node *node, const char *text)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/raft", node->directory);
+    _cleanup_(closedirp) DIR *directory = opendir(path);
+    const struct dirent *entry;
+    unsigned count = 0;
+
+    assert_non_null(directory);
+    while ((entry = readdir(directory)) != NULL) {
+        _cleanup_(closep) int fd = openat(dirfd(directory), entry->d_name, O_RDONLY | O_CLOEXEC);
+        _cleanup_(freep) char *bytes = xmalloc(SEARCHED_BYTES);
+        const ssize_t size = fd >= 0 ? read(fd, bytes, SEARCHED_BYTES) : -1;
+
+        count += size > 0 && memmem(bytes, (size_t)size, text, strlen(text)) != NULL;
+    }
+    return count;
+}
+
+/* 'value' NULL: removes the credential. */
+static void set_credential(struct world *w, const char *name, const char *value)
+{
+    Fleet__SetCredential set = FLEET__SET_CREDENTIAL__INIT;
+    Fleet__RemoveCredential remove = FLEET__REMOVE_CREDENTIAL__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    set.name = remove.name = (char *)name;
+    if (value != NULL) {
+        set.value = (ProtobufCBinaryData){.len = strlen(value), .data = (uint8_t *)value};
+        command.body_case = FLEET__COMMAND__BODY_SET_CREDENTIAL;
+        command.set_credential = &set;
+    } else {
+        command.body_case = FLEET__COMMAND__BODY_REMOVE_CREDENTIAL;
+        command.remove_credential = &remove;
+    }
+    assert_int_equal(propose_command(w, &command), 0);
+}
+
+static bool is_clean(const struct node *node)
+{
+    return registry_compactions_due(store_registry(node->store)) == 0 && count_files_with(node, "old-") == 0;
+}
+
+/* The third server is away during all compactions, and has the old values in a snapshot. */
+static void test_old_credentials_leave_the_disks(void **state)
+{
+    struct world *w = *state;
+    Fleet__SetLevel level = FLEET__SET_LEVEL__INIT;
+    Fleet__Command raise = FLEET__COMMAND__INIT;
+    struct node *away = &w->nodes[2];
+
+    away->snapshot_log_bytes = 64 * 1024;
+    found_three(w);
+    level.level = FEATURE_LEVEL;
+    raise.body_case = FLEET__COMMAND__BODY_SET_LEVEL;
+    raise.set_level = &level;
+    assert_int_equal(propose_command(w, &raise), 0);
+    set_credential(w, "replaced", "old-password");
+    set_credential(w, "removed", "old-token");
+    propose_many(w, 0, 2, 40 * 1024);
+    WAIT(w, has_file(away, "snapshot-"));
+    WAIT(w, count_files_with(away, "old-password") >= 2 && count_files_with(leader(w), "old-token") > 0);
+    world_close(w, away);
+
+    set_credential(w, "replaced", "new-password");
+    set_credential(w, "removed", NULL);
+    WAIT(w, is_clean(&w->nodes[0]) && is_clean(&w->nodes[1]));
+    open_node(away);
+    WAIT(w, count_files_with(away, "new-password") > 0 && is_clean(away));
+
+    world_close(w, &w->nodes[1]);
+    open_node(&w->nodes[1]);
+    propose_many(w, 2, 1, NODE_TEXT_SMALL);
+    assert_equal_everywhere(w, 3);
+    assert_true(
+        registry_credential_has_value(registry_credential(store_registry(w->nodes[1].store), "replaced"),
+                                      "new-password", strlen("new-password")));
+}
+
 /* ---- hosts that have moved ---- */
 
 /* Closes the store and gives the server another address. The store must be opened again. */
@@ -1101,6 +1184,7 @@ int main(void)
         TEST(test_server_is_removed_and_joins_anew),
         TEST(test_bad_members_are_refused),
         TEST(test_late_joiner_gets_the_snapshot),
+        TEST(test_old_credentials_leave_the_disks),
         TEST(test_the_only_voter_moves),
         TEST(test_the_only_voter_moves_to_where_its_standby_was),
         TEST(test_a_copy_of_the_only_voter_gets_nobody),

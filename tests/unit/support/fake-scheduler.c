@@ -26,6 +26,7 @@ void fake_scheduler_report(struct scheduler *scheduler, const char *unit, const 
                    .result = (char *)"done",
                    .error = (char *)"",
                    .skipped = (char *)"",
+                   .absent_credentials = (char *)"",
                    .generation = 7,
                    .launched = launched},
     };

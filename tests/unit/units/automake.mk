@@ -1,5 +1,6 @@
 UNIT_TESTS += \
 	tests/unit/units/test-calendar \
+	tests/unit/units/test-credential-uses \
 	tests/unit/units/test-exec-line \
 	tests/unit/units/test-health \
 	tests/unit/units/test-instances \

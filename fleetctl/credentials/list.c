@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* list-credentials. */
+#include <config.h>
+
+#include <errno.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetctl/output/listing.h"
+#include "fleetctl/verbs.h"
+#include "units/requirements.h"
+
+LISTING_TEXT_CELL(cell_name, "name")
+LISTING_TEXT_CELL(cell_state, "state")
+LISTING_TEXT_CELL(cell_user, "user")
+
+static char *cell_version(struct ctl *ctl, const json_t *entity)
+{
+    return listing_number(entity, "version");
+}
+
+static char *cell_changed(struct ctl *ctl, const json_t *entity)
+{
+    return listing_moment(entity, "changed");
+}
+
+static char *cell_only_on(struct ctl *ctl, const json_t *entity)
+{
+    struct strbuf text = {0};
+    const json_t *id;
+    size_t i;
+
+    json_array_foreach (json_object_get(entity, "onlyOn"), i, id)
+        if (json_is_string(id))
+            strbuf_addf(&text, "%s%s", i > 0 ? "," : "",
+                        ctl->options.full ? json_string_value(id) : ctl_hostname(ctl, json_string_value(id)));
+    return strbuf_take(&text);
+}
+
+/* The API cuts long lists, and has their lengths at 'count_key'. */
+static char *join_names(const json_t *entity, const char *key, const char *count_key)
+{
+    const json_t *names = json_object_get(entity, key), *name;
+    struct strbuf text = {0};
+    size_t i;
+
+    json_array_foreach (names, i, name)
+        if (json_is_string(name))
+            strbuf_addf(&text, "%s%s", i > 0 ? "," : "", json_string_value(name));
+    if (json_integer_value(json_object_get(entity, count_key)) > (json_int_t)json_array_size(names))
+        strbuf_add(&text, ",...");
+    return strbuf_take(&text);
+}
+
+static char *cell_units(struct ctl *ctl, const json_t *entity)
+{
+    return join_names(entity, "units", "unitCount");
+}
+
+static char *cell_outdated(struct ctl *ctl, const json_t *entity)
+{
+    return join_names(entity, "outdated", "outdatedCount");
+}
+
+/* The API leaves out empty members. */
+static json_t *to_json(struct ctl *ctl, const json_t *entity)
+{
+    json_t *json = json_pack("{s:s, s:[], s:[], s:[]}", "user", "", "onlyOn", "units", "outdated");
+
+    json_object_update(json, (json_t *)entity);
+    return json;
+}
+
+static const struct listing_field fields[] = {
+    {"name", cell_name},         {"version", cell_version}, {"state", cell_state},
+    {"changed", cell_changed},   {"only-on", cell_only_on}, {"units", cell_units},
+    {"outdated", cell_outdated}, {"user", cell_user},
+};
+
+static const struct listing credentials = {fields, ARRAY_SIZE(fields),
+                                           "name,version,state,changed,only-on,units,outdated", to_json,
+                                           "name,version,state,changed?,only-on,units,outdated"};
+
+int verb_list_credentials(struct ctl *ctl, const struct strlist *args)
+{
+    _cleanup_(json_decrefp) json_t *all = NULL, *chosen = json_array();
+    struct err err = {0};
+    json_t *credential;
+    size_t i;
+    int r = listing_check(ctl, &credentials);
+
+    if (r != CTL_EXIT_DONE)
+        return r;
+    r = ctl_read_all(ctl, "credentials", "credentials", true, &all, &err);
+    if (r == -ENOENT)
+        r = err_set(&err, -ENOTSUP, "the leader's fleetd is too old for credentials; upgrade all hosts");
+    if (r < 0)
+        return ctl_fail(&err, r, "Error retrieving credentials");
+    json_array_foreach (all, i, credential)
+        if (args->count == 0 || requirements_glob_any(args, ctl_api_text(credential, "name")))
+            json_array_append(chosen, credential);
+    return listing_print(ctl, &credentials, chosen);
+}

@@ -1,0 +1,179 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* set-credential and remove-credential. */
+#include <config.h>
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <nettle/base64.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetctl/credentials/value.h"
+#include "fleetctl/machine.h"
+#include "fleetctl/output/output.h"
+#include "fleetctl/verbs.h"
+#include "fleetctl/wait/rollout.h"
+#include "units/credentials/uses.h"
+
+#define ALL_MACHINES "*"
+#define TOO_OLD      "the leader's fleetd is too old for credentials; upgrade all hosts"
+
+/* Adds "onlyOn" to the body if --only-on is given. Returns an enum ctl_exit. */
+static int add_scope(struct ctl *ctl, json_t *body)
+{
+    const struct strlist *given = &ctl->options.only_on;
+    _cleanup_(strlist_done) struct strlist words = {0};
+
+    if (given->count == 0)
+        return CTL_EXIT_DONE;
+    for (size_t i = 0; i < given->count; i++)
+        strlist_add_split(&words, given->items[i], ',');
+    if (words.count == 0 || (words.count > 1 && strlist_has(&words, ALL_MACHINES))) {
+        print_error("fleetctl set-credential: --only-on needs machines, or '" ALL_MACHINES "' alone for all");
+        return CTL_EXIT_USAGE;
+    }
+    json_object_set_new(body, "onlyOn", json_array());
+    if (streq(words.items[0], ALL_MACHINES))
+        return CTL_EXIT_DONE;
+    return machine_read_ids(ctl, &words, json_object_get(body, "onlyOn"));
+}
+
+static int add_value(const struct ctl *ctl, const char *name, json_t *body, struct err *err)
+{
+    _cleanup_(credential_value_done) struct strbuf value = {0}, text = {0};
+    const int r = credential_value_read(ctl->options.file, name, &value, err);
+
+    if (r < 0)
+        return r;
+    /* Most likely the command before a pipe has failed. */
+    if (value.size == 0 && !ctl->options.force)
+        return err_set(err, -EINVAL, "the value is empty (to store it anyway: --force)");
+    if (value.size > 0 && memchr(value.text, '\n', value.size) == value.text + value.size - 1)
+        print_error("WARNING: the value ends in a newline, which is part of it (without one: printf %%s)");
+    text.capacity = BASE64_ENCODE_RAW_LENGTH(value.size) + 1;
+    text.text = xcalloc(text.capacity, 1);
+    base64_encode_raw(text.text, value.size, (const uint8_t *)value.text);
+    json_object_set_new(body, "value", json_string(text.text));
+    return 0;
+}
+
+static void print_outcome(const json_t *answer)
+{
+    const char *name = ctl_api_text(answer, "name");
+    const json_int_t version = json_integer_value(json_object_get(answer, "version"));
+    const json_t *warning;
+    size_t i;
+
+    json_array_foreach (json_object_get(answer, "warnings"), i, warning)
+        if (json_is_string(warning))
+            print_error("WARNING: %s", json_string_value(warning));
+    if (json_is_true(json_object_get(answer, "valueChanged")))
+        print_line("Credential %s is set (version %" JSON_INTEGER_FORMAT ")", name, version);
+    else if (json_is_true(json_object_get(answer, "machinesChanged")))
+        print_line("Credential %s keeps its value (version %" JSON_INTEGER_FORMAT "), for other machines",
+                   name, version);
+    else
+        print_line("Credential %s is unchanged (version %" JSON_INTEGER_FORMAT ")", name, version);
+}
+
+static int follow(struct ctl *ctl, const json_t *answer)
+{
+    _cleanup_(json_decrefp) json_t *revisions = json_object();
+    const json_t *unit;
+    size_t i;
+
+    print_outcome(answer);
+    json_array_foreach (json_object_get(answer, "units"), i, unit) {
+        const char *name = ctl_api_text(unit, "name");
+        json_t *revision = json_object_get(unit, "revision");
+
+        if (revision != NULL && ctl->options.no_block)
+            print_line("Unit %s is being restarted (fleetctl list-rollouts shows the progress)", name);
+        else if (revision != NULL)
+            json_object_set(revisions, name, revision);
+        else if (json_is_true(json_object_get(unit, "outdated")))
+            print_line(
+                "Unit %s is outdated: it keeps the old value until it is restarted (fleetctl restart %s)",
+                name, name);
+        else if (json_is_true(json_object_get(answer, "valueChanged")))
+            print_line("Unit %s gets the value at its next start", name);
+    }
+    fflush(stdout);
+    return json_object_size(revisions) > 0 ? rollout_wait(ctl, ROLLOUT_KIND_RESTART, revisions)
+                                           : CTL_EXIT_DONE;
+}
+
+/* The name may be a value in the wrong place, so it is neither printed nor sent. */
+static bool check_name(const char *verb, const char *name)
+{
+    struct err err = {0};
+
+    if (credential_name_check(name, &err) >= 0)
+        return true;
+    print_error("fleetctl %s: %s", verb, err.text);
+    return false;
+}
+
+int verb_set_credential(struct ctl *ctl, const struct strlist *args)
+{
+    const char *name = args->items[0];
+    _cleanup_(json_decrefp) json_t *body = json_object(), *answer = NULL;
+    _cleanup_(freep) char *escaped = ctl_api_escape(name), *path = xasprintf("credentials/%s", escaped);
+    struct err err = {0};
+    int r;
+
+    if (args->count > 1) {
+        print_error("fleetctl set-credential: the value is no argument, because other users can see those: "
+                    "use standard input or --file");
+        return CTL_EXIT_USAGE;
+    }
+    if (!check_name("set-credential", name))
+        return CTL_EXIT_USAGE;
+    r = ctl_api_check_private(ctl->api, &err);
+    if (r < 0)
+        return ctl_fail(&err, r, "Error setting credential %s", name);
+    r = add_scope(ctl, body);
+    if (r != CTL_EXIT_DONE)
+        return r;
+    json_object_set_new(body, "noRestart", json_boolean(ctl->options.no_restart));
+    if (ctl->options.message != NULL)
+        json_object_set_new(body, "message", json_string(ctl->options.message));
+    r = add_value(ctl, name, body, &err);
+    if (r < 0)
+        return ctl_fail(&err, r, "Error setting credential %s", name);
+    r = ctl_api_call(ctl->api, "PUT", path, body, 0, &answer, &err);
+    if (r == -ENOENT)
+        r = err_set(&err, -ENOTSUP, TOO_OLD);
+    return r < 0 ? ctl_fail(&err, r, "Error setting credential %s", name) : follow(ctl, answer);
+}
+
+static int remove_one(struct ctl *ctl, const char *name)
+{
+    _cleanup_(freep) char *escaped = ctl_api_escape(name),
+                          *path =
+                              xasprintf("credentials/%s%s", escaped, ctl->options.force ? "?force=yes" : "");
+    struct err err = {0};
+    int r = ctl_api_call(ctl->api, "DELETE", path, NULL, 0, NULL, &err);
+
+    if (r == -ENOENT && ctl_api_reason(ctl->api)[0] == '\0')
+        r = err_set(&err, -ENOTSUP, TOO_OLD);
+    if (r < 0)
+        return ctl_fail(&err, r, "Error removing credential %s", name);
+    print_line("Credential %s is removed", name);
+    return CTL_EXIT_DONE;
+}
+
+int verb_remove_credential(struct ctl *ctl, const struct strlist *args)
+{
+    int code = CTL_EXIT_DONE;
+
+    for (size_t i = 0; i < args->count; i++)
+        if (!check_name("remove-credential", args->items[i]))
+            return CTL_EXIT_USAGE;
+    for (size_t i = 0; i < args->count; i++)
+        if (remove_one(ctl, args->items[i]) != CTL_EXIT_DONE)
+            code = CTL_EXIT_FAILED;
+    return code;
+}

@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/credentials/values.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/file.h"
+#include "base/log.h"
+
+#define OPEN_DIRECTORY (O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
+
+/* Returns the open directory, or a negative errno. */
+static int open_private(int parent_fd, const char *name)
+{
+    _cleanup_(closep) int fd = -1;
+
+    if (mkdirat(parent_fd, name, 0700) < 0 && errno != EEXIST)
+        return -errno;
+    fd = openat(parent_fd, name, OPEN_DIRECTORY);
+    return fd < 0 || fchmod(fd, 0700) < 0 ? -errno : TAKE_FD(fd);
+}
+
+int credential_file_write(const char *directory, const char *key, const void *value, size_t size,
+                          struct err *err)
+{
+    const char *file = strchr(key, '/') + 1;
+    _cleanup_(freep) char *unit = xstrndup(key, (size_t)(file - 1 - key));
+    _cleanup_(closep) int top_fd = open_private(AT_FDCWD, directory),
+                          unit_fd = top_fd < 0 ? top_fd : open_private(top_fd, unit);
+    const int r = unit_fd < 0 ? unit_fd : file_replace(unit_fd, file, value, size, 0600);
+
+    return r < 0 ? err_set(err, r, "cannot write %s/%s: %s", directory, key, strerror(-r)) : 0;
+}
+
+bool credential_file_exists(const char *directory, const char *key)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/%s", directory, key);
+
+    return access(path, F_OK) == 0;
+}
+
+static int compare_keys(const void *a, const void *b)
+{
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+static void collect_unit(const char *directory, const char *unit, const struct strlist *keys)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/%s", directory, unit);
+    _cleanup_(closedirp) DIR *files = opendir(path);
+    const struct dirent *entry;
+
+    while (files != NULL && (entry = readdir(files)) != NULL) {
+        _cleanup_(freep) char *key = xasprintf("%s/%s", unit, entry->d_name);
+
+        if (entry->d_name[0] == '.' || (keys->count > 0 && bsearch(&key, keys->items, keys->count,
+                                                                   sizeof(char *), compare_keys) != NULL))
+            continue;
+        if (unlinkat(dirfd(files), entry->d_name, 0) < 0)
+            log_warn("Cannot remove %s/%s: %s", directory, key, strerror(errno));
+    }
+    (void)rmdir(path); /* Fails if it has a file. */
+}
+
+void credential_files_collect(const char *directory, const struct strlist *keys)
+{
+    _cleanup_(closedirp) DIR *units = opendir(directory);
+    const struct dirent *entry;
+
+    while (units != NULL && (entry = readdir(units)) != NULL)
+        if (!streq(entry->d_name, ".") && !streq(entry->d_name, ".."))
+            collect_unit(directory, entry->d_name, keys);
+}

@@ -1,0 +1,267 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* PUT and DELETE /credentials/NAME. */
+#include <config.h>
+
+#include "fleetd/api/credentials/change.h"
+
+#include <errno.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/api/authorize.h"
+#include "fleetd/api/credentials/users.h"
+#include "fleetd/api/routes.h"
+#include "fleetd/api/units/apply.h"
+#include "fleetd/http/json.h"
+#include "raftstore/registry/replicas.h"
+
+#define USERS_NAMED_MAX 5u /* In an error. */
+
+/* Waits for earlier changes of the credential and of its units. No unit has a name with a blank. */
+static bool take_turn(struct api_request *request, const Fleet__ApiRequest *message,
+                      const struct strlist *users)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    strlist_copy(&names, users);
+    strlist_take(&names, xasprintf("credential %s", request->name));
+    return api_request_take_turn(request, message, &names);
+}
+
+/* ---- the answer to PUT ---- */
+
+/* The rolling restart that began with the value, or a later one that is still open; or NULL. */
+static const struct registry_revision *find_restart(const struct registry_unit *unit, uint64_t since,
+                                                    bool is_new_value)
+{
+    const struct registry_revision *open = registry_rollout(unit);
+
+    for (size_t i = 0; i < unit->revision_count && is_new_value; i++)
+        if (unit->revisions[i].restart == since)
+            return &unit->revisions[i];
+    return open != NULL && open->restart >= since ? open : NULL;
+}
+
+static json_t *user_json(const struct api_request *request, const struct registry_credential *credential,
+                         const struct registry_unit *unit, bool is_new_value)
+{
+    const struct registry_revision *restart = find_restart(unit, credential->since, is_new_value);
+    const struct registry_unit *instance;
+    json_t *json = json_object();
+    bool outdated = false;
+
+    for (size_t i = 0; (instance = registry_rollout_instance(api_registry(request), unit, i)) != NULL; i++)
+        outdated = outdated || credential_is_outdated(request, credential, instance);
+    http_json_set_text(json, "name", unit->name);
+    if (restart != NULL)
+        http_json_set_count(json, "revision", restart->number);
+    else if (outdated)
+        json_object_set_new(json, "outdated", json_true());
+    return json;
+}
+
+static json_t *first_warnings(const struct registry *registry)
+{
+    json_t *warnings = json_pack("[s]", "every operator can read a credential through a unit, and root of a "
+                                        "voter or standby can read all of them from its disk");
+
+    if (registry_trusts_all(registry))
+        json_array_append_new(warnings, json_string("root of every machine can read all credentials while "
+                                                    "host_role is admin (to limit that: fleetctl set "
+                                                    "host_role=viewer, and --only-on)"));
+    return warnings;
+}
+
+static void answer_set(struct api_request *request, const struct credential_change *change)
+{
+    const struct registry *registry = api_registry(request);
+    const struct registry_credential *credential = registry_credential(registry, change->name);
+    json_t *json = json_object(), *units = json_array();
+
+    http_json_set_text(json, "name", change->name);
+    json_object_set_new(json, "valueChanged", json_boolean(change->is_new_value));
+    json_object_set_new(json, "machinesChanged", json_boolean(change->is_new_scope));
+    if (credential != NULL)
+        http_json_set_count(json, "version", credential->version);
+    for (size_t i = 0; i < change->users.count && credential != NULL; i++) {
+        const struct registry_unit *unit = registry_unit(registry, change->users.items[i]);
+
+        if (unit != NULL)
+            json_array_append_new(units, user_json(request, credential, unit, change->is_new_value));
+    }
+    http_json_set_array(json, "units", units);
+    if (change->is_first)
+        http_json_set_array(json, "warnings", first_warnings(registry));
+    api_answer_json(request, json);
+}
+
+static void on_set(struct api_request *request, const struct registry_result *result)
+{
+    const struct credential_change *change = request->work;
+
+    /* The request's id does not depend on the body, so the command may have counted as a repetition. */
+    if (result->status != 0)
+        api_answer_refused(request, result);
+    else if (!registry_credential_has_value(registry_credential(api_registry(request), change->name),
+                                            change->value, change->size))
+        api_answer_error(request, 409,
+                         "credential %s has another value now: it was changed again, or the request's "
+                         "idempotency key was used before",
+                         change->name);
+    else
+        answer_set(request, change);
+}
+
+static void answer_repeated(struct api_request *request, struct credential_change *change,
+                            const struct registry_result *earlier)
+{
+    const struct registry_credential *credential = registry_credential(api_registry(request), change->name);
+
+    change->is_new_value = credential != NULL && credential->since == earlier->version;
+    change->is_new_scope = !change->is_new_value;
+    on_set(request, earlier);
+}
+
+/* ---- PUT ---- */
+
+static void fill_restart(const struct api_request *request, const char *name, Fleet__UnitChange *ret)
+{
+    const struct registry_unit *unit = registry_unit(api_registry(request), name);
+
+    fleet__unit_change__init(ret);
+    ret->name = unit->name;
+    ret->restart = ret->roll = true;
+    ret->file_replicas = unit->replicas.file;
+    ret->canary = registry_requirements(unit, registry_wanted_content(unit))->update.canary > 0;
+    ret->was_healthy = apply_is_healthy(api_registry(request), api_scheduler(request), unit);
+}
+
+static void propose_set(struct api_request *request, const struct credential_change *change)
+{
+    const struct registry_credential *old = registry_credential(api_registry(request), change->name);
+    const size_t count = change->restarts.count;
+    _cleanup_(freep) Fleet__UnitChange *changes = xcalloc(count, sizeof *changes);
+    _cleanup_(freep) Fleet__UnitChange **list = xcalloc(count, sizeof(Fleet__UnitChange *));
+    _cleanup_(freep) char *user = api_describe_user(request),
+                          *message = xasprintf("credential %s, version %u%s%s", change->name,
+                                               old != NULL ? old->version + 1 : 1,
+                                               change->message[0] != '\0' ? ": " : "", change->message);
+    Fleet__ChangeUnits restarts = FLEET__CHANGE_UNITS__INIT;
+    Fleet__SetCredential body = FLEET__SET_CREDENTIAL__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    for (size_t i = 0; i < count; i++) {
+        list[i] = &changes[i];
+        fill_restart(request, change->restarts.items[i], list[i]);
+    }
+    restarts.changes = list;
+    restarts.n_changes = count;
+    restarts.user = user;
+    restarts.message = message;
+    body.name = (char *)change->name;
+    body.value = (ProtobufCBinaryData){.len = change->size, .data = change->value};
+    body.only_on = change->only_on.items;
+    body.n_only_on = change->only_on.count;
+    body.user = user;
+    body.restarts = count > 0 ? &restarts : NULL;
+    command.body_case = FLEET__COMMAND__BODY_SET_CREDENTIAL;
+    command.set_credential = &body;
+    api_propose(request, &command, on_set);
+}
+
+void api_credential_put(struct api_request *request, const Fleet__ApiRequest *message)
+{
+    struct credential_change *change = NEW0(struct credential_change);
+    struct err err = {0};
+    int r = credential_change_check_access(request, &err);
+
+    request->work = change;
+    request->work_free = credential_change_free;
+    change->name = request->name;
+    if (r >= 0)
+        r = credential_name_check(change->name, &err);
+    if (r >= 0)
+        r = credential_change_read(change, message, &err);
+    if (r < 0) {
+        api_answer_failure(request, r, &err);
+        return;
+    }
+    credential_add_users(api_registry(request), change->name, &change->users);
+    if (api_earlier(request) != NULL) {
+        answer_repeated(request, change, api_earlier(request));
+        return;
+    }
+    if (!take_turn(request, message, &change->users))
+        return;
+    r = credential_change_check(request, change, &err);
+    if (r < 0)
+        api_answer_failure(request, r, &err);
+    else if (change->is_new_value || change->is_new_scope)
+        propose_set(request, change);
+    else
+        answer_set(request, change);
+}
+
+/* ---- DELETE ---- */
+
+/* Refuses to remove a credential that a loaded or launched unit uses. */
+static int check_unused(const struct registry *registry, const struct strlist *users, struct err *err)
+{
+    _cleanup_(strbuf_done) struct strbuf names = {0};
+    size_t count = 0;
+
+    for (size_t i = 0; i < users->count; i++)
+        if (registry_wanted_state(registry_unit(registry, users->items[i])) != UNIT_STATE_INACTIVE &&
+            count++ < USERS_NAMED_MAX)
+            strbuf_addf(&names, "%s%s", count > 1 ? ", " : "", users->items[i]);
+    if (count > USERS_NAMED_MAX)
+        strbuf_addf(&names, " and %zu more", count - USERS_NAMED_MAX);
+    if (count == 0)
+        return 0;
+    return err_set(err, -EBUSY,
+                   "it is used by %s. Change or unload these units first, or use --force: they then keep "
+                   "running, but do not get it at their next start",
+                   names.text);
+}
+
+static int check_removal(const struct api_request *request, const struct strlist *users, struct err *err)
+{
+    const struct registry_credential *credential = registry_credential(api_registry(request), request->name);
+    int r;
+
+    if (credential == NULL || credential->state == FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_REMOVED)
+        return err_set(err, -ENOENT, "it does not exist");
+    /* Otherwise an operator could store the credential again for all machines. */
+    r = credential->only_on.count > 0 ? api_admit(request, PKI_ROLE_ADMIN, err) : 0;
+    if (r < 0)
+        return err_prefix(err, r, "it is limited to some machines");
+    return streq(api_query(request, "force"), "yes") ? 0 : check_unused(api_registry(request), users, err);
+}
+
+void api_credential_delete(struct api_request *request, const Fleet__ApiRequest *message)
+{
+    _cleanup_(strlist_done) struct strlist users = {0};
+    _cleanup_(freep) char *user = api_describe_user(request);
+    Fleet__RemoveCredential body = FLEET__REMOVE_CREDENTIAL__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    struct err err = {0};
+    int r;
+
+    if (api_earlier(request) != NULL) {
+        api_answer_done(request, api_earlier(request));
+        return;
+    }
+    credential_add_users(api_registry(request), request->name, &users);
+    if (!take_turn(request, message, &users))
+        return;
+    r = check_removal(request, &users, &err);
+    if (r < 0) {
+        api_answer_failure(request, r, &err);
+        return;
+    }
+    body.name = request->name;
+    body.user = user;
+    command.body_case = FLEET__COMMAND__BODY_REMOVE_CREDENTIAL;
+    command.remove_credential = &body;
+    api_propose(request, &command, api_answer_done);
+}

@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* One PUT /credentials/NAME, from the body to the command. Internal to change_read.c, change_check.c and
+ * change.c. No text of an error has any part of the body. */
+#pragma once
+
+#include "fleetd/api/request.h"
+
+struct credential_change {
+    const char *name; /* Borrowed from the request. */
+    uint8_t *value;
+    size_t size;
+    bool has_scope;         /* The body has "onlyOn". */
+    struct strlist only_on; /* Sorted machine ids. After the check also if the scope stays. */
+    bool no_restart;
+    char *message;
+
+    /* Set by the check. */
+    bool is_new_value, is_new_scope;
+    bool is_first;           /* The cluster has never had a credential. */
+    struct strlist users;    /* As credential_add_users() lists them. */
+    struct strlist restarts; /* Those of them that get a rollout. */
+};
+
+void credential_change_free(void *change);
+
+/* -EINVAL or -E2BIG. */
+int credential_change_read(struct credential_change *change, const Fleet__ApiRequest *message,
+                           struct err *err);
+
+/* Whether the cluster and the connection are fit for secrets. -EINVAL. */
+int credential_change_check_access(const struct api_request *request, struct err *err);
+
+/* Checks the change against the registry. 'users' must be set. */
+int credential_change_check(const struct api_request *request, struct credential_change *change,
+                            struct err *err);

@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <nettle/base64.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/api/credentials/change.h"
+#include "fleetd/http/json.h"
+#include "raftstore/registry/credentials.h"
+
+#define MESSAGE_MAX 1024u /* Bytes. */
+
+void credential_change_free(void *data)
+{
+    struct credential_change *change = data;
+
+    if (change->value != NULL)
+        explicit_bzero(change->value, change->size);
+    free(change->value);
+    free(change->message);
+    strlist_done(&change->only_on);
+    strlist_done(&change->users);
+    strlist_done(&change->restarts);
+    free(change);
+}
+
+static int read_value(struct credential_change *change, const json_t *value, struct err *err)
+{
+    const size_t length = json_string_length(value);
+    struct base64_decode_ctx base64;
+
+    change->value = xmalloc(BASE64_DECODE_LENGTH(length) + 1);
+    base64_decode_init(&base64);
+    if (!json_is_string(value) ||
+        base64_decode_update(&base64, &change->size, change->value, length, json_string_value(value)) != 1 ||
+        base64_decode_final(&base64) != 1)
+        return err_set(err, -EINVAL, "\"value\" must be a string in base64");
+    if (change->size > CREDENTIAL_SIZE_MAX)
+        return err_set(err, -E2BIG, "the value is larger than the limit of %u KiB",
+                       CREDENTIAL_SIZE_MAX / 1024);
+    return 0;
+}
+
+static int read_scope(struct credential_change *change, const json_t *ids, struct err *err)
+{
+    const json_t *id;
+    size_t i;
+
+    change->has_scope = ids != NULL;
+    if (json_array_size(ids) > CREDENTIAL_SCOPE_MAX)
+        return err_set(err, -E2BIG, "a credential can be limited to at most %u machines",
+                       CREDENTIAL_SCOPE_MAX);
+    if (ids != NULL && !json_is_array(ids))
+        return err_set(err, -EINVAL, "\"onlyOn\" must be an array of machine IDs");
+    json_array_foreach (ids, i, id) {
+        if (json_string_length(id) != MACHINE_ID_SIZE - 1)
+            return err_set(err, -EINVAL, "\"onlyOn\" must be an array of machine IDs");
+        if (!strlist_has(&change->only_on, json_string_value(id)))
+            strlist_add(&change->only_on, json_string_value(id));
+    }
+    strlist_sort(&change->only_on);
+    return 0;
+}
+
+int credential_change_read(struct credential_change *change, const Fleet__ApiRequest *message,
+                           struct err *err)
+{
+    _cleanup_(http_json_decrefp) json_t *body = NULL;
+    struct err quoting = {0}; /* The parser's errors quote the body. */
+    const char *text = "";
+    int r;
+
+    if (http_json_parse_object(message->body.data, message->body.len, &body, &quoting) < 0)
+        return err_set(err, -EINVAL, "the body must be a JSON object with \"value\" in base64");
+    if (http_json_get_bool(body, "noRestart", &change->no_restart, &quoting) < 0)
+        return err_set(err, -EINVAL, "\"noRestart\" must be true or false");
+    if (http_json_get_string(body, "message", &text, &quoting) < 0 || strlen(text) > MESSAGE_MAX)
+        return err_set(err, -EINVAL, "\"message\" must be a string of at most %u bytes", MESSAGE_MAX);
+    change->message = xstrdup(text);
+    r = read_scope(change, http_json_get(body, "onlyOn"), err);
+    return r < 0 ? r : read_value(change, http_json_get(body, "value"), err);
+}

@@ -1,0 +1,125 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/api/credentials/users.h"
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/http/json.h"
+#include "fleetd/scheduler/reports.h"
+#include "raftstore/registry/replicas.h"
+#include "units/credentials/missing.h"
+
+bool credential_is_used_by(const struct registry_unit *unit, const char *name)
+{
+    const struct registry_content *wanted = registry_wanted_content(unit);
+
+    return credential_uses_have(&unit->requirements->credentials, name) ||
+           (wanted != unit->content &&
+            credential_uses_have(&registry_requirements(unit, wanted)->credentials, name));
+}
+
+void credential_add_users(const struct registry *registry, const char *name, struct strlist *ret)
+{
+    size_t count;
+    const struct registry_unit *const *units = registry_units(registry, &count);
+    json_t *seen = json_object();
+
+    for (size_t i = 0; i < count; i++) {
+        const char *owner =
+            credential_is_used_by(units[i], name) ? registry_history_owner(registry, units[i])->name : NULL;
+
+        if (owner == NULL || json_object_get(seen, owner) != NULL)
+            continue;
+        json_object_set_new_nocheck(seen, owner, json_true());
+        strlist_add(ret, owner);
+    }
+    json_decref(seen);
+    strlist_sort(ret);
+}
+
+bool credential_restarts(const struct registry_unit *unit)
+{
+    const struct requirements *wanted = registry_requirements(unit, registry_wanted_content(unit));
+
+    return registry_wanted_state(unit) == UNIT_STATE_LAUNCHED && !wanted->job.run_once && !wanted->job.ends;
+}
+
+static bool is_outdated_on(const struct api_request *request, const struct registry_credential *credential,
+                           const struct registry_unit *unit, const char *machine_id)
+{
+    const struct scheduler_report *report = scheduler_report(api_scheduler(request), machine_id, unit->name);
+
+    return report != NULL && report_is_up(report) && report->credentials_since < credential->since;
+}
+
+bool credential_is_outdated(const struct api_request *request, const struct registry_credential *credential,
+                            const struct registry_unit *unit)
+{
+    const struct registry_machine *const *machines;
+    size_t count;
+
+    if (request->stale || !registry_credential_is_set(credential) ||
+        !credential_uses_have(&unit->requirements->credentials, credential->name))
+        return false;
+    if (!unit->requirements->global)
+        return unit->target[0] != '\0' && is_outdated_on(request, credential, unit, unit->target);
+    machines = registry_machines(api_registry(request), &count);
+    for (size_t i = 0; i < count; i++)
+        if (is_outdated_on(request, credential, unit, machines[i]->id))
+            return true;
+    return false;
+}
+
+static void add_warning(json_t *warnings, char *text)
+{
+    json_array_append_new(warnings, http_json_text(text));
+    free(text);
+}
+
+json_t *credential_warnings(const struct api_request *request, const char *unit, const char *machine_id)
+{
+    const struct registry_unit *stored = registry_unit(api_registry(request), unit);
+    const struct scheduler_report *report = scheduler_report(api_scheduler(request), machine_id, unit);
+    _cleanup_(credential_list_done) struct credential_list needed = {0};
+    json_t *warnings = json_array();
+
+    if (stored == NULL || report == NULL)
+        return warnings;
+    if (report->absent_credentials[0] != '\0')
+        add_warning(warnings,
+                    xasprintf("it does not have credential %s: neither the cluster nor the host had "
+                              "it (to add it: fleetctl set-credential)",
+                              report->absent_credentials));
+    registry_credentials_for(api_registry(request), &stored->requirements->credentials, &needed);
+    for (size_t i = 0; i < needed.count && report_is_up(report); i++) {
+        const struct registry_credential *credential = needed.items[i];
+
+        if (!registry_credential_is_set(credential))
+            add_warning(warnings,
+                        credential_missing_text(credential->name, (enum credential_state)credential->state));
+        else if (is_outdated_on(request, credential, stored, machine_id))
+            add_warning(warnings, xasprintf("it is outdated: it gets version %u of credential %s at its next "
+                                            "restart (fleetctl restart)",
+                                            credential->version, credential->name));
+    }
+    return warnings;
+}
+
+bool credential_meets_pause(const struct registry *registry, const struct registry_unit *unit)
+{
+    const struct registry_revision *rollout = registry_rollout(unit);
+    const struct registry_unit *instance;
+
+    if (rollout == NULL || rollout->state != ROLLOUT_PAUSED)
+        return false;
+    for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++) {
+        if (instance->content != rollout->content)
+            return true;
+        for (const struct registry_copy *copy = registry_first_copy(instance); copy != NULL;
+             copy = registry_next_copy(copy))
+            if (copy->content != NULL && copy->content != rollout->content)
+                return true;
+    }
+    return false;
+}

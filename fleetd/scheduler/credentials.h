@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The credentials in a share. This is the only place where a value leaves the registry for a machine. A
+ * machine gets a value only if the registry says that it runs a revision that needs it: its reports do not
+ * count. */
+#pragma once
+
+#include "raftstore/registry/registry.h"
+
+/* The messages borrow from the registry until its next command. */
+struct share_credentials {
+    Fleet__ShareCredential *messages, **list;
+    size_t count;
+};
+
+/* For a unit that the machine is assigned. 'sent': the requirements of the revision in the share. */
+void share_credentials_of_unit(const struct registry *registry, const char *machine_id,
+                               const struct registry_unit *unit, const struct requirements *sent,
+                               struct share_credentials *ret);
+/* For a template that systemd instantiates for a unit that the machine is assigned. */
+void share_credentials_of_template(const struct registry *registry, const char *machine_id,
+                                   const struct registry_unit *template, struct share_credentials *ret);
+void share_credentials_done(struct share_credentials *credentials);

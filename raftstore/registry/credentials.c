@@ -1,0 +1,375 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "raftstore/registry/credentials.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <nettle/memops.h>
+#include <utlist.h>
+
+#include "base/alloc.h"
+#include "raftstore/registry/state.h"
+
+/* ---- questions ---- */
+
+static struct registry_credential *find(const struct registry *registry, const char *name)
+{
+    struct registry_credential *credential;
+
+    HASH_FIND_STR(registry->credentials.by_name, name, credential);
+    return credential;
+}
+
+const struct registry_credential *registry_credential(const struct registry *registry, const char *name)
+{
+    return find(registry, name);
+}
+
+bool registry_has_credentials(const struct registry *registry)
+{
+    return registry->credentials.by_name != NULL;
+}
+
+bool registry_credential_is_set(const struct registry_credential *credential)
+{
+    return credential != NULL && credential->state == FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_SET;
+}
+
+static bool is_removed(const struct registry_credential *credential)
+{
+    return credential->state == FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_REMOVED;
+}
+
+bool registry_credential_has_value(const struct registry_credential *credential, const void *value,
+                                   size_t size)
+{
+    return registry_credential_is_set(credential) && credential->size == size &&
+           (size == 0 || memeql_sec(credential->value, value, size) != 0);
+}
+
+bool registry_credential_has_scope(const struct registry_credential *credential,
+                                   const struct strlist *sorted_ids)
+{
+    if (credential == NULL || credential->only_on.count != sorted_ids->count)
+        return credential == NULL && sorted_ids->count == 0;
+    for (size_t i = 0; i < sorted_ids->count; i++)
+        if (!streq(credential->only_on.items[i], sorted_ids->items[i]))
+            return false;
+    return true;
+}
+
+bool registry_credential_allows(const struct registry_credential *credential, const char *machine_id)
+{
+    return credential->only_on.count == 0 || strlist_has(&credential->only_on, machine_id);
+}
+
+const struct registry_credential *registry_denied_credential(const struct registry *registry,
+                                                             const struct credential_uses *uses,
+                                                             const char *machine_id)
+{
+    const struct registry_credential *denied = NULL;
+
+    /* The first one by name, because the order of the list differs after a snapshot. */
+    for (const struct registry_credential *scoped = registry->credentials.scoped; scoped != NULL;
+         scoped = scoped->scoped_next)
+        if (credential_uses_have(uses, scoped->name) && !registry_credential_allows(scoped, machine_id) &&
+            (denied == NULL || strcmp(scoped->name, denied->name) < 0))
+            denied = scoped;
+    return denied;
+}
+
+unsigned registry_compactions_due(const struct registry *registry)
+{
+    return registry->credentials.compactions_due;
+}
+
+/* ---- lists ---- */
+
+void credential_list_done(struct credential_list *list)
+{
+    free(list->items);
+    *list = (struct credential_list){0};
+}
+
+static void list_add(struct credential_list *list, const struct registry_credential *credential)
+{
+    /* NOLINTNEXTLINE(bugprone-sizeof-expression): the items are pointers. */
+    GROW(list->items, list->capacity, list->count + 1);
+    list->items[list->count++] = credential;
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    const struct registry_credential *const *x = a, *const *y = b;
+
+    return strcmp((*x)->name, (*y)->name);
+}
+
+static void list_sort_unique(struct credential_list *list)
+{
+    size_t kept = 0;
+
+    if (list->count > 1)
+        qsort(list->items, list->count, sizeof(const struct registry_credential *), compare_names);
+    for (size_t i = 0; i < list->count; i++)
+        if (kept == 0 || list->items[kept - 1] != list->items[i])
+            list->items[kept++] = list->items[i];
+    list->count = kept;
+}
+
+void registry_list_credentials(const struct registry *registry, struct credential_list *ret)
+{
+    for (const struct registry_credential *credential = registry->credentials.by_name; credential != NULL;
+         credential = credential->hh.next)
+        list_add(ret, credential);
+    list_sort_unique(ret);
+}
+
+static bool is_given(const struct credential_uses *uses, const struct credential_use *use,
+                     const struct registry_credential *credential)
+{
+    _cleanup_(freep) char *id = credential != NULL ? credential_use_id(uses, use, credential->name) : NULL;
+
+    return id != NULL;
+}
+
+/* Adds the removed credentials that match the pattern, or the others. Returns whether there are any. */
+static bool add_matches(const struct registry *registry, const struct credential_uses *uses,
+                        const struct credential_use *use, bool removed, struct credential_list *ret)
+{
+    const size_t before = ret->count;
+
+    for (const struct registry_credential *credential = registry->credentials.by_name; credential != NULL;
+         credential = credential->hh.next)
+        if (is_removed(credential) == removed && is_given(uses, use, credential))
+            list_add(ret, credential);
+    return ret->count > before;
+}
+
+void registry_credentials_for(const struct registry *registry, const struct credential_uses *uses,
+                              struct credential_list *ret)
+{
+    for (size_t i = 0; i < uses->count; i++) {
+        const struct credential_use *use = &uses->items[i];
+
+        if (!credential_is_pattern(use->name) && is_given(uses, use, find(registry, use->name)))
+            list_add(ret, find(registry, use->name));
+        else if (credential_is_pattern(use->name) && !add_matches(registry, uses, use, false, ret))
+            add_matches(registry, uses, use, true, ret);
+    }
+    list_sort_unique(ret);
+}
+
+/* ---- changes ---- */
+
+static struct registry_credential *add(struct registry *registry, const char *name)
+{
+    struct registry_credential *credential = NEW0(struct registry_credential);
+
+    credential->name = xstrdup(name);
+    credential->state = FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_REMOVED;
+    credential->user = xstrdup("");
+    HASH_ADD_KEYPTR(hh, registry->credentials.by_name, credential->name, strlen(name), credential);
+    return credential;
+}
+
+/* 'value' NULL: it has none from now on. The caller sets the state. */
+static void set_value(struct registry *registry, struct registry_credential *credential,
+                      const ProtobufCBinaryData *value)
+{
+    if (credential->value != NULL)
+        explicit_bzero(credential->value, credential->size);
+    free(credential->value);
+    registry->credentials.bytes -= credential->size;
+    credential->size = value != NULL ? value->len : 0;
+    credential->value = value != NULL ? xmemdup(value->data, value->len) : NULL;
+    registry->credentials.bytes += credential->size;
+}
+
+static void set_scope(struct registry *registry, struct registry_credential *credential, char *const *ids,
+                      size_t count)
+{
+    if (credential->only_on.count > 0)
+        DL_DELETE2(registry->credentials.scoped, credential, scoped_prev, scoped_next);
+    strlist_done(&credential->only_on);
+    for (size_t i = 0; i < count; i++)
+        strlist_add(&credential->only_on, ids[i]);
+    strlist_sort(&credential->only_on);
+    if (count > 0)
+        DL_APPEND2(registry->credentials.scoped, credential, scoped_prev, scoped_next);
+}
+
+static void forget(struct registry *registry, struct registry_credential *credential)
+{
+    HASH_DEL(registry->credentials.by_name, credential);
+    set_value(registry, credential, NULL);
+    set_scope(registry, credential, NULL, 0);
+    free(credential->name);
+    free(credential->user);
+    free(credential);
+}
+
+static struct registry_credential *find_removed(const struct registry *registry)
+{
+    struct registry_credential *credential = registry->credentials.by_name;
+
+    while (credential != NULL && !is_removed(credential))
+        credential = credential->hh.next;
+    return credential;
+}
+
+/* Called before the change. The machines of the credential's units must hear of it. */
+static void begin_change(struct registry *registry, struct registry_credential *credential, const char *user,
+                         bool discards_value)
+{
+    credential->wall_ms = registry->wall_ms;
+    registry_set_string(&credential->user, user);
+    if (discards_value && registry_credential_is_set(credential))
+        registry->credentials.compactions_due = CREDENTIAL_COMPACTIONS;
+    for (const struct registry_unit *unit = registry->units; unit != NULL; unit = unit->hh.next)
+        if (credential_uses_have(&unit->requirements->credentials, credential->name)) {
+            strlist_add(&registry->changes.units, unit->name);
+            strlist_add(&registry->changes.credential_users, unit->name);
+        }
+}
+
+static void change_scope(struct registry *registry, struct registry_credential *credential, char *const *ids,
+                         size_t count)
+{
+    _cleanup_(strlist_done) struct strlist before = {0};
+
+    strlist_copy(&before, &credential->only_on);
+    set_scope(registry, credential, ids, count);
+    if (!registry_credential_has_scope(credential, &before))
+        registry->changes.everything = true; /* Other machines may fit its units now. */
+}
+
+static int check_limits(const struct registry *registry, const char *name, size_t size, size_t machines,
+                        struct err *err)
+{
+    const struct registry_credential *old = find(registry, name);
+    const int r = credential_name_check(name, err);
+
+    if (r < 0)
+        return r;
+    if (size > CREDENTIAL_SIZE_MAX)
+        return err_set(err, -E2BIG, "the value is larger than the limit of %u KiB",
+                       CREDENTIAL_SIZE_MAX / 1024);
+    if (machines > CREDENTIAL_SCOPE_MAX)
+        return err_set(err, -E2BIG, "a credential can be limited to at most %u machines",
+                       CREDENTIAL_SCOPE_MAX);
+    if (old == NULL && HASH_COUNT(registry->credentials.by_name) >= CREDENTIALS_MAX &&
+        find_removed(registry) == NULL)
+        return err_set(err, -ENOSPC, "the cluster has %u credentials, which is the limit: remove some",
+                       CREDENTIALS_MAX);
+    if (registry->credentials.bytes - (old != NULL ? old->size : 0) + size > CREDENTIALS_BYTES_MAX)
+        return err_set(err, -ENOSPC, "all credentials together would exceed the limit of %u MiB: remove some",
+                       CREDENTIALS_BYTES_MAX / 1024 / 1024);
+    return 0;
+}
+
+int registry_apply_set_credential(struct registry *registry, const Fleet__SetCredential *command)
+{
+    struct registry_credential *credential = find(registry, command->name);
+    const bool is_new = !registry_credential_has_value(credential, command->value.data, command->value.len);
+    struct err err = {0};
+    int r = check_limits(registry, command->name, command->value.len, command->n_only_on, &err);
+
+    if (r < 0)
+        return registry_refuse(registry, r, "%s", err.text);
+    if (command->restarts != NULL)
+        r = registry_apply_change_units(registry, command->restarts, registry->wall_ms);
+    else
+        registry->version++;
+    if (r < 0)
+        return r;
+    if (credential == NULL && HASH_COUNT(registry->credentials.by_name) >= CREDENTIALS_MAX)
+        forget(registry, find_removed(registry));
+    if (credential == NULL)
+        credential = add(registry, command->name);
+    begin_change(registry, credential, command->user, is_new);
+    change_scope(registry, credential, command->only_on, command->n_only_on);
+    if (is_new) {
+        set_value(registry, credential, &command->value);
+        credential->state = FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_SET;
+        credential->version++;
+        credential->since = registry->version;
+    }
+    registry_note(registry, EVENT_CREDENTIAL_SET, "", "", "%s, version %u%s", credential->name,
+                  credential->version, is_new ? "" : ", for other machines");
+    return 0;
+}
+
+int registry_apply_remove_credential(struct registry *registry, const Fleet__RemoveCredential *command)
+{
+    struct registry_credential *credential = find(registry, command->name);
+
+    if (credential == NULL || is_removed(credential))
+        return registry_refuse(registry, -ENOENT, "credential %s does not exist", command->name);
+    registry->version++;
+    begin_change(registry, credential, command->user, true);
+    change_scope(registry, credential, NULL, 0);
+    set_value(registry, credential, NULL);
+    credential->state = FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_REMOVED;
+    registry_note(registry, EVENT_CREDENTIAL_REMOVED, "", "", "%s", credential->name);
+    return 0;
+}
+
+int registry_apply_compact_log(struct registry *registry)
+{
+    registry->version++;
+    if (registry->credentials.compactions_due > 0)
+        registry->credentials.compactions_due--;
+    return 0;
+}
+
+void registry_credentials_clear(struct registry *registry)
+{
+    while (registry->credentials.by_name != NULL)
+        forget(registry, registry->credentials.by_name);
+}
+
+/* ---- snapshots ---- */
+
+void registry_credential_message(const struct registry_credential *credential, bool with_value,
+                                 Fleet__SnapshotCredential *ret)
+{
+    fleet__snapshot_credential__init(ret);
+    ret->name = credential->name;
+    ret->state = credential->state;
+    ret->only_on = credential->only_on.items;
+    ret->n_only_on = credential->only_on.count;
+    ret->version = credential->version;
+    ret->since = credential->since;
+    ret->wall_ms = credential->wall_ms;
+    ret->user = credential->user;
+    if (with_value)
+        ret->value = (ProtobufCBinaryData){.len = credential->size, .data = credential->value};
+    else if (registry_credential_is_set(credential))
+        ret->state = FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_NOT_RESTORED;
+}
+
+int registry_restore_credential(struct registry *registry, const Fleet__SnapshotCredential *message,
+                                struct err *err)
+{
+    struct registry_credential *credential;
+
+    if (find(registry, message->name) != NULL ||
+        HASH_COUNT(registry->credentials.by_name) >= CREDENTIALS_MAX ||
+        (unsigned)message->state > FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_NOT_RESTORED ||
+        check_limits(registry, message->name, message->value.len, message->n_only_on, NULL) < 0)
+        return err_set(err, -EBADMSG, "the snapshot has an invalid credential");
+    credential = add(registry, message->name);
+    credential->state = message->state;
+    if (registry_credential_is_set(credential))
+        set_value(registry, credential, &message->value);
+    set_scope(registry, credential, message->only_on, message->n_only_on);
+    credential->version = message->version;
+    credential->since = message->since;
+    credential->wall_ms = message->wall_ms;
+    registry_set_string(&credential->user, message->user);
+    return 0;
+}

@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The credentials that the cluster gives to units (docs/design/credentials.md). Pure.
+ *
+ * The registry has only the current value of each. It remembers the name of a credential that was removed, or
+ * restored without its value, so that no unit starts without it. Credentials are borrowed until the next
+ * command. */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <uthash.h>
+
+#include "base/str.h"
+#include "protocol/fleet.pb-c.h"
+#include "units/credentials/uses.h"
+
+#define CREDENTIALS_MAX       4096u               /* Names. Removed ones make room for new ones. */
+#define CREDENTIALS_BYTES_MAX (64u * 1024 * 1024) /* Of all values. */
+#define CREDENTIAL_SCOPE_MAX  1024u               /* Machines in 'only_on'. */
+
+/* The number of CompactLog commands after a value was replaced or removed. libraft keeps two snapshots, and
+ * the segment that was open during the last one. So two take the value off a disk, and one is spare. */
+#define CREDENTIAL_COMPACTIONS 3u
+
+struct registry;
+
+struct registry_credential {
+    char *name;
+    Fleet__CredentialState state; /* SET, REMOVED or NOT_RESTORED. */
+    uint8_t *value;               /* NULL unless it is set. */
+    size_t size;
+    struct strlist only_on; /* The sorted ids of the machines that may get it; none: all. */
+    unsigned version;       /* Counts its values, from 1. */
+    uint64_t since;         /* The registry's version when it got this value. */
+    uint64_t wall_ms;       /* When it was last changed. */
+    char *user;             /* Who has done that. */
+    struct registry_credential *scoped_prev, *scoped_next; /* Of those with 'only_on'. */
+    UT_hash_handle hh;
+};
+
+/* A list of borrowed credentials. The caller frees 'items'. */
+struct credential_list {
+    const struct registry_credential **items;
+    size_t count, capacity;
+};
+void credential_list_done(struct credential_list *list);
+
+/* Also one without a value. NULL: the cluster does not know the name. */
+const struct registry_credential *registry_credential(const struct registry *registry, const char *name);
+/* All of them, by name. */
+void registry_list_credentials(const struct registry *registry, struct credential_list *ret);
+bool registry_has_credentials(const struct registry *registry);
+
+/* The credentials that a unit needs from the cluster, each once, by name. A pattern does not need a removed
+ * credential, unless it matches no other. */
+void registry_credentials_for(const struct registry *registry, const struct credential_uses *uses,
+                              struct credential_list *ret);
+
+/* These three accept NULL. */
+bool registry_credential_is_set(const struct registry_credential *credential);
+bool registry_credential_has_value(const struct registry_credential *credential, const void *value,
+                                   size_t size);
+bool registry_credential_has_scope(const struct registry_credential *credential,
+                                   const struct strlist *sorted_ids);
+
+bool registry_credential_allows(const struct registry_credential *credential, const char *machine_id);
+
+/* A credential that the unit needs and that the machine may not get; or NULL. */
+const struct registry_credential *registry_denied_credential(const struct registry *registry,
+                                                             const struct credential_uses *uses,
+                                                             const char *machine_id);
+
+/* How many CompactLog commands the leader has yet to propose. */
+unsigned registry_compactions_due(const struct registry *registry);

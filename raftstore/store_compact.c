@@ -1,0 +1,83 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Takes old values of credentials off the disks (docs/design/credentials.md). libraft takes a snapshot only
+ * after an entry, so the leader proposes entries for that. store_fsm.c reacts to them on every server. */
+#include <config.h>
+
+#include <dirent.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/log.h"
+#include "raftstore/registry/credentials.h"
+#include "raftstore/store_state.h"
+
+#define SNAPSHOT_PREFIX "snapshot-"
+
+static void on_proposed(enum store_outcome outcome, const struct registry_result *result, const char *reason,
+                        void *data)
+{
+    struct store *store = data;
+
+    store->compaction.in_flight = false;
+}
+
+void store_compact_turn(struct store *store)
+{
+    struct store_compaction *compaction = &store->compaction;
+    Fleet__CompactLog body = FLEET__COMPACT_LOG__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    const uint64_t now_ms = uv_now(store->loop);
+
+    if (!store->leads || store->closing || compaction->in_flight || store->snapshot != NULL ||
+        registry_compactions_due(store->registry) == 0) {
+        compaction->idle_ms = now_ms;
+        return;
+    }
+    if (now_ms - compaction->idle_ms < compaction->pause_ms)
+        return;
+    compaction->idle_ms = now_ms;
+    compaction->in_flight = true;
+    command.body_case = FLEET__COMMAND__BODY_COMPACT_LOG;
+    command.compact_log = &body;
+    store_propose(store, &command, on_proposed, store);
+}
+
+/* The index in the name "snapshot-TERM-INDEX-TIME", with or without ".meta"; 0: it is another file. */
+static uint64_t snapshot_index(const char *name)
+{
+    const char *dash =
+        str_has_prefix(name, SNAPSHOT_PREFIX) ? strchr(name + strlen(SNAPSHOT_PREFIX), '-') : NULL;
+
+    return dash != NULL ? strtoull(dash + 1, NULL, 10) : 0;
+}
+
+/* libraft finds a snapshot by its metadata file, so those go first. */
+static void remove_before(const struct store *store, DIR *directory, uint64_t index, bool metadata)
+{
+    const struct dirent *entry;
+
+    rewinddir(directory);
+    while ((entry = readdir(directory)) != NULL)
+        if (snapshot_index(entry->d_name) > 0 && snapshot_index(entry->d_name) < index &&
+            str_has_suffix(entry->d_name, ".meta") == metadata &&
+            unlinkat(dirfd(directory), entry->d_name, 0) < 0 && errno != ENOENT)
+            log_warn("Cannot remove %s/%s, which may have old credentials: %s", store->directory,
+                     entry->d_name, strerror(errno));
+}
+
+void store_remove_older_snapshots(const struct store *store)
+{
+    _cleanup_(closedirp) DIR *directory = opendir(store->directory);
+    const struct dirent *entry;
+    uint64_t newest = 0;
+
+    if (directory == NULL)
+        return;
+    while ((entry = readdir(directory)) != NULL)
+        if (str_has_suffix(entry->d_name, ".meta") && snapshot_index(entry->d_name) > newest)
+            newest = snapshot_index(entry->d_name);
+    remove_before(store, directory, newest, true);
+    remove_before(store, directory, newest, false);
+}

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "units/credentials/missing.h"
+
+#include "base/alloc.h"
+
+char *credential_missing_text(const char *name, enum credential_state state)
+{
+    switch (state) {
+    case CREDENTIAL_REMOVED:
+        return xasprintf("credential %s is missing: it was removed (to add it: fleetctl set-credential %s)",
+                         name, name);
+    case CREDENTIAL_NOT_RESTORED:
+        return xasprintf("credential %s is missing: the restored backup had no value for it (to add it: "
+                         "fleetctl set-credential %s)",
+                         name, name);
+    case CREDENTIAL_NOT_ALLOWED:
+        return xasprintf("credential %s is limited to other machines (set-credential --only-on)", name);
+    default: return xasprintf("credential %s is missing: the leader has not sent it to this machine", name);
+    }
+}

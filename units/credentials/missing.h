@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Why a unit does not get a credential that the cluster knows, in the same words on the leader and on the
+ * machines. Pure. */
+#pragma once
+
+/* The numbers are those of CredentialState in protocol/fleet.proto. */
+enum credential_state {
+    CREDENTIAL_SET,
+    CREDENTIAL_REMOVED,
+    CREDENTIAL_NOT_RESTORED,
+    CREDENTIAL_NOT_ALLOWED,
+    CREDENTIAL_WITHHELD,
+};
+
+/* "credential db was removed (to add it: ...)". The caller owns the text. */
+char *credential_missing_text(const char *name, enum credential_state state);

@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The credentials that a unit file asks for by name, read as systemd.exec(5) describes them:
+ *
+ *      LoadCredential=db    LoadCredential=password:db    ImportCredential=shop.*
+ * ImportCredential=shop.*:app.
+ *
+ * The cluster supplies such a credential if it has one of that name. A credential with a path, and one of
+ * LoadCredentialEncrypted=, always comes from the host. Pure. */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "base/err.h"
+#include "base/str.h"
+#include "units/file.h"
+
+#define CREDENTIAL_NAME_MAX  200u           /* Bytes. */
+#define CREDENTIAL_SIZE_MAX  (256u * 1024)  /* Bytes of a value. */
+#define CREDENTIALS_UNIT_MAX (1024u * 1024) /* Bytes of all values of a unit: systemd's limit. */
+#define CREDENTIAL_USES_MAX  256u           /* Lines of a unit file. */
+
+struct credential_use {
+    char *name;       /* In the cluster or the host's store. That of an import may end in '*'. */
+    char *id;         /* The file name that the unit sees. With a '*': what replaces the text before it. */
+    bool is_import;   /* ImportCredential= */
+    bool has_default; /* SetCredential= has a value for the case that there is no such credential. */
+};
+
+struct credential_uses {
+    struct credential_use *items;
+    size_t count, capacity;
+    struct strlist loaded_ids; /* Of all LoadCredential= lines, which win over imports. */
+    const char *section;       /* Of the lines: "Service", "Socket", ... Static; NULL without any. */
+    bool vary;                 /* The instances of a template ask for different names. */
+    bool too_many;             /* Lines beyond CREDENTIAL_USES_MAX were left out. */
+};
+
+/* Replaces specifiers for the unit 'name'. For a template, or if 'name' is NULL, names that depend on the
+ * instance are left out. 'uses' must be all zero. */
+void credential_uses_read(struct credential_uses *uses, const struct unit_file *file, const char *name);
+void credential_uses_done(struct credential_uses *uses);
+
+bool credential_is_pattern(const char *name); /* It ends in '*'. */
+bool credential_matches(const char *name_or_pattern, const char *name);
+
+/* The file name under which this use gives the credential 'name' to the unit; NULL: it does not. The caller
+ * owns it. */
+char *credential_use_id(const struct credential_uses *uses, const struct credential_use *use,
+                        const char *name);
+
+/* Whether the unit gets the credential 'name' if there is one. */
+bool credential_uses_have(const struct credential_uses *uses, const char *name);
+
+/* Refuses a name that the cluster cannot store, with -EINVAL. The text does not repeat the name, which may be
+ * a value in the wrong place. */
+int credential_name_check(const char *name, struct err *err);
