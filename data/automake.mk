@@ -61,3 +61,7 @@ zshcompletiondir = $(datadir)/zsh/site-functions
 dist_zshcompletion_DATA = data/completions/_fleetctl
 fishcompletiondir = $(datadir)/fish/vendor_completions.d
 dist_fishcompletion_DATA = data/completions/fleetctl.fish
+
+monitoringdir = $(datadir)/fleet/monitoring
+dist_monitoring_DATA = data/monitoring/fleet.rules.yml data/monitoring/fleet.rules.test.yml \
+	data/monitoring/grafana-dashboard.json data/monitoring/prometheus.yml

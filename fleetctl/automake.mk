@@ -53,6 +53,11 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/output/terminal.c fleetctl/output/terminal.h \
 	fleetctl/output/timestamp.c fleetctl/output/timestamp.h \
 	fleetctl/output/unit_sections.c fleetctl/output/unit_sections.h \
+	fleetctl/overview/activity.c fleetctl/overview/activity.h \
+	fleetctl/overview/facts.c fleetctl/overview/facts.h \
+	fleetctl/overview/older_leader.c fleetctl/overview/older_leader.h \
+	fleetctl/overview/overview.c fleetctl/overview/overview.h \
+	fleetctl/overview/problems.c fleetctl/overview/problems.h \
 	fleetctl/run/check.c fleetctl/run/check.h \
 	fleetctl/run/follow.c fleetctl/run/follow.h \
 	fleetctl/run/machines.c fleetctl/run/machines.h \
@@ -70,6 +75,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/verbs/help.c \
 	fleetctl/verbs/history.c \
 	fleetctl/verbs/is-active.c \
+	fleetctl/verbs/is-system-running.c \
 	fleetctl/verbs/join.c \
 	fleetctl/verbs/join-token.c \
 	fleetctl/verbs/journal.c \
@@ -83,7 +89,6 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/verbs/members.c fleetctl/verbs/members.h \
 	fleetctl/verbs/name_source.c fleetctl/verbs/name_source.h \
 	fleetctl/verbs/order.c \
-	fleetctl/verbs/overview.c fleetctl/verbs/overview.h \
 	fleetctl/verbs/rebalance.c \
 	fleetctl/verbs/rebalance_hint.c fleetctl/verbs/rebalance_hint.h \
 	fleetctl/verbs/resolve.c \

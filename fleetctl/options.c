@@ -157,6 +157,8 @@ static const struct row {
      "check that FILE is a valid backup instead of writing it"},
     {"wait", 0, BOOL, OPTION_RUN, FIELD(run.wait), NULL,
      "show the command's output and exit with its status"},
+    {"wait", 0, BOOL, OPTION_WAIT_RUNNING, FIELD(run.wait), NULL,
+     "wait until the cluster is running and no unit is starting"},
     {"pipe", 'P', BOOL, OPTION_RUN, FIELD(run.pipe), NULL,
      "like --wait, but pass input, output and errors byte for byte"},
     {"all", 0, BOOL, OPTION_RUN, FIELD(all), NULL, "run on every machine that fits, and wait"},

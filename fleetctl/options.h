@@ -67,7 +67,8 @@ enum option_bit {
     OPTION_MAX_MOVES = 1ull << 43,
     OPTION_RUN = 1ull << 44, /* Only run. */
     OPTION_VALUE = 1ull << 45,
-    OPTION_PAST_RUN = 1ull << 46, /* Only journal. */
+    OPTION_PAST_RUN = 1ull << 46,     /* Only journal. */
+    OPTION_WAIT_RUNNING = 1ull << 49, /* Only is-system-running. */
     OPTION_REVISION = 1ull << 50,
     OPTION_CREDENTIAL = 1ull << 57,       /* Only set-credential. */
     OPTION_WITH_CREDENTIALS = 1ull << 58, /* Only backup. */

@@ -99,6 +99,11 @@ const struct verb verbs[] = {
      "No units given", OPTION_QUIET | OPTION_LABEL, false, verb_is_active},
     {"is-failed", VERBS_UNITS, "UNIT|PATTERN...", "Check whether units have failed", CHECK_DETAIL, 1, ANY,
      "No units given", OPTION_QUIET | OPTION_LABEL, false, verb_is_failed},
+    {"is-system-running", VERBS_CLUSTER, "", "Check whether the cluster has no errors",
+     "Prints \"running\" and exits with 0 if no problem is an error. Otherwise prints \"degraded\" and exits "
+     "with 1; "
+     "\"fleetctl status\" lists the problems.",
+     0, 0, NULL, OPTION_QUIET | OPTION_WAIT_RUNNING | OPTION_DEADLINE, false, verb_is_system_running},
     {"join", VERBS_CLUSTER, "HOST[:PORT]...", "Add this host to a cluster",
      "Run it on a host that is not in a cluster. The token's secret is sent only to a machine that proves "
      "that it belongs to the token's cluster. Waits until the host has joined, or until the --deadline "
@@ -264,7 +269,7 @@ const struct verb verbs[] = {
      "No units given", CREATE | WAIT | OPTION_LABEL, false, verb_start},
     {"status", VERBS_UNITS, "[UNIT|PATTERN...]", "Show the status of units or of the cluster",
      "Like \"systemctl status -l\", for every machine that has the units. Exits with 3 if a unit is not "
-     "active on all its machines. Without a unit, shows the status of the cluster.",
+     "active on all its machines. Without a unit, shows the status of the cluster and its problems.",
      0, ANY, NULL, OPTION_FULL | OPTION_OUTPUT | OPTION_LINES | OPTION_SSH_PORT | OPTION_LABEL, false,
      verb_status},
     {"stop", VERBS_UNITS, "UNIT|PATTERN...", "Stop units and keep them on their machines", NULL, 1, ANY,
@@ -317,6 +322,7 @@ static bool came_later(const char *name)
         "diff",
         "events",
         "history",
+        "is-system-running",
         "kill",
         "list-rollouts",
         "list-runs",
@@ -356,7 +362,6 @@ static const struct {
     {"hosts", "is \"fleetctl list-machines\""},
     {"is-enabled",
      "is \"fleetctl list-unit-files UNIT\": a unit whose DSTATE is launched is started after a reboot"},
-    {"is-system-running", "is \"fleetctl status\""},
     {"list-jobs", "is \"fleetctl list-runs\""},
     {"list-sockets", "is \"fleetctl list-units '*.socket'\""},
     {"log", "is \"fleetctl journal UNIT\""},

@@ -64,6 +64,7 @@ verb_run verb_history;
 verb_run verb_init;
 verb_run verb_is_active;
 verb_run verb_is_failed;
+verb_run verb_is_system_running;
 verb_run verb_join;
 verb_run verb_join_token;
 verb_run verb_journal;

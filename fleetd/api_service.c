@@ -3,6 +3,7 @@
 
 #include "fleetd/api_service.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <systemd/sd-daemon.h>
@@ -14,6 +15,7 @@
 #include "fleetd/http/json.h"
 #include "fleetd/http/sockets.h"
 #include "fleetd/metrics_source.h"
+#include "fleetd/monitoring.h"
 #include "fleetd/parts.h"
 
 struct api_service {
@@ -144,6 +146,8 @@ static int on_head(const struct http_request *request, struct err *err, void *da
 {
     struct api_service *service = data;
 
+    if (monitoring_is_client(request))
+        return err_set(err, -EACCES, "this port takes no request with a body");
     return router_head(service->router, request, err);
 }
 
@@ -151,6 +155,8 @@ static void on_request(struct http_request *request, void *data)
 {
     struct api_service *service = data;
 
+    if (monitoring_request(service->parts, service->router, request))
+        return;
     if (api_path_is_uploads(request->path) && router_member(service)) {
         if (router_admits(service->router, request, PKI_ROLE_OPERATOR))
             file_store_upload(service->parts->file_store, request);
@@ -187,6 +193,8 @@ static int start_listeners(struct api_service *service, struct err *err)
                              service->parts->config->api_socket_others, err);
     if (r >= 0)
         r = listeners_set_address(service->listeners, service->parts->config->api_listen, err);
+    if (r >= 0)
+        r = listeners_set_metrics(service->listeners, service->parts->config->metrics_listen, err);
     return r < 0 ? r
                  : listeners_set_http(service->listeners, service->parts->config->api_http_listen,
                                       service->parts->config->api_http_role, err);

@@ -76,6 +76,7 @@ fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/shutdown/stop_notice.c fleetd/worker/shutdown/stop_notice.h \
 	fleetd/worker/usage/capacity.c fleetd/worker/usage/capacity.h \
 	fleetd/worker/usage/cpu_rate.c fleetd/worker/usage/cpu_rate.h \
+	fleetd/worker/usage/host_state.c fleetd/worker/usage/host_state.h \
 	fleetd/worker/usage/measure.c fleetd/worker/usage/measure.h \
 	fleetd/worker/usage/usage.c fleetd/worker/usage/usage.h
 
@@ -119,6 +120,11 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/machines/members.c fleetd/api/machines/members.h \
 	fleetd/api/machines/metadata.c \
 	fleetd/api/machines/removal.c \
+	fleetd/api/monitoring/cluster_metrics.c fleetd/api/monitoring/cluster_metrics.h \
+	fleetd/api/monitoring/exposition.c fleetd/api/monitoring/exposition.h \
+	fleetd/api/monitoring/instances.c fleetd/api/monitoring/instances.h \
+	fleetd/api/monitoring/problems.c fleetd/api/monitoring/problems.h \
+	fleetd/api/monitoring/targets.c \
 	fleetd/api/placement/cluster.c fleetd/api/placement/cluster.h \
 	fleetd/api/placement/cluster_view.c fleetd/api/placement/cluster_view.h \
 	fleetd/api/placement/placements.c \
@@ -357,6 +363,14 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/placement/plan.c fleetd/scheduler/placement/plan.h \
 	fleetd/scheduler/placement/recheck.c fleetd/scheduler/placement/recheck.h \
 	fleetd/scheduler/placement/trial_plan.c \
+	fleetd/scheduler/problems/findings.c fleetd/scheduler/problems/findings.h \
+	fleetd/scheduler/problems/kinds.c fleetd/scheduler/problems/kinds.h \
+	fleetd/scheduler/problems/machines.c fleetd/scheduler/problems/machines.h \
+	fleetd/scheduler/problems/problems.c fleetd/scheduler/problems/problems.h \
+	fleetd/scheduler/problems/restarts.c fleetd/scheduler/problems/restarts.h \
+	fleetd/scheduler/problems/subjects.c fleetd/scheduler/problems/subjects.h \
+	fleetd/scheduler/problems/tracker.c fleetd/scheduler/problems/tracker.h \
+	fleetd/scheduler/problems/units.c fleetd/scheduler/problems/units.h \
 	fleetd/scheduler/rollouts/deadline.c fleetd/scheduler/rollouts/deadline.h \
 	fleetd/scheduler/rollouts/instance_watch.c fleetd/scheduler/rollouts/instance_watch.h \
 	fleetd/scheduler/rollouts/instances.c fleetd/scheduler/rollouts/instances.h \
@@ -390,6 +404,7 @@ fleetd_fleetd_SOURCES = \
 	fleetd/debug_dump.c fleetd/debug_dump.h \
 	fleetd/main.c \
 	fleetd/metrics_source.c fleetd/metrics_source.h \
+	fleetd/monitoring.c fleetd/monitoring.h \
 	fleetd/parts.h \
 	fleetd/reload.c fleetd/reload.h \
 	fleetd/startup_timeout.c fleetd/startup_timeout.h \

@@ -122,6 +122,12 @@ static void apply_listeners(const struct parts *parts, const struct config *befo
                   err_text(&err, r));
         keep(before, config, "api_http_listen");
     }
+    err = (struct err){0};
+    r = listeners_set_metrics(listeners, config->metrics_listen, &err);
+    if (r < 0) {
+        log_error("The address for metrics stays \"%s\": %s", before->metrics_listen, err_text(&err, r));
+        keep(before, config, "metrics_listen");
+    }
 }
 
 static void report(const struct strlist *changed)

@@ -8,6 +8,7 @@ protocol_libprotocol_a_SOURCES = \
 	protocol/decode.c protocol/decode.h \
 	protocol/history.c protocol/history.h \
 	protocol/limits.h \
+	protocol/metrics_port.h \
 	protocol/pipe.h \
 	protocol/record_queue.c protocol/record_queue.h \
 	protocol/report_pieces.c protocol/report_pieces.h \

@@ -56,6 +56,7 @@ tests_sim_test_sim_SOURCES = \
 	tests/sim/sim-keeper.c \
 	tests/sim/sim-laws-end.c \
 	tests/sim/sim-laws-placement.c \
+	tests/sim/sim-laws-problems.c \
 	tests/sim/sim-laws-processes.c \
 	tests/sim/sim-laws.c tests/sim/sim-laws.h \
 	tests/sim/sim-liar.c tests/sim/sim-liar-run.c tests/sim/sim-liar.h \
@@ -91,7 +92,8 @@ tests_sim_test_sim_SOURCES = \
 	tests/sim/swarm/law-runs.c \
 	tests/sim/swarm/run.c \
 	tests/sim/swarm/world.c \
-	fleetd/api_service.c fleetd/cluster.c fleetd/daemon.c fleetd/metrics_source.c fleetd/reload.c fleetd/status.c
+	fleetd/api_service.c fleetd/cluster.c fleetd/daemon.c fleetd/metrics_source.c fleetd/monitoring.c \
+	fleetd/reload.c fleetd/status.c
 tests_sim_test_sim_LDFLAGS = \
 	-Wl,--wrap=credential_change_check_access \
 	-Wl,--wrap=now_ms -Wl,--wrap=wall_ms -Wl,--wrap=getrandom -Wl,--wrap=downlink_send \
@@ -102,7 +104,7 @@ tests_sim_test_sim_LDADD = $(FLEET_LIBS) $(GNUTLS_LIBS) $(NETTLE_LIBS) $(JANSSON
 
 # To be run by hand; and programs that the lab needs.
 if HAVE_CMOCKA
-check_PROGRAMS += tests/bench/bench-planner tests/bench/bench-port
+check_PROGRAMS += tests/bench/bench-metrics tests/bench/bench-planner tests/bench/bench-port
 endif
 check_PROGRAMS += tests/bench/bench-hosts
 tests_bench_bench_hosts_LDADD = $(FLEET_LIBS) $(SYSTEM_LIBS)

@@ -20,8 +20,8 @@
 #include "fleetctl/output/listing.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/output/timestamp.h"
+#include "fleetctl/overview/overview.h"
 #include "fleetctl/verbs.h"
-#include "fleetctl/verbs/overview.h"
 #include "units/name.h"
 
 #define ANSWER_MS 10000 /* For the hosts' answers, besides the request timeout. */
@@ -513,10 +513,8 @@ int verb_status(struct ctl *ctl, const struct strlist *args)
         print_error("--lines must not be negative");
         return CTL_EXIT_USAGE;
     }
-    if (args->count == 0 && ctl->options.output == OUTPUT_TEXT)
-        return overview_print(ctl);
     if (args->count == 0)
-        print_error("The cluster's status has no JSON form: name a unit, or omit --output");
+        return overview_print(ctl);
     code = resolve(ctl, args, &names, templates);
     for (size_t i = 0; i < names.count; i++) {
         int r;

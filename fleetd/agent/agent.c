@@ -333,6 +333,13 @@ bool agent_owns(const struct agent *agent, const char *name)
            (unit->file_hash[0] != '\0' || unit->record.hash[0] != '\0');
 }
 
+bool agent_is_job(const struct agent *agent, const char *name)
+{
+    const struct local_unit *unit = agent_find(agent, name);
+
+    return unit != NULL && (unit->is_job || placeholder_is(unit));
+}
+
 size_t agent_unit_count(const struct agent *agent)
 {
     return HASH_COUNT(agent->units);

@@ -219,6 +219,7 @@ void api_yield(struct api *api)
 
     api_backup_end_all(api);
     api_cluster_forget(api);
+    free(TAKE_PTR(api->cluster_metrics));
     while (api->requests != NULL && api->requests->handle <= last)
         give_up(api->requests, "leadership was lost");
 }
@@ -288,5 +289,6 @@ void api_free(struct api *api)
     api_cluster_forget(api);
     api_restart_free(api);
     catalog_free(api->catalog);
+    free(api->cluster_metrics);
     free(api);
 }

@@ -5,6 +5,7 @@
 
 #include "base/cleanup.h"
 #include "base/str.h"
+#include "fleetd/api/monitoring/exposition.h"
 
 static const char *const task_words[METRICS_TASK_COUNT] = {
     [METRICS_TASK_UNSCHEDULE] = "unscheduleunit",
@@ -60,22 +61,17 @@ enum metrics_active metrics_active_from_string(const char *word)
 
 /* ---- writing ---- */
 
-static void add_family(struct strbuf *out, const char *name, const char *type, const char *help)
-{
-    strbuf_addf(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
-}
-
 static void add_single(struct strbuf *out, const char *name, const char *type, const char *help,
                        uint64_t value)
 {
-    add_family(out, name, type, help);
+    exposition_family(out, name, type, help);
     strbuf_addf(out, "%s %llu\n", name, (unsigned long long)value);
 }
 
 static void add_seconds(struct strbuf *out, const char *name, const char *type, const char *help,
                         double value)
 {
-    add_family(out, name, type, help);
+    exposition_family(out, name, type, help);
     strbuf_addf(out, "%s %.3f\n", name, value);
 }
 
@@ -83,7 +79,7 @@ static void add_seconds(struct strbuf *out, const char *name, const char *type, 
 static void add_by(struct strbuf *out, const char *name, const char *type, const char *help,
                    const char *label, const char *const *words, const uint64_t *values, size_t count)
 {
-    add_family(out, name, type, help);
+    exposition_family(out, name, type, help);
     for (size_t i = 0; i < count; i++)
         strbuf_addf(out, "%s{%s=\"%s\"} %llu\n", name, label, words[i], (unsigned long long)values[i]);
 }
@@ -151,7 +147,8 @@ static void add_cluster(struct strbuf *out, const struct metrics *m)
 
 static void add_http(struct strbuf *out, const struct metrics *m)
 {
-    add_family(out, "fleet_api_requests_total", "counter", "HTTP responses of this machine, by status.");
+    exposition_family(out, "fleet_api_requests_total", "counter",
+                      "HTTP responses of this machine, by status.");
     for (size_t i = 0; i < m->code_count; i++)
         strbuf_addf(out, "fleet_api_requests_total{code=\"%u\"} %llu\n", m->codes[i].status,
                     (unsigned long long)m->codes[i].count);
@@ -166,8 +163,8 @@ static void add_store(struct strbuf *out, const struct store_stats *stats)
     add_by(out, "fleet_raft_proposals_total", "counter",
            "Changes that this machine has proposed as the leader.", "outcome", outcome_words, stats->outcomes,
            STORE_OUTCOMES);
-    add_family(out, name, "histogram",
-               "Time from proposing a change until it is committed and applied on this machine.");
+    exposition_family(out, name, "histogram",
+                      "Time from proposing a change until it is committed and applied on this machine.");
     for (size_t i = 0; i < STORE_LATENCY_BUCKETS; i++) {
         below += stats->latency[i];
         strbuf_addf(out, "%s_bucket{le=\"%g\"} %llu\n", name, stats->latency_limits_us[i] / 1e6,
@@ -196,7 +193,7 @@ char *metrics_print(const struct metrics *metrics)
 {
     struct strbuf out = {0};
 
-    add_family(&out, "fleet_build_info", "gauge", "Always 1; the label has the version.");
+    exposition_family(&out, "fleet_build_info", "gauge", "Always 1; the label has the version.");
     strbuf_addf(&out, "fleet_build_info{version=\"%s\"} 1\n", metrics->version);
     add_cluster(&out, metrics);
     add_engine(&out, &metrics->engine);

@@ -137,6 +137,8 @@ struct api {
     struct api_cluster_wait *cluster_waits;
     struct api_events_read *event_reads; /* Those that wait. */
     struct api_cluster_pages *cluster_pages;
+    char *cluster_metrics; /* The latest text of /metrics/cluster; NULL: none. */
+    uint64_t cluster_metrics_ms;
     uint64_t cluster_pause_ms; /* Until then, no request gets a newer state that it has waited for. */
 };
 

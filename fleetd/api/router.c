@@ -14,7 +14,9 @@
 #include "base/cleanup.h"
 #include "base/heap.h"
 #include "base/str.h"
+#include "base/times.h"
 #include "fleetd/api/metrics.h"
+#include "fleetd/api/monitoring/problems.h"
 #include "fleetd/api/older_leader.h"
 #include "fleetd/api/request_id.h"
 #include "fleetd/http/json.h"
@@ -63,6 +65,7 @@ struct router {
     void *data;
     struct pending *pending; /* Ordered by arrival. */
     uint64_t last_id;
+    uint64_t alone_wall_ms; /* Since when this host has no session to a leader; 0: it has one. */
     struct audit_refusals refusals;
     uv_timer_t timer;
     void (*closed)(void *data);
@@ -106,6 +109,23 @@ static void pending_free(struct router *router, struct pending *pending)
     free(pending);
 }
 
+/* An empty list of problems must always mean that all is well. So the lack of a leader is one, and no error.
+ */
+static void reply_no_leader(const struct router *router, struct http_request *request, const char *why)
+{
+    _cleanup_(http_json_decrefp) json_t *body =
+        api_problems_without_leader(why, router->alone_wall_ms != 0 ? router->alone_wall_ms : wall_ms());
+    size_t size;
+    _cleanup_(freep) char *dump = http_json_print(body, &size);
+
+    http_reply(request, 200, JSON_TYPE, dump, size);
+}
+
+static bool asks_for_problems(const struct http_request *request)
+{
+    return streq(request->path, "/fleet/v1/problems") || streq(request->path, "/v1-alpha/problems");
+}
+
 static void pending_fail(struct router *router, struct pending *pending, const char *why)
 {
     struct http_request *request = pending->request;
@@ -123,6 +143,10 @@ static void pending_fail(struct router *router, struct pending *pending, const c
         audit_change(&event);
     }
     pending_free(router, pending);
+    if (status == 503 && asks_for_problems(request)) {
+        reply_no_leader(router, request, why);
+        return;
+    }
     if (refusal != NULL && !uncertain) { /* The leader gave a better reason, a full disk for example. */
         http_reply(request, 503, JSON_TYPE, refusal, strlen(refusal));
         return;
@@ -270,6 +294,13 @@ static void fill_message(struct pending *pending)
             (ProtobufCBinaryData){.len = REQUEST_ID_SIZE, .data = pending->request_id.bytes};
 }
 
+static uint64_t time_for(const struct http_request *request)
+{
+    if (!streq(request->method, "GET"))
+        return ROUTER_CHANGE_MS;
+    return asks_for_problems(request) ? ROUTER_PROBLEMS_MS : ROUTER_READ_MS;
+}
+
 static struct pending *pending_new(struct router *router, struct http_request *request,
                                    const struct request_id *id)
 {
@@ -285,8 +316,7 @@ static struct pending *pending_new(struct router *router, struct http_request *r
     pending->lasting = api_request_lasts(&pending->message);
     pending->once = api_request_is_order(&pending->message);
     pending->arrived_ms = uv_now(router->loop);
-    pending->deadline_ms =
-        pending->arrived_ms + (streq(request->method, "GET") ? ROUTER_READ_MS : ROUTER_CHANGE_MS);
+    pending->deadline_ms = pending->arrived_ms + time_for(request);
     HASH_ADD(hh, router->pending, id, sizeof pending->id, pending);
     return pending;
 }
@@ -500,7 +530,8 @@ void router_reply(struct router *router, const Fleet__ApiReply *reply)
         retry(router, pending, reply);
         return;
     }
-    if (reply->status == 503 && pending->uncertain) { /* Status 503 promises that nothing was changed. */
+    /* Status 503 promises that nothing was changed. */
+    if (reply->status == 503 && (pending->uncertain || asks_for_problems(pending->request))) {
         pending_fail(router, pending, "the next leader is not ready");
         return;
     }
@@ -511,6 +542,7 @@ void router_reply(struct router *router, const Fleet__ApiReply *reply)
 
 void router_connected(struct router *router)
 {
+    router->alone_wall_ms = 0;
     on_timer(&router->timer);
 }
 
@@ -518,6 +550,7 @@ void router_disconnected(struct router *router)
 {
     struct pending *pending, *next;
 
+    router->alone_wall_ms = wall_ms();
     HASH_ITER (hh, router->pending, pending, next) {
         if (!pending->sent)
             continue;
@@ -538,6 +571,7 @@ struct router *router_new(uv_loop_t *loop, const struct router_callbacks *callba
     router->loop = loop;
     router->callbacks = *callbacks;
     router->data = data;
+    router->alone_wall_ms = wall_ms();
     uv_timer_init(loop, &router->timer);
     router->timer.data = router;
     return router;

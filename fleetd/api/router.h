@@ -19,6 +19,8 @@
  * instead (stale=yes). A wait has its own deadline, and continues as long as there is a leader. */
 #define ROUTER_CHANGE_MS 8000u
 #define ROUTER_READ_MS   3000u
+/* GET /problems waits longer before it reports that there is no leader: an election is no problem. */
+#define ROUTER_PROBLEMS_MS 5000u
 
 struct router;
 

@@ -95,6 +95,12 @@ static const struct route routes[] = {
     {"credentials", ITEM,
      .methods = {{"PUT", PKI_ROLE_OPERATOR, API_CHANGE, api_credential_put, NULL},
                  {"DELETE", PKI_ROLE_OPERATOR, API_CHANGE, api_credential_delete, NULL}}},
+    {"problems", COLLECTION,
+     .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, api_monitoring_begin, api_problems_get}}},
+    {"targets", COLLECTION,
+     .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, api_monitoring_begin, api_targets_get}}},
+    {"cluster-metrics", COLLECTION,
+     .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, api_monitoring_begin, api_cluster_metrics_get}}},
     {"level", COLLECTION, .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_level_get}}},
     {"rollouts", COLLECTION,
      .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_rollouts_get},
@@ -124,6 +130,11 @@ static const char *below_prefix(const char *path)
 {
     static const char *const prefixes[] = {"/fleet/v1", "/v1-alpha"};
 
+    /* These two are beside /metrics, too. */
+    if (streq(path, "/metrics/cluster"))
+        return "cluster-metrics";
+    if (streq(path, "/targets"))
+        return "targets";
     for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++) {
         size_t size = strlen(prefixes[i]);
 

@@ -161,3 +161,9 @@ void api_missing_files_get(struct api_request *request);
 void api_credentials_get(struct api_request *request);
 void api_credential_put(struct api_request *request, const Fleet__ApiRequest *message);
 void api_credential_delete(struct api_request *request, const Fleet__ApiRequest *message);
+
+/* monitoring/ */
+void api_monitoring_begin(struct api_request *request, const Fleet__ApiRequest *message);
+void api_problems_get(struct api_request *request);
+void api_cluster_metrics_get(struct api_request *request);
+void api_targets_get(struct api_request *request);

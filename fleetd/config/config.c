@@ -15,6 +15,7 @@
 #include "base/cleanup.h"
 #include "base/times.h"
 #include "protocol/limits.h"
+#include "protocol/metrics_port.h"
 #include "raftstore/registry/feature_level.h"
 #include "raftstore/registry/settings.h"
 #include "units/reservation.h"
@@ -354,22 +355,32 @@ static int check_ip_address(const char *text, struct err *err)
 }
 
 /* An IP address with or without a port. */
-static int set_api_listen(struct config *config, void *slot, const char *text, struct err *err)
+static int set_ip_address(void *slot, const char *text, unsigned default_port, struct err *err)
 {
     _cleanup_(freep) char *whole = NULL;
     struct in6_addr ip;
     int r;
 
     if (inet_pton(AF_INET6, text, &ip) == 1)
-        whole = xasprintf("[%s]:%u", text, CONFIG_API_PORT);
+        whole = xasprintf("[%s]:%u", text, default_port);
     else if (inet_pton(AF_INET, text, &ip) == 1 || (*text == '[' && str_has_suffix(text, "]")))
-        whole = xasprintf("%s:%u", text, CONFIG_API_PORT);
+        whole = xasprintf("%s:%u", text, default_port);
     else
         whole = xstrdup(text);
     r = *text != '\0' ? check_ip_address(whole, err) : 0;
     if (r >= 0)
         replace(slot, whole);
     return r;
+}
+
+static int set_api_listen(struct config *config, void *slot, const char *text, struct err *err)
+{
+    return set_ip_address(slot, text, CONFIG_API_PORT, err);
+}
+
+static int set_metrics_listen(struct config *config, void *slot, const char *text, struct err *err)
+{
+    return set_ip_address(slot, text, METRICS_PORT_DEFAULT, err);
 }
 
 /* IP addresses with their ports. */
@@ -641,6 +652,10 @@ static const struct key {
      get_string,
      offsetof(struct config, api_http_listen)},
     {{"api_http_role", "viewer", .live = true}, set_role, get_role, offsetof(struct config, api_http_role)},
+    {{"metrics_listen", "", .live = true},
+     set_metrics_listen,
+     get_string,
+     offsetof(struct config, metrics_listen)},
     {{"dns_listen", "127.0.0.1:7353", .live = true},
      set_dns_listen,
      get_string,
@@ -731,7 +746,7 @@ void config_done(struct config *config)
         &config->cluster_listen,   &config->join_token,      &config->cluster_address,
         &config->join_token_file,  &config->api_listen,      &config->api_socket,
         &config->api_socket_group, &config->api_http_listen, &config->dns_listen,
-        &config->files_directory,
+        &config->files_directory,  &config->metrics_listen,
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(strings); i++)

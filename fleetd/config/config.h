@@ -61,6 +61,7 @@ struct config {
     char *api_listen;                   /* An IP address and a port; "": no remote API. */
     char *api_http_listen;              /* An IP address and a port, without TLS; "": none. */
     enum pki_role api_http_role;        /* The role of all clients at 'api_http_listen'. */
+    char *metrics_listen;               /* An IP address and a port, only for monitoring; "": none. */
     char *dns_listen;                   /* "IP:port,IP:port", for fleet-dns; "": nowhere. */
     char *api_socket;                   /* "": none. */
     char *api_socket_group;

@@ -44,7 +44,7 @@ struct listeners {
     dev_t path_device; /* Identify the socket's file. */
     ino_t path_inode;
 
-    struct tcp_place api, http; /* 'api_listen', 'api_http_listen'. */
+    struct tcp_place api, http, metrics; /* 'api_listen', 'api_http_listen', 'metrics_listen'. */
 };
 
 struct listeners *listeners_new(uv_loop_t *loop, struct http_server *server, bool insecure)
@@ -59,6 +59,8 @@ struct listeners *listeners_new(uv_loop_t *loop, struct http_server *server, boo
     l->api = (struct tcp_place){
         .key = "api_listen", .plain = insecure, .role = PKI_ROLE_ADMIN, .address = xstrdup(""), .fd = -1};
     l->http = (struct tcp_place){.key = "api_http_listen", .plain = true, .address = xstrdup(""), .fd = -1};
+    l->metrics = (struct tcp_place){
+        .key = "metrics_listen", .plain = true, .role = PKI_ROLE_NONE, .address = xstrdup(""), .fd = -1};
     return l;
 }
 
@@ -78,6 +80,7 @@ static void on_front_closed(void *data)
     free(l->path);
     free(l->api.address);
     free(l->http.address);
+    free(l->metrics.address);
     free(l);
     done(done_data);
 }
@@ -372,6 +375,11 @@ int listeners_set_http(struct listeners *l, const char *address, enum pki_role r
                  "traffic is not encrypted; use 127.0.0.1 to allow only this host",
                  address, pki_role_name(role));
     return r;
+}
+
+int listeners_set_metrics(struct listeners *l, const char *address, struct err *err)
+{
+    return set_place(l, &l->metrics, address, err);
 }
 
 /* ---- questions ---- */

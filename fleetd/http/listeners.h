@@ -6,8 +6,8 @@
  * 1. All passed sockets are served, Unix or TCP, as long as the daemon runs. If one cannot be served,
  *    because it is no listening stream socket, the journal says why.
  * 2. 'api_socket' is opened as well, unless a passed socket is the same file, under whatever name.
- * 3. TCP uses TLS (tls_proxy.h) with this host's credentials. Without TLS are only 'api_http_listen' and,
- *    for a laboratory, an 'insecure' cluster.
+ * 3. TCP uses TLS (tls_proxy.h) with this host's credentials. Without TLS are only 'api_http_listen',
+ *    'metrics_listen' and, for a laboratory, an 'insecure' cluster.
  * 4. A socket that is removed accepts no new clients; its connections live on. */
 #pragma once
 
@@ -45,6 +45,10 @@ int listeners_set_address(struct listeners *listeners, const char *address, stru
 
 /* Replaces the address of 'api_http_listen', which never uses TLS. 'role' is the role of all its clients. */
 int listeners_set_http(struct listeners *listeners, const char *address, enum pki_role role, struct err *err);
+
+/* Replaces the address of 'metrics_listen', which never uses TLS. Its clients have no role
+ * (fleetd/monitoring.h). */
+int listeners_set_metrics(struct listeners *listeners, const char *address, struct err *err);
 
 /* Calls 'each' for every path or address on which the API is served, in a defined order. */
 void listeners_each(const struct listeners *listeners, void (*each)(const char *place, void *data),

@@ -320,10 +320,13 @@ static void on_heartbeat(struct link *link, const Fleet__Heartbeat *heartbeat)
     message.heartbeat = &answer;
     answer.version = link->downlink->callbacks.version(link->downlink->data);
     answer.wall_ms = 0;
+    answer.health = NULL;
     send_down(link, &message);
     send_records(link); /* A busy connection may never drain. */
     if (heartbeat->wall_ms != 0)
         link->downlink->callbacks.on_clock(link->machine_id, heartbeat->wall_ms, link->downlink->data);
+    if (link->downlink->callbacks.on_health != NULL)
+        link->downlink->callbacks.on_health(link->machine_id, heartbeat->health, link->downlink->data);
     if (heartbeat->lease && !link->closing)
         link->downlink->callbacks.on_lease(link->machine_id, link->session_id, heartbeat->sequence,
                                            heartbeat->urgent, link->downlink->data);

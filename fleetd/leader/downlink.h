@@ -29,6 +29,8 @@ struct downlink_callbacks {
     void (*on_heard)(const char *machine_id, uint64_t session_id, void *data);
     /* A heartbeat says what the host's clock shows. */
     void (*on_clock)(const char *machine_id, uint64_t host_wall_ms, void *data);
+    /* With each heartbeat. 'health' NULL: the host's version does not tell. */
+    void (*on_health)(const char *machine_id, const Fleet__HostHealth *health, void *data);
     /* fleetd stops there, and the host runs on. The session stays until the host ends it. */
     void (*on_goodbye)(const char *machine_id, uint64_t session_id, void *data);
     /* The host is being shut down, and waits until its units have moved. 'begins' false: the shutdown was

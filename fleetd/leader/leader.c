@@ -22,6 +22,8 @@
 #include "fleetd/leader/sessions.h"
 #include "fleetd/leader/state.h"
 #include "fleetd/scheduler/events/notes.h"
+#include "fleetd/scheduler/problems/problems.h"
+#include "fleetd/security/authority.h"
 #include "net/identify.h"
 
 /* ---- silent hosts ---- */
@@ -71,6 +73,25 @@ static void probe(struct leader *leader)
 
 /* ---- once a second ---- */
 
+/* Gives the scheduler the facts about voters and the CA that are not in the registry. */
+static void report_cluster_health(struct leader *leader)
+{
+    struct store_server servers[RAFT_SERVERS_MAX];
+    const size_t count = store_servers(leader->store, servers, RAFT_SERVERS_MAX);
+    const uint64_t self = local_machine_member(leader->machine)->server_id;
+    const uint64_t end_ms = authority_expires_ms(store_registry(leader->store));
+    struct cluster_health health = {.authority_end_wall_ms = end_ms,
+                                    .authority_ends_soon =
+                                        end_ms != 0 && authority_expires_soon(end_ms, wall_ms())};
+
+    for (size_t i = 0; i < count && health.voter_count < PROBLEM_VOTERS_MAX; i++)
+        if (servers[i].role == SERVER_VOTER)
+            health.voters[health.voter_count++] =
+                (struct voter_health){servers[i].id, servers[i].id == self ? 0 : servers[i].silent_ms};
+    scheduler_set_wall_clock(leader->scheduler, wall_ms(), now_ms());
+    scheduler_set_cluster_health(leader->scheduler, &health);
+}
+
 static void do_chores(struct leader *leader)
 {
     const struct registry_machine *self;
@@ -92,6 +113,7 @@ static void do_chores(struct leader *leader)
     voting_step(leader->voting);
     leader_apply_changes(leader);
     removals_tick(leader->removals);
+    report_cluster_health(leader);
 }
 
 void leader_tick(struct leader *leader)

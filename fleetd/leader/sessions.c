@@ -15,6 +15,7 @@
 #include "fleetd/leader/files/small_files.h"
 #include "fleetd/leader/state.h"
 #include "fleetd/scheduler/machine_budget.h"
+#include "fleetd/scheduler/problems/problems.h"
 #include "protocol/limits.h"
 
 /* ---- the machine's budget ---- */
@@ -220,6 +221,13 @@ static void on_clock(const char *machine_id, uint64_t host_wall_ms, void *data)
         on_charge(machine_id, MACHINE_COST_RARE, leader);
 }
 
+static void on_health(const char *machine_id, const Fleet__HostHealth *health, void *data)
+{
+    struct leader *leader = data;
+
+    scheduler_set_health(leader->scheduler, machine_id, health);
+}
+
 static void on_watch_services(const char *machine_id, uint64_t session_id,
                               const Fleet__WatchServices *message, void *data)
 {
@@ -351,6 +359,7 @@ struct downlink *leader_downlink_new(struct leader *leader)
         .on_reports = on_reports,
         .on_heard = on_heard,
         .on_clock = on_clock,
+        .on_health = on_health,
         .on_lease = on_lease,
         .on_closed = on_closed,
         .on_goodbye = on_goodbye,

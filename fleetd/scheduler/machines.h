@@ -74,6 +74,14 @@ struct host_run {
     UT_hash_handle hh;
 };
 
+/* What a machine says of itself in its heartbeats. */
+struct host_health {
+    bool known; /* This leader has had a heartbeat. */
+    bool systemd_lost, disk_low, reboot_required;
+    bool renewal_overdue; /* Of its certificate. */
+    uint64_t disk_free;   /* With 'disk_low': in bytes. */
+};
+
 struct host {
     char id[MACHINE_ID_SIZE];
     enum machine_state state;
@@ -103,6 +111,7 @@ struct host {
     uint64_t give_up_ms;
 
     struct machine_capacity capacity; /* As it was last told. */
+    struct host_health health;
 
     enum host_shutdown shutdown;
     uint64_t shutdown_ms;      /* When the shutdown was announced. */

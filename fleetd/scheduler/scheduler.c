@@ -27,6 +27,8 @@
 #include "fleetd/scheduler/moves/rebalance.h"
 #include "fleetd/scheduler/placement/decide.h"
 #include "fleetd/scheduler/placement/external.h"
+#include "fleetd/scheduler/problems/subjects.h"
+#include "fleetd/scheduler/problems/tracker.h"
 #include "fleetd/scheduler/rollouts/rollouts.h"
 #include "fleetd/scheduler/rollouts/state.h"
 #include "fleetd/scheduler/state.h"
@@ -41,6 +43,7 @@ struct scheduler *scheduler_new(const struct registry *registry, uint64_t ttl_ms
     scheduler->ttl_ms = ttl_ms;
     scheduler->rollouts = NEW0(struct rollouts);
     scheduler->jobs = NEW0(struct jobs);
+    scheduler->problems = NEW0(struct problems);
     scheduler->leases = NEW0(struct leases);
     scheduler->services = NEW0(struct services);
     scheduler->notes = notes_new();
@@ -72,6 +75,7 @@ void scheduler_step_down(struct scheduler *scheduler)
     scheduler_forget_own_moves(scheduler);
     service_index_clear(scheduler);
     scheduler_forget_timers(scheduler);
+    problems_clear(scheduler->problems);
     scheduler_forget_notes(scheduler);
     scheduler_forget_crashes(scheduler);
     scheduler_forget_plan(scheduler);
@@ -85,6 +89,7 @@ void scheduler_free(struct scheduler *scheduler)
     scheduler_step_down(scheduler);
     free(scheduler->rollouts);
     free(scheduler->jobs);
+    free(scheduler->problems);
     free(scheduler->leases);
     free(scheduler->services);
     free(scheduler->notes);
@@ -193,6 +198,7 @@ void scheduler_lead(struct scheduler *scheduler, uint64_t term, uint64_t now_ms,
     expect_machines(scheduler, now_ms);
     expect_departed(scheduler, now_ms);
     scheduler_lease_lead(scheduler);
+    scheduler_adopt_problems(scheduler);
     scheduler_recall_crashes(scheduler);
     scheduler_pace_own_moves(scheduler);
     service_index_all(scheduler);

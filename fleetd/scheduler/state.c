@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "fleetd/scheduler/problems/subjects.h"
 #include "fleetd/scheduler/rollouts/state.h"
 #include "raftstore/registry/security.h"
 
@@ -80,6 +81,7 @@ void scheduler_mark_host(struct scheduler *scheduler, const struct host *host)
             scheduler_needs_lease(units[i]) || is_watched_unplaced(scheduler, units[i]))
             scheduler_mark(scheduler, units[i]->name);
     scheduler_mark_held(scheduler, host);
+    problems_note_machine(scheduler->problems, host->id);
     scheduler->plan_wanted = true;
 }
 

@@ -96,6 +96,7 @@ struct scheduler {
 
     struct rollouts *rollouts; /* rollouts/state.h */
     struct jobs *jobs;         /* jobs/state.h */
+    struct problems *problems; /* problems/subjects.h */
     struct leases *leases;     /* liveness/leases.h */
     struct services *services; /* discovery/index.h */
     struct notes *notes;       /* events/notes.h */

@@ -24,6 +24,7 @@
 #include "fleetd/scheduler/placement/decide.h"
 #include "fleetd/scheduler/placement/external.h"
 #include "fleetd/scheduler/placement/plan.h"
+#include "fleetd/scheduler/problems/tracker.h"
 #include "fleetd/scheduler/rollouts/rollouts.h"
 #include "fleetd/scheduler/rollouts/state.h"
 
@@ -169,6 +170,7 @@ void scheduler_end_turn(struct scheduler *scheduler, uint64_t now_ms, struct eff
     scheduler_review_timer_jobs(scheduler, out);
     scheduler_send_services(scheduler, out);
     forget_removed_hosts(scheduler, out);
+    scheduler_review_problems(scheduler);
     for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
         strlist_add(&effects_add(out, EFFECT_SETTLED)->names, mark->unit);
     announce_all_called(scheduler, out);
@@ -198,6 +200,7 @@ uint64_t scheduler_deadline_ms(const struct scheduler *scheduler)
     deadline_ms = earlier_ms(deadline_ms, scheduler_timer_jobs_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_services_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_starts_deadline_ms(scheduler));
+    deadline_ms = earlier_ms(deadline_ms, scheduler_problems_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_notes_deadline_ms(scheduler));
     if (!scheduler->plan_wanted)
         deadline_ms = earlier_ms(deadline_ms, scheduler->own_move_ms);

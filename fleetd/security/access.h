@@ -15,6 +15,7 @@
  *      a client's certificate                   the certificate's, if it is valid and the registry knows it
  *      a host's certificate                     none
  *      TCP without TLS: api_http_listen         the option api_http_role
+ *                       metrics_listen          none, but viewer for the paths of fleetd/monitoring.h
  *                       "insecure = true"       admin */
 #pragma once
 

@@ -121,12 +121,16 @@ static void give_up(struct uplink *uplink, const char *why)
 static void send_heartbeat(struct uplink *uplink, bool urgent)
 {
     Fleet__Heartbeat heartbeat = FLEET__HEARTBEAT__INIT;
+    Fleet__HostHealth health = FLEET__HOST_HEALTH__INIT;
     Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
 
     heartbeat.sequence = ++uplink->sequence;
     heartbeat.share_version = uplink->share_version;
     heartbeat.urgent = urgent;
     heartbeat.wall_ms = wall_ms();
+    heartbeat.health = &health;
+    if (uplink->callbacks.fill_health != NULL)
+        uplink->callbacks.fill_health(&health, uplink->data);
     heartbeat.lease = uplink->callbacks.on_heartbeat(heartbeat.sequence, uplink->data);
     message.message_case = FLEET__SESSION_UP__MESSAGE_HEARTBEAT;
     message.heartbeat = &heartbeat;

@@ -36,6 +36,7 @@ struct uplink_callbacks {
     /* Called before a heartbeat is sent. Returns whether it must ask for a lease; on_lease() gets the
      * answer. */
     bool (*on_heartbeat)(uint64_t sequence, void *data);
+    void (*fill_health)(Fleet__HostHealth *health, void *data); /* For each heartbeat. May be NULL. */
     void (*on_lease)(uint64_t sequence, uint64_t lease_ms, void *data);
     void (*on_api_reply)(const Fleet__ApiReply *reply, void *data);
     void (*on_goodbye_noted)(void *data);  /* The leader has noted that fleetd stops (stop_notice.h). */

@@ -226,6 +226,18 @@ static bool on_heartbeat(uint64_t sequence, void *data)
     return true;
 }
 
+static void fill_health(Fleet__HostHealth *health, void *data)
+{
+    const struct worker *worker = data;
+    const struct host_state *state = usage_host_state(worker->usage);
+
+    health->systemd_lost = !agent_bus_connected(worker->agent);
+    health->disk_low = state->disk_low;
+    health->disk_free = state->disk_low ? state->disk_free : 0;
+    health->reboot_required = state->reboot_required;
+    health->certificate_end_wall_ms = local_machine_credentials(worker->machine)->info.not_after_ms;
+}
+
 static void on_lease(uint64_t sequence, uint64_t lease_ms, void *data)
 {
     struct worker *worker = data;
@@ -330,6 +342,7 @@ void worker_connect(struct worker *worker, struct port *port)
         .on_members = on_members,
         .on_share = on_share,
         .on_heartbeat = on_heartbeat,
+        .fill_health = fill_health,
         .on_lease = on_lease,
         .on_api_reply = on_api_reply,
         .on_goodbye_noted = on_goodbye_noted,
@@ -509,6 +522,11 @@ void worker_free(struct worker *worker)
 struct agent *worker_agent(const struct worker *worker)
 {
     return worker->agent;
+}
+
+const struct measurement *worker_measurement(const struct worker *worker)
+{
+    return usage_measurement(worker->usage);
 }
 
 struct uplink *worker_uplink(const struct worker *worker)

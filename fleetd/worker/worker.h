@@ -17,6 +17,7 @@
 #include "protocol/fleet.pb-c.h"
 
 struct file_store;
+struct measurement;
 struct worker;
 
 struct worker_callbacks {
@@ -58,6 +59,7 @@ void worker_close(struct worker *worker, void (*done)(void *data), void *data);
 /* ---- for other parts of fleetd ---- */
 
 struct agent *worker_agent(const struct worker *worker);
+const struct measurement *worker_measurement(const struct worker *worker); /* The latest one. */
 struct uplink *worker_uplink(const struct worker *worker); /* NULL: no member, or not any more. */
 bool worker_is_connected(const struct worker *worker);     /* Whether the session to the leader is open. */
 /* Reports that the leader does not have yet; borrowed. */

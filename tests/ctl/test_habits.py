@@ -116,12 +116,11 @@ def test_a_unit_that_could_not_be_started_has_failed(b: Bench) -> None:
         b.fake.states.append({"name": name, "machineID": "a" * 32, "systemdActiveState": active,
                               "result": result, "error": error})
     b.expect(["--failed", "--no-legend", "--fields=unit"], 0, "bad.service\nlonely.service\nold.service\near.socket\n", "")
-    b.expect(["status"], 0, ["State: degraded (units have failed)", """
-     Failed: bad.service on node1: no ExecStart=
-             lonely.service on node1: no db.service
-             old.service on node1: the new content is refused
-             ear.socket on node1: its service is not loaded
-"""], "")
+    b.expect(["status"], 0, ["State: degraded (bad.service has failed, lonely.service has failed, old.service has failed and 1 more)",
+                             "Error: bad.service has failed on node1: no ExecStart=\n",
+                             "Error: lonely.service has failed on node1: no db.service\n",
+                             "Error: old.service has failed on node1: the new content is refused\n",
+                             "Error: ear.socket has failed on node1: its service is not loaded\n"], "")
     b.expect(["is-failed", "bad"], 0, "failed\n", "")
     b.expect(["is-active", "old"], 0, "active\n", "")
     b.expect(["is-failed", "reset"], 1, "inactive\n", "")
@@ -305,6 +304,7 @@ def test_status_of_many_with_an_old_host(b: Bench) -> None:
 
 
 def test_status_of_the_cluster(b: Bench) -> None:
+    """Under a leader that has no list of problems."""
     b.fake.machines = [{"id": "a" * 32, "hostname": "node1", "state": "ready"},
                        {"id": "b" * 32, "hostname": "node2", "state": "lost"},
                        {"id": "c" * 32, "hostname": "node3", "state": "ready", "availability": "draining"}]
@@ -317,16 +317,21 @@ def test_status_of_the_cluster(b: Bench) -> None:
     b.fake.states = [{"name": "a.service", "machineID": "a" * 32, "systemdActiveState": "failed"},
                      {"name": "c.service", "machineID": "c" * 32, "systemdActiveState": "activating"}]
     b.expect(["status"], 0, """× cluster
-      State: degraded (node2 is lost, units have failed)
+      State: degraded (node2 is lost, a.service has failed, big.service has no machine)
    Machines: 3, 1 lost (node2), 1 drained (node3)
      Voters: 2 (cannot survive the loss of a voter), leader: node1, unreachable: node2
       Units: 1 waiting, 1 failed
-     Failed: a.service on node1
-    Waiting: big.service has no machine: fits nowhere
 In progress: c.service is activating on node3
              voters: node2 is replaced
+      Error: node2 is lost: it does not respond
+             machine-lost; try: fleetctl list-members
+      Error: a.service has failed on node1: it failed after it had started
+             unit-failed; try: fleetctl status a.service
+      Error: big.service has no machine: fits nowhere
+             unit-unplaced; try: fleetctl status big.service
 """, "")
-    b.expect(["status", "-o", "json"], 0, "[]\n", "The cluster's status has no JSON form: name a unit, or omit --output\n")
+    b.expect(["status", "-o", "json"], 0, ['"state":"degraded"', '"kind":"unit-unplaced"'], "")
+    b.expect(["is-system-running"], 1, "degraded\n", "")
 
 
 def test_status_of_the_cluster_counts_what_units_do(b: Bench) -> None:

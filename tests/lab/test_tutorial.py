@@ -52,6 +52,11 @@ def test_guide_troubleshooting(lab: Lab) -> None:
 
 
 @lab_test(long=True)
+def test_guide_monitoring(lab: Lab) -> None:
+    Reader(form(lab), GUIDE / "monitoring.md").follow()
+
+
+@lab_test(long=True)
 def test_guide_recovery(lab: Lab) -> None:
     Reader(form(lab), GUIDE / "recovery.md").follow()
 

@@ -97,6 +97,11 @@ int listeners_set_http(struct listeners *listeners, const char *address, enum pk
     return 0;
 }
 
+int listeners_set_metrics(struct listeners *listeners, const char *address, struct err *err)
+{
+    return 0;
+}
+
 void listeners_each(const struct listeners *listeners, void (*each)(const char *place, void *data),
                     void *data)
 {

@@ -253,5 +253,7 @@ const char *sim_law_converged(void)
         fault = check_unit(leader, units[i]);
     for (unsigned i = 0; i < sim.host_count && fault == NULL; i++)
         fault = check_leftovers(&sim.hosts[i]);
-    return fault != NULL ? fault : check_voters();
+    if (fault == NULL)
+        fault = check_voters();
+    return fault != NULL ? fault : sim_law_problems(leader);
 }

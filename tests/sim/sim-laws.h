@@ -100,6 +100,11 @@ bool sim_same_content(const char *hash, const char *other);
 /* The index of the host that has this machine id and is no copy. */
 unsigned sim_original_index(const struct sim_host *host);
 
+/* ---- sim-laws-problems.c ---- */
+
+/* NULL, or what is wrong with the problems of a cluster that has settled. */
+const char *sim_law_problems(const struct sim_host *leader);
+
 /* ---- sim-rollouts.c ---- */
 
 /* Called before the step is applied. */

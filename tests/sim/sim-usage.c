@@ -35,6 +35,20 @@ Fleet__HostCapacity *usage_opening(struct usage *usage)
     return decode_copy(&capacity);
 }
 
+const struct measurement *usage_measurement(const struct usage *usage)
+{
+    static const struct measurement none;
+
+    return &none;
+}
+
+const struct host_state *usage_host_state(const struct usage *usage)
+{
+    static const struct host_state well;
+
+    return &well;
+}
+
 void usage_ask(struct usage *usage, const Fleet__HostRequest *request)
 {
 }

@@ -21,6 +21,7 @@
 #include "fleetd/scheduler/moves/failure_limit.h"
 #include "fleetd/scheduler/moves/shutdown.h"
 #include "fleetd/scheduler/placement/decide.h"
+#include "fleetd/scheduler/problems/restarts.h"
 #include "fleetd/scheduler/state.h"
 #include "fleetd/scheduler/turn.h"
 
@@ -28,10 +29,16 @@
 static bool take_report(struct scheduler *scheduler, struct host *host, const struct checked_report *report,
                         struct effects *out)
 {
+    const char *unit = checked_report_unit(report);
+    const struct scheduler_report *before = host_report(host, unit);
+    const int64_t restarts = before != NULL ? (int64_t)before->restarts : -1;
+
     scheduler_take_runs(scheduler, host, report, out);
     scheduler_take_timer(scheduler, report);
-    return host_set_report(host, report,
-                           registry_unit(scheduler->registry, checked_report_unit(report)) != NULL);
+    if (!host_set_report(host, report, registry_unit(scheduler->registry, unit) != NULL))
+        return false;
+    restarts_count(scheduler, host, unit, restarts);
+    return true;
 }
 
 void scheduler_session_open(struct scheduler *scheduler, const char *machine_id, uint64_t session_id,

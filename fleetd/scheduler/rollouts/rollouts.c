@@ -269,10 +269,22 @@ static void add_failed(const struct review *r, Fleet__RolloutChange *step)
             PROPOSAL_APPEND(step, failed) = xstrdup(r->instances[i].target);
 }
 
+static Fleet__RolloutChange *add_pause(const struct review *r, struct steps *steps, const char *reason)
+{
+    Fleet__RolloutChange *step = add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE, reason);
+
+    add_failed(r, step);
+    add_news(r, LOG_WARNING, reason, "is paused");
+    return step;
+}
+
+/* Pauses a rollout that cannot go on. The time without progress tells that from a planned pause. */
 static void pause_rollout(const struct review *r, struct steps *steps, const char *reason)
 {
-    add_failed(r, add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE, reason));
-    add_news(r, LOG_WARNING, reason, "is paused");
+    Fleet__RolloutChange *step = add_pause(r, steps, reason);
+
+    if (registry_level(r->scheduler->registry) >= FEATURE_LEVEL_NOTES)
+        step->stalled_ms = 1 + r->view->before_ms + r->scheduler->now_ms - r->view->changed_ms;
 }
 
 /* Whether the rollout restarts the instances with the content that was healthy last: an older one would not
@@ -325,7 +337,12 @@ static void carry_out(const struct review *r, const struct rollout_step *step, s
         add_failed(r, end);
         add_news(r, LOG_INFO, missed, "is rolled out");
         break;
-    case ROLLOUT_PAUSES: pause_rollout(r, steps, step->reason); break;
+    case ROLLOUT_PAUSES:
+        if (step->canary)
+            add_pause(r, steps, step->reason);
+        else
+            pause_rollout(r, steps, step->reason);
+        break;
     case ROLLOUT_GOES_BACK:
         if (before == NULL || restarts_healthy(r)) {
             _cleanup_(freep) char *reason = xasprintf(

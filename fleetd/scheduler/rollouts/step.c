@@ -192,6 +192,7 @@ void rollout_step_decide(const struct rollout_facts *facts, struct rollout_step 
         room = 0;
         if (n.trying == 0) {
             ret->verdict = ROLLOUT_PAUSES;
+            ret->canary = true;
             ret->reason =
                 xasprintf("the canary step is complete: %zu of %zu instances are updated (UpdateCanary=%zu)",
                           n.updated, facts->count, canary);

@@ -61,6 +61,7 @@ struct rollout_step {
     size_t update_count;
     char *reason;    /* For people; never NULL. What a rollout that waits waits for. */
     bool healthy;    /* It ends, and all instances are healthy. */
+    bool canary;     /* It pauses as planned, after the first instances. */
     bool unfinished; /* It ends, but for instances on machines that do not answer. */
 };
 

@@ -26,16 +26,19 @@ struct usage {
     bool due; /* The next measurement is one of the regular ones, which count for the capacity. */
     /* The latest two measurements; taken_ms is 0: there is none. */
     struct measurement before, now;
+    struct host_state state;
     struct capacity_samples samples;
     Fleet__HostCapacity told; /* What the leader was told in this session. */
     uint64_t questions[HOST_QUESTIONS_MAX];
     size_t question_count;
 
-    /* The measurement in the thread, which owns the next four until it has ended. */
+    /* The measurement in the thread, which owns the next six until it has ended. */
     bool measuring;
     uv_work_t work;
     struct strlist placed;
     struct measurement next;
+    struct host_state next_state;
+    char *data_directory;
     struct err err;
 
     bool closing;
@@ -85,6 +88,16 @@ void usage_configure(struct usage *usage)
 }
 
 /* ---- questions ---- */
+
+const struct measurement *usage_measurement(const struct usage *usage)
+{
+    return &usage->now;
+}
+
+const struct host_state *usage_host_state(const struct usage *usage)
+{
+    return &usage->state;
+}
 
 static json_t *unit_json(const struct usage *usage, const struct unit_use *unit)
 {
@@ -162,6 +175,7 @@ static void on_work(uv_work_t *work)
     struct usage *usage = CONTAINER_OF(work, struct usage, work);
 
     measure(&roots, &usage->placed, usage->user, &usage->next, &usage->err);
+    host_state_read(usage->data_directory, &usage->next_state);
 }
 
 /* Lets the latest measurement count for the capacity if a regular one is due. */
@@ -177,6 +191,7 @@ static void count(struct usage *usage)
 static void take_over(struct usage *usage)
 {
     strlist_done(&usage->placed);
+    usage->state = usage->next_state;
     if (usage->next.taken_ms == 0)
         return;
     measurement_done(&usage->before);
@@ -238,6 +253,7 @@ struct usage *usage_new(struct worker *worker)
     struct usage *usage = NEW0(struct usage);
 
     usage->worker = worker;
+    usage->data_directory = xstrdup(worker->config->data_dir);
     usage->user = worker->config->systemd_user;
     usage->due = true;
     agent_each(worker->agent, add_placed, usage);
@@ -259,6 +275,7 @@ static void on_timer_closed(uv_handle_t *handle)
 
     measurement_done(&usage->before);
     measurement_done(&usage->now);
+    free(usage->data_directory);
     free(usage);
     closed(closed_data);
 }

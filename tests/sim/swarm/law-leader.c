@@ -64,8 +64,30 @@ static void add_items(struct strlist *lines, const char *path, const char *const
     json_decref(reply);
 }
 
+/* Time alone begins the problems that are left out here, or ends them. */
+static void add_problems(struct strlist *lines)
+{
+    json_t *reply = swarm_get("problems");
+    _cleanup_(strlist_done) struct strlist own = {0};
+    const json_t *item;
+    size_t i;
+
+    json_array_foreach (json_object_get(reply, "problems"), i, item) {
+        const char *unit = swarm_text(item, "unit"), *kind = swarm_text(item, "kind");
+
+        if (unit[0] != '\0' && swarm_app_of(unit)->kind != APP_TIMED && !streq(kind, "unit-waiting"))
+            strlist_take(&own, xasprintf("%s has the problem %s since %" JSON_INTEGER_FORMAT, unit, kind,
+                                         json_integer_value(json_object_get(item, "since"))));
+    }
+    strlist_sort(&own);
+    for (i = 0; i < own.count; i++)
+        strlist_add(lines, own.items[i]);
+    json_decref(reply);
+}
+
 static void describe(struct strlist *lines)
 {
+    add_problems(lines);
     add_items(lines, "rollouts", (const char *[]){"name", "state", "hash", "message"});
     add_items(lines, "units", (const char *[]){"name", "desiredState", "hash", "machineID"});
     for (unsigned i = 0; i < swarm.host_count; i++)

@@ -663,6 +663,18 @@ static void test_no_leader(void **state)
     check_row(wire, &read, V1);
 }
 
+/* An empty list would say that all is well. */
+static void test_no_leader_is_a_problem(void **state)
+{
+    static const struct row row = {
+        "ours", "GET @/problems", 200,
+        "~\"kind\":\"no-leader\",\"machineID\":\"\",\"reason\":\"it is being elected\""};
+    struct wire *wire = *state;
+
+    wire_connect(wire, false);
+    check_row(wire, &row, V1);
+}
+
 /* A leader that refuses is asked again for a while; then its reason is the answer. */
 static void test_leader_refuses(void **state)
 {
@@ -934,6 +946,7 @@ int main(void)
         WIRE_TEST(test_web_pages_change_nothing),
         WIRE_TEST(test_no_cluster),
         WIRE_TEST(test_no_leader),
+        WIRE_TEST(test_no_leader_is_a_problem),
         WIRE_TEST(test_leader_refuses),
         WIRE_TEST(test_outcome_is_lost),
         WIRE_TEST(test_leader_talks_nonsense),

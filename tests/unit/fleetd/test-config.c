@@ -428,7 +428,7 @@ static void test_all_keys(void **state)
          "disable_engine=True\nunits_directory=/run/x/\nsystemd_user=yes\nagent_ttl=1m30s\ndata_dir=/d\n"
          "cluster_listen=0.0.0.0:1\ncluster_address=host-1.example:2\nbootstrap=on\n"
          "join=a:1, [fe80::1]:2 ,c.d:3\njoin_token_file=/t\nvoters=7\napi_listen=[::]:49153\n"
-         "api_http_listen=127.0.0.1\napi_http_role=operator\n"
+         "api_http_listen=127.0.0.1\napi_http_role=operator\nmetrics_listen=::\n"
          "dns_listen= 10.0.0.1:53 , [::1]:7353\n"
          "api_socket=\napi_socket_group=\ninsecure=1\ndrain_on_shutdown=no\nfeature_level=0\n"
          "memory=1536M\nreserved_memory=0\ncpus=2.5\n",
@@ -461,6 +461,7 @@ static void test_all_keys(void **state)
     assert_string_equal(config.api_listen, "[::]:49153");
     assert_string_equal(config.api_http_listen, "127.0.0.1:49153");
     assert_int_equal(config.api_http_role, PKI_ROLE_OPERATOR);
+    assert_string_equal(config.metrics_listen, "[::]:7391");
     assert_string_equal(config.dns_listen, "10.0.0.1:53,[::1]:7353");
     assert_string_equal(config.api_socket, "");
     assert_string_equal(config.api_socket_group, "");
@@ -662,6 +663,7 @@ static void test_every_key_there_and_back(void **state)
         {"api_listen", "[::1]:1"},
         {"api_http_listen", "[::1]:1"},
         {"api_http_role", "admin"},
+        {"metrics_listen", "[::1]:1"},
         {"dns_listen", "127.0.0.1:7353,[::1]:53"},
         {"api_socket", "/s"},
         {"api_socket_group", "wheel"},

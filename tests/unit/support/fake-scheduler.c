@@ -391,3 +391,53 @@ char *scheduler_move_obstacle(const struct scheduler *scheduler)
 {
     return scheduler->obstacle != NULL ? xstrdup(scheduler->obstacle) : NULL;
 }
+
+/* ---- problems ---- */
+
+const struct problem *scheduler_problems(const struct scheduler *scheduler, enum problem_kind kind)
+{
+    return scheduler->problems[kind];
+}
+
+size_t scheduler_problem_count(const struct scheduler *scheduler, enum problem_kind kind)
+{
+    size_t count = 0;
+
+    for (const struct problem *problem = scheduler->problems[kind]; problem != NULL; problem = problem->next)
+        count++;
+    return count;
+}
+
+size_t scheduler_affected_units(const struct scheduler *scheduler, const struct problem *problem, size_t max,
+                                struct strlist *names)
+{
+    if (scheduler->affected != NULL && problem->unit[0] == '\0')
+        strlist_add(names, scheduler->affected);
+    return names->count;
+}
+
+bool scheduler_is_settled(const struct scheduler *scheduler)
+{
+    return true;
+}
+
+bool scheduler_expects_machines(const struct scheduler *scheduler)
+{
+    return scheduler->expected != NULL;
+}
+
+bool scheduler_is_gathering(const struct scheduler *scheduler, uint64_t now_ms)
+{
+    return scheduler->expected != NULL;
+}
+
+size_t scheduler_voter_count(const struct scheduler *scheduler, size_t *ret_away)
+{
+    *ret_away = scheduler_problem_count(scheduler, PROBLEM_VOTER_AWAY);
+    return 3;
+}
+
+bool scheduler_reboot_required(const struct scheduler *scheduler, const char *machine_id)
+{
+    return false;
+}

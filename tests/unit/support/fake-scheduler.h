@@ -2,6 +2,7 @@
 /* A fake scheduler for tests of the API: it answers what the test has told it to. */
 #pragma once
 
+#include "fleetd/scheduler/problems/problems.h"
 #include "fleetd/scheduler/scheduler.h"
 
 #define FAKE_ITEMS_MAX 64
@@ -41,6 +42,8 @@ struct scheduler {
     struct registry_run global_run; /* The last run of every global unit on this machine. */
     struct plan_pending queue[4];   /* Jobs that wait. */
     size_t queue_count;
+    const struct problem *problems[PROBLEM_KIND_COUNT]; /* A list for each kind. */
+    const char *affected; /* A unit that suffers from each problem of a machine. */
 };
 
 void fake_scheduler_report(struct scheduler *scheduler, const char *unit, const char *machine_id,

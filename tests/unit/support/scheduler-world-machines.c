@@ -104,6 +104,7 @@ Fleet__UnitReport *report_new(const struct item *item, bool gone, uint64_t share
     report->run = item->run;
     report->asked = item->asked;
     report->launched = item->launched;
+    report->restarts = item->restarts;
     report->gone = gone;
     if (item->run != 0 && streq(item->active, "activating")) {
         report->present_run = NEW0(Fleet__Run);

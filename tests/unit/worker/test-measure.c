@@ -20,6 +20,7 @@
 #include "base/str.h"
 #include "fleetd/worker/usage/capacity.h"
 #include "fleetd/worker/usage/cpu_rate.h"
+#include "fleetd/worker/usage/host_state.h"
 #include "fleetd/worker/usage/measure.h"
 
 #define MIB ((uint64_t)1024 * 1024)
@@ -324,6 +325,16 @@ static void test_small_changes_are_not_told(void **state)
     assert_true(capacity_matters(&told, &now));
 }
 
+static void test_when_a_disk_is_low(void **state)
+{
+    assert_true(host_state_disk_is_low(false, 63 * MIB, 256 * MIB));
+    assert_false(host_state_disk_is_low(false, 70 * MIB, 256 * MIB));
+    assert_true(host_state_disk_is_low(true, 70 * MIB, 256 * MIB));
+    assert_false(host_state_disk_is_low(true, 80 * MIB, 256 * MIB));
+    assert_true(host_state_disk_is_low(false, 400 * MIB, 10000 * MIB));
+    assert_false(host_state_disk_is_low(false, 2000 * MIB, 1000000 * MIB));
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
@@ -333,6 +344,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_units_of_a_users_manager, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_host_without_the_tree, setup, teardown),
         cmocka_unit_test(test_cpu_rates),
+        cmocka_unit_test(test_when_a_disk_is_low),
         cmocka_unit_test(test_a_short_peak_does_not_count),
         cmocka_unit_test(test_the_configuration_wins),
         cmocka_unit_test(test_small_changes_are_not_told),

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Counts what the cluster's units do, from the lists of the API. The caller owns the results. */
+#pragma once
+
+#include "fleetctl/overview/facts.h"
+
+/* {"running": 6, "starting": 0, ...}. Templates run nowhere, and are not counted. */
+json_t *overview_count_units(const struct overview *o);
+
+/* [{"name": "web@.service", "wanted": 4, "active": 2}, ...]: the templates with started instances or with
+ * replicas, but not those of jobs. */
+json_t *overview_count_instances(const struct overview *o);
+
+/* Whether the item of GET /units is a job (RunOnce=yes). */
+bool overview_is_job(const json_t *unit);
+/* Whether that item is to be on a machine, and has none. */
+bool overview_lacks_machine(const json_t *unit);

@@ -1,0 +1,363 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/overview/overview.h"
+
+#include "base/alloc.h"
+#include "fleetctl/changes/cluster_units.h"
+#include "fleetctl/output/listing.h"
+#include "fleetctl/overview/activity.h"
+#include "fleetctl/overview/problems.h"
+
+#define ROWS_MAX        10  /* For one list. */
+#define RESTART_SHOWN_S 600 /* How long a restart by Restart= is listed. */
+
+static json_int_t number_of(const json_t *object, const char *key)
+{
+    return json_integer_value(json_object_get(object, key));
+}
+
+/* Returns "host1, host2 and 3 more". */
+static char *join(const struct strlist *names)
+{
+    struct strbuf text = {0};
+
+    for (size_t i = 0; i < names->count && i < ROWS_MAX; i++)
+        strbuf_addf(&text, "%s%s", i > 0 ? ", " : "", names->items[i]);
+    if (names->count > ROWS_MAX)
+        strbuf_addf(&text, " and %zu more", names->count - ROWS_MAX);
+    return strbuf_take(&text);
+}
+
+static void print_rows(const char *label, const struct strlist *rows, size_t max)
+{
+    for (size_t i = 0; i < rows->count && i < max; i++)
+        print_line("%11s%c %s", i == 0 ? label : "", i == 0 ? ':' : ' ', rows->items[i]);
+    if (rows->count > max)
+        print_line("%13sand %zu more", "", rows->count - max);
+}
+
+/* ---- machines, voters ---- */
+
+/* Whether the machine has or runs a unit that a drain moves. */
+static bool has_movable_units(const struct overview *o, const char *machine_id)
+{
+    const json_t *item;
+    size_t i;
+
+    json_array_foreach (o->units, i, item)
+        if (streq(ctl_api_text(item, "machineID"), machine_id) &&
+            !streq(ctl_api_text(item, "desiredState"), "inactive"))
+            return true;
+    json_array_foreach (o->states, i, item)
+        if (streq(ctl_api_text(item, "machineID"), machine_id) &&
+            streq(ctl_api_text(item, "systemdActiveState"), "active") &&
+            !cluster_units_is_global(json_object_get(o->by_name, ctl_api_text(item, "name"))))
+            return true;
+    return false;
+}
+
+/* Whether 'word' is the machine's state or availability. The API has no word for a finished drain. */
+static bool machine_is(const struct overview *o, const json_t *machine, const char *word)
+{
+    const char *availability = ctl_api_text(machine, "availability");
+
+    if (streq(availability, "draining") && (streq(word, "draining") || streq(word, "drained")))
+        return has_movable_units(o, ctl_api_text(machine, "id")) == streq(word, "draining");
+    return streq(ctl_api_text(machine, "state"), word) || streq(availability, word);
+}
+
+static const char *const machine_words[] = {"lost",    "missing",  "hung",     "suspected", "stopped",
+                                            "joining", "cordoned", "draining", "drained"};
+
+static void find_machines(const struct overview *o, const char *word, struct strlist *names)
+{
+    const json_t *machine;
+    size_t i;
+
+    json_array_foreach (o->machines, i, machine)
+        if (machine_is(o, machine, word))
+            strlist_add(names, ctl_api_text(machine, "hostname"));
+}
+
+/* "5, 2 lost (host2, host3), 1 drained (host4)" */
+static void print_machines(const struct overview *o)
+{
+    _cleanup_(strbuf_done) struct strbuf line = {0};
+
+    strbuf_addf(&line, "%zu", json_array_size(o->machines));
+    for (size_t i = 0; i < ARRAY_SIZE(machine_words); i++) {
+        _cleanup_(strlist_done) struct strlist names = {0};
+        _cleanup_(freep) char *joined = NULL;
+
+        find_machines(o, machine_words[i], &names);
+        joined = join(&names);
+        if (names.count > 0)
+            strbuf_addf(&line, ", %zu %s (%s)", names.count, machine_words[i], joined);
+    }
+    print_line("   Machines: %s", line.text);
+}
+
+static json_t *machines_json(const struct overview *o)
+{
+    json_t *json = json_pack("{s:I}", "total", (json_int_t)json_array_size(o->machines));
+
+    for (size_t i = 0; i < ARRAY_SIZE(machine_words); i++) {
+        _cleanup_(strlist_done) struct strlist names = {0};
+
+        find_machines(o, machine_words[i], &names);
+        json_object_set_new(json, machine_words[i], json_integer((json_int_t)names.count));
+    }
+    return json;
+}
+
+struct voters {
+    size_t count;
+    const char *leader; /* "": none. */
+    struct strlist silent;
+};
+
+static void voters_done(struct voters *voters)
+{
+    strlist_done(&voters->silent);
+}
+
+static struct voters find_voters(const struct overview *o)
+{
+    struct voters voters = {.leader = ""};
+    const json_t *member;
+    size_t i;
+
+    json_array_foreach (json_object_get(o->members, "members"), i, member) {
+        const char *state = ctl_api_text(member, "state"), *hostname = ctl_api_text(member, "hostname");
+
+        if (json_is_true(json_object_get(member, "leader")))
+            voters.leader = hostname;
+        if (!streq(ctl_api_text(member, "role"), "voter"))
+            continue;
+        voters.count++;
+        if (state[0] != '\0' && !streq(state, "ready"))
+            strlist_add(&voters.silent, hostname);
+    }
+    return voters;
+}
+
+/* "3 (survives the loss of 1), leader: host1". Unreachable voters count as lost already. */
+static void print_voters(const struct ctl *ctl, const struct overview *o)
+{
+    _cleanup_(voters_done) struct voters voters = find_voters(o);
+    _cleanup_(freep) char *silent = join(&voters.silent);
+    _cleanup_(strbuf_done) struct strbuf line = {0};
+    const size_t quorum = voters.count / 2 + 1, present = voters.count - voters.silent.count;
+
+    strbuf_addf(&line, "%zu", voters.count);
+    if (!ctl->stale && present > quorum)
+        strbuf_addf(&line, " (survives the loss of %zu)", present - quorum);
+    else if (!ctl->stale)
+        strbuf_add(&line, " (cannot survive the loss of a voter)");
+    strbuf_addf(&line, ", leader: %s", voters.leader[0] != '\0' ? voters.leader : "none");
+    if (voters.silent.count > 0)
+        strbuf_addf(&line, ", unreachable: %s", silent);
+    print_line("     Voters: %s", line.text);
+}
+
+/* ---- units ---- */
+
+/* "6 running, 3 waiting" */
+static void print_unit_counts(const struct overview *o)
+{
+    _cleanup_(json_decrefp) json_t *counts = overview_count_units(o);
+    _cleanup_(strbuf_done) struct strbuf line = {0};
+    const json_t *count;
+    const char *word;
+
+    json_object_foreach (counts, word, count)
+        if (json_integer_value(count) > 0)
+            strbuf_addf(&line, "%s%" JSON_INTEGER_FORMAT " %s", line.size > 0 ? ", " : "",
+                        json_integer_value(count), word);
+    print_line("      Units: %s", line.size > 0 ? line.text : "none");
+}
+
+static void print_templates(const struct overview *o)
+{
+    _cleanup_(json_decrefp) json_t *templates = overview_count_instances(o);
+    _cleanup_(strlist_done) struct strlist rows = {0};
+    const json_t *item;
+    size_t i;
+
+    json_array_foreach (templates, i, item)
+        strlist_take(&rows, xasprintf("%s: %" JSON_INTEGER_FORMAT " of %" JSON_INTEGER_FORMAT " active",
+                                      ctl_api_text(item, "name"), number_of(item, "active"),
+                                      number_of(item, "wanted")));
+    print_rows("Templates", &rows, SIZE_MAX);
+}
+
+/* The units that systemd has restarted recently. */
+static json_t *restarted_json(const struct overview *o)
+{
+    json_t *list = json_array();
+    const json_t *state;
+    size_t i;
+
+    json_array_foreach (o->states, i, state) {
+        const char *id = ctl_api_text(state, "machineID");
+        json_t *ago = json_object_get(state, "restartedSecondsAgo");
+
+        if (json_is_integer(ago) && json_integer_value(ago) <= RESTART_SHOWN_S)
+            json_array_append_new(list,
+                                  json_pack("{s:s,s:s,s:s,s:I,s:O}", "unit", ctl_api_text(state, "name"),
+                                            "machineID", id, "hostname", overview_hostname(o, id), "restarts",
+                                            number_of(state, "restarts"), "restartedSecondsAgo", ago));
+    }
+    return list;
+}
+
+static void print_restarted(const struct overview *o)
+{
+    _cleanup_(json_decrefp) json_t *list = restarted_json(o);
+    _cleanup_(strlist_done) struct strlist rows = {0};
+    const json_t *item;
+    size_t i;
+
+    json_array_foreach (list, i, item)
+        strlist_take(
+            &rows,
+            xasprintf("%s on %s, %" JSON_INTEGER_FORMAT " time%s, last %" JSON_INTEGER_FORMAT "s ago",
+                      ctl_api_text(item, "unit"), ctl_api_text(item, "hostname"), number_of(item, "restarts"),
+                      number_of(item, "restarts") == 1 ? "" : "s", number_of(item, "restartedSecondsAgo")));
+    print_rows("Restarted", &rows, ROWS_MAX);
+}
+
+/* The units that wait for their Needs=, and those without a machine that no problem names. */
+static void print_waiting(const struct overview *o)
+{
+    _cleanup_(json_decrefp) json_t *troubled = json_object();
+    _cleanup_(strlist_done) struct strlist rows = {0};
+    const json_t *item;
+    size_t i;
+
+    json_array_foreach (json_object_get(o->problems, "problems"), i, item)
+        json_object_set_new(troubled, ctl_api_text(item, "unit"), json_true());
+    json_array_foreach (o->units, i, item) {
+        const char *name = ctl_api_text(item, "name"), *reason = ctl_api_text(item, "reason");
+
+        if (json_object_get(item, "need") != NULL)
+            strlist_take(&rows,
+                         xasprintf("%s is %s", name, ctl_api_text(json_object_get(item, "need"), "reason")));
+        else if (json_object_get(troubled, name) == NULL && overview_lacks_machine(item))
+            strlist_take(&rows,
+                         xasprintf("%s has no machine%s%s", name, reason[0] != '\0' ? ": " : "", reason));
+    }
+    print_rows("Waiting", &rows, ROWS_MAX);
+}
+
+static void print_in_progress(const struct overview *o)
+{
+    _cleanup_(strlist_done) struct strlist rows = {0};
+    const char *doing = ctl_api_text(o->members, "doing");
+    const json_t *state;
+    size_t i;
+
+    json_array_foreach (o->states, i, state) {
+        const char *active = ctl_api_text(state, "systemdActiveState");
+
+        if (streq(active, "activating") || streq(active, "deactivating") || streq(active, "reloading"))
+            strlist_take(&rows, xasprintf("%s is %s on %s", ctl_api_text(state, "name"), active,
+                                          overview_hostname(o, ctl_api_text(state, "machineID"))));
+    }
+    if (doing[0] != '\0')
+        strlist_take(&rows, xasprintf("voters: %s", doing));
+    print_rows("In progress", &rows, ROWS_MAX);
+}
+
+/* ---- rollouts ---- */
+
+static char *rollout_text(const json_t *rollout)
+{
+    const char *state = ctl_api_text(rollout, "state"), *waits = ctl_api_text(rollout, "waitsFor"),
+               *why = waits[0] != '\0' ? waits : ctl_api_text(rollout, "reason");
+    const json_t *healthy = json_object_get(rollout, "healthyInstances"),
+                 *all = json_object_get(rollout, "instances");
+    const json_int_t revision = json_integer_value(json_object_get(rollout, "revision"));
+    struct strbuf line = {0};
+
+    strbuf_addf(&line, "%s: revision %" JSON_INTEGER_FORMAT " is %s", ctl_api_text(rollout, "name"), revision,
+                state);
+    if (json_is_integer(all))
+        strbuf_addf(&line, ", %" JSON_INTEGER_FORMAT " of %" JSON_INTEGER_FORMAT " %s",
+                    json_integer_value(healthy), json_integer_value(all),
+                    revision > 1 ? "updated and healthy" : "healthy");
+    if (why[0] != '\0')
+        strbuf_addf(&line, ": %s", why);
+    return strbuf_take(&line);
+}
+
+/* An older fleetd has no rollouts. */
+static void print_rollouts(struct ctl *ctl)
+{
+    _cleanup_(strlist_done) struct strlist rows = {0};
+    _cleanup_(json_decrefp) json_t *list = NULL;
+    const json_t *rollout;
+    size_t i;
+
+    if (ctl_read_all(ctl, "rollouts", "rollouts", true, &list, NULL) < 0)
+        return;
+    json_array_foreach (list, i, rollout) {
+        const char *state = ctl_api_text(rollout, "state");
+
+        if (streq(state, "running") || streq(state, "paused"))
+            strlist_take(&rows, rollout_text(rollout));
+    }
+    print_rows("Rollouts", &rows, ROWS_MAX);
+}
+
+/* ---- the whole ---- */
+
+static void print_lists(struct ctl *ctl, const struct overview *o)
+{
+    print_machines(o);
+    print_voters(ctl, o);
+    print_unit_counts(o);
+    print_templates(o);
+    print_restarted(o);
+    print_waiting(o);
+    print_in_progress(o);
+    print_rollouts(ctl);
+}
+
+static void print_as_json(const struct ctl *ctl, const struct overview *o)
+{
+    _cleanup_(json_decrefp) json_t *json = json_copy(o->problems);
+    _cleanup_(voters_done) struct voters voters = find_voters(o);
+
+    json_object_set_new(json, "leader", json_string(voters.leader));
+    json_object_set_new(json, "machines", machines_json(o));
+    json_object_set_new(json, "voters",
+                        json_pack("{s:I,s:I}", "total", (json_int_t)voters.count, "unreachable",
+                                  (json_int_t)voters.silent.count));
+    json_object_set_new(json, "units", overview_count_units(o));
+    json_object_set_new(json, "templates", overview_count_instances(o));
+    json_object_set_new(json, "restarted", restarted_json(o));
+    listing_print_json(ctl, json);
+}
+
+int overview_print(struct ctl *ctl)
+{
+    _cleanup_(overview_done) struct overview o = {0};
+    struct err err = {0};
+    int r = overview_read_problems(ctl, &o, &err);
+
+    if (r < 0)
+        return ctl_fail(&err, r, "Error retrieving the cluster status");
+    /* If the lists cannot be read, as on a host without a copy of the data, the problems say why. */
+    r = overview_read_lists(ctl, &o, &err);
+    if (ctl->options.output != OUTPUT_TEXT) {
+        print_as_json(ctl, &o);
+    } else {
+        overview_print_state(&o);
+        if (r == 0)
+            print_lists(ctl, &o);
+        overview_print_problems(&o);
+    }
+    return r < 0 ? ctl_fail(&err, r, "Error retrieving the machines and units") : CTL_EXIT_DONE;
+}

@@ -1,0 +1,123 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/overview/problems.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/times.h"
+#include "fleetctl/output/output.h"
+#include "fleetctl/output/timestamp.h"
+#include "fleetctl/overview/older_leader.h"
+#include "protocol/api_reasons.h"
+
+#define SUMMARIES_MAX 3u
+
+static size_t count_of(const json_t *object, const char *key)
+{
+    const json_int_t count = json_integer_value(json_object_get(object, key));
+
+    return count > 0 ? (size_t)count : 0;
+}
+
+static const json_t *list_of(const struct overview *o)
+{
+    return json_object_get(o->problems, "problems");
+}
+
+/* Whether the leader, or this host, is too old to have the route. */
+static bool is_older(const struct ctl *ctl, int r)
+{
+    return r == -ENOENT || (r == -EAGAIN && streq(ctl_api_reason(ctl->api), API_REASON_NO_LEADER));
+}
+
+int overview_read_problems(struct ctl *ctl, struct overview *o, struct err *err)
+{
+    struct err first = {0};
+    int r = ctl_api_call(ctl->api, "GET", "problems", NULL, 0, &o->problems, &first);
+
+    if (is_older(ctl, r))
+        return older_leader_find_problems(ctl, o, err);
+    if (r < 0)
+        return err_set(err, r, "%s", err_text(&first, r));
+    if (!json_is_array(list_of(o)) || ctl_api_text(o->problems, "state")[0] == '\0')
+        return err_set(err, -EBADMSG, "fleetd's response to GET /fleet/v1/problems has no list of problems");
+    ctl->stale = streq(ctl_api_text(json_array_get(list_of(o), 0), "kind"), "no-leader");
+    return 0;
+}
+
+bool overview_is_running(const struct overview *o)
+{
+    return streq(ctl_api_text(o->problems, "state"), "running");
+}
+
+char *overview_summary(const struct overview *o)
+{
+    const size_t all = count_of(o->problems, "errors") + count_of(o->problems, "warnings");
+    struct strbuf text = {0};
+    size_t shown = 0;
+
+    for (; shown < json_array_size(list_of(o)) && shown < SUMMARIES_MAX; shown++)
+        strbuf_addf(&text, "%s%s", shown > 0 ? ", " : "",
+                    ctl_api_text(json_array_get(list_of(o), shown), "summary"));
+    if (all > shown)
+        strbuf_addf(&text, " and %zu more", all - shown);
+    return strbuf_take(&text);
+}
+
+void overview_print_state(const struct overview *o)
+{
+    _cleanup_(freep) char *summary = overview_summary(o);
+    const size_t warnings = count_of(o->problems, "warnings");
+
+    print_line("%s cluster", overview_is_running(o) ? "●" : "×");
+    if (!overview_is_running(o))
+        print_line("      State: %s (%s)", ctl_api_text(o->problems, "state"), summary);
+    else if (warnings > 0)
+        print_line("      State: running (%zu warning%s)", warnings, warnings == 1 ? "" : "s");
+    else
+        print_line("      State: running");
+}
+
+static void print_affected(const json_t *problem)
+{
+    const json_t *names = json_object_get(problem, "affectedUnits"), *name;
+    _cleanup_(strbuf_done) struct strbuf line = {0};
+    size_t i;
+
+    json_array_foreach (names, i, name)
+        if (json_is_string(name))
+            strbuf_addf(&line, "%s%s", i > 0 ? ", " : "", json_string_value(name));
+    if (line.size > 0 && count_of(problem, "affectedCount") > json_array_size(names))
+        strbuf_addf(&line, " and %zu more", count_of(problem, "affectedCount") - json_array_size(names));
+    if (line.size > 0)
+        print_line("%13saffected units: %s", "", line.text);
+}
+
+static void print_problem(const json_t *problem)
+{
+    const char *hostname = ctl_api_text(problem, "hostname");
+    const bool on_machine = ctl_api_text(problem, "unit")[0] != '\0' && hostname[0] != '\0';
+    const uint64_t since_ms = count_of(problem, "since"), now = wall_ms();
+    _cleanup_(freep) char *span = moment_span(now > since_ms ? (now - since_ms) / 1000 : 0);
+
+    print_line("%11s: %s%s%s: %s", streq(ctl_api_text(problem, "severity"), "error") ? "Error" : "Warning",
+               ctl_api_text(problem, "summary"), on_machine ? " on " : "", on_machine ? hostname : "",
+               ctl_api_text(problem, "reason"));
+    print_affected(problem);
+    print_line("%13s%s%s%s; try: %s", "", ctl_api_text(problem, "kind"), since_ms > 0 ? " for " : "",
+               since_ms > 0 ? span : "", ctl_api_text(problem, "advice"));
+}
+
+void overview_print_problems(const struct overview *o)
+{
+    const json_t *problem;
+    size_t i;
+
+    json_array_foreach (list_of(o), i, problem)
+        print_problem(problem);
+    if (count_of(o->problems, "leftOut") > 0)
+        print_line("%13sand %zu more problems", "", count_of(o->problems, "leftOut"));
+}

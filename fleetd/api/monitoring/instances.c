@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/api/monitoring/instances.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "units/name.h"
+
+/* The units are sorted by name, so the templates of one prefix, which differ in their types, are the last
+ * rows. */
+static struct instance_count *row_of(struct instance_counts *counts, const char *unit)
+{
+    char *name = unit_name_is_instance(unit) ? unit_name_template(unit) : xstrdup(unit);
+    const char *at = strchr(name, '@');
+
+    for (size_t i = counts->count;
+         at != NULL && i-- > 0 && strncmp(counts->items[i].name, name, (size_t)(at - name) + 1) == 0;)
+        if (streq(counts->items[i].name, name)) {
+            free(name);
+            return &counts->items[i];
+        }
+    GROW(counts->items, counts->capacity, counts->count + 1);
+    counts->items[counts->count] = (struct instance_count){.name = name};
+    return &counts->items[counts->count++];
+}
+
+/* The last reports of a missing machine are outdated. */
+static bool is_active_on(const struct scheduler *scheduler, const struct registry_unit *unit,
+                         const char *machine_id)
+{
+    const struct scheduler_report *report = scheduler_report(scheduler, machine_id, unit->name);
+
+    if (report == NULL || scheduler_machine_state(scheduler, machine_id) == MACHINE_MISSING)
+        return false;
+    return streq(report->active_state, "active") || streq(report->active_state, "reloading") ||
+           (unit->requirements->job.ends && streq(report->active_state, "inactive") &&
+            streq(report->result, "done"));
+}
+
+/* During a move or an update, the old copy may be the active one. */
+static bool is_active(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    if (is_active_on(scheduler, unit, unit->target))
+        return true;
+    for (const struct registry_copy *copy = registry_first_previous(unit); copy != NULL;
+         copy = registry_next_copy(copy))
+        if (is_active_on(scheduler, unit, copy->machine_id))
+            return true;
+    return false;
+}
+
+static void count_global(const struct registry *registry, const struct scheduler *scheduler,
+                         const struct registry_unit *unit, struct instance_count *row)
+{
+    size_t count;
+    const struct registry_machine *const *machines = registry_machines(registry, &count);
+
+    for (size_t i = 0; i < count; i++) {
+        const struct scheduler_report *report = scheduler_report(scheduler, machines[i]->id, unit->name);
+
+        if (scheduler_machine_state(scheduler, machines[i]->id) == MACHINE_LOST ||
+            (report != NULL && report->skipped[0] != '\0') ||
+            !scheduler_machine_wants(scheduler, machines[i]->id, unit))
+            continue;
+        row->wanted++;
+        row->active += is_active_on(scheduler, unit, machines[i]->id);
+    }
+}
+
+void instance_counts_make(const struct registry *registry, const struct scheduler *scheduler,
+                          struct instance_counts *ret)
+{
+    size_t count;
+    const struct registry_unit *const *units = registry_units(registry, &count);
+
+    for (size_t i = 0; i < count; i++) {
+        struct instance_count *row =
+            units[i]->requirements->job.run_once ? NULL : row_of(ret, units[i]->name);
+
+        if (row == NULL || units[i]->desired != UNIT_STATE_LAUNCHED)
+            continue;
+        if (units[i]->requirements->global) {
+            count_global(registry, scheduler, units[i], row);
+        } else {
+            row->wanted++;
+            row->active += is_active(scheduler, units[i]);
+        }
+    }
+}
+
+void instance_counts_done(struct instance_counts *counts)
+{
+    for (size_t i = 0; i < counts->count; i++)
+        free(counts->items[i].name);
+    free(counts->items);
+    *counts = (struct instance_counts){0};
+}

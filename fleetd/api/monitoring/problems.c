@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/api/monitoring/problems.h"
+
+#include "base/cleanup.h"
+#include "fleetd/api/routes.h"
+#include "fleetd/http/json.h"
+#include "fleetd/scheduler/problems/problems.h"
+#include "protocol/limits.h"
+
+#define AFFECTED_NAMED_MAX 10u
+#define LIST_BYTES_MAX     (API_BODY_MAX / 6) /* The escape of a character may take six bytes. */
+
+struct problem_list {
+    json_t *items;
+    size_t bytes, errors, warnings;
+    bool settled;
+};
+
+static void set_text(json_t *json, const char *key, const char *text)
+{
+    json_object_set_new(json, key, http_json_text(text));
+}
+
+/* All members are always there. */
+static json_t *problem_json(const struct problem *problem, const char *hostname)
+{
+    const struct problem_kind_row *row = problem_kind_row(problem->kind);
+    _cleanup_(freep) char *summary =
+        problem_kind_summary(problem->kind, problem->unit[0] != '\0' ? problem->unit : hostname);
+    json_t *json = json_object();
+
+    set_text(json, "kind", row->name);
+    set_text(json, "severity", severity_to_string(row->severity));
+    set_text(json, "unit", problem->unit);
+    set_text(json, "machineID", problem->machine_id);
+    set_text(json, "hostname", hostname);
+    http_json_set_count(json, "since", problem->since_wall_ms);
+    set_text(json, "summary", summary);
+    set_text(json, "reason", problem->reason);
+    set_text(json, "advice", problem->advice);
+    http_json_set_count(json, "affectedCount", 0);
+    json_object_set_new(json, "affectedUnits", json_array());
+    return json;
+}
+
+static void add_problem(const struct api_request *request, const struct problem *problem,
+                        struct problem_list *list)
+{
+    const struct registry_machine *machine = registry_machine(api_registry(request), problem->machine_id);
+    json_t *json = problem_json(problem, machine != NULL ? machine->hostname : problem->machine_id);
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    http_json_set_count(
+        json, "affectedCount",
+        scheduler_affected_units(api_scheduler(request), problem, AFFECTED_NAMED_MAX, &names));
+    strlist_sort(&names);
+    for (size_t i = 0; i < names.count; i++)
+        json_array_append_new(json_object_get(json, "affectedUnits"), http_json_text(names.items[i]));
+    list->bytes += http_json_size(json);
+    json_array_append_new(list->items, json);
+}
+
+static json_t *list_json(const struct problem_list *list)
+{
+    json_t *json = json_object();
+
+    set_text(json, "state", list->errors > 0 ? "degraded" : "running");
+    json_object_set_new(json, "settled", json_boolean(list->settled));
+    http_json_set_count(json, "errors", list->errors);
+    http_json_set_count(json, "warnings", list->warnings);
+    http_json_set_count(json, "leftOut", list->errors + list->warnings - json_array_size(list->items));
+    json_object_set_new(json, "problems", list->items);
+    return json;
+}
+
+json_t *api_problems_without_leader(const char *why, uint64_t since_wall_ms)
+{
+    _cleanup_(freep) char *advice = problem_kind_advice(PROBLEM_NO_LEADER, "");
+    const struct problem problem = {.kind = PROBLEM_NO_LEADER,
+                                    .unit = "",
+                                    .machine_id = "",
+                                    .since_wall_ms = since_wall_ms,
+                                    .reason = (char *)why,
+                                    .advice = advice};
+    const struct problem_list list = {.items = json_array(), .errors = 1};
+
+    json_array_append_new(list.items, problem_json(&problem, ""));
+    return list_json(&list);
+}
+
+/* Reads no body. With a begin(), stale=yes does not apply: only the leader knows the problems. */
+void api_monitoring_begin(struct api_request *request, const Fleet__ApiRequest *message)
+{
+}
+
+void api_problems_get(struct api_request *request)
+{
+    const struct scheduler *scheduler = api_scheduler(request);
+    const struct api *api = request->api;
+    struct problem_list list = {0};
+
+    /* Below this level, a new leader knows only what the machines have told it. The asked host retries. */
+    if (registry_level(api_registry(request)) < FEATURE_LEVEL_EVENTS &&
+        scheduler_is_gathering(scheduler, api->backend.now_ms(api->data))) {
+        api_answer_no_leader(request, "the new leader has not heard from all machines yet");
+        return;
+    }
+    list.items = json_array();
+    list.settled = scheduler_is_settled(scheduler);
+    for (enum problem_kind kind = 0; kind < PROBLEM_KIND_COUNT; kind++) {
+        *(problem_kind_row(kind)->severity == SEVERITY_ERROR ? &list.errors : &list.warnings) +=
+            scheduler_problem_count(scheduler, kind);
+        for (const struct problem *problem = scheduler_problems(scheduler, kind);
+             problem != NULL && json_array_size(list.items) < API_PROBLEMS_MAX && list.bytes < LIST_BYTES_MAX;
+             problem = problem->next)
+            add_problem(request, problem, &list);
+    }
+    api_answer_json(request, list_json(&list));
+}

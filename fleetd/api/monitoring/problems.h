@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* GET /problems: what is wrong in the cluster now (fleetd/scheduler/problems/problems.h). */
+#pragma once
+
+#include <stdint.h>
+
+#include <jansson.h>
+
+#define API_PROBLEMS_MAX 1000u /* Further problems are only counted. */
+
+/* The response of a host that reaches no leader. The caller owns it. */
+json_t *api_problems_without_leader(const char *why, uint64_t since_wall_ms);

@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* GET /targets: the machines, or the instances of a service, for Prometheus' HTTP service discovery.
+ *
+ * Prometheus keeps its targets after an error, and drops those that a list lacks. So a list is complete, or
+ * it is an error: there are no pages, and lost machines stay in it. */
+#include <config.h>
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/api/routes.h"
+#include "fleetd/http/json.h"
+#include "fleetd/scheduler/problems/problems.h"
+#include "net/address.h"
+#include "protocol/limits.h"
+#include "protocol/metrics_port.h"
+
+/* A label's name has only letters, digits and underscores. */
+static void set_label(json_t *labels, const char *prefix, const char *key, const char *value)
+{
+    _cleanup_(freep) char *name = xasprintf("__meta_fleet_%s%s", prefix, key);
+
+    for (char *p = name; *p != '\0'; p++)
+        if (!isascii(*p) || !isalnum(*p))
+            *p = '_';
+    json_object_set_new(labels, name, http_json_text(value));
+}
+
+/* Returns the labels of the new target. */
+static json_t *add_target(json_t *list, const struct registry_machine *machine, const char *host,
+                          unsigned port)
+{
+    _cleanup_(freep) char *address = xasprintf(strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", host, port);
+    json_t *labels = json_object();
+
+    set_label(labels, "", "machine", machine->hostname);
+    set_label(labels, "", "machine_id", machine->id);
+    for (size_t i = 0; i < machine->label_count; i++)
+        set_label(labels, "metadata_", machine->labels[i].key, machine->labels[i].value);
+    json_array_append_new(list,
+                          json_pack("{s:[o],s:o}", "targets", http_json_text(address), "labels", labels));
+    return labels;
+}
+
+static void add_machines(const struct registry *registry, unsigned port, json_t *list)
+{
+    size_t count;
+    const struct registry_machine *const *machines = registry_machines(registry, &count);
+
+    for (size_t i = 0; i < count; i++) {
+        struct address address;
+
+        if (address_parse(machines[i]->cluster_address, &address, NULL) >= 0 && address.host[0] != '\0')
+            add_target(list, machines[i], address.host, port);
+        else
+            add_target(list, machines[i], machines[i]->public_ip, port);
+    }
+}
+
+static void add_instance(const struct registry *registry, const Fleet__ServiceInstance *instance,
+                         json_t *list)
+{
+    const struct registry_machine *machine = registry_machine(registry, instance->machine_id);
+    const struct registry_unit *unit = registry_unit(registry, instance->unit);
+
+    if (machine == NULL || unit == NULL || instance->n_addresses == 0)
+        return;
+    for (size_t i = 0; i < instance->n_ports; i++) {
+        const struct label_list *own = &unit->requirements->placement.labels;
+        json_t *labels;
+
+        if (instance->ports[i]->udp)
+            continue;
+        labels = add_target(list, machine, instance->addresses[0], instance->ports[i]->port);
+        set_label(labels, "", "unit", unit->name);
+        set_label(labels, "", "port_name", instance->ports[i]->name);
+        for (size_t j = 0; j < own->count; j++)
+            set_label(labels, "label_", own->items[j].key, own->items[j].value);
+    }
+}
+
+static void add_service(const struct api_request *request, const char *name, json_t *list)
+{
+    Fleet__ServiceRecord *record = scheduler_service(api_scheduler(request), name);
+
+    for (size_t i = 0; i < record->n_instances; i++)
+        add_instance(api_registry(request), record->instances[i], list);
+    for (size_t i = 0; i < record->n_leaving; i++)
+        add_instance(api_registry(request), record->leaving[i], list);
+    fleet__service_record__free_unpacked(record, NULL);
+}
+
+/* Returns 0 if the text is no port. */
+static unsigned parse_port(const char *text)
+{
+    char *end;
+    const unsigned long port = text[0] != '\0' ? strtoul(text, &end, 10) : METRICS_PORT_DEFAULT;
+
+    return text[0] == '\0' || (isdigit((unsigned char)text[0]) && *end == '\0' && port <= UINT16_MAX)
+               ? (unsigned)port
+               : 0;
+}
+
+void api_targets_get(struct api_request *request)
+{
+    const char *service = api_query(request, "service");
+    const unsigned port = parse_port(api_query(request, "port"));
+    _cleanup_(http_json_decrefp) json_t *list = json_array();
+    _cleanup_(freep) char *text = NULL;
+    size_t size;
+
+    if (port == 0 || (service[0] != '\0' && api_query_count(request, "port") > 0)) {
+        api_answer_error(request, 400,
+                         "port must be a number from 1 to 65535, and cannot be combined with service");
+        return;
+    }
+    if (service[0] != '\0' && scheduler_expects_machines(api_scheduler(request))) {
+        api_answer_no_leader(request, "the new leader has not heard from all machines yet");
+        return;
+    }
+    if (service[0] != '\0')
+        add_service(request, service, list);
+    else
+        add_machines(api_registry(request), port, list);
+    text = http_json_print(list, &size);
+    if (size > API_BODY_MAX)
+        api_answer_error(request, 500, "the list of targets is %zu bytes, the limit is %u", size,
+                         API_BODY_MAX);
+    else
+        api_answer(request, 200, CONTENT_TYPE_JSON, text, size);
+}

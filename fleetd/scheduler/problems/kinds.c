@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/problems/kinds.h"
+
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/str.h"
+
+static const struct problem_kind_row rows[PROBLEM_KIND_COUNT] = {
+    [PROBLEM_NO_LEADER] = {"no-leader", SEVERITY_ERROR, "no leader", "fleetctl list-members"},
+    [PROBLEM_MACHINE_LOST] = {"machine-lost", SEVERITY_ERROR, "%s is lost", "fleetctl remove-machine %s"},
+    [PROBLEM_MACHINE_MISSING] = {"machine-missing", SEVERITY_ERROR, "%s is missing",
+                                 "fleetctl confirm-lost %s"},
+    [PROBLEM_MACHINE_HUNG] = {"machine-hung", SEVERITY_ERROR, "%s does not answer",
+                              "fleetctl ssh %s systemctl status fleetd"},
+    [PROBLEM_SYSTEMD_UNREACHABLE] = {"systemd-unreachable", SEVERITY_ERROR, "systemd is unreachable on %s",
+                                     "fleetctl ssh %s journalctl -e -u fleetd"},
+    [PROBLEM_UNIT_FAILED] = {"unit-failed", SEVERITY_ERROR, "%s has failed", "fleetctl status %s"},
+    [PROBLEM_UNIT_FLAPPING] = {"unit-flapping", SEVERITY_ERROR, "%s keeps restarting", "fleetctl journal %s"},
+    [PROBLEM_UNIT_UNPLACED] = {"unit-unplaced", SEVERITY_ERROR, "%s has no machine", "fleetctl explain %s"},
+    [PROBLEM_RUN_FAILED] = {"run-failed", SEVERITY_ERROR, "the last run of %s failed", "fleetctl journal %s"},
+    [PROBLEM_UNIT_WAITING] = {"unit-waiting", SEVERITY_ERROR, "%s is stuck", "fleetctl status %s"},
+    [PROBLEM_ROLLOUT_STUCK] = {"rollout-stuck", SEVERITY_ERROR, "the rollout of %s is stuck",
+                               "fleetctl rollback %s"},
+    [PROBLEM_VOTER_AWAY] = {"voter-away", SEVERITY_WARNING, "the voter %s is unreachable",
+                            "fleetctl list-members"},
+    [PROBLEM_DISK_LOW] = {"disk-low", SEVERITY_WARNING, "%s is low on disk space", "fleetctl ssh %s df -h"},
+    [PROBLEM_CERTIFICATE_ENDING] = {"certificate-ending", SEVERITY_WARNING, "a certificate expires soon",
+                                    "fleetctl ssh %s journalctl -e -u fleetd"},
+};
+
+const struct problem_kind_row *problem_kind_row(enum problem_kind kind)
+{
+    return &rows[kind];
+}
+
+int problem_kind_from_string(const char *name)
+{
+    for (int kind = 0; kind < PROBLEM_KIND_COUNT; kind++)
+        if (streq(rows[kind].name, name))
+            return kind;
+    return -1;
+}
+
+static char *fill_in(const char *text, const char *quote, const char *subject)
+{
+    const char *place = strstr(text, "%s");
+
+    if (place == NULL)
+        return xstrdup(text);
+    return xasprintf("%.*s%s%s%s%s", (int)(place - text), text, quote, subject, quote, place + 2);
+}
+
+char *problem_kind_summary(enum problem_kind kind, const char *subject)
+{
+    return fill_in(rows[kind].summary, "", subject);
+}
+
+char *problem_kind_advice(enum problem_kind kind, const char *subject)
+{
+    return fill_in(rows[kind].advice, strchr(subject, '\\') != NULL ? "'" : "", subject);
+}

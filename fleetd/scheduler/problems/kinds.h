@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The kinds of problems (docs/guide/monitoring.md). The API, the metrics and the events read this table, and
+ * fleetctl knows no kind. So a new kind needs a row here, and a rule that finds it (findings.h). */
+#pragma once
+
+#include "raftstore/registry/events.h"
+
+/* In the order in which problems are listed: errors first, and causes before their effects. */
+enum problem_kind {
+    PROBLEM_NO_LEADER,
+    PROBLEM_MACHINE_LOST,
+    PROBLEM_MACHINE_MISSING,
+    PROBLEM_MACHINE_HUNG,
+    PROBLEM_SYSTEMD_UNREACHABLE,
+    PROBLEM_UNIT_FAILED,
+    PROBLEM_UNIT_FLAPPING,
+    PROBLEM_UNIT_UNPLACED,
+    PROBLEM_RUN_FAILED,
+    PROBLEM_UNIT_WAITING,
+    PROBLEM_ROLLOUT_STUCK,
+    PROBLEM_VOTER_AWAY,
+    PROBLEM_DISK_LOW,
+    PROBLEM_CERTIFICATE_ENDING,
+    PROBLEM_KIND_COUNT,
+};
+
+/* In 'summary' and 'advice', "%s" is the subject: the unit, or else the machine's host name. */
+struct problem_kind_row {
+    const char *name;
+    enum severity severity;
+    const char *summary;
+    const char *advice; /* A command. A finding may have a better one. */
+};
+
+const struct problem_kind_row *problem_kind_row(enum problem_kind kind);
+/* Returns -1 for a kind that only another version knows. */
+int problem_kind_from_string(const char *name);
+
+/* The caller owns these texts. The subject is quoted for a shell in the advice, if it needs that. */
+char *problem_kind_summary(enum problem_kind kind, const char *subject);
+char *problem_kind_advice(enum problem_kind kind, const char *subject);

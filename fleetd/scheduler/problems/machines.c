@@ -1,0 +1,209 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/problems/machines.h"
+
+#include <inttypes.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/times.h"
+#include "fleetd/scheduler/liveness/failure_detector.h"
+#include "fleetd/scheduler/liveness/unreachable.h"
+#include "fleetd/scheduler/problems/subjects.h"
+#include "raftstore/registry/clients.h"
+
+#define RENEWAL_MS 60000u /* How long the renewal of a certificate may take. */
+
+static uint64_t wall_of(const struct scheduler *scheduler)
+{
+    return scheduler->now_ms + (uint64_t)scheduler->wall_offset_ms;
+}
+
+/* ---- machines ---- */
+
+static void find_silence(const struct scheduler *scheduler, const struct registry_machine *machine,
+                         const struct host *host, struct findings *out)
+{
+    switch (host->state) {
+    case MACHINE_READY:
+    case MACHINE_SUSPECTED: break;
+    case MACHINE_EXPECTED:
+        findings_add_unknown(out, PROBLEM_MACHINE_LOST, host->id);
+        findings_add_unknown(out, PROBLEM_MACHINE_MISSING, host->id);
+        findings_add_unknown(out, PROBLEM_MACHINE_HUNG, host->id);
+        break;
+    case MACHINE_HUNG:
+        findings_add(out, PROBLEM_MACHINE_HUNG, host->id,
+                     xasprintf("%s; its units keep running, but cannot be watched or changed",
+                               scheduler_daemon_was_stopped(scheduler, host)
+                                   ? "fleetd was stopped there"
+                                   : "the host is up, but fleetd is silent"));
+        break;
+    case MACHINE_MISSING:
+        findings_add(out, PROBLEM_MACHINE_MISSING, host->id,
+                     xasprintf("%s; its units are not moved: if it is off, confirm that it is lost",
+                               scheduler_is_unjoined(scheduler, host)
+                                   ? "it has not joined the restored cluster"
+                                   : "it became unreachable together with others"));
+        break;
+    case MACHINE_LOST:
+        findings_add(out, PROBLEM_MACHINE_LOST, host->id,
+                     xstrdup("it does not respond; start it again, or remove it if it will not return"))
+            ->since_wall_ms = machine->lost ? machine->lost_wall_ms : 0;
+        break;
+    }
+}
+
+static void find_in_health(const struct registry_machine *machine, const struct host *host,
+                           struct findings *out)
+{
+    const struct host_health *health = &host->health;
+
+    if (host->state != MACHINE_READY || !health->known) {
+        findings_add_unknown(out, PROBLEM_SYSTEMD_UNREACHABLE, host->id);
+        findings_add_unknown(out, PROBLEM_DISK_LOW, host->id);
+        findings_add_unknown(out, PROBLEM_CERTIFICATE_ENDING, host->id);
+        return;
+    }
+    if (health->systemd_lost)
+        findings_add(
+            out, PROBLEM_SYSTEMD_UNREACHABLE, host->id,
+            xstrdup(
+                "fleetd has no connection to systemd; units keep running, but cannot be watched or changed"))
+            ->grace_ms = SYSTEMD_LOST_MS;
+    if (health->disk_low)
+        findings_add(out, PROBLEM_DISK_LOW, host->id,
+                     xasprintf("only %" PRIu64 " MiB are free for its data directory%s",
+                               health->disk_free >> 20,
+                               machine->no_store ? ", so it keeps no copy of the cluster's data" : ""));
+    if (health->renewal_overdue)
+        findings_add(out, PROBLEM_CERTIFICATE_ENDING, host->id,
+                     xstrdup("the machine has not renewed its certificate"))
+            ->grace_ms = RENEWAL_MS;
+}
+
+void problems_find_in_machine(const struct scheduler *scheduler, const char *machine_id, struct findings *out)
+{
+    const struct registry_machine *machine = registry_machine(scheduler->registry, machine_id);
+    const struct host *host = host_find(scheduler->hosts, machine_id);
+
+    if (machine == NULL || !machine->registered || host == NULL)
+        return;
+    find_silence(scheduler, machine, host, out);
+    if (host->state != MACHINE_LOST)
+        find_in_health(machine, host, out);
+}
+
+/* A certificate that ends with its CA cannot be renewed. */
+bool problems_renewal_is_overdue(const struct scheduler *scheduler, uint64_t end_wall_ms)
+{
+    const uint64_t lifetime_ms = registry_setting_number(scheduler->registry, SETTING_CERTIFICATE_LIFETIME);
+
+    return end_wall_ms != 0 && end_wall_ms < scheduler->problems->cluster_health.authority_end_wall_ms &&
+           end_wall_ms < wall_of(scheduler) + earlier_ms(lifetime_ms / 6, CERTIFICATE_WARNING_MS);
+}
+
+/* ---- voters ---- */
+
+enum voter_state problems_voter_state(const struct scheduler *scheduler, uint64_t silent_ms)
+{
+    if (silent_ms < scheduler->ttl_ms)
+        return VOTER_PRESENT;
+    return scheduler->now_ms < scheduler->problems->lead_ms + scheduler->ttl_ms ? VOTER_UNKNOWN : VOTER_AWAY;
+}
+
+static const struct registry_machine *machine_of_server(const struct scheduler *scheduler, uint64_t server_id)
+{
+    size_t count;
+    const struct registry_machine *const *machines = registry_machines(scheduler->registry, &count);
+
+    for (size_t i = 0; i < count; i++)
+        if (machines[i]->server_id == server_id)
+            return machines[i];
+    return NULL;
+}
+
+static void find_in_voters(const struct scheduler *scheduler, const struct cluster_health *health,
+                           struct findings *out)
+{
+    size_t present = 0;
+
+    for (size_t i = 0; i < health->voter_count; i++)
+        present += problems_voter_state(scheduler, health->voters[i].silent_ms) != VOTER_AWAY;
+    for (size_t i = 0; i < health->voter_count; i++) {
+        const enum voter_state state = problems_voter_state(scheduler, health->voters[i].silent_ms);
+        const struct registry_machine *machine =
+            state != VOTER_PRESENT ? machine_of_server(scheduler, health->voters[i].server_id) : NULL;
+
+        if (machine != NULL && state == VOTER_UNKNOWN)
+            findings_add_unknown(out, PROBLEM_VOTER_AWAY, machine->id);
+        else if (machine != NULL)
+            findings_add(out, PROBLEM_VOTER_AWAY, machine->id,
+                         xasprintf("%zu of %zu voters respond, and the cluster needs %zu", present,
+                                   health->voter_count, health->voter_count / 2 + 1));
+    }
+}
+
+/* ---- certificates ---- */
+
+static bool has_successor(const struct registry_client *client)
+{
+    for (const struct registry_client *later = client->hh.next; later != NULL; later = later->hh.next)
+        if (!later->revoked && later->expires_wall_ms > client->expires_wall_ms &&
+            streq(later->name, client->name))
+            return true;
+    return false;
+}
+
+/* The certificate of a client that ends first, among those that end soon; NULL: none. */
+static const struct registry_client *first_ending_client(const struct scheduler *scheduler, size_t *ret_count)
+{
+    const struct registry_client *first = NULL;
+    const uint64_t wall_ms = wall_of(scheduler);
+
+    *ret_count = 0;
+    for (const struct registry_client *client = registry_clients(scheduler->registry); client != NULL;
+         client = client->hh.next) {
+        if (client->revoked || client->expires_wall_ms <= wall_ms ||
+            client->expires_wall_ms > wall_ms + CERTIFICATE_WARNING_MS || has_successor(client))
+            continue;
+        if (first == NULL || client->expires_wall_ms < first->expires_wall_ms)
+            first = client;
+        ++*ret_count;
+    }
+    return first;
+}
+
+static void find_in_certificates(const struct scheduler *scheduler, const struct cluster_health *health,
+                                 struct findings *out)
+{
+    size_t count;
+    const struct registry_client *client = first_ending_client(scheduler, &count);
+    _cleanup_(freep) char *authority_end = NULL, *client_end = NULL;
+    struct strbuf reason = {0};
+
+    if (health->authority_ends_soon) {
+        authority_end = wall_format(health->authority_end_wall_ms);
+        strbuf_addf(&reason, "the certificate authority expires at %s%s", authority_end,
+                    client != NULL ? "; " : "");
+    }
+    if (client != NULL) {
+        client_end = wall_format(client->expires_wall_ms);
+        strbuf_addf(&reason, "the certificate of client %s expires at %s", client->name, client_end);
+    }
+    if (count > 1)
+        strbuf_addf(&reason, ", and %zu more within 30 days", count - 1);
+    if (health->authority_ends_soon)
+        findings_add(out, PROBLEM_CERTIFICATE_ENDING, "", strbuf_take(&reason))->advice =
+            xstrdup("fleetctl rotate-authority");
+    else if (client != NULL)
+        findings_add(out, PROBLEM_CERTIFICATE_ENDING, "", strbuf_take(&reason))->advice =
+            xasprintf("fleetctl client-cert %s", client->name);
+}
+
+void problems_find_in_cluster(const struct scheduler *scheduler, struct findings *out)
+{
+    find_in_voters(scheduler, &scheduler->problems->cluster_health, out);
+    find_in_certificates(scheduler, &scheduler->problems->cluster_health, out);
+}

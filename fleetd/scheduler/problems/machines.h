@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What is wrong with a machine, or with the cluster as a whole. Asking changes nothing. */
+#pragma once
+
+#include "fleetd/scheduler/problems/findings.h"
+#include "fleetd/scheduler/state.h"
+
+/* How long systemd may be unreachable. "systemctl daemon-reexec" takes less. */
+#define SYSTEMD_LOST_MS 3000u
+
+/* How long before its end a certificate is a problem. A machine renews its own much earlier. */
+#define CERTIFICATE_WARNING_MS (UINT64_C(30) * 24 * 3600 * 1000)
+
+void problems_find_in_machine(const struct scheduler *scheduler, const char *machine_id,
+                              struct findings *out);
+
+/* Voters, the CA, and the certificates of clients. */
+void problems_find_in_cluster(const struct scheduler *scheduler, struct findings *out);
+
+/* Whether a machine should have renewed a certificate that ends at this time. */
+bool problems_renewal_is_overdue(const struct scheduler *scheduler, uint64_t end_wall_ms);
+
+enum voter_state {
+    VOTER_PRESENT,
+    VOTER_UNKNOWN, /* It has not answered this leader yet, which is too new to call it away. */
+    VOTER_AWAY,
+};
+
+enum voter_state problems_voter_state(const struct scheduler *scheduler, uint64_t silent_ms);

@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/problems/problems.h"
+
+#include "fleetd/scheduler/problems/machines.h"
+#include "fleetd/scheduler/problems/subjects.h"
+
+const struct problem *scheduler_problems(const struct scheduler *scheduler, enum problem_kind kind)
+{
+    return scheduler->problems->open[kind];
+}
+
+size_t scheduler_problem_count(const struct scheduler *scheduler, enum problem_kind kind)
+{
+    return scheduler->problems->open_count[kind];
+}
+
+size_t scheduler_affected_units(const struct scheduler *scheduler, const struct problem *problem, size_t max,
+                                struct strlist *names)
+{
+    const struct subject *machine = subject_find(scheduler->problems, SUBJECT_MACHINE, problem->machine_id);
+
+    if (machine == NULL ||
+        (problem->kind != PROBLEM_MACHINE_LOST && problem->kind != PROBLEM_MACHINE_MISSING &&
+         problem->kind != PROBLEM_MACHINE_HUNG))
+        return 0;
+    for (const struct subject *unit = machine->affected; unit != NULL && names->count < max;
+         unit = unit->affected_next)
+        strlist_add(names, unit->name);
+    return machine->affected_count;
+}
+
+/* ---- machines ---- */
+
+void scheduler_set_health(struct scheduler *scheduler, const char *machine_id,
+                          const Fleet__HostHealth *message)
+{
+    struct host *host = scheduler->leads ? host_find(scheduler->hosts, machine_id) : NULL;
+    struct host_health health = {.known = true};
+
+    if (host == NULL)
+        return;
+    if (message != NULL) {
+        health.systemd_lost = message->systemd_lost;
+        health.disk_low = message->disk_low;
+        health.disk_free = message->disk_free;
+        health.reboot_required = message->reboot_required;
+        health.renewal_overdue = problems_renewal_is_overdue(scheduler, message->certificate_end_wall_ms);
+    }
+    /* Not at once: a machine may send any number of heartbeats. */
+    if (health.systemd_lost != host->health.systemd_lost || health.disk_low != host->health.disk_low ||
+        health.renewal_overdue != host->health.renewal_overdue ||
+        (!host->health.known && subject_find(scheduler->problems, SUBJECT_MACHINE, machine_id) != NULL))
+        subject_enqueue(scheduler->problems, subject_get(scheduler->problems, SUBJECT_MACHINE, machine_id),
+                        QUEUE_SOON, scheduler->now_ms);
+    host->health = health;
+}
+
+bool scheduler_reboot_required(const struct scheduler *scheduler, const char *machine_id)
+{
+    const struct host *host = host_find(scheduler->hosts, machine_id);
+
+    return host != NULL && host->health.reboot_required;
+}
+
+/* ---- the cluster ---- */
+
+size_t scheduler_voter_count(const struct scheduler *scheduler, size_t *ret_away)
+{
+    *ret_away = scheduler_problem_count(scheduler, PROBLEM_VOTER_AWAY);
+    return scheduler->problems->cluster_health.voter_count;
+}
+
+bool scheduler_is_settled(const struct scheduler *scheduler)
+{
+    const struct problems *problems = scheduler->problems;
+
+    for (const struct registry_unit *unit = registry_first_rollout(scheduler->registry); unit != NULL;
+         unit = registry_next_rollout(unit))
+        if (registry_rollout(unit)->state == ROLLOUT_RUNNING)
+            return false;
+    return !scheduler->expecting && problems->pending_count == 0 && problems->queues[QUEUE_NOW] == NULL &&
+           problems->queues[QUEUE_SOON] == NULL;
+}
+
+bool scheduler_expects_machines(const struct scheduler *scheduler)
+{
+    return scheduler->expecting;
+}
+
+bool scheduler_is_gathering(const struct scheduler *scheduler, uint64_t now_ms)
+{
+    return scheduler->expecting && now_ms < scheduler->gather_until_ms;
+}

@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What is wrong in the cluster now (docs/design/problems.md). Every display and every alert reads this one
+ * list, so they agree. It is empty while this host does not lead. */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/str.h"
+#include "fleetd/scheduler/problems/kinds.h"
+#include "protocol/fleet.pb-c.h"
+
+struct scheduler;
+
+/* Kind, unit and machine identify a problem. Borrowed until the scheduler's next input. */
+struct problem {
+    enum problem_kind kind;
+    const char *unit, *machine_id; /* "": none. */
+    uint64_t since_wall_ms;
+    char *reason, *advice;
+    struct problem *prev, *next; /* Of the same kind, the oldest first. */
+};
+
+const struct problem *scheduler_problems(const struct scheduler *scheduler, enum problem_kind kind);
+size_t scheduler_problem_count(const struct scheduler *scheduler, enum problem_kind kind);
+
+/* The units that suffer only from this problem of a machine, and have no problem of their own for that.
+ * Returns their number, and adds up to 'max' names. */
+size_t scheduler_affected_units(const struct scheduler *scheduler, const struct problem *problem, size_t max,
+                                struct strlist *names);
+
+/* Whether nothing is on its way that may become a problem: no unit starts, stops or waits, and no rollout
+ * runs. */
+bool scheduler_is_settled(const struct scheduler *scheduler);
+
+/* Whether a machine has not connected to this leader yet; and whether, besides, the leader is so new that
+ * most machines may not have. */
+bool scheduler_expects_machines(const struct scheduler *scheduler);
+bool scheduler_is_gathering(const struct scheduler *scheduler, uint64_t now_ms);
+
+/* ---- facts that only problems need; they may change scheduler_deadline_ms() ---- */
+
+/* What the machine's latest heartbeat says. 'message' NULL: its fleetd is too old to tell. */
+void scheduler_set_health(struct scheduler *scheduler, const char *machine_id,
+                          const Fleet__HostHealth *message);
+
+#define PROBLEM_VOTERS_MAX 16u
+
+struct cluster_health {
+    struct voter_health {
+        uint64_t server_id;
+        uint64_t silent_ms; /* Since Raft has heard it; UINT64_MAX: it never has. */
+    } voters[PROBLEM_VOTERS_MAX];
+    size_t voter_count;
+    uint64_t authority_end_wall_ms; /* When the CA expires; 0: there is none. */
+    bool authority_ends_soon;
+};
+
+/* To be called about once a second. */
+void scheduler_set_cluster_health(struct scheduler *scheduler, const struct cluster_health *health);
+
+/* All voters, and those among them that are away. */
+size_t scheduler_voter_count(const struct scheduler *scheduler, size_t *ret_away);
+bool scheduler_reboot_required(const struct scheduler *scheduler, const char *machine_id);

@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/problems/restarts.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+
+static struct restarts *find(const struct subject *unit, const char *machine_id)
+{
+    struct restarts *restarts = NULL;
+
+    if (unit != NULL)
+        HASH_FIND_STR(unit->restarts, machine_id, restarts);
+    return restarts;
+}
+
+static void add(struct subject *unit, const struct host *host, uint64_t count, uint64_t expire_ms)
+{
+    struct restarts *restarts = find(unit, host->id);
+
+    if (restarts == NULL) {
+        restarts = NEW0(struct restarts);
+        memcpy(restarts->machine_id, host->id, sizeof restarts->machine_id);
+        HASH_ADD_STR(unit->restarts, machine_id, restarts);
+    }
+    for (uint64_t i = 0; i < count && i < FLAPPING_RESTARTS; i++) {
+        memmove(restarts->expire_ms + 1, restarts->expire_ms, (FLAPPING_RESTARTS - 1) * sizeof expire_ms);
+        restarts->expire_ms[0] = expire_ms;
+    }
+}
+
+/* An earlier leader has seen the unit flap. All its restarts count as being as old as the latest one. */
+static void continue_flapping(struct scheduler *scheduler, struct subject *unit, const struct host *host,
+                              const struct scheduler_report *report)
+{
+    const uint64_t wall_ms = scheduler->now_ms + (uint64_t)scheduler->wall_offset_ms;
+    const uint64_t age_ms = report->restarted_wall_ms != 0 && report->restarted_wall_ms < wall_ms
+                                ? wall_ms - report->restarted_wall_ms
+                                : 0;
+
+    if (age_ms < FLAPPING_MS)
+        add(unit, host, report->restarts, scheduler->now_ms + FLAPPING_MS - age_ms);
+}
+
+void restarts_count(struct scheduler *scheduler, const struct host *host, const char *unit, int64_t before)
+{
+    const struct scheduler_report *report = host_report(host, unit);
+    struct subject *subject;
+
+    if (report == NULL || report->restarts == 0 || report->restarts == before || host_has_stray(host, unit))
+        return;
+    subject = subject_find(scheduler->problems, SUBJECT_UNIT, unit);
+    if (before >= 0)
+        add(subject_get(scheduler->problems, SUBJECT_UNIT, unit), host,
+            report->restarts > before ? report->restarts - (uint64_t)before : report->restarts,
+            scheduler->now_ms + FLAPPING_MS);
+    else if (subject != NULL && find(subject, host->id) == NULL &&
+             tracked_find(subject, PROBLEM_UNIT_FLAPPING, host->id) != NULL)
+        continue_flapping(scheduler, subject, host, report);
+}
+
+void restarts_expire(const struct scheduler *scheduler, struct subject *unit)
+{
+    struct restarts *restarts, *next;
+
+    HASH_ITER (hh, unit->restarts, restarts, next) {
+        const struct scheduler_report *report = scheduler_report(scheduler, restarts->machine_id, unit->name);
+
+        if (report != NULL && report->restarts > 0 && restarts->expire_ms[0] > scheduler->now_ms)
+            continue;
+        HASH_DEL(unit->restarts, restarts);
+        free(restarts);
+    }
+}
+
+bool restarts_are_flapping(const struct scheduler *scheduler, const char *unit, const char *machine_id)
+{
+    const struct restarts *restarts = find(subject_find(scheduler->problems, SUBJECT_UNIT, unit), machine_id);
+
+    return restarts != NULL && restarts->expire_ms[FLAPPING_RESTARTS - 1] > scheduler->now_ms;
+}

@@ -1,0 +1,402 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/problems/units.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/scheduler/jobs/jobs.h"
+#include "fleetd/scheduler/moves/failure_limit.h"
+#include "fleetd/scheduler/moves/start_result.h"
+#include "fleetd/scheduler/need_cause.h"
+#include "fleetd/scheduler/placement/plan.h"
+#include "fleetd/scheduler/problems/restarts.h"
+
+/* ---- what the registry knows ---- */
+
+/* A pause by a user, or after the canary step, is no problem. */
+static const struct registry_revision *stuck_rollout(const struct registry_unit *unit)
+{
+    const struct registry_revision *rollout = registry_rollout(unit);
+
+    return rollout != NULL && rollout->state == ROLLOUT_PAUSED &&
+                   (rollout->failed.count > 0 || rollout->paused_for_needs != 0 || rollout->stalled_ms != 0)
+               ? rollout
+               : NULL;
+}
+
+static void find_stuck_rollout(const struct registry_unit *unit, struct findings *out)
+{
+    const struct registry_revision *rollout = stuck_rollout(unit);
+    struct finding *finding;
+
+    if (rollout == NULL)
+        return;
+    finding = findings_add(out, PROBLEM_ROLLOUT_STUCK, "",
+                           xasprintf("revision %u is paused: %s", rollout->number, rollout->reason));
+    finding->since_wall_ms = rollout->changed_wall_ms;
+    if (registry_revision_before(unit) == NULL) /* There is nothing to roll back to. */
+        finding->advice = problem_kind_advice(PROBLEM_UNIT_FAILED, unit->name);
+}
+
+/* Whether the loaded unit had been started, and a user has stopped it. That user accepts its failure. */
+static bool was_stopped(const struct registry_unit *unit)
+{
+    return unit->runs.launch != 0 && unit->runs.stop > unit->runs.launch;
+}
+
+/* The run that has ended a job, or the latest one that a timer has started; NULL: it has not failed. It
+ * counts until a later run succeeds, or a user starts the unit. An interrupted run has no result. */
+static const struct registry_run *failed_run(const struct registry_unit *unit)
+{
+    const bool is_finished = unit->runs.finished == RUN_FAILED || unit->runs.finished == RUN_EXPIRED;
+
+    if (!is_finished && unit->desired != UNIT_STATE_LOADED)
+        return NULL;
+    for (size_t i = unit->runs.count; i-- > 0;) {
+        const struct registry_run *run = &unit->runs.items[i];
+
+        if (is_finished && run->result == unit->runs.finished)
+            return run;
+        if (!scheduler_is_job(unit) && was_stopped(unit) && run->generation < unit->runs.stop)
+            return NULL;
+        if (!is_finished && run->result != RUN_INTERRUPTED)
+            return run->result != RUN_SUCCEEDED ? run : NULL;
+    }
+    return NULL;
+}
+
+/* The problem has no machine: it is the same one if the next run fails elsewhere. */
+static void find_failed_run(const struct scheduler *scheduler, const struct registry_unit *unit,
+                            struct findings *out)
+{
+    const struct registry_run *run = failed_run(unit);
+
+    if (run != NULL)
+        findings_add(out, PROBLEM_RUN_FAILED, "",
+                     xasprintf("run %" PRIu32 " on %s: %s", run->number,
+                               scheduler_hostname(scheduler, run->machine_id), run->reason))
+            ->since_wall_ms = unit->runs.finished != RUN_NONE ? unit->runs.finished_wall_ms : 0;
+}
+
+/* ---- a unit on one machine ---- */
+
+/* What has become of the unit there. */
+struct copy_status {
+    const struct host *host; /* NULL: it has no machine. */
+    enum unit_outcome outcome;
+    const char *reason;
+    const char *advice; /* NULL: the usual one. */
+    bool blocked;
+};
+
+static struct finding *add_for_copy(struct findings *out, enum problem_kind kind,
+                                    const struct copy_status *copy, char *reason)
+{
+    struct finding *finding = findings_add(out, kind, copy->host != NULL ? copy->host->id : "", reason);
+
+    finding->advice = xstrdup(copy->advice);
+    return finding;
+}
+
+/* The machine cannot tell how the unit is. */
+static void add_unknown(const struct host *host, struct findings *out)
+{
+    static const enum problem_kind kinds[] = {PROBLEM_UNIT_FAILED, PROBLEM_UNIT_FLAPPING,
+                                              PROBLEM_UNIT_WAITING, PROBLEM_RUN_FAILED};
+
+    for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
+        findings_add_unknown(out, kinds[i], host->id);
+}
+
+/* Before systemd restarts a unit, the unit is "failed" or "inactive" for a moment. */
+static uint64_t restart_grace_ms(const struct registry_unit *unit)
+{
+    return strstr(unit->content->text, "\nRestart=") != NULL ? FAILED_FOR_GOOD_MS : 0;
+}
+
+/* Returns whether the unit is flapping. Then each single crash and restart is a part of that problem. */
+static bool find_flapping(const struct scheduler *scheduler, const struct registry_unit *unit,
+                          const struct host *host, struct findings *out)
+{
+    const struct scheduler_report *report = host_report(host, unit->name);
+
+    if (report == NULL || !restarts_are_flapping(scheduler, unit->name, host->id) ||
+        (report_is_down(report) &&
+         scheduler->now_ms >= host_report_since_ms(host, unit->name) + FAILED_FOR_GOOD_MS))
+        return false;
+    if (report_is_down(report)) { /* systemd may have given up. */
+        findings_add_unknown(out, PROBLEM_UNIT_FLAPPING, host->id);
+        return false;
+    }
+    findings_add(out, PROBLEM_UNIT_FLAPPING, host->id,
+                 xasprintf("systemd has restarted it %" PRIu32
+                           " times, at least %u times in the last 10 minutes%s%s",
+                           report->restarts, FLAPPING_RESTARTS,
+                           report->last_exit[0] != '\0' ? "; last exit: " : "", report->last_exit));
+    return true;
+}
+
+/* A loaded unit is started by a socket, a timer or another unit. */
+static bool has_failed_while_loaded(const struct registry_unit *unit, const struct scheduler_report *report)
+{
+    return streq(report->active_state, "failed") && !was_stopped(unit) && unit->runs.count == 0;
+}
+
+static void find_in_loaded(const struct scheduler *scheduler, const struct registry_unit *unit,
+                           const struct copy_status *copy, struct findings *out)
+{
+    const struct scheduler_report *report = host_report(copy->host, unit->name);
+    const enum problem_kind kind = unit->requirements->job.ends ? PROBLEM_RUN_FAILED : PROBLEM_UNIT_FAILED;
+
+    if (has_failed_while_loaded(unit, report) && (kind == PROBLEM_UNIT_FAILED || unit->requirements->global))
+        add_for_copy(out, kind, copy, scheduler_failure_text(scheduler, copy->host->id, unit, report))
+            ->grace_ms = restart_grace_ms(unit);
+    else if (kind == PROBLEM_RUN_FAILED && streq(report->active_state, "activating"))
+        findings_add_unknown(out, kind, copy->host->id); /* The next run has no result yet. */
+}
+
+/* A global unit may choose its machines by a condition. */
+static void find_in_finished(const struct registry_unit *unit, const struct copy_status *copy,
+                             struct findings *out)
+{
+    const struct scheduler_report *report = host_report(copy->host, unit->name);
+
+    if (!scheduler_has_ended(unit, report))
+        return;
+    if (report->skipped[0] == '\0')
+        add_for_copy(
+            out, PROBLEM_UNIT_FAILED, copy,
+            xstrdup("it has exited or was stopped on its host; if it is meant to exit, set Type=oneshot"))
+            ->grace_ms = restart_grace_ms(unit);
+    else if (!unit->requirements->global)
+        add_for_copy(out, PROBLEM_UNIT_FAILED, copy,
+                     xasprintf("systemd did not start it: %s is not met", report->skipped));
+}
+
+static bool runs_newest(const struct registry_unit *unit, const struct scheduler_report *report)
+{
+    return report != NULL && report->generation >= unit->generation && report->asked >= unit->restart &&
+           report->error[0] == '\0' && report_outcome(unit->desired, report) == OUTCOME_ACTIVE;
+}
+
+/* Whether the unit is a job that gets a machine as soon as other jobs have ended. */
+static bool waits_for_its_turn(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct plan_pending *pending = scheduler_is_job(unit) && unit->target[0] == '\0'
+                                             ? scheduler_queued_job(scheduler, unit->name)
+                                             : NULL;
+
+    return pending != NULL && pending->comes;
+}
+
+static void find_in_waiting(const struct scheduler *scheduler, const struct registry_unit *unit,
+                            const struct copy_status *copy, struct findings *out)
+{
+    const struct scheduler_report *report = copy->host != NULL ? host_report(copy->host, unit->name) : NULL;
+    const bool is_restarting = report != NULL && report->restarts > 0;
+    _cleanup_(need_cause_done) struct need_cause cause = {0};
+    struct finding *finding;
+
+    /* A unit that only waits to move is as wanted, and a run may take any time. */
+    if (!copy->blocked && report != NULL &&
+        (runs_newest(unit, report) || scheduler_is_at_work(scheduler, unit) ||
+         (unit->requirements->job.ends && streq(report->active_state, "activating") && !is_restarting)))
+        return;
+    if (unit->desired == UNIT_STATE_LAUNCHED && (report == NULL || !report_is_up(report)))
+        need_cause_add_unit(scheduler, unit, &cause);
+    if (!copy->blocked && cause.state == NEED_MET && waits_for_its_turn(scheduler, unit))
+        return;
+    finding = add_for_copy(out, PROBLEM_UNIT_WAITING, copy,
+                           xstrdup(cause.state != NEED_MET && !copy->blocked ? cause.text : copy->reason));
+    if (cause.unit != NULL && finding->advice == NULL)
+        finding->advice = problem_kind_advice(PROBLEM_UNIT_WAITING, cause.unit);
+    if (copy->blocked || cause.state >= NEED_ABSENT)
+        finding->grace_ms = 0;
+    else if (report != NULL && report->error[0] != '\0' && !report_is_up(report) && !scheduler_is_job(unit))
+        finding->grace_ms = RETRYING_MS;
+    else
+        finding->grace_ms = WAITING_MS;
+}
+
+static bool awaits_restart(const struct registry_unit *unit, const struct copy_status *copy)
+{
+    return !copy->blocked && !scheduler_is_job(unit) &&
+           str_has_prefix(host_report(copy->host, unit->name)->sub_state, "auto-restart");
+}
+
+static char *restarting_text(const struct scheduler_report *report)
+{
+    return xasprintf("%s; systemd restarts it after RestartSec=",
+                     report->last_exit[0] != '\0' ? report->last_exit : "it has exited");
+}
+
+static void find_in_copy(const struct scheduler *scheduler, const struct registry_unit *unit,
+                         const struct copy_status *copy, struct findings *out)
+{
+    const bool has_report = copy->host != NULL && host_report(copy->host, unit->name) != NULL;
+
+    if (has_report && find_flapping(scheduler, unit, copy->host, out) && !copy->blocked)
+        return;
+    if (copy->outcome == OUTCOME_WAITING && has_report && awaits_restart(unit, copy))
+        add_for_copy(out, PROBLEM_UNIT_FAILED, copy, restarting_text(host_report(copy->host, unit->name)))
+            ->grace_ms = RESTARTING_MS;
+    else if (copy->outcome == OUTCOME_WAITING)
+        find_in_waiting(scheduler, unit, copy, out);
+    else if (copy->outcome == OUTCOME_FAILED)
+        add_for_copy(out, PROBLEM_UNIT_FAILED, copy, xstrdup(copy->reason))->grace_ms =
+            restart_grace_ms(unit);
+    else if (copy->outcome == OUTCOME_LOADED && has_report)
+        find_in_loaded(scheduler, unit, copy, out);
+    else if (copy->outcome == OUTCOME_FINISHED && has_report)
+        find_in_finished(unit, copy, out);
+}
+
+/* ---- units without a machine ---- */
+
+/* The lost machine where the unit was, and where it could be again; NULL: none. */
+static const char *lost_machine_of(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    for (const struct registry_copy *copy = registry_first_previous(unit); copy != NULL;
+         copy = registry_next_copy(copy)) {
+        const struct registry_machine *machine = registry_machine(scheduler->registry, copy->machine_id);
+
+        if (machine != NULL && machine->registered &&
+            scheduler_machine_state(scheduler, machine->id) == MACHINE_LOST &&
+            plan_allows(scheduler_plan(scheduler), unit->name, machine->id))
+            return machine->id;
+    }
+    return NULL;
+}
+
+static void find_unplaced(const struct scheduler *scheduler, const struct registry_unit *unit,
+                          const struct scheduler_status *status, struct findings *out)
+{
+    out->absent_machine = status->blocked ? NULL : lost_machine_of(scheduler, unit);
+    if (out->absent_machine == NULL)
+        findings_add(out, PROBLEM_UNIT_UNPLACED, "", xstrdup(status->reason))->advice =
+            xstrdup(status->advice);
+}
+
+/* ---- units ---- */
+
+static struct scheduler_status *examine(const struct scheduler *scheduler, const char *name,
+                                        struct findings *out)
+{
+    out->machines_examined += HASH_COUNT(scheduler->hosts);
+    return scheduler_status_new(scheduler, name);
+}
+
+static void find_in_global(const struct scheduler *scheduler, const struct registry_unit *unit,
+                           struct findings *out)
+{
+    _cleanup_(scheduler_status_freep) struct scheduler_status *status = examine(scheduler, unit->name, out);
+    bool is_everywhere_known = true;
+
+    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
+        struct copy_status copy = {.host = host, .advice = status->advice, .blocked = status->blocked};
+        _cleanup_(freep) char *why = NULL;
+
+        out->machines_examined++;
+        if (host->state != MACHINE_READY && host->state != MACHINE_LOST) {
+            add_unknown(host, out);
+            is_everywhere_known = false;
+        } else if (host->state == MACHINE_READY && scheduler_machine_wants(scheduler, host->id, unit)) {
+            copy.outcome = scheduler_outcome_on(scheduler, unit, host, &why);
+            copy.reason = why;
+            find_in_copy(scheduler, unit, &copy, out);
+        }
+    }
+    if (!is_everywhere_known)
+        findings_add_unknown(out, PROBLEM_UNIT_UNPLACED, "");
+    else if (status->outcome == OUTCOME_UNPLACED)
+        find_unplaced(scheduler, unit, status, out);
+}
+
+static bool is_absent(const struct host *host)
+{
+    return !host->removed &&
+           (host->state == MACHINE_HUNG || host->state == MACHINE_MISSING || host->state == MACHINE_LOST);
+}
+
+static void add_silent(const struct host *host, struct findings *out)
+{
+    if (host->state != MACHINE_LOST)
+        add_unknown(host, out);
+    if (is_absent(host))
+        out->absent_machine = host->id;
+}
+
+static void find_in_wanted(const struct scheduler *scheduler, const struct registry_unit *unit,
+                           struct findings *out)
+{
+    const struct host *host = host_find(scheduler->hosts, unit->target);
+    _cleanup_(scheduler_status_freep) struct scheduler_status *status = NULL;
+
+    if (host != NULL && host->state != MACHINE_READY && host->state != MACHINE_LOST) {
+        add_silent(host, out);
+        return;
+    }
+    status = examine(scheduler, unit->name, out);
+    if (status->outcome == OUTCOME_UNPLACED) {
+        find_unplaced(scheduler, unit, status, out);
+        return;
+    }
+    if (host != NULL && is_absent(host) && !status->blocked) {
+        add_silent(host, out);
+        return;
+    }
+    find_in_copy(
+        scheduler, unit,
+        &(struct copy_status){host, status->outcome, status->reason, status->advice, status->blocked}, out);
+    /* A machine that does not answer at the moment may or may not take the unit. */
+    if (host == NULL && !waits_for_its_turn(scheduler, unit))
+        findings_add_unknown(out, PROBLEM_UNIT_UNPLACED, "");
+}
+
+/* The unit is to be on no machine. */
+static void find_in_unwanted(const struct scheduler *scheduler, const char *name, struct findings *out)
+{
+    _cleanup_(scheduler_status_freep) struct scheduler_status *status = examine(scheduler, name, out);
+    const struct host *host = host_find(scheduler->hosts, status->machine_id);
+
+    if (status->outcome != OUTCOME_WAITING || host == NULL)
+        return;
+    if (host->state == MACHINE_READY)
+        findings_add(out, PROBLEM_UNIT_WAITING, host->id, xstrdup(status->reason))->grace_ms = WAITING_MS;
+    else
+        findings_add_unknown(out, PROBLEM_UNIT_WAITING, host->id);
+}
+
+void problems_find_in_unit(const struct scheduler *scheduler, const char *name, struct findings *out)
+{
+    const struct registry_unit *unit = registry_unit(scheduler->registry, name);
+
+    if (unit != NULL) {
+        find_stuck_rollout(unit, out);
+        find_failed_run(scheduler, unit, out);
+    }
+    if (unit == NULL || unit->desired == UNIT_STATE_INACTIVE)
+        find_in_unwanted(scheduler, name, out);
+    else if (unit->requirements->global)
+        find_in_global(scheduler, unit, out);
+    else
+        find_in_wanted(scheduler, unit, out);
+}
+
+bool problems_unit_is_plainly_well(const struct scheduler *scheduler, const char *name)
+{
+    const struct registry_unit *unit = registry_unit(scheduler->registry, name);
+    const struct host *host = unit != NULL ? host_find(scheduler->hosts, unit->target) : NULL;
+
+    if (unit == NULL || stuck_rollout(unit) != NULL || failed_run(unit) != NULL)
+        return false;
+    if (unit->desired == UNIT_STATE_INACTIVE)
+        return registry_first_copy(unit) == NULL && !unit->was_global && !unit->requirements->global;
+    if (host == NULL || is_absent(host))
+        return false;
+    return host->state != MACHINE_READY || runs_newest(unit, host_report(host, name));
+}

@@ -1,0 +1,87 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The problems in the status of the cluster, and is-system-running. test_habits.py has the status under an older leader."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+from bench import Bench
+
+SERVICE = "[Service]\nExecStart=/bin/sleep inf\n"
+A, B = "a" * 32, "b" * 32
+
+
+def problem(kind: str, summary: str, **more: Any) -> dict[str, Any]:
+    return {"kind": kind, "severity": "error", "unit": "", "machineID": "", "hostname": "", "since": 0, "summary": summary,
+            "reason": "the reason", "advice": "fleetctl help", "affectedCount": 0, "affectedUnits": []} | more
+
+
+def problems(*items: dict[str, Any], settled: bool = True, left_out: int = 0) -> dict[str, Any]:
+    errors = sum(item["severity"] == "error" for item in items)
+    return {"state": "degraded" if errors else "running", "settled": settled, "errors": errors + left_out,
+            "warnings": len(items) - errors, "leftOut": left_out, "problems": list(items)}
+
+
+FAILED = problem("unit-failed", "web@2.service has failed", unit="web@2.service", machineID=A, hostname="node1")
+LOST = problem("machine-lost", "node2 is lost", machineID=B, hostname="node2", affectedCount=12, affectedUnits=["web@3.service"])
+DISK = problem("disk-low", "node1 is low on disk space", severity="warning")
+
+
+def four_replicas(b: Bench) -> None:
+    """One has failed, one is on a lost machine, and one runs twice while it moves."""
+    b.fake.machines = [{"id": A, "hostname": "node1", "state": "ready"}, {"id": B, "hostname": "node2", "state": "lost"}]
+    b.fake.on("GET", "/members", json={"members": [{"hostname": "node1", "role": "voter", "state": "ready", "leader": True}]})
+    for number, machine, active in ((1, A, "active"), (2, A, "failed"), (3, B, "active"), (4, A, "active"), (4, "c" * 32, "active")):
+        b.fake.add(f"web@{number}.service", SERVICE, "launched", machine=machine)
+        b.fake.states.append({"name": f"web@{number}.service", "machineID": machine, "systemdActiveState": active})
+
+
+def test_status_prints_problems_with_reason_and_advice(b: Bench) -> None:
+    four_replicas(b)
+    b.fake.on("GET", "/problems", json=problems(LOST, FAILED, DISK, left_out=2))
+    b.expect(["status"], 0, """× cluster
+      State: degraded (node2 is lost, web@2.service has failed, node1 is low on disk space and 2 more)
+   Machines: 2, 1 lost (node2)
+     Voters: 1 (cannot survive the loss of a voter), leader: node1
+      Units: 2 running, 1 waiting, 1 failed
+  Templates: web@.service: 2 of 4 active
+      Error: node2 is lost: the reason
+             affected units: web@3.service and 11 more
+             machine-lost; try: fleetctl help
+      Error: web@2.service has failed on node1: the reason
+             unit-failed; try: fleetctl help
+    Warning: node1 is low on disk space: the reason
+             disk-low; try: fleetctl help
+             and 2 more problems
+""", "")
+    status = json.loads(b.expect(["status", "-o", "json"], 0, [], "")[1])
+    assert (status["state"], status["problems"], status["leader"]) == ("degraded", [LOST, FAILED, DISK], "node1"), status
+    assert status["templates"] == [{"name": "web@.service", "wanted": 4, "active": 2}], status
+    assert (status["machines"]["lost"], status["units"]["failed"], status["voters"]["total"]) == (1, 1, 1), status
+
+
+def test_only_the_leader_decides_whether_the_cluster_is_running(b: Bench) -> None:
+    four_replicas(b)
+    b.fake.on("GET", "/problems", json=problems(DISK))
+    b.expect(["status"], 0, ["● cluster\n      State: running (1 warning)\n"], "")
+    b.expect(["is-system-running"], 0, "running\n", "")
+
+
+def test_status_without_a_leader_and_without_data(b: Bench) -> None:
+    b.fake.on("GET", "/problems", json=problems(problem("no-leader", "no leader")))
+    b.fake.on("GET", "/machines", stale=True, status=503, message="it keeps no copy of the cluster's data")
+    b.expect(["status"], 1, ["State: degraded (no leader)\n      Error: no leader: the reason\n"], ["it keeps no copy"])
+
+
+def test_is_system_running(b: Bench) -> None:
+    b.fake.on("GET", "/problems", times=3, json=problems(FAILED))
+    b.expect(["is-system-running"], 1, "degraded\n", "")
+    b.expect(["is-system-running", "-q"], 1, "", "")
+    b.fake.on("GET", "/problems", times=1, json=problems(settled=False))
+    b.fake.on("GET", "/problems", times=1, json=problems())
+    b.fake.on("GET", "/problems", times=1, json={})
+    b.fake.on("GET", "/problems", json=problems(LOST))
+    b.expect(["is-system-running", "--wait"], 0, "running\n", "")
+    b.expect(["is-system-running"], 1, "unknown\n", ["no list of problems"])
+    b.expect(["is-system-running", "--wait", "--deadline=0.1"], 1, "degraded\n", "")

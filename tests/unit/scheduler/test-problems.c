@@ -1,0 +1,628 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What is a problem, when it begins and ends, and what is none. */
+#include <config.h>
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/scheduler/problems/machines.h"
+#include "fleetd/scheduler/problems/subjects.h"
+#include "fleetd/scheduler/problems/units.h"
+#include "fleetd/scheduler/rollouts/deadline.h"
+#include "tests/unit/support/rollout-world.h"
+
+#define X         "x.service"
+#define RESTARTS  PLAIN "Restart=always\n"
+#define ONESHOT   "[Service]\nType=oneshot\nExecStart=/bin/true\n"
+#define JOB       ONESHOT "[X-Fleet]\nRunOnce=yes\n"
+#define SUCCEEDED FLEET__RUN_RESULT__RUN_RESULT_SUCCEEDED
+#define FAILED    FLEET__RUN_RESULT__RUN_RESULT_FAILED
+#define DAY_MS    (UINT64_C(24) * 3600 * 1000)
+
+/* "unit-failed x.service a, machine-lost b [y.service]" */
+static const char *problems_of(const struct world *w)
+{
+    static char text[1024];
+    _cleanup_(strbuf_done) struct strbuf list = {0};
+
+    for (enum problem_kind kind = 0; kind < PROBLEM_KIND_COUNT; kind++)
+        for (const struct problem *p = scheduler_problems(w->scheduler, kind); p != NULL; p = p->next) {
+            _cleanup_(strlist_done) struct strlist affected = {0};
+
+            assert_true(p->reason[0] != '\0' && str_has_prefix(p->advice, "fleetctl "));
+            strbuf_addf(&list, "%s%s%s%s%s%.1s", list.size > 0 ? ", " : "", problem_kind_row(kind)->name,
+                        p->unit[0] != '\0' ? " " : "", p->unit, p->machine_id[0] != '\0' ? " " : "",
+                        p->machine_id);
+            scheduler_affected_units(w->scheduler, p, 10, &affected);
+            for (size_t i = 0; i < affected.count; i++)
+                strbuf_addf(&list, " [%s]", affected.items[i]);
+        }
+    snprintf(text, sizeof text, "%s", list.size > 0 ? list.text : "");
+    return text;
+}
+
+#define assert_problems(w, text) assert_string_equal(problems_of(w), text)
+
+/* Lets time pass, and requires the same problems all the time. */
+#define assert_problems_for(w, ms, text)                      \
+    for (uint64_t passed = 0; passed < (ms); passed += 250) { \
+        advance(w, 250);                                      \
+        assert_problems(w, text);                             \
+    }
+
+static const struct problem *first(const struct world *w, enum problem_kind kind)
+{
+    assert_non_null(scheduler_problems(w->scheduler, kind));
+    return scheduler_problems(w->scheduler, kind);
+}
+
+static void begin(struct world *w)
+{
+    three_machines(w);
+    raise_level(w);
+}
+
+static void runs_on_a(struct world *w, const char *text)
+{
+    begin(w);
+    user_submits(w, X, text, LAUNCHED);
+    assert_string_equal(placed_on(w, X), "a");
+    reports(w, "a", X, "active");
+    assert_problems(w, "");
+}
+
+static void all_call(struct world *w)
+{
+    opens_session(w, "a");
+    opens_session(w, "b");
+    opens_session(w, "c");
+}
+
+static void crashes(struct world *w, const char *name, const char *unit)
+{
+    fails_for_now(w, name, unit);
+    advance(w, 100);
+    item_of(machine_of(w, name), unit)->restarts++;
+    reports(w, name, unit, "active");
+}
+
+/* ---- units ---- */
+
+static void test_failed_unit(void **state)
+{
+    struct world w;
+
+    runs_on_a(&w, PLAIN);
+    item_of(machine_of(&w, "a"), X)->error = "exit status 3";
+    fails(&w, "a", X, "done");
+    assert_problems(&w, "unit-failed x.service a");
+    assert_string_equal(first(&w, PROBLEM_UNIT_FAILED)->reason, "exit status 3");
+    assert_string_equal(first(&w, PROBLEM_UNIT_FAILED)->advice, "fleetctl status x.service");
+    item_of(machine_of(&w, "a"), X)->error = NULL;
+    reports(&w, "a", X, "active");
+    assert_problems(&w, "");
+
+    fails(&w, "a", X, "done");
+    user_loads(&w, X);
+    fails(&w, "a", X, "done"); /* systemd keeps that state. */
+    assert_problems_for(&w, 2 * QUEUE_LATER_MS, "");
+    user_starts(&w, X);
+    fails(&w, "a", X, "failed");
+    assert_problems(&w, "unit-failed x.service a");
+    user_destroys(&w, X);
+    assert_problems(&w, "");
+    world_done(&w);
+}
+
+static void test_service_that_has_exited_is_down(void **state)
+{
+    struct world w;
+
+    runs_on_a(&w, PLAIN);
+    reports(&w, "a", X, "inactive");
+    assert_problems(&w, "unit-failed x.service a");
+    user_submits(&w, X, ONESHOT, LAUNCHED);
+    reports(&w, "a", X, "inactive");
+    assert_problems_for(&w, QUEUE_LATER_MS, "");
+    world_done(&w);
+}
+
+static void test_loaded_service_that_fails(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    user_submits(&w, X, PLAIN, LOADED); /* A socket starts it. */
+    reports(&w, "a", X, "inactive");
+    assert_problems(&w, "");
+    fails(&w, "a", X, "done");
+    assert_problems(&w, "unit-failed x.service a");
+    world_done(&w);
+}
+
+static void test_unit_that_fits_nowhere(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    user_submits(&w, X, ON_WEB, LAUNCHED);
+    user_submits(&w, "all.service", WEB_ALL, LAUNCHED);
+    assert_problems(&w, "unit-unplaced x.service, unit-unplaced all.service");
+    assert_non_null(strstr(first(&w, PROBLEM_UNIT_UNPLACED)->reason, "MachineMetadata"));
+    assert_string_equal(first(&w, PROBLEM_UNIT_UNPLACED)->advice, "fleetctl explain x.service");
+    gets_metadata(&w, "b", "role", "web");
+    advance(&w, QUEUE_SOON_MS);
+    assert_problems(&w, "");
+    world_done(&w);
+}
+
+static void test_global_unit_has_a_problem_for_each_machine(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    user_submits(&w, X, GLOBAL, LAUNCHED);
+    all_report(&w, "active");
+    fails(&w, "b", X, "done");
+    fails(&w, "c", X, "done");
+    assert_problems(&w, "unit-failed x.service b, unit-failed x.service c");
+    reports(&w, "b", X, "active");
+    assert_problems(&w, "unit-failed x.service c");
+    world_done(&w);
+}
+
+/* A crash every 3 s gives one problem, which begins with the fifth restart. */
+static void test_flapping(void **state)
+{
+    struct world w;
+    uint64_t since_ms;
+
+    runs_on_a(&w, RESTARTS);
+    for (unsigned i = 1; i < FLAPPING_RESTARTS; i++) {
+        fails(&w, "a", X, "done"); /* Before a restart, systemd passes through "failed". */
+        assert_problems(&w, "");
+        crashes(&w, "a", X);
+        assert_problems_for(&w, 3000, "");
+    }
+    crashes(&w, "a", X);
+    since_ms = first(&w, PROBLEM_UNIT_FLAPPING)->since_wall_ms;
+    for (unsigned i = 0; i < 10; i++) {
+        fails(&w, "a", X, "done");
+        crashes(&w, "a", X);
+        assert_problems_for(&w, 3000, "unit-flapping x.service a");
+    }
+    assert_int_equal(first(&w, PROBLEM_UNIT_FLAPPING)->since_wall_ms, since_ms);
+    advance(&w, FLAPPING_MS - 60000);
+    assert_problems(&w, "unit-flapping x.service a");
+    advance(&w, 60000);
+    assert_problems(&w, "");
+    world_done(&w);
+}
+
+static void test_rare_restarts_are_no_problem(void **state)
+{
+    struct world w;
+
+    runs_on_a(&w, RESTARTS);
+    for (unsigned i = 0; i < 3 * FLAPPING_RESTARTS; i++) {
+        crashes(&w, "a", X);
+        assert_problems(&w, "");
+        advance(&w, FLAPPING_MS / (FLAPPING_RESTARTS - 1));
+    }
+    world_done(&w);
+}
+
+/* With a long RestartSec=, a service is down nearly all the time, and never flaps. */
+static void test_long_wait_for_a_restart(void **state)
+{
+    struct world w;
+
+    runs_on_a(&w, RESTARTS "RestartSec=3min\n");
+    reports_sub(&w, "a", X, "activating", "auto-restart");
+    assert_problems_for(&w, RESTARTING_MS - 1000, "");
+    advance(&w, 2000);
+    assert_problems(&w, "unit-failed x.service a");
+    world_done(&w);
+}
+
+static void test_flapping_ends_with_a_new_start_or_a_failure(void **state)
+{
+    struct world w;
+
+    runs_on_a(&w, RESTARTS);
+    for (unsigned i = 0; i < FLAPPING_RESTARTS; i++)
+        crashes(&w, "a", X);
+    fails(&w, "a", X, "done"); /* The start limit. */
+    advance(&w, 2 * QUEUE_SOON_MS);
+    assert_problems(&w, "unit-failed x.service a");
+    user_restarts(&w, X);
+    item_of(machine_of(&w, "a"), X)->restarts = 0;
+    reports(&w, "a", X, "active");
+    crashes(&w, "a", X);
+    assert_problems_for(&w, QUEUE_LATER_MS, "");
+    world_done(&w);
+}
+
+static void test_waiting_for_a_service(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    user_submits(&w, X, PLAIN "[X-Fleet]\nNeeds=db\n", LAUNCHED);
+    assert_problems(&w, "unit-waiting x.service a"); /* No unit announces it. */
+    assert_non_null(strstr(first(&w, PROBLEM_UNIT_WAITING)->reason, "db"));
+    user_destroys(&w, X);
+
+    user_submits(&w, "db.service", ON_B "Announce=5432\n", LAUNCHED);
+    reports(&w, "b", "db.service", "activating");
+    user_submits(&w, X, ON_A "Needs=db\n", LAUNCHED);
+    assert_problems_for(&w, WAITING_MS - 1000, "");
+    assert_false(scheduler_is_settled(w.scheduler));
+    advance(&w, 2000);
+    assert_int_equal(scheduler_problem_count(w.scheduler, PROBLEM_UNIT_WAITING), 2);
+    all_report(&w, "active");
+    all_report(&w, "active");
+    assert_problems(&w, "");
+    assert_true(scheduler_is_settled(w.scheduler));
+    world_done(&w);
+}
+
+static void test_machine_that_retries(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    user_starts(&w, X);
+    has_no_room(&w, "a", X);
+    advance(&w, RETRYING_MS + QUEUE_SOON_MS);
+    assert_non_null(strstr(problems_of(&w), " x.service a"));
+    world_done(&w);
+}
+
+/* ---- jobs ---- */
+
+static void test_long_jobs_and_their_queue_are_no_problem(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    user_submits(&w, "j@1.service", JOB "MaxPer=cluster=1\n", LAUNCHED);
+    user_submits(&w, "j@2.service", JOB "MaxPer=cluster=1\n", LAUNCHED);
+    begins(&w, placed_on(&w, "j@1.service"), "j@1.service");
+    assert_string_equal(placed_on(&w, "j@2.service"), "");
+    advance(&w, 3 * WAITING_MS);
+    assert_problems(&w, "");
+    world_done(&w);
+}
+
+static void test_failed_job(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    user_submits(&w, X, JOB "FailureLimitBurst=1\n", LAUNCHED);
+    job_ends(&w, "a", X, FAILED);
+    advance(&w, 2000);
+    assert_problems(&w, "run-failed x.service");
+    user_starts(&w, X);
+    assert_problems(&w, "");
+    world_done(&w);
+}
+
+static void test_failed_run_of_a_timer_lasts_until_a_run_succeeds(void **state)
+{
+    struct world w;
+    uint64_t since_ms;
+
+    begin(&w);
+    user_submits(&w, X, ONESHOT, LOADED);
+    reports(&w, "a", X, "inactive");
+    job_ends(&w, "a", X, FAILED);
+    advance(&w, 2000);
+    since_ms = first(&w, PROBLEM_RUN_FAILED)->since_wall_ms;
+    reports(&w, "a", X, "activating");
+    assert_problems_for(&w, 2000, "run-failed x.service");
+    job_ends(&w, "a", X, FAILED);
+    assert_problems_for(&w, 2000, "run-failed x.service");
+    assert_int_equal(first(&w, PROBLEM_RUN_FAILED)->since_wall_ms, since_ms);
+    job_ends(&w, "a", X, SUCCEEDED);
+    advance(&w, 2000);
+    assert_problems(&w, "");
+    world_done(&w);
+}
+
+/* ---- rollouts and drains ---- */
+
+static void test_healthy_rollout_and_planned_pauses_are_no_problem(void **state)
+{
+    struct world w;
+
+    three_replicas(&w, FIRST);
+    user_applies(&w, WEB, SECOND);
+    user_changes_rollout(&w, WEB, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE);
+    all_report(&w, "active");
+    assert_problems_for(&w, QUEUE_LATER_MS, "");
+    user_changes_rollout(&w, WEB, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME);
+    for (unsigned i = 0; i < 20 && newest(&w)->state != ROLLOUT_DONE; i++) {
+        assert_false(scheduler_is_settled(w.scheduler));
+        assert_problems_for(&w, 1000, "");
+        all_report(&w, "active");
+        assert_problems_for(&w, 1000, "");
+    }
+    assert_int_equal(newest(&w)->state, ROLLOUT_DONE);
+    world_done(&w);
+}
+
+static void test_rollout_that_fails(void **state)
+{
+    struct world w;
+
+    three_replicas(&w, FIRST);
+    user_applies(&w, WEB, SECOND "UpdateOnFailure=pause\n");
+    advance(&w, 500);
+    fails(&w, placed_on(&w, "web@1.service"), "web@1.service", "failed");
+    advance(&w, 3000);
+    assert_problems(&w, "unit-failed web@1.service a, rollout-stuck web@.service");
+    assert_string_equal(first(&w, PROBLEM_ROLLOUT_STUCK)->advice, "fleetctl rollback web@.service");
+    user_changes_rollout(&w, WEB, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK);
+    advance(&w, 500);
+    all_report(&w, "active");
+    assert_problems(&w, "");
+    world_done(&w);
+}
+
+static void test_rollout_without_progress(void **state)
+{
+    struct world w;
+
+    three_replicas(&w, FIRST);
+    user_applies(&w, WEB, SECOND);
+    advance(&w, ROLLOUT_STALL_START_MS + 60000);
+    assert_int_equal(newest(&w)->state, ROLLOUT_PAUSED);
+    assert_non_null(strstr(first(&w, PROBLEM_ROLLOUT_STUCK)->reason, "no progress"));
+    world_done(&w);
+}
+
+static void test_drain_is_no_problem(void **state)
+{
+    struct world w;
+
+    runs_on_a(&w, PLAIN);
+    user_submits(&w, "stays.service", ON_A, LAUNCHED);
+    all_report(&w, "active");
+    becomes(&w, "a", DRAINING);
+    assert_problems_for(&w, 5000, "");
+    takes_over(&w, placed_on(&w, X), X);
+    lets_go(&w, "a", X);
+    advance(&w, 2 * WAITING_MS);
+    assert_problems(&w, "");
+    world_done(&w);
+}
+
+/* ---- machines ---- */
+
+static void test_units_are_folded_into_a_lost_machine(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    user_submits(&w, X, ON_B, LAUNCHED);
+    all_report(&w, "active");
+    loses_power(&w, "b");
+    assert_problems_for(&w, TTL_MS / 2, "");
+    advance(&w, TTL_MS);
+    assert_problems_for(&w, 2 * QUEUE_LATER_MS, "machine-lost b [x.service]");
+    is_removed(&w, "b");
+    advance(&w, QUEUE_LATER_MS);
+    assert_problems(&w, "unit-unplaced x.service");
+    world_done(&w);
+}
+
+static void test_hung_and_missing_machines(void **state)
+{
+    struct world w;
+
+    runs_on_a(&w, PLAIN);
+    falls_silent(&w, "a");
+    advance_probing(&w, "a", true, 2 * TTL_MS);
+    assert_problems(&w, "machine-hung a [x.service]");
+    opens_session(&w, "a");
+    assert_problems(&w, "");
+    world_done(&w);
+
+    six_machines_without(&w, "abc");
+    advance(&w, 2 * TTL_MS);
+    assert_problems(&w, "machine-missing c [on-c.service], machine-missing b [on-b.service], machine-missing "
+                        "a [on-a.service]");
+    world_done(&w);
+}
+
+static void tells(struct world *w, const char *name, Fleet__HostHealth health)
+{
+    scheduler_set_health(w->scheduler, machine_of(w, name)->id, &health);
+}
+
+static void test_health_of_a_host(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    tells(&w, "a", (Fleet__HostHealth){.systemd_lost = true}); /* daemon-reexec */
+    assert_problems_for(&w, 2000, "");
+    tells(&w, "a", (Fleet__HostHealth){.reboot_required = true});
+    assert_problems_for(&w, 5000, "");
+    assert_true(scheduler_reboot_required(w.scheduler, machine_of(&w, "a")->id));
+    tells(&w, "b", (Fleet__HostHealth){.systemd_lost = true, .disk_low = true, .disk_free = 40 << 20});
+    advance(&w, SYSTEMD_LOST_MS + 2 * QUEUE_SOON_MS);
+    assert_problems(&w, "systemd-unreachable b, disk-low b");
+    assert_string_equal(first(&w, PROBLEM_DISK_LOW)->reason, "only 40 MiB are free for its data directory");
+    advance(&w, 2000);
+    leads(&w);
+    all_call(&w);
+    assert_problems_for(&w, 2000, "systemd-unreachable b, disk-low b"); /* Until its first heartbeat. */
+    scheduler_set_health(w.scheduler, machine_of(&w, "b")->id, NULL);
+    advance(&w, QUEUE_SOON_MS);
+    assert_problems(&w, "");
+    world_done(&w);
+}
+
+static void test_voters(void **state)
+{
+    struct cluster_health health = {.voter_count = 3};
+    struct world w;
+
+    begin(&w);
+    for (size_t i = 0; i < 3; i++)
+        health.voters[i].server_id = registry_machine(w.registry, w.machines[i].id)->server_id;
+    health.voters[1].silent_ms = UINT64_MAX;
+    scheduler_set_cluster_health(w.scheduler, &health);
+    assert_problems(&w, ""); /* The leader is new. */
+    advance(&w, TTL_MS);
+    scheduler_set_cluster_health(w.scheduler, &health);
+    assert_problems(&w, "voter-away b");
+    advance(&w, 2000);
+    leads(&w);
+    scheduler_set_cluster_health(w.scheduler, &health);
+    assert_problems(&w, "voter-away b");
+    health.voters[1].silent_ms = 100;
+    scheduler_set_cluster_health(w.scheduler, &health);
+    assert_problems(&w, "");
+    world_done(&w);
+}
+
+static void test_certificates(void **state)
+{
+    struct cluster_health health = {.authority_end_wall_ms = 5000 * DAY_MS};
+    struct world w;
+
+    begin(&w);
+    scheduler_set_wall_clock(w.scheduler, 1000 * DAY_MS, w.now_ms);
+    scheduler_set_cluster_health(w.scheduler, &health);
+    tells(&w, "a", (Fleet__HostHealth){.certificate_end_wall_ms = 1100 * DAY_MS});
+    tells(&w, "b", (Fleet__HostHealth){.certificate_end_wall_ms = 1001 * DAY_MS});
+    advance(&w, 70000);
+    assert_problems(&w, "certificate-ending b");
+    tells(&w, "b", (Fleet__HostHealth){.certificate_end_wall_ms = 1100 * DAY_MS});
+    health.authority_ends_soon = true;
+    scheduler_set_cluster_health(w.scheduler, &health);
+    advance(&w, QUEUE_SOON_MS);
+    assert_problems(&w, "certificate-ending");
+    assert_string_equal(first(&w, PROBLEM_CERTIFICATE_ENDING)->advice, "fleetctl rotate-authority");
+    world_done(&w);
+}
+
+/* ---- elections ---- */
+
+static void test_election_neither_ends_nor_begins_a_problem(void **state)
+{
+    static const char all[] =
+        "unit-failed failed.service b, unit-flapping x.service a, unit-unplaced web.service";
+    uint64_t since_ms, events;
+    struct world w;
+
+    runs_on_a(&w, RESTARTS);
+    user_submits(&w, "well.service", ON_C, LAUNCHED);
+    user_submits(&w, "failed.service", ON_B, LAUNCHED);
+    user_submits(&w, "web.service", ON_WEB, LAUNCHED);
+    all_report(&w, "active");
+    fails(&w, "b", "failed.service", "done");
+    for (unsigned i = 0; i < FLAPPING_RESTARTS; i++)
+        crashes(&w, "a", X);
+    advance(&w, 3000);
+    assert_problems(&w, all);
+    since_ms = first(&w, PROBLEM_UNIT_FAILED)->since_wall_ms;
+    events = registry_last_event_number(w.registry);
+
+    leads(&w);
+    assert_problems_for(&w, TTL_MS / 2, all);
+    all_call(&w);
+    assert_problems_for(&w, 2 * QUEUE_LATER_MS, all);
+    assert_int_equal(first(&w, PROBLEM_UNIT_FAILED)->since_wall_ms, since_ms);
+    assert_in_range(registry_last_event_number(w.registry), events, events + 1); /* leader.changed */
+
+    leads(&w);
+    strcpy(item_of(machine_of(&w, "b"), "failed.service")->active, "active"); /* While there was no leader. */
+    all_call(&w);
+    advance(&w, 2000);
+    assert_problems(&w, "unit-flapping x.service a, unit-unplaced web.service");
+    assert_null(registry_problem(w.registry, "unit-failed", "failed.service", machine_of(&w, "b")->id));
+    world_done(&w);
+}
+
+static void test_problems_are_stored_after_an_upgrade(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    loses_power(&w, "b");
+    advance(&w, 2 * TTL_MS);
+    assert_problems(&w, "machine-lost b");
+    assert_null(registry_first_problem(w.registry));
+    raise_level(&w);
+    advance(&w, 2000);
+    assert_non_null(registry_problem(w.registry, "machine-lost", "", machine_of(&w, "b")->id));
+    world_done(&w);
+}
+
+/* ---- cost ---- */
+
+static void test_healthy_cluster_has_nothing_to_examine(void **state)
+{
+    struct world w;
+
+    three_replicas(&w, FIRST);
+    user_submits(&w, X, GLOBAL, LAUNCHED);
+    all_report(&w, "active");
+    advance(&w, QUEUE_LATER_MS);
+    for (size_t type = 0; type < SUBJECT_TYPE_COUNT; type++)
+        assert_null(w.scheduler->problems->subjects[type]);
+    world_done(&w);
+}
+
+static void test_advice_can_be_pasted(void **state)
+{
+    _cleanup_(freep) char *advice = problem_kind_advice(PROBLEM_UNIT_FAILED, "a\\x2db.service");
+
+    assert_string_equal(advice, "fleetctl status 'a\\x2db.service'");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_failed_unit),
+        cmocka_unit_test(test_service_that_has_exited_is_down),
+        cmocka_unit_test(test_loaded_service_that_fails),
+        cmocka_unit_test(test_unit_that_fits_nowhere),
+        cmocka_unit_test(test_global_unit_has_a_problem_for_each_machine),
+        cmocka_unit_test(test_flapping),
+        cmocka_unit_test(test_rare_restarts_are_no_problem),
+        cmocka_unit_test(test_long_wait_for_a_restart),
+        cmocka_unit_test(test_flapping_ends_with_a_new_start_or_a_failure),
+        cmocka_unit_test(test_waiting_for_a_service),
+        cmocka_unit_test(test_machine_that_retries),
+        cmocka_unit_test(test_long_jobs_and_their_queue_are_no_problem),
+        cmocka_unit_test(test_failed_job),
+        cmocka_unit_test(test_failed_run_of_a_timer_lasts_until_a_run_succeeds),
+        cmocka_unit_test(test_healthy_rollout_and_planned_pauses_are_no_problem),
+        cmocka_unit_test(test_rollout_that_fails),
+        cmocka_unit_test(test_rollout_without_progress),
+        cmocka_unit_test(test_drain_is_no_problem),
+        cmocka_unit_test(test_units_are_folded_into_a_lost_machine),
+        cmocka_unit_test(test_hung_and_missing_machines),
+        cmocka_unit_test(test_health_of_a_host),
+        cmocka_unit_test(test_voters),
+        cmocka_unit_test(test_certificates),
+        cmocka_unit_test(test_election_neither_ends_nor_begins_a_problem),
+        cmocka_unit_test(test_problems_are_stored_after_an_upgrade),
+        cmocka_unit_test(test_healthy_cluster_has_nothing_to_examine),
+        cmocka_unit_test(test_advice_can_be_pasted),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
