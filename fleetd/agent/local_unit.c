@@ -19,8 +19,7 @@
 #include "units/name.h"
 #include "units/restart.h"
 
-#define JUST_LINKED_US UINT64_C(1000000)
-#define LOOK_AGAIN_MS  20u
+#define LOOK_AGAIN_MS 20u
 
 #define FAILED_LATER "it failed after it had started"
 /* Older journal entries may be about an earlier process of the unit. */
@@ -86,11 +85,9 @@ void agent_unit_check_recovery(struct agent *agent, struct local_unit *unit)
  * of some milliseconds: systemd misses a unit that was linked right after such a search. */
 bool agent_unit_just_linked(struct agent *agent, struct local_unit *unit)
 {
-    uint64_t linked_us = unit->linked_us;
-
-    unit->linked_us = 0; /* Wait only once. */
-    if (linked_us == 0 || uv_hrtime() / 1000 - linked_us > JUST_LINKED_US)
+    if (!unit->newly_linked)
         return false;
+    unit->newly_linked = false; /* Wait only once. */
     agent_unit_pause(agent, unit, LOOK_AGAIN_MS);
     return true;
 }

@@ -13,8 +13,8 @@ void agent_unit_set_result(struct agent *agent, struct local_unit *unit, uint64_
  */
 void agent_unit_set_skipped(struct agent *agent, struct local_unit *unit, bool skipped);
 
-/* After systemd did not find the unit: true if the unit was linked a moment ago. The unit then waits some
- * milliseconds, and systemd is asked again, once. */
+/* After systemd did not find the unit: true the first time after the unit was linked. The unit then waits
+ * some milliseconds, and systemd is asked again, once. */
 bool agent_unit_just_linked(struct agent *agent, struct local_unit *unit);
 
 /* If systemd could not load the unit, searches the journal for the reason: D-Bus does not give one. */

@@ -124,7 +124,7 @@ struct local_unit {
     bool has_environment;           /* There is a drop-in for them (environment.h). */
     struct agent_record record;     /* What the state file says of the unit. */
     uint64_t written_us, asked_us;  /* When the file was written, and a start requested (CLOCK_MONOTONIC). */
-    uint64_t linked_us;             /* When the unit was linked; 0: systemd has searched for it since. */
+    bool newly_linked;              /* systemd has not missed the unit since it was linked. */
 
     struct run_watch *watch;    /* Of a service that has runs (systemd_runs.h); NULL: it has none. */
     recorder_done *on_recorded; /* The job waits for its recorder (recorder.h); NULL: it does not. */

@@ -20,7 +20,7 @@
 static void unit_linked(struct agent *agent, struct local_unit *unit)
 {
     unit->linked = true;
-    unit->linked_us = uv_hrtime() / 1000;
+    unit->newly_linked = true;
     agent_unit_set_idle(agent, unit);
     if (unit->stale == AGENT_STALE_NO)
         agent_unit_prepared(agent, unit);
