@@ -4,6 +4,7 @@ net_libnet_a_SOURCES = \
 	net/address.c net/address.h \
 	net/cluster_port.c net/cluster_port.h \
 	net/conn.c \
+	net/conn_admit.c \
 	net/conn_greet.c \
 	net/conn_read.c \
 	net/conn_secure.c \

@@ -17,20 +17,29 @@
 #include "base/str.h"
 #include "net/conn_state.h"
 
-#define LISTEN_BACKLOG 128
+/* If the backlog is full, the kernel drops connections of every kind, and their callers retry after a second.
+ * The kernel lowers this to net.core.somaxconn. */
+#define LISTEN_BACKLOG 4096
+
+/* libuv accepts until the backlog is empty, but pauses while a connection is left to it. So the port leaves
+ * one to the next turn of the loop, and open connections are served in between. The longer the turns are, the
+ * more connections each accepts: Raft's wait in the same backlog. */
+#define ACCEPTS_PER_MS       8u
+#define ACCEPTS_PER_TURN_MAX 512u
 
 static void on_handshaker_closed(void *data)
 {
     port_unref(data);
 }
 
-/* Starts the handshaker's thread when TLS is first needed. It runs until the port is closed. */
+/* Starts the handshakers' threads when TLS is first needed. They run until the port is closed. */
 static void port_start_handshaker(struct port *port)
 {
     if (port->handshaker != NULL || port->closing)
         return;
-    port->handshaker = tls_handshaker_new(port->loop);
-    port->refs++;
+    port->handshaker = tls_handshaker_new(port->loop, TLS_THREAD_NICE);
+    port->consensus_handshaker = tls_handshaker_new(port->loop, 0);
+    port->refs += 2;
 }
 
 struct port *port_new(uv_loop_t *loop, const struct port_identity *identity,
@@ -44,10 +53,11 @@ struct port *port_new(uv_loop_t *loop, const struct port_identity *identity,
     port->callbacks = *callbacks;
     port->data = data;
     port->greeting_ms = PORT_GREETING_MS;
-    port->refs = 2;
+    port->refs = 3;
     uv_prepare_init(loop, &port->flush);
     uv_idle_init(loop, &port->awake);
-    port->flush.data = port->awake.data = port;
+    uv_idle_init(loop, &port->resume);
+    port->flush.data = port->awake.data = port->resume.data = port;
     return port;
 }
 
@@ -83,25 +93,21 @@ const char *port_listening(const struct port *port)
     return port->listening;
 }
 
-/* Closes one unidentified connection if there are too many. It comes from the place with the most of them
- * (base/origin.h), and is the one that has been silent longest, because a real host greets at once. */
-static void drop_unidentified(struct port *port)
+static void on_resume(uv_idle_t *idle)
 {
-    struct conn *unknown[HANDSHAKES_MAX], *conn, *worst;
-    struct origin origins[HANDSHAKES_MAX];
-    unsigned count = 0;
+    struct port *port = idle->data;
+    struct port_listener *listener;
 
-    DL_FOREACH (port->conns, conn) {
-        if (conn->counted && conn->state != CONN_CLOSED && count < ARRAY_SIZE(unknown)) {
-            origins[count] = conn->origin;
-            unknown[count++] = conn;
-        }
+    uv_idle_stop(idle);
+    LL_FOREACH (port->listeners, listener) {
+        const uint64_t count = (1 + uv_now(port->loop) - listener->paused_ms) * ACCEPTS_PER_MS;
+
+        if (!listener->paused)
+            continue;
+        listener->paused = false;
+        listener->accepts_left = count < ACCEPTS_PER_TURN_MAX ? (unsigned)count : ACCEPTS_PER_TURN_MAX;
+        conn_start_accepted(conn_new(port, false), (uv_stream_t *)&listener->tcp);
     }
-    if (count == 0)
-        return;
-    worst = unknown[origin_of_crowd(origins, count)];
-    port_log_stranger(port, worst->peer, "dropped: too many unidentified connections");
-    conn_shut(worst, "too many unfinished greetings");
 }
 
 static void on_connection(uv_stream_t *stream, int status)
@@ -115,9 +121,14 @@ static void on_connection(uv_stream_t *stream, int status)
     }
     if (port->closing)
         return;
-    if (port->handshakes >= HANDSHAKES_MAX)
-        drop_unidentified(port);
-    conn_start_accepted(conn_new(port, false), stream);
+    if (listener->accepts_left > 0) {
+        listener->accepts_left--;
+        conn_start_accepted(conn_new(port, false), stream);
+        return;
+    }
+    listener->paused = true;
+    listener->paused_ms = uv_now(port->loop);
+    uv_idle_start(&port->resume, on_resume);
 }
 
 static void on_listener_closed(uv_handle_t *handle)
@@ -198,6 +209,8 @@ struct conn *port_dial(struct port *port, const char *address, Fleet__Purpose pu
     conn->data = data;
     conn->purpose = purpose;
     conn->to_server_id = to_server_id;
+    if (purpose == FLEET__PURPOSE__PURPOSE_RAFT || purpose == FLEET__PURPOSE__PURPOSE_IDENTIFY)
+        conn->rank = CONN_RANK_CONSENSUS;
     if (port->closing)
         conn_shut(conn, "shutting down");
     else if (!port->identity.has_cluster && purpose != FLEET__PURPOSE__PURPOSE_JOIN)
@@ -260,8 +273,11 @@ void port_close(struct port *port, void (*done)(void *data), void *data)
         if (!uv_is_closing((uv_handle_t *)&listener->tcp))
             uv_close((uv_handle_t *)&listener->tcp, on_listener_closed);
     }
-    if (port->handshaker != NULL)
+    if (port->handshaker != NULL) {
         tls_handshaker_close(port->handshaker, on_handshaker_closed, port);
+        tls_handshaker_close(port->consensus_handshaker, on_handshaker_closed, port);
+    }
     uv_close((uv_handle_t *)&port->flush, on_handle_closed);
     uv_close((uv_handle_t *)&port->awake, on_handle_closed);
+    uv_close((uv_handle_t *)&port->resume, on_handle_closed);
 }

@@ -4,11 +4,12 @@
  * refusal. Then messages flow.
  *
  *      dial:    RESOLVING -> CONNECTING -> HANDSHAKING -> GREETING (Hello sent) -> OPEN -> CLOSED
- *      accept:                             HANDSHAKING -> GREETING (awaits Hello) -> OPEN -> CLOSED
+ *      accept:                  ARRIVED -> HANDSHAKING -> GREETING (awaits Hello) -> OPEN -> CLOSED
  *
  * The port protects itself against other clusters and protocols, too large frames, peers that do not greet
- * (PORT_GREETING_MS, HANDSHAKES_MAX), and peers that do not read (CONN_QUEUE_MAX, TCP_USER_TIMEOUT). TLS
- * handshakes run in a separate thread (tls_handshake.h), everything else on the loop's thread. */
+ * (PORT_GREETING_MS), too many callers (conn_admit.c), and peers that do not read (CONN_QUEUE_MAX,
+ * TCP_USER_TIMEOUT). TLS handshakes run in separate threads (tls_handshake.h), everything else on the loop's
+ * thread. */
 #pragma once
 
 #include <stdbool.h>
@@ -44,6 +45,13 @@ struct port_identity {
     uint32_t level_needed;
     struct cluster_history history; /* Raft connects only hosts with the same history. */
     bool has_log;                   /* This host has a log of that history. */
+};
+
+/* Who gets a TLS handshake when many peers call. A rank is only a claim, and grants nothing else. */
+enum conn_rank {
+    CONN_RANK_ORDINARY,
+    CONN_RANK_URGENT,    /* Has some places of its own, and a short pause if it is turned away. */
+    CONN_RANK_CONSENSUS, /* Has a thread of its own, and is never turned away. */
 };
 
 /* The events of a connection. on_close is called exactly once, as the last one, and never during a conn_*()
@@ -124,6 +132,11 @@ int port_listen(struct port *port, const char *address, struct err *err);
 /* The address of the first successful port_listen(), or "". Valid as long as the port. */
 const char *port_listening(const struct port *port);
 
+/* The owner has yet to serve this many callers that it has accepted. The port admits that many fewer. */
+void port_set_backlog(struct port *port, unsigned count);
+/* Whether callers that the port has turned away are still to call again. */
+bool port_is_busy(const struct port *port);
+
 /* Replaces PORT_GREETING_MS for new connections, in tests. */
 void port_set_greeting_ms(struct port *port, uint64_t ms);
 
@@ -160,7 +173,12 @@ size_t conn_queued(const struct conn *conn); /* Bytes that the kernel does not h
 void conn_close(struct conn *conn, const char *reason);
 /* For on_close: the error of the TLS handshake (struct tls_result); 0: there was none. */
 int conn_handshake_error(const struct conn *conn);
-const char *conn_peer(const struct conn *conn); /* The other side's "address:port", for messages. */
+/* For on_close: the peer has too many callers, and asks for another call within this time. 0: it does not. */
+uint64_t conn_busy_ms(const struct conn *conn);
+/* For PURPOSE_SESSION, right after port_dial(). PURPOSE_RAFT and PURPOSE_IDENTIFY have the highest rank. */
+void conn_set_rank(struct conn *conn, enum conn_rank rank);
+bool conn_is_connected(const struct conn *conn); /* Whether the peer's kernel has accepted the connection. */
+const char *conn_peer(const struct conn *conn);  /* The other side's "address:port", for messages. */
 const struct origin *conn_origin(const struct conn *conn); /* Where an accepted connection comes from. */
 uint64_t conn_peer_server_id(const struct conn *conn);
 

@@ -45,7 +45,7 @@ struct conn *conn_new(struct port *port, bool dialled)
 
     conn->port = port;
     conn->dialled = dialled;
-    conn->state = dialled ? CONN_RESOLVING : port->credentials != NULL ? CONN_HANDSHAKING : CONN_GREETING;
+    conn->state = dialled ? CONN_RESOLVING : port->credentials != NULL ? CONN_ARRIVED : CONN_GREETING;
     if (port->credentials != NULL)
         conn->credentials = tls_credentials_ref(port->credentials);
     conn->reader.limit = HELLO_FRAME_MAX;
@@ -95,10 +95,8 @@ static void conn_set_peer(struct conn *conn)
 static int conn_begin(struct conn *conn)
 {
     conn_set_options(conn);
-    if (conn->credentials != NULL) {
-        uv_timer_stop(&conn->timer); /* The handshaker has its own timer. */
+    if (conn->credentials != NULL)
         return conn_start_handshake(conn);
-    }
     conn_start_timer(conn, conn->port->greeting_ms);
     return conn_start_greeting(conn);
 }
@@ -107,13 +105,12 @@ void conn_start_accepted(struct conn *conn, uv_stream_t *listener)
 {
     int r = conn_init_tcp(conn);
 
-    conn->counted = true;
-    conn->port->handshakes++;
     if (r == 0)
         r = uv_accept(listener, (uv_stream_t *)&conn->tcp);
     if (r == 0) {
         conn_set_peer(conn);
-        r = conn_begin(conn);
+        conn_set_options(conn);
+        r = conn_admit(conn);
     }
     if (r < 0)
         conn_shut(conn, uv_strerror(r));
@@ -233,6 +230,21 @@ void conn_start_dial(struct conn *conn, const char *text)
 int conn_handshake_error(const struct conn *conn)
 {
     return conn->handshake_error;
+}
+
+uint64_t conn_busy_ms(const struct conn *conn)
+{
+    return conn->busy_ms;
+}
+
+void conn_set_rank(struct conn *conn, enum conn_rank rank)
+{
+    conn->rank = rank;
+}
+
+bool conn_is_connected(const struct conn *conn)
+{
+    return conn->state != CONN_RESOLVING && conn->state != CONN_CONNECTING && conn->state != CONN_CLOSED;
 }
 
 const char *conn_peer(const struct conn *conn)

@@ -62,7 +62,7 @@ void conn_send_hello(struct conn *conn)
 static void conn_open(struct conn *conn)
 {
     conn_move(conn, CONN_OPEN);
-    conn_mark_identified(conn);
+    conn_leave_lane(conn);
     uv_timer_stop(&conn->timer);
     conn->reader.limit =
         conn->purpose == FLEET__PURPOSE__PURPOSE_JOIN && !conn->dialled ? JOIN_FRAME_MAX : FRAME_MAX;

@@ -11,10 +11,21 @@
 
 #define NO_TLS "it does not use TLS: insecure = true must be set on all hosts of a cluster or on none"
 
+#define ALPN_RAFT     "fleet-raft/1"
+#define ALPN_SESSION  "fleet-session/1"
+#define ALPN_IDENTIFY "fleet-identify/1"
+/* A session names its rank as a second protocol, which no server selects. Older versions ignore it. */
+#define ALPN_URGENT "fleet-urgent/1"
+#define ALPN_VOTER  "fleet-voter/1"
+
+static const struct tls_protocol ranked_sessions[][2] = {
+    [CONN_RANK_URGENT] = {{.name = ALPN_SESSION}, {.name = ALPN_URGENT}},
+    [CONN_RANK_CONSENSUS] = {{.name = ALPN_SESSION}, {.name = ALPN_VOTER}},
+};
 static const struct tls_protocol protocols[] = {
-    {.name = "fleet-raft/1", .demand = TLS_DEMAND_CERTIFICATE},
-    {.name = "fleet-session/1", .demand = TLS_DEMAND_CERTIFICATE},
-    {.name = "fleet-identify/1", .demand = TLS_DEMAND_CERTIFICATE},
+    {.name = ALPN_RAFT, .demand = TLS_DEMAND_CERTIFICATE},
+    {.name = ALPN_SESSION, .demand = TLS_DEMAND_CERTIFICATE},
+    {.name = ALPN_IDENTIFY, .demand = TLS_DEMAND_CERTIFICATE},
     {.name = "fleet-join/1", .demand = TLS_DEMAND_NOTHING},
     {.name = "fleet-file-transfer/1", .demand = TLS_DEMAND_CERTIFICATE},
     {.name = "fleet-file-store/1", .demand = TLS_DEMAND_CERTIFICATE},
@@ -32,9 +43,25 @@ static const struct tls_protocol *protocol_of(Fleet__Purpose purpose)
     return NULL;
 }
 
+static bool mentions(const uint8_t *bytes, size_t size, const char *name)
+{
+    return memmem(bytes, size, name, strlen(name)) != NULL;
+}
+
+/* A ClientHello has the names of its protocols in plain text. Any peer can claim any rank, so a search is as
+ * good as a parser. */
+enum conn_rank conn_claimed_rank(const uint8_t *bytes, size_t size)
+{
+    if (mentions(bytes, size, ALPN_RAFT) || mentions(bytes, size, ALPN_IDENTIFY) ||
+        mentions(bytes, size, ALPN_VOTER))
+        return CONN_RANK_CONSENSUS;
+    return mentions(bytes, size, ALPN_URGENT) ? CONN_RANK_URGENT : CONN_RANK_ORDINARY;
+}
+
 static void conn_handshake_failed(struct conn *conn, const struct tls_result *result)
 {
     conn->handshake_error = result->r;
+    conn->busy_ms = result->busy_ms;
     if (conn->dialled) {
         conn_shut(conn, result->text);
         return;
@@ -71,6 +98,8 @@ static void on_handshake(struct tls_result *result, void *data)
     conn->tls = TAKE_PTR(result->stream);
     if (result->peer != NULL)
         conn->peer_info = *result->peer;
+    if (result->peer != NULL && !conn->dialled)
+        port_count_member(conn->port);
     if (!conn->dialled)
         conn->purpose = purposes[result->protocol - protocols];
     conn_move(conn, CONN_GREETING);
@@ -84,6 +113,7 @@ static void on_handshake(struct tls_result *result, void *data)
 
 int conn_start_handshake(struct conn *conn)
 {
+    const struct port *port = conn->port;
     struct tls_options options = {
         .client = conn->dialled,
         .credentials = conn->credentials,
@@ -91,7 +121,7 @@ int conn_start_handshake(struct conn *conn)
         .protocol_count = ARRAY_SIZE(protocols),
         .take = TLS_TAKE_MACHINES,
         .pinned = conn->pinned,
-        .timeout_ms = conn->port->greeting_ms,
+        .timeout_ms = port->greeting_ms,
     };
     int fd, r;
 
@@ -101,9 +131,17 @@ int conn_start_handshake(struct conn *conn)
         if (options.protocols == NULL)
             return UV_EINVAL;
     }
+    if (conn->dialled && conn->purpose == FLEET__PURPOSE__PURPOSE_SESSION &&
+        conn->rank != CONN_RANK_ORDINARY) {
+        options.protocols = ranked_sessions[conn->rank];
+        options.protocol_count = ARRAY_SIZE(ranked_sessions[0]);
+    }
+    uv_timer_stop(&conn->timer); /* The handshaker has its own timer. */
     memcpy(options.pin, conn->pin, sizeof(options.pin));
     r = uv_fileno((uv_handle_t *)&conn->tcp, &fd);
     if (r < 0)
         return r;
-    return tls_handshake_start(conn->port->handshaker, fd, &options, on_handshake, conn, &conn->handshake);
+    return tls_handshake_start(conn->rank == CONN_RANK_CONSENSUS ? port->consensus_handshaker
+                                                                 : port->handshaker,
+                               fd, &options, on_handshake, conn, &conn->handshake);
 }

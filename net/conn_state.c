@@ -16,6 +16,7 @@
 #include "protocol/decode.h"
 
 #define STRANGER_LOG_MS 10000u /* At most one message about unknown peers in this time. */
+#define RATE_PERIOD_MS  1000u
 
 void port_unref(struct port *port)
 {
@@ -25,7 +26,7 @@ void port_unref(struct port *port)
     assert(port->refs > 0);
     if (--port->refs > 0)
         return;
-    assert(port->closing && port->conns == NULL && port->handshakes == 0);
+    assert(port->closing && port->conns == NULL);
     tls_credentials_unref(port->credentials);
     free(port);
     if (done != NULL)
@@ -67,6 +68,25 @@ void port_log_stranger(struct port *port, const char *peer, const char *what)
     port->strangers_unlogged = 0;
 }
 
+unsigned port_members_per_second(struct port *port)
+{
+    struct port_load *load = &port->load;
+    const uint64_t periods = (uv_now(port->loop) - load->period_ms) / RATE_PERIOD_MS;
+
+    if (periods > 0) {
+        load->completed_before = periods == 1 ? load->completed : 0;
+        load->completed = 0;
+        load->period_ms += periods * RATE_PERIOD_MS;
+    }
+    return load->completed > load->completed_before ? load->completed : load->completed_before;
+}
+
+void port_count_member(struct port *port)
+{
+    (void)port_members_per_second(port); /* Begins a new period if it is due. */
+    port->load.completed++;
+}
+
 void conn_free_blocks(struct block *block)
 {
     struct block *next;
@@ -87,6 +107,7 @@ void conn_drop_queue(struct conn *conn)
 static const bool moves[CONN_STATES][CONN_STATES] = {
     [CONN_RESOLVING] = {[CONN_CONNECTING] = true, [CONN_CLOSED] = true},
     [CONN_CONNECTING] = {[CONN_HANDSHAKING] = true, [CONN_GREETING] = true, [CONN_CLOSED] = true},
+    [CONN_ARRIVED] = {[CONN_HANDSHAKING] = true, [CONN_CLOSED] = true},
     [CONN_HANDSHAKING] = {[CONN_GREETING] = true, [CONN_CLOSED] = true},
     [CONN_GREETING] = {[CONN_OPEN] = true, [CONN_LINGERING] = true, [CONN_CLOSED] = true},
     [CONN_OPEN] = {[CONN_LINGERING] = true, [CONN_CLOSED] = true},
@@ -148,11 +169,13 @@ void conn_close_tcp(struct conn *conn, uv_close_cb on_closed)
     uv_close((uv_handle_t *)&conn->tcp, on_closed);
 }
 
-void conn_mark_identified(struct conn *conn)
+void conn_leave_lane(struct conn *conn)
 {
-    if (conn->counted)
-        conn->port->handshakes--;
-    conn->counted = false;
+    if (conn->lane == NULL)
+        return;
+    DL_DELETE2(conn->lane->conns, conn, lane_prev, lane_next);
+    conn->lane->count--;
+    conn->lane = NULL;
 }
 
 void conn_shut(struct conn *conn, const char *reason)
@@ -162,7 +185,7 @@ void conn_shut(struct conn *conn, const char *reason)
     conn_move(conn, CONN_CLOSED);
     if (conn->reason == NULL) /* A lingering connection already has a reason. */
         conn->reason = xstrdup(reason);
-    conn_mark_identified(conn);
+    conn_leave_lane(conn);
     if (conn->resolving)
         uv_cancel((uv_req_t *)&conn->resolve);
     conn_close_tcp(conn, on_tcp_closed);
@@ -186,6 +209,7 @@ static void on_timeout(uv_timer_t *timer)
 
     switch (conn->state) {
     case CONN_RESOLVING: conn_shut(conn, "the name was not resolved in time"); break;
+    case CONN_ARRIVED:
     case CONN_GREETING:
         if (!conn->dialled)
             port_log_stranger(conn->port, conn->peer, "timed out without sending anything");

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the sources of the cluster port share. cluster_port.c listens, accepts and counts; conn*.c handle one
+/* What the sources of the cluster port share. cluster_port.c listens and accepts; conn*.c handle one
  * connection.
  *
  *      from                 to
  *      RESOLVING            CONNECTING, CLOSED
  *      CONNECTING           HANDSHAKING (TLS), GREETING (plain text), CLOSED
+ *      ARRIVED              HANDSHAKING, CLOSED
  *      HANDSHAKING          GREETING, CLOSED
  *      GREETING             OPEN, LINGERING (a refusal is being sent), CLOSED
  *      OPEN                 LINGERING (queued frames are being sent), CLOSED
@@ -28,6 +29,7 @@
 enum conn_state {
     CONN_RESOLVING,
     CONN_CONNECTING,
+    CONN_ARRIVED, /* Accepted; the peer has not begun TLS yet. */
     CONN_HANDSHAKING,
     CONN_GREETING,
     CONN_OPEN,
@@ -37,6 +39,23 @@ enum conn_state {
 };
 
 enum handle_state { HANDLE_NONE, HANDLE_OPEN, HANDLE_CLOSING };
+
+enum lane_kind { LANE_ARRIVED, LANE_CONSENSUS, LANE_ORDINARY, LANE_KINDS };
+
+/* Accepted connections whose peer is unknown, the oldest first (conn_admit.c). */
+struct lane {
+    struct conn *conns;
+    unsigned count;
+};
+
+/* All times are of the loop's clock. */
+struct port_load {
+    uint64_t period_ms;                   /* When the present second began. */
+    unsigned completed, completed_before; /* Handshakes of members in it, and in the one before. */
+    unsigned backlog;                     /* See port_set_backlog(). */
+    uint64_t booked_us;                   /* When all callers that were turned away could be served. */
+    uint64_t busy_until_ms;               /* When the last of them is to call again. */
+};
 
 /* Outgoing frames, one after the other. */
 struct block {
@@ -53,7 +72,11 @@ struct conn {
     const struct conn_callbacks *callbacks; /* NULL until the connection is accepted. */
     void *data;
     enum conn_state state;
-    bool dialled, counted /* in port->handshakes */, dirty, shut, finished;
+    enum conn_rank rank;
+    struct lane *lane; /* NULL: it was dialled, or its peer is known. */
+    struct conn *lane_prev, *lane_next;
+    uint64_t entered_ms; /* When it entered the lane. */
+    bool dialled, dirty, shut, finished;
     bool is_ours;       /* The caller belongs to this cluster. */
     bool other_history; /* The caller's history is outdated, so it gets a proof even with a refusal. */
 
@@ -63,6 +86,7 @@ struct conn {
     struct origin origin; /* Only of an accepted connection. */
     char *reason;
     int handshake_error; /* See conn_handshake_error(). */
+    uint64_t busy_ms;    /* See conn_busy_ms(). */
     Fleet__Welcome *refusal;
 
     uv_tcp_t tcp;
@@ -101,6 +125,9 @@ struct port_listener {
     struct port_listener *next;
     struct port *port;
     uv_tcp_t tcp;
+    unsigned accepts_left; /* Until the next pause. */
+    bool paused;
+    uint64_t paused_ms;
 };
 
 struct port {
@@ -110,12 +137,15 @@ struct port {
     void *data;
     uint64_t greeting_ms;
     struct tls_credentials *credentials; /* For new connections. NULL: plain text. */
-    struct tls_handshaker *handshaker;   /* NULL: TLS was not needed so far. */
+    /* The second one is for CONN_RANK_CONSENSUS. NULL: TLS was not needed so far. */
+    struct tls_handshaker *handshaker, *consensus_handshaker;
 
     struct port_listener *listeners;
     char listening[PORT_PEER_MAX];
+    uv_idle_t resume; /* Ends the pause of listeners. */
     struct conn *conns;
-    unsigned handshakes; /* The number of accepted connections whose peer is unknown. */
+    struct lane lanes[LANE_KINDS];
+    struct port_load load;
 
     uv_prepare_t flush; /* Runs just before the loop sleeps, if 'dirty' is not empty. */
     uv_idle_t awake;    /* Keeps the loop from sleeping before 'flush' has run. */
@@ -125,7 +155,7 @@ struct port {
     uint64_t stranger_log_ms;
     unsigned strangers_unlogged;
 
-    unsigned refs; /* Connections, listeners, 'flush', 'awake' and 'handshaker'. */
+    unsigned refs; /* Connections, listeners, 'resume', 'flush', 'awake' and the handshakers. */
     bool closing;
     void (*done)(void *data);
     void *done_data;
@@ -140,11 +170,14 @@ void port_unref(struct port *port); /* Frees the port after its last part has en
 /* Logs a message about an unknown peer, at most once in ten seconds, so that strangers cannot fill the
  * journal. */
 void port_log_stranger(struct port *port, const char *peer, const char *what);
+/* Counts a caller that has completed a handshake with a certificate; and returns how many did lately. */
+void port_count_member(struct port *port);
+unsigned port_members_per_second(struct port *port);
 void port_format_peer(const struct sockaddr *address, char peer[PORT_PEER_MAX]);
 
 void conn_move(struct conn *conn, enum conn_state to);
 void conn_start_timer(struct conn *conn, uint64_t ms); /* The limit for resolving, greeting or lingering. */
-void conn_mark_identified(struct conn *conn);          /* Called when the peer is known. */
+void conn_leave_lane(struct conn *conn);
 void conn_shut(struct conn *conn, const char *reason); /* Closes at once, without sending queued frames. */
 void conn_close_tcp(struct conn *conn, uv_close_cb on_closed);
 /* Calls on_close when all handles are closed. */
@@ -160,6 +193,11 @@ void conn_queue_frame(struct conn *conn, const void *bytes, size_t size);
 /* Queues bytes without a frame header. */
 void conn_queue_bytes(struct conn *conn, const void *bytes, size_t size);
 void conn_send_pending(struct conn *conn);
+
+/* ---- conn_admit.c ---- */
+
+/* Begins with an accepted connection. Returns libuv's errors. */
+int conn_admit(struct conn *conn);
 
 /* ---- conn_greet.c ---- */
 
@@ -177,6 +215,8 @@ void conn_read_secure(struct conn *conn, const uint8_t *bytes, size_t size);
 /* ---- conn_secure.c ---- */
 
 int conn_start_handshake(struct conn *conn);
+/* The rank that a caller claims in its first bytes, a ClientHello. */
+enum conn_rank conn_claimed_rank(const uint8_t *bytes, size_t size);
 
 /* ---- conn.c ---- */
 

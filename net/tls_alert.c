@@ -15,6 +15,11 @@
 #define ALERT_INSECURE   GNUTLS_A_INSUFFICIENT_SECURITY
 #define ALERT_NO_CLUSTER GNUTLS_A_CERTIFICATE_UNOBTAINABLE
 
+/* fleet's own alerts, from numbers that TLS has not assigned. Each names twice the time of the one before. */
+#define ALERT_BUSY_FIRST 224
+#define ALERT_BUSY_LAST  230
+#define BUSY_MS_MIN      (TLS_BUSY_MS_MAX >> (ALERT_BUSY_LAST - ALERT_BUSY_FIRST))
+
 static const struct {
     int alert;
     const char *text;
@@ -38,14 +43,35 @@ static const struct {
     {ALERT_NO_CLUSTER, "the other side is in no cluster yet"},
 };
 
-void tls_alert_record(enum tls_no_tls why, uint8_t ret[TLS_ALERT_RECORD_SIZE])
+static void write_record(int alert, uint8_t ret[TLS_ALERT_RECORD_SIZE])
 {
     /* The record: type alert, version "TLS 1.2" as in all records, a length of two bytes, level fatal, the
      * alert. */
-    const uint8_t record[TLS_ALERT_RECORD_SIZE] = {
-        21, 3, 3, 0, 2, GNUTLS_AL_FATAL, why == TLS_NO_TLS_INSECURE ? ALERT_INSECURE : ALERT_NO_CLUSTER};
+    const uint8_t record[TLS_ALERT_RECORD_SIZE] = {21, 3, 3, 0, 2, GNUTLS_AL_FATAL, (uint8_t)alert};
 
     memcpy(ret, record, sizeof(record));
+}
+
+void tls_alert_record(enum tls_no_tls why, uint8_t ret[TLS_ALERT_RECORD_SIZE])
+{
+    write_record(why == TLS_NO_TLS_INSECURE ? ALERT_INSECURE : ALERT_NO_CLUSTER, ret);
+}
+
+uint64_t tls_alert_busy_ms(int alert)
+{
+    if (alert < ALERT_BUSY_FIRST || alert > ALERT_BUSY_LAST)
+        return 0;
+    return (uint64_t)BUSY_MS_MIN << (alert - ALERT_BUSY_FIRST);
+}
+
+uint64_t tls_alert_busy_record(uint64_t ms, uint8_t ret[TLS_ALERT_RECORD_SIZE])
+{
+    int alert = ALERT_BUSY_FIRST;
+
+    while (alert < ALERT_BUSY_LAST && tls_alert_busy_ms(alert) < ms)
+        alert++;
+    write_record(alert, ret);
+    return tls_alert_busy_ms(alert);
 }
 
 int tls_alert_of_error(int r)
@@ -63,6 +89,10 @@ void tls_alert_text(int alert, char *text, size_t size)
 {
     const char *name;
 
+    if (tls_alert_busy_ms(alert) > 0) {
+        snprintf(text, size, "the other side is busy, because too many hosts connect at once");
+        return;
+    }
     for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
         if (texts[i].alert == alert) {
             snprintf(text, size, "%s", texts[i].text);

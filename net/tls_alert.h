@@ -11,6 +11,13 @@
 enum tls_no_tls { TLS_NO_TLS_INSECURE, TLS_NO_TLS_NO_CLUSTER };
 void tls_alert_record(enum tls_no_tls why, uint8_t ret[TLS_ALERT_RECORD_SIZE]);
 
+/* The answer to a ClientHello if there are too many: "call again within this time". Returns the time that the
+ * record names, which is 'ms' rounded up, and at most TLS_BUSY_MS_MAX. */
+#define TLS_BUSY_MS_MAX 4096u
+uint64_t tls_alert_busy_record(uint64_t ms, uint8_t ret[TLS_ALERT_RECORD_SIZE]);
+/* The time that such an alert names; 0: it is another alert. */
+uint64_t tls_alert_busy_ms(int alert);
+
 /* The alert (gnutls_alert_description_t) for an error of pki_verify(). */
 int tls_alert_of_error(int r);
 

@@ -42,6 +42,7 @@ static void report(struct tls_handshake *handshake)
         .r = handshake->r,
         .text = err_text(&handshake->err, handshake->r),
         .first_byte = handshake->first_byte,
+        .busy_ms = handshake->busy_ms,
         .stream = TAKE_PTR(handshake->stream),
         .protocol = handshake->protocol,
         .peer = handshake->verified ? &handshake->peer : NULL,
@@ -79,13 +80,14 @@ static void on_reports(void *data)
     }
 }
 
-struct tls_handshaker *tls_handshaker_new(uv_loop_t *loop)
+struct tls_handshaker *tls_handshaker_new(uv_loop_t *loop, int nice)
 {
     struct tls_handshaker *handshaker = NEW0(struct tls_handshaker);
     sigset_t all, before;
     int r;
 
     handshaker->loop = loop;
+    handshaker->nice = nice;
     if (tls_session_offer(&handshaker->priority) < 0)
         abort(); /* Out of memory. */
     r = uv_loop_init(&handshaker->own);

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Runs TLS handshakes in a separate thread, because they are expensive and the peer is still unknown. The
- * thread has a lower priority than the loop (TLS_THREAD_NICE). There are at most TLS_HANDSHAKES_MAX
- * handshakes. If there are more, the oldest incoming one is dropped, because a real host needs only
- * milliseconds.
+/* Runs TLS handshakes in a separate thread, because they are expensive and the peer is still unknown. There
+ * are at most TLS_HANDSHAKES_MAX handshakes. If there are more, the oldest incoming one is dropped, because a
+ * real host needs only milliseconds.
  *
  * The thread uses a duplicate of the socket's descriptor. Meanwhile the owner may close the socket, but not
  * use it. After the handshake the owner continues with a tls_stream, without this thread. A refused peer gets
@@ -41,7 +40,7 @@ enum { TLS_TAKE_MACHINES = 1 << 0, TLS_TAKE_CLIENTS = 1 << 1 };
 struct tls_options {
     bool client;
     struct tls_credentials *credentials; /* A reference is taken. A server needs a certificate. */
-    /* The server's protocols in its order of preference, or the client's single one. They must exist until
+    /* The protocols in the order of preference. They must exist until
      * the result. */
     const struct tls_protocol *protocols;
     size_t protocol_count;
@@ -65,6 +64,7 @@ struct tls_result {
     int r;
     const char *text;
     uint8_t first_byte;
+    uint64_t busy_ms; /* See tls_alert_busy_ms(). */
     /* NULL if r < 0. The callback may take it with TAKE_PTR(), otherwise it is freed. */
     struct tls_stream *stream;
     const struct tls_protocol *protocol; /* The agreed protocol. */
@@ -74,8 +74,8 @@ struct tls_result {
 /* The result is borrowed for the call. */
 typedef void tls_handshake_callback(struct tls_result *result, void *data);
 
-/* Results arrive on this loop. */
-struct tls_handshaker *tls_handshaker_new(uv_loop_t *loop);
+/* Results arrive on this loop. 'nice' is TLS_THREAD_NICE, or 0 for the priority of the loop. */
+struct tls_handshaker *tls_handshaker_new(uv_loop_t *loop, int nice);
 
 /* Ends all handshakes without callbacks, then calls 'done'. */
 void tls_handshaker_close(struct tls_handshaker *handshaker, void (*done)(void *data), void *data);

@@ -30,6 +30,7 @@ struct tls_handshaker {
     struct tls_handshake *submitted, *finished;
     bool stop, ended;
 
+    int nice;
     uv_thread_t thread;
     uv_loop_t own; /* Only the thread uses this and the following fields. */
     struct loop_wakeup wake;
@@ -71,6 +72,7 @@ struct tls_handshake {
     const struct tls_protocol *protocol;
     struct pki_info peer;
     uint8_t first_byte;
+    uint64_t busy_ms;
     int r;
     struct err err;
 };

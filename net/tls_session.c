@@ -119,6 +119,7 @@ int tls_session_translate(struct tls_handshake *handshake, int code, int saved_e
     case GNUTLS_E_FATAL_ALERT_RECEIVED:
     case GNUTLS_E_WARNING_ALERT_RECEIVED:
         tls_alert_text(gnutls_alert_get(handshake->session), text, sizeof(text));
+        handshake->busy_ms = tls_alert_busy_ms(gnutls_alert_get(handshake->session));
         return err_set(err, -ECONNABORTED, "%s", text);
     case GNUTLS_E_PREMATURE_TERMINATION:
         return err_set(err, -ECONNRESET, "the other side closed the connection in the TLS handshake");
@@ -158,8 +159,10 @@ int tls_session_init(struct tls_handshake *handshake)
 {
     const struct tls_options *options = &handshake->options;
     gnutls_datum_t names[8];
-    unsigned flags = GNUTLS_NONBLOCK | GNUTLS_NO_SIGNAL | GNUTLS_NO_TICKETS |
-                     (options->client ? GNUTLS_CLIENT | GNUTLS_FORCE_CLIENT_CERT : GNUTLS_SERVER);
+    /* Every fleetd takes the first group, so a client need not generate a key for the second one. */
+    unsigned flags =
+        GNUTLS_NONBLOCK | GNUTLS_NO_SIGNAL | GNUTLS_NO_TICKETS |
+        (options->client ? GNUTLS_CLIENT | GNUTLS_FORCE_CLIENT_CERT | GNUTLS_KEY_SHARE_TOP : GNUTLS_SERVER);
     int r;
 
     assert(options->protocol_count > 0 && options->protocol_count <= ARRAY_SIZE(names));

@@ -4,6 +4,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <poll.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
@@ -169,6 +170,19 @@ static bool is_tls(struct tls_handshake *handshake)
     return false;
 }
 
+/* Whether the client has closed the connection while its ClientHello waited. Then the key exchange and the
+ * signature would be in vain. */
+static bool has_left(struct tls_handshake *handshake)
+{
+    struct pollfd socket = {.fd = handshake->fd, .events = POLLRDHUP};
+
+    if (poll(&socket, 1, 0) <= 0)
+        return false;
+    handshake_fail(handshake, err_set(&handshake->err, -ECONNRESET,
+                                      "the other side closed the connection in the TLS handshake"));
+    return true;
+}
+
 /* Creates the session. A server does this only when the client has started TLS, so that other peers cost no
  * memory. */
 static bool has_session(struct tls_handshake *handshake)
@@ -177,7 +191,7 @@ static bool has_session(struct tls_handshake *handshake)
 
     if (handshake->session != NULL)
         return true;
-    if (!handshake->options.client && !is_tls(handshake))
+    if (!handshake->options.client && (!is_tls(handshake) || has_left(handshake)))
         return false;
     r = tls_session_init(handshake);
     if (r < 0)
@@ -249,30 +263,38 @@ static void handshake_stop(struct tls_handshake *handshake)
     handshake_report(handshake);
 }
 
+/* Takes the newest submitted handshake, because its peer is the least likely to give up before the end. */
+static struct tls_handshake *take_submitted(struct tls_handshaker *handshaker, bool *ret_stop, bool *ret_more)
+{
+    struct tls_handshake *handshake;
+
+    uv_mutex_lock(&handshaker->lock);
+    handshake = handshaker->submitted != NULL ? handshaker->submitted->queue_prev : NULL;
+    if (handshake != NULL) {
+        DL_DELETE2(handshaker->submitted, handshake, queue_prev, queue_next);
+        handshake->taken = true;
+    }
+    *ret_stop = handshaker->stop;
+    *ret_more = handshaker->submitted != NULL;
+    uv_mutex_unlock(&handshaker->lock);
+    return handshake;
+}
+
+/* Begins one handshake in each turn of the thread's loop, so that those that have begun finish first. */
 void tls_thread_on_wake(void *data)
 {
     struct tls_handshaker *handshaker = data;
-    struct tls_handshake *submitted, *handshake, *next;
-    bool stop;
+    bool stop, more;
+    struct tls_handshake *handshake = take_submitted(handshaker, &stop, &more);
 
-    uv_mutex_lock(&handshaker->lock);
-    submitted = handshaker->submitted;
-    handshaker->submitted = NULL;
-    for (handshake = submitted; handshake != NULL; handshake = handshake->queue_next)
-        handshake->taken = true;
-    stop = handshaker->stop;
-    uv_mutex_unlock(&handshaker->lock);
-
+    if (handshake != NULL)
+        handshake_begin(handshake);
     for (handshake = handshaker->active; handshake != NULL; handshake = handshake->active_next)
         if (stop || atomic_load(&handshake->stop))
             handshake_stop(handshake);
-    for (handshake = submitted; handshake != NULL; handshake = next) {
-        next = handshake->queue_next; /* handshake_begin() may put it into another queue. */
-        handshake_begin(handshake);
-        if (stop || atomic_load(&handshake->stop))
-            handshake_stop(handshake);
-    }
-    if (stop)
+    if (more)
+        loop_wakeup_ring(&handshaker->wake);
+    else if (stop)
         loop_wakeup_close(&handshaker->wake, NULL);
 }
 
@@ -281,8 +303,8 @@ void tls_thread_run(void *data)
     struct tls_handshaker *handshaker = data;
     int r;
 
-    /* On Linux this concerns only this thread. */
-    (void)setpriority(PRIO_PROCESS, (id_t)gettid(), TLS_THREAD_NICE);
+    if (handshaker->nice != 0) /* On Linux this concerns only this thread. */
+        (void)setpriority(PRIO_PROCESS, (id_t)gettid(), handshaker->nice);
     uv_run(&handshaker->own, UV_RUN_DEFAULT); /* Runs until 'wake' and all other handles are closed. */
     r = uv_loop_close(&handshaker->own);
     assert(r == 0);

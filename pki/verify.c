@@ -226,6 +226,14 @@ static int verify(const struct links *chain, const struct links *roots, uint64_t
     return 0;
 }
 
+static bool is_among(const struct pki_blob *blob, const struct pki_blob *others, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (others[i].size == blob->size && memcmp(others[i].data, blob->data, blob->size) == 0)
+            return true;
+    return false;
+}
+
 int pki_verify(const struct pki_blob *chain, size_t chain_count, const struct pki_blob *roots,
                size_t root_count, uint64_t now_ms, struct pki_info *ret, struct err *err)
 {
@@ -233,6 +241,10 @@ int pki_verify(const struct pki_blob *chain, size_t chain_count, const struct pk
     int r;
 
     r = open_roots(&root_links, roots, root_count, err);
+    /* A machine sends its roots last. No path needs a copy of a trusted root, and parsing it is expensive. */
+    while (r == 0 && chain_count > 1 && chain_count <= PKI_CHAIN_MAX &&
+           is_among(&chain[chain_count - 1], roots, root_count))
+        chain_count--;
     if (r == 0)
         r = open_chain(&chain_links, chain, chain_count, err);
     return r < 0 ? r : verify(&chain_links, &root_links, now_ms, ret, err);

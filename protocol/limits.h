@@ -13,8 +13,9 @@
 #define PROPOSALS_IN_FLIGHT_MAX      64u
 #define PROPOSALS_QUEUED_MAX         4000u
 #define CONN_QUEUE_MAX               (16u * 1024 * 1024) /* Bytes that may wait for a slow peer. */
-#define HANDSHAKES_MAX               64u                 /* Connections whose peer is not known yet. */
-#define TLS_HANDSHAKES_MAX           128u                /* Simultaneous TLS handshakes in one thread. */
+#define ARRIVALS_MAX                 256u /* Accepted connections that have sent nothing, or plain text. */
+#define HANDSHAKES_MAX               64u  /* Handshakes of unknown peers, for consensus and for the rest. */
+#define TLS_HANDSHAKES_MAX           128u /* Simultaneous TLS handshakes in one thread. */
 #define ADDRESS_MAX                  261u /* Bytes of "host:port": a DNS name of 255, a colon, five digits. */
 #define CHANGES_PER_COMMAND_MAX      2000u
 #define MACHINES_MAX                 10000u

@@ -95,7 +95,7 @@ static void run(void *data)
     int r;
 
     (void)setpriority(PRIO_PROCESS, (id_t)gettid(), TLS_THREAD_NICE); /* Linux: of this thread only. */
-    tls_proxy->handshaker = tls_handshaker_new(&tls_proxy->thread_loop);
+    tls_proxy->handshaker = tls_handshaker_new(&tls_proxy->thread_loop, TLS_THREAD_NICE);
     uv_run(&tls_proxy->thread_loop, UV_RUN_DEFAULT); /* Returns when everything is closed. */
     r = uv_loop_close(&tls_proxy->thread_loop);
     assert(r == 0);

@@ -425,7 +425,7 @@ int main(int argc, char **argv)
     check(join_token_parse(argv[2], &crowd.token, &err), &err);
     strlist_add(&crowd.addresses, argv[1]);
     uv_loop_init(&crowd.loop);
-    crowd.handshaker = tls_handshaker_new(&crowd.loop);
+    crowd.handshaker = tls_handshaker_new(&crowd.loop, 0);
     check(uv_poll_init(&crowd.loop, &input, STDIN_FILENO), &err);
     uv_poll_start(&input, UV_READABLE, on_command);
     return uv_run(&crowd.loop, UV_RUN_DEFAULT);

@@ -168,6 +168,29 @@ int conn_handshake_error(const struct conn *conn)
     return 0;
 }
 
+bool port_is_busy(const struct port *port)
+{
+    return false;
+}
+
+void port_set_backlog(struct port *port, unsigned count)
+{
+}
+
+uint64_t conn_busy_ms(const struct conn *conn)
+{
+    return 0;
+}
+
+void conn_set_rank(struct conn *conn, enum conn_rank rank)
+{
+}
+
+bool conn_is_connected(const struct conn *conn)
+{
+    return true;
+}
+
 struct conn *port_dial(struct port *port, const char *address, Fleet__Purpose purpose, uint64_t to_server_id,
                        const struct conn_callbacks *callbacks, void *data)
 {

@@ -40,7 +40,7 @@ struct crowd {
     uint8_t hello[1024]; /* A complete and valid ClientHello. */
     size_t hello_size;
     int fds[AT_A_TIME]; /* A new connection replaces the oldest one. */
-    atomic_uint came;
+    atomic_uint came, pings;
     atomic_bool done;
     uv_thread_t thread;
 };
@@ -107,7 +107,8 @@ static void run(void *data)
 
     inet_pton(AF_INET, "127.0.0.1", &address.sin_addr);
     inet_pton(AF_INET, "127.0.0.2", &own.sin_addr); /* All strangers come from one address. */
-    for (unsigned n = 0; n < CROWD; n++) {
+    /* A thread that has the processor to itself could be done before a few pings. */
+    for (unsigned n = 0; n < CROWD || (atomic_load(&crowd->pings) < 100 && n < 10 * CROWD); n++) {
         int *fd = &crowd->fds[n % AT_A_TIME];
 
         if (*fd >= 0)
@@ -195,6 +196,7 @@ static void test_crowd(void **state)
     crowd_start(crowd, f);
     while (!atomic_load(&crowd->done)) {
         ping(f, &end, &loud);
+        atomic_fetch_add(&crowd->pings, 1);
         if (late.conn == NULL && late.opened == 0 && atomic_load(&crowd->came) > CROWD / 2)
             dial(f, &late); /* A real host gets through all this. */
     }
@@ -204,7 +206,7 @@ static void test_crowd(void **state)
     print_message("%zu pings among %u connections: half of them within %ju us (quiet %ju), 99 of 100 within "
                   "%ju us (%ju), "
                   "all within %ju us (%ju)\n",
-                  loud.count, CROWD, (uintmax_t)worst_us(&loud, 50), (uintmax_t)worst_us(&quiet, 50),
+                  loud.count, atomic_load(&crowd->came), (uintmax_t)worst_us(&loud, 50), (uintmax_t)worst_us(&quiet, 50),
                   (uintmax_t)worst_us(&loud, 99), (uintmax_t)worst_us(&quiet, 99),
                   (uintmax_t)worst_us(&loud, 100), (uintmax_t)worst_us(&quiet, 100));
     assert_true(loud.count > 50);

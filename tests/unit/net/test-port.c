@@ -296,7 +296,7 @@ static void test_silent_server(void **state)
 
 static void test_flood_of_silent_connections(void **state)
 {
-    enum { FLOOD = 3 * HANDSHAKES_MAX };
+    enum { FLOOD = ARRIVALS_MAX + 2 * HANDSHAKES_MAX };
     struct fixture *f = *state;
     struct raw *flood = xcalloc(FLOOD, sizeof(*flood));
     struct end end = {0};

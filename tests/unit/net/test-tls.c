@@ -187,7 +187,7 @@ static int setup_tls(void **state)
     uv_loop_init(&tls->loop);
     uv_timer_init(&tls->loop, &tls->deadline);
     tls->deadline.data = tls;
-    tls->handshaker = tls_handshaker_new(&tls->loop);
+    tls->handshaker = tls_handshaker_new(&tls->loop, TLS_THREAD_NICE);
     tls->server = port_world_credentials(CLUSTER_OURS, 1, wall_ms() + HOUR_MS);
     tls->client = port_world_credentials(CLUSTER_OURS, 2, wall_ms() + HOUR_MS);
     *state = tls;
@@ -533,7 +533,7 @@ static void test_closed_at_any_time(void **state)
         pair.server.done = pair.client.done = true; /* The test would notice a callback. */
         AWAIT(tls, tls->closed);
         pair_done(&pair);
-        tls->handshaker = tls_handshaker_new(&tls->loop);
+        tls->handshaker = tls_handshaker_new(&tls->loop, TLS_THREAD_NICE);
     }
     tls->closed = false;
 }
