@@ -16,9 +16,9 @@
 #include "raftstore/raft/crash_message.h"
 #include "raftstore/store_state.h"
 
-/* A failover takes 1.4 to 2 election timeouts (docs/design/consensus.md §3). With 700 ms a new leader is
- * there in well under two seconds. The longest known stall of the loop, when a log segment is closed, is only
- * 50 ms. */
+/* If the leader falls silent, a failover takes 1.4 to 2 election timeouts (docs/design/consensus.md §3). With
+ * 700 ms a new leader is there in well under two seconds. The longest known stall of the loop, when a log
+ * segment is closed, is only 50 ms. */
 #define ELECTION_MS_DEFAULT     700u
 #define HEARTBEATS_PER_ELECTION 5u
 
@@ -54,6 +54,26 @@ const struct conn_callbacks *store_accept(struct store *store, const Fleet__Hell
 {
     return store->raft_closed ? NULL
                               : transport_accept(store->net, hello->server_id, hello->boot_id.data, ret_data);
+}
+
+static void on_failover(uv_timer_t *timer)
+{
+    struct store *store = timer->data;
+
+    if (store->closing || !guard_step_failover(&store->guard))
+        uv_timer_stop(timer);
+}
+
+static void on_server_gone(uint64_t server_id, void *data)
+{
+    struct store *store = data;
+
+    if (!store->started || store->closing)
+        return;
+    if (server_id == store->leader_id)
+        log_info("The leader at %s has closed its connections", store->leader_address);
+    guard_server_gone(&store->guard, server_id);
+    uv_timer_start(&store->failover, on_failover, 0, GUARD_FAILOVER_STEP_MS);
 }
 
 /* ---- reporting changes ---- */
@@ -121,7 +141,7 @@ static void on_check(uv_check_t *check)
     report_changes(store);
     store_members_turn(store);
     store_handover_turn(store);
-    store_hang_up(store);
+    store_tend_connections(store);
 }
 
 enum store_role store_role(const struct store *store)
@@ -261,7 +281,9 @@ static void start_handles(struct store *store)
     uv_unref((uv_handle_t *)&store->check);
     uv_timer_init(store->loop, &store->timer);
     store->timer.data = store;
-    store->handles = 2;
+    uv_timer_init(store->loop, &store->failover);
+    store->failover.data = store;
+    store->handles = 3;
 }
 
 static void report_early_changes(void *data)
@@ -339,8 +361,8 @@ static int check_address(const char *text, struct err *err)
 int store_open(uv_loop_t *loop, struct port *port, const struct store_config *config,
                const struct store_callbacks *callbacks, void *data, struct store **ret, struct err *err)
 {
-    static const struct transport_callbacks net_callbacks = {.on_resolve = store_resolve,
-                                                             .on_locate = store_locate};
+    static const struct transport_callbacks net_callbacks = {
+        .on_resolve = store_resolve, .on_locate = store_locate, .on_gone = on_server_gone};
     struct store *store;
     int r = check_address(config->address, err);
 
@@ -392,6 +414,7 @@ static void finish(struct store *store)
 {
     uv_close((uv_handle_t *)&store->check, on_handle_closed);
     uv_close((uv_handle_t *)&store->timer, on_handle_closed);
+    uv_close((uv_handle_t *)&store->failover, on_handle_closed);
 }
 
 static void on_raft_closed(struct raft *raft)

@@ -10,7 +10,7 @@
 
 #define CAUGHT_UP_ENTRIES 256u
 
-#define HANG_UP_MS 1000u
+#define TEND_MS 1000u
 
 /* How many election timeouts the removal of a server may wait until that server has the log. If the server is
  * silent, the limit is two. */
@@ -160,14 +160,31 @@ static bool keeps_connection(uint64_t server_id, void *data)
            server->role != RAFT_SPARE;
 }
 
-void store_hang_up(struct store *store)
+/* Followers send each other nothing. But they stay connected, so that an election needs no TLS handshake at
+ * the moment when all hosts of the cluster call them. */
+static void connect_voters(struct store *store)
+{
+    const struct raft_configuration *configuration = &store->raft.configuration;
+
+    for (unsigned i = 0; i < configuration->n; i++) {
+        const struct raft_server *server = &configuration->servers[i];
+
+        if (server->role == RAFT_VOTER && server->id != store->server_id &&
+            keeps_connection(server->id, store))
+            transport_connect(store->net, server->id);
+    }
+}
+
+void store_tend_connections(struct store *store)
 {
     uint64_t now = uv_now(store->loop);
 
-    if (store->raft_closed || now - store->hang_up_ms < HANG_UP_MS)
+    if (store->raft_closed || now - store->tended_ms < TEND_MS)
         return;
-    store->hang_up_ms = now;
+    store->tended_ms = now;
     transport_hang_up(store->net, keeps_connection, store);
+    if (store->role == STORE_FOLLOWER && !store->closing)
+        connect_voters(store);
 }
 
 void store_members_turn(struct store *store)

@@ -127,8 +127,9 @@ struct store {
     struct transport *net;
     struct defer *defer;
     uv_check_t check;
-    uv_timer_t timer; /* The timer of store_disk.c; while closing, the limit for closing. */
-    char *directory;  /* libraft's directory. */
+    uv_timer_t timer;    /* The timer of store_disk.c; while closing, the limit for closing. */
+    uv_timer_t failover; /* Runs guard_step_failover(). */
+    char *directory;     /* libraft's directory. */
     uint64_t server_id;
     char *address; /* This server's address for the other servers. */
     unsigned election_ms;
@@ -169,7 +170,7 @@ struct store {
 
     struct server_change change;
     struct handover handover;
-    uint64_t hang_up_ms; /* When unneeded connections were last closed. */
+    uint64_t tended_ms; /* When store_tend_connections() last did its work. */
     struct store_disk disk;
 
     /* These values were last reported to the owner. */
@@ -231,8 +232,8 @@ int store_locate(uint64_t server_id, char *address, bool *ret_may_move, void *da
 void store_refuse_change(struct store *store, store_done *done, void *data, const char *reason);
 /* Continues a waiting change. Called in every turn of the loop. */
 void store_members_turn(struct store *store);
-/* Closes unneeded connections, at most once a second. */
-void store_hang_up(struct store *store);
+/* Closes unneeded connections and opens those for the next election, at most once a second. */
+void store_tend_connections(struct store *store);
 
 /* ---- store_handover.c ---- */
 

@@ -35,6 +35,8 @@ static void add_candidate(struct voters_view *view, const struct voters_machine 
     candidate->self = (machine != NULL ? machine->server_id : server->id) == view->facts->self;
     candidate->voter = server != NULL && server->role == SERVER_VOTER;
     candidate->standby = server != NULL && server->role == SERVER_STANDBY;
+    if (server != NULL)
+        view->servers[view->server_count++] = candidate;
     view->voters += candidate->voter;
     view->answering += candidate->voter && candidate_answers(candidate);
 }
@@ -53,10 +55,10 @@ bool candidate_has_moved(const struct candidate *candidate)
 
 const struct candidate *voters_holder(const struct voters_view *view, const struct candidate *candidate)
 {
-    for (size_t i = 0; i < view->count; i++) {
-        const struct candidate *other = &view->candidates[i];
+    for (size_t i = 0; i < view->server_count; i++) {
+        const struct candidate *other = view->servers[i];
 
-        if (other != candidate && other->server != NULL && candidate->machine != NULL &&
+        if (other != candidate && candidate->machine != NULL &&
             streq(other->server->address, candidate->machine->address))
             return other;
     }
@@ -214,6 +216,7 @@ void voters_view_init(struct voters_view *view, const struct voters_facts *facts
 {
     *view = (struct voters_view){.facts = facts};
     view->candidates = xcalloc(facts->machine_count + facts->server_count, sizeof *view->candidates);
+    view->servers = xcalloc(facts->machine_count + facts->server_count, sizeof *view->servers);
     for (size_t i = 0; i < facts->machine_count; i++)
         add_candidate(view, &facts->machines[i], find_server(facts, facts->machines[i].server_id));
     for (size_t i = 0; i < facts->server_count; i++)
@@ -226,6 +229,7 @@ void voters_view_init(struct voters_view *view, const struct voters_facts *facts
 void voters_view_done(struct voters_view *view)
 {
     free(view->candidates);
+    free(view->servers);
 }
 
 const struct candidate *voters_self(const struct voters_view *view)

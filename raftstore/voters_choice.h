@@ -18,6 +18,8 @@ struct voters_view {
     const struct voters_facts *facts;
     struct candidate *candidates; /* All machines in their order, then the servers without a machine. */
     size_t count;
+    struct candidate **servers; /* Those with a server, in the same order. */
+    size_t server_count;
     struct candidate *chosen[VOTERS_MAX]; /* The future voters, by rank. */
     size_t chosen_count;
     size_t goal;      /* The number of future voters. */

@@ -196,6 +196,12 @@ static inline bool raft_compat_is_leader_silent(struct raft *raft, raft_time now
     return now - raft->election_timer_start >= raft->follower_state.randomized_election_timeout;
 }
 
+/* On a follower: makes the leader count as silent for that long. */
+static inline void raft_compat_expire_election_timer(struct raft *raft, raft_time now)
+{
+    raft->election_timer_start = now - raft->follower_state.randomized_election_timeout;
+}
+
 /* On a follower: forgets the leader of this term. */
 static inline void raft_compat_forget_leader(struct raft *raft)
 {

@@ -9,6 +9,11 @@
 #include "base/alloc.h"
 #include "raftstore/raft/guard_state.h"
 
+/* After guard_server_gone() the voters campaign one after the other, so that they do not split the votes. The
+ * first one waits until the others have noticed the loss. Each has time for two writes of a vote. */
+#define FAILOVER_FIRST_MS 20u
+#define FAILOVER_NEXT_MS  80u
+
 void guard_retire(struct guard *guard)
 {
     guard->retired = true;
@@ -85,6 +90,53 @@ static void on_tick(struct raft_io *inner)
     raft_compat_copy_capacity(&guard->io, guard->inner);
     guard->tick(&guard->io);
     guard_observe(guard);
+}
+
+/* ---- a leader whose connections have closed ---- */
+
+void guard_server_gone(struct guard *guard, raft_id id)
+{
+    if (guard->leader_id == id && guard->gone_ms == 0)
+        guard->gone_ms = guard->inner->time(guard->inner);
+}
+
+static raft_time failover_delay_ms(const struct guard *guard)
+{
+    const struct raft_configuration *configuration = &guard->raft->configuration;
+    raft_time delay_ms = FAILOVER_FIRST_MS;
+
+    for (unsigned i = 0; i < configuration->n; i++) {
+        const struct raft_server *server = &configuration->servers[i];
+
+        if (server->role == RAFT_VOTER && server->id != guard->leader_id && server->id < guard->raft->id)
+            delay_ms += FAILOVER_NEXT_MS;
+    }
+    return delay_ms;
+}
+
+bool guard_step_failover(struct guard *guard)
+{
+    const raft_time now = guard->inner->time(guard->inner);
+
+    if (guard->gone_ms == 0 || guard->dead || guard->closing)
+        return false;
+    if (raft_state(guard->raft) != RAFT_FOLLOWER || raft_compat_term(guard->raft) != guard->leader_term ||
+        !guard_is_voter(&guard->raft->configuration, guard->raft->id) ||
+        now - guard->gone_ms >= guard->raft->election_timeout) {
+        guard->gone_ms = 0;
+        return false;
+    }
+    if (guard_is_writing(guard))
+        return true;
+    if (raft_compat_has_leader(guard->raft))
+        raft_compat_forget_leader(guard->raft); /* Otherwise libraft would refuse its vote. */
+    if (now - guard->gone_ms < failover_delay_ms(guard))
+        return true;
+    guard->gone_ms = 0;
+    guard_fire(guard, GUARD_RULE_LEADER_GONE);
+    raft_compat_expire_election_timer(guard->raft, now);
+    on_tick(guard->inner);
+    return false;
 }
 
 /* ---- outgoing messages ---- */

@@ -8,8 +8,8 @@
  * Each fault is visible here: as a message that libraft should not handle or send, or as a failed write that
  * it should not survive. The guard loses the message or stops the server, and Raft allows both at any time.
  * It leaves the decisions about votes, leadership and commits to libraft, but adds steps of the protocol that
- * libraft omits: GUARD_RULE_LEADER_FORGOTTEN, VOTE_LENT, TERM_BEGUN, TERM_TOLD and MEMBERS_RESTORED.
- * Everything runs on libraft's loop thread. */
+ * libraft omits: GUARD_RULE_LEADER_FORGOTTEN, LEADER_GONE, VOTE_LENT, TERM_BEGUN, TERM_TOLD and
+ * MEMBERS_RESTORED. Everything runs on libraft's loop thread. */
 #pragma once
 
 #include <stdbool.h>
@@ -49,6 +49,7 @@ enum guard_rule {
     GUARD_RULE_SNAPSHOT_COLLISION, /* Dropped: InstallSnapshot while a snapshot is taken (0.22). */
     GUARD_RULE_RETIRED,            /* Did not campaign or ask for votes: see guard_retire(). */
     GUARD_RULE_LEADER_FORGOTTEN,   /* This server does not vote, and forgot a silent leader. */
+    GUARD_RULE_LEADER_GONE,        /* This server campaigned early: see guard_server_gone(). */
     GUARD_RULE_VOTE_LENT,          /* This server voted, although it is no voter in its own log. */
     GUARD_RULE_CHANGE_HELD,        /* Not sent yet: a membership change, see hold_change(). */
     /* Removed from a message: a membership change behind other entries (0.22). */
@@ -125,7 +126,8 @@ struct guard {
 
     raft_id leader_id; /* The known leader of leader_term, maybe this server. */
     raft_term leader_term;
-    bool retired; /* See guard_retire(). */
+    raft_time gone_ms; /* When the connections of that leader closed; 0: it was heard since. */
+    bool retired;      /* See guard_retire(). */
     /* Of a retired server: it has heard a leader from the first time to the second, without a gap. */
     raft_time recalled_since_ms, recalled_ms;
 
@@ -182,6 +184,15 @@ bool guard_is_ready(const struct guard *guard);
  * (docs/design/consensus.md §5). Raft allows a server not to campaign, so a mistake can only delay an
  * election that this server would have won. */
 void guard_retire(struct guard *guard);
+
+/* All connections with this server have closed, as when its process ends. If this voter follows it, the voter
+ * does not wait for the election timeout (docs/design/consensus.md §3). The signal may be wrong: Raft allows
+ * a server to campaign and to vote at any time, and a pre-vote fails while a majority hears the leader.
+ *
+ * Afterwards, call guard_step_failover() every GUARD_FAILOVER_STEP_MS, until it returns false. */
+#define GUARD_FAILOVER_STEP_MS 5u
+void guard_server_gone(struct guard *guard, raft_id id);
+bool guard_step_failover(struct guard *guard);
 
 /* Whether log entries are being written. Then this server would refuse leadership. */
 bool guard_is_writing(const struct guard *guard);

@@ -45,6 +45,7 @@ static bool is_second_leader(struct guard *guard, const struct raft_message *mes
     if (term < raft_compat_term(guard->raft))
         return false;
     hear_leader(guard);
+    guard->gone_ms = 0;
     if (guard->leader_term == term)
         return guard->leader_id != message->server_id;
     guard->leader_id = message->server_id;

@@ -106,6 +106,14 @@ uint64_t transport_last_heard_ms(const struct transport *net, uint64_t server_id
     return peer != NULL ? peer->last_heard_ms : 0;
 }
 
+void transport_connect(struct transport *net, uint64_t server_id)
+{
+    char address[ADDRESS_MAX + 1] = "";
+
+    if (!net->closing && net->callbacks.on_resolve(server_id, address, net->data) >= 0)
+        transport_peer_dial(net, transport_peer_get(net, server_id), address);
+}
+
 void transport_hang_up(struct transport *net, bool (*keep)(uint64_t server_id, void *data), void *data)
 {
     struct transport_peer *peer;

@@ -32,6 +32,10 @@ struct transport_callbacks {
      * heard from any address. '*ret_may_move' is preset to false. If it is set, the server is also heard from
      * another address, unless another host answers as this server at 'address'. NULL: on_resolve is used. */
     int (*on_locate)(uint64_t server_id, char *address, bool *ret_may_move, void *data);
+
+    /* The last open connection with this server has ended, and the transport did not close it. May be NULL.
+     */
+    void (*on_gone)(uint64_t server_id, void *data);
 };
 
 struct transport *transport_new(uv_loop_t *loop, struct port *port,
@@ -64,6 +68,9 @@ const struct conn_callbacks *transport_accept(struct transport *net, uint64_t se
 
 /* When the latest message of this server arrived (uv_now()); 0: never. */
 uint64_t transport_last_heard_ms(const struct transport *net, uint64_t server_id);
+
+/* Dials the server, unless there is a connection or the pause after the last one is not over. */
+void transport_connect(struct transport *net, uint64_t server_id);
 
 /* Closes the connections to the servers for which 'keep' returns false. */
 void transport_hang_up(struct transport *net, bool (*keep)(uint64_t server_id, void *data), void *data);

@@ -23,6 +23,8 @@ static void on_open(struct conn *conn, const Fleet__Welcome *welcome, void *data
         return; /* The link was given up meanwhile, and is being closed. */
     link->open = true;
     link->opened_ms = net_now(link->net);
+    if (welcome->boot_id.len == BOOT_ID_SIZE)
+        memcpy(link->boot_id, welcome->boot_id.data, BOOT_ID_SIZE);
     if (peer->logged)
         log_info("server %016" PRIx64 " at %s can be reached again", peer->server_id, link->address);
     peer->logged = false;
@@ -30,6 +32,17 @@ static void on_open(struct conn *conn, const Fleet__Welcome *welcome, void *data
         conn_send(conn, peer->held, peer->held_size);
     free(peer->held);
     peer->held = NULL;
+}
+
+static bool is_connected(const struct transport *net, uint64_t server_id)
+{
+    const struct link *link;
+
+    DL_FOREACH (net->links, link) {
+        if (link->server_id == server_id && link->open && link->verified)
+            return true;
+    }
+    return false;
 }
 
 static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome *refusal, void *data)
@@ -43,6 +56,8 @@ static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome
     log_debug("connection %s server %016" PRIx64 " has ended: %s", link->dialled ? "to" : "from",
               link->server_id, reason);
     DL_DELETE(net->links, link);
+    if (link->open && link->verified && net->callbacks.on_gone != NULL && !is_connected(net, link->server_id))
+        net->callbacks.on_gone(link->server_id, net->data);
     assembly_done(&link->assembly);
     transport_drop_waiting(link);
     free(link);

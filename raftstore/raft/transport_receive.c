@@ -117,8 +117,14 @@ void transport_close_older(struct link *link)
 /* Handling the caller's messages may close the link. */
 static void accept_link(struct link *link)
 {
+    struct transport_peer *peer = transport_peer_find(link->net, link->server_id);
+
     link->verified = true;
     transport_close_older(link);
+    /* An idle connection does not notice a power cut, and would swallow the next request for a vote. */
+    if (peer != NULL && peer->out != NULL && peer->out->open &&
+        memcmp(peer->out->boot_id, link->boot_id, BOOT_ID_SIZE) != 0)
+        transport_peer_redial(link->net, peer, "was rebooted");
     while (link->waiting != NULL && link->open) {
         struct waiting *waiting = link->waiting;
 

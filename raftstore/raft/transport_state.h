@@ -53,7 +53,7 @@ struct link {
     bool verified;
     /* The peer also counts as verified if no host answers at the server's old address. */
     bool may_move;
-    uint8_t boot_id[BOOT_ID_SIZE]; /* The boot id of a caller. */
+    uint8_t boot_id[BOOT_ID_SIZE]; /* The peer's boot id. */
     struct waiting *waiting;       /* Messages of a caller that is not verified yet. */
     size_t waiting_size;
     char address[ADDRESS_MAX + 1]; /* The server's address, which libraft gets, too. */

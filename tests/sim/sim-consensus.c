@@ -432,6 +432,44 @@ void sim_on_tick(void *data, bool lost)
                   sim_on_tick, store);
 }
 
+/* ---- a leader whose connections close ---- */
+
+static void on_leader_gone(void *data, bool lost)
+{
+    struct sim_host *host = data;
+    struct store *store = host->store;
+
+    if (lost || store == NULL || store->finished || store->role != STORE_IDLE ||
+        sim.now_ms - store->heard_ms <= ELECTION_MS)
+        return;
+    store->timeout_ms = 0;
+    follow(store);
+}
+
+/* Like guard_server_gone(). */
+static void on_hung_up(void *data, bool lost)
+{
+    struct sim_host *host = data;
+    struct store *store = host->store;
+
+    if (lost || store == NULL || store->finished || store->role != STORE_FOLLOWER)
+        return;
+    store->heard_ms = sim.now_ms - ELECTION_MS - 1;
+    set_role(store, STORE_IDLE, store->term, NULL);
+    sim_after(20 + sim_random(100), SIM_FLEETD, host, on_leader_gone, host);
+}
+
+void sim_consensus_hang_up(const struct sim_host *from, unsigned to)
+{
+    for (size_t i = 0; from->store != NULL && i < raft.configured_count; i++) {
+        struct sim_host *host = raft.configured[i].host;
+
+        if (host->index == to && host != from && raft.configured[i].role == SERVER_VOTER &&
+            host->store != NULL && host->store->leader_id == from->store->server_id)
+            sim_after(1 + sim_random(4), SIM_FLEETD, host, on_hung_up, host);
+    }
+}
+
 /* ---- handing over ---- */
 
 static void on_hand_over(void *data, bool lost)

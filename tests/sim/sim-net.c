@@ -47,6 +47,7 @@ struct conn {
     const struct conn_callbacks *callbacks;
     void *data;
     bool dialled, open, closing, closed, left; /* 'left': the peer's goodbye has arrived. */
+    bool connected;                            /* The kernel of the other side has accepted it. */
     Fleet__Purpose purpose;
     char *reason;
     Fleet__Welcome *refusal;
@@ -78,8 +79,13 @@ static uint64_t heard_ms[SIM_HOSTS_MAX][SIM_HOSTS_MAX], gap_ms[SIM_HOSTS_MAX][SI
 
 void sim_link_set(unsigned from, unsigned to, bool up)
 {
-    if (from != to)
-        cut[from][to] = !up;
+    if (from == to)
+        return;
+    /* A firewall may reset connections. Then a follower takes a leader for dead that lives, and still leads.
+     */
+    if (!up && !cut[from][to] && from < sim.host_count && sim_random(2) == 0)
+        sim_consensus_hang_up(&sim.hosts[from], to);
+    cut[from][to] = !up;
 }
 
 bool sim_link_up(unsigned from, unsigned to)
@@ -477,6 +483,7 @@ static void on_arrival(void *data, bool lost)
             break_later(conn, 1);
         return;
     }
+    conn->connected = sim_link_up(conn->at->index, conn->host->index);
     sim_after(0, SIM_FLEETD, conn->at, on_hello, conn);
 }
 
@@ -528,6 +535,30 @@ struct conn *port_dial(struct port *port, const char *address, Fleet__Purpose pu
 int conn_handshake_error(const struct conn *conn)
 {
     return 0;
+}
+
+/* Handshakes cost nothing here, so no port is ever busy. */
+bool port_is_busy(const struct port *port)
+{
+    return false;
+}
+
+void port_set_backlog(struct port *port, unsigned count)
+{
+}
+
+uint64_t conn_busy_ms(const struct conn *conn)
+{
+    return 0;
+}
+
+void conn_set_rank(struct conn *conn, enum conn_rank rank)
+{
+}
+
+bool conn_is_connected(const struct conn *conn)
+{
+    return conn->connected && !conn->closing;
 }
 
 const char *conn_peer(const struct conn *conn)
@@ -668,6 +699,9 @@ void conn_close(struct conn *conn, const char *reason)
 
 void sim_net_died(struct sim_host *host, bool silently)
 {
+    for (unsigned to = 0; !silently && to < SIM_HOSTS_MAX; to++)
+        if (sim_link_up(host->index, to))
+            sim_consensus_hang_up(host, to);
     for (struct conn *conn = conns; conn != NULL; conn = conn->next) {
         if (conn->host != host || conn->closed || conn->port != host->port)
             continue;

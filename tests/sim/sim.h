@@ -231,6 +231,8 @@ uint64_t sim_net_pause_ms(unsigned at, unsigned from);
 
 void sim_consensus_begin(void);
 void sim_consensus_end(void);
+/* The Raft connections between two hosts close. */
+void sim_consensus_hang_up(const struct sim_host *from, unsigned to);
 void sim_consensus_died(struct sim_host *host);
 void sim_consensus_forget(struct sim_host *host);
 void sim_consensus_copy(struct sim_host *host, const struct sim_host *original);

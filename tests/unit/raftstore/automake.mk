@@ -4,6 +4,7 @@ UNIT_TESTS += \
 	tests/unit/raftstore/test-guard \
 	tests/unit/raftstore/test-guard-chaos \
 	tests/unit/raftstore/test-guard-disk \
+	tests/unit/raftstore/test-guard-failover \
 	tests/unit/raftstore/test-guard-members \
 	tests/unit/raftstore/test-guard-messages \
 	tests/unit/raftstore/test-log-view \
