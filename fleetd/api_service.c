@@ -34,7 +34,10 @@ static bool router_send(const Fleet__SessionUp *message, void *data)
     struct api_service *service = data;
     struct uplink *uplink = worker_uplink(service->parts->worker);
 
-    return uplink != NULL && uplink_send(uplink, message);
+    if (uplink == NULL)
+        return false;
+    uplink_hurry(uplink);
+    return uplink_send(uplink, message);
 }
 
 static size_t router_queued(void *data)

@@ -27,6 +27,8 @@ fleetd_leader_libleader_a_SOURCES = \
 	fleetd/leader/sessions.c fleetd/leader/sessions.h \
 	fleetd/leader/state.h \
 	fleetd/leader/throttle.c fleetd/leader/throttle.h \
+	fleetd/leader/traffic/outbox.c fleetd/leader/traffic/outbox.h \
+	fleetd/leader/traffic/reconnects.c fleetd/leader/traffic/reconnects.h \
 	fleetd/leader/voting.c fleetd/leader/voting.h
 
 # Founding a cluster, joining, renewing, leaving, recovery.
@@ -47,6 +49,7 @@ fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/files.c fleetd/worker/files.h \
 	fleetd/worker/followed_leader.c fleetd/worker/followed_leader.h \
 	fleetd/worker/members.c fleetd/worker/members.h \
+	fleetd/worker/redial.c fleetd/worker/redial.h \
 	fleetd/worker/reports.c fleetd/worker/reports.h \
 	fleetd/worker/share.c fleetd/worker/share.h \
 	fleetd/worker/state.h \

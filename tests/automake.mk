@@ -129,7 +129,8 @@ check_DATA = tests/lab/lab-faults.so tests/lab/lab-clock.so
 # Everything that tests/lab/run.py needs, without the unit tests.
 .PHONY: lab
 lab: all
-	$(MAKE) $(AM_MAKEFLAGS) tests/lab/harness/agent-probe tests/lab/lab-faults.so tests/lab/lab-clock.so tests/lab/harness/forger
+	$(MAKE) $(AM_MAKEFLAGS) tests/lab/harness/agent-probe tests/lab/lab-faults.so tests/lab/lab-clock.so tests/lab/harness/forger \
+		tests/bench/bench-hosts
 CLEANFILES += tests/lab/lab-faults.so tests/lab/lab-clock.so
 LAB_LIBRARY = $(AM_V_CC)$(MKDIR_P) $(@D) && $(CC) -std=gnu11 -O1 $(WARN_CFLAGS) -D_GNU_SOURCE -shared -fPIC -o $@
 tests/lab/lab-clock.so: tests/lab/harness/clock.c

@@ -18,29 +18,28 @@
 #include "base/log.h"
 #include "base/times.h"
 #include "fleetd/http/json.h"
+#include "fleetd/leader/inbox.h"
+#include "fleetd/leader/traffic/outbox.h"
+#include "fleetd/scheduler/machine_budget.h"
 #include "protocol/decode.h"
 #include "protocol/limits.h"
-#include "protocol/record_queue.h"
 #include "protocol/report_pieces.h"
 
 #define OPENING_MS 10000u
 
-/* API replies never fill a session's queue, which would end the session (CONN_QUEUE_MAX). A large reply is
- * held back while the queue has a frame's worth of bytes. If the backlog of both is too large, status 429
- * replaces the reply to a read. */
+/* API replies never end a session. If too many large ones wait, status 429 replaces the reply to a read. */
 #define SMALL_REPLY_MAX          1024u
 #define BACKLOG_UNPRIVILEGED_MAX (8u * 1024 * 1024)
 #define BACKLOG_PRIVILEGED_MAX   (128u * 1024 * 1024)
 
-/* An encoded reply that is held back. */
-struct held_reply {
-    uint8_t *bytes;
-    size_t size;
-    struct held_reply *prev, *next;
-};
+/* Watched names have a budget of their own, because any user of a host can cause them, and must not delay the
+ * host's reports. A message costs WATCH_COST, and one more for each added name. */
+#define WATCH_COST 4u
+static const struct budget_rate watch_rate = {.burst = 4 * SERVICES_WATCHED_MAX, .refill_ms = 16000};
 
-/* Service records wait while this many bytes are unsent, so that they never fill the connection. */
-#define RECORDS_UNSENT_MAX ((size_t)1024 * 1024)
+/* Refused openings beside an open session. They may come from a clone, so the machine's budget does not pay.
+ * A fleetd that is refused calls at most twice a second. */
+static const struct budget_rate refusal_rate = {.burst = 40, .refill_ms = 5000};
 
 static const struct budget_rate undecoded_log_rate = {.burst = 5, .refill_ms = 300000};
 
@@ -62,12 +61,12 @@ struct link {
     uint64_t since_ms;
     bool closing, answers; /* 'answers': the host understands questions. */
     struct relayed *relayed;
-    struct held_reply *held;
-    size_t held_bytes;
-    struct record_queue records;
+    struct outbox outbox;
+    struct inbox watches; /* WatchServices messages that wait for 'watch_budget'. */
+    struct budget watch_budget, refusal_budget;
     struct opening_reports opening;
     struct link *prev, *next;
-    UT_hash_handle hh; /* Of the downlink's 'open'. */
+    UT_hash_handle hh; /* Of the downlink's 'open' or 'unopened', unless it is closing. */
 };
 
 struct downlink {
@@ -76,24 +75,35 @@ struct downlink {
     struct downlink_callbacks callbacks;
     void *data;
     struct link *links;
-    struct link *open; /* Those with an open session, by machine id: at most one for each machine. */
+    struct link *open;     /* Those with an open session, by machine id: at most one for each machine. */
+    struct link *unopened; /* The others, also at most one for each machine. */
     struct host_queries *host_queries;
+    uint32_t reconnect_ms;
     struct budget undecoded_logged; /* For all machines together. */
 };
 
-static void link_close(struct link *link, const char *why)
+static void link_set_closing(struct link *link)
 {
     if (link->closing)
         return;
     link->closing = true;
     if (link->session_id != 0)
         HASH_DEL(link->downlink->open, link);
+    else
+        HASH_DEL(link->downlink->unopened, link);
+}
+
+static void link_close(struct link *link, const char *why)
+{
+    if (link->closing)
+        return;
+    link_set_closing(link);
     conn_close(link->conn, why);
 }
 
-static bool send_bytes(struct link *link, const uint8_t *bytes, size_t size)
+static bool send_with(struct link *link, const Fleet__SessionDown *message, enum outbox_priority priority)
 {
-    if (!link->closing && conn_send(link->conn, bytes, size) >= 0)
+    if (!link->closing && outbox_send(&link->outbox, message, priority))
         return true;
     link_close(link, "it does not read the leader's messages");
     return false;
@@ -101,35 +111,24 @@ static bool send_bytes(struct link *link, const uint8_t *bytes, size_t size)
 
 static bool send_down(struct link *link, const Fleet__SessionDown *message)
 {
-    size_t size = fleet__session_down__get_packed_size(message);
-    _cleanup_(freep) uint8_t *bytes = xmalloc(size);
+    const bool at_once = message->message_case == FLEET__SESSION_DOWN__MESSAGE_HEARTBEAT ||
+                         message->message_case == FLEET__SESSION_DOWN__MESSAGE_REFUSED;
 
-    fleet__session_down__pack(message, bytes);
-    return send_bytes(link, bytes, size);
+    return send_with(link, message, at_once ? OUTBOX_AT_ONCE : OUTBOX_NORMAL);
+}
+
+static void flush(struct link *link)
+{
+    if (!link->closing && !outbox_flush(&link->outbox))
+        link_close(link, "it does not read the leader's messages");
 }
 
 /* ---- API requests ---- */
-
-static void held_free(struct link *link, struct held_reply *held)
-{
-    DL_DELETE(link->held, held);
-    link->held_bytes -= held->size;
-    free(held->bytes);
-    free(held);
-}
-
-static void send_held_replies(struct link *link)
-{
-    while (link->held != NULL && conn_queued(link->conn) < FRAME_MAX &&
-           send_bytes(link, link->held->bytes, link->held->size))
-        held_free(link, link->held);
-}
 
 static void send_reply(struct link *link, uint64_t id, const struct api_answer *answer)
 {
     Fleet__ApiReply reply = FLEET__API_REPLY__INIT;
     Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
-    struct held_reply *held;
 
     reply.id = id;
     reply.status = answer->status;
@@ -138,16 +137,7 @@ static void send_reply(struct link *link, uint64_t id, const struct api_answer *
     reply.final = answer->final;
     message.message_case = FLEET__SESSION_DOWN__MESSAGE_API_REPLY;
     message.api_reply = &reply;
-    if (answer->size <= SMALL_REPLY_MAX || (link->held == NULL && conn_queued(link->conn) < FRAME_MAX)) {
-        send_down(link, &message);
-        return;
-    }
-    held = NEW0(struct held_reply);
-    held->size = fleet__session_down__get_packed_size(&message);
-    held->bytes = xmalloc(held->size);
-    fleet__session_down__pack(&message, held->bytes);
-    DL_APPEND(link->held, held);
-    link->held_bytes += held->size;
+    send_with(link, &message, answer->size <= SMALL_REPLY_MAX ? OUTBOX_AT_ONCE : OUTBOX_LAST);
 }
 
 static void send_congested(struct link *link, uint64_t id)
@@ -166,7 +156,7 @@ static void on_answer(const struct api_answer *answer, void *data)
 {
     struct relayed *relayed = data;
     struct link *link = relayed->link;
-    const size_t backlog = conn_queued(link->conn) + link->held_bytes;
+    const size_t backlog = conn_queued(link->conn) + link->outbox.last_bytes;
 
     if (answer->effectless && answer->size > SMALL_REPLY_MAX &&
         backlog > (answer->privileged ? BACKLOG_PRIVILEGED_MAX : BACKLOG_UNPRIVILEGED_MAX))
@@ -217,45 +207,41 @@ static bool send_to(void *session, const Fleet__SessionDown *message)
 
 /* ---- service records ---- */
 
-static void send_piece(struct link *link, const struct strbuf *piece)
+static void apply_watch(const Fleet__SessionUp *up, void *data)
 {
-    const ProtobufCFieldDescriptor *field =
-        protobuf_c_message_descriptor_get_field_by_name(&fleet__session_down__descriptor, "service_records");
-    Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
-    ProtobufCMessageUnknownField encoded = {.tag = field->id,
-                                            .wire_type = PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED};
-    size_t length = 0;
+    struct link *link = data;
+    const Fleet__WatchServices *message = up->watch_services;
 
-    /* protobuf-c writes unknown fields as they are: the length in base 128, the lowest digit first, and the
-     * bytes. */
-    encoded.data = xmalloc(piece->size + 10);
-    for (size_t rest = piece->size; length == 0 || rest > 0; rest >>= 7)
-        encoded.data[length++] = (uint8_t)((rest & 127) | (rest > 127 ? 128 : 0));
-    memcpy(encoded.data + length, piece->text, piece->size);
-    encoded.len = length + piece->size;
-    message.base.n_unknown_fields = 1;
-    message.base.unknown_fields = &encoded;
-    send_down(link, &message);
-    free(encoded.data);
-}
-
-static void send_records(struct link *link)
-{
-    struct strbuf piece = {0};
-
-    while (!link->closing && conn_queued(link->conn) < RECORDS_UNSENT_MAX &&
-           record_queue_take(&link->records, &piece)) {
-        send_piece(link, &piece);
-        strbuf_done(&piece);
-    }
-}
-
-static void on_watch_services(struct link *link, const Fleet__WatchServices *message)
-{
+    budget_charge(&link->watch_budget, watch_rate, WATCH_COST + (uint32_t)message->n_added, now_ms());
     for (size_t i = 0; i < message->n_removed; i++)
-        record_queue_forget(&link->records, message->removed[i]);
+        record_queue_forget(&link->outbox.records, message->removed[i]);
     link->downlink->callbacks.on_watch_services(link->machine_id, link->session_id, message,
                                                 link->downlink->data);
+}
+
+static bool may_watch(const struct link *link)
+{
+    return !link->closing && budget_ready_ms(&link->watch_budget, watch_rate, WATCH_COST) <= now_ms();
+}
+
+/* Each further message of the host, at the latest its next heartbeat, calls this. */
+static void apply_waiting_watches(struct link *link)
+{
+    while (!inbox_is_empty(&link->watches) && may_watch(link))
+        inbox_take(&link->watches, apply_watch, link);
+}
+
+static void on_watch_services(struct link *link, const Fleet__SessionUp *message)
+{
+    _cleanup_(freep) uint8_t *bytes = NULL;
+
+    if (inbox_is_empty(&link->watches) && may_watch(link)) {
+        apply_watch(message, link);
+        return;
+    }
+    bytes = xmalloc(fleet__session_up__get_packed_size(message));
+    if (!inbox_add(&link->watches, message, bytes, fleet__session_up__pack(message, bytes)))
+        link->downlink->throttle->callbacks->on_flood(link->machine_id, link->downlink->throttle->data);
 }
 
 /* ---- messages ---- */
@@ -280,6 +266,25 @@ static void refuse(struct link *link, const char *why)
     link_close(link, why);
 }
 
+/* The connection has opened no session, and ends. */
+static void charge_refusal(struct link *link)
+{
+    struct link *open = link_find(link->downlink, link->machine_id);
+    const struct throttle *throttle = link->downlink->throttle;
+
+    if (open != NULL)
+        budget_charge(&open->refusal_budget, refusal_rate, 1, now_ms());
+    else
+        throttle->callbacks->charge(link->machine_id, MACHINE_COST_CAPACITY, throttle->data);
+}
+
+static bool is_refused_too_often(const struct link *link)
+{
+    const struct link *open = link->session_id == 0 ? link_find(link->downlink, link->machine_id) : NULL;
+
+    return open != NULL && budget_ready_ms(&open->refusal_budget, refusal_rate, 1) > now_ms();
+}
+
 static void on_session_open(struct link *link, const Fleet__SessionOpen *open)
 {
     struct downlink *downlink = link->downlink;
@@ -289,16 +294,19 @@ static void on_session_open(struct link *link, const Fleet__SessionOpen *open)
 
     if (link->session_id != 0 || open->session_id == 0 || open->machine == NULL ||
         !streq(open->machine->machine_id, link->machine_id)) {
+        charge_refusal(link);
         link_close(link, "its request to open a session is invalid");
         return;
     }
     r = downlink->callbacks.on_opening(open->machine, &err, downlink->data);
     if (r < 0) {
+        charge_refusal(link);
         refuse(link, err_text(&err, r));
         return;
     }
     if (older != NULL)
         link_close(older, "the machine has opened a newer session");
+    HASH_DEL(downlink->unopened, link);
     link->session_id = open->session_id;
     HASH_ADD_STR(downlink->open, machine_id, link);
     link->answers = open->answers;
@@ -321,8 +329,9 @@ static void on_heartbeat(struct link *link, const Fleet__Heartbeat *heartbeat)
     answer.version = link->downlink->callbacks.version(link->downlink->data);
     answer.wall_ms = 0;
     answer.health = NULL;
+    answer.reconnect_ms = link->downlink->reconnect_ms;
     send_down(link, &message);
-    send_records(link); /* A busy connection may never drain. */
+    flush(link); /* A busy connection may never drain. */
     if (heartbeat->wall_ms != 0)
         link->downlink->callbacks.on_clock(link->machine_id, heartbeat->wall_ms, link->downlink->data);
     if (link->downlink->callbacks.on_health != NULL)
@@ -387,6 +396,7 @@ static void dispatch(const Fleet__SessionUp *message, void *data)
     }
     /* Every message counts as a heartbeat. */
     downlink->callbacks.on_heard(link->machine_id, link->session_id, downlink->data);
+    apply_waiting_watches(link);
     switch (message->message_case) {
     case FLEET__SESSION_UP__MESSAGE_HEARTBEAT: on_heartbeat(link, message->heartbeat); break;
     case FLEET__SESSION_UP__MESSAGE_REPORTS:
@@ -419,7 +429,7 @@ static void dispatch(const Fleet__SessionUp *message, void *data)
     case FLEET__SESSION_UP__MESSAGE_CAPACITY:
         downlink->callbacks.on_capacity(link->machine_id, message->capacity, downlink->data);
         break;
-    case FLEET__SESSION_UP__MESSAGE_WATCH_SERVICES: on_watch_services(link, message->watch_services); break;
+    case FLEET__SESSION_UP__MESSAGE_WATCH_SERVICES: on_watch_services(link, message); break;
     case FLEET__SESSION_UP__MESSAGE_FILES_REQUEST:
         downlink->callbacks.on_files_request(link->machine_id, message->files_request, downlink->data);
         break;
@@ -435,6 +445,10 @@ static void on_message(struct conn *conn, const uint8_t *bytes, size_t size, voi
 
     if (link->closing)
         return;
+    if (is_refused_too_often(link)) {
+        refuse(link, "the machine id is in use, and too many other hosts with it have been refused");
+        return;
+    }
     message = decode(&fleet__session_up__descriptor, bytes, size);
     if (message == NULL) {
         on_undecoded(link, bytes, size);
@@ -450,18 +464,15 @@ static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome
     struct downlink *downlink = link->downlink;
     struct relayed *relayed, *next;
 
-    if (!link->closing && link->session_id != 0)
-        HASH_DEL(downlink->open, link);
-    link->closing = true; /* The connection takes no more messages. */
+    link_set_closing(link);
     throttled_free(link->throttled);
     DL_FOREACH_SAFE (link->relayed, relayed, next) {
         downlink->callbacks.on_api_cancel(relayed->handle, downlink->data);
         free(relayed);
     }
-    while (link->held != NULL)
-        held_free(link, link->held);
     host_queries_session_ended(downlink->host_queries, link);
-    record_queue_done(&link->records);
+    outbox_done(&link->outbox);
+    inbox_done(&link->watches);
     opening_reports_done(&link->opening);
     DL_DELETE(downlink->links, link);
     if (link->session_id != 0) {
@@ -473,8 +484,7 @@ static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome
 
 static void on_drain(struct conn *conn, void *data)
 {
-    send_records(data);
-    send_held_replies(data);
+    flush(data);
 }
 
 static const struct conn_callbacks conn_callbacks = {
@@ -541,9 +551,9 @@ static void drop_unopened(struct downlink *downlink, const char *machine_id)
 {
     struct link *link;
 
-    DL_FOREACH (downlink->links, link)
-        if (link->session_id == 0 && streq(link->machine_id, machine_id))
-            link_close(link, "the machine has reconnected before opening its session");
+    HASH_FIND_STR(downlink->unopened, machine_id, link);
+    if (link != NULL)
+        link_close(link, "the machine has reconnected before opening its session");
 }
 
 const struct conn_callbacks *downlink_accept(struct downlink *downlink, struct conn *conn,
@@ -554,11 +564,12 @@ const struct conn_callbacks *downlink_accept(struct downlink *downlink, struct c
     drop_unopened(downlink, machine_id);
     link = NEW0(struct link);
     link->downlink = downlink;
-    link->conn = conn;
+    link->conn = link->outbox.conn = conn;
     link->since_ms = now_ms();
     snprintf(link->machine_id, sizeof link->machine_id, "%s", machine_id);
     link->throttled = throttled_new(downlink->throttle, link->machine_id, dispatch, link);
     DL_APPEND(downlink->links, link);
+    HASH_ADD_STR(downlink->unopened, machine_id, link);
     *ret_data = link;
     return &conn_callbacks;
 }
@@ -587,8 +598,8 @@ void downlink_send_services(struct downlink *downlink, const char *machine_id, c
 
     if (link == NULL)
         return;
-    record_queue_add(&link->records, bytes, size);
-    send_records(link);
+    record_queue_add(&link->outbox.records, bytes, size);
+    flush(link);
 }
 
 uint64_t downlink_ask(struct downlink *downlink, const char *machine_id, Fleet__HostRequest *request,
@@ -655,12 +666,22 @@ void downlink_drop_all(struct downlink *downlink, const char *why)
         link_close(link, why);
 }
 
+size_t downlink_session_count(const struct downlink *downlink)
+{
+    return HASH_COUNT(downlink->open);
+}
+
+void downlink_set_reconnect_ms(struct downlink *downlink, uint64_t ms)
+{
+    downlink->reconnect_ms = (uint32_t)ms;
+}
+
 void downlink_tick(struct downlink *downlink)
 {
-    struct link *link;
+    struct link *link, *next;
 
-    DL_FOREACH (downlink->links, link)
-        if (link->session_id == 0 && now_ms() - link->since_ms > OPENING_MS)
+    HASH_ITER (hh, downlink->unopened, link, next)
+        if (now_ms() - link->since_ms > OPENING_MS)
             link_close(link, "it did not open its session in time");
     host_queries_tick(downlink->host_queries, now_ms());
 }

@@ -73,7 +73,7 @@ const struct conn_callbacks *downlink_accept_removed(void);
 void downlink_accepted(struct downlink *downlink, const char *machine_id,
                        const Fleet__SessionAccepted *accepted);
 
-/* Sends a message. False: the host has no session. */
+/* Sends a message, or queues it behind earlier ones (traffic/outbox.h). False: the host has no session. */
 bool downlink_send(struct downlink *downlink, const char *machine_id, const Fleet__SessionDown *message);
 
 /* Sends an encoded ServiceRecords message, which need not be encoded again for each machine. */
@@ -97,6 +97,10 @@ const struct pki_info *downlink_peer_info(const struct downlink *downlink, const
 void downlink_dismiss(struct downlink *downlink, const char *machine_id);
 void downlink_drop(struct downlink *downlink, const char *machine_id, const char *why);
 void downlink_drop_all(struct downlink *downlink, const char *why);
+
+size_t downlink_session_count(const struct downlink *downlink);
+/* Sets Heartbeat.reconnect_ms for all hosts. */
+void downlink_set_reconnect_ms(struct downlink *downlink, uint64_t ms);
 
 /* Once a second: ends connections that open no session, and questions that a host has not answered in
  * time. */

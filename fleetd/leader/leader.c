@@ -71,6 +71,26 @@ static void probe(struct leader *leader)
     prober_tick(leader->prober, targets, wanted);
 }
 
+/* ---- hosts that reconnect ---- */
+
+static uint64_t reconnect_spread_ms(const struct leader *leader)
+{
+    size_t count;
+
+    registry_machines(store_registry(leader->store), &count);
+    return reconnects_spread_ms(count, leader->config->agent_ttl_ms);
+}
+
+static void pace_reconnects(struct leader *leader)
+{
+    const uint64_t excused_ms = reconnects_excused_ms(&leader->reconnects, port_is_busy(leader->port),
+                                                      downlink_session_count(leader->downlink), now_ms());
+
+    downlink_set_reconnect_ms(leader->downlink, reconnect_spread_ms(leader));
+    if (excused_ms > 0)
+        scheduler_excuse_waiting(leader->scheduler, excused_ms);
+}
+
 /* ---- once a second ---- */
 
 /* Gives the scheduler the facts about voters and the CA that are not in the registry. */
@@ -105,6 +125,7 @@ static void do_chores(struct leader *leader)
     registrations_resume(leader);
     if (!store_leads(leader->store))
         return;
+    pace_reconnects(leader);
     feature_level_step(leader);
     leader_announce_members(leader);
     self = registry_machine(store_registry(leader->store), local_machine_member(leader->machine)->machine_id);
@@ -146,6 +167,7 @@ void leader_start(struct leader *leader, uint64_t term)
     log_message(LOG_NOTICE, log_fields(MESSAGE_LEADS, field), "This host leads now (term %" PRIu64 ")", term);
     leader->engine.leader_since_ms = wall_ms();
     voting_begin(leader->voting);
+    reconnects_begin(&leader->reconnects, reconnect_spread_ms(leader), now_ms());
     strlist_done(&leader->announced);
     if (!leader_cluster_exists(leader))
         leader_found_cluster(leader);
@@ -181,6 +203,7 @@ void leader_turn(struct leader *leader)
 {
     if (leader->scheduler != NULL && scheduler_leads(leader->scheduler))
         throttle_step(&leader->throttle);
+    port_set_backlog(leader->port, throttle_waiting_openings(&leader->throttle));
     leader_apply_changes(leader);
     if (!leader->stopping)
         lease_grants_step(leader->lease_grants);

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include <uthash.h>
 #include <utlist.h>
 
 #include "base/alloc.h"
@@ -46,6 +47,7 @@ struct subject {
     unsigned named;      /* Ticks for which the machine's last answer to that question still counts. */
     struct probe *probe; /* NULL: no connection. For 'inquiry': no question is under way. */
     struct inquiry *inquiry;
+    UT_hash_handle hh;
 };
 
 /* A question to a peer: which machine is it? */
@@ -75,7 +77,8 @@ struct prober {
     struct prober_callbacks callbacks;
     void *data;
     struct subject *subjects;
-    struct probe *probes; /* Includes probes that are closing. */
+    struct subject *by_id; /* The same subjects. */
+    struct probe *probes;  /* Includes probes that are closing. */
     unsigned inquiries;
     void (*done)(void *data);
     void *done_data;
@@ -333,17 +336,6 @@ static void probe_tick(struct probe *probe)
     }
 }
 
-static struct subject *find_subject(const struct prober *prober, const struct prober_target *target)
-{
-    struct subject *subject;
-
-    DL_FOREACH (prober->subjects, subject)
-        if (streq(subject->machine_id, target->machine_id) && streq(subject->address, target->address) &&
-            subject->server_id == target->server_id)
-            return subject;
-    return NULL;
-}
-
 static struct subject *subject_new(struct prober *prober, const struct prober_target *target)
 {
     struct subject *subject = NEW0(struct subject);
@@ -352,27 +344,46 @@ static struct subject *subject_new(struct prober *prober, const struct prober_ta
     subject->address = xstrdup(target->address);
     subject->server_id = target->server_id;
     DL_APPEND(prober->subjects, subject);
+    HASH_ADD_KEYPTR(hh, prober->by_id, subject->machine_id, strlen(subject->machine_id), subject);
     return subject;
 }
 
-static void drop_subject(struct prober *prober)
+static void subject_free(struct prober *prober, struct subject *subject)
+{
+    if (subject->probe != NULL)
+        probe_close(subject->probe);
+    if (subject->inquiry != NULL) {
+        identify_cancel(subject->inquiry->identify);
+        subject->inquiry->subject = NULL;
+    }
+    DL_DELETE(prober->subjects, subject);
+    HASH_DEL(prober->by_id, subject);
+    free(subject->machine_id);
+    free(subject->address);
+    free(subject);
+}
+
+/* A machine with another address or server id begins as a new subject. */
+static struct subject *subject_get(struct prober *prober, const struct prober_target *target)
+{
+    struct subject *subject;
+
+    HASH_FIND_STR(prober->by_id, target->machine_id, subject);
+    if (subject != NULL && streq(subject->address, target->address) &&
+        subject->server_id == target->server_id)
+        return subject;
+    if (subject != NULL)
+        subject_free(prober, subject);
+    return subject_new(prober, target);
+}
+
+static void drop_unwanted(struct prober *prober)
 {
     struct subject *subject, *next;
 
-    DL_FOREACH_SAFE (prober->subjects, subject, next) {
-        if (subject->wanted)
-            continue;
-        if (subject->probe != NULL)
-            probe_close(subject->probe);
-        if (subject->inquiry != NULL) {
-            identify_cancel(subject->inquiry->identify);
-            subject->inquiry->subject = NULL;
-        }
-        DL_DELETE(prober->subjects, subject);
-        free(subject->machine_id);
-        free(subject->address);
-        free(subject);
-    }
+    DL_FOREACH_SAFE (prober->subjects, subject, next)
+        if (!subject->wanted)
+            subject_free(prober, subject);
 }
 
 void prober_tick(struct prober *prober, const struct prober_target *targets, size_t count)
@@ -383,9 +394,7 @@ void prober_tick(struct prober *prober, const struct prober_target *targets, siz
     DL_FOREACH (prober->subjects, subject)
         subject->wanted = false;
     for (size_t i = 0; i < count; i++) {
-        subject = find_subject(prober, &targets[i]);
-        if (subject == NULL)
-            subject = subject_new(prober, &targets[i]);
+        subject = subject_get(prober, &targets[i]);
         subject->wanted = true;
         if (subject->probe != NULL)
             probe_tick(subject->probe);
@@ -393,7 +402,7 @@ void prober_tick(struct prober *prober, const struct prober_target *targets, siz
             probe_start(prober, subject);
         subject->named -= subject->named > 0;
     }
-    drop_subject(prober);
+    drop_unwanted(prober);
     ask_waiting(prober);
 }
 
@@ -406,6 +415,6 @@ void prober_close(struct prober *prober, void (*done)(void *data), void *data)
     prober->done_data = data;
     DL_FOREACH (prober->subjects, subject)
         subject->wanted = false;
-    drop_subject(prober);
+    drop_unwanted(prober);
     prober_finish(prober); /* Finishes at once if no probe is left. */
 }

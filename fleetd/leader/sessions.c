@@ -377,6 +377,6 @@ struct downlink *leader_downlink_new(struct leader *leader)
     static const struct throttle_callbacks budget = {
         .ready_ms = on_ready_ms, .charge = on_charge, .on_flood = on_flood};
 
-    leader->throttle = (struct throttle){.callbacks = &budget, .data = leader};
+    leader->throttle = (struct throttle){.callbacks = &budget, .data = leader, .slice_ms = THROTTLE_SLICE_MS};
     return downlink_new(leader->loop, &leader->throttle, &callbacks, leader);
 }

@@ -21,6 +21,7 @@
 #include "fleetd/leader/registrations.h"
 #include "fleetd/leader/removals.h"
 #include "fleetd/leader/throttle.h"
+#include "fleetd/leader/traffic/reconnects.h"
 #include "fleetd/leader/voting.h"
 #include "fleetd/machine/known_members.h"
 #include "fleetd/machine/local_machine.h"
@@ -61,6 +62,7 @@ struct leader {
     unsigned founding_voters; /* For the cluster that this host founds; 0: as the configuration says. */
     bool registry_changed;    /* The registry has changed since leader_apply_changes() was called last. */
     bool level_busy;          /* A command that raises the feature level is under way. */
+    struct reconnects reconnects;
     struct registration *registrations;
     struct strlist announced; /* Members' addresses that all hosts with a session know from this leader. */
     struct metrics_engine engine;

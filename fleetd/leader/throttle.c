@@ -27,12 +27,19 @@ static uint64_t ready_ms(const struct throttled *link)
     return link->throttle->callbacks->ready_ms(link->machine_id, link->throttle->data);
 }
 
+static bool is_slice_used(const struct throttle *throttle)
+{
+    return throttle->slice_ms > 0 && throttle->spent_ms >= throttle->slice_ms;
+}
+
 static void pass_on(const Fleet__SessionUp *message, void *data)
 {
     struct throttled *link = data;
+    const uint64_t begin_ms = now_ms();
 
     link->begun = true;
     link->deliver(message, link->data);
+    link->throttle->spent_ms += now_ms() - begin_ms;
     if (inbox_cost(message) > 0 && message->message_case != FLEET__SESSION_UP__MESSAGE_OPEN)
         link->throttle->callbacks->charge(link->machine_id, inbox_cost(message), link->throttle->data);
 }
@@ -42,7 +49,7 @@ static bool must_wait(const struct throttled *link, const Fleet__SessionUp *mess
 {
     if (inbox_cost(message) == 0)
         return !link->begun && !inbox_is_empty(&link->inbox);
-    return !inbox_is_empty(&link->inbox) || ready_ms(link) > now_ms();
+    return !inbox_is_empty(&link->inbox) || is_slice_used(link->throttle) || ready_ms(link) > now_ms();
 }
 
 static void hold_back(struct throttled *link, const Fleet__SessionUp *message, const uint8_t *bytes,
@@ -87,8 +94,11 @@ void throttle_step(struct throttle *throttle)
 {
     struct throttled *link, *next;
 
+    throttle->spent_ms = 0;
     DL_FOREACH_SAFE (throttle->waiting, link, next) {
-        while (!inbox_is_empty(&link->inbox) && ready_ms(link) <= now_ms())
+        if (is_slice_used(throttle))
+            return;
+        while (!inbox_is_empty(&link->inbox) && !is_slice_used(throttle) && ready_ms(link) <= now_ms())
             inbox_take(&link->inbox, pass_on, link);
         if (inbox_is_empty(&link->inbox))
             DL_DELETE(throttle->waiting, link);
@@ -99,8 +109,21 @@ uint64_t throttle_deadline_ms(const struct throttle *throttle)
 {
     uint64_t deadline_ms = UINT64_MAX;
 
+    if (throttle->waiting != NULL && is_slice_used(throttle))
+        return now_ms();
     for (const struct throttled *link = throttle->waiting; link != NULL; link = link->next)
         if (ready_ms(link) < deadline_ms)
             deadline_ms = ready_ms(link);
     return deadline_ms;
+}
+
+unsigned throttle_waiting_openings(const struct throttle *throttle)
+{
+    unsigned count = 0;
+
+    if (!is_slice_used(throttle))
+        return 0;
+    for (const struct throttled *link = throttle->waiting; link != NULL; link = link->next)
+        count += !link->begun && ready_ms(link) <= now_ms();
+    return count;
 }

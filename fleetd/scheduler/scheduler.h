@@ -88,6 +88,9 @@ void scheduler_local_reports(struct scheduler *scheduler, const char *machine_id
 
 /* ---- the failure detector ---- */
 
+/* The machines without a session have waited this long for the leader, so they get that much more time. */
+void scheduler_excuse_waiting(struct scheduler *scheduler, uint64_t ms);
+
 /* Whether the leader should probe fleetd's port on the machine, about once a second. */
 bool scheduler_wants_probe(const struct scheduler *scheduler, const char *machine_id);
 /* The machine's kernel accepted a connection to fleetd's port, or refused it. Not called if neither happened.

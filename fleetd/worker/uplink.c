@@ -6,22 +6,23 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/random.h>
 
 #include "base/alloc.h"
 #include "base/budget.h"
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/times.h"
+#include "fleetd/worker/redial.h"
 #include "protocol/decode.h"
 #include "protocol/limits.h"
 #include "protocol/report_pieces.h"
 
-#define RETRY_MS_MIN       50u
-#define RETRY_MS_MAX       1000u
 #define REFUSED_MS         500u
 #define NAMED_FAILURES_MAX 20u
 /* The timeout for one address. It is short, because a dead host does not answer, and others may. */
 #define DIALLING_MS           1000u
+#define HURRY_MS              250u  /* The longest pause when a request begins to wait. */
 #define INFORMED_MS           1000u /* How long to wait for systemd to tell which units run here. */
 #define OPENING_MS            3000u /* How long to wait for the answer to SessionOpen. */
 #define HEARTBEAT_MS_MIN      100u
@@ -52,7 +53,14 @@ struct uplink {
     struct conn *conn; /* NULL: there is none, or on_close() is yet to come. */
     uv_timer_t
         timer; /* In SEARCHING, the time of the next attempt. Otherwise, the time of the next heartbeat. */
-    unsigned retry_ms;
+    struct redial redial;
+    uint64_t dialled_ms;           /* When 'conn' was dialled. */
+    uint64_t timer_ms;             /* When the timer fires. */
+    bool leased;                   /* The latest heartbeat has asked for a lease. */
+    bool keeps_data;               /* The latest leader had this host as a voter or a standby. */
+    bool gave_up;                  /* This host ends 'conn'. */
+    bool timed_out;                /* It does so because the connected peer has not responded. */
+    bool uninformed;               /* systemd has not responded in time for a session, nor since then. */
     char leader[ADDRESS_MAX + 1];  /* The leader's address, from Raft or a member; "": unknown. */
     char dialled[ADDRESS_MAX + 1]; /* The address that 'conn' was opened to. */
     uint64_t leader_term;
@@ -93,6 +101,15 @@ static void set_trouble_with(struct uplink *uplink, const char *address, const c
     snprintf(uplink->trouble, sizeof uplink->trouble, "%s: %s", address, why);
 }
 
+static uint32_t random_number(void)
+{
+    uint32_t number;
+
+    if (getrandom(&number, sizeof number, 0) != (ssize_t)sizeof number)
+        abort();
+    return number;
+}
+
 static bool send_up(struct uplink *uplink, const Fleet__SessionUp *message)
 {
     size_t size = fleet__session_up__get_packed_size(message);
@@ -108,14 +125,34 @@ static void on_timer(uv_timer_t *timer);
 
 static void set_timer(struct uplink *uplink, uint64_t ms)
 {
+    uplink->timer_ms = uv_now(uplink->loop) + ms;
     uv_timer_start(&uplink->timer, on_timer, ms, 0);
 }
 
 /* Ends the connection. search() begins again when it has closed. */
 static void give_up(struct uplink *uplink, const char *why)
 {
-    if (uplink->conn != NULL)
-        conn_close(uplink->conn, why);
+    if (uplink->conn == NULL)
+        return;
+    uplink->gave_up = true;
+    conn_close(uplink->conn, why);
+}
+
+static void time_out(struct uplink *uplink)
+{
+    uplink->timed_out = conn_is_connected(uplink->conn);
+    give_up(uplink, "no answer in time");
+}
+
+/* A peer whose kernel has accepted the connection may only be busy, and a new call would add to its work. */
+static void await_greeting(struct uplink *uplink)
+{
+    const uint64_t end_ms = uplink->dialled_ms + redial_patience_ms(&uplink->redial, DIALLING_MS);
+
+    if (conn_is_connected(uplink->conn) && uv_now(uplink->loop) < end_ms)
+        set_timer(uplink, end_ms - uv_now(uplink->loop));
+    else
+        time_out(uplink);
 }
 
 static void send_heartbeat(struct uplink *uplink, bool urgent)
@@ -131,7 +168,7 @@ static void send_heartbeat(struct uplink *uplink, bool urgent)
     heartbeat.health = &health;
     if (uplink->callbacks.fill_health != NULL)
         uplink->callbacks.fill_health(&health, uplink->data);
-    heartbeat.lease = uplink->callbacks.on_heartbeat(heartbeat.sequence, uplink->data);
+    heartbeat.lease = uplink->leased = uplink->callbacks.on_heartbeat(heartbeat.sequence, uplink->data);
     message.message_case = FLEET__SESSION_UP__MESSAGE_HEARTBEAT;
     message.heartbeat = &heartbeat;
     if (!send_up(uplink, &message))
@@ -166,7 +203,7 @@ static void open_session(struct uplink *uplink)
 
     uplink->share_version = 0;
     uplink->state = UPLINK_OPENING;
-    set_timer(uplink, OPENING_MS);
+    set_timer(uplink, redial_patience_ms(&uplink->redial, OPENING_MS));
     if (!send_open(uplink, *open))
         give_up(uplink, "this machine has too many units to report them all");
     fleet__session_open__free_unpacked(open, NULL);
@@ -179,12 +216,14 @@ static void on_timer(uv_timer_t *timer)
     switch (uplink->state) {
     case UPLINK_SEARCHING: search(uplink); break;
     case UPLINK_GREETING:
-        if (uplink->greeted)
-            open_session(uplink); /* Without systemd's answer. */
-        else
-            give_up(uplink, "no answer in time");
+        if (!uplink->greeted) {
+            await_greeting(uplink);
+            break;
+        }
+        uplink->uninformed = true;
+        open_session(uplink);
         break;
-    case UPLINK_OPENING: give_up(uplink, "no answer in time"); break;
+    case UPLINK_OPENING: time_out(uplink); break;
     case UPLINK_OPEN:
         if (uv_now(uplink->loop) - uplink->heard_ms > HEARTBEATS_MISSED_MAX * uplink->heartbeat_ms) {
             give_up(uplink, "the leader is silent");
@@ -248,7 +287,9 @@ static void on_accepted(struct uplink *uplink, const Fleet__SessionAccepted *acc
     }
     uplink->state = UPLINK_OPEN;
     uplink->version = accepted->version;
-    uplink->retry_ms = RETRY_MS_MIN;
+    uplink->keeps_data = accepted->part == FLEET__CONSENSUS_PART__CONSENSUS_PART_VOTER ||
+                         accepted->part == FLEET__CONSENSUS_PART__CONSENSUS_PART_STANDBY;
+    redial_succeeded(&uplink->redial);
     uplink->heartbeat_ms =
         accepted->heartbeat_ms > HEARTBEAT_MS_MIN ? accepted->heartbeat_ms : HEARTBEAT_MS_MIN;
     set_trouble(uplink, "");
@@ -337,6 +378,8 @@ static void on_message(struct conn *conn, const uint8_t *bytes, size_t size, voi
     case FLEET__SESSION_DOWN__MESSAGE_HEARTBEAT:
         if (message->heartbeat->version > uplink->version)
             uplink->version = message->heartbeat->version;
+        if (message->heartbeat->reconnect_ms > 0)
+            redial_set_spread(&uplink->redial, message->heartbeat->reconnect_ms);
         if (message->heartbeat->lease_ms > 0 && uplink->state == UPLINK_OPEN)
             uplink->callbacks.on_lease(message->heartbeat->sequence, message->heartbeat->lease_ms,
                                        uplink->data);
@@ -380,13 +423,59 @@ static void on_timer_closed(uv_handle_t *handle)
     closed(closed_data);
 }
 
+static bool names_another_leader(const struct uplink *uplink, const Fleet__Welcome *refusal)
+{
+    return refusal != NULL && refusal->leader_address[0] != '\0' &&
+           !streq(refusal->leader_address, uplink->dialled);
+}
+
+static enum redial_cause cause_of_end(const struct uplink *uplink, const Fleet__Welcome *refusal)
+{
+    if (uplink->state == UPLINK_OPEN)
+        return uplink->gave_up ? REDIAL_LEFT : REDIAL_CLOSED;
+    if (names_another_leader(uplink, refusal))
+        return REDIAL_REDIRECTED;
+    return uplink->timed_out ? REDIAL_TIMED_OUT : REDIAL_FAILED;
+}
+
+/* Decides whom to call next: 'leader', or the members if that is empty. */
+static void choose_address(struct uplink *uplink, enum redial_cause cause, bool busy,
+                           const Fleet__Welcome *refusal)
+{
+    if (uplink->state == UPLINK_OPEN || uplink->refused)
+        uplink->failures = 0;
+    else if (uplink->named && (++uplink->failures >= NAMED_FAILURES_MAX || cause == REDIAL_REDIRECTED))
+        uplink->named = false; /* The address from Raft may be outdated. */
+    if (uplink->named || busy)
+        return;
+    if (cause == REDIAL_REDIRECTED)
+        snprintf(uplink->leader, sizeof uplink->leader, "%s", refusal->leader_address);
+    else if (cause == REDIAL_CLOSED) /* If only this connection has broken, the host is back at once. */
+        snprintf(uplink->leader, sizeof uplink->leader, "%s", uplink->dialled);
+    else if (streq(uplink->leader, uplink->dialled))
+        uplink->leader[0] = '\0'; /* That host may not lead any more. */
+}
+
+static uint64_t choose_pause_ms(struct uplink *uplink, enum redial_cause cause, uint64_t busy_ms)
+{
+    uint64_t pause_ms;
+
+    uplink->redial.urgent = uplink->redial.urgent || uplink->leased || uplink->keeps_data;
+    pause_ms = redial_pause_ms(&uplink->redial, cause, busy_ms, random_number());
+    if (uplink->undecoded)
+        return uplink->undecoded_pause_ms;
+    if (uplink->refused)
+        return pause_ms > REFUSED_MS ? pause_ms : REFUSED_MS;
+    return uplink->named ? REDIAL_MS_MIN : pause_ms; /* A named leader is elected, and soon ready. */
+}
+
 static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome *refusal, void *data)
 {
     struct uplink *uplink = data;
-    bool was_open = uplink->state == UPLINK_OPEN;
+    const bool was_open = uplink->state == UPLINK_OPEN;
+    const enum redial_cause cause = cause_of_end(uplink, refusal);
 
     uplink->conn = NULL;
-    uplink->greeted = false;
     if (uplink->state == UPLINK_CLOSED) {
         uv_close((uv_handle_t *)&uplink->timer, on_timer_closed);
         return;
@@ -395,36 +484,33 @@ static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome
         set_trouble(uplink, reason);
     else
         set_trouble_with(uplink, uplink->dialled, reason);
+    choose_address(uplink, cause, conn_busy_ms(conn) > 0, refusal);
+    set_timer(uplink, choose_pause_ms(uplink, cause, conn_busy_ms(conn)));
     uplink->state = UPLINK_SEARCHING;
-    /* The address from Raft may be outdated: ask the members, too. */
-    if (was_open || uplink->refused)
-        uplink->failures = 0;
-    else if (uplink->named && (++uplink->failures >= NAMED_FAILURES_MAX ||
-                               (refusal != NULL && refusal->leader_address[0] != '\0' &&
-                                !streq(refusal->leader_address, uplink->dialled))))
-        uplink->named = false;
-    if (!uplink->named && refusal != NULL && refusal->leader_address[0] != '\0' &&
-        !streq(refusal->leader_address, uplink->dialled)) {
-        snprintf(uplink->leader, sizeof uplink->leader, "%s", refusal->leader_address);
-        uplink->retry_ms = RETRY_MS_MIN;
-    } else if (uplink->named) {
-        uplink->retry_ms = RETRY_MS_MIN; /* The leader is elected, and not ready yet. */
-    } else if (streq(uplink->leader, uplink->dialled)) {
-        uplink->leader[0] = '\0'; /* That host may not lead any more: ask the members. */
-    }
-    if (uplink->refused)
-        uplink->retry_ms = REFUSED_MS;
-    if (uplink->undecoded)
-        uplink->retry_ms = uplink->undecoded_pause_ms;
-    uplink->refused = uplink->undecoded = false;
-    set_timer(uplink, uplink->retry_ms);
-    uplink->retry_ms = 2 * uplink->retry_ms < RETRY_MS_MAX ? 2 * uplink->retry_ms : RETRY_MS_MAX;
+    uplink->greeted = uplink->refused = uplink->undecoded = uplink->gave_up = uplink->timed_out = false;
     if (was_open)
         uplink->callbacks.on_lost(reason, uplink->data);
 }
 
 static const struct conn_callbacks conn_callbacks = {
     .on_open = on_open, .on_message = on_message, .on_close = on_close};
+
+/* The next member in turn, but not the one that has just failed. */
+static const char *next_member(struct uplink *uplink)
+{
+    const struct strlist *members = &uplink->members;
+
+    if (members->count > 1 && streq(members->items[uplink->next_member % members->count], uplink->dialled))
+        uplink->next_member++;
+    return members->items[uplink->next_member++ % members->count];
+}
+
+static enum conn_rank rank_of(const struct uplink *uplink)
+{
+    if (uplink->named || uplink->keeps_data)
+        return CONN_RANK_CONSENSUS;
+    return uplink->redial.urgent ? CONN_RANK_URGENT : CONN_RANK_ORDINARY;
+}
 
 static void search(struct uplink *uplink)
 {
@@ -433,16 +519,18 @@ static void search(struct uplink *uplink)
     if (uplink->state != UPLINK_SEARCHING || uplink->conn != NULL)
         return;
     if (address[0] == '\0' && uplink->members.count > 0)
-        address = uplink->members.items[uplink->next_member++ % uplink->members.count];
+        address = next_member(uplink);
     if (address[0] == '\0') {
         set_trouble(uplink, "no member of the cluster is known");
-        set_timer(uplink, RETRY_MS_MAX);
+        set_timer(uplink, REDIAL_MS_MAX);
         return;
     }
     snprintf(uplink->dialled, sizeof uplink->dialled, "%s", address);
     uplink->state = UPLINK_GREETING;
     uplink->conn =
         port_dial(uplink->port, address, FLEET__PURPOSE__PURPOSE_SESSION, 0, &conn_callbacks, uplink);
+    conn_set_rank(uplink->conn, rank_of(uplink));
+    uplink->dialled_ms = uv_now(uplink->loop);
     set_timer(uplink, DIALLING_MS);
 }
 
@@ -457,7 +545,7 @@ struct uplink *uplink_new(uv_loop_t *loop, struct port *port, const struct uplin
     uplink->port = port;
     uplink->callbacks = *callbacks;
     uplink->data = data;
-    uplink->retry_ms = RETRY_MS_MIN;
+    uplink->next_member = random_number(); /* So the hosts do not all ask the same member first. */
     set_trouble(uplink, "looking for the leader");
     uv_timer_init(loop, &uplink->timer);
     uplink->timer.data = uplink;
@@ -479,7 +567,7 @@ void uplink_set_leader(struct uplink *uplink, const char *address, uint64_t term
     uplink->failures = 0;
     uplink->leader_term = term;
     snprintf(uplink->leader, sizeof uplink->leader, "%s", address);
-    uplink->retry_ms = RETRY_MS_MIN;
+    uplink->redial.backoff_ms = 0;
     if (uplink->conn != NULL && !streq(uplink->dialled, address))
         give_up(uplink, "there is a new leader");
     else if (uplink->conn == NULL)
@@ -504,8 +592,22 @@ void uplink_send_heartbeat(struct uplink *uplink)
 
 void uplink_continue(struct uplink *uplink)
 {
-    if (uplink->state == UPLINK_GREETING && uplink->greeted && uplink->callbacks.is_informed(uplink->data))
+    if (uplink->uninformed && uplink->callbacks.is_informed(uplink->data))
+        uplink->uninformed = false;
+    if (uplink->state == UPLINK_GREETING && uplink->greeted &&
+        (uplink->uninformed || uplink->callbacks.is_informed(uplink->data)))
         open_session(uplink);
+}
+
+void uplink_hurry(struct uplink *uplink)
+{
+    const uint64_t now = uv_now(uplink->loop);
+
+    if (uplink->state == UPLINK_OPEN || uplink->state == UPLINK_CLOSED || uplink->redial.urgent)
+        return;
+    uplink->redial.urgent = true;
+    if (uplink->state == UPLINK_SEARCHING && uplink->timer_ms > now + HURRY_MS)
+        set_timer(uplink, random_number() % HURRY_MS);
 }
 
 bool uplink_is_opening(const struct uplink *uplink)

@@ -4,7 +4,7 @@
  * the host has. Then reports go up, and the share comes down.
  *
  *      SEARCHING --dials--> GREETING --systemd has answered, SessionOpen--> OPENING --accepted--> OPEN
- *          ^-------------------- lost, refused, no answer: again, soon -----------'
+ *          ^-------------------- lost, refused, no answer: after a pause ---------'
  *
  * This host does not follow a leader of an older term than one that it has followed since it was booted: that
  * leader was deposed, and does not know it yet. A session ends after three heartbeats without an answer,
@@ -52,7 +52,7 @@ struct uplink_callbacks {
     void (*on_runs_noted)(const Fleet__RunsNoted *message, void *data);
     void (*on_removed)(void *data);
     void (*on_lost)(const char *why, void *data); /* The session was OPEN, and has ended. */
-    /* The leader refuses the session. The uplink tries again, twice a second. */
+    /* The leader refuses the session. The uplink tries again, at most twice a second. */
     void (*on_refused)(const char *why, void *data);
 };
 
@@ -76,6 +76,9 @@ uint64_t uplink_version(const struct uplink *uplink);
 uint64_t uplink_share_count(const struct uplink *uplink);
 /* Sends a heartbeat at once, if the session is open. */
 void uplink_send_heartbeat(struct uplink *uplink);
+
+/* A request waits for the session. Until it opens, this host calls with priority and short pauses. */
+void uplink_hurry(struct uplink *uplink);
 
 /* is_informed() may return true now. */
 void uplink_continue(struct uplink *uplink);

@@ -515,3 +515,13 @@ void scheduler_excuse_silence(struct scheduler *scheduler, uint64_t ms)
             host->stand_in_ms = later(scheduler, host->stand_in_ms, ms);
     }
 }
+
+void scheduler_excuse_waiting(struct scheduler *scheduler, uint64_t ms)
+{
+    for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
+        if (host->state == MACHINE_MISSING && host->give_up_ms > 0)
+            host->give_up_ms += ms;
+        else if (host->session_id == 0 && silent_ms(scheduler, host) < scheduler->ttl_ms)
+            host->heard_ms = later(scheduler, host->heard_ms, ms);
+    }
+}

@@ -30,15 +30,16 @@ struct leader {
     struct throttle throttle;
     unsigned heard, reports, batches, charged, floods;
     bool in_debt;
-    unsigned accepted, sessions, closed, requests;
+    unsigned accepted, sessions, closed, requests, watched, openings;
     uint64_t last; /* Session that was opened, ... */
     bool refuses;  /* ...and whether the next one is: -EEXIST. */
 };
 
 static int on_opening(const Fleet__RegisterMachine *machine, struct err *err, void *data)
 {
-    const struct leader *leader = data;
+    struct leader *leader = data;
 
+    leader->openings++;
     return leader->refuses ? err_set(err, -EEXIST, "machine id is in use") : 0;
 }
 
@@ -122,6 +123,12 @@ static void on_api_cancel(uint64_t handle, void *data)
 {
 }
 
+static void on_watch_services(const char *machine_id, uint64_t session_id,
+                              const Fleet__WatchServices *message, void *data)
+{
+    ((struct leader *)data)->watched++;
+}
+
 static void leader_init(struct leader *leader, struct fixture *f)
 {
     static const struct downlink_callbacks callbacks = {.on_opening = on_opening,
@@ -131,6 +138,7 @@ static void leader_init(struct leader *leader, struct fixture *f)
                                                         .on_api_request = on_api_request,
                                                         .on_api_cancel = on_api_cancel,
                                                         .on_reports = on_reports,
+                                                        .on_watch_services = on_watch_services,
                                                         .version = version};
     static const struct port_callbacks port_callbacks = {.on_accept = on_accept};
     struct port_identity identity = identity_of(1);
@@ -417,6 +425,111 @@ static void test_a_flood_ends_no_session(void **state)
     leader_done(&leader, &end, 1);
 }
 
+static void test_a_share_may_exceed_what_a_connection_holds(void **state)
+{
+    const size_t size = (size_t)1024 * 1024, count = CONN_QUEUE_MAX / size + 8;
+    _cleanup_(freep) uint8_t *text = xcalloc(1, size);
+    Fleet__ShareUnit unit = FLEET__SHARE_UNIT__INIT, *pointer = &unit;
+    Fleet__Share share = FLEET__SHARE__INIT;
+    Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
+    struct end end = {0};
+    struct leader leader;
+
+    begin_in_debt(&leader, *state, &end);
+    unit.text = (ProtobufCBinaryData){size, text};
+    share.units = &pointer;
+    share.n_units = 1;
+    message.message_case = FLEET__SESSION_DOWN__MESSAGE_SHARE;
+    message.share = &share;
+    for (size_t i = 0; i < count; i++)
+        assert_true(downlink_send(leader.downlink, identity_of(2).machine_id, &message));
+    WAIT(leader.f, end.messages == count || end.closed);
+    assert_int_equal(end.closed, 0);
+    leader_done(&leader, &end, 1);
+}
+
+static void test_watched_names_have_a_budget_of_their_own(void **state)
+{
+    enum { MESSAGES = 8 };
+    _cleanup_(freep) char **names = xcalloc(SERVICES_WATCHED_MAX, sizeof *names);
+    _cleanup_(freep) uint8_t *bytes = xmalloc(FRAME_MAX);
+    Fleet__WatchServices watch = FLEET__WATCH_SERVICES__INIT;
+    Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
+    struct end end = {0};
+    struct leader leader;
+
+    begin_in_debt(&leader, *state, &end);
+    leader.in_debt = false;
+    while (watch.n_added < SERVICES_WATCHED_MAX)
+        names[watch.n_added++] = (char *)"web";
+    watch.added = names;
+    message.message_case = FLEET__SESSION_UP__MESSAGE_WATCH_SERVICES;
+    message.watch_services = &watch;
+    for (unsigned i = 0; i < MESSAGES; i++)
+        assert_int_equal(conn_send(end.conn, bytes, fleet__session_up__pack(&message, bytes)), 0);
+    send_report(&end, 1, "");
+    WAIT(leader.f, leader.reports == 1);
+    assert_in_range(leader.watched, 4, MESSAGES - 1);
+    assert_int_equal(leader.charged, MACHINE_COST_ROUTINE);
+    leader_done(&leader, &end, 1);
+}
+
+static void test_only_heartbeats_pass_when_the_slice_is_used(void **state)
+{
+    struct fixture *f = *state;
+    struct port *another = add_port(f, 3);
+    struct end ends[2] = {0};
+    struct leader leader;
+
+    begin_in_debt(&leader, f, &ends[0]);
+    leader.in_debt = false;
+    leader.throttle.slice_ms = leader.throttle.spent_ms = DEADLINE_MS;
+    send_report(&ends[0], 1, "");
+    wait_until_read(&leader, &ends[0]);
+    call(&leader, another, &ends[1]);
+    open_session(&ends[1], 3, 8);
+    WAIT(f, throttle_waiting_openings(&leader.throttle) == 1);
+    assert_int_equal(leader.reports + leader.sessions, 1);
+    throttle_step(&leader.throttle);
+    assert_int_equal(leader.reports + leader.sessions, 3);
+    port_close(another, on_port_closed, f);
+    WAIT(f, ends[1].closed && f->ports_closed == 1);
+    leader_done(&leader, ends, ARRAY_SIZE(ends));
+}
+
+static void be_refused(struct leader *leader)
+{
+    struct end end = {0};
+
+    leader->refuses = true;
+    call(leader, leader->f->client, &end);
+    open_session(&end, 2, 9);
+    WAIT(leader->f, end.closed);
+}
+
+static void test_refused_openings_have_a_budget(void **state)
+{
+    struct fixture *f = *state;
+    struct end end = {0};
+    struct leader leader;
+    unsigned calls = 0;
+
+    leader_init(&leader, f);
+    be_refused(&leader);
+    assert_int_equal(leader.charged, MACHINE_COST_CAPACITY);
+
+    leader.refuses = false;
+    call(&leader, f->client, &end);
+    open_session(&end, 2, 1);
+    WAIT(f, leader.sessions == 1);
+    for (leader.openings = 0; leader.openings == calls && calls < 1000; calls++)
+        be_refused(&leader);
+    assert_true(leader.openings < calls);
+    assert_int_equal(leader.charged, MACHINE_COST_CAPACITY); /* A clone does not slow the original down. */
+    assert_int_equal(end.closed, 0);
+    leader_done(&leader, &end, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -428,6 +541,10 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(test_reports_beyond_the_budget_are_batched, setup, teardown),
         cmocka_unit_test_setup_teardown(test_reports_before_the_opening_belong_to_it, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_share_may_exceed_what_a_connection_holds, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_watched_names_have_a_budget_of_their_own, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_only_heartbeats_pass_when_the_slice_is_used, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_refused_openings_have_a_budget, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_flood_ends_no_session, setup, teardown),
     };
 

@@ -21,6 +21,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/str.h"
 #include "base/times.h"
 #include "fleetd/leader/prober.h"
 #include "tests/unit/support/deadline.h"
@@ -42,7 +43,7 @@ static void on_answer(const char *machine_id, bool accepted, void *data)
 {
     struct stage *stage = data;
 
-    assert_string_equal(machine_id, MACHINE);
+    assert_true(str_has_prefix(machine_id, MACHINE));
     if (accepted)
         stage->accepted++;
     else
@@ -309,6 +310,7 @@ static void test_many_at_once(void **state)
     _cleanup_(freep) char *address = NULL;
     _cleanup_(closep) int fd = listening(&address);
     struct prober_target *targets = xcalloc(COUNT, sizeof *targets);
+    static char ids[COUNT][64];
     int peers[2 * COUNT];
     struct stage stage;
     unsigned count = 0;
@@ -317,8 +319,10 @@ static void test_many_at_once(void **state)
     assert_int_equal(listen(fd, 2 * COUNT), 0); /* Who finds the queue full comes again a second later. */
     stage_init(&stage);
     port_set_greeting_ms(stage.port, 10 * DEADLINE_MS); /* Nobody gives up, however slow this machine is. */
-    for (size_t i = 0; i < COUNT; i++)
-        targets[i] = (struct prober_target){MACHINE, address, SERVER + i};
+    for (size_t i = 0; i < COUNT; i++) {
+        snprintf(ids[i], sizeof ids[i], MACHINE "%zu", i);
+        targets[i] = (struct prober_target){ids[i], address, SERVER + i};
+    }
     for (unsigned calm = 0; calm < 100; calm++) { /* For so long nobody has come. */
         prober_tick(stage.prober, targets, COUNT);
         uv_run(&stage.loop, UV_RUN_NOWAIT);

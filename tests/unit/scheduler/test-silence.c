@@ -53,6 +53,24 @@ static void test_who_is_heard_again_is_ready_again(void **state)
     world_done(&w);
 }
 
+static void test_a_machine_that_waits_for_its_session_is_excused(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    falls_silent(&w, "c");
+    leads(&w);
+    opens_session(&w, "a");
+    advance(&w, 1000);
+    opens_session(&w, "b");
+    scheduler_excuse_waiting(w.scheduler, 1000);
+    advance(&w, TTL_MS - 1);
+    assert_int_equal(state_of(&w, "c"), MACHINE_EXPECTED);
+    advance(&w, 1);
+    assert_int_equal(state_of(&w, "c"), MACHINE_LOST);
+    world_done(&w);
+}
+
 static void test_a_new_leader_gives_everybody_a_ttl(void **state)
 {
     struct world w;
@@ -519,6 +537,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_nobody_is_lost_before_the_ttl),
         cmocka_unit_test(test_who_is_heard_again_is_ready_again),
+        cmocka_unit_test(test_a_machine_that_waits_for_its_session_is_excused),
         cmocka_unit_test(test_a_new_leader_gives_everybody_a_ttl),
         cmocka_unit_test(test_nobody_calls_the_new_leader),
         cmocka_unit_test(test_a_third_lost_together_is_replaced),

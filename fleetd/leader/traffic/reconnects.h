@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The leader's part when all hosts reconnect at once (docs/design/overload.md). It tells the hosts over how
+ * long to spread their calls. A machine that waits for its turn is not silent by its own fault, so that time
+ * does not count towards its agent_ttl. Pure. */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct reconnects {
+    uint64_t spread_end_ms; /* Hosts of the previous leader make their first call before this time. */
+    uint64_t checked_ms;
+    size_t most_sessions; /* Since the port became busy. */
+    uint64_t grown_ms;    /* When that number last grew. */
+};
+
+/* For Heartbeat.reconnect_ms. */
+uint64_t reconnects_spread_ms(size_t machine_count, uint64_t ttl_ms);
+
+/* This host has become the leader. */
+void reconnects_begin(struct reconnects *reconnects, uint64_t spread_ms, uint64_t now_ms);
+
+/* Returns how much of the time since the previous call is excused for machines without a session. 'port_busy'
+ * is port_is_busy(). That excuses time only while the number of sessions grows, so strangers who keep the
+ * port busy cannot hide a dead machine. */
+uint64_t reconnects_excused_ms(struct reconnects *reconnects, bool port_busy, size_t session_count,
+                               uint64_t now_ms);

@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* How long a leader waits for machines while all of them reconnect. */
+#include <config.h>
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "fleetd/leader/traffic/reconnects.h"
+
+#define BEGIN_MS 100000u
+
+/* The excused time in a minute, in which the port is busy for some seconds, and the number of sessions
+ * follows 'sessions'. */
+static uint64_t excused_ms(size_t machines, unsigned busy_s, size_t (*sessions)(unsigned second))
+{
+    struct reconnects reconnects;
+    uint64_t sum_ms = 0;
+
+    reconnects_begin(&reconnects, reconnects_spread_ms(machines, 10000), BEGIN_MS);
+    for (unsigned second = 1; second <= 60; second++)
+        sum_ms += reconnects_excused_ms(&reconnects, second <= busy_s, sessions(second),
+                                        BEGIN_MS + second * 1000ull);
+    return sum_ms;
+}
+
+static size_t growing(unsigned second)
+{
+    return (size_t)second * 100;
+}
+
+static size_t flapping(unsigned second)
+{
+    return 2 + second % 2;
+}
+
+static void test_an_idle_leader_excuses_only_the_spread(void **state)
+{
+    assert_int_equal(excused_ms(3, 0, flapping), 3);
+    assert_int_equal(excused_ms(2000, 0, growing), 2000);
+    assert_int_equal(excused_ms(10000, 0, growing), 5000);
+}
+
+static void test_machines_are_excused_while_others_get_in(void **state)
+{
+    assert_int_equal(excused_ms(5000, 40, growing), 40000);
+}
+
+static void test_a_flood_hides_no_dead_machine(void **state)
+{
+    assert_int_equal(excused_ms(4, 60, flapping), 3000);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_an_idle_leader_excuses_only_the_spread),
+        cmocka_unit_test(test_machines_are_excused_while_others_get_in),
+        cmocka_unit_test(test_a_flood_hides_no_dead_machine),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
