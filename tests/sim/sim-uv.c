@@ -180,12 +180,17 @@ struct work {
     uv_work_t *work; /* NULL: the work was cancelled. */
     uv_work_cb work_cb;
     uv_after_work_cb after_cb;
+    struct sim_host *host;
+    struct work *prev, *next;
 };
+
+static struct work *works; /* Those whose event is to come. */
 
 static void on_work(void *data, bool lost)
 {
     struct work *own = data;
 
+    DL_DELETE(works, own);
     if (!lost && own->work != NULL) {
         own->work_cb(own->work);
         own->after_cb(own->work, 0);
@@ -197,7 +202,8 @@ int uv_queue_work(uv_loop_t *loop, uv_work_t *work, uv_work_cb work_cb, uv_after
 {
     struct work *own = NEW0(struct work);
 
-    *own = (struct work){work, work_cb, after_cb};
+    *own = (struct work){.work = work, .work_cb = work_cb, .after_cb = after_cb, .host = host_of(loop)};
+    DL_APPEND(works, own);
     work->reserved[0] = own;
     work->after_work_cb = after_cb;
     sim_after(1 + sim_random(20), SIM_FLEETD, host_of(loop), on_work, own);
@@ -333,6 +339,9 @@ void sim_uv_end_waits(void *data)
     uint64_t order = timer_order;
     struct sim_handle *own;
 
+    for (const struct work *work = works; work != NULL; work = work->next)
+        if (work->host == host && work->work != NULL)
+            uv_cancel((uv_req_t *)work->work);
     while ((own = timer_from_before(host, order)) != NULL) {
         unset_due(host, own);
         own->cb.timer((uv_timer_t *)own->handle);
