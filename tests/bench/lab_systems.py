@@ -81,14 +81,16 @@ class Fleet(System):
         super().__init__(cluster.hosts)
         self.cluster = cluster
 
-    def members(self) -> list[dict[str, Any]]:
-        return list(json.loads(self.cluster.ctl(self.hosts[0], "list-members", "--output=json").stdout))
+    def members(self, *roles: str) -> list[Host]:
+        text = self.cluster.ctl(self.hosts[0], "list-members", "--no-legend", "--full", "--fields=machine,role,leader").stdout
+        return [self.cluster.host_of(line.split()[0]) for line in text.splitlines() if set(roles) <= set(line.split()[1:])]
 
     def voters(self) -> list[Host]:
-        return [self.cluster.host_of(member["machineID"]) for member in self.members() if member.get("role") == "voter"]
+        return self.members("voter")
 
     def leader(self) -> Host:
-        return next(self.cluster.host_of(member["machineID"]) for member in self.members() if member.get("leader"))
+        [leader] = self.members("voter", "yes")
+        return leader
 
     def wait_ready(self, count: int, asked: Host) -> None:
         wait_until(lambda: sum(machine.state == "ready" for machine in self.cluster.machines(asked)), DEADLINE_S,

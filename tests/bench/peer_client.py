@@ -61,7 +61,7 @@ class Fleet:
         return timed(run, "fleetctl", "start", write_unit(self.DIRECTORY, f"{name}.service", SERVICE.format(seconds=FOREVER_S)))
 
     def jobs(self, name: str, count: int) -> float:
-        return timed(run, "fleetctl", "run", "--wait", "--quiet", f"--name={name}", f"--times={count}", "/bin/true")
+        return timed(run, "fleetctl", "run", "--wait", "--quiet", f"--times={count}", "/bin/true")
 
     def deploy(self, count: int, at_once: int, revision: int) -> float:
         text = SERVICE.format(seconds=FOREVER_S + revision)
