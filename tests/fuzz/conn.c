@@ -168,6 +168,11 @@ int conn_handshake_error(const struct conn *conn)
     return 0;
 }
 
+int conn_check_key(const struct conn *conn, uint64_t server_id, struct err *err)
+{
+    return 0;
+}
+
 bool port_is_busy(const struct port *port)
 {
     return false;

@@ -88,6 +88,18 @@ struct usage *usage_new(struct worker *unused)
     return NULL;
 }
 
+const struct measurement *usage_measurement(const struct usage *usage)
+{
+    return NULL;
+}
+
+const struct host_state *usage_host_state(const struct usage *usage)
+{
+    static const struct host_state state;
+
+    return &state;
+}
+
 Fleet__HostCapacity *usage_opening(struct usage *usage)
 {
     return NULL;
