@@ -53,18 +53,24 @@ bool overview_is_running(const struct overview *o)
     return streq(ctl_api_text(o->problems, "state"), "running");
 }
 
+/* A global unit may have the same problem on many machines. */
 char *overview_summary(const struct overview *o)
 {
-    const size_t all = count_of(o->problems, "errors") + count_of(o->problems, "warnings");
-    struct strbuf text = {0};
-    size_t shown = 0;
+    _cleanup_(strlist_done) struct strlist shown = {0};
+    _cleanup_(freep) char *text = NULL;
+    size_t i, more = count_of(o->problems, "leftOut");
+    const json_t *problem;
 
-    for (; shown < json_array_size(list_of(o)) && shown < SUMMARIES_MAX; shown++)
-        strbuf_addf(&text, "%s%s", shown > 0 ? ", " : "",
-                    ctl_api_text(json_array_get(list_of(o), shown), "summary"));
-    if (all > shown)
-        strbuf_addf(&text, " and %zu more", all - shown);
-    return strbuf_take(&text);
+    json_array_foreach (list_of(o), i, problem) {
+        if (strlist_has(&shown, ctl_api_text(problem, "summary")))
+            continue;
+        if (shown.count < SUMMARIES_MAX)
+            strlist_add(&shown, ctl_api_text(problem, "summary"));
+        else
+            more++;
+    }
+    text = strlist_join(&shown, ", ");
+    return more > 0 ? xasprintf("%s and %zu more", text, more) : TAKE_PTR(text);
 }
 
 void overview_print_state(const struct overview *o)

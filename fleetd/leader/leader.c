@@ -93,13 +93,24 @@ static void pace_reconnects(struct leader *leader)
 
 /* ---- once a second ---- */
 
+static uint64_t authority_end_ms(struct leader *leader)
+{
+    const struct registry *registry = store_registry(leader->store);
+
+    if (leader->authority_end_version != registry_version(registry)) {
+        leader->authority_end_version = registry_version(registry);
+        leader->authority_end_ms = authority_expires_ms(registry);
+    }
+    return leader->authority_end_ms;
+}
+
 /* Gives the scheduler the facts about voters and the CA that are not in the registry. */
 static void report_cluster_health(struct leader *leader)
 {
     struct store_server servers[RAFT_SERVERS_MAX];
     const size_t count = store_servers(leader->store, servers, RAFT_SERVERS_MAX);
     const uint64_t self = local_machine_member(leader->machine)->server_id;
-    const uint64_t end_ms = authority_expires_ms(store_registry(leader->store));
+    const uint64_t end_ms = authority_end_ms(leader);
     struct cluster_health health = {.authority_end_wall_ms = end_ms,
                                     .authority_ends_soon =
                                         end_ms != 0 && authority_expires_soon(end_ms, wall_ms())};

@@ -66,6 +66,9 @@ struct leader {
     struct registration *registrations;
     struct strlist announced; /* Members' addresses that all hosts with a session know from this leader. */
     struct metrics_engine engine;
+    /* When the CA expires, as read at this version of the registry: reading it takes a fraction of a
+     * millisecond. */
+    uint64_t authority_end_ms, authority_end_version;
 
     struct audit_budget hosts_refused;
     uint64_t clone_ms;           /* When a second host with the same machine id was last logged. */

@@ -174,7 +174,8 @@ def test_status_warns_of_the_end_of_the_ca(b: Bench) -> None:
     b.fake.on("GET", "/authority", times=1, json={"expires": 1_700_000_000_000})
     b.fake.on("GET", "/authority", json={"expires": 1_700_000_000_000, "expiresSoon": True})
     assert "Warning" not in b.expect(["status"], 0, ["Voters:"], "")[1]
-    b.expect(["status"], 0, ["State: running (1 warning)", "authority expires at 2023-11-14 22:13:20", "try: fleetctl rotate-authority"], "")
+    b.expect(["status"], 0, ["State: running (1 warning)", "authority expires at 2023-11-14 22:13:20",
+                             "try: fleetctl rotate-authority"], "")
 
 
 def test_usage_of_client_cert(b: Bench) -> None:

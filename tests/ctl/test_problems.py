@@ -32,7 +32,8 @@ def four_replicas(b: Bench) -> None:
     """One has failed, one is on a lost machine, and one runs twice while it moves."""
     b.fake.machines = [{"id": A, "hostname": "node1", "state": "ready"}, {"id": B, "hostname": "node2", "state": "lost"}]
     b.fake.on("GET", "/members", json={"members": [{"hostname": "node1", "role": "voter", "state": "ready", "leader": True}]})
-    for number, machine, active in ((1, A, "active"), (2, A, "failed"), (3, B, "active"), (4, A, "active"), (4, "c" * 32, "active")):
+    for number, machine, active in ((1, A, "active"), (2, A, "failed"), (3, B, "active"),
+                                    (4, A, "active"), (4, "c" * 32, "active")):
         b.fake.add(f"web@{number}.service", SERVICE, "launched", machine=machine)
         b.fake.states.append({"name": f"web@{number}.service", "machineID": machine, "systemdActiveState": active})
 

@@ -11,8 +11,9 @@ from fleet import Cluster, write_service
 from lab import Host, Lab, wait_until
 from prometheus import EXAMPLES, Prometheus, promtool
 from testing import lab_test
+from witness import assert_stays
 
-CONF = {"metrics_listen": "0.0.0.0", "agent_ttl": "5s"}
+CONF = {"metrics_listen": "0.0.0.0", "agent_ttl": "5s", "voters": "3"}
 ODD_NAME = "odd\\x2dname.service"
 WEB = {"Replicas": "2", "UpdateWatchSec": "200ms", "Announce": "http:8080", "Labels": "app=shop"}
 
@@ -46,15 +47,18 @@ def kinds_in_events(host: Host) -> set[str]:
 @lab_test(hosts=2, conf=CONF)
 def test_status_and_metrics_say_what_is_wrong(cluster: Cluster) -> None:
     one, two = cluster.hosts
-    cluster.ctl(one, "start", "--no-block", write_service(one, "web@.service", WEB), write_service(one, ODD_NAME, {"MachineID": two.name}))
+    cluster.ctl(one, "start", "--no-block", write_service(one, "web@.service", WEB),
+                write_service(one, ODD_NAME, {"MachineID": two.name}))
     assert cluster.ctl(two, "is-system-running", "--wait").stdout == "running\n"
     assert status_of(cluster, two)["templates"] == [{"name": "web@.service", "wanted": 2, "active": 2}]
 
     cluster.ctl(one, "start", write_service(one, "big.service", {"MachineMetadata": "disk=ssd"}), check=False)
     cluster.wait_active("web@1.service")[0].systemctl("kill", "--signal=SEGV", "web@1.service")
-    wait_until(lambda: kinds_in_status(cluster, two), 10, "two problems", accept=lambda kinds: kinds == {"unit-failed", "unit-unplaced"})
+    wait_until(lambda: kinds_in_status(cluster, two), 10, "two problems",
+               accept=lambda kinds: kinds == {"unit-failed", "unit-unplaced"})
     text = cluster.ctl(two, "status").stdout
-    for part in ("State: degraded", "web@.service: 1 of 2 active", "SEGV", "0 of 2 machines fit", "try: fleetctl explain big.service"):
+    for part in ("State: degraded", "web@.service: 1 of 2 active", "SEGV", "0 of 2 machines fit",
+                 "try: fleetctl explain big.service"):
         assert part in text, text
     result = cluster.ctl(two, "is-system-running", check=False)
     assert (result.returncode, result.stdout) == (1, "degraded\n"), result
@@ -124,6 +128,7 @@ def check_that_routine_is_no_problem(w: Watched) -> None:
     w.ctl("is-system-running", "--wait")
     w.expect()
     assert problem_events(w.one) == [] and not w.prometheus.query("max_over_time(fleet_problems[10m]) > 0")
+    assert_stays(lambda: ask(w.one, "GET", "status")[1]["applied"], 3, "the log of an idle cluster that is scraped")
 
 
 def check_metrics(w: Watched) -> None:
@@ -133,7 +138,8 @@ def check_metrics(w: Watched) -> None:
         for target in panel["targets"]:
             assert w.prometheus.query(target["expr"]), f"no data for {target['expr']}"
     assert len(w.prometheus.query('up{job="fleet"} == 1')) == 5
-    assert [row["metric"]["machine"] for row in w.prometheus.query("max by (machine) (fleet_machine_reboot_required) == 1")] == [w.others[0].name]
+    rebooting = w.prometheus.query("max by (machine) (fleet_machine_reboot_required) == 1")
+    assert [row["metric"]["machine"] for row in rebooting] == [w.others[0].name], rebooting
     assert w.prometheus.query("time() - fleet_backup_last_timestamp_seconds < 600")
     assert "run-" not in fetch(w.one, "/metrics/cluster")[1].replace("run-failed", "") + fetch(w.one, "/metrics/units")[1]
 
@@ -142,7 +148,7 @@ def check_problems_of_units_and_hosts(w: Watched) -> None:
     one, (full, deaf) = w.one, w.others
     here, fails = {"MachineID": one.name}, '/bin/sh -c "test -e /run/mended"'
     w.ctl("backup", "/root/backup")
-    w.ctl("client-cert", "laptop", "--ttl=1h", "--file=/root/laptop.pem")
+    w.ctl("client-cert", "laptop", "--role=viewer", "--ttl=1h", "--file=/root/laptop.pem")
     full.write("/run/reboot-required", "")
     full.run(["sh", "-c", "fallocate -l $(($(df --output=avail -k /var/lib/fleet | tail -1) - 40000))K /var/lib/fleet/fill"])
     deaf.write("/run/systemd/system/fleetd.service.d/deaf.conf", "[Service]\nInaccessiblePaths=/run/systemd/private /run/dbus\n")
@@ -151,7 +157,8 @@ def check_problems_of_units_and_hosts(w: Watched) -> None:
           write_service(one, "failed.service", here, "/bin/false"),
           write_service(one, "big.service", {"MachineMetadata": "disk=ssd"}),
           write_service(one, "client.service", {"Needs": "nosuch"}),
-          write_service(one, "crashy.service", here, '/bin/sh -c "sleep 1; exit 7"', {"Restart": "always", "StartLimitInterval": "0"}),
+          write_service(one, "crashy.service", here, '/bin/sh -c "sleep 1; exit 7"',
+                        {"Restart": "always", "StartLimitInterval": "0"}),
           write_service(one, "dump.service", here | {"RunOnce": "yes", "FailureLimitBurst": "1"}, fails, {"Type": "oneshot"}))
     w.ctl("run", f"--machine={one.name}", "false")
     w.ctl("apply", write_service(one, "web@.service", WEB | {"UpdateOnFailure": "pause"}, "/bin/false"), check=False)
@@ -163,8 +170,8 @@ def check_problems_of_units_and_hosts(w: Watched) -> None:
     check_metrics(w)
 
     def moments() -> tuple[Any, ...]:
-        return (sorted((p["kind"], p["unit"], p["since"]) for p in status_of(w.cluster, one)["problems"]), len(problem_events(one)),
-                w.prometheus.active_since("unit-unplaced"))
+        return (sorted((p["kind"], p["unit"], p["since"]) for p in status_of(w.cluster, one)["problems"]),
+                len(problem_events(one)), w.prometheus.active_since("unit-unplaced"))
     before = moments()
     w.change_leader()
     w.expect(*kinds)
@@ -213,3 +220,33 @@ def test_each_kind_of_problem_in_status_events_and_alerts(cluster: Cluster) -> N
     check_that_routine_is_no_problem(watched)
     check_problems_of_units_and_hosts(watched)
     check_problems_of_machines(watched)
+
+
+def problems_of(cluster: Cluster, unit: str) -> list[dict[str, Any]]:
+    return [problem for problem in status_of(cluster, cluster.hosts[0])["problems"] if problem["unit"] == unit]
+
+
+@lab_test(hosts=1, long=True)
+def test_units_that_cannot_be_prepared_have_a_problem(cluster: Cluster) -> None:
+    [one] = cluster.hosts
+    one.run(["mount", "--make-rshared", "/"])
+    one.run(["sh", "-c", "mkdir -p /root/units && head -c 2000000 /dev/urandom >/root/units/big.bin"])
+    cluster.ctl(one, "submit", write_service(one, "files.service", service={"ExecStartPre": "/bin/test -s %Y/big.bin"}))
+    one.run(["sh", "-c", "systemctl stop fleetd && rm -r /var/lib/fleet/file-store && systemctl start fleetd"])
+    cluster.wait_ready()
+    cluster.ctl(one, "set-credential", "password", input="secret")
+    cluster.ctl(one, "submit", write_service(one, "secret.service", service={"LoadCredential": "password"}))
+    cluster.ctl(one, "remove-credential", "--force", "password")
+    cluster.ctl(one, "start", "--no-block", "files.service", "secret.service",
+                write_service(one, "prepare.service", {"ExecPrepare": "/bin/test -e /run/mended"}))
+    for unit, why in (("files.service", "big.bin is missing"), ("secret.service", "password"),
+                      ("prepare.service", "ExecPrepare= failed")):
+        wait_until(lambda: problems_of(cluster, unit), 20, f"the problem of {unit}",
+                   accept=lambda found: found and why in found[0]["reason"])
+    assert problems_of(cluster, "secret.service")[0]["advice"] == "fleetctl set-credential password"
+
+    one.write("/run/mended", "")
+    cluster.ctl(one, "set-credential", "password", input="secret")
+    cluster.ctl(one, "apply", "/root/units/files.service")
+    cluster.ctl(one, "is-system-running", "--wait")
+    assert len(problem_events(one)) <= 6, problem_events(one)  # No retry has ended a problem.

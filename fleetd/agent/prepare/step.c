@@ -114,4 +114,7 @@ void prepare_fill_report(const struct local_unit *unit, struct agent_report *rep
     if (report->generation >= p->assignment.generation) /* Only its stop was carried out. */
         report->generation = p->assignment.generation - 1;
     report->preparing = p->progress != NULL ? p->progress : p->tie != NULL ? p->tie : "";
+    if (p->unlimited &&
+        p->progress != NULL) /* No deadline ends this wait, so the leader must not take it for progress. */
+        report->error = p->progress;
 }

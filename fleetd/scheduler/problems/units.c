@@ -42,10 +42,11 @@ static void find_stuck_rollout(const struct registry_unit *unit, struct findings
         finding->advice = problem_kind_advice(PROBLEM_UNIT_FAILED, unit->name);
 }
 
-/* Whether the loaded unit had been started, and a user has stopped it. That user accepts its failure. */
+/* Whether a user has stopped the loaded unit, and so accepts its failure. "fleetctl stop" launches and loads
+ * a unit in one command. */
 static bool was_stopped(const struct registry_unit *unit)
 {
-    return unit->runs.launch != 0 && unit->runs.stop > unit->runs.launch;
+    return unit->runs.launch != 0 && unit->runs.stop >= unit->runs.launch;
 }
 
 /* The run that has ended a job, or the latest one that a timer has started; NULL: it has not failed. It
@@ -128,15 +129,17 @@ static bool find_flapping(const struct scheduler *scheduler, const struct regist
         (report_is_down(report) &&
          scheduler->now_ms >= host_report_since_ms(host, unit->name) + FAILED_FOR_GOOD_MS))
         return false;
+    if (report_is_down(report) && unit->desired == UNIT_STATE_LOADED && was_stopped(unit))
+        return false;             /* systemd keeps the count until the next start. */
     if (report_is_down(report)) { /* systemd may have given up. */
         findings_add_unknown(out, PROBLEM_UNIT_FLAPPING, host->id);
         return false;
     }
     findings_add(out, PROBLEM_UNIT_FLAPPING, host->id,
                  xasprintf("systemd has restarted it %" PRIu32
-                           " times, at least %u times in the last 10 minutes%s%s",
+                           " times, %u or more of them in the last 10 minutes%s%s",
                            report->restarts, FLAPPING_RESTARTS,
-                           report->last_exit[0] != '\0' ? "; last exit: " : "", report->last_exit));
+                           report->last_exit[0] != '\0' ? "; it last ended with " : "", report->last_exit));
     return true;
 }
 
@@ -193,6 +196,15 @@ static bool waits_for_its_turn(const struct scheduler *scheduler, const struct r
     return pending != NULL && pending->comes;
 }
 
+/* Whether the machine retries after an error, or its preparation waits for something that the cluster lacks.
+ * The error of a job is that of its last attempt. */
+static bool is_retrying(const struct registry_unit *unit, const struct scheduler_report *report)
+{
+    if (report->preparing[0] != '\0')
+        return streq(report->error, report->preparing);
+    return report->error[0] != '\0' && !report_is_up(report) && !scheduler_is_job(unit);
+}
+
 static void find_in_waiting(const struct scheduler *scheduler, const struct registry_unit *unit,
                             const struct copy_status *copy, struct findings *out)
 {
@@ -216,7 +228,7 @@ static void find_in_waiting(const struct scheduler *scheduler, const struct regi
         finding->advice = problem_kind_advice(PROBLEM_UNIT_WAITING, cause.unit);
     if (copy->blocked || cause.state >= NEED_ABSENT)
         finding->grace_ms = 0;
-    else if (report != NULL && report->error[0] != '\0' && !report_is_up(report) && !scheduler_is_job(unit))
+    else if (report != NULL && is_retrying(unit, report))
         finding->grace_ms = RETRYING_MS;
     else
         finding->grace_ms = WAITING_MS;
@@ -326,6 +338,8 @@ static void add_silent(const struct host *host, struct findings *out)
 {
     if (host->state != MACHINE_LOST)
         add_unknown(host, out);
+    if (host->state == MACHINE_EXPECTED) /* It may turn out to be a lost home. */
+        findings_add_unknown(out, PROBLEM_UNIT_UNPLACED, "");
     if (is_absent(host))
         out->absent_machine = host->id;
 }

@@ -37,15 +37,18 @@ class Prometheus:
         self.host = host
         directory = programs()
         conf = (EXAMPLES / "prometheus.yml").read_text().replace("15s", "1s").replace("localhost", "127.0.0.1")
-        host.write("/root/monitoring/prometheus.yml", re.sub(r"(?m)^(      - url: .*)$", r"\1\n        refresh_interval: 2s", conf))
+        host.write("/root/monitoring/prometheus.yml",
+                   re.sub(r"(?m)^(      - url: .*)$", r"\1\n        refresh_interval: 2s", conf))
         host.write("/root/monitoring/fleet.rules.yml",
                    re.sub(r"(?m)for: [125]m$", f"for: {alert_for}", (EXAMPLES / "fleet.rules.yml").read_text()))
         host.write("/root/monitoring/alertmanager.yml", ALERTMANAGER_CONF)
+        host.run(["cp", "-rT", directory.parent / "share" / "prometheus", "/usr/share/prometheus"])  # Alertmanager's templates.
         start = ["systemd-run", "--quiet", "--working-directory=/root/monitoring"]
         host.run([*start, "--unit=alertmanager", directory / "prometheus-alertmanager", "--config.file=alertmanager.yml",
                   "--storage.path=alerts", "--web.listen-address=127.0.0.1:9093", "--cluster.listen-address="])
         host.run([*start, "--unit=prometheus", directory / "prometheus", "--config.file=prometheus.yml",
                   "--storage.tsdb.path=series", "--web.listen-address=127.0.0.1:9090", "--rules.alert.resend-delay=1s"])
+        wait_until(lambda: self._get("9093/api/v2/status"), 60, "Alertmanager to start")
         wait_until(lambda: self._get("9090/api/v1/query?query=fleet_problems"), 60, "Prometheus to scrape the cluster",
                    accept=lambda reply: reply and reply.get("data", {}).get("result"))
 
@@ -60,8 +63,9 @@ class Prometheus:
 
     def active_since(self, kind: str) -> set[str]:
         """When the alerts of this kind of problem became pending."""
-        return {alert["activeAt"] for alert in self._get("9090/api/v1/alerts")["data"]["alerts"] if alert["labels"].get("kind") == kind}
+        alerts = self._get("9090/api/v1/alerts")["data"]["alerts"]
+        return {alert["activeAt"] for alert in alerts if alert["labels"].get("kind") == kind}
 
     def firing(self) -> set[str]:
         """The kinds of problems whose alerts have reached Alertmanager."""
-        return {alert["labels"]["kind"] for alert in self._get("9093/api/v2/alerts") or [] if "kind" in alert["labels"]}
+        return {alert["labels"]["kind"] for alert in self._get("9093/api/v2/alerts") if "kind" in alert["labels"]}

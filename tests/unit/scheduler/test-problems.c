@@ -249,6 +249,32 @@ static void test_flapping_ends_with_a_new_start_or_a_failure(void **state)
     world_done(&w);
 }
 
+static void test_stop_ends_flapping_and_failure(void **state)
+{
+    Fleet__UnitChange launch = FLEET__UNIT_CHANGE__INIT, load = FLEET__UNIT_CHANGE__INIT,
+                      *list[] = {&launch, &load};
+    Fleet__ChangeUnits body = FLEET__CHANGE_UNITS__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    struct world w;
+
+    runs_on_a(&w, RESTARTS);
+    for (unsigned i = 0; i < FLAPPING_RESTARTS; i++)
+        crashes(&w, "a", X);
+    assert_problems(&w, "unit-flapping x.service a");
+    launch.name = load.name = (char *)X; /* As the API writes a stop. */
+    launch.desired = LAUNCHED;
+    launch.again = true;
+    load.desired = LOADED;
+    body.changes = list;
+    body.n_changes = ARRAY_SIZE(list);
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_UNITS;
+    command.change_units = &body;
+    applies(&w, &command);
+    fails(&w, "a", X, "done");
+    assert_problems_for(&w, QUEUE_LATER_MS, "");
+    world_done(&w);
+}
+
 static void test_waiting_for_a_service(void **state)
 {
     struct world w;
@@ -604,6 +630,7 @@ int main(void)
         cmocka_unit_test(test_rare_restarts_are_no_problem),
         cmocka_unit_test(test_long_wait_for_a_restart),
         cmocka_unit_test(test_flapping_ends_with_a_new_start_or_a_failure),
+        cmocka_unit_test(test_stop_ends_flapping_and_failure),
         cmocka_unit_test(test_waiting_for_a_service),
         cmocka_unit_test(test_machine_that_retries),
         cmocka_unit_test(test_long_jobs_and_their_queue_are_no_problem),
