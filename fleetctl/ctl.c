@@ -23,6 +23,7 @@ void ctl_done(struct ctl *ctl)
 {
     json_decref(ctl->hostnames);
     json_decref(ctl->machines);
+    strlist_done(&ctl->uploaded);
     json_decref(ctl->file_hashes);
     selector_done(&ctl->selector);
     ctl_api_free(ctl->api);

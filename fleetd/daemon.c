@@ -272,6 +272,7 @@ static void on_session_closed(void *data)
 {
     struct daemon *daemon = data;
 
+    file_store_stop(daemon->parts.file_store);
     leader_forget_registry(daemon->parts.leader);
     cluster_close_store(daemon->parts.cluster, on_store_closed, daemon);
 }
@@ -294,7 +295,6 @@ static void on_api_closed(void *data)
 {
     struct daemon *daemon = data;
 
-    file_store_stop(daemon->parts.file_store);
     stop_notice_begin(daemon->parts.worker, on_stop_noticed, daemon);
 }
 

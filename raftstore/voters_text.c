@@ -370,7 +370,7 @@ int voters_may_remove(const struct voters_facts *facts, uint64_t server_id, stru
                         view.answering - 1 == 1 ? "s" : "");
         else if (candidate_guards_files(candidate) && candidate->machine->server_id == server_id)
             r = err_set(
-                err, -EBUSY,
+                err, -EAGAIN,
                 "%s has files of the file store that a majority of the other voters lacks: retry when "
                 "they have been copied. If that fails, the journal of fleetd on those voters says why",
                 candidate_name(candidate));

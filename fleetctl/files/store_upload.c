@@ -36,7 +36,8 @@ struct file {
     const struct store_source *source;
     uint64_t offset; /* This host's fleetd has this many bytes. */
     unsigned restarts;
-    bool counted; /* In 'count' and 'bytes' of the upload. */
+    bool complete; /* This host's fleetd has had the whole file. */
+    bool counted;  /* In 'count' and 'bytes' of the upload. */
 };
 
 struct upload {
@@ -46,6 +47,7 @@ struct upload {
     json_t *reservation; /* The body of POST /file-store. */
     json_t *state;       /* Its latest response. */
     uint64_t reserved_ms;
+    bool unreported; /* In the latest round, the leader did not know of a complete file. */
     char *piece;
     struct retry retry; /* Of transient errors. */
 
@@ -82,7 +84,7 @@ static int reserve(struct upload *upload, struct err *err)
                : err_set(err, -EBADMSG, "fleetd's response is invalid");
 }
 
-/* The pending file with this index, if no voter or standby has it; or NULL. */
+/* The pending file with this index, if it must be uploaded; or NULL. */
 static struct file *missing_file(const struct upload *upload, const json_t *pending, size_t index)
 {
     const json_t *json = json_array_get(pending, index);
@@ -101,6 +103,7 @@ static void count_missing(struct upload *upload, const json_t *pending)
         if (file == NULL || file->counted)
             continue;
         file->counted = true;
+        strlist_add(&upload->ctl->uploaded, file->source->hash);
         upload->bytes += file->source->size;
         if (upload->count++ == 0)
             upload->first_name = file->source->name;
@@ -264,6 +267,7 @@ static int do_round(struct upload *upload, struct err *err)
     _cleanup_(json_decrefp) json_t *pending = NULL;
     int r = reserve(upload, err);
 
+    upload->unreported = false;
     if (r < 0)
         return r;
     pending = json_incref(json_object_get(upload->state, "pending"));
@@ -271,10 +275,21 @@ static int do_round(struct upload *upload, struct err *err)
     for (size_t i = 0; i < json_array_size(pending) && r == 0; i++) {
         struct file *file = missing_file(upload, pending, i);
 
-        if (file != NULL)
-            r = send_file(upload, file, err);
+        if (file == NULL)
+            continue;
+        upload->unreported = upload->unreported || file->complete;
+        r = send_file(upload, file, err);
+        file->complete = r == 0;
     }
     return r < 0 ? r : json_array_size(pending) == 0;
+}
+
+/* Why the voters get no copies at the moment; "": they do. */
+static const char *obstacle(const struct upload *upload)
+{
+    const char *error = ctl_api_text(upload->state, "copyError");
+
+    return error[0] == '\0' && upload->unreported ? "this host cannot report its copy to the leader" : error;
 }
 
 static int send_and_wait(struct upload *upload, struct err *err)
@@ -283,18 +298,23 @@ static int send_and_wait(struct upload *upload, struct err *err)
 
     for (;;) {
         int r = do_round(upload, err);
-        const char *error = ctl_api_text(upload->state, "copyError");
 
-        if (r < 0 && ctl_api_is_transient(r))
+        if (ctl_api_is_transient(r)) {
+            if (upload->progress.shown_ms != 0)
+                progress_show(&upload->progress, "Retrying: %s", err_text(err, r));
             r = retry_wait(&upload->retry, r);
-        else if (r == 0)
-            retry_reset(&upload->retry);
+            if (r < 0)
+                return r;
+            continue;
+        }
         if (r != 0)
             return r < 0 ? r : 0;
-        blocked_ms += error[0] != '\0' ? poll_ms : 0;
+        retry_reset(&upload->retry);
+        blocked_ms += obstacle(upload)[0] != '\0' ? poll_ms : 0;
         if (blocked_ms >= BLOCKED_MS)
-            return err_set(err, -EIO, "cannot store the files on a majority of the voters: %s", error);
-        if (!upload->retry.waiting && upload->progress.shown_ms != 0)
+            return err_set(err, -EIO, "cannot store the files on a majority of the voters: %s",
+                           obstacle(upload));
+        if (upload->progress.shown_ms != 0)
             progress_show(&upload->progress, "Copying the files to the voters");
         r = pause_ms(poll_ms);
         if (r < 0)

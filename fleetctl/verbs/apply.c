@@ -170,10 +170,21 @@ static bool is_repeated_job(const struct apply_files *files, const json_t *unit)
     return r->job.run_once && (r->has_replicas || !unit_name_is_template(file->name));
 }
 
+/* After a restore, an unchanged unit may have waited for the files that this command has uploaded. */
+static bool got_its_files(const struct ctl *ctl, const struct apply_files *files, const char *name)
+{
+    const struct apply_file *file = apply_files_find(files, name);
+
+    for (size_t i = 0; file != NULL && i < file->local->tree.manifest.count; i++)
+        if (strlist_has(&ctl->uploaded, file->local->tree.manifest.entries[i].hash))
+            return true;
+    return false;
+}
+
 /* Prints what happens to each unit, and collects what to wait for. Returns the exit status for unchanged
  * units. */
-static int sort_replies(const struct apply_files *files, const json_t *replies, json_t *revisions,
-                        struct strlist *started, struct strlist *destroyed)
+static int sort_replies(const struct ctl *ctl, const struct apply_files *files, const json_t *replies,
+                        json_t *revisions, struct strlist *started, struct strlist *destroyed)
 {
     bool good = true;
     const json_t *unit;
@@ -194,7 +205,8 @@ static int sort_replies(const struct apply_files *files, const json_t *replies, 
             json_object_set(revisions, name, revision);
         else if (streq(state, "loaded"))
             print_loaded(files, name, streq(action, "unchanged"));
-        else if (streq(action, "unchanged") && json_object_get(unit, "waitsForNeeds") == NULL)
+        else if (streq(action, "unchanged") && json_object_get(unit, "waitsForNeeds") == NULL &&
+                 !(streq(state, "launched") && got_its_files(ctl, files, name)))
             good = print_unchanged(unit) && good;
         else if (streq(state, "launched") || is_repeated_job(files, unit))
             strlist_add(started, name);
@@ -249,7 +261,7 @@ static int follow(struct ctl *ctl, const struct apply_files *files, const json_t
 {
     _cleanup_(json_decrefp) json_t *revisions = json_object();
     _cleanup_(strlist_done) struct strlist started = {0}, destroyed = {0};
-    int code = sort_replies(files, replies, revisions, &started, &destroyed), r;
+    int code = sort_replies(ctl, files, replies, revisions, &started, &destroyed), r;
     struct err err = {0};
 
     if (ctl->options.no_block) {

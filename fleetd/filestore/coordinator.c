@@ -8,6 +8,7 @@
 #include <utlist.h>
 
 #include "base/alloc.h"
+#include "base/log.h"
 #include "base/times.h"
 #include "fleetd/filestore/message.h"
 #include "protocol/decode.h"
@@ -19,6 +20,7 @@ struct peer {
     struct coordinator *coordinator; /* NULL: the connection is closing. */
     struct conn *conn;
     uint64_t server_id;
+    char machine_id[MACHINE_ID_SIZE];
     struct peer *prev, *next;
 };
 
@@ -61,6 +63,24 @@ static void drop(struct coordinator *c, struct peer *peer, const char *why)
     conn_close(peer->conn, why);
 }
 
+static const struct registry_machine *find_member(const struct coordinator *c, const char *machine_id,
+                                                  uint64_t server_id)
+{
+    const struct registry_machine *machine = registry_machine(store_registry(c->store), machine_id);
+
+    return machine != NULL && machine->registered && machine->server_id == server_id ? machine : NULL;
+}
+
+/* A removed machine is about to delete its copies. They do not count, even while its server still votes. */
+static void drop_removed(struct coordinator *c)
+{
+    struct peer *peer, *next;
+
+    DL_FOREACH_SAFE (c->peers, peer, next)
+        if (find_member(c, peer->machine_id, peer->server_id) == NULL)
+            drop(c, peer, "the machine was removed");
+}
+
 /* ---- orders ---- */
 
 static void send_order(const struct peer *peer, Fleet__StoreOrderKind kind, const struct file_id *id,
@@ -95,8 +115,12 @@ static void on_barrier(enum store_outcome outcome, const struct registry_result 
 
     if (c->reviewing && outcome == STORE_APPLIED) {
         const struct catalog_view view = view_of(c);
+        const size_t dropped =
+            catalog_review_end(c->catalog, &view, &(struct catalog_orders){order_fetch, order_removal, c});
 
-        catalog_review_end(c->catalog, &view, &(struct catalog_orders){order_fetch, order_removal, c});
+        if (dropped > 0)
+            log_notice("File store: dropped %zu file%s of old revisions, to stay within file_store_size",
+                       dropped, dropped == 1 ? "" : "s");
     }
     c->in_barrier = c->reviewing = false;
 }
@@ -115,7 +139,10 @@ static void step(struct coordinator *c)
 
 void coordinator_turn(struct coordinator *c)
 {
-    if (c->store != NULL && catalog_has_changed(c->catalog))
+    if (c->store == NULL)
+        return;
+    drop_removed(c);
+    if (catalog_has_changed(c->catalog))
         step(c);
 }
 
@@ -192,8 +219,8 @@ int coordinator_accept(struct coordinator *c, struct conn *conn, const Fleet__He
     if (c->store == NULL)
         return err_set(err, -EAGAIN, "this host does not lead");
     view = view_of(c);
-    machine = registry_machine(view.registry, hello->machine_id);
-    if (machine == NULL || !machine->registered || machine->server_id != hello->server_id)
+    machine = find_member(c, hello->machine_id, hello->server_id);
+    if (machine == NULL)
         return err_set(err, -EACCES, "machine %s is not a member of the cluster", hello->machine_id);
     peer = find_peer(c, hello->server_id);
     if (peer != NULL)
@@ -204,6 +231,7 @@ int coordinator_accept(struct coordinator *c, struct conn *conn, const Fleet__He
         return err_set(err, -EAGAIN, "too many hosts are receiving uploads");
     peer = NEW0(struct peer);
     *peer = (struct peer){.coordinator = c, .conn = conn, .server_id = hello->server_id};
+    memcpy(peer->machine_id, machine->id, sizeof peer->machine_id);
     DL_APPEND(c->peers, peer);
     *ret = &callbacks;
     *ret_data = peer;

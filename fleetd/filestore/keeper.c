@@ -15,7 +15,7 @@
 #include "fleetd/filestore/message.h"
 #include "protocol/decode.h"
 
-#define REDIAL_MS   250u
+#define REDIAL_MS   1000u
 #define FETCHES_MAX 256u /* Fetches outlive the leader that has ordered them. */
 
 static const struct budget_rate failure_log_rate = {.burst = 5, .refill_ms = 300000};

@@ -160,9 +160,12 @@ static void on_downloaded(int r, const char *why, void *data)
         err_set(&err, r, "cannot fetch %s: %s", path, why);
     else
         strlist_add(&tree->fetched, download->name);
-    if (download_end(download, r >= 0, &err) < 0 || (r < 0 && r != -ENOENT)) {
+    if (download_end(download, r >= 0, &err) < 0 || (r < 0 && r != -ENOENT && r != -EAGAIN)) {
         cancel_downloads(tree);
         fail(tree, err.text);
+    } else if (r == -EAGAIN) {
+        pause_tree(tree);
+        set_status(tree, TREE_WAITING, "%s; retrying", err.text);
     } else if (r < 0) {
         pause_tree(tree);
         set_status(tree, TREE_LACKING,

@@ -24,7 +24,8 @@ struct trees_source {
     /* Sends a FilesRequest. trees_receive() gets the reply. False: there is no session. */
     bool (*ask)(const char *manifest_hash, void *data);
     /* Writes a large file to 'fd', verified and synced, and then calls 'done' from the loop. -ENOENT: the
-     * cluster lacks the file. Returns a handle for cancel(), after which nothing is called. */
+     * cluster lacks the file; -EAGAIN: no host sends it at the moment. Returns a handle for cancel(), after
+     * which nothing is called. */
     void *(*fetch)(const char *hash, uint64_t size, int fd, void (*progress)(const char *text, void *data),
                    void (*done)(int r, const char *why, void *data), void *done_data, void *data);
     void (*cancel)(void *handle, void *data);

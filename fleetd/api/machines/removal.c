@@ -82,6 +82,10 @@ void api_machine_delete(struct api_request *request, const Fleet__ApiRequest *me
     facts = api->backend.voters(api->data);
     if (r >= 0 && facts != NULL)
         r = voters_may_remove(facts, machine->server_id, &err);
+    if (r == -EAGAIN) { /* The client's host repeats the request for some seconds. */
+        api_answer_error(request, 503, "%s", err.text);
+        return;
+    }
     if (r < 0) {
         api_answer_failure(request, r, &err);
         return;

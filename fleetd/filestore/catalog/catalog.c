@@ -161,11 +161,11 @@ struct catalog_status catalog_status(const struct catalog *catalog, const struct
     if (file == NULL)
         return status;
     status.copies = hosts_count(file->holders & roles.voters);
-    if (is_majority(file->holders & roles.voters, roles.voter_count))
-        status.state = CATALOG_STORED;
-    else if ((file->holders & roles.keepers) != 0)
-        status.state = CATALOG_COPYING;
     if (!is_majority(roles.voters & (~file->failed | file->fetchers), roles.voter_count))
         status.error = file->error;
+    if (is_majority(file->holders & roles.voters, roles.voter_count))
+        status.state = CATALOG_STORED;
+    else if ((file->holders & roles.keepers) != 0 || (file->holders != 0 && status.error == NULL))
+        status.state = CATALOG_COPYING;
     return status;
 }

@@ -55,7 +55,7 @@ void catalog_host_failed(struct catalog *catalog, uint64_t server_id, const stru
 /* ---- questions ---- */
 
 enum catalog_state {
-    CATALOG_MISSING, /* No connected voter or standby has the file. */
+    CATALOG_MISSING, /* No connected host has the file, or only one from which the voters cannot fetch it. */
     CATALOG_COPYING,
     CATALOG_STORED, /* A majority of the voters has it. */
 };
@@ -103,5 +103,6 @@ bool catalog_step(struct catalog *catalog, const struct catalog_view *view,
 /* Only a review removes files. Between its two calls lies a Raft barrier, behind all earlier proposals. So
  * this host still leads, and its registry shows the outcome of every command from before the review. */
 void catalog_review_begin(struct catalog *catalog, uint64_t now_ms);
-void catalog_review_end(struct catalog *catalog, const struct catalog_view *view,
-                        const struct catalog_orders *orders);
+/* Returns how many files of old revisions it has dropped. */
+size_t catalog_review_end(struct catalog *catalog, const struct catalog_view *view,
+                          const struct catalog_orders *orders);

@@ -106,10 +106,11 @@ void catalog_review_begin(struct catalog *catalog, uint64_t now_ms)
             catalog->reviewed_hosts |= host_bit(i);
 }
 
-void catalog_review_end(struct catalog *catalog, const struct catalog_view *view,
-                        const struct catalog_orders *orders)
+size_t catalog_review_end(struct catalog *catalog, const struct catalog_view *view,
+                          const struct catalog_orders *orders)
 {
     const struct catalog_roles roles = catalog_roles(catalog, view);
+    size_t dropped = 0;
 
     for (struct catalog_file *file = catalog->files; file != NULL; file = file->hh.next)
         if (file->pinned_until <= catalog->reviews)
@@ -119,6 +120,7 @@ void catalog_review_end(struct catalog *catalog, const struct catalog_view *view
         /* A host that has connected after the barrier began may come from a newer leader. */
         uint64_t surplus = surplus_of(file, &roles, view->now_ms) & catalog->reviewed_hosts;
 
+        dropped += surplus != 0 && !file->kept && file->use == USE_OLD;
         for (; surplus != 0; surplus &= surplus - 1) {
             const unsigned place = (unsigned)__builtin_ctzll(surplus);
 
@@ -126,6 +128,7 @@ void catalog_review_end(struct catalog *catalog, const struct catalog_view *view
             orders->remove(catalog->hosts[place].server_id, &file->id, orders->data);
         }
     }
+    return dropped;
 }
 
 /* ---- changes of the voters ---- */

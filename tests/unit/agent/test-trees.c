@@ -241,6 +241,16 @@ static void test_a_changed_program_is_not_passed_on_to_the_next_tree(void **stat
     tree_request_release(two);
 }
 
+static void test_a_source_that_is_away_fails_no_rollout(void **state)
+{
+    struct world *world = *state;
+    struct tree_request *one = request(world, &world->samples[0]);
+
+    world->done(-EAGAIN, "connection refused", world->done_data);
+    assert_status(one, TREE_WAITING, "cannot fetch bin/web: connection refused; retrying");
+    tree_request_release(one);
+}
+
 static void test_another_tree_continues_a_cancelled_download(void **state)
 {
     struct world *world = *state;
@@ -300,6 +310,7 @@ int main(void)
         TEST(test_a_program_is_fetched_once_and_goes_with_its_last_tree),
         TEST(test_another_tree_continues_a_cancelled_download),
         TEST(test_a_changed_program_is_not_passed_on_to_the_next_tree),
+        TEST(test_a_source_that_is_away_fails_no_rollout),
         TEST(test_failures),
         TEST(test_a_new_leader_is_asked_again),
     };

@@ -451,7 +451,7 @@ static void test_a_rollback_in_flight_keeps_its_files(void **state)
     assert_true(catalog_step(w.catalog, view(), &orders));
     catalog_review_begin(w.catalog, w.now_ms);
     assert_int_equal(roll_back(1, IN_FLIGHT), 0);
-    catalog_review_end(w.catalog, view(), &orders);
+    assert_int_equal(catalog_review_end(w.catalog, view(), &orders), 1);
     assert_string_equal(holders(1), "1234");
     assert_string_equal(holders(2), "");
     pass(2000); /* The command was not applied. */
@@ -487,6 +487,18 @@ static void test_a_lost_copy_is_replaced_and_failures_are_told(void **state)
     assert_false(w.ordered[2][1]);
     pass(2000);
     assert_string_equal(holders(1), "1234");
+}
+
+static void test_a_source_that_the_voters_cannot_reach_does_not_count(void **state)
+{
+    assert_int_equal(reserve(1, false), 0);
+    connects(5);
+    receives(5, 1);
+    step();
+    fails(1, 1);
+    assert_int_equal(status_of(1).state, CATALOG_COPYING);
+    fails(2, 1);
+    assert_int_equal(status_of(1).state, CATALOG_MISSING); /* So a client of another host uploads it. */
 }
 
 static void test_voters_change_only_when_the_files_are_safe(void **state)
@@ -563,6 +575,12 @@ static void change_voters(unsigned host)
     }
 }
 
+static void upload(unsigned host, unsigned file)
+{
+    if (reserve(file, false) == 0)
+        receives(host, file);
+}
+
 static void do_something(uint64_t *seed, int *current)
 {
     const unsigned host = 1 + draw(seed, HOSTS), file = draw(seed, FILES), deed = draw(seed, 100);
@@ -575,8 +593,8 @@ static void do_something(uint64_t *seed, int *current)
         connects(host);
     else if (deed < 30)
         change_voters(host);
-    else if (deed < 35 && w.connected[host] && reserve(file, false) == 0)
-        receives(host, file);
+    else if (deed < 35 && w.connected[host])
+        upload(host, file);
     else if (deed < 45 && (int)file != *current && store_unit("web.service", file, APPLIED) == 0)
         *current = (int)file;
     else if (deed < 60)
@@ -643,6 +661,7 @@ int main(void)
         TEST(test_a_rollback_in_flight_keeps_its_files),
         TEST(test_a_host_that_connects_during_a_review_removes_nothing),
         TEST(test_a_lost_copy_is_replaced_and_failures_are_told),
+        TEST(test_a_source_that_the_voters_cannot_reach_does_not_count),
         TEST(test_voters_change_only_when_the_files_are_safe),
         TEST(test_a_former_voter_keeps_the_last_copy),
         TEST(test_an_acknowledged_file_stays_on_two_voters),

@@ -1089,7 +1089,7 @@ static void test_a_host_stays_until_the_others_have_its_files(void **state)
         voters_plan(&facts.facts, &plan);
         assert_int_equal(plan.act, VOTERS_NOTHING);
         assert_string_equal(plan.why, "four stays until a majority of the other voters has its files");
-        assert_int_equal(voters_may_remove(&facts.facts, 4, NULL), -EBUSY);
+        assert_int_equal(voters_may_remove(&facts.facts, 4, NULL), -EAGAIN);
         assert_int_equal(voters_may_remove(&facts.facts, 3, NULL), 0);
     }
 }
