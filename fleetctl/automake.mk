@@ -48,6 +48,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/output/job_run.c fleetctl/output/job_run.h \
 	fleetctl/output/journal_line.c fleetctl/output/journal_line.h \
 	fleetctl/output/listing.c fleetctl/output/listing.h \
+	fleetctl/output/generated_units.c fleetctl/output/generated_units.h \
 	fleetctl/output/output.c fleetctl/output/output.h \
 	fleetctl/output/table_fit.c fleetctl/output/table_fit.h \
 	fleetctl/output/terminal.c fleetctl/output/terminal.h \

@@ -110,6 +110,8 @@ static const struct row {
      "roll back to this revision (default: the last healthy one)"},
     {"revision", 0, LIST, OPTION_REVISION, FIELD(revisions), "N",
      "use this revision instead of the current one"},
+    {"generated", 0, BOOL, OPTION_GENERATED, FIELD(generated), NULL,
+     "show the files that the machines have written for systemd"},
     {"max-moves", 0, INT, OPTION_MAX_MOVES, FIELD(max_moves), "N", "move at most N units"},
     {"once", 0, BOOL, OPTION_TOP, FIELD(once), NULL, "print one table and exit"},
     {"iterations", 'n', INT, OPTION_TOP, FIELD(iterations), "COUNT", "exit after COUNT tables"},

@@ -70,6 +70,7 @@ enum option_bit {
     OPTION_PAST_RUN = 1ull << 46,     /* Only journal. */
     OPTION_WAIT_RUNNING = 1ull << 49, /* Only is-system-running. */
     OPTION_REVISION = 1ull << 50,
+    OPTION_GENERATED = 1ull << 51,        /* Only cat. */
     OPTION_CREDENTIAL = 1ull << 57,       /* Only set-credential. */
     OPTION_WITH_CREDENTIALS = 1ull << 58, /* Only backup. */
     OPTION_EVENTS = 1ull << 60,           /* Only events. */
@@ -143,11 +144,12 @@ struct ctl_options {
     char *message, *if_unchanged; /* NULL: not given. */
     int to;                       /* A revision; 0: not given. */
     struct strlist revisions;     /* --revision */
-    int max_moves;                /* 0: not given. */
-    bool once;                    /* This and the next two: for top. */
-    int iterations;               /* 0: not given. */
-    uint64_t delay_ms;            /* 0: not given. */
-    struct strlist only_on;       /* Each may be several machines with commas. */
+    bool generated;
+    int max_moves;          /* 0: not given. */
+    bool once;              /* This and the next two: for top. */
+    int iterations;         /* 0: not given. */
+    uint64_t delay_ms;      /* 0: not given. */
+    struct strlist only_on; /* Each may be several machines with commas. */
     bool no_restart, with_credentials;
     struct run_options run;
     struct events_options events;

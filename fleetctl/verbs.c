@@ -39,7 +39,7 @@ const struct verb verbs[] = {
      "--restore FILE\" creates a new cluster from it. - is standard output.",
      1, 1, "One file must be provided", OPTION_VERIFY | OPTION_WITH_CREDENTIALS, false, verb_backup},
     {"cat", VERBS_UNITS, "UNIT|PATTERN...", "Show stored unit files", NULL, 1, ANY,
-     "One unit file must be provided", OPTION_LABEL | OPTION_REVISION, false, verb_cat},
+     "One unit file must be provided", OPTION_LABEL | OPTION_REVISION | OPTION_GENERATED, false, verb_cat},
     {"client-cert", VERBS_CLUSTER, "NAME", "Create a client certificate for the remote API",
      "Generates a private key, has the cluster's certificate authority (CA) sign it, and writes the key, the "
      "certificate and the CA certificates to one file that only its owner can read. On the client, pass the "

@@ -366,6 +366,9 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/placement/plan.c fleetd/scheduler/placement/plan.h \
 	fleetd/scheduler/placement/recheck.c fleetd/scheduler/placement/recheck.h \
 	fleetd/scheduler/placement/trial_plan.c \
+	fleetd/scheduler/prepare/old_copy.c fleetd/scheduler/prepare/old_copy.h \
+	fleetd/scheduler/prepare/requests.c fleetd/scheduler/prepare/requests.h \
+	fleetd/scheduler/prepare/successor.c fleetd/scheduler/prepare/successor.h \
 	fleetd/scheduler/problems/findings.c fleetd/scheduler/problems/findings.h \
 	fleetd/scheduler/problems/kinds.c fleetd/scheduler/problems/kinds.h \
 	fleetd/scheduler/problems/machines.c fleetd/scheduler/problems/machines.h \
@@ -378,6 +381,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/rollouts/instance_watch.c fleetd/scheduler/rollouts/instance_watch.h \
 	fleetd/scheduler/rollouts/instances.c fleetd/scheduler/rollouts/instances.h \
 	fleetd/scheduler/rollouts/needs_gate.c fleetd/scheduler/rollouts/needs_gate.h \
+	fleetd/scheduler/rollouts/prepare_gate.c fleetd/scheduler/rollouts/prepare_gate.h \
 	fleetd/scheduler/rollouts/rollouts.c fleetd/scheduler/rollouts/rollouts.h \
 	fleetd/scheduler/rollouts/room.c fleetd/scheduler/rollouts/room.h \
 	fleetd/scheduler/rollouts/state.h \

@@ -12,6 +12,7 @@ FUZZ_TARGETS = \
 	tests/fuzz/fuzz-registry tests/fuzz/fuzz-requirements tests/fuzz/fuzz-session-down tests/fuzz/fuzz-session-up \
 	tests/fuzz/fuzz-progress-file tests/fuzz/fuzz-snapshot tests/fuzz/fuzz-tls-stream tests/fuzz/fuzz-unit-file \
 	tests/fuzz/fuzz-manifest tests/fuzz/fuzz-named-paths \
+	tests/fuzz/fuzz-written-unit \
 	tests/fuzz/fuzz-unit-name tests/fuzz/fuzz-url
 if FUZZ
 tests/fuzz/fuzz-%: AM_LDFLAGS += -fsanitize=fuzzer
@@ -88,6 +89,7 @@ tests_sim_test_sim_SOURCES = \
 	tests/sim/swarm/law-copies.c \
 	tests/sim/swarm/law-events.c \
 	tests/sim/swarm/law-leader.c \
+	tests/sim/swarm/law-prepare.c \
 	tests/sim/swarm/law-revisions.c \
 	tests/sim/swarm/law-runs.c \
 	tests/sim/swarm/run.c \

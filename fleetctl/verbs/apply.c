@@ -257,6 +257,32 @@ static int report_removed(const struct apply_files *files, const json_t *replies
     return code;
 }
 
+/* The services of timers and sockets have no rollout, and are not started. But their preparation can fail. */
+static int await_loaded(struct ctl *ctl, const struct apply_files *files, const json_t *replies)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+    struct err err = {0};
+    const json_t *unit;
+    size_t i;
+    int r;
+
+    json_array_foreach (replies, i, unit) {
+        const struct apply_file *file = apply_files_find(files, ctl_api_text(unit, "name"));
+        _cleanup_(requirements_freep) struct requirements *requirements = NULL;
+
+        if (file == NULL || json_object_get(unit, "revision") != NULL ||
+            !streq(ctl_api_text(unit, "desiredState"), "loaded"))
+            continue;
+        requirements = requirements_new(file->local->file, NULL);
+        if (requirements->prepare.needed && requirements->era >= REQUIREMENTS_APPLICATIONS)
+            strlist_add(&names, file->name);
+    }
+    r = names.count > 0 ? expand_templates(ctl, &names, &err) : 0;
+    if (r < 0)
+        return ctl_fail(&err, r, "Error waiting for units");
+    return names.count > 0 ? wait_until_prepared(ctl, &names) : CTL_EXIT_DONE;
+}
+
 static int follow(struct ctl *ctl, const struct apply_files *files, const json_t *replies)
 {
     _cleanup_(json_decrefp) json_t *revisions = json_object();
@@ -274,7 +300,9 @@ static int follow(struct ctl *ctl, const struct apply_files *files, const json_t
         code = ctl_fail(&err, r, "Error waiting for units");
         strlist_done(&started);
     }
-    return rollout_worse_status(code, rollout_wait_with_units(ctl, revisions, &started, &destroyed));
+    code = rollout_worse_status(code, rollout_wait_with_units(ctl, revisions, &started, &destroyed));
+    return code == CTL_EXIT_INTERRUPTED ? code
+                                        : rollout_worse_status(code, await_loaded(ctl, files, replies));
 }
 
 static int submit(struct ctl *ctl, struct apply_request *request, json_t *pruned, struct err *err)

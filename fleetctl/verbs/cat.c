@@ -7,6 +7,7 @@
 #include "base/cleanup.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/files/stored.h"
+#include "fleetctl/output/generated_units.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/output/unit_sections.h"
 #include "fleetctl/revisions.h"
@@ -66,5 +67,11 @@ static int print_file(struct ctl *ctl, const char *name, struct unit_sections *p
 
 int verb_cat(struct ctl *ctl, const struct strlist *args)
 {
+    if (ctl->options.generated && ctl->options.revisions.count > 0) {
+        print_error("--generated cannot be used with --revision: a machine has only one file for each unit");
+        return CTL_EXIT_USAGE;
+    }
+    if (ctl->options.generated)
+        return generated_units_print(ctl, args);
     return unit_sections_print(ctl, args, false, print_file);
 }

@@ -44,6 +44,8 @@ struct waiter {
     json_t *last;    /* Name -> the last answer about the unit. */
     struct retry retry;
     uint64_t deadline_ms;
+    uint64_t prepare_ms; /* The longest PrepareTimeoutSec= that was added to the default deadline. */
+    bool until_prepared;
     uint64_t next_note_ms;
     uint64_t scheduler_ms; /* Other schedulers have time until then. */
     /* The server counts a unit as settled that is not, and so answers at once. */
@@ -160,6 +162,24 @@ static bool has_settled(struct waiter *w, json_t *unit)
     return true;
 }
 
+static void allow_for_preparation(struct waiter *w, const json_t *unit)
+{
+    const struct ctl_options *options = &w->aim.ctl->options;
+    const json_int_t ms = json_integer_value(json_object_get(unit, "prepareTimeoutMs"));
+
+    if (options->deadline_ms > 0 || options->block_attempts != 0 || ms <= (json_int_t)w->prepare_ms)
+        return;
+    w->deadline_ms += (uint64_t)ms - w->prepare_ms;
+    w->prepare_ms = (uint64_t)ms;
+}
+
+/* A unit that waits for its Needs= is prepared only afterwards. */
+static bool is_prepared(const json_t *unit)
+{
+    return json_is_true(json_object_get(unit, "settled")) ? !streq(ctl_api_text(unit, "state"), "failed")
+                                                          : json_is_object(json_object_get(unit, "need"));
+}
+
 /* Reads the units of an answer: reports the settled ones, and stores the reasons of the others. Returns
  * the number of settled ones. */
 static size_t take_answer(struct waiter *w, const json_t *reply)
@@ -177,6 +197,12 @@ static size_t take_answer(struct waiter *w, const json_t *reply)
         unit = json_object_get(by_name, name);
         if (unit == NULL)
             continue;
+        if (w->until_prepared && is_prepared(unit)) {
+            free(TAKE_PTR(w->left.items[i]));
+            settled++;
+            continue;
+        }
+        allow_for_preparation(w, unit);
         is_settled = has_settled(w, unit);
         if (is_settled && !outcome_is_early(&w->aim, unit)) {
             json_object_del(w->reasons, name);
@@ -221,7 +247,7 @@ static json_t *make_body(struct waiter *w, uint64_t timeout_ms)
             json_object_set(generations, name, json_object_get(w->aim.generations, name));
     }
     json_object_set_new(body, "units", units);
-    json_object_set_new(body, "until", json_string(until[w->aim.what]));
+    json_object_set_new(body, "until", json_string(w->until_prepared ? "prepared" : until[w->aim.what]));
     json_object_set_new(body, "timeoutMs", json_integer((json_int_t)timeout_ms));
     json_object_set_new(body, "generations", generations);
     return body;
@@ -364,6 +390,11 @@ int wait_for_units_with(struct ctl *ctl, enum wait_for what, const struct strlis
                         const struct wait_companion *companion)
 {
     return wait_for((struct waiter){.aim = {.ctl = ctl, .what = what}, .companion = companion}, names);
+}
+
+int wait_until_prepared(struct ctl *ctl, const struct strlist *names)
+{
+    return wait_for((struct waiter){.aim = {.ctl = ctl, .what = WAIT_LOAD}, .until_prepared = true}, names);
 }
 
 int wait_until_elsewhere(struct ctl *ctl, const struct strlist *names, const json_t *leaving)

@@ -38,6 +38,10 @@ struct wait_companion {
 int wait_for_units_with(struct ctl *ctl, enum wait_for what, const struct strlist *names,
                         const struct wait_companion *companion);
 
+/* Waits until the machines have prepared units that are only loaded, but not for the end of a run. Prints
+ * only failures. */
+int wait_until_prepared(struct ctl *ctl, const struct strlist *names);
+
 /* Waits until each unit has settled on a machine that is not in 'leaving' (ids). If a unit must stay, prints
  * the reason, and returns CTL_EXIT_FAILED. */
 int wait_until_elsewhere(struct ctl *ctl, const struct strlist *names, const json_t *leaving);

@@ -61,6 +61,7 @@ struct agent_report {
      * "error". */
     const char *result;
     const char *error;     /* For people; "" if there is none. */
+    uint64_t deferred;     /* This generation waits only for the end of the present run; 0: none does. */
     const char *preparing; /* The progress of the preparation of a newer generation; "": there is none. */
     bool launched;         /* The agent's last request was a start, not a stop. */
     /* The latest generation for which the unit was started, or was running already. */

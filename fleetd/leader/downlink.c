@@ -429,6 +429,10 @@ static void dispatch(const Fleet__SessionUp *message, void *data)
     case FLEET__SESSION_UP__MESSAGE_CAPACITY:
         downlink->callbacks.on_capacity(link->machine_id, message->capacity, downlink->data);
         break;
+    case FLEET__SESSION_UP__MESSAGE_PREPARATION:
+        downlink->callbacks.on_preparation(link->machine_id, link->session_id, message->preparation,
+                                           downlink->data);
+        break;
     case FLEET__SESSION_UP__MESSAGE_WATCH_SERVICES: on_watch_services(link, message); break;
     case FLEET__SESSION_UP__MESSAGE_FILES_REQUEST:
         downlink->callbacks.on_files_request(link->machine_id, message->files_request, downlink->data);

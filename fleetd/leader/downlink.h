@@ -37,6 +37,8 @@ struct downlink_callbacks {
      * cancelled. */
     void (*on_shutdown)(const char *machine_id, uint64_t session_id, const Fleet__HostShutdown *shutdown,
                         void *data);
+    void (*on_preparation)(const char *machine_id, uint64_t session_id,
+                           const Fleet__PreparationReport *report, void *data);
     /* The host has more or less room for units. */
     void (*on_capacity)(const char *machine_id, const Fleet__HostCapacity *capacity, void *data);
     void (*on_watch_services)(const char *machine_id, uint64_t session_id,

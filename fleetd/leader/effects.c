@@ -178,15 +178,18 @@ static void fill_needs(const struct leader *leader, const struct requirements *r
 }
 
 /* Describes a unit of a share. The text is left out if the host has it. 'needs' gets the texts that 'ret'
- * borrows. */
+ * borrows. 'ahead': the revision to prepare; NULL: the unit is assigned. */
 static void fill_share_unit(const struct leader *leader, const char *machine_id,
-                            const struct registry_unit *unit, struct unit_needs *needs, Fleet__ShareUnit *ret,
-                            Fleet__TimerRun *ret_timer)
+                            const struct registry_unit *unit, const struct registry_content *ahead,
+                            struct unit_needs *needs, Fleet__ShareUnit *ret, Fleet__TimerRun *ret_timer)
 {
     const struct scheduler_report *report = scheduler_report(leader->scheduler, machine_id, unit->name);
     struct scheduler_part part;
 
     scheduler_part(leader->scheduler, machine_id, unit, &part);
+    if (ahead != NULL)
+        part = (struct scheduler_part){
+            .content = ahead, .hash = ahead->hash, .requirements = registry_requirements(unit, ahead)};
     fleet__share_unit__init(ret);
     ret->name = unit->name;
     ret->hash = (char *)part.hash;
@@ -194,7 +197,9 @@ static void fill_share_unit(const struct leader *leader, const char *machine_id,
     ret->generation = part.generation;
     ret->restart = part.restart;
     ret->stop_ms = part.stop_ms;
-    ret->token = unit->token;
+    /* An old copy that is started again must not get the token of its successor. */
+    ret->token = unit->token - (part.stop_ms > 0 && registry_previous_on(unit, machine_id) != NULL &&
+                                !streq(unit->target, machine_id));
     ret->job = part.requirements->job.run_once;
     ret->launch = unit->runs.launch;
     if (registry_level(store_registry(leader->store)) >= FEATURE_LEVEL_KEEP_RUNS)
@@ -295,7 +300,8 @@ static void do_share(struct leader *leader, const struct effect *effect)
             first = used;
             bytes = 0;
         }
-        fill_share_unit(leader, effect->machine_id, unit, &needs.items[used], &units[used], &timers[used]);
+        fill_share_unit(leader, effect->machine_id, unit, NULL, &needs.items[used], &units[used],
+                        &timers[used]);
         share_values_omit(&units[used], &sent_values);
         list[used] = &units[used];
         bytes += fleet__share_unit__get_packed_size(&units[used]);
@@ -304,6 +310,33 @@ static void do_share(struct leader *leader, const struct effect *effect)
     share.units = list + first;
     share.n_units = used - first;
     send_removed(leader, effect, &share);
+}
+
+/* A request that has ended since is sent as its end, so that the host counts every share. */
+static void do_prepare(struct leader *leader, const struct effect *effect)
+{
+    const struct registry *registry = store_registry(leader->store);
+    const struct registry_unit *unit = registry_unit(registry, effect->names.items[0]);
+    const char *hash = scheduler_prepared_hash(leader->scheduler, effect->machine_id, effect->names.items[0]);
+    const struct registry_content *content = effect->request != 0 && unit != NULL && hash != NULL
+                                                 ? registry_find_content(registry, unit, hash)
+                                                 : NULL;
+    _cleanup_(share_needs_done) struct share_needs needs = {xcalloc(1, sizeof *needs.items), 1};
+    Fleet__Share share = FLEET__SHARE__INIT;
+    Fleet__ShareUnit message, *list[] = {&message};
+    Fleet__TimerRun timer;
+
+    share.version = effect->share_number;
+    if (content != NULL) {
+        fill_share_unit(leader, effect->machine_id, unit, content, needs.items, &message, &timer);
+        message.generation = effect->request;
+        share.prepare = list;
+        share.n_prepare = 1;
+    } else {
+        share.prepare_cancelled = effect->names.items;
+        share.n_prepare_cancelled = 1;
+    }
+    send_share(leader, effect->machine_id, &share);
 }
 
 static void do_shutdown_ready(struct leader *leader, const struct effect *effect)
@@ -370,6 +403,7 @@ void leader_carry_out(struct leader *leader, struct effects *effects)
             downlink_drop(leader->downlink, effect->machine_id,
                           "the machine was silent for too long, or is not a member");
             break;
+        case EFFECT_PREPARE: do_prepare(leader, effect); break;
         case EFFECT_RUNS_NOTED: do_runs_noted(leader, effect); break;
         case EFFECT_SHUTDOWN_READY: do_shutdown_ready(leader, effect); break;
         case EFFECT_SERVICES:

@@ -202,6 +202,16 @@ static void on_shutdown(const char *machine_id, uint64_t session_id, const Fleet
     leader_carry_out(leader, &effects);
 }
 
+static void on_preparation(const char *machine_id, uint64_t session_id,
+                           const Fleet__PreparationReport *report, void *data)
+{
+    struct leader *leader = data;
+    struct effects effects = {0};
+
+    scheduler_session_preparation(leader->scheduler, machine_id, session_id, report, now_ms(), &effects);
+    leader_carry_out(leader, &effects);
+}
+
 static void on_capacity(const char *machine_id, const Fleet__HostCapacity *capacity, void *data)
 {
     struct leader *leader = data;
@@ -364,6 +374,7 @@ struct downlink *leader_downlink_new(struct leader *leader)
         .on_closed = on_closed,
         .on_goodbye = on_goodbye,
         .on_shutdown = on_shutdown,
+        .on_preparation = on_preparation,
         .on_capacity = on_capacity,
         .on_watch_services = on_watch_services,
         .on_certificate_request = on_certificate_request,

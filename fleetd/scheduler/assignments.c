@@ -17,6 +17,7 @@
 #include "fleetd/scheduler/moves/handover.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/placement/recheck.h"
+#include "fleetd/scheduler/prepare/successor.h"
 #include "fleetd/scheduler/templates.h"
 
 /* How many followers, and followers of followers (MachineOf), are checked. Groups are small. */
@@ -131,6 +132,14 @@ static bool must_wait(const struct scheduler *scheduler, struct host *host, cons
 
 /* ---- the units of a share ---- */
 
+/* Whether the host runs an old copy until another machine has started or prepared the unit. */
+static bool keeps_old_copy(const struct scheduler *scheduler, const struct host *host,
+                           const struct registry_unit *unit)
+{
+    return scheduler_hands_over(scheduler, host, unit) ||
+           scheduler_awaited_successor(scheduler, host, unit) != NULL;
+}
+
 /* The generation of the unit that the host should have if nothing is in the way; 0: none. */
 static uint64_t wanted_generation(const struct scheduler *scheduler, const struct host *host,
                                   const struct registry_unit *unit)
@@ -138,7 +147,7 @@ static uint64_t wanted_generation(const struct scheduler *scheduler, const struc
     if (unit == NULL || host->removed)
         return 0;
     /* The old machine keeps the generation that this leader has assigned to it, if any. */
-    if (scheduler_hands_over(scheduler, host, unit) || scheduler_finishes_run(scheduler, host, unit))
+    if (keeps_old_copy(scheduler, host, unit) || scheduler_finishes_run(scheduler, host, unit))
         return host_is_assigned(host, unit->name, 0) ? host_assigned_generation(host, unit->name)
                                                      : unit->generation;
     return scheduler_machine_wants(scheduler, host->id, unit) ? scheduler_generation_on(host, unit) : 0;
@@ -169,7 +178,7 @@ static void remove_from_share(struct scheduler *scheduler, struct host *host, co
         scheduler_end_need(scheduler, name);
         host_unassign(host, name);
         strlist_add(&share->removed, name);
-    } else if (scheduler_hands_over(scheduler, host, unit)) {
+    } else if (keeps_old_copy(scheduler, host, unit)) {
         host_hand_over(host, name);
     } else if (host_is_assigned(host, name, wanted_generation(scheduler, host, unit))) {
         scheduler_end_withdrawal(scheduler, host, name);
@@ -190,7 +199,7 @@ static void add_to_share(struct scheduler *scheduler, struct host *host, const s
         plan_find_change(scheduler_plan(scheduler), unit->name) != NULL)
         return;
     /* A unit that was assigned once is not held back any more. */
-    if (!host_is_assigned(host, unit->name, 0) && !scheduler_hands_over(scheduler, host, unit) &&
+    if (!host_is_assigned(host, unit->name, 0) && !keeps_old_copy(scheduler, host, unit) &&
         must_wait(scheduler, host, unit))
         return;
     if (waits_for_turn(scheduler, host, unit->name, unit) ||
@@ -199,7 +208,7 @@ static void add_to_share(struct scheduler *scheduler, struct host *host, const s
     scheduler_end_need(scheduler, unit->name);
     scheduler_part(scheduler, host->id, unit, &part);
     host_assign(host, unit->name, part.requirements, generation);
-    if (scheduler_hands_over(scheduler, host, unit))
+    if (keeps_old_copy(scheduler, host, unit))
         host_hand_over(host, unit->name);
     strlist_add(&share->names, unit->name);
 }
@@ -213,7 +222,7 @@ static void add_leaving_units(struct scheduler *scheduler, struct host *host, st
 
         if (wanted_generation(scheduler, host, unit) == 0) {
             host_unassign(host, entry->unit);
-        } else if (scheduler_hands_over(scheduler, host, unit)) {
+        } else if (keeps_old_copy(scheduler, host, unit)) {
             add_to_share(scheduler, host, unit, share);
         }
     }

@@ -35,7 +35,10 @@ enum effect_kind {
     EFFECT_DROP,    /* End the session of machine_id: the machine is lost, no member, or was refused. */
     EFFECT_SHUTDOWN_READY, /* Tell machine_id that it need not delay its shutdown any longer. */
     EFFECT_SERVICES,       /* Send the machines 'names' the records of services. */
-    EFFECT_RUNS_NOTED,     /* Tell machine_id that the registry has its runs 'invocations'. */
+    /* Send machine_id a share that asks it to prepare names[0] (scheduler_prepared_hash()). 'request' is the
+     * request's number; 0: the request ends. */
+    EFFECT_PREPARE,
+    EFFECT_RUNS_NOTED, /* Tell machine_id that the registry has its runs 'invocations'. */
     EFFECT_LOG, /* Write 'text' to the journal: a decision that was carried out. It is about machine_id and
                    names[0], if these are set. */
 };

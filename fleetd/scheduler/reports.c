@@ -142,9 +142,9 @@ bool report_equals(const struct scheduler_report *report, const Fleet__UnitRepor
            text_equals(report->preparing, message->preparing, REPORT_ERROR_MAX) &&
            report->credentials_since == message->credentials_since &&
            text_equals(report->absent_credentials, message->absent_credentials, REPORT_ERROR_MAX) &&
-           report->launched == message->launched && report->run == message->run &&
-           report->restarts == message->restarts && run_equals(&report->present_run, &run) &&
-           timer_equals(report, message->timer);
+           report->deferred == message->deferred && report->launched == message->launched &&
+           report->run == message->run && report->restarts == message->restarts &&
+           run_equals(&report->present_run, &run) && timer_equals(report, message->timer);
 }
 
 static char *text_keep(const char *reported, size_t max)
@@ -164,6 +164,7 @@ void report_set(struct scheduler_report *report, const Fleet__UnitReport *messag
         .error = text_keep(message->error, REPORT_ERROR_MAX),
         .generation = message->generation,
         .asked = message->asked,
+        .deferred = message->deferred,
         .launched = message->launched,
         .run = message->run,
         .restarts = message->restarts,

@@ -25,10 +25,11 @@ struct scheduler_report {
     uint64_t asked; /* The newest generation for which the unit was started or found running; 0: that fleetd
                        is too old to report it. */
     bool launched;
-    uint64_t run;    /* Another one for each start of the unit; 0: unknown. */
-    char *skipped;   /* The condition that kept systemd from starting the unit ("ConditionPathExists=/x"), or
-                        "". */
-    char *preparing; /* The progress of the preparation of a newer generation, or "". */
+    uint64_t run;  /* Another one for each start of the unit; 0: unknown. */
+    char *skipped; /* The condition that kept systemd from starting the unit ("ConditionPathExists=/x"), or
+                      "". */
+    uint64_t deferred;          /* This generation waits only for the end of the present run; 0: none does. */
+    char *preparing;            /* The progress of the preparation of a newer generation, or "". */
     uint32_t restarts;          /* By Restart=. */
     uint64_t restarted_wall_ms; /* The latest of them, by the machine's clock; 0: unknown. */
     char *last_exit;            /* How its main process has last ended: "exit status 1"; "": unknown. */

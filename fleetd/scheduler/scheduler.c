@@ -27,6 +27,7 @@
 #include "fleetd/scheduler/moves/rebalance.h"
 #include "fleetd/scheduler/placement/decide.h"
 #include "fleetd/scheduler/placement/external.h"
+#include "fleetd/scheduler/prepare/requests.h"
 #include "fleetd/scheduler/problems/subjects.h"
 #include "fleetd/scheduler/problems/tracker.h"
 #include "fleetd/scheduler/rollouts/rollouts.h"
@@ -42,6 +43,7 @@ struct scheduler *scheduler_new(const struct registry *registry, uint64_t ttl_ms
     scheduler->registry = registry;
     scheduler->ttl_ms = ttl_ms;
     scheduler->rollouts = NEW0(struct rollouts);
+    scheduler->requests = NEW0(struct prepare_requests);
     scheduler->jobs = NEW0(struct jobs);
     scheduler->problems = NEW0(struct problems);
     scheduler->leases = NEW0(struct leases);
@@ -71,6 +73,7 @@ void scheduler_step_down(struct scheduler *scheduler)
     scheduler_forget_budget(scheduler);
     scheduler_forget_failures(scheduler);
     scheduler_forget_rollouts(scheduler);
+    scheduler_forget_requests(scheduler);
     scheduler_forget_external(scheduler);
     scheduler_forget_own_moves(scheduler);
     service_index_clear(scheduler);
@@ -88,6 +91,7 @@ void scheduler_free(struct scheduler *scheduler)
         return;
     scheduler_step_down(scheduler);
     free(scheduler->rollouts);
+    free(scheduler->requests);
     free(scheduler->jobs);
     free(scheduler->problems);
     free(scheduler->leases);

@@ -60,6 +60,14 @@ void scheduler_session_open(struct scheduler *scheduler, const char *machine_id,
 void scheduler_session_report(struct scheduler *scheduler, const char *machine_id, uint64_t session_id,
                               Fleet__UnitReport *const *reports, size_t report_count, uint64_t now_ms,
                               struct effects *out);
+
+/* The machine reports on a request to prepare a revision ahead (EFFECT_PREPARE). */
+void scheduler_session_preparation(struct scheduler *scheduler, const char *machine_id, uint64_t session_id,
+                                   const Fleet__PreparationReport *report, uint64_t now_ms,
+                                   struct effects *out);
+/* The revision of the unit that the machine was asked to prepare ahead; NULL: none. */
+const char *scheduler_prepared_hash(const struct scheduler *scheduler, const char *machine_id,
+                                    const char *unit);
 void scheduler_session_heard(struct scheduler *scheduler, const char *machine_id, uint64_t session_id,
                              uint64_t now_ms);
 /* The machine is being shut down and delays that until EFFECT_SHUTDOWN_READY, for at most 'wait_ms' (0:

@@ -28,6 +28,7 @@
 #include "fleetd/scheduler/moves/handover.h"
 #include "fleetd/scheduler/moves/start_result.h"
 #include "fleetd/scheduler/placement/plan.h"
+#include "fleetd/scheduler/prepare/successor.h"
 #include "fleetd/scheduler/rollouts/state.h"
 #include "fleetd/scheduler/separated_units.h"
 #include "raftstore/registry/credentials.h"
@@ -349,6 +350,7 @@ static void status_settled(struct scheduler_status *status, const struct schedul
     const struct host *lost = scheduler_lost_holder(scheduler, unit, NULL);
     _cleanup_(freep) char *kept = kept_by_job_text(scheduler, unit);
     const struct move_wait *wait = move != NULL ? scheduler_move_wait(scheduler, unit->name) : NULL;
+    const struct prepare_request *ahead = prepare_request_find(scheduler, unit->name, "");
 
     if (wait != NULL && wait->stuck)
         set_outcome(status, outcome,
@@ -387,6 +389,8 @@ static void status_settled(struct scheduler_status *status, const struct schedul
                               "run an older copy (if it is off: fleetctl confirm-lost %s)",
                               unit->reason, scheduler_hostname(scheduler, lost->id),
                               scheduler_hostname(scheduler, lost->id)));
+    else if (ahead != NULL && ahead->state == REQUEST_RUNNING)
+        set_outcome(status, outcome, prepare_request_progress(scheduler, unit->target, ahead));
     else
         set_outcome(status, outcome, xstrdup(unit->reason));
 }
@@ -429,6 +433,34 @@ static bool has_not_taken_over(const struct scheduler *scheduler, const struct r
             scheduler_avoids(scheduler, unit, unit->target) != NULL);
 }
 
+/* Sets the status of a unit whose old copy runs on until the new machine is prepared. Returns false if it is
+ * no such unit. */
+static bool status_unprepared(struct scheduler_status *status, const struct scheduler *scheduler,
+                              const struct registry_unit *unit)
+{
+    const struct host *old;
+    const struct registry_unit *awaited = scheduler_awaited_by_old_copy(scheduler, unit, &old);
+    const struct prepare_request *request =
+        awaited != NULL ? scheduler_successor_request(scheduler, awaited) : NULL;
+    _cleanup_(freep) char *text = NULL;
+    bool failed;
+
+    if (request == NULL)
+        return false;
+    failed = request->state == REQUEST_FAILED;
+    text = failed
+               ? xasprintf("failed on %s (%s)", scheduler_hostname(scheduler, awaited->target), request->text)
+               : prepare_request_progress(scheduler, awaited->target, request);
+    status->names_machine = true;
+    set_outcome(status,
+                failed && scheduler_drain_move(scheduler, unit->name) == NULL ? OUTCOME_FAILED
+                                                                              : OUTCOME_WAITING,
+                xasprintf("%s%s%s; the old copy still runs on %s", awaited != unit ? awaited->name : "",
+                          awaited != unit ? ", which moves with it: " : "", text,
+                          scheduler_hostname(scheduler, old->id)));
+    return true;
+}
+
 static void status_placed(struct scheduler_status *status, const struct scheduler *scheduler,
                           const struct registry_unit *unit)
 {
@@ -452,6 +484,8 @@ static void status_placed(struct scheduler_status *status, const struct schedule
                                   : "rescheduling the unit"));
         return;
     }
+    if (host->state == MACHINE_READY && status_unprepared(status, scheduler, unit))
+        return;
     if (host->state == MACHINE_MISSING || host->state == MACHINE_HUNG || !is_carried_out(unit, report)) {
         set_outcome(status, OUTCOME_WAITING,
                     waiting_text(scheduler, unit, host, report, &status->includes_error));

@@ -24,6 +24,7 @@
 #include "fleetd/scheduler/placement/decide.h"
 #include "fleetd/scheduler/placement/external.h"
 #include "fleetd/scheduler/placement/plan.h"
+#include "fleetd/scheduler/prepare/successor.h"
 #include "fleetd/scheduler/problems/tracker.h"
 #include "fleetd/scheduler/rollouts/rollouts.h"
 #include "fleetd/scheduler/rollouts/state.h"
@@ -156,6 +157,7 @@ void scheduler_end_turn(struct scheduler *scheduler, uint64_t now_ms, struct eff
     }
     scheduler_answer_external(scheduler, out);
     scheduler_lease_propose(scheduler, out);
+    scheduler_review_successors(scheduler, out);
     scheduler_review_takeovers(scheduler, out);
     scheduler_review_handovers(scheduler);
     scheduler_mark_dependents(scheduler);
@@ -164,6 +166,7 @@ void scheduler_end_turn(struct scheduler *scheduler, uint64_t now_ms, struct eff
     scheduler_update_shares(scheduler, out);
     scheduler_shutdown_release(scheduler, out);
     scheduler_drive_rollouts(scheduler, out);
+    scheduler_send_requests(scheduler, out);
     scheduler_review_kept_copies(scheduler);
     scheduler_record_starts(scheduler, out);
     scheduler_assign_addresses(scheduler, out);

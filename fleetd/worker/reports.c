@@ -75,6 +75,7 @@ static Fleet__UnitReport *report_message(const struct agent_report *report)
         message->absent_credentials = xstrdup(report->absent_credentials);
     message->launched = report->launched;
     message->asked = report->asked;
+    message->deferred = report->deferred;
     message->gone = report->gone;
     message->run = report->run;
     message->restarts = report->restarts;

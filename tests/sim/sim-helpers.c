@@ -12,6 +12,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/agent/prepare/helper_io.h"
+#include "tests/sim/sim-laws.h"
 #include "tests/sim/sim-systemd.h"
 #include "units/prepare/rules.h"
 
@@ -57,6 +58,18 @@ void sim_helpers_off(struct systemd *systemd)
 bool sim_is_helper(const char *name)
 {
     return str_has_prefix(name, HELPER_PREPARE) || str_has_prefix(name, HELPER_SURGE);
+}
+
+bool sim_cannot_prepare(const struct requirements *rules, const struct sim_host *host)
+{
+    for (size_t i = 0; i < rules->prepare.commands.count; i++) {
+        _cleanup_(freep) char *line = xasprintf("ExecStart=%s", rules->prepare.commands.items[i]);
+
+        if (sim_text_fails_on(host, line) ||
+            (strstr(line, SIM_SLOW) != NULL && prepare_timeout_ms(&rules->prepare) < SLOW_MS))
+            return true;
+    }
+    return false;
 }
 
 /* ---- jobs ---- */

@@ -9,6 +9,7 @@
 #include "tests/sim/sim-laws.h"
 
 #define PEERS_DEPTH_MAX 8u
+#define TIES_DEPTH_MAX  4u
 
 static char verdict[512];
 
@@ -31,6 +32,31 @@ static bool is_wanted_on(const struct registry_unit *unit, const struct sim_host
     return sim_global_applies(unit, host);
 }
 
+static bool is_unprepared(const struct registry_unit *unit, const struct sim_host *host)
+{
+    return host != NULL && sim_cannot_prepare(unit->requirements, host);
+}
+
+static bool names(const struct registry_unit *unit, const struct registry_unit *other)
+{
+    const struct requirements *rules = unit->requirements;
+
+    return strlist_has(&rules->machine_of, other->name) ||
+           (rules->timer_starts != NULL && streq(rules->timer_starts, other->name));
+}
+
+/* Whether the unit, or one that is tied to it, cannot be prepared on its machine. Then old copies stay. */
+static bool awaits_preparation(const struct registry_unit *unit, unsigned depth)
+{
+    size_t count;
+    const struct registry_unit *const *units = registry_units(laws.truth, &count);
+
+    for (size_t i = 0; i < count && depth < TIES_DEPTH_MAX; i++)
+        if ((names(unit, units[i]) || names(units[i], unit)) && awaits_preparation(units[i], depth + 1))
+            return true;
+    return is_unprepared(unit, sim_host_by_id(unit->target));
+}
+
 /* Whether the host has the unit as it should: NULL, or what is wrong. */
 static const char *check_unit_on(const struct registry_unit *unit, const struct sim_host *host)
 {
@@ -40,6 +66,8 @@ static const char *check_unit_on(const struct registry_unit *unit, const struct 
 
     /* The unit fails on its new host, so the old host keeps it. */
     if (!here && registry_in_handover(unit) && registry_previous_on(unit, host->machine_id) != NULL)
+        return NULL;
+    if (unit->requirements->global ? here && is_unprepared(unit, host) : awaits_preparation(unit, 0))
         return NULL;
     if (!here)
         return there != NULL && is_there(there) ? UNLIKE("%s is still on %s", unit->name, host->name) : NULL;

@@ -269,6 +269,9 @@ static bool may_leave(const struct registry_unit *unit, const char *reason, cons
 
     if (registry_in_handover(unit))
         return true; /* It could not run there, and still runs where it was. */
+    if (sim_cannot_prepare(rules, sim_host_by_id(unit->target)) &&
+        (rules->job.run_once || registry_first_previous(unit) != NULL))
+        return true;
     return is_machine_given_up(unit, term) ||
            (moves_on_failure && sim_assigned(sim_host_by_id(unit->target), unit->name)->failed_ms > 0) ||
            sim_history_of(unit->name)->misplaced_version >= unit->generation ||

@@ -95,6 +95,11 @@ const struct requirements *sim_rules(const char *hash, const char *unit);
 /* Whether two contents differ at most in [X-Fleet]. */
 bool sim_same_content(const char *hash, const char *other);
 
+/* ---- sim-helpers.c ---- */
+
+/* Whether ExecPrepare= fails on the host, or needs too long. */
+bool sim_cannot_prepare(const struct requirements *rules, const struct sim_host *host);
+
 /* ---- sim-laws.c ---- */
 
 /* The index of the host that has this machine id and is no copy. */

@@ -135,6 +135,8 @@ void run_update_review(struct agent *agent, struct local_unit *unit)
     update->spares_run = streq(unit->active_state, "inactive") || streq(unit->active_state, "failed");
     update->waits = systemd_runs_is_in_progress(agent, unit) &&
                     (unit->is_job || unit->watch->has_timer || unit->desired == AGENT_DESIRED_LOADED);
-    if (update->waits && !was_waiting)
-        agent_unit_log(unit, LOG_INFO, "its new revision waits for the end of the present run");
+    if (!update->waits || was_waiting)
+        return;
+    agent_unit_log(unit, LOG_INFO, "its new revision waits for the end of the present run");
+    agent_unit_mark_unreported(agent, unit);
 }

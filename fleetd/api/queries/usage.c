@@ -17,6 +17,7 @@
 #include "fleetd/api/queries/ask.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
+#include "fleetd/scheduler/prepare/old_copy.h"
 #include "protocol/limits.h"
 
 #define ASK_MS     1000u /* The timeout for a host's answer: "fleetctl top" asks every few seconds. */
@@ -140,8 +141,9 @@ static int compare_id(const void *id, const void *asked)
 /* As in the plan, a previous copy reserves something during a handover, until it is gone. */
 static bool reserves(const struct scheduler *scheduler, const struct registry_copy *copy)
 {
-    return copy->content != NULL || (copy->role != COPY_STOPPING &&
-                                     scheduler_machine_has(scheduler, copy->machine_id, copy->unit->name));
+    return copy->content != NULL || scheduler_old_copy_reserves(scheduler, copy) ||
+           (copy->role != COPY_STOPPING &&
+            scheduler_machine_has(scheduler, copy->machine_id, copy->unit->name));
 }
 
 /* One pass over all units is enough for all machines. */

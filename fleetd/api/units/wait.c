@@ -26,12 +26,13 @@ enum until {
     UNTIL_GONE,
     UNTIL_INACTIVE,
     UNTIL_ROLLED_OUT, /* No rollout of the unit is running. */
+    UNTIL_PREPARED,   /* Settled, or its new revision waits only for the end of a run. */
     UNTIL_COUNT,
 };
 
 static const char *const until_words[UNTIL_COUNT] = {
     [UNTIL_SETTLED] = "settled",   [UNTIL_PLACED] = "placed",         [UNTIL_GONE] = "gone",
-    [UNTIL_INACTIVE] = "inactive", [UNTIL_ROLLED_OUT] = "rolled-out",
+    [UNTIL_INACTIVE] = "inactive", [UNTIL_ROLLED_OUT] = "rolled-out", [UNTIL_PREPARED] = "prepared",
 };
 
 /* One unit of one request. */
@@ -69,6 +70,7 @@ struct api_wait {
 static bool is_until(enum until until, const struct scheduler_status *status, bool global)
 {
     switch (until) {
+    case UNTIL_PREPARED:
     case UNTIL_SETTLED: return status->outcome != OUTCOME_WAITING;
     case UNTIL_GONE: return status->outcome == OUTCOME_GONE;
     case UNTIL_INACTIVE:
@@ -79,6 +81,13 @@ static bool is_until(enum until until, const struct scheduler_status *status, bo
     /* UNTIL_PLACED: a global unit is placed as soon as it is desired. An undesired unit would never be
      * placed. */
     return status->outcome != OUTCOME_WAITING || status->machine_id[0] != '\0' || global;
+}
+
+static bool is_deferred(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct scheduler_report *report = scheduler_report(scheduler, unit->target, unit->name);
+
+    return report != NULL && report->deferred >= unit->generation;
 }
 
 static bool entry_settles(const struct entry *entry, const struct scheduler_status *status)
@@ -92,6 +101,8 @@ static bool entry_settles(const struct entry *entry, const struct scheduler_stat
     /* A unit that does not exist was destroyed, which is newer than any of its generations. */
     if (unit != NULL && unit->generation < entry->generation)
         return false;
+    if (entry->wait->until == UNTIL_PREPARED && unit != NULL && is_deferred(api_scheduler(request), unit))
+        return true;
     return is_until(entry->wait->until, status, unit != NULL && unit->requirements->global);
 }
 
@@ -222,6 +233,8 @@ static json_t *entry_json(const struct entry *entry, size_t *room)
     }
     if (status->outcome == OUTCOME_WAITING)
         api_need_set(json, scheduler, unit);
+    if (status->outcome == OUTCOME_WAITING && unit != NULL && unit->requirements->prepare.needed)
+        http_json_set_count(json, "prepareTimeoutMs", prepare_timeout_ms(&unit->requirements->prepare));
     http_json_set_text(json, "scheduler", status->awaited != NULL ? status->awaited : "");
     http_json_set_array(json, "machines", machines_json(scheduler, &status->machines, room, &left_out));
     http_json_set_array(json, "unheard", machines_json(scheduler, &status->unheard, room, &left_out));
@@ -348,7 +361,8 @@ static int read_until(const json_t *body, enum until *ret, struct err *err)
         *ret = (enum until)i;
         return 0;
     }
-    return err_set(err, -EINVAL, "\"until\" must be one of settled, placed, gone, inactive, rolled-out");
+    return err_set(err, -EINVAL,
+                   "\"until\" must be one of settled, placed, gone, inactive, rolled-out, prepared");
 }
 
 static int read_generation(const json_t *body, const char *unit, uint64_t *ret, struct err *err)

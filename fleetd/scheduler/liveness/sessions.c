@@ -21,6 +21,7 @@
 #include "fleetd/scheduler/moves/failure_limit.h"
 #include "fleetd/scheduler/moves/shutdown.h"
 #include "fleetd/scheduler/placement/decide.h"
+#include "fleetd/scheduler/prepare/requests.h"
 #include "fleetd/scheduler/problems/restarts.h"
 #include "fleetd/scheduler/state.h"
 #include "fleetd/scheduler/turn.h"
@@ -179,6 +180,19 @@ void scheduler_session_report(struct scheduler *scheduler, const char *machine_i
     }
     host->unlisted = host->unlisted && scheduler_has_unlisted(scheduler, host);
     gate_answer(scheduler, host, out);
+    scheduler_end_turn(scheduler, now_ms, out);
+}
+
+void scheduler_session_preparation(struct scheduler *scheduler, const char *machine_id, uint64_t session_id,
+                                   const Fleet__PreparationReport *report, uint64_t now_ms,
+                                   struct effects *out)
+{
+    const struct host *host = host_of_session(scheduler, machine_id, session_id);
+
+    if (host == NULL || !prepare_request_update(scheduler, host, report))
+        return;
+    scheduler_begin_turn(scheduler, now_ms, 0);
+    scheduler_mark(scheduler, report->unit);
     scheduler_end_turn(scheduler, now_ms, out);
 }
 

@@ -11,6 +11,7 @@
 #include "fleetd/scheduler/moves/drain.h"
 #include "fleetd/scheduler/moves/handover.h"
 #include "fleetd/scheduler/moves/start_result.h"
+#include "fleetd/scheduler/prepare/successor.h"
 #include "fleetd/scheduler/rollouts/state.h"
 #include "raftstore/registry/replicas.h"
 
@@ -72,6 +73,8 @@ static enum unit_fate fate_of(struct move_budget *budget, const struct registry_
     if (!serves(replica) || scheduler_is_handed_over(scheduler, replica) ||
         (host != NULL && host->state == MACHINE_HUNG))
         return FATE_GOOD;
+    if (scheduler_successor_has_failed(scheduler, replica))
+        return FATE_DOWN;
     if (host == NULL || host->state != MACHINE_READY || (watch != NULL && watch->state == INSTANCE_STARTING))
         return FATE_OPEN;
     if (!budget->settled)

@@ -20,6 +20,7 @@
 #include "fleetd/scheduler/moves/handover.h"
 #include "fleetd/scheduler/placement/machine_facts.h"
 #include "fleetd/scheduler/placement/recheck.h"
+#include "fleetd/scheduler/prepare/old_copy.h"
 #include "fleetd/scheduler/rollouts/state.h"
 #include "raftstore/registry/job_state.h"
 
@@ -151,6 +152,10 @@ static void add_copies_of(const struct scheduler *scheduler, const struct regist
     for (host = registry_is_held_back(unit, "") ? scheduler->hosts : NULL; host != NULL; host = host->hh.next)
         if (scheduler_holds_back(host, unit))
             add_copy(scheduler, host, unit, false, decision);
+    for (const struct registry_copy *copy = registry_first_previous(unit); copy != NULL;
+         copy = registry_next_copy(copy))
+        if (scheduler_old_copy_reserves(scheduler, copy))
+            add_copy(scheduler, host_find(scheduler->hosts, copy->machine_id), unit, false, decision);
     if (!registry_in_handover(unit) || scheduler_previous_are_done(scheduler, unit))
         return;
     if (keeper != NULL)

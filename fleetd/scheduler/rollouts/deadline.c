@@ -18,7 +18,7 @@ static uint64_t limit_ms(const struct review *r)
     for (size_t i = 0; i < r->count; i++)
         if (!r->instances[i].outdated && r->instances[i].state == INSTANCE_STARTING)
             limit = ROLLOUT_STALL_START_MS;
-    return limit + (r->view->before_ms > 0 ? 2 * watch_ms : watch_ms);
+    return limit + r->view->prepare_ms + (r->view->before_ms > 0 ? 2 * watch_ms : watch_ms);
 }
 
 bool rollout_is_stuck(const struct review *r, uint64_t *ret_ms)

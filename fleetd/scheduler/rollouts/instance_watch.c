@@ -12,6 +12,7 @@
 #include "fleetd/scheduler/liveness/holders.h"
 #include "fleetd/scheduler/moves/failure_limit.h"
 #include "fleetd/scheduler/moves/start_result.h"
+#include "fleetd/scheduler/prepare/requests.h"
 #include "fleetd/scheduler/rollouts/state.h"
 
 static char *key_of(const char *unit, const char *machine_id)
@@ -47,6 +48,10 @@ struct instance_watch *instance_watch_get(struct scheduler *scheduler, const cha
 
 void instance_watch_remove(struct scheduler *scheduler, struct instance_watch *watch)
 {
+    struct prepare_request *request = prepare_request_find(scheduler, watch->key, ""); /* It has that key. */
+
+    if (request != NULL && request->since != 0)
+        prepare_request_end(scheduler, request);
     HASH_DEL(scheduler->rollouts->watches, watch);
     free(watch->key);
     free(watch->why);

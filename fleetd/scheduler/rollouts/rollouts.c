@@ -18,6 +18,7 @@
 #include "fleetd/scheduler/rollouts/instance_watch.h"
 #include "fleetd/scheduler/rollouts/instances.h"
 #include "fleetd/scheduler/rollouts/needs_gate.h"
+#include "fleetd/scheduler/rollouts/prepare_gate.h"
 #include "fleetd/scheduler/rollouts/room.h"
 #include "fleetd/scheduler/rollouts/state.h"
 #include "fleetd/scheduler/rollouts/tied_updates.h"
@@ -41,12 +42,13 @@ static struct rollout_view *find_view(const struct scheduler *scheduler, const c
     return view;
 }
 
-static struct update_policy read_policy(const struct registry_content *content)
+static void read_policy(struct rollout_view *view, const struct registry_content *content)
 {
     _cleanup_(requirements_freep) struct requirements *requirements =
         registry_content_requirements(content, NULL);
 
-    return requirements->update;
+    view->policy = requirements->update;
+    view->prepare_ms = requirements->prepare.needed ? prepare_timeout_ms(&requirements->prepare) : 0;
 }
 
 static void remove_view(struct scheduler *scheduler, struct rollout_view *view)
@@ -70,7 +72,7 @@ static struct rollout_view *get_view(struct scheduler *scheduler, const struct r
     view->unit = xstrdup(unit->name);
     view->revision = rollout->number;
     view->since = rollout->since;
-    view->policy = read_policy(rollout->content);
+    read_policy(view, rollout->content);
     view->best = rollout->good;
     view->changed_ms = scheduler->now_ms;
     view->before_ms = rollout->stalled_ms;
@@ -472,7 +474,19 @@ static const struct registry_event *find_stop(const struct review *r)
     return found;
 }
 
-static void decide(const struct review *r, struct steps *steps)
+static void decide_step(const struct review *r, struct rollout_step *ret)
+{
+    rollout_step_decide(
+        &(struct rollout_facts){.instances = r->instances,
+                                .count = r->count,
+                                .policy = &r->view->policy,
+                                .back = r->rollout->back,
+                                .resumed = r->rollout->resumed,
+                                .alone = r->view->policy.start_first && conflict_among_themselves(r)},
+        ret);
+}
+
+static void decide(struct review *r, struct steps *steps)
 {
     const struct registry_event *stop = find_stop(r);
     struct rollout_step step;
@@ -485,19 +499,18 @@ static void decide(const struct review *r, struct steps *steps)
         pause_rollout(r, steps, reason);
         return;
     }
-    rollout_step_decide(
-        &(struct rollout_facts){.instances = r->instances,
-                                .count = r->count,
-                                .policy = &r->view->policy,
-                                .back = r->rollout->back,
-                                .resumed = r->rollout->resumed,
-                                .alone = r->view->policy.start_first && conflict_among_themselves(r)},
-        &step);
+    decide_step(r, &step);
     if (waits_for_needs(r, &step, steps)) {
         rollout_step_done(&step);
         return;
     }
+    if (rollout_await_preparation(r, &step)) {
+        rollout_step_done(&step);
+        decide_step(r, &step);
+    }
     rollout_check_room(r, steps->body.n_changes == 0, &step);
+    if (step.verdict == ROLLOUT_WAITS && r->view->prepare_ms != 0 && !streq(r->view->waits_for, step.reason))
+        scheduler_mark(r->scheduler, r->unit->name); /* A client may show the progress. */
     free(r->view->waits_for);
     r->view->waits_for = xstrdup(step.verdict == ROLLOUT_WAITS ? step.reason : "");
     if (step.verdict == ROLLOUT_WAITS)
@@ -535,6 +548,7 @@ static void take_step(struct review *r, struct steps *steps)
     const bool may_step = !r->scheduler->proposals[PROPOSAL_ROLLOUTS].in_flight && steps->bytes < STEPS_BYTES;
 
     note_numbers(r);
+    rollout_review_requests(r);
     if (r->rollout->state == ROLLOUT_RUNNING && may_step)
         decide(r, steps);
     else if (r->rollout->paused_for_needs != 0 && may_step)

@@ -18,6 +18,7 @@ struct rollout_view {
     unsigned revision;
     uint64_t since;              /* registry_revision.since. */
     struct update_policy policy; /* Of the new content. */
+    uint64_t prepare_ms;         /* Its PrepareTimeoutSec=; 0: it needs no preparation. */
     size_t count, updated,
         good;            /* All instances; those with the new content; and those of them that are good. */
     uint64_t ready_ms;   /* Since when some instance could be updated; 0: none can. */

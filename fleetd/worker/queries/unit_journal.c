@@ -18,6 +18,7 @@
 #include "fleetd/worker/queries/journal_entry.h"
 #include "fleetd/worker/queries/output_origin.h"
 #include "protocol/limits.h"
+#include "units/prepare/rules.h"
 
 #define ANSWER_OVERHEAD (HOST_CURSOR_MAX * 2 + 256) /* The size of the answer without its entries. */
 #define OUTPUT_LINE_MAX (48u * 1024)                /* journald's LineMax= (journald.conf(5)). */
@@ -51,6 +52,18 @@ struct reading {
 
 /* ---- what belongs to the unit ---- */
 
+/* The unit, and the temporary services that the agent runs for it. */
+static int match_services(sd_journal *journal, const char *field, const char *unit)
+{
+    _cleanup_(freep) char *prepare = prepare_helper_name(HELPER_PREPARE, unit),
+                          *surge = prepare_helper_name(HELPER_SURGE, unit);
+    int r = journal_entry_match(journal, field, unit);
+
+    if (r >= 0)
+        r = journal_entry_match(journal, field, prepare);
+    return r < 0 ? r : journal_entry_match(journal, field, surge);
+}
+
 /* Matches what the unit's processes log, and what systemd or a process of root logs about the unit; like
  * systemd's add_matches_for_unit(). */
 static int match_unit(sd_journal *journal, const char *unit, bool user)
@@ -59,10 +72,10 @@ static int match_unit(sd_journal *journal, const char *unit, bool user)
     int r;
 
     if (user) {
-        r = journal_entry_match(journal, "_SYSTEMD_USER_UNIT", unit);
+        r = match_services(journal, "_SYSTEMD_USER_UNIT", unit);
         return r < 0 ? r : journal_entry_match(journal, "_UID", uid);
     }
-    r = journal_entry_match(journal, "_SYSTEMD_UNIT", unit);
+    r = match_services(journal, "_SYSTEMD_UNIT", unit);
     if (r >= 0)
         r = sd_journal_add_disjunction(journal);
     if (r >= 0)

@@ -5,15 +5,20 @@
 
 #include <inttypes.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "fleetd/http/json.h"
 #include "fleetd/worker/queries/unit_status.h"
+#include "units/file.h"
 
 #define VALUE_MAX 16384u /* Bytes of one value; what is behind them is cut off. */
+
+#define FRAGMENT_TEXT "FragmentText"
 
 /* All ones mean "no limit", or, of what is measured, that it is not. */
 static const char *endless_text(const char *name)
@@ -123,18 +128,38 @@ struct wanted {
     json_t *properties;
 };
 
+/* "" if the unit has no file. A file that not every user of the host may read counts as none. */
+static json_t *read_fragment(const char *path)
+{
+    _cleanup_(fclosep) FILE *file = fopen(path, "re");
+    _cleanup_(freep) char *text = xcalloc(UNIT_FILE_SIZE_MAX + 1, 1);
+    struct stat st;
+
+    if (file == NULL || fstat(fileno(file), &st) < 0 || (st.st_mode & S_IROTH) == 0 ||
+        fread(text, 1, UNIT_FILE_SIZE_MAX, file) == 0)
+        return json_string("");
+    return http_json_text(text);
+}
+
 static int read_one(sd_bus_message *m, const char *name, void *data)
 {
     const struct wanted *wanted = data;
     _cleanup_(strbuf_done) struct strbuf text = {0};
+    const bool reads_file = streq(name, "FragmentPath") && wanted->name_count > 0 &&
+                            is_wanted(FRAGMENT_TEXT, wanted->names, wanted->name_count),
+               is_shown = is_wanted(name, wanted->names, wanted->name_count);
     int r;
 
-    if (!is_wanted(name, wanted->names, wanted->name_count))
+    if (!is_shown && !reads_file)
         return sd_bus_message_skip(m, "v");
     strbuf_add(&text, "");
     r = add_value(m, name, &text);
     if (r < 0)
         return r;
+    if (reads_file)
+        json_object_set_new(wanted->properties, FRAGMENT_TEXT, read_fragment(text.text));
+    if (!is_shown)
+        return 0;
     if (text.size > VALUE_MAX)
         text.text[VALUE_MAX] = '\0';
     json_object_set_new(wanted->properties, name, http_json_text(text.text));

@@ -64,7 +64,10 @@ static const struct samples samples[XFLEET_OPTION_COUNT] = {
     [XFLEET_HEALTH_RETRIES] = {12, LASTING, 0, {"1", "3"}},
     [XFLEET_ANNOUNCE] = {3, LASTING, 0, {"http:$port", "http:$port", "web:$port", "$port", "http:80%i0"}},
     [XFLEET_NEEDS] = {5, ANY, 0, {"$service", "$service", "http", "$job", "$job"}},
-    [XFLEET_EXEC_PREPARE] = {3, ANY, 0, {"/bin/true"}},
+    [XFLEET_EXEC_PREPARE] = {3,
+                             ANY,
+                             0,
+                             {"/bin/true", "/bin/true", SIM_SLOW, SIM_FALSE, SIM_FALSE "-0", SIM_FALSE "-1"}},
     [XFLEET_PREPARE_TIMEOUT] = {6, ANY, 0, {"10s", "1h"}},
 };
 

@@ -369,6 +369,7 @@ void swarm_copies_changed(const struct sim_host *host, const struct sim_unit *un
     }
     if (has_copy(instance, NULL))
         return;
+    swarm_prepare_stopped(host, unit);
     if (!is_healthy(unit)) {
         instance->is_owed = false;
         return;
@@ -387,6 +388,7 @@ void swarm_copies_changed(const struct sim_host *host, const struct sim_unit *un
 static bool runs_anywhere(const struct instance *instance)
 {
     return strstr(sim_content_text(instance->hash), SIM_FALSE) == NULL &&
+           strstr(sim_content_text(instance->hash), SIM_SLOW) == NULL &&
            sim_rules(instance->hash, instance->name)->service.needs.count == 0;
 }
 

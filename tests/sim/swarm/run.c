@@ -21,7 +21,7 @@
 #define STEP_MS       250u
 #define STEADY_MS     1500u  /* After that long without a change, the leader knows what runs. */
 #define REST_MS       13000u /* Longer than UpdateWatchSec=, and than the first pause before a retry. */
-#define LONG_REST_MS  35000u /* Longer than the wait for Needs=. */
+#define LONG_REST_MS  35000u /* Longer than the wait for Needs=, and than a slow preparation. */
 #define MOVES_REST_MS 70000u /* Longer than the pause after an automatic move, and the next look for one. */
 #define RECOVERY_MS   20000u /* From the end of faults until every host has a session, or is lost. */
 #define SETTLE_MS     (6 * 60000u)
@@ -342,7 +342,7 @@ static void switch_on(void)
 static uint64_t rest_ms(void)
 {
     return registry_setting_number(sim_truth(), SETTING_REBALANCE_MOVES_PER_HOUR) > 0 ? MOVES_REST_MS
-           : swarm.options[XFLEET_NEEDS]                                              ? LONG_REST_MS
+           : swarm.options[XFLEET_NEEDS] || swarm.options[XFLEET_EXEC_PREPARE]        ? LONG_REST_MS
                                                                                       : REST_MS;
 }
 
@@ -435,9 +435,15 @@ static void on_first_power(void *data, bool lost)
         sim_power_on(data);
 }
 
+static void on_began(const struct sim_host *host, const struct sim_unit *unit)
+{
+    swarm_runs_began(host, unit);
+    swarm_prepare_began(host, unit);
+}
+
 bool sim_swarm_run(uint64_t seed, const uint8_t *mask)
 {
-    static const struct sim_observer observer = {swarm_copies_changed, swarm_runs_began, swarm_runs_succeeded,
+    static const struct sim_observer observer = {swarm_copies_changed, on_began, swarm_runs_succeeded,
                                                  swarm_copies_committed};
     static const char *const roles[] = {"db", "web", "web", NULL, "db"};
     jmp_buf fails;

@@ -8,6 +8,7 @@
  * 24. A command that reports success has made true what it was asked (law-commands.c).
  * 25. A change of leader changes no decision (law-leader.c).
  * 26. A reader of /events gets each event once, in order (law-events.c).
+ * 28. A failed preparation takes no instance down (law-prepare.c).
  * 29. No machine gets a credential for a unit that it is not assigned (credentials.c). */
 #pragma once
 
@@ -168,6 +169,12 @@ void swarm_copies_committed(void);
 void swarm_copies_at_rest(void);
 /* Whether a rollout has run since that generation that restarts the app, or brings another content. */
 bool swarm_was_rolled(const struct app *app, const char *hash, uint64_t generation);
+
+/* ---- law-prepare.c ---- */
+
+void swarm_prepare_began(const struct sim_host *host, const struct sim_unit *unit);
+/* fleetd has stopped the instance's only active copy. */
+void swarm_prepare_stopped(const struct sim_host *host, const struct sim_unit *unit);
 
 /* ---- law-runs.c ---- */
 

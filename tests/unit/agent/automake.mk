@@ -8,7 +8,8 @@ UNIT_TESTS += \
 	tests/unit/agent/test-state-file \
 	tests/unit/agent/test-timer-rules \
 	tests/unit/agent/test-trees \
-	tests/unit/agent/test-unit
+	tests/unit/agent/test-unit \
+	tests/unit/agent/test-written-unit
 
 tests_unit_agent_test_runs_SOURCES = tests/unit/agent/test-runs.c $(STEPS)
 tests_unit_agent_test_runs_LDADD = tests/unit/libsteps.a $(LDADD)

@@ -205,6 +205,15 @@ static void do_share(struct world *w, const struct effect *effect)
     mail_free(mail);
 }
 
+/* The request is a share without units. */
+static void do_prepare(struct world *w, const struct effect *effect)
+{
+    struct effect share = {.kind = EFFECT_SHARE, .share_number = effect->share_number};
+
+    memcpy(share.machine_id, effect->machine_id, sizeof share.machine_id);
+    do_share(w, &share);
+}
+
 static void do_drop(struct world *w, const struct effect *effect)
 {
     struct machine *m = machine_by_id(w, effect->machine_id);
@@ -505,6 +514,7 @@ void carry_out(struct world *w, struct effects *effects)
         case EFFECT_LOG: w->logs++; break;
         case EFFECT_ANSWER: strlist_copy(&w->answer, &effect->names); break;
         case EFFECT_RUNS_NOTED: w->noted += (unsigned)effect->invocation_count; break;
+        case EFFECT_PREPARE: do_prepare(w, effect); break;
         case EFFECT_PROPOSE: break;
         }
     }

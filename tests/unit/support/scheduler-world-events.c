@@ -18,6 +18,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/scheduler/moves/start_result.h"
+#include "fleetd/scheduler/prepare/requests.h"
 
 /* ---- the leader and its registry ---- */
 
@@ -237,6 +238,22 @@ void watches(struct world *w, const char *name, const char *service)
     message.added = (char *[]){(char *)service};
     message.n_added = 1;
     scheduler_watch_services(w->scheduler, m->id, m->session, &message, w->now_ms, &effects);
+    carry_out(w, &effects);
+}
+
+void prepares(struct world *w, const char *name, const char *unit, Fleet__PreparationState state,
+              const char *text)
+{
+    const struct machine *m = machine_of(w, name);
+    const struct prepare_request *request = prepare_request_find(w->scheduler, unit, "");
+    Fleet__PreparationReport report = FLEET__PREPARATION_REPORT__INIT;
+    struct effects effects = {0};
+
+    report.unit = (char *)unit;
+    report.request = request != NULL ? request->number : 0;
+    report.state = state;
+    report.text = (char *)text;
+    scheduler_session_preparation(w->scheduler, m->id, m->session, &report, w->now_ms, &effects);
     carry_out(w, &effects);
 }
 

@@ -165,6 +165,9 @@ void opens_unchecked_session(struct world *w, const char *id, uint64_t session);
 void falls_silent(struct world *w, const char *name);                            /* Its session stays open. */
 void sends_heartbeat(struct world *w, const char *name);                         /* And goes on with that. */
 void watches(struct world *w, const char *name, const char *service);
+/* It reports on the leader's present request to prepare the unit. */
+void prepares(struct world *w, const char *name, const char *unit, Fleet__PreparationState state,
+              const char *text);
 /* It announces its shutdown in its session, or cancels it. */
 void is_shut_down(struct world *w, const char *name, bool begins);
 

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/prepare/old_copy.h"
+
+bool scheduler_has_old_copy(const struct scheduler *scheduler, const struct host *host,
+                            const struct registry_unit *unit)
+{
+    const struct scheduler_report *report;
+    const struct host *target;
+
+    if (host == NULL || unit->requirements->global || unit->target[0] == '\0' ||
+        registry_previous_on(unit, host->id) == NULL)
+        return false;
+    report = host_report(host, unit->name);
+    target = host_find(scheduler->hosts, unit->target);
+    if (report == NULL || report->generation == 0 || host->state == MACHINE_LOST || host->removed ||
+        host->shutdown != SHUTDOWN_NONE || host_is_letting_go(host, unit->name) || target == NULL ||
+        target == host || host_is_assigned(target, unit->name, 0))
+        return false;
+    if (unit->desired == UNIT_STATE_LOADED)
+        return !report->launched && unit->runs.stop <= report->generation && streq(report->result, "done");
+    return unit->desired == UNIT_STATE_LAUNCHED && !unit->requirements->job.run_once && report->launched &&
+           report_is_up(report);
+}
+
+bool scheduler_old_copy_reserves(const struct scheduler *scheduler, const struct registry_copy *copy)
+{
+    return copy->unit->requirements->prepare.needed && !registry_in_handover(copy->unit) &&
+           scheduler_has_old_copy(scheduler, host_find(scheduler->hosts, copy->machine_id), copy->unit);
+}

@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The leader's requests to prepare a revision ahead of its assignment (docs/design/prepare.md). They are not
+ * replicated: a new leader asks again, and the machine continues what it has begun. A unit has at most one
+ * request; a global unit has one for each machine. */
+#pragma once
+
+#include "fleetd/scheduler/state.h"
+
+enum request_state {
+    REQUEST_RUNNING,
+    REQUEST_DONE,
+    REQUEST_FAILED,
+};
+
+struct prepare_request {
+    char *key, *unit;
+    char machine_id[MACHINE_ID_SIZE];
+    char hash[UNIT_HASH_SIZE];
+    uint64_t since;      /* Of a rollout's request: registry_revision.since. Of a move's: 0. */
+    uint64_t session_id; /* In which it was sent. */
+    uint64_t number;     /* The machine's reports repeat it. */
+    enum request_state state;
+    unsigned update_count;
+    char *text;      /* The progress, or the reason of the failure; never NULL. */
+    bool is_avoided; /* The unit avoids the machine because of this failure. */
+    UT_hash_handle hh;
+};
+
+struct prepare_requests {
+    struct prepare_request *items; /* By key. */
+    uint64_t count;
+    struct effects unsent;
+};
+
+/* 'machine_id': of a global unit; otherwise "". NULL: there is none. */
+struct prepare_request *prepare_request_find(const struct scheduler *scheduler, const char *unit,
+                                             const char *machine_id);
+
+/* Whether the request, which may be NULL, is for this revision in the host's present session. */
+bool prepare_request_is_for(const struct prepare_request *request, const struct host *host, const char *hash);
+
+/* Asks the host, unless it was asked already. Any other request of the unit ends. NULL: the host cannot be
+ * asked now. */
+struct prepare_request *prepare_request_make(struct scheduler *scheduler, const struct host *host,
+                                             const struct registry_unit *unit, const char *hash,
+                                             uint64_t since);
+
+/* 'request' may be NULL. */
+void prepare_request_end(struct scheduler *scheduler, struct prepare_request *request);
+
+/* Stores a host's report. Returns whether it has changed a request. */
+bool prepare_request_update(struct scheduler *scheduler, const struct host *host,
+                            const Fleet__PreparationReport *report);
+
+/* "preparing on HOST: ...". The caller owns the text. 'request' may be NULL. */
+char *prepare_request_progress(const struct scheduler *scheduler, const char *machine_id,
+                               const struct prepare_request *request);
+
+/* At the end of a turn, after the shares. */
+void scheduler_send_requests(struct scheduler *scheduler, struct effects *out);
+void scheduler_forget_requests(struct scheduler *scheduler);

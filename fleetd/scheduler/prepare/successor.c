@@ -1,0 +1,166 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/prepare/successor.h"
+
+#include "base/cleanup.h"
+#include "fleetd/scheduler/moves/failure_limit.h"
+#include "fleetd/scheduler/placement/plan.h"
+#include "fleetd/scheduler/prepare/old_copy.h"
+
+#define GROUP_MAX 64u /* Units that move together. Further ones are not waited for. */
+
+struct group {
+    const struct registry_unit *units[GROUP_MAX];
+    size_t count;
+};
+
+static void group_add(const struct scheduler *scheduler, struct group *group, const char *name)
+{
+    const struct registry_unit *unit = name != NULL ? registry_unit(scheduler->registry, name) : NULL;
+
+    for (size_t i = 0; i < group->count; i++)
+        if (group->units[i] == unit)
+            return;
+    if (unit != NULL && !unit->requirements->global && group->count < GROUP_MAX)
+        group->units[group->count++] = unit;
+}
+
+/* The unit, and all that MachineOf= and timers tie to it. */
+static void find_group(const struct scheduler *scheduler, const struct registry_unit *unit, struct group *ret)
+{
+    const struct plan *plan = scheduler_plan(scheduler);
+
+    ret->units[0] = unit;
+    ret->count = 1;
+    for (size_t i = 0; i < ret->count; i++) {
+        const struct registry_unit *member = ret->units[i];
+        const char *name;
+
+        for (size_t j = 0; j < member->requirements->machine_of.count; j++)
+            group_add(scheduler, ret, member->requirements->machine_of.items[j]);
+        group_add(scheduler, ret, member->requirements->timer_starts);
+        for (size_t j = 0; j < GROUP_MAX && (name = plan_follower(plan, member->name, j)) != NULL; j++)
+            group_add(scheduler, ret, name);
+        for (size_t j = 0; j < GROUP_MAX && (name = plan_timer(plan, member->name, j)) != NULL; j++)
+            group_add(scheduler, ret, name);
+    }
+}
+
+const struct prepare_request *scheduler_successor_request(const struct scheduler *scheduler,
+                                                          const struct registry_unit *unit)
+{
+    const struct prepare_request *request = prepare_request_find(scheduler, unit->name, "");
+    const struct host *target = request != NULL ? host_find(scheduler->hosts, unit->target) : NULL;
+
+    return target != NULL && request->since == 0 &&
+                   prepare_request_is_for(request, target, unit->content->hash)
+               ? request
+               : NULL;
+}
+
+const struct registry_unit *scheduler_awaited_successor(const struct scheduler *scheduler,
+                                                        const struct host *host,
+                                                        const struct registry_unit *unit)
+{
+    struct group group;
+
+    if (!scheduler_has_old_copy(scheduler, host, unit) || registry_in_handover(unit))
+        return NULL;
+    find_group(scheduler, unit, &group);
+    for (size_t i = 0; i < group.count; i++) {
+        const struct registry_unit *member = group.units[i];
+        const struct prepare_request *request;
+
+        if (!member->requirements->prepare.needed || !scheduler_has_old_copy(scheduler, host, member))
+            continue;
+        request = scheduler_successor_request(scheduler, member);
+        if (request == NULL || request->state != REQUEST_DONE)
+            return member;
+    }
+    return NULL;
+}
+
+const struct registry_unit *scheduler_awaited_by_old_copy(const struct scheduler *scheduler,
+                                                          const struct registry_unit *unit,
+                                                          const struct host **ret_host)
+{
+    for (const struct registry_copy *copy = registry_first_previous(unit); copy != NULL;
+         copy = registry_next_copy(copy)) {
+        const struct registry_unit *awaited;
+
+        *ret_host = host_find(scheduler->hosts, copy->machine_id);
+        awaited = scheduler_awaited_successor(scheduler, *ret_host, unit);
+        if (awaited != NULL)
+            return awaited;
+    }
+    return NULL;
+}
+
+bool scheduler_successor_has_failed(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct host *host;
+    const struct registry_unit *awaited = scheduler_awaited_by_old_copy(scheduler, unit, &host);
+    const struct prepare_request *request =
+        awaited != NULL ? scheduler_successor_request(scheduler, awaited) : NULL;
+
+    return request != NULL && request->state == REQUEST_FAILED;
+}
+
+/* ---- the requests ---- */
+
+/* A request that is done stays until the assignment, so that the machine keeps what it has prepared. */
+static bool needs_request(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct prepare_request *request = scheduler_successor_request(scheduler, unit);
+
+    if (request != NULL && request->state == REQUEST_DONE && unit->desired != UNIT_STATE_INACTIVE)
+        return !host_is_assigned(host_find(scheduler->hosts, unit->target), unit->name, 0);
+    for (const struct registry_copy *copy = registry_first_previous(unit);
+         copy != NULL && unit->requirements->prepare.needed; copy = registry_next_copy(copy))
+        if (scheduler_has_old_copy(scheduler, host_find(scheduler->hosts, copy->machine_id), unit))
+            return true;
+    return false;
+}
+
+static void mark_group(struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    struct group group;
+
+    find_group(scheduler, unit, &group);
+    for (size_t i = 1; i < group.count; i++)
+        scheduler_mark(scheduler, group.units[i]->name);
+}
+
+static void review_unit(struct scheduler *scheduler, const char *name, struct effects *out)
+{
+    const struct registry_unit *unit = registry_unit(scheduler->registry, name);
+    struct prepare_request *request = prepare_request_find(scheduler, name, "");
+    const bool had_request = request != NULL && request->since == 0;
+
+    if (unit == NULL || !needs_request(scheduler, unit)) {
+        if (had_request)
+            prepare_request_end(scheduler, request);
+        if (had_request && unit != NULL)
+            mark_group(scheduler, unit);
+        if (had_request) { /* Other units may wait for the old copy's reservation. */
+            scheduler_forget_plan(scheduler);
+            scheduler->plan_wanted = true;
+        }
+        return;
+    }
+    request = prepare_request_make(scheduler, host_find(scheduler->hosts, unit->target), unit,
+                                   unit->content->hash, 0);
+    mark_group(scheduler, unit);
+    if (request == NULL || request->state != REQUEST_FAILED || request->is_avoided ||
+        unit->desired != UNIT_STATE_LAUNCHED)
+        return;
+    request->is_avoided = true;
+    scheduler_avoid_unable(scheduler, unit, "could not run", request->text, out);
+}
+
+void scheduler_review_successors(struct scheduler *scheduler, struct effects *out)
+{
+    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
+        review_unit(scheduler, mark->unit, out);
+}

@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/rollouts/prepare_gate.h"
+
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "fleetd/scheduler/prepare/requests.h"
+
+static const struct registry_unit *unit_of(const struct review *r, const struct rollout_instance *instance)
+{
+    return r->unit->requirements->global ? r->unit : registry_unit(r->scheduler->registry, instance->target);
+}
+
+static struct prepare_request *find_request(const struct review *r, const struct rollout_instance *instance)
+{
+    struct prepare_request *request =
+        r->unit->requirements->global ? prepare_request_find(r->scheduler, r->unit->name, instance->target)
+                                      : prepare_request_find(r->scheduler, instance->target, "");
+
+    return request != NULL && request->since != 0 ? request : NULL;
+}
+
+static bool has_same_restrictions(const struct requirements *a, const struct requirements *b)
+{
+    return streq(a->restrictions != NULL ? a->restrictions : "",
+                 b->restrictions != NULL ? b->restrictions : "");
+}
+
+/* The host on which the new revision will replace the instance's working copy; NULL: there is no such copy,
+ * or the new revision may start on another host. That host then prepares it before the old copy stops. */
+static const struct host *find_host(const struct review *r, const struct rollout_instance *instance)
+{
+    const struct registry_unit *unit = unit_of(r, instance);
+    const bool global = unit->requirements->global;
+    const struct host *host = host_find(r->scheduler->hosts, global ? instance->target : unit->target);
+
+    if (!instance->outdated || instance->state != INSTANCE_GOOD || unit->desired == UNIT_STATE_INACTIVE ||
+        host == NULL || host->state != MACHINE_READY || !host_is_assigned(host, unit->name, 0))
+        return NULL;
+    if (global)
+        return host;
+    return !r->view->policy.start_first && !registry_in_handover(unit) &&
+                   has_same_restrictions(unit->requirements, registry_requirements(unit, r->rollout->content))
+               ? host
+               : NULL;
+}
+
+static struct prepare_request *ask(const struct review *r, const struct rollout_instance *instance,
+                                   const struct host *host)
+{
+    return prepare_request_make(r->scheduler, host, unit_of(r, instance), r->rollout->content->hash,
+                                r->rollout->since);
+}
+
+static void set_why(struct review *r, struct rollout_instance *instance, char *why)
+{
+    strlist_take(&r->texts, why);
+    instance->why = why;
+}
+
+bool rollout_await_preparation(struct review *r, struct rollout_step *step)
+{
+    const bool passes_over = r->view->policy.on_failure == UPDATE_ON_FAILURE_CONTINUE && !r->rollout->back;
+    const struct rollout_instance *waiting = NULL;
+    size_t ready = 0;
+
+    if (step->verdict != ROLLOUT_UPDATES || r->view->prepare_ms == 0)
+        return false;
+    for (size_t i = 0; i < step->update_count; i++) {
+        struct rollout_instance *instance = &r->instances[step->update[i]];
+        const struct host *host = find_host(r, instance);
+        const struct prepare_request *request = host != NULL ? ask(r, instance, host) : NULL;
+        const enum request_state state = request != NULL ? request->state : REQUEST_RUNNING;
+
+        if (host == NULL || state == REQUEST_DONE || (state == REQUEST_FAILED && passes_over)) {
+            step->update[ready++] = step->update[i];
+        } else if (state == REQUEST_FAILED) {
+            instance->outdated = false;
+            instance->state = INSTANCE_FAILED;
+            set_why(r, instance,
+                    xasprintf("failed on %s (%s); the old revision keeps running",
+                              scheduler_hostname(r->scheduler, host->id), request->text));
+            return true;
+        } else if (waiting == NULL) {
+            set_why(r, instance, prepare_request_progress(r->scheduler, host->id, request));
+            waiting = instance;
+        }
+    }
+    step->update_count = ready;
+    if (ready == 0 && waiting != NULL) {
+        rollout_step_done(step);
+        *step = (struct rollout_step){.verdict = ROLLOUT_WAITS,
+                                      .reason = xasprintf("%s: %s", waiting->name, waiting->why)};
+    }
+    return false;
+}
+
+static bool has_prepared_instance(const struct review *r)
+{
+    for (size_t i = 0; i < r->count; i++) {
+        const struct prepare_request *request = find_request(r, &r->instances[i]);
+
+        if ((!r->instances[i].outdated && r->instances[i].state == INSTANCE_GOOD) ||
+            (request != NULL && request->since == r->rollout->since && request->state == REQUEST_DONE))
+            return true;
+    }
+    return false;
+}
+
+/* A paused rollout keeps what is prepared, but repeats nothing. */
+static bool is_needed(const struct review *r, const struct rollout_instance *instance,
+                      const struct prepare_request *request)
+{
+    const struct host *host = find_host(r, instance);
+
+    return host != NULL && prepare_request_is_for(request, host, r->rollout->content->hash) &&
+           (r->rollout->state == ROLLOUT_RUNNING ||
+            (r->rollout->state == ROLLOUT_PAUSED && request->state != REQUEST_FAILED));
+}
+
+void rollout_review_requests(const struct review *r)
+{
+    const bool asks_all =
+        r->view->prepare_ms != 0 && r->rollout->state == ROLLOUT_RUNNING && has_prepared_instance(r);
+
+    for (size_t i = 0; i < r->count && (asks_all || r->scheduler->requests->items != NULL); i++) {
+        const struct rollout_instance *instance = &r->instances[i];
+        const struct host *host = asks_all ? find_host(r, instance) : NULL;
+        struct prepare_request *request = find_request(r, instance);
+
+        if (host != NULL)
+            ask(r, instance, host);
+        else if (request != NULL && !is_needed(r, instance, request))
+            prepare_request_end(r->scheduler, request);
+    }
+}

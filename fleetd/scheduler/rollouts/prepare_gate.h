@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A rollout updates a running instance only after its machine has prepared the new revision
+ * (docs/design/prepare.md). So an instance whose preparation fails keeps its old revision in the registry,
+ * too. When the first instance is prepared, the machines of all others are asked. */
+#pragma once
+
+#include "fleetd/scheduler/rollouts/instances.h"
+
+/* Takes the instances that are not prepared out of the step. If a preparation has failed, and the rollout
+ * does not pass over failures, returns true: that instance now counts as failed, and the step must be decided
+ * again. */
+bool rollout_await_preparation(struct review *r, struct rollout_step *step);
+
+/* Asks the remaining machines when it is time, and ends the requests that the rollout no longer needs. */
+void rollout_review_requests(const struct review *r);

@@ -1,0 +1,221 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Rollouts and moves stop a copy only after a machine has prepared its replacement. */
+#include <config.h>
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "tests/unit/support/rollout-world.h"
+
+#define UNIT     "s.service"
+#define PREPARES "[X-Fleet]\nExecPrepare=/bin/pull\n"
+#define ALONE    "[X-Fleet]\nConflicts=s.service\n" /* It moves without a handover. */
+#define DONE     FLEET__PREPARATION_STATE__PREPARATION_DONE
+#define FAILED   FLEET__PREPARATION_STATE__PREPARATION_FAILED
+#define RUNNING  FLEET__PREPARATION_STATE__PREPARATION_RUNNING
+
+static bool is_asked(struct world *w, const char *machine, const char *unit)
+{
+    return scheduler_prepared_hash(w->scheduler, machine_of(w, machine)->id, unit) != NULL;
+}
+
+static void assert_has(const char *text, const char *part)
+{
+    if (strstr(text, part) == NULL)
+        fail_msg("'%s' lacks '%s'", text, part);
+}
+
+static void the_other_machines_prepare_after_the_first(void **state)
+{
+    struct world w;
+
+    world_init(&w);
+    three_replicas(&w, FIRST);
+    user_applies(&w, WEB, SECOND PREPARES);
+    assert_true(is_asked(&w, "a", "web@1.service"));
+    prepares(&w, "a", "web@1.service", RUNNING, "pulling x");
+    assert_has(reason_of(&w, "web@1.service"), "preparing: pulling x");
+    assert_false(is_asked(&w, "b", "web@2.service"));
+    assert_int_equal(count_updated(&w), 0);
+
+    prepares(&w, "a", "web@1.service", DONE, "");
+    advance(&w, 300);
+    assert_int_equal(count_updated(&w), 1);
+    assert_true(is_asked(&w, "b", "web@2.service") && is_asked(&w, "c", "web@3.service"));
+    all_report(&w, "active");
+    advance(&w, 6000);
+    assert_int_equal(count_updated(&w), 1);
+    prepares(&w, "b", "web@2.service", DONE, "");
+    assert_int_equal(count_updated(&w), 2);
+    world_done(&w);
+}
+
+static void a_failure_pauses_and_resume_asks_again(void **state)
+{
+    struct world w;
+
+    world_init(&w);
+    three_replicas(&w, FIRST);
+    user_applies(&w, WEB, SECOND PREPARES);
+    prepares(&w, "a", "web@1.service", FAILED, "no such tag");
+    assert_int_equal(newest(&w)->state, ROLLOUT_PAUSED);
+    assert_has(newest(&w)->reason, "no such tag");
+    assert_int_equal(count_updated(&w), 0);
+    assert_false(is_asked(&w, "a", "web@1.service"));
+
+    user_changes_rollout(&w, WEB, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME);
+    prepares(&w, "a", "web@1.service", DONE, "");
+    assert_int_equal(count_updated(&w), 1);
+    world_done(&w);
+}
+
+static void a_failure_rolls_back_without_a_restart(void **state)
+{
+    struct world w;
+    uint64_t generation;
+
+    world_init(&w);
+    three_replicas(&w, FIRST);
+    generation = registry_unit(w.registry, "web@1.service")->generation;
+    user_applies(&w, WEB, SECOND PREPARES "UpdateOnFailure=rollback\n");
+    prepares(&w, "a", "web@1.service", FAILED, "no such tag");
+    advance(&w, 1000);
+    assert_true(newest(&w)->back);
+    assert_int_equal(newest(&w)->state, ROLLOUT_DONE);
+    assert_int_equal(registry_unit(w.registry, "web@1.service")->generation, generation);
+    assert_false(is_asked(&w, "a", "web@1.service"));
+    world_done(&w);
+}
+
+static void the_progress_deadline_allows_for_the_preparation(void **state)
+{
+    struct world w;
+
+    world_init(&w);
+    three_replicas(&w, FIRST);
+    user_applies(&w, WEB, SECOND PREPARES "PrepareTimeoutSec=30min\n");
+    advance(&w, UINT64_C(31) * 60 * 1000);
+    assert_int_equal(newest(&w)->state, ROLLOUT_RUNNING);
+    advance(&w, UINT64_C(11) * 60 * 1000);
+    assert_int_equal(newest(&w)->state, ROLLOUT_PAUSED);
+    world_done(&w);
+}
+
+static void a_new_leader_asks_again(void **state)
+{
+    struct world w;
+
+    world_init(&w);
+    three_replicas(&w, FIRST);
+    user_applies(&w, WEB, SECOND PREPARES);
+    leads(&w);
+    opens_session(&w, "a");
+    opens_session(&w, "b");
+    opens_session(&w, "c");
+    assert_int_equal(count_updated(&w), 0);
+    prepares(&w, "a", "web@1.service", DONE, "");
+    assert_int_equal(count_updated(&w), 1);
+    world_done(&w);
+}
+
+static void only_the_asked_machine_is_believed(void **state)
+{
+    struct world w;
+
+    world_init(&w);
+    three_replicas(&w, FIRST);
+    user_applies(&w, WEB, SECOND PREPARES);
+    prepares(&w, "b", "web@1.service", FAILED, "a lie");
+    assert_int_equal(newest(&w)->state, ROLLOUT_RUNNING);
+    world_done(&w);
+}
+
+/* The unit runs on "a", which is drained, and is placed on "b". */
+static void begin_move(struct world *w)
+{
+    world_init(w);
+    three_machines(w);
+    raise_level(w);
+    user_submits(w, UNIT, PLAIN ALONE PREPARES, LAUNCHED);
+    reports(w, "a", UNIT, "active");
+    becomes(w, "a", DRAINING);
+    assert_string_equal(placed_on(w, UNIT), "b");
+    assert_true(is_assigned(w, "a", UNIT) && !is_assigned(w, "b", UNIT));
+}
+
+static void a_move_stops_the_old_copy_after_the_preparation(void **state)
+{
+    struct world w;
+
+    begin_move(&w);
+    leads(&w);
+    opens_session(&w, "a");
+    assert_true(is_assigned(&w, "a", UNIT));
+    opens_session(&w, "b");
+    opens_session(&w, "c");
+    prepares(&w, "b", UNIT, RUNNING, "pulling x");
+    assert_has(reason_of(&w, UNIT), "preparing: pulling x");
+    prepares(&w, "b", UNIT, DONE, "");
+    assert_false(is_assigned(&w, "a", UNIT));
+    assert_true(is_asked(&w, "b", UNIT));
+    lets_go(&w, "a", UNIT);
+    assert_true(is_assigned(&w, "b", UNIT));
+    world_done(&w);
+}
+
+static void a_move_tries_each_machine_and_keeps_the_old_copy(void **state)
+{
+    struct world w;
+
+    begin_move(&w);
+    prepares(&w, "b", UNIT, FAILED, "the disk is full");
+    advance(&w, 100);
+    assert_string_equal(placed_on(&w, UNIT), "c");
+    assert_false(is_asked(&w, "b", UNIT));
+    prepares(&w, "c", UNIT, FAILED, "no such tag");
+    assert_string_equal(outcome_of(&w, UNIT), "failed");
+    assert_has(reason_of(&w, UNIT), "no such tag); the old copy still runs on");
+    assert_true(is_assigned(&w, "a", UNIT));
+
+    user_loads(&w, UNIT); /* A stop does not wait. */
+    assert_false(is_assigned(&w, "a", UNIT));
+    world_done(&w);
+}
+
+static void units_that_move_together_wait_for_each_other(void **state)
+{
+    struct world w;
+
+    world_init(&w);
+    three_machines(&w);
+    raise_level(&w);
+    user_submits(&w, UNIT, PLAIN ALONE, LAUNCHED);
+    user_submits(&w, "t.service", PLAIN PREPARES "MachineOf=s.service\nConflicts=t.service\n", LAUNCHED);
+    all_report(&w, "active");
+    becomes(&w, "a", DRAINING);
+    assert_true(is_assigned(&w, "a", UNIT) && is_assigned(&w, "a", "t.service"));
+    prepares(&w, "b", "t.service", DONE, "");
+    assert_true(!is_assigned(&w, "a", UNIT) && !is_assigned(&w, "a", "t.service"));
+    world_done(&w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_other_machines_prepare_after_the_first),
+        cmocka_unit_test(a_failure_pauses_and_resume_asks_again),
+        cmocka_unit_test(a_failure_rolls_back_without_a_restart),
+        cmocka_unit_test(the_progress_deadline_allows_for_the_preparation),
+        cmocka_unit_test(a_new_leader_asks_again),
+        cmocka_unit_test(only_the_asked_machine_is_believed),
+        cmocka_unit_test(a_move_stops_the_old_copy_after_the_preparation),
+        cmocka_unit_test(a_move_tries_each_machine_and_keeps_the_old_copy),
+        cmocka_unit_test(units_that_move_together_wait_for_each_other),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
