@@ -37,7 +37,7 @@ static struct port *find_port(const struct planner *p, const struct announced_po
 
 static void add_uses(struct planner *p, const struct requirements *r, uint32_t unit, uint32_t machine)
 {
-    for (size_t i = 0; i < r->service.port_count; i++) {
+    for (size_t i = 0; i < service_taken_count(&r->service); i++) {
         struct port *port = find_port(p, &r->service.ports[i]);
 
         if (port == NULL) {
@@ -132,7 +132,7 @@ void ports_find_rivals(struct planner *p, uint32_t unit,
 {
     const struct service_rules *service = &p->cluster.units[unit].facts->requirements->service;
 
-    for (size_t i = 0; i < service->port_count; i++) {
+    for (size_t i = 0; i < service_taken_count(service); i++) {
         const struct port *port = find_port(p, &service->ports[i]);
 
         for (size_t j = 0; port != NULL && j < port->count; j++)
@@ -146,7 +146,7 @@ bool ports_explain(const struct planner *p, uint32_t unit, uint32_t machine,
 {
     const struct service_rules *service = &p->cluster.units[unit].facts->requirements->service;
 
-    for (size_t i = 0; i < service->port_count; i++) {
+    for (size_t i = 0; i < service_taken_count(service); i++) {
         const struct announced_port *announced = &service->ports[i];
         const struct port *port =
             except == NULL || !service_announces(except, announced) ? find_port(p, announced) : NULL;

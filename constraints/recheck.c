@@ -23,7 +23,7 @@ struct plan_recheck plan_recheck_for(const struct requirements *before, const st
 
         recheck.rules = row->is_stricter != NULL && row->is_stricter(before, after);
     }
-    for (size_t i = 0; i < after->service.port_count; i++)
+    for (size_t i = 0; i < service_taken_count(&after->service); i++)
         if (!service_announces(&before->service, &after->service.ports[i]))
             recheck.old_ports = &before->service;
     return recheck;

@@ -255,6 +255,11 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/jobs/timers.c fleetd/agent/jobs/timers.h \
 	fleetd/agent/lease/lease.c fleetd/agent/lease/lease.h \
 	fleetd/agent/lease/page.c fleetd/agent/lease/page.h \
+	fleetd/agent/ports/port_map.c fleetd/agent/ports/port_map.h \
+	fleetd/agent/ports/port_pool.c fleetd/agent/ports/port_pool.h \
+	fleetd/agent/ports/port_probe.c fleetd/agent/ports/port_probe.h \
+	fleetd/agent/ports/ports.c fleetd/agent/ports/ports.h \
+	fleetd/agent/ports/surge.c fleetd/agent/ports/surge.h \
 	fleetd/agent/prepare/attempt.c fleetd/agent/prepare/attempt.h \
 	fleetd/agent/prepare/command.c fleetd/agent/prepare/command.h \
 	fleetd/agent/prepare/files.c fleetd/agent/prepare/files.h \

@@ -67,6 +67,7 @@ tests_sim_test_sim_SOURCES = \
 	tests/sim/sim-message.c \
 	tests/sim/sim-names.c \
 	tests/sim/sim-net.c \
+	tests/sim/sim-ports.c \
 	tests/sim/sim-prober.c \
 	tests/sim/sim-rollouts.c tests/sim/sim-jobs.c \
 	tests/sim/sim-runs.c \

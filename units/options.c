@@ -263,6 +263,8 @@ static const struct xfleet_row rows[XFLEET_OPTION_COUNT] = {
         {"ExecPrepare", NULL, XFLEET_LINE, prepare_parse_command, .era = REQUIREMENTS_APPLICATIONS, .is_list = true},
     [XFLEET_PREPARE_TIMEOUT] =
         {"PrepareTimeoutSec", NULL, XFLEET_LINE, prepare_parse_timeout, .era = REQUIREMENTS_APPLICATIONS},
+    [XFLEET_DYNAMIC_PORT] =
+        {"DynamicPort", NULL, XFLEET_LINE, service_parse_dynamic, .era = REQUIREMENTS_APPLICATIONS, .restricts = true},
 };
 /* clang-format on */
 

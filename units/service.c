@@ -95,6 +95,43 @@ const char *service_parse_announce(struct requirements *r, const char *value)
     return NULL;
 }
 
+/* ---- DynamicPort= ---- */
+
+const char *service_parse_dynamic(struct requirements *r, const char *value)
+{
+    r->service.dynamic = xfleet_is_true(value);
+    r->prepare.needed = r->prepare.needed || r->service.dynamic;
+    return r->service.dynamic || xfleet_is_false(value) ? NULL : "expected yes or no";
+}
+
+bool service_variables_differ(const struct service_rules *a, const struct service_rules *b)
+{
+    if (!a->dynamic || !b->dynamic || a->port_count != b->port_count)
+        return a->dynamic || b->dynamic;
+    for (size_t i = 0; i < a->port_count; i++)
+        if (a->ports[i].port != b->ports[i].port || !streq(a->ports[i].name, b->ports[i].name))
+            return true;
+    return false;
+}
+
+static int check_dynamic(const struct service_rules *service, const char *unit, struct err *err)
+{
+    if (!str_has_suffix(unit, ".service"))
+        return err_set(err, -EINVAL, "DynamicPort=yes is only for services: %s cannot read $PORT", unit);
+    if (!service->announces)
+        return err_set(err, -EINVAL,
+                       "DynamicPort=yes needs the port that clients use, as in Announce=http:8080");
+    for (size_t i = 0; i < service->port_count; i++)
+        for (size_t j = 0; j < i; j++)
+            if (service->ports[i].name[0] != '\0' && streq(service->ports[i].name, service->ports[j].name) &&
+                service->ports[i].port != service->ports[j].port)
+                return err_set(err, -EINVAL,
+                               "DynamicPort=yes: the ports %u and %u are both named %s, and would share a "
+                               "variable; rename one",
+                               service->ports[j].port, service->ports[i].port, service->ports[i].name);
+    return 0;
+}
+
 /* ---- Needs= ---- */
 
 bool service_name_is_valid(const char *name)
@@ -112,7 +149,7 @@ bool service_name_is_valid(const char *name)
 
 bool service_announces(const struct service_rules *rules, const struct announced_port *port)
 {
-    for (size_t i = 0; i < rules->port_count; i++)
+    for (size_t i = 0; i < service_taken_count(rules); i++)
         if (rules->ports[i].port == port->port && rules->ports[i].udp == port->udp)
             return true;
     return false;
@@ -120,7 +157,7 @@ bool service_announces(const struct service_rules *rules, const struct announced
 
 bool service_shares_port(const struct service_rules *rules, const struct service_rules *other)
 {
-    for (size_t i = 0; i < other->port_count; i++)
+    for (size_t i = 0; i < service_taken_count(other); i++)
         if (service_announces(rules, &other->ports[i]))
             return true;
     return false;
@@ -234,5 +271,5 @@ int service_check_unit(const struct service_rules *service, const char *unit, st
             return err_set(err, -EINVAL,
                            "Needs=%s: the unit announces this service itself, by the name of port %u",
                            service->ports[i].name, service->ports[i].port);
-    return 0;
+    return service->dynamic ? check_dynamic(service, unit, err) : 0;
 }

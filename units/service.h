@@ -18,6 +18,7 @@
 #define ANNOUNCED_PORTS_MAX 32 /* Announce= */
 #define NEEDED_SERVICES_MAX 64 /* Needs= */
 #define SERVICE_NAME_MAX    63 /* Bytes: a label of a DNS name. */
+#define DYNAMIC_PORT_MIN    1024
 #define PORT_NAME_MAX       15 /* RFC 6335, section 5.1. */
 
 struct announced_port {
@@ -28,6 +29,7 @@ struct announced_port {
 
 struct service_rules {
     bool announces; /* There is an Announce=, though perhaps not a valid one. */
+    bool dynamic;   /* DynamicPort=yes: each copy serves the announced ports on free ports of its host. */
     struct announced_port *ports;
     size_t port_count, port_capacity;
     struct strlist needs; /* The services in Needs=. */
@@ -37,8 +39,18 @@ struct service_rules {
 /* Parsers for the table in options.h. */
 const char *service_parse_announce(struct requirements *r, const char *value);
 const char *service_parse_need(struct requirements *r, const char *value);
+const char *service_parse_dynamic(struct requirements *r, const char *value);
 
-/* Whether the rules have this number and protocol, or one of the other rules' ports, under any name. */
+/* How many of 'ports' a copy takes on its host: all or none. */
+static inline size_t service_taken_count(const struct service_rules *rules)
+{
+    return rules->dynamic ? 0 : rules->port_count;
+}
+
+/* Whether a process gets other $PORT variables by one of the rules than by the other. */
+bool service_variables_differ(const struct service_rules *a, const struct service_rules *b);
+
+/* Whether the rules take this number and protocol, or one of the other rules' ports, under any name. */
 bool service_announces(const struct service_rules *rules, const struct announced_port *port);
 bool service_shares_port(const struct service_rules *rules, const struct service_rules *other);
 

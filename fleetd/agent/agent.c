@@ -265,6 +265,14 @@ int agent_prepare(struct agent *agent, const struct agent_unit *wanted, struct e
     return r;
 }
 
+void agent_set_ports(struct agent *agent, unsigned first, unsigned last)
+{
+    if (agent->first_port != first || agent->last_port != last)
+        port_pool_done(&agent->port_pool);
+    agent->first_port = first;
+    agent->last_port = last;
+}
+
 void agent_cancel_preparation(struct agent *agent, const char *name)
 {
     prepare_end_ahead(agent, name);
@@ -456,6 +464,7 @@ static void agent_free(struct agent *agent)
     agent_records_done(&agent->records);
     agent_runs_done(agent);
     agent_lease_done(agent);
+    port_pool_done(&agent->port_pool);
     free(agent->dropin_directory);
     if (agent->directory_fd >= 0)
         close(agent->directory_fd);

@@ -15,6 +15,7 @@
 #include "fleetd/agent/jobs/run_note.h"
 #include "protocol/fleet.pb-c.h"
 #include "units/file.h"
+#include "units/service.h"
 #include "units/state.h"
 
 struct agent;
@@ -50,6 +51,14 @@ struct agent_unit {
     const Fleet__ShareUnit *share; /* For the steps of the prepare phase; may be NULL. */
 };
 
+/* The ports of this host on which a copy of a unit with DynamicPort=yes serves its announced ones. */
+struct agent_ports {
+    struct agent_port {
+        unsigned announced, port;
+    } items[ANNOUNCED_PORTS_MAX];
+    size_t count;
+};
+
 /* The state of one unit on this host. Valid during the callback. */
 struct agent_report {
     const char *name;
@@ -81,6 +90,10 @@ struct agent_report {
     const char
         *present_run; /* Of a service that has runs: the InvocationID of the one that goes on, or "". */
     uint64_t present_run_planned_ms, present_run_begin_ms;
+    const struct agent_ports *ports; /* May be NULL. */
+    /* The revision and the ports of the surge copy, if that serves the unit's clients; otherwise NULL. */
+    const char *surge_hash;
+    const struct agent_ports *surge_ports;
     /* Of a timer, in milliseconds since 1970; 0: none. */
     struct agent_timer timer; /* Its last run here. */
     uint64_t timer_next_ms;   /* When it elapses next. */
@@ -134,6 +147,9 @@ void agent_set_trees(struct agent *agent, struct trees *trees);
  * text does not match its hash; -E2BIG, a text is too long. */
 int agent_want(struct agent *agent, const struct agent_unit *wanted, size_t wanted_count,
                const char *const *removed, size_t removed_count, bool complete, struct err *err);
+
+/* The range of new dynamic ports. Call it before the first agent_want(). */
+void agent_set_ports(struct agent *agent, unsigned first, unsigned last);
 
 /* Prepares a revision ahead of its assignment (docs/design/prepare.md). Its 'generation' is the number of the
  * request, which replaces an earlier one for the unit. Fails like agent_want(). */

@@ -20,6 +20,8 @@
 #include "fleetd/agent/jobs/timer_update.h"
 #include "fleetd/agent/jobs/timers.h"
 #include "fleetd/agent/local_unit.h"
+#include "fleetd/agent/ports/port_map.h"
+#include "fleetd/agent/ports/surge.h"
 #include "fleetd/agent/prepare/step.h"
 #include "fleetd/agent/prepare/tokens.h"
 #include "fleetd/agent/systemd/call.h"
@@ -228,6 +230,7 @@ void agent_report_unit(const struct agent *agent, const struct local_unit *unit,
     /* The leader lets a unit run where it is reported as running. So a unit that may run only once is
      * reported as running only if systemd has confirmed it. */
     bool doubtful = !unit->known && agent_lease_applies(unit);
+    const struct agent_ports ports = port_map_of_file(unit->file_text, unit->file_text_size);
     struct agent_report report = {
         .name = unit->name,
         .load_state = unit->load_state,
@@ -238,6 +241,7 @@ void agent_report_unit(const struct agent *agent, const struct local_unit *unit,
         .result = unit->record.result,
         .error = unit->error != NULL ? unit->error : "",
         .preparing = "",
+        .ports = unit->file_hash[0] != '\0' ? &ports : NULL,
         .deferred = unit->update.waits && unit->watch != NULL ? unit->generation : 0,
         .launched = unit->record.launched,
         .asked = unit->record.asked,
@@ -261,6 +265,7 @@ void agent_report_unit(const struct agent *agent, const struct local_unit *unit,
     report.absent_credentials = absent = grant_absent_names(&granted);
     agent_runs_fill_report(agent, &report);
     systemd_runs_fill_report(agent, unit, &report);
+    surge_fill_report(unit, &report);
     prepare_fill_report(unit, &report);
     each(&report, data);
 }
@@ -419,7 +424,7 @@ static void records_flush(struct agent *agent)
 static bool is_gone(const struct local_unit *unit)
 {
     return unit->desired == AGENT_DESIRED_ABSENT && unit->file_hash[0] == '\0' && !unit->file_missing &&
-           !unit->busy && unit->retry_at_ms == 0 && unit->pending == NULL;
+           !unit->busy && unit->retry_at_ms == 0 && unit->pending == NULL && unit->surge == NULL;
 }
 
 static void reports_flush(struct agent *agent)

@@ -26,6 +26,7 @@
 #include "fleetd/agent/jobs/timer_rules.h"
 #include "fleetd/agent/lease/lease.h"
 #include "fleetd/agent/plan.h"
+#include "fleetd/agent/ports/port_pool.h"
 #include "fleetd/agent/prepare/helper.h"
 #include "fleetd/agent/state_file.h"
 #include "fleetd/agent/systemd/bus.h"
@@ -63,6 +64,7 @@ struct unit_update {
 };
 
 struct preparation;
+struct surge;
 
 /* The prepare phase (prepare/phase.h). */
 struct agent_prepare {
@@ -96,6 +98,7 @@ struct local_unit {
 
     /* The prepare phase. */
     struct preparation *pending;   /* The assignment that waits to become the desired state; NULL: none. */
+    struct surge *surge;           /* Its surge copy (ports/surge.h); NULL: none. */
     struct strlist retired_tokens; /* Of earlier files, whose processes may still run (prepare/tokens.h). */
     bool has_unknown_tokens;       /* An earlier fleetd may have replaced the file of a running process. */
 
@@ -211,6 +214,9 @@ struct agent {
     struct agent_runs runs;
     struct agent_prepare prepare;
     struct agent_helpers helpers;
+    unsigned first_port, last_port; /* dynamic_ports */
+    struct port_pool port_pool;
+    struct surge *surges;
     struct run_question *run_questions; /* systemd is asked how these runs have failed. */
     struct local_unit *units;           /* uthash by name. */
     struct local_unit *dirty, *unreported, *preparing;

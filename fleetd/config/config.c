@@ -19,6 +19,8 @@
 #include "raftstore/registry/feature_level.h"
 #include "raftstore/registry/settings.h"
 #include "units/reservation.h"
+#include "units/service.h"
+#include "units/text.h"
 
 /* ---- values ---- */
 
@@ -266,6 +268,21 @@ static int set_reserved_memory(struct config *config, void *slot, const char *te
     if (*text != '\0')
         return parse_size(text, &config->reserved_memory, err);
     config->reserved_memory = CONFIG_MEASURED;
+    return 0;
+}
+
+static int set_dynamic_ports(struct config *config, void *slot, const char *text, struct err *err)
+{
+    const char *dash = strchr(text, '-');
+    unsigned first = 0, last = 0;
+
+    if (dash == NULL || !text_number(text, dash, UINT16_MAX, &first) ||
+        !text_number(dash + 1, dash + strlen(dash), UINT16_MAX, &last) || first < DYNAMIC_PORT_MIN ||
+        last < first)
+        return err_set(err, -EINVAL, "\"%s\" is not a range of ports from %d to %d, such as 20000-29999",
+                       text, DYNAMIC_PORT_MIN, UINT16_MAX);
+    config->first_dynamic_port = first;
+    config->last_dynamic_port = last;
     return 0;
 }
 
@@ -538,6 +555,11 @@ static char *get_reserved_memory(const struct config *config, const void *slot)
     return config->reserved_memory != CONFIG_MEASURED ? size_text(config->reserved_memory) : xstrdup("");
 }
 
+static char *get_dynamic_ports(const struct config *config, const void *slot)
+{
+    return xasprintf("%u-%u", config->first_dynamic_port, config->last_dynamic_port);
+}
+
 static char *get_cpus(const struct config *config, const void *slot)
 {
     return config->cpus > 0 ? xasprintf("%g", config->cpus / 100.0) : xstrdup("");
@@ -615,6 +637,7 @@ static const struct key {
     {{"memory", "", .live = true}, set_memory, get_memory, 0},
     {{"reserved_memory", "", .live = true}, set_reserved_memory, get_reserved_memory, 0},
     {{"cpus", "", .live = true}, set_cpus, get_cpus, 0},
+    {{"dynamic_ports", "20000-29999", .live = true}, set_dynamic_ports, get_dynamic_ports, 0},
     {{"units_directory", "/run/fleet/units", .live = false},
      set_directory,
      get_string,

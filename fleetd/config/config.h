@@ -45,6 +45,7 @@ struct config {
     uint64_t memory;          /* For all programs of this host, in bytes; 0: what it has. */
     uint64_t reserved_memory; /* For everything that fleet does not place, in bytes; CONFIG_MEASURED. */
     unsigned cpus;            /* In percent of one CPU; 0: what the host has. */
+    unsigned first_dynamic_port, last_dynamic_port;
     char *units_directory;
     bool systemd_user; /* Use the user's systemd instead of the system's. */
     uint64_t agent_ttl_ms;

@@ -13,6 +13,7 @@ enum standing {
 
 struct checked_report {
     const Fleet__UnitReport *message;
+    Fleet__UnitReport without_ports; /* 'message' points here if its ports were rejected. */
     enum standing standing;
     bool timer_counts;
     bool run_counts[]; /* For each of its ended runs. */

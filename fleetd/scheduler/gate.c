@@ -123,12 +123,38 @@ static bool timer_counts(const struct scheduler *scheduler, struct host *host,
     return false;
 }
 
+/* ---- dynamic ports ---- */
+
+/* A machine must not send the clients of a service to a privileged port, such as that of its sshd. */
+static bool ports_are_valid(Fleet__DynamicPort *const *ports, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (ports[i]->port < DYNAMIC_PORT_MIN || ports[i]->port > UINT16_MAX)
+            return false;
+    return count <= ANNOUNCED_PORTS_MAX;
+}
+
+static void check_ports(struct host *host, struct checked_report *report)
+{
+    const Fleet__UnitReport *message = report->message;
+
+    if (ports_are_valid(message->ports, message->n_ports) &&
+        (message->surge == NULL || ports_are_valid(message->surge->ports, message->surge->n_ports)))
+        return;
+    note_rejection(host, xasprintf("%.256s has invalid dynamic ports, and gets no clients", message->name));
+    report->without_ports = *message;
+    report->without_ports.n_ports = 0;
+    report->without_ports.surge = NULL;
+    report->message = &report->without_ports;
+}
+
 static struct checked_report *check(const struct scheduler *scheduler, struct host *host,
                                     const Fleet__UnitReport *message, enum standing standing)
 {
     const struct registry_unit *unit = registry_unit(scheduler->registry, message->name);
     struct checked_report *report = checked_report_new(message, standing);
 
+    check_ports(host, report);
     if (unit == NULL)
         return report;
     for (size_t i = 0; i < message->n_ended_runs; i++)

@@ -285,10 +285,11 @@ void host_assign(struct host *host, const char *unit, const struct requirements 
     for (size_t i = 0; i < conflicts->count; i++)
         strlist_add(&assignment->conflicts, conflicts->items[i]);
     free(assignment->ports);
-    assignment->port_count = service->port_count;
-    assignment->ports =
-        service->port_count > 0 ? xcalloc(service->port_count, sizeof *assignment->ports) : NULL;
-    for (size_t i = 0; i < service->port_count; i++)
+    assignment->port_count = service_taken_count(service);
+    assignment->ports = service_taken_count(service) > 0
+                            ? xcalloc(service_taken_count(service), sizeof *assignment->ports)
+                            : NULL;
+    for (size_t i = 0; i < service_taken_count(service); i++)
         assignment->ports[i] =
             (struct announced_port){.port = service->ports[i].port, .udp = service->ports[i].udp};
     assignment->reservation = requirements->reservation;
@@ -334,7 +335,7 @@ const char *host_leaving_conflict(const struct host *host, const char *name, con
 
 const char *host_leaving_port(const struct host *host, const char *name, const struct service_rules *service)
 {
-    if (host->leaving_count == 0 || service->port_count == 0)
+    if (host->leaving_count == 0 || service_taken_count(service) == 0)
         return NULL;
     for (const struct assignment *assignment = host->assignments; assignment != NULL;
          assignment = assignment->hh.next)

@@ -87,6 +87,9 @@ void report_done(struct scheduler_report *report)
     free(report->error);
     free(report->skipped);
     free(report->preparing);
+    free(report->ports.items);
+    free(report->surge_hash);
+    free(report->surge_ports.items);
     free(report->last_exit);
     free(report->absent_credentials);
 }
@@ -127,6 +130,39 @@ static bool run_equals(const struct scheduler_run *a, const struct scheduler_run
            a->planned_wall_ms == b->planned_wall_ms && a->begin_wall_ms == b->begin_wall_ms;
 }
 
+unsigned reported_port(const struct reported_ports *ports, unsigned announced)
+{
+    for (size_t i = 0; i < ports->count; i++)
+        if (ports->items[i].announced == announced)
+            return ports->items[i].port;
+    return 0;
+}
+
+static struct reported_ports ports_keep(Fleet__DynamicPort *const *messages, size_t count)
+{
+    struct reported_ports ports = {count > 0 ? xcalloc(count, sizeof *ports.items) : NULL, count};
+
+    for (size_t i = 0; i < count; i++)
+        ports.items[i] = (struct reported_port){messages[i]->announced, messages[i]->port};
+    return ports;
+}
+
+static bool ports_equal(const struct reported_ports *ports, Fleet__DynamicPort *const *messages, size_t count)
+{
+    for (size_t i = 0; i < count && count == ports->count; i++)
+        if (ports->items[i].announced != messages[i]->announced || ports->items[i].port != messages[i]->port)
+            return false;
+    return count == ports->count;
+}
+
+static bool surge_equals(const struct scheduler_report *report, const Fleet__SurgeReport *message)
+{
+    if (report->surge_hash == NULL || message == NULL)
+        return report->surge_hash == NULL && message == NULL;
+    return text_equals(report->surge_hash, message->hash, REPORT_WORD_MAX) &&
+           ports_equal(&report->surge_ports, message->ports, message->n_ports);
+}
+
 bool report_equals(const struct scheduler_report *report, const Fleet__UnitReport *message)
 {
     const struct scheduler_run run = run_of(message);
@@ -142,7 +178,9 @@ bool report_equals(const struct scheduler_report *report, const Fleet__UnitRepor
            text_equals(report->preparing, message->preparing, REPORT_ERROR_MAX) &&
            report->credentials_since == message->credentials_since &&
            text_equals(report->absent_credentials, message->absent_credentials, REPORT_ERROR_MAX) &&
-           report->deferred == message->deferred && report->launched == message->launched &&
+           report->deferred == message->deferred &&
+           ports_equal(&report->ports, message->ports, message->n_ports) &&
+           surge_equals(report, message->surge) && report->launched == message->launched &&
            report->run == message->run && report->restarts == message->restarts &&
            run_equals(&report->present_run, &run) && timer_equals(report, message->timer);
 }
@@ -175,7 +213,12 @@ void report_set(struct scheduler_report *report, const Fleet__UnitReport *messag
         .credentials_since = message->credentials_since,
         .absent_credentials = text_keep(message->absent_credentials, REPORT_ERROR_MAX),
         .present_run = run_of(message),
+        .ports = ports_keep(message->ports, message->n_ports),
     };
+    if (message->surge != NULL) {
+        report->surge_hash = text_keep(message->surge->hash, REPORT_WORD_MAX);
+        report->surge_ports = ports_keep(message->surge->ports, message->surge->n_ports);
+    }
     if (message->timer == NULL)
         return;
     report->timer =

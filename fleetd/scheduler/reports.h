@@ -19,6 +19,17 @@ struct scheduler_run {
     uint64_t planned_wall_ms, begin_wall_ms;
 };
 
+/* The ports of its machine that a copy with DynamicPort=yes has. */
+struct reported_ports {
+    struct reported_port {
+        unsigned announced, port;
+    } * items;
+    size_t count;
+};
+
+/* The machine's port for an announced one; 0: it is not known. */
+unsigned reported_port(const struct reported_ports *ports, unsigned announced);
+
 struct scheduler_report {
     char *load_state, *active_state, *sub_state, *hash, *result, *error; /* Never NULL. */
     uint64_t generation;
@@ -35,6 +46,9 @@ struct scheduler_report {
     char *last_exit;            /* How its main process has last ended: "exit status 1"; "": unknown. */
     uint64_t credentials_since; /* The newest "since" among the credentials that the unit has; 0: none. */
     char *absent_credentials;   /* Names that neither the cluster nor the host had at its start, or "". */
+    struct reported_ports ports;
+    char *surge_hash; /* The revision of the surge copy, which serves the unit's clients; NULL: none does. */
+    struct reported_ports surge_ports;
     struct scheduler_run present_run;
     struct registry_timer timer; /* Of a timer: its last run there, */
     uint64_t timer_next_wall_ms; /* when it elapses next, */

@@ -55,6 +55,36 @@ static Fleet__TimerReport *timer_message(const struct agent_report *report)
     return message;
 }
 
+static Fleet__DynamicPort **port_messages(const struct agent_ports *ports, size_t *ret_count)
+{
+    Fleet__DynamicPort **messages;
+
+    *ret_count = ports != NULL ? ports->count : 0;
+    if (*ret_count == 0)
+        return NULL;
+    messages = xcalloc(ports->count, sizeof *messages);
+    for (size_t i = 0; i < ports->count; i++) {
+        messages[i] = NEW0(Fleet__DynamicPort);
+        fleet__dynamic_port__init(messages[i]);
+        messages[i]->announced = ports->items[i].announced;
+        messages[i]->port = ports->items[i].port;
+    }
+    return messages;
+}
+
+static Fleet__SurgeReport *surge_message(const struct agent_report *report)
+{
+    Fleet__SurgeReport *message;
+
+    if (report->surge_hash == NULL)
+        return NULL;
+    message = NEW0(Fleet__SurgeReport);
+    fleet__surge_report__init(message);
+    message->hash = xstrdup(report->surge_hash);
+    message->ports = port_messages(report->surge_ports, &message->n_ports);
+    return message;
+}
+
 static Fleet__UnitReport *report_message(const struct agent_report *report)
 {
     Fleet__UnitReport *message = NEW0(Fleet__UnitReport);
@@ -90,6 +120,8 @@ static Fleet__UnitReport *report_message(const struct agent_report *report)
         message->present_run = new_run_message(report->name, report->present_run,
                                                report->present_run_planned_ms, report->present_run_begin_ms);
     message->timer = timer_message(report);
+    message->ports = port_messages(report->ports, &message->n_ports);
+    message->surge = surge_message(report);
     return message;
 }
 

@@ -438,6 +438,7 @@ int worker_start(struct worker *worker, struct err *err)
         return r;
     worker->trees = trees_new(worker->loop, config->files_directory, &worker_trees_source, worker);
     agent_set_trees(worker->agent, worker->trees);
+    agent_set_ports(worker->agent, config->first_dynamic_port, config->last_dynamic_port);
     worker->shutdown_delay = shutdown_delay_new(worker);
     worker->queries = unit_queries_new(worker->loop, config->systemd_user, on_host_reply, worker);
     worker->usage = usage_new(worker);
@@ -449,6 +450,7 @@ int worker_start(struct worker *worker, struct err *err)
 
 void worker_reconfigure(struct worker *worker)
 {
+    agent_set_ports(worker->agent, worker->config->first_dynamic_port, worker->config->last_dynamic_port);
     shutdown_delay_configure(worker->shutdown_delay);
     usage_configure(worker->usage);
     if (!worker->config->systemd_user)

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "fleetd/agent/ports/port_map.h"
 #include "fleetd/agent/prepare/helper_unit.h"
 #include "fleetd/agent/prepare/written_unit.h"
 #include "tests/fuzz/fuzz.h"
@@ -24,7 +25,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     written_unit_tokens(text, size, &tokens);
     if (unit_file_parse(text, size, &file, NULL) < 0)
         return 0;
-    free(helper_unit_for_commands("a-b@1.service", file, true));
+    free(helper_unit_for_commands("a-b@1.service", file, NULL, true));
+    free(helper_unit_for_surge("a-b@1.service", file, "A=1\n", NULL));
+    port_map_of_file(text, size);
     written_unit_set_directory(&unit, "/files");
     written_unit_add(&unit, "Service", "Environment", "A=1");
     if (written_unit_render(&unit, text, size, &tokens, &written, NULL) < 0)

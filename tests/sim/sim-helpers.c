@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/agent/ports/port_map.h"
 #include "fleetd/agent/prepare/helper_io.h"
 #include "tests/sim/sim-laws.h"
 #include "tests/sim/sim-systemd.h"
@@ -68,6 +69,27 @@ bool sim_cannot_prepare(const struct requirements *rules, const struct sim_host 
         if (sim_text_fails_on(host, line) ||
             (strstr(line, SIM_SLOW) != NULL && prepare_timeout_ms(&rules->prepare) < SLOW_MS))
             return true;
+    }
+    return false;
+}
+
+struct agent_ports sim_surge_ports(const struct sim_host *host, const char *unit)
+{
+    _cleanup_(freep) char *name = prepare_helper_name(HELPER_SURGE, unit);
+    const struct sim_helper *helper = host->systemd != NULL ? get(host->systemd, name) : NULL;
+
+    return helper != NULL && helper->is_up ? port_map_of_tokens(&helper->tokens, SURGE_STEP)
+                                           : (struct agent_ports){0};
+}
+
+bool sim_surge_listens(const struct sim_host *host, unsigned port)
+{
+    for (const struct sim_helper *helper = host->systemd->helpers; helper != NULL; helper = helper->next) {
+        const struct agent_ports ports = port_map_of_tokens(&helper->tokens, SURGE_STEP);
+
+        for (size_t i = 0; i < ports.count && helper->is_up; i++)
+            if (ports.items[i].port == port)
+                return true;
     }
     return false;
 }

@@ -119,6 +119,19 @@ static Fleet__Run *some_run(const struct registry_unit *unit)
     return run;
 }
 
+static Fleet__DynamicPort **some_ports(size_t *ret_count)
+{
+    Fleet__DynamicPort **ports = keep(xcalloc(2, sizeof *ports));
+
+    *ret_count = sim_random(3);
+    for (size_t i = 0; i < *ret_count; i++) {
+        ports[i] = part_new(&fleet__dynamic_port__descriptor);
+        ports[i]->announced = (uint32_t)some_number(80);
+        ports[i]->port = (uint32_t)some_number(20000);
+    }
+    return ports;
+}
+
 static Fleet__UnitReport *some_report(const struct registry_unit *unit)
 {
     static const char *const states[] = {"active", "active", "active", "activating", "inactive", "failed"};
@@ -131,6 +144,7 @@ static Fleet__UnitReport *some_report(const struct registry_unit *unit)
     report->hash = some_text(unit->content->hash);
     report->result = some_text("done");
     report->error = some_text("");
+    report->ports = some_ports(&report->n_ports);
     report->generation = some_number(unit->generation);
     report->asked = some_number(unit->generation);
     report->run = some_number(1);

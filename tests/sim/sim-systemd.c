@@ -15,6 +15,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/times.h"
+#include "fleetd/agent/ports/port_map.h"
 #include "tests/sim/sim-systemd.h"
 
 #define LONG_STOP_MS (3 * SIM_TTL_MS)
@@ -174,6 +175,7 @@ bool sim_unit_is_found(const struct sim_unit *unit)
 void sim_unit_load(struct sim_unit *unit)
 {
     memcpy(unit->loaded_hash, unit->hash, sizeof unit->loaded_hash);
+    unit->loaded_ports = port_map_of_file(unit->text, unit->text != NULL ? strlen(unit->text) : 0);
     unit->loaded_stamp = unit->stamp;
     unit->loaded_dropin = unit->dropin;
     /* The process runs on as it was started. */
@@ -280,6 +282,7 @@ static void begin_process(struct systemd *systemd, struct sim_unit *unit)
     unit->meddled = false;
     unit->leased = unit->starts_leased && unit->text != NULL && strstr(unit->text, SIM_STOPS) != NULL &&
                    unit->loaded_stamp == unit->stamp;
+    unit->running_ports = unit->starting_ports;
     memcpy(unit->running_hash, unit->starting_hash, sizeof unit->running_hash);
     sim_note(systemd->host, "    %s runs", unit->name);
     sim_law_started(systemd->host, unit);
@@ -319,6 +322,7 @@ static void activate(struct systemd *systemd, struct sim_unit *unit, uint64_t ms
     unit->run = ++sim.last_run;
     unit->under_lease = sim_unit_is_bound(unit);
     unit->starts_leased = unit->text != NULL && strstr(unit->text, SIM_STOPS) != NULL;
+    unit->starting_ports = unit->loaded_ports;
     memcpy(unit->starting_hash, unit->loaded_hash, sizeof unit->starting_hash);
     if (unit->state == SIM_ACTIVATING && sim_is_job(unit->name)) /* Only the InvocationID is new. */
         sim_systemd_signal(systemd, unit->name, unit->state, unit->run);

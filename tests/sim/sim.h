@@ -27,6 +27,7 @@
 #include <uv.h>
 
 #include "base/str.h"
+#include "fleetd/agent/agent.h"
 #include "fleetd/agent/files/dropin.h"
 #include "fleetd/config/config.h"
 #include "fleetd/daemon.h"
@@ -253,6 +254,7 @@ struct sim_unit {
     char hash[UNIT_HASH_SIZE];
     char loaded_hash[UNIT_HASH_SIZE]; /* Of the text that systemd has read; "": none. */
     char starting_hash[UNIT_HASH_SIZE], running_hash[UNIT_HASH_SIZE];
+    struct agent_ports loaded_ports, starting_ports, running_ports; /* With DynamicPort=yes. */
     uint64_t stamp, loaded_stamp; /* The file's time stamp, and the one that systemd has seen. */
     struct agent_dropin dropin, loaded_dropin;
     bool linked;
@@ -298,6 +300,9 @@ struct sim_unit {
 bool sim_is_placeholder(const char *text);
 /* It neither fails there nor finishes. */
 bool sim_text_runs_on(const struct sim_host *host, const char *text);
+/* The ports of the unit's surge copy on the host, if that is up; otherwise none. */
+struct agent_ports sim_surge_ports(const struct sim_host *host, const char *unit);
+bool sim_surge_listens(const struct sim_host *host, unsigned port);
 bool sim_text_fails_on(const struct sim_host *host, const char *text);
 
 /* The unit file that the unit's last process was started from. */

@@ -42,7 +42,8 @@ static int start_commands(struct preparation *p, struct command_state **ret, str
         r = unit_file_parse(text, strlen(text), &written, err);
     if (r < 0)
         return r;
-    service = helper_unit_for_commands(p->name, written, keeps_user(agent_find(p->agent, p->name), written));
+    service = helper_unit_for_commands(p->name, written, p->assignment.environment,
+                                       keeps_user(agent_find(p->agent, p->name), written));
     free(text);
     /* Only the helper of the same revision is adopted. */
     text = xasprintf("# revision=%s\n%s", p->revision.hash, service);

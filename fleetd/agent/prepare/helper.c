@@ -41,7 +41,7 @@ static void set_state(struct agent *agent, struct helper *helper, enum helper_st
     helper->call = 0;
     helper->job_id = 0;
     mark_changed(agent);
-    if (state == HELPER_UP || state == HELPER_FAILED)
+    if (state == HELPER_UP || state == HELPER_FAILED || state == HELPER_STOPPED)
         helper->on_change(helper->data);
 }
 
@@ -105,7 +105,11 @@ static void on_explained(const char *name, const char *text, void *data)
 static void on_stopped(struct agent *agent, struct helper *helper)
 {
     helper_file_remove(agent->links, helper->name);
-    helper_free(agent, helper);
+    helper->begin_us = 0;
+    if (helper->on_change != NULL)
+        set_state(agent, helper, HELPER_STOPPED);
+    else
+        helper_free(agent, helper);
 }
 
 static void on_job(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
@@ -190,8 +194,14 @@ struct helper *helper_start(struct agent *agent, const char *name, const char *t
     return helper;
 }
 
+void helper_end(struct agent *agent, struct helper *helper)
+{
+    set_state(agent, helper, helper->begin_us == 0 ? HELPER_STOPPED : HELPER_STOPPING);
+}
+
 void helper_stop(struct agent *agent, struct helper *helper)
 {
+    helper->on_change = NULL;
     if (helper->begin_us == 0) /* It has no file. */
         helper_free(agent, helper);
     else
@@ -249,6 +259,13 @@ void helpers_find_leftovers(struct agent *agent)
 {
     if (agent->links != NULL)
         helper_files_scan(agent->links, on_found, agent);
+}
+
+const struct helper *helper_find_leftover(const struct agent *agent, const char *name)
+{
+    const struct helper *helper = find(agent, name);
+
+    return helper != NULL && helper->state == HELPER_LEFTOVER ? helper : NULL;
 }
 
 bool helpers_have_leftovers(const struct agent *agent)

@@ -24,6 +24,7 @@ enum helper_state {
     HELPER_EXPLAINING,
     HELPER_FAILED,
     HELPER_STOPPING,
+    HELPER_STOPPED, /* Only after helper_end(). */
     HELPER_LEFTOVER,
 };
 
@@ -32,7 +33,7 @@ struct helper {
     struct strlist tokens; /* In use until it has stopped (tokens.h). */
     enum helper_state state;
     char *failure;                 /* With HELPER_FAILED: the reason, with its last lines of output. */
-    void (*on_change)(void *data); /* It has become UP or FAILED. */
+    void (*on_change)(void *data); /* It has become UP, FAILED or STOPPED. NULL: it has no owner. */
     void *data;
     uint64_t call;     /* The tag of its last call to systemd; 0: the call is still to be made. */
     uint32_t job_id;   /* 0: none. */
@@ -55,6 +56,9 @@ struct helper *helper_start(struct agent *agent, const char *name, const char *t
 /* Stops and frees the helper. 'on_change' is not called any more. */
 void helper_stop(struct agent *agent, struct helper *helper);
 
+/* Stops the helper, but the owner keeps it until helper_stop(). */
+void helper_end(struct agent *agent, struct helper *helper);
+
 /* Makes the calls that are due. Needs a connection to systemd. */
 void helpers_step(struct agent *agent);
 
@@ -64,6 +68,7 @@ void helpers_note_state(struct agent *agent, const char *name, const char *activ
 void helpers_connection_lost(struct agent *agent);
 
 void helpers_find_leftovers(struct agent *agent);
+const struct helper *helper_find_leftover(const struct agent *agent, const char *name);
 bool helpers_have_leftovers(const struct agent *agent);
 void helpers_stop_leftovers(struct agent *agent);
 

@@ -66,6 +66,16 @@ static bool add_identity(struct unit_file *file, const char *unit, const struct 
     return is_user_name(prefix);
 }
 
+/* The unit itself has them in a drop-in. They are defaults, so they come first. */
+static void add_needs(struct unit_file *file, const char *needs)
+{
+    _cleanup_(strlist_done) struct strlist lines = {0};
+
+    strlist_add_split(&lines, needs != NULL ? needs : "", '\n');
+    for (size_t i = 0; i < lines.count; i++)
+        unit_file_add(file, "Service", "Environment", lines.items[i]);
+}
+
 static bool is_passed_to_commands(const char *name)
 {
     static const char *const names[] = {
@@ -97,7 +107,8 @@ static bool is_directory(const char *name)
     return str_has_prefix(name, "StateDirectory") || str_has_prefix(name, "CacheDirectory");
 }
 
-char *helper_unit_for_commands(const char *unit, const struct unit_file *written, bool keeps_user)
+char *helper_unit_for_commands(const char *unit, const struct unit_file *written, const char *needs,
+                               bool keeps_user)
 {
     _cleanup_(unit_file_freep) struct unit_file *file = unit_file_new();
     const char *directory = last_value(written, "Service", "WorkingDirectory");
@@ -109,6 +120,7 @@ char *helper_unit_for_commands(const char *unit, const struct unit_file *written
     unit_file_add(file, "Service", "Type", "oneshot");
     unit_file_add(file, "Service", "RemainAfterExit", "yes"); /* For a fleetd that has missed its end. */
     unit_file_add(file, "Service", "TimeoutStopSec", "10s");
+    add_needs(file, needs);
     has_directories = add_identity(file, unit, written) && keeps_user;
     if (directory[0] != '\0') { /* A command may have to create it. */
         _cleanup_(freep) char *optional = xasprintf("-%s", directory + (directory[0] == '-'));
@@ -124,6 +136,37 @@ char *helper_unit_for_commands(const char *unit, const struct unit_file *written
                  (is_passed_to_commands(option->name) || (has_directories && is_directory(option->name))))
             unit_file_add(file, "Service", option->name, option->value);
     }
+    return serialize_for(unit, file);
+}
+
+static bool is_passed_to_surge(const struct unit_option *option)
+{
+    static const char *const names[] = {
+        "After", "JoinsNamespaceOf", "Requires", "RequiresMountsFor", "Requisite", "Wants", "WantsMountsFor"};
+
+    return streq(option->section, "Service") ||
+           (streq(option->section, "Unit") && STR_INDEX(names, option->name) >= 0);
+}
+
+char *helper_unit_for_surge(const char *unit, const struct unit_file *written, const char *needs,
+                            const struct unit_file *variables)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = unit_file_new();
+
+    unit_file_add(file, "Unit", "Description", "Surge copy of %n");
+    unit_file_add(file, "Unit", "CollectMode", "inactive-or-failed");
+    unit_file_add(file, "Unit", "StartLimitIntervalSec", "0");
+    add_needs(file, needs);
+    add_identity(file, unit, written);
+    for (size_t i = 0; i < written->count; i++)
+        if (is_passed_to_surge(&written->options[i]))
+            unit_file_add(file, written->options[i].section, written->options[i].name,
+                          written->options[i].value);
+    for (size_t i = 0; variables != NULL && i < variables->count; i++)
+        unit_file_add(file, "Service", variables->options[i].name, variables->options[i].value);
+    unit_file_add(file, "Service", "Restart", "no");
+    unit_file_add(file, "Service", "RestartForceExitStatus", "");
+    unit_file_add(file, "Service", "RuntimeDirectoryPreserve", "yes"); /* The unit still uses it. */
     return serialize_for(unit, file);
 }
 

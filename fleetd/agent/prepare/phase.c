@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/agent/jobs/placeholder.h"
+#include "fleetd/agent/ports/surge.h"
 #include "fleetd/agent/prepare/attempt.h"
 #include "fleetd/agent/prepare/steps.h"
 #include "fleetd/agent/prepare/ties.h"
@@ -301,7 +302,7 @@ static void on_timer(uv_timer_t *timer)
 static uint64_t advance_all(struct agent *agent)
 {
     const uint64_t now_ms = uv_now(agent->loop);
-    uint64_t next_ms = UINT64_MAX;
+    uint64_t next_ms = UINT64_MAX, surges_ms;
     struct preparation *p, *next;
 
     if (agent->prepare.leftovers_due_ms > now_ms)
@@ -324,7 +325,8 @@ static uint64_t advance_all(struct agent *agent)
         next_ms = due_ms < next_ms ? due_ms : next_ms;
         report_ahead(p);
     }
-    return next_ms;
+    surges_ms = surges_advance(agent);
+    return surges_ms < next_ms ? surges_ms : next_ms;
 }
 
 bool prepare_advance(struct agent *agent, prepare_apply *apply)
@@ -380,6 +382,7 @@ void prepare_start(struct agent *agent)
     uv_timer_init(agent->loop, &agent->prepare.timer);
     agent->prepare.timer.data = agent;
     helpers_find_leftovers(agent);
+    surges_adopt(agent);
 }
 
 static void on_timer_closed(uv_handle_t *handle)
@@ -397,6 +400,7 @@ int prepare_close(struct agent *agent)
             p->unit->pending = NULL;
         preparation_free(p);
     }
+    surges_close(agent);
     uv_close((uv_handle_t *)&agent->prepare.timer, on_timer_closed);
     return 1 + helpers_close(agent);
 }

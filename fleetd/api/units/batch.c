@@ -95,6 +95,7 @@ static json_t *item_json(const struct batch *batch, const struct item *item, uin
         json_object_set_new(json, "warnings", json_pack("[o]", http_json_text(item->port_clash)));
     add_warnings(json, &item->credential_warnings);
     api_needs_warn(json, item->requirements, &batch->missing_needs);
+    api_ports_warn(json, batch->registry, item->requirements);
     return json;
 }
 

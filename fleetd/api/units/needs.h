@@ -20,6 +20,9 @@ void api_needs_add_missing(const struct registry *registry, const struct api_uni
 /* Adds to the member "warnings" for each of these needs that the unit has. 'requirements' may be NULL. */
 void api_needs_warn(json_t *json, const struct requirements *requirements, const struct strlist *missing);
 
+/* The same for DynamicPort=yes in a cluster without a service network. */
+void api_ports_warn(json_t *json, const struct registry *registry, const struct requirements *requirements);
+
 /* Whether the unit, or one of its replicas, has not started because of its needs. */
 bool api_waits_for_needs(const struct registry *registry, const struct scheduler *scheduler,
                          const struct registry_unit *unit);

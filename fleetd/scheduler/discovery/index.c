@@ -64,6 +64,7 @@ static void service_release(struct scheduler *scheduler, struct service *service
         DL_DELETE2(scheduler->services->listed, service, listed_prev, listed_next);
     HASH_DEL(scheduler->services->all, service);
     free(service->record);
+    free(service->variables);
     free(service->name);
     free(service);
 }

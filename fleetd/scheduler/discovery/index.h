@@ -54,7 +54,8 @@ struct service {
     struct service_link *announcers, *needers;
     struct service_watch *watches;
     size_t watch_count;
-    bool active; /* It has an active instance. */
+    bool active;     /* It has an active instance. */
+    char *variables; /* As scheduler_review_variables() saw them last; NULL: it did not. */
     /* The record that the machines have got last, as an encoded ServiceRecords message; NULL: none was sent.
      */
     uint8_t *record;

@@ -313,32 +313,103 @@ static void add_variable(struct strbuf *text, const char *service, const char *w
         *c = (char)(isalnum((unsigned char)*c) ? toupper((unsigned char)*c) : '_');
 }
 
-/* Those of the first unit that announces the service. */
-static void add_ports(const struct scheduler *scheduler, const struct service *service, struct strbuf *text)
+static const struct registry_unit *first_announcer(const struct scheduler *scheduler,
+                                                   const struct service *service)
 {
     const struct registry_unit *unit = NULL;
-    const struct service_rules *rules;
+
+    for (const struct service_link *link = service != NULL ? service->announcers : NULL;
+         link != NULL && unit == NULL; link = link->next)
+        unit = registry_unit(scheduler->registry, link->unit->name);
+    return unit;
+}
+
+/* Without a service network, no address has the announced ports of a unit with DynamicPort=yes. */
+static bool needs_instance(const struct scheduler *scheduler, const struct registry_unit *announcer)
+{
+    const char *network = registry_setting(scheduler->registry, "service_network");
+
+    return announcer != NULL && announcer->requirements->service.dynamic &&
+           (network == NULL || network[0] == '\0');
+}
+
+/* The instance with the lowest name whose ports are known; NULL: none. */
+static const struct registry_unit *find_instance(const struct scheduler *scheduler,
+                                                 const struct service *service)
+{
+    const struct registry_unit *found = NULL;
+
+    for (const struct service_link *link = service->announcers; link != NULL; link = link->next) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, link->unit->name);
+        const struct scheduler_report *report =
+            unit != NULL ? scheduler_report(scheduler, unit->target, unit->name) : NULL;
+
+        if (report != NULL && report->ports.count > 0 && unit->desired == UNIT_STATE_LAUNCHED &&
+            (found == NULL || strcmp(unit->name, found->name) < 0))
+            found = unit;
+    }
+    return found;
+}
+
+/* 'reported': the ports of the unit's machine; NULL: the announced ones count. */
+static void add_ports(const char *service, const struct registry_unit *unit,
+                      const struct reported_ports *reported, struct strbuf *text)
+{
+    const struct service_rules *rules = &unit->requirements->service;
     bool first = true;
 
-    for (const struct service_link *link = service->announcers; link != NULL && unit == NULL;
-         link = link->next)
-        unit = registry_unit(scheduler->registry, link->unit->name);
-    if (unit == NULL)
-        return;
-    rules = &unit->requirements->service;
     for (size_t i = 0; i < rules->port_count; i++) {
-        if (!service_has_port(service->name, unit->name, &rules->ports[i]))
+        const unsigned port =
+            reported != NULL ? reported_port(reported, rules->ports[i].port) : rules->ports[i].port;
+
+        if (port == 0 || !service_has_port(service, unit->name, &rules->ports[i]))
             continue;
         if (first) {
-            add_variable(text, service->name, "PORT", "");
-            strbuf_addf(text, "%u\n", rules->ports[i].port);
+            add_variable(text, service, "PORT", "");
+            strbuf_addf(text, "%u\n", port);
         }
         first = false;
         if (rules->ports[i].name[0] == '\0')
             continue;
-        add_variable(text, service->name, "PORT", rules->ports[i].name);
-        strbuf_addf(text, "%u\n", rules->ports[i].port);
+        add_variable(text, service, "PORT", rules->ports[i].name);
+        strbuf_addf(text, "%u\n", port);
     }
+}
+
+/* The ports are those of the first unit that announces the service. */
+static void add_service(const struct scheduler *scheduler, const char *name, const char *domain,
+                        struct strbuf *text)
+{
+    const struct service *service = service_find(scheduler, name);
+    const struct registry_unit *announcer = first_announcer(scheduler, service);
+    const bool is_direct = needs_instance(scheduler, announcer);
+    const struct registry_unit *instance = is_direct ? find_instance(scheduler, service) : NULL;
+    const struct registry_machine *machine =
+        instance != NULL ? registry_machine(scheduler->registry, instance->target) : NULL;
+    _cleanup_(freep) char *host = machine != NULL ? service_machine_name(machine) : NULL;
+
+    add_variable(text, name, "HOST", "");
+    strbuf_addf(text, "%s.%s\n", host != NULL ? host : name, domain);
+    if (host != NULL)
+        add_ports(name, instance, &scheduler_report(scheduler, instance->target, instance->name)->ports,
+                  text);
+    else if (announcer != NULL && !is_direct)
+        add_ports(name, announcer, NULL, text);
+}
+
+void scheduler_review_variables(struct scheduler *scheduler, struct service *service)
+{
+    _cleanup_(strbuf_done) struct strbuf text = {0};
+
+    if (!needs_instance(scheduler, first_announcer(scheduler, service)))
+        return;
+    add_service(scheduler, service->name, "", &text);
+    if (service->variables != NULL && streq(service->variables, text.text))
+        return;
+    free(service->variables);
+    service->variables = strbuf_take(&text);
+    for (const struct service_link *need = service->needers; need != NULL; need = need->next)
+        scheduler_mark(scheduler, need->unit->name)->environment = true;
 }
 
 char *scheduler_environment(const struct scheduler *scheduler, const struct requirements *requirements)
@@ -348,14 +419,7 @@ char *scheduler_environment(const struct scheduler *scheduler, const struct requ
         needs->count > 0 ? registry_setting_text(scheduler->registry, SETTING_DNS_DOMAIN) : NULL;
     struct strbuf text = {0};
 
-    for (size_t i = 0; i < needs->count; i++) {
-        const char *name = needs->items[i];
-        const struct service *service = service_find(scheduler, name);
-
-        add_variable(&text, name, "HOST", "");
-        strbuf_addf(&text, "%s.%s\n", name, domain);
-        if (service != NULL)
-            add_ports(scheduler, service, &text);
-    }
+    for (size_t i = 0; i < needs->count; i++)
+        add_service(scheduler, needs->items[i], domain, &text);
     return strbuf_take(&text);
 }

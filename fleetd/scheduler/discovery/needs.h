@@ -41,3 +41,9 @@ void scheduler_end_need(struct scheduler *scheduler, const char *unit);
 
 /* What the marked units have to do with the order of others. Called before the shares are updated. */
 void scheduler_note_needs(struct scheduler *scheduler);
+
+struct service;
+
+/* The service's instances may have changed. If its variables name one of them (DynamicPort=yes without a
+ * service network), marks the units that must get new ones. */
+void scheduler_review_variables(struct scheduler *scheduler, struct service *service);

@@ -47,6 +47,21 @@ static bool is_starting(const struct host *host, const struct registry_unit *uni
            (report == NULL || report->generation < assigned || streq(report->active_state, "activating"));
 }
 
+/* What the revision of the surge copy announces; NULL: none serves the unit's clients on the host. */
+static const struct service_rules *surge_rules(const struct scheduler *scheduler,
+                                               const struct registry_unit *unit,
+                                               const struct scheduler_report *report)
+{
+    const struct registry_content *content =
+        report != NULL && report->surge_hash != NULL
+            ? registry_find_content(scheduler->registry, unit, report->surge_hash)
+            : NULL;
+    const struct service_rules *rules =
+        content != NULL ? &registry_requirements(unit, content)->service : NULL;
+
+    return rules != NULL && rules->dynamic ? rules : NULL;
+}
+
 static enum presence presence_on(const struct scheduler *scheduler, const struct registry_unit *unit,
                                  const struct host *host)
 {
@@ -55,15 +70,16 @@ static enum presence presence_on(const struct scheduler *scheduler, const struct
     const bool active =
         report == NULL ? may_be_active(host, unit)
                        : streq(report->active_state, "active") || streq(report->active_state, "reloading");
+    const bool surges = surge_rules(scheduler, unit, report) != NULL;
 
     if (machine == NULL || host->state == MACHINE_LOST || host->shutdown == SHUTDOWN_READY ||
         host_is_letting_go(host, unit->name) || host_has_stray(host, unit->name))
         return ABSENT;
-    if (!active)
+    if (!active && !surges)
         return is_starting(host, unit, report) ? STARTING : ABSENT;
     if (host->state == MACHINE_MISSING || scheduler_drain_cause(scheduler, machine) != NULL ||
         host_withdrawn_ms(host, unit->name) != 0 ||
-        (report != NULL && host_assigned_generation(host, unit->name) > report->generation) ||
+        (report != NULL && !surges && host_assigned_generation(host, unit->name) > report->generation) ||
         (!unit->requirements->global && !streq(unit->target, host->id)))
         return LEAVING;
     return PRESENT;
@@ -72,7 +88,8 @@ static enum presence presence_on(const struct scheduler *scheduler, const struct
 struct place {
     const struct registry_unit *unit;
     const struct host *host;
-    const struct service_rules *rules; /* Of the revision that runs there. */
+    const struct service_rules *rules;  /* Of the revision that runs there. */
+    const struct reported_ports *ports; /* With DynamicPort=yes. */
     enum presence presence;
 };
 
@@ -89,18 +106,34 @@ static bool announces(const struct service_rules *rules, const char *unit, const
     return false;
 }
 
+/* A copy with DynamicPort=yes cannot be reached before its machine has reported the ports. */
+static bool has_ports(const struct place *place)
+{
+    for (size_t i = 0; i < place->rules->port_count && place->rules->dynamic; i++)
+        if (place->ports == NULL || reported_port(place->ports, place->rules->ports[i].port) == 0)
+            return false;
+    return true;
+}
+
 static void add_place(const struct scheduler *scheduler, const struct service *service,
                       const struct registry_unit *unit, const struct host *host, struct place_list *list)
 {
-    const enum presence presence = host != NULL ? presence_on(scheduler, unit, host) : ABSENT;
-    const struct service_rules *rules =
-        presence != ABSENT ? &scheduler_requirements_on(scheduler, host, unit)->service : NULL;
+    struct place place = {unit, host, .presence = host != NULL ? presence_on(scheduler, unit, host) : ABSENT};
+    const struct scheduler_report *report;
 
-    if (rules == NULL || !announces(rules, unit->name, service))
+    if (place.presence == ABSENT)
+        return;
+    report = host_report(host, unit->name);
+    place.rules = surge_rules(scheduler, unit, report);
+    if (report != NULL)
+        place.ports = place.rules != NULL ? &report->surge_ports : &report->ports;
+    if (place.rules == NULL)
+        place.rules = &scheduler_requirements_on(scheduler, host, unit)->service;
+    if (!announces(place.rules, unit->name, service) || (place.presence != STARTING && !has_ports(&place)))
         return;
     GROW(list->items, list->capacity, list->count + 1);
-    list->items[list->count++] = (struct place){unit, host, rules, presence};
-    list->present += presence == PRESENT;
+    list->items[list->count++] = place;
+    list->present += place.presence == PRESENT;
 }
 
 static bool is_everywhere(const struct registry_unit *unit)
@@ -320,9 +353,10 @@ static Fleet__ServiceInstance *new_instance(const struct registry *registry,
     return instance;
 }
 
-static void add_ports(Fleet__ServiceInstance *instance, const char *service,
-                      const struct service_rules *rules)
+static void add_ports(Fleet__ServiceInstance *instance, const char *service, const struct place *place)
 {
+    const struct service_rules *rules = place->rules;
+
     instance->ports = xcalloc(rules->port_count, sizeof *instance->ports);
     for (size_t i = 0; i < rules->port_count; i++) {
         Fleet__ServicePort *port;
@@ -330,6 +364,8 @@ static void add_ports(Fleet__ServiceInstance *instance, const char *service,
         if (!service_has_port(service, instance->unit, &rules->ports[i]))
             continue;
         port = new_port(&rules->ports[i], 0);
+        if (rules->dynamic)
+            port->port = reported_port(place->ports, rules->ports[i].port);
         port->name = xstrdup(rules->ports[i].name);
         instance->ports[instance->n_ports++] = port;
     }
@@ -345,7 +381,7 @@ static Fleet__ServiceInstance *new_unit_instance(const struct scheduler *schedul
     instance->unit = xstrdup(place->unit->name);
     if (unit_name_split(place->unit->name, &parts) == 0)
         instance->instance = xstrndup(parts.instance, parts.instance_size);
-    add_ports(instance, service, place->rules);
+    add_ports(instance, service, place);
     return instance;
 }
 

@@ -68,6 +68,7 @@ void scheduler_note_services(struct scheduler *scheduler)
 
         if (service->needers == NULL)
             continue;
+        scheduler_review_variables(scheduler, service);
         service->active = service_is_active(scheduler, service);
         if (service->active != was_active)
             note_needers(scheduler, service);

@@ -69,6 +69,7 @@ static const struct samples samples[XFLEET_OPTION_COUNT] = {
                              0,
                              {"/bin/true", "/bin/true", SIM_SLOW, SIM_FALSE, SIM_FALSE "-0", SIM_FALSE "-1"}},
     [XFLEET_PREPARE_TIMEOUT] = {6, ANY, 0, {"10s", "1h"}},
+    [XFLEET_DYNAMIC_PORT] = {2, LASTING, 0, {"yes", "yes", "yes", "no"}},
 };
 
 char *sim_swarm_missing_option(void)
@@ -145,7 +146,7 @@ static bool is_valid(const struct app *app, const struct draft *draft)
     _cleanup_(unit_file_freep) struct unit_file *file = service_file(app, draft);
     _cleanup_(requirements_freep) struct requirements *rules = requirements_new(file, NULL);
 
-    return requirements_check(rules, NULL) == 0;
+    return (!rules->service.dynamic || rules->service.announces) && requirements_check(rules, NULL) == 0;
 }
 
 /* ---- edits ---- */

@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/agent/ports/port_map.h"
 #include "tests/sim/swarm/swarm.h"
 
 #define GIB       ((uint64_t)1024 * 1024 * 1024)
@@ -33,19 +34,27 @@ static uint64_t number(const json_t *object, const char *key)
 
 /* ---- names and ports ---- */
 
+/* Then the names lead to either of the two. */
+static bool has_surge_copy(const struct sim_host *host, const char *unit)
+{
+    return sim_surge_ports(host, unit).count > 0;
+}
+
 static void check_name(const json_t *services, const char *name, const struct sim_host *host,
                        const struct sim_unit *unit, const struct announced_port *port)
 {
     const json_t *instance =
         find(json_object_get(find(services, "name", name, NULL), "instances"), "unit", unit->name, host);
     const json_t *listed = find(json_object_get(instance, "ports"), "name", port->name, NULL);
+    const unsigned own =
+        swarm_rules_of(unit)->service.dynamic ? port_map_find(&unit->running_ports, port->port) : port->port;
 
     if (instance == NULL)
         sim_fail("law 23: %s is active on %s, and the name %s does not lead there", unit->name, host->name,
                  name);
-    if (number(listed, "port") != port->port)
-        sim_fail("law 23: %s on %s has the port %u, and the name %s gives %llu", unit->name, host->name,
-                 port->port, name, (unsigned long long)number(listed, "port"));
+    if (number(listed, "port") != own)
+        sim_fail("law 23: %s on %s has the port %u, and the name %s gives %llu", unit->name, host->name, own,
+                 name, (unsigned long long)number(listed, "port"));
 }
 
 static void check_announced(const json_t *services, const struct sim_host *host, const struct sim_unit *unit)
@@ -53,7 +62,7 @@ static void check_announced(const json_t *services, const struct sim_host *host,
     const struct service_rules *rules = &swarm_rules_of(unit)->service;
     _cleanup_(freep) char *own = service_name_of(unit->name);
 
-    for (size_t i = 0; i < rules->port_count; i++) {
+    for (size_t i = 0; i < rules->port_count && !has_surge_copy(host, unit->name); i++) {
         check_name(services, own, host, unit, &rules->ports[i]);
         if (rules->ports[i].name[0] != '\0')
             check_name(services, rules->ports[i].name, host, unit, &rules->ports[i]);
@@ -68,7 +77,7 @@ static void check_listed(const char *name, const json_t *instance)
 
     if (unit != NULL && unit->state == SIM_ACTIVE)
         service_add_names(&swarm_rules_of(unit)->service, unit->name, &names);
-    if (!strlist_has(&names, name))
+    if (!strlist_has(&names, name) && !has_surge_copy(host, swarm_text(instance, "unit")))
         sim_fail("law 23: the name %s leads to %s on %s, where no such copy announces it", name,
                  swarm_text(instance, "unit"), host->name);
 }

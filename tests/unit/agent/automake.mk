@@ -3,6 +3,7 @@ UNIT_TESTS += \
 	tests/unit/agent/test-files \
 	tests/unit/agent/test-lease \
 	tests/unit/agent/test-plan \
+	tests/unit/agent/test-ports \
 	tests/unit/agent/test-probe \
 	tests/unit/agent/test-runs \
 	tests/unit/agent/test-state-file \

@@ -95,7 +95,7 @@ static void bad_additions_are_refused(void **state)
 static void commands_get_the_identity_and_nothing_that_the_old_revision_uses(void **state)
 {
     _cleanup_(unit_file_freep) struct unit_file *file = parse(SERVICE);
-    _cleanup_(freep) char *text = helper_unit_for_commands("my-web@1.service", file, true);
+    _cleanup_(freep) char *text = helper_unit_for_commands("my-web@1.service", file, NULL, true);
 
     assert_non_null(strstr(text,
                            "User=my-web\nWorkingDirectory=-/srv\nDynamicUser=yes\nEnvironment=A=my-web\n"
@@ -110,8 +110,8 @@ static void another_user_gets_no_state_directory(void **state)
 {
     _cleanup_(unit_file_freep) struct unit_file *file = parse(SERVICE),
                                                 *other = parse(SERVICE "[Service]\nUser=other\n");
-    _cleanup_(freep) char *changed = helper_unit_for_commands("web.service", file, false),
-                          *unnamed = helper_unit_for_commands("web.v2.service", file, true);
+    _cleanup_(freep) char *changed = helper_unit_for_commands("web.service", file, NULL, false),
+                          *unnamed = helper_unit_for_commands("web.v2.service", file, NULL, true);
 
     assert_true(helper_unit_keeps_user(file, file));
     assert_false(helper_unit_keeps_user(file, other));

@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/ports/port_probe.h"
+
+#include <errno.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "base/cleanup.h"
+#include "base/log.h"
+
+#define LOCAL_PORT_RANGE "/proc/sys/net/ipv4/ip_local_port_range"
+#define TCP_LISTEN_STATE 0x0a
+
+/* Without SO_REUSEADDR, connections in TIME_WAIT count, too: the service may not set that option. A host
+ * without IPv6 has all ports free there. */
+static bool can_bind(int family, int type, unsigned port)
+{
+    const struct sockaddr_in v4 = {.sin_family = AF_INET, .sin_port = htons((uint16_t)port)};
+    const struct sockaddr_in6 v6 = {.sin6_family = AF_INET6, .sin6_port = htons((uint16_t)port)};
+    _cleanup_(closep) int fd = socket(family, type | SOCK_CLOEXEC, 0);
+
+    if (fd < 0)
+        return family == AF_INET6;
+    if (family == AF_INET)
+        return bind(fd, (const struct sockaddr *)&v4, sizeof v4) == 0;
+    return bind(fd, (const struct sockaddr *)&v6, sizeof v6) == 0 || errno != EADDRINUSE;
+}
+
+bool port_is_free(unsigned port)
+{
+    return can_bind(AF_INET, SOCK_STREAM, port) && can_bind(AF_INET, SOCK_DGRAM, port) &&
+           can_bind(AF_INET6, SOCK_STREAM, port) && can_bind(AF_INET6, SOCK_DGRAM, port);
+}
+
+/* A line is "N: ADDRESS:PORT ADDRESS:PORT STATE ...", in hex. Listening sockets come first, so the many
+ * connections of a busy host are not read. */
+static bool lists_listener(FILE *table, unsigned port)
+{
+    char line[512];
+
+    if (fgets(line, sizeof line, table) == NULL)
+        return false;
+    while (fgets(line, sizeof line, table) != NULL) {
+        char local[8], state[4];
+
+        if (sscanf(line, "%*s %*[^:]:%4s %*s %2s", local, state) != 2 ||
+            strtoul(state, NULL, 16) != TCP_LISTEN_STATE)
+            break;
+        if (strtoul(local, NULL, 16) == port)
+            return true;
+    }
+    return false;
+}
+
+bool port_has_listener(unsigned port)
+{
+    _cleanup_(fclosep) FILE *v4 = fopen("/proc/self/net/tcp", "re"), *v6 = fopen("/proc/self/net/tcp6", "re");
+
+    return v4 == NULL || lists_listener(v4, port) || (v6 != NULL && lists_listener(v6, port));
+}
+
+void port_check_range(unsigned first, unsigned last)
+{
+    _cleanup_(fclosep) FILE *file = fopen(LOCAL_PORT_RANGE, "re");
+    unsigned long low, high;
+    char line[64], *rest;
+
+    if (file == NULL || fgets(line, sizeof line, file) == NULL)
+        return;
+    low = strtoul(line, &rest, 10);
+    high = strtoul(rest, NULL, 10);
+    if (first <= high && low <= last)
+        log_warn("dynamic_ports (%u-%u) overlaps net.ipv4.ip_local_port_range (%lu-%lu): an outgoing "
+                 "connection can take the port of a unit. Change one of the ranges, or set "
+                 "net.ipv4.ip_local_reserved_ports",
+                 first, last, low, high);
+}

@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/ports/ports.h"
+
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/agent/ports/port_map.h"
+#include "fleetd/agent/ports/port_probe.h"
+#include "fleetd/agent/prepare/tokens.h"
+
+static void update_pool(struct agent *agent)
+{
+    _cleanup_(strlist_done) struct strlist tokens = {0};
+    _cleanup_(freep) unsigned *ports = NULL;
+    struct agent_port found;
+    size_t count = 0;
+
+    prepare_used_tokens(agent, PORTS_STEP, &tokens);
+    prepare_used_tokens(agent, SURGE_STEP, &tokens);
+    ports = xcalloc(tokens.count, sizeof *ports);
+    for (size_t i = 0; i < tokens.count; i++)
+        if (port_token_parse(tokens.items[i], &found))
+            ports[count++] = found.port;
+    port_pool_set_taken(&agent->port_pool, ports, count);
+}
+
+/* The search begins anywhere, because a new fleetd does not know which ports were freed last. */
+static unsigned take_port(struct agent *agent)
+{
+    if (agent->port_pool.count == 0) {
+        port_check_range(agent->first_port, agent->last_port);
+        port_pool_init(&agent->port_pool, agent->first_port, agent->last_port, uv_hrtime() / 1000);
+        update_pool(agent);
+    }
+    return port_pool_take(&agent->port_pool, port_is_free);
+}
+
+enum prepare_result ports_complete(struct preparation *p, struct agent_ports *map)
+{
+    const struct service_rules *rules = &p->revision.requirements->service;
+
+    for (size_t i = 0; i < rules->port_count; i++) {
+        const unsigned announced = rules->ports[i].port;
+        unsigned port = port_map_find(map, announced);
+        _cleanup_(freep) char *token = NULL;
+
+        if (port == 0) {
+            port = take_port(p->agent);
+            if (port == 0)
+                return prepare_fail(p, "no port from %u to %u is free (dynamic_ports in fleet.conf)",
+                                    p->agent->first_port, p->agent->last_port);
+            port_map_add(map, announced, port);
+        }
+        token = xasprintf("%u=%u", announced, port);
+        prepare_use(p, token);
+    }
+    return PREPARE_DONE;
+}
+
+/* ---- the step ---- */
+
+static bool applies(const struct revision *revision)
+{
+    return revision->requirements->service.dynamic && str_has_suffix(revision->name, ".service");
+}
+
+/* The ports that the unit has. Before a new start, it gives up those that another program has taken. */
+static struct agent_ports present_ports(const struct preparation *p)
+{
+    const struct local_unit *unit = agent_find(p->agent, p->name);
+    struct agent_ports present, kept = {0};
+    bool starts;
+
+    if (unit == NULL || (unit->file_hash[0] == '\0' && unit->text == NULL))
+        return kept;
+    present = unit->text != NULL ? port_map_of_file(unit->text, unit->text_size)
+                                 : port_map_of_file(unit->file_text, unit->file_text_size);
+    starts = !p->is_carried_out && unit->known &&
+             (streq(unit->active_state, "inactive") || streq(unit->active_state, "failed") ||
+              str_has_prefix(unit->sub_state, "auto-restart"));
+    for (size_t i = 0; i < present.count; i++)
+        if (!starts || !port_has_listener(present.items[i].port))
+            port_map_add(&kept, present.items[i].announced, present.items[i].port);
+    return kept;
+}
+
+static enum prepare_result prepare(struct preparation *p, void **state)
+{
+    if (*state == NULL) {
+        const struct agent_ports present = present_ports(p);
+
+        *state = xmemdup(&present, sizeof present);
+    }
+    return ports_complete(p, *state);
+}
+
+static void release(struct preparation *p, void *state)
+{
+    free(state);
+}
+
+static void write_variables(const struct preparation *p, const void *state, struct written_unit *unit)
+{
+    port_map_write(state, &p->revision.requirements->service, unit);
+}
+
+static void collect(struct agent *agent, const struct strlist *used)
+{
+    if (agent->port_pool.count > 0)
+        update_pool(agent);
+}
+
+const struct prepare_step prepare_ports_step = {.name = PORTS_STEP,
+                                                .applies = applies,
+                                                .prepare = prepare,
+                                                .release = release,
+                                                .write = write_variables,
+                                                .collect = collect};

@@ -1,0 +1,353 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/ports/surge.h"
+
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/log.h"
+#include "fleetd/agent/ports/port_map.h"
+#include "fleetd/agent/ports/port_probe.h"
+#include "fleetd/agent/ports/ports.h"
+#include "fleetd/agent/prepare/helper_unit.h"
+#include "units/restart.h"
+
+/* A report needs some milliseconds to reach the rules of all hosts. The rest is for a busy cluster, and for
+ * requests in progress. */
+#define SWITCH_MS 2000u
+
+/* The kernel has no event for a new listening socket. */
+#define POLL_MS      100u
+#define IDLE_POLL_MS 1000u
+
+#define REVISION_TOKEN SURGE_STEP ":revision="
+
+enum surge_state {
+    SURGE_STARTING,
+    SURGE_WATCHED,
+    SURGE_SWITCHING,
+    SURGE_BRIDGING,
+    SURGE_RETIRING,
+    SURGE_STOPPING,
+};
+
+struct surge {
+    struct agent *agent;
+    struct local_unit *unit;
+    struct preparation *preparation; /* That has started it; NULL: it has ended. */
+    struct helper *helper;
+    enum surge_state state;
+    uint64_t until_ms; /* The end of a state that lasts for a fixed time. */
+    char hash[UNIT_HASH_SIZE];
+    struct agent_ports ports;
+    struct surge *prev, *next;
+};
+
+static bool serves(const struct surge *surge)
+{
+    return surge->state == SURGE_SWITCHING || surge->state == SURGE_BRIDGING;
+}
+
+static void on_change(void *data)
+{
+    struct surge *surge = data;
+
+    if (surge->preparation != NULL)
+        prepare_wake(surge->preparation);
+    surge->agent->prepare.changed = true;
+    agent_wake(surge->agent);
+}
+
+static void set_state(struct surge *surge, enum surge_state state, uint64_t ms)
+{
+    surge->state = state;
+    surge->until_ms = uv_now(surge->agent->loop) + ms;
+    agent_unit_mark_unreported(surge->agent, surge->unit);
+    if (state == SURGE_STOPPING)
+        helper_end(surge->agent, surge->helper);
+    on_change(surge);
+}
+
+static struct surge *surge_new(struct agent *agent, struct local_unit *unit, const char *hash,
+                               const char *text, const struct strlist *tokens)
+{
+    _cleanup_(freep) char *name = prepare_helper_name(HELPER_SURGE, unit->name);
+    struct surge *surge = NEW0(struct surge);
+
+    *surge = (struct surge){.agent = agent, .unit = unit, .ports = port_map_of_tokens(tokens, SURGE_STEP)};
+    memcpy(surge->hash, hash, sizeof surge->hash);
+    surge->helper = helper_start(agent, name, text, tokens, on_change, surge);
+    unit->surge = surge;
+    DL_APPEND(agent->surges, surge);
+    return surge;
+}
+
+static void surge_free(struct surge *surge)
+{
+    struct local_unit *unit = surge->unit;
+
+    helper_stop(surge->agent, surge->helper);
+    DL_DELETE(surge->agent->surges, surge);
+    unit->surge = NULL;
+    agent_unit_mark_unreported(surge->agent, unit);
+    if (unit->pending != NULL)
+        prepare_wake(unit->pending);
+    free(surge);
+}
+
+/* ---- after the preparation ---- */
+
+static bool has_ended(const struct surge *surge)
+{
+    return surge->helper->state == HELPER_EXPLAINING || surge->helper->state == HELPER_FAILED;
+}
+
+static bool listens(const struct agent_ports *ports, const struct service_rules *rules)
+{
+    const unsigned port = port_map_first_tcp(ports, rules);
+
+    return port == 0 || port_has_listener(port);
+}
+
+static bool is_at_rest(const struct local_unit *unit)
+{
+    return unit->known && !unit->busy && unit->job == AGENT_JOB_NONE && unit->text == NULL &&
+           !unit->record.restart && !unit->record.halfway &&
+           (unit->desired == AGENT_DESIRED_UNKNOWN || unit->record.generation >= unit->generation);
+}
+
+/* Whether the unit can serve its clients itself, or has been stopped on this host. A unit that fails leaves
+ * them to its surge copy. */
+static bool needs_no_surge(const struct local_unit *unit)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    _cleanup_(requirements_freep) struct requirements *requirements = NULL;
+    struct agent_ports ports;
+
+    if (!is_at_rest(unit) || !streq(unit->active_state, "active"))
+        return is_at_rest(unit) && streq(unit->active_state, "inactive");
+    if (unit_file_parse(unit->file_text, unit->file_text_size, &file, NULL) < 0)
+        return true;
+    requirements = requirements_new(file, unit->name);
+    ports = port_map_of_file(unit->file_text, unit->file_text_size);
+    return listens(&ports, &requirements->service);
+}
+
+static uint64_t advance(struct surge *surge)
+{
+    const struct local_unit *unit = surge->unit;
+    const uint64_t now_ms = uv_now(surge->agent->loop);
+    const bool is_wanted = unit->desired == AGENT_DESIRED_LAUNCHED || unit->desired == AGENT_DESIRED_UNKNOWN;
+
+    if (surge->state == SURGE_STOPPING && surge->helper->state == HELPER_STOPPED) {
+        surge_free(surge);
+        return UINT64_MAX;
+    }
+    if (surge->state == SURGE_STOPPING || surge->preparation != NULL)
+        return UINT64_MAX;
+    if (!is_wanted || has_ended(surge) || surge->state < SURGE_SWITCHING ||
+        (surge->state == SURGE_RETIRING && now_ms >= surge->until_ms)) {
+        set_state(surge, SURGE_STOPPING, 0);
+        return UINT64_MAX;
+    }
+    if (serves(surge) && needs_no_surge(unit))
+        set_state(surge, SURGE_RETIRING, SWITCH_MS);
+    if (surge->state == SURGE_RETIRING)
+        return surge->until_ms;
+    return now_ms + (streq(unit->active_state, "failed") ? IDLE_POLL_MS : POLL_MS);
+}
+
+uint64_t surges_advance(struct agent *agent)
+{
+    uint64_t next_ms = UINT64_MAX;
+    struct surge *surge, *next;
+
+    DL_FOREACH_SAFE (agent->surges, surge, next) {
+        const uint64_t due_ms = advance(surge);
+
+        next_ms = due_ms < next_ms ? due_ms : next_ms;
+    }
+    return next_ms;
+}
+
+/* A stop is complete only when the surge copy has stopped, too. */
+void surge_fill_report(const struct local_unit *unit, struct agent_report *report)
+{
+    const struct surge *surge = unit->surge;
+
+    if (surge == NULL)
+        return;
+    if (serves(surge)) {
+        report->surge_hash = surge->hash;
+        report->surge_ports = &surge->ports;
+    }
+    if (unit->desired == AGENT_DESIRED_LOADED && report->generation >= unit->generation)
+        report->generation = unit->generation - 1;
+}
+
+/* ---- the step ---- */
+
+static bool applies(const struct revision *revision)
+{
+    const struct requirements *r = revision->requirements;
+
+    return prepare_ports_step.applies(revision) && r->update.start_first && !r->job.ends &&
+           !requirements_glob_any(&r->conflicts, revision->name);
+}
+
+/* Whether the assignment will restart a unit that serves clients now, and that may run twice. */
+static bool interrupts_service(const struct preparation *p, const struct unit_file *written)
+{
+    const struct local_unit *unit = p->unit;
+    _cleanup_(unit_file_freep) struct unit_file *present = NULL;
+
+    if (unit->file_hash[0] == '\0' || !streq(unit->active_state, "active") || unit->job != AGENT_JOB_NONE ||
+        unit->dropin.stop_ms > 0 ||
+        unit_file_parse(unit->file_text, unit->file_text_size, &present, NULL) < 0)
+        return false;
+    return unit->record.restart || p->assignment.restart > unit->record.asked ||
+           (!streq(unit->file_hash, p->revision.hash) &&
+            unit_difference(present, written) == UNIT_DIFFERS_INSIDE);
+}
+
+static int render(const struct preparation *p, struct unit_file **ret, struct err *err)
+{
+    _cleanup_(freep) char *text = NULL;
+    const int r = prepare_render(p, &text, err);
+
+    return r < 0 ? r : unit_file_parse(text, strlen(text), ret, err);
+}
+
+/* The ports are the helper's tokens, not the unit's. */
+static enum prepare_result start(struct preparation *p, const struct unit_file *written, void **state)
+{
+    _cleanup_(written_unit_done) struct written_unit variables = {0};
+    _cleanup_(strlist_done) struct strlist tokens = {0};
+    _cleanup_(freep) char *text = NULL;
+    const size_t own_count = p->tokens.count;
+    struct agent_ports ports = {0};
+
+    if (ports_complete(p, &ports) == PREPARE_FAILED)
+        return PREPARE_FAILED;
+    strlist_copy(&tokens, &p->tokens);
+    strlist_take(&tokens, xasprintf(REVISION_TOKEN "%s", p->revision.hash));
+    while (p->tokens.count > own_count)
+        free(p->tokens.items[--p->tokens.count]);
+    port_map_write(&ports, &p->revision.requirements->service, &variables);
+    text = helper_unit_for_surge(p->name, written, p->assignment.environment, variables.added);
+    *state = surge_new(p->agent, p->unit, p->revision.hash, text, &tokens);
+    p->unit->surge->preparation = p;
+    agent_unit_log(p->unit, LOG_INFO, "starting a surge copy of its new revision");
+    return prepare_wait(p, "starting a surge copy");
+}
+
+static enum prepare_result begin(struct preparation *p, void **state)
+{
+    _cleanup_(unit_file_freep) struct unit_file *written = NULL;
+    struct err err = {0};
+    int r;
+
+    if (p->unit == NULL || p->is_carried_out || p->assignment.desired != UNIT_STATE_LAUNCHED ||
+        p->unit->desired == AGENT_DESIRED_ABSENT || p->unit->desired == AGENT_DESIRED_LOADED)
+        return PREPARE_DONE;
+    r = render(p, &written, &err);
+    if (r < 0)
+        return prepare_fail(p, "%s", err_text(&err, r));
+    if (!interrupts_service(p, written) ||
+        (p->unit->surge != NULL && serves(p->unit->surge) && !needs_no_surge(p->unit)))
+        return PREPARE_DONE;
+    if (p->unit->surge != NULL)
+        return prepare_wait(p, "waiting for the previous surge copy to stop");
+    return start(p, written, state);
+}
+
+static enum prepare_result wait_until_due(struct preparation *p, const struct surge *surge, const char *text)
+{
+    const uint64_t now_ms = uv_now(p->agent->loop);
+
+    prepare_wake_in(p, surge->until_ms > now_ms ? surge->until_ms - now_ms : 0);
+    return prepare_wait_unlimited(p, "%s", text);
+}
+
+static void release(struct preparation *p, void *state)
+{
+    struct surge *surge = state;
+
+    surge->preparation = NULL;
+    on_change(surge);
+}
+
+static enum prepare_result prepare(struct preparation *p, void **state)
+{
+    const struct requirements *requirements = p->revision.requirements;
+    struct surge *surge = *state;
+
+    if (surge != NULL && (p->unit == NULL || p->assignment.desired != UNIT_STATE_LAUNCHED))
+        release(p, TAKE_PTR(*state));
+    if (*state == NULL)
+        return begin(p, state);
+    if (surge->helper->state == HELPER_FAILED)
+        return prepare_fail(p, "the new revision failed beside the old one: %s", surge->helper->failure);
+    if (surge->helper->state != HELPER_UP)
+        return prepare_wait(p, "starting a surge copy");
+    if (surge->state == SURGE_STARTING && !listens(&surge->ports, &requirements->service)) {
+        prepare_wake_in(p, POLL_MS);
+        return prepare_wait(p, "waiting for the surge copy to listen on port %u ($PORT)",
+                            port_map_first_tcp(&surge->ports, &requirements->service));
+    }
+    if (surge->state == SURGE_STARTING)
+        set_state(surge, SURGE_WATCHED, requirements->update.watch_ms);
+    else if (surge->state != SURGE_BRIDGING && uv_now(p->agent->loop) >= surge->until_ms)
+        set_state(surge, surge->state == SURGE_WATCHED ? SURGE_SWITCHING : SURGE_BRIDGING, SWITCH_MS);
+    if (surge->state == SURGE_BRIDGING)
+        return PREPARE_DONE;
+    return wait_until_due(p, surge,
+                          surge->state == SURGE_WATCHED ? "watching the surge copy (UpdateWatchSec=)"
+                                                        : "sending clients to the surge copy");
+}
+
+const struct prepare_step prepare_surge_step = {
+    .name = SURGE_STEP, .applies = applies, .prepare = prepare, .release = release};
+
+/* ---- begin and end ---- */
+
+static const char *revision_of(const struct helper *helper)
+{
+    for (size_t i = 0; i < helper->tokens.count; i++)
+        if (str_has_prefix(helper->tokens.items[i], REVISION_TOKEN) &&
+            strlen(helper->tokens.items[i]) == strlen(REVISION_TOKEN) + UNIT_HASH_SIZE - 1)
+            return helper->tokens.items[i] + strlen(REVISION_TOKEN);
+    return NULL;
+}
+
+/* If the unit's file has the revision of the surge copy, the unit may be restarting. Otherwise the clients
+ * return to the unit, and the preparation begins again. */
+static void adopt(struct agent *agent, struct local_unit *unit)
+{
+    _cleanup_(freep) char *name = prepare_helper_name(HELPER_SURGE, unit->name);
+    const struct helper *left = helper_find_leftover(agent, name);
+    const char *hash = left != NULL ? revision_of(left) : NULL;
+    bool bridges;
+
+    if (hash == NULL)
+        return;
+    bridges = streq(hash, unit->file_hash) &&
+              (unit->record.restart || unit->record.restarting >= unit->record.generation);
+    set_state(surge_new(agent, unit, hash, left->text, &left->tokens),
+              bridges ? SURGE_BRIDGING : SURGE_RETIRING, 2 * SWITCH_MS);
+}
+
+void surges_adopt(struct agent *agent)
+{
+    for (struct local_unit *unit = agent->units; unit != NULL && helpers_have_leftovers(agent);
+         unit = unit->hh.next)
+        adopt(agent, unit);
+}
+
+void surges_close(struct agent *agent)
+{
+    while (agent->surges != NULL)
+        surge_free(agent->surges);
+}
