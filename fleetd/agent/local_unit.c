@@ -194,6 +194,7 @@ bool agent_unit_repair(struct agent *agent, struct local_unit *unit)
 void agent_unit_prepared(struct agent *agent, struct local_unit *unit)
 {
     unit->edit_loaded = false;
+    unit->retired_run = unit->run;
     memcpy(unit->record.hash, unit->file_hash, sizeof unit->record.hash);
     agent_unit_save_record(agent, unit);
 }

@@ -100,6 +100,7 @@ struct local_unit {
     struct preparation *pending;   /* The assignment that waits to become the desired state; NULL: none. */
     struct surge *surge;           /* Its surge copy (ports/surge.h); NULL: none. */
     struct strlist retired_tokens; /* Of earlier files, whose processes may still run (prepare/tokens.h). */
+    uint64_t retired_run;          /* The last 'run' that may be of such a file. */
     bool has_unknown_tokens;       /* An earlier fleetd may have replaced the file of a running process. */
 
     /* The files on this host. */

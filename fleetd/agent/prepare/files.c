@@ -60,12 +60,12 @@ static enum prepare_result prepare(struct preparation *p, void **state)
     _cleanup_(strlist_done) struct strlist hashes = {0};
     char hash[FILE_HASH_SIZE];
 
-    if (*state != NULL)
-        return check_all(p, *state);
     if (manifest_of_text(revision->text, revision->text_size, hash)) {
         prepare_use(p, hash);
         strlist_add(&hashes, hash);
     }
+    if (*state != NULL)
+        return check_all(p, *state);
     agent_templates_add_manifests(p->agent, revision->name, revision->text, revision->text_size, &hashes);
     if (hashes.count > 0 && p->agent->trees == NULL)
         return prepare_fail(p, "this machine takes no units with files");

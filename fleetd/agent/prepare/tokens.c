@@ -8,6 +8,7 @@
 
 void prepare_retire_tokens(struct local_unit *unit)
 {
+    unit->retired_run = unit->run;
     if (unit->file_hash[0] != '\0')
         written_unit_tokens(unit->file_text, unit->file_text_size, &unit->retired_tokens);
 }
@@ -22,6 +23,8 @@ static bool may_run_earlier_file(const struct local_unit *unit)
     if (unit->file_hash[0] == '\0')
         return unit->file_missing;
     if (unit->stale != AGENT_STALE_NO)
+        return true;
+    if (!is_down && unit->retired_tokens.count > 0 && unit->run == unit->retired_run)
         return true;
     return !is_down && (unit->record.restart || unit->busy ||
                         (unit->job != AGENT_JOB_NONE && !streq(unit->active_state, "activating")));
