@@ -121,6 +121,11 @@ static void end_with_failure(struct preparation *p)
     const bool is_first = p->retry_ms == 0;
 
     release_steps(p);
+    if (prepare_is_attempt_of_job(p)) {
+        p->deadline_ms = UINT64_MAX;
+        log_about(p, LOG_WARNING, p->failure);
+        return;
+    }
     p->retry_ms = is_first ? PREPARE_RETRY_MIN_MS : 2 * p->retry_ms;
     if (p->retry_ms > PREPARE_RETRY_MAX_MS)
         p->retry_ms = PREPARE_RETRY_MAX_MS;

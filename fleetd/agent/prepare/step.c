@@ -87,6 +87,11 @@ int prepare_render(const struct preparation *p, char **ret, struct err *err)
     return written_unit_render(&p->written, p->revision.text, p->revision.text_size, &p->tokens, ret, err);
 }
 
+bool prepare_is_attempt_of_job(const struct preparation *p)
+{
+    return p->unit != NULL && p->assignment.job && p->assignment.desired == UNIT_STATE_LAUNCHED;
+}
+
 /* The report keeps the hash and the states of the previous revision. */
 void prepare_fill_report(const struct local_unit *unit, struct agent_report *report)
 {
@@ -107,7 +112,7 @@ void prepare_fill_report(const struct local_unit *unit, struct agent_report *rep
     failure = p->failure != NULL ? p->failure : p->tie_failed ? p->tie : NULL;
     if (failure != NULL) {
         report->generation = p->assignment.generation;
-        report->result = "error";
+        report->result = prepare_is_attempt_of_job(p) ? "failed" : "error";
         report->error = failure;
         return;
     }

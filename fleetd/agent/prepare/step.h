@@ -97,7 +97,8 @@ void prepare_wake(struct preparation *p);
 void prepare_wake_in(struct preparation *p, uint64_t ms);
 
 /* Within prepare(): the revision needs the thing that 'token', a single word, names. Call it before the thing
- * is created. The token is recorded in the written unit, so it outlives fleetd. */
+ * is created, and again in each later call: a repeated assignment begins without tokens. The token is
+ * recorded in the written unit, so it outlives fleetd. */
 void prepare_use(struct preparation *p, const char *token);
 
 /* The unit file with the additions of the steps so far. The caller owns *ret. */
@@ -105,6 +106,9 @@ int prepare_render(const struct preparation *p, char **ret, struct err *err);
 
 /* The reports of the preparation have changed. */
 void prepare_mark_unreported(struct preparation *p);
+
+/* Whether a failure counts as a failed run. Then only the leader decides on another attempt. */
+bool prepare_is_attempt_of_job(const struct preparation *p);
 
 /* Corrects the report of a unit whose assignment waits for its preparation. */
 void prepare_fill_report(const struct local_unit *unit, struct agent_report *report);
