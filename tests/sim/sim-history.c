@@ -171,9 +171,20 @@ const struct requirements *sim_rules(const char *hash, const char *unit)
     return rules->requirements;
 }
 
+/* Some options of [X-Fleet] change the unit's processes. */
+static bool is_written_alike(const struct content *a, const struct content *b)
+{
+    _cleanup_(requirements_freep) struct requirements *x = requirements_new(a->file, NULL),
+                                                      *y = requirements_new(b->file, NULL);
+    _cleanup_(freep) char *x_check = health_arguments(&x->health), *y_check = health_arguments(&y->health);
+
+    return streq(x_check, y_check) && !service_variables_differ(&x->service, &y->service);
+}
+
 bool sim_same_content(const char *hash, const char *other)
 {
     const struct content *a = find_content(hash), *b = find_content(other);
 
-    return streq(hash, other) || (a != NULL && b != NULL && requirements_only_differ(a->file, b->file));
+    return streq(hash, other) ||
+           (a != NULL && b != NULL && requirements_only_differ(a->file, b->file) && is_written_alike(a, b));
 }

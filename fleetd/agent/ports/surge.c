@@ -194,7 +194,7 @@ static bool applies(const struct revision *revision)
     const struct requirements *r = revision->requirements;
 
     return prepare_ports_step.applies(revision) && r->update.start_first && !r->job.ends &&
-           !requirements_glob_any(&r->conflicts, revision->name);
+           !placement_keeps_apart(&r->placement) && !requirements_glob_any(&r->conflicts, revision->name);
 }
 
 /* Whether the assignment will restart a unit that serves clients now, and that may run twice. */

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/rollouts/needs_gate.h"

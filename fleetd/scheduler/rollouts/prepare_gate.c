@@ -22,10 +22,27 @@ static struct prepare_request *find_request(const struct review *r, const struct
     return request != NULL && request->since != 0 ? request : NULL;
 }
 
-static bool has_same_restrictions(const struct requirements *a, const struct requirements *b)
+static bool lists_equal(const struct strlist *a, const struct strlist *b)
 {
-    return streq(a->restrictions != NULL ? a->restrictions : "",
-                 b->restrictions != NULL ? b->restrictions : "");
+    for (size_t i = 0; i < a->count && a->count == b->count; i++)
+        if (!streq(a->items[i], b->items[i]))
+            return false;
+    return a->count == b->count;
+}
+
+static bool selects_same_machines(const struct requirements *a, const struct requirements *b)
+{
+    if (a->has_machine_id != b->has_machine_id || a->metadata_count != b->metadata_count ||
+        (a->has_machine_id && !streq(a->machine_id, b->machine_id)))
+        return false;
+    for (size_t i = 0; i < a->metadata_count; i++) {
+        const struct requirements_metadata *x = &a->metadata[i], *y = &b->metadata[i];
+
+        if (!streq(x->key, y->key) || !lists_equal(&x->values, &y->values) ||
+            !lists_equal(&x->patterns, &y->patterns) || !lists_equal(&x->excluded, &y->excluded))
+            return false;
+    }
+    return lists_equal(&a->machine_of, &b->machine_of);
 }
 
 /* The host on which the new revision will replace the instance's working copy; NULL: there is no such copy,
@@ -42,7 +59,7 @@ static const struct host *find_host(const struct review *r, const struct rollout
     if (global)
         return host;
     return !r->view->policy.start_first && !registry_in_handover(unit) &&
-                   has_same_restrictions(unit->requirements, registry_requirements(unit, r->rollout->content))
+                   selects_same_machines(unit->requirements, registry_requirements(unit, r->rollout->content))
                ? host
                : NULL;
 }

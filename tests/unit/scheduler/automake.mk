@@ -8,6 +8,7 @@ UNIT_TESTS += \
 	tests/unit/scheduler/test-costs \
 	tests/unit/scheduler/test-decisions \
 	tests/unit/scheduler/test-drain \
+	tests/unit/scheduler/test-dynamic-ports \
 	tests/unit/scheduler/test-expiry \
 	tests/unit/scheduler/test-external \
 	tests/unit/scheduler/test-failing \

@@ -85,6 +85,17 @@ void lose_mail(struct machine *m)
     m->down = m->up = NULL;
 }
 
+static Fleet__DynamicPort **ports_new(unsigned port, size_t *ret_count)
+{
+    Fleet__DynamicPort *message = NEW0(Fleet__DynamicPort);
+
+    fleet__dynamic_port__init(message);
+    message->announced = 80;
+    message->port = port;
+    *ret_count = 1;
+    return xmemdup(&message, sizeof(Fleet__DynamicPort *));
+}
+
 Fleet__UnitReport *report_new(const struct item *item, bool gone, uint64_t shares_taken)
 {
     Fleet__UnitReport *report = NEW0(Fleet__UnitReport);
@@ -106,6 +117,14 @@ Fleet__UnitReport *report_new(const struct item *item, bool gone, uint64_t share
     report->launched = item->launched;
     report->restarts = item->restarts;
     report->gone = gone;
+    if (item->port != 0)
+        report->ports = ports_new(item->port, &report->n_ports);
+    if (item->surge_port != 0) {
+        report->surge = NEW0(Fleet__SurgeReport);
+        fleet__surge_report__init(report->surge);
+        report->surge->hash = xstrdup(item->wanted_hash);
+        report->surge->ports = ports_new(item->surge_port, &report->surge->n_ports);
+    }
     if (item->run != 0 && streq(item->active, "activating")) {
         report->present_run = NEW0(Fleet__Run);
         fleet__run__init(report->present_run);

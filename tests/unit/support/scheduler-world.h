@@ -31,6 +31,7 @@ struct item {
     uint64_t run;              /* Which start of the unit it is; 0: unknown. */
     uint64_t asked;            /* As in its report; 0: this fleetd is too old to report it. */
     uint64_t busy_until_ms;    /* When the agent is done with the unit, if agents work by themselves. */
+    unsigned port, surge_port; /* The host's ports for the announced port 80; 0: none. */
     const char *error;         /* NULL: none. */
     char hash[UNIT_HASH_SIZE]; /* Of its file; "": unknown. */
     char wanted_hash[UNIT_HASH_SIZE]; /* The assigned one, if the world has 'hashes'. */

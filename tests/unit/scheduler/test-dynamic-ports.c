@@ -1,0 +1,139 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The leader's side of DynamicPort=yes: placement, records, and the variables of Needs=. */
+#include <config.h>
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "tests/unit/support/rollout-world.h"
+
+#define FIXED   ON_A "Announce=80\n"
+#define DYNAMIC FIXED "DynamicPort=yes\n"
+#define ONE     "web@1.service"
+
+static void begin(struct world *w)
+{
+    three_machines(w);
+    raise_level(w);
+    w->hashes = true;
+    user_submits(w, ONE, DYNAMIC, LAUNCHED);
+}
+
+static void reports_ports(struct world *w, const char *active, unsigned port, unsigned surge_port)
+{
+    struct item *item = item_of(machine_of(w, "a"), ONE);
+
+    item->port = port;
+    item->surge_port = surge_port;
+    reports(w, "a", ONE, active);
+}
+
+/* 0: the service has no instance. */
+static unsigned listed_port(const struct world *w)
+{
+    Fleet__ServiceRecord *record = scheduler_service(w->scheduler, "web");
+    const unsigned port = record->n_instances > 0 ? record->instances[0]->ports[0]->port : 0;
+
+    fleet__service_record__free_unpacked(record, NULL);
+    return port;
+}
+
+static void the_announced_port_is_not_taken(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    user_submits(&w, "web@2.service", DYNAMIC, LAUNCHED);
+    user_submits(&w, "fixed.service", FIXED, LAUNCHED);
+    user_submits(&w, "web@3.service", DYNAMIC, LAUNCHED);
+    user_submits(&w, "second.service", FIXED, LAUNCHED);
+    assert_string_equal(placed_on(&w, "web@2.service"), "a");
+    assert_string_equal(placed_on(&w, "fixed.service"), "a");
+    assert_string_equal(placed_on(&w, "web@3.service"), "a");
+    assert_string_equal(placed_on(&w, "second.service"), "");
+    world_done(&w);
+}
+
+static void records_follow_the_report_and_the_surge_copy(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    reports_ports(&w, "active", 20000, 0);
+    assert_int_equal(listed_port(&w), 20000);
+    reports_ports(&w, "deactivating", 20000, 20001);
+    assert_int_equal(listed_port(&w), 20001);
+    reports_ports(&w, "active", 20000, 0);
+    assert_int_equal(listed_port(&w), 20000);
+    world_done(&w);
+}
+
+static void the_gate_rejects_invalid_ports(void **state)
+{
+    static const unsigned ports[][2] = {{22, 0}, {65536 + 20000, 0}, {20000, 22}, {0, 0}};
+    struct world w;
+
+    begin(&w);
+    for (size_t i = 0; i < ARRAY_SIZE(ports); i++) {
+        reports_ports(&w, "active", 20000, 0);
+        reports_ports(&w, "active", ports[i][0], ports[i][1]);
+        assert_int_equal(listed_port(&w), 0);
+    }
+    world_done(&w);
+}
+
+static void a_report_does_not_change_a_fixed_port(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    w.hashes = true;
+    user_submits(&w, ONE, FIXED, LAUNCHED);
+    reports_ports(&w, "active", 20000, 20001);
+    assert_int_equal(listed_port(&w), 80);
+    world_done(&w);
+}
+
+static void assert_variables(const struct world *w, const char *expected)
+{
+    _cleanup_(freep) char *text =
+        scheduler_environment(w->scheduler, registry_unit(w->registry, "user.service")->requirements);
+
+    assert_non_null(strstr(text, expected));
+}
+
+static void variables_name_an_instance_only_without_a_service_network(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    user_submits(&w, "user.service", ON_B "Needs=web\n", LAUNCHED);
+    reports_ports(&w, "active", 20000, 0);
+    assert_variables(&w, ".machine.fleet.internal\nWEB_SERVICE_PORT=20000\n");
+    reports(&w, "b", "user.service", "active");
+    world_forget(&w);
+    reports_ports(&w, "active", 20002, 0);
+    assert_int_equal(w.shares, 1);
+    cluster_sets(&w, "service_network", "10.96.0.0/16");
+    assert_variables(&w, "WEB_SERVICE_HOST=web.fleet.internal\nWEB_SERVICE_PORT=80\n");
+    world_done(&w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_announced_port_is_not_taken),
+        cmocka_unit_test(records_follow_the_report_and_the_surge_copy),
+        cmocka_unit_test(the_gate_rejects_invalid_ports),
+        cmocka_unit_test(a_report_does_not_change_a_fixed_port),
+        cmocka_unit_test(variables_name_an_instance_only_without_a_service_network),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
