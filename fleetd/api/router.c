@@ -216,6 +216,17 @@ static void check_within(struct router *router, uint64_t ms)
         uv_timer_start(&router->timer, on_timer, ms, 0);
 }
 
+/* A refusal ends the attempts early. One that is under way still gets its answer, or the outcome of a request
+ * that was refused again and again would be unknown. */
+static uint64_t end_of(const struct pending *pending)
+{
+    const uint64_t latest_ms = pending->arrived_ms + ROUTER_CHANGE_MS;
+    const bool awaits_outcome =
+        pending->sent && pending->refusal != NULL && pending->message.request_id.len > 0;
+
+    return awaits_outcome && latest_ms > pending->deadline_ms ? latest_ms : pending->deadline_ms;
+}
+
 static void on_timer(uv_timer_t *timer)
 {
     struct router *router = timer->data;
@@ -226,7 +237,7 @@ static void on_timer(uv_timer_t *timer)
     HASH_ITER (hh, router->pending, pending, next) {
         if (pending->sent && pending->lasting)
             continue;
-        if (now >= pending->deadline_ms) {
+        if (now >= end_of(pending)) {
             pending->uncertain = pending->uncertain || (pending->sent && pending->message.request_id.len > 0);
             pending_fail(router, pending,
                          pending->sent ? "the last known leader does not respond" : trouble(router));
@@ -235,8 +246,8 @@ static void on_timer(uv_timer_t *timer)
         if (!pending->sent && !pending_send(router, pending))
             continue;
         unsent = unsent || !pending->sent;
-        if (pending->deadline_ms < next_ms)
-            next_ms = pending->deadline_ms;
+        if (end_of(pending) < next_ms)
+            next_ms = end_of(pending);
     }
     if (unsent)
         check_within(router, RETRY_MS);
