@@ -13,10 +13,10 @@ from pathlib import Path
 LAB = Path(__file__).resolve().parent.parent / "lab"
 sys.path[:0] = [str(LAB), str(LAB / "harness")]
 
-import test_remote  # noqa: E402  (the path comes first)
-from fleet import Cluster, write_service  # noqa: E402
-from lab import Host, Lab, exit_on_signals, wait_until  # noqa: E402
-from witness import fleetd_pid  # noqa: E402
+import test_remote  # type: ignore[import]  # noqa: E402
+from fleet import Cluster, write_service  # type: ignore[import]  # noqa: E402
+from lab import Host, Lab, exit_on_signals, wait_until  # type: ignore[import]  # noqa: E402
+from witness import fleetd_pid  # type: ignore[import]  # noqa: E402
 
 MB = 1000 * 1000
 PROGRAM = "/root/app/bin/sleep"
