@@ -107,6 +107,7 @@ static void on_lead(uint64_t term, void *data)
 
     file_store_lead(cluster->parts->file_store, cluster->store,
                     api_catalog(leader_api(cluster->parts->leader)));
+    port_set_leads(cluster->port, true);
     leader_start(cluster->parts->leader, term);
     status_update(cluster->parts->status);
 }
@@ -115,6 +116,7 @@ static void on_yield(void *data)
 {
     struct cluster *cluster = data;
 
+    port_set_leads(cluster->port, false);
     leader_stop(cluster->parts->leader);
     file_store_yield(cluster->parts->file_store);
     worker_report_all(cluster->parts->worker); /* The scheduler knows only this host's units from now on. */

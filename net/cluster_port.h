@@ -50,6 +50,7 @@ struct port_identity {
 /* Who gets a TLS handshake when many peers call. A rank is only a claim, and grants nothing else. */
 enum conn_rank {
     CONN_RANK_ORDINARY,
+    CONN_RANK_SEEKING,   /* Ordinary, and wants no handshake with a host that does not lead. */
     CONN_RANK_URGENT,    /* Has some places of its own, and a short pause if it is turned away. */
     CONN_RANK_CONSENSUS, /* Has a thread of its own, and is never turned away. */
 };
@@ -132,6 +133,8 @@ int port_listen(struct port *port, const char *address, struct err *err);
 /* The address of the first successful port_listen(), or "". Valid as long as the port. */
 const char *port_listening(const struct port *port);
 
+/* Unless this host leads, callers with CONN_RANK_SEEKING are turned away. */
+void port_set_leads(struct port *port, bool leads);
 /* The owner has yet to serve this many callers that it has accepted. The port admits that many fewer. */
 void port_set_backlog(struct port *port, unsigned count);
 /* Whether callers that the port has turned away are still to call again. */

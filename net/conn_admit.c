@@ -111,6 +111,23 @@ static uint64_t book_pause_ms(struct port *port)
     return (*booked_us - now_us) / 1000;
 }
 
+static void end_with_alert(struct conn *conn, int fd, const uint8_t record[TLS_ALERT_RECORD_SIZE],
+                           const char *why)
+{
+    /* With unread bytes, close() would send a reset, which could overtake the alert. */
+    (void)recv(fd, conn->port->plain, sizeof(conn->port->plain), MSG_DONTWAIT);
+    (void)send(fd, record, TLS_ALERT_RECORD_SIZE, MSG_DONTWAIT | MSG_NOSIGNAL);
+    conn_shut(conn, why);
+}
+
+static void send_on(struct conn *conn, int fd)
+{
+    uint8_t record[TLS_ALERT_RECORD_SIZE];
+
+    tls_alert_not_leader_record(record);
+    end_with_alert(conn, fd, record, "this host does not lead");
+}
+
 static void turn_away(struct conn *conn, int fd)
 {
     struct port *port = conn->port;
@@ -122,11 +139,8 @@ static void turn_away(struct conn *conn, int fd)
     pause_ms = tls_alert_busy_record(pause_ms, record);
     if (uv_now(port->loop) + pause_ms > port->load.busy_until_ms)
         port->load.busy_until_ms = uv_now(port->loop) + pause_ms;
-    /* With unread bytes, close() would send a reset, which could overtake the alert. */
-    (void)recv(fd, port->plain, sizeof(port->plain), MSG_DONTWAIT);
-    (void)send(fd, record, sizeof(record), MSG_DONTWAIT | MSG_NOSIGNAL);
     port_log_stranger(port, conn->peer, "asked to call again: too many hosts connect at once");
-    conn_shut(conn, "too many hosts connect at once");
+    end_with_alert(conn, fd, record, "too many hosts connect at once");
 }
 
 /* ---- arriving ---- */
@@ -150,6 +164,10 @@ static void sort_in(struct conn *conn)
     }
     uv_read_stop((uv_stream_t *)&conn->tcp);
     conn->rank = conn_claimed_rank(bytes, (size_t)size);
+    if (conn->rank == CONN_RANK_SEEKING && !port->leads) {
+        send_on(conn, fd);
+        return;
+    }
     if (conn->rank != CONN_RANK_CONSENSUS && !find_ordinary_place(conn)) {
         turn_away(conn, fd);
         return;
@@ -196,6 +214,11 @@ int conn_admit(struct conn *conn)
     if (conn->credentials == NULL)
         return conn_start_greeting(conn);
     return uv_read_start((uv_stream_t *)&conn->tcp, on_alloc_nothing, on_readable);
+}
+
+void port_set_leads(struct port *port, bool leads)
+{
+    port->leads = leads;
 }
 
 void port_set_backlog(struct port *port, unsigned count)

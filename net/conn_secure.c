@@ -15,10 +15,12 @@
 #define ALPN_SESSION  "fleet-session/1"
 #define ALPN_IDENTIFY "fleet-identify/1"
 /* A session names its rank as a second protocol, which no server selects. Older versions ignore it. */
-#define ALPN_URGENT "fleet-urgent/1"
-#define ALPN_VOTER  "fleet-voter/1"
+#define ALPN_SEEKING "fleet-seeking/1"
+#define ALPN_URGENT  "fleet-urgent/1"
+#define ALPN_VOTER   "fleet-voter/1"
 
 static const struct tls_protocol ranked_sessions[][2] = {
+    [CONN_RANK_SEEKING] = {{.name = ALPN_SESSION}, {.name = ALPN_SEEKING}},
     [CONN_RANK_URGENT] = {{.name = ALPN_SESSION}, {.name = ALPN_URGENT}},
     [CONN_RANK_CONSENSUS] = {{.name = ALPN_SESSION}, {.name = ALPN_VOTER}},
 };
@@ -55,6 +57,8 @@ enum conn_rank conn_claimed_rank(const uint8_t *bytes, size_t size)
     if (mentions(bytes, size, ALPN_RAFT) || mentions(bytes, size, ALPN_IDENTIFY) ||
         mentions(bytes, size, ALPN_VOTER))
         return CONN_RANK_CONSENSUS;
+    if (mentions(bytes, size, ALPN_SEEKING))
+        return CONN_RANK_SEEKING;
     return mentions(bytes, size, ALPN_URGENT) ? CONN_RANK_URGENT : CONN_RANK_ORDINARY;
 }
 

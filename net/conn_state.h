@@ -146,6 +146,7 @@ struct port {
     struct conn *conns;
     struct lane lanes[LANE_KINDS];
     struct port_load load;
+    bool leads;
 
     uv_prepare_t flush; /* Runs just before the loop sleeps, if 'dirty' is not empty. */
     uv_idle_t awake;    /* Keeps the loop from sleeping before 'flush' has run. */

@@ -18,6 +18,7 @@
 /* fleet's own alerts, from numbers that TLS has not assigned. Each names twice the time of the one before. */
 #define ALERT_BUSY_FIRST 224
 #define ALERT_BUSY_LAST  230
+#define ALERT_NOT_LEADER 231
 #define BUSY_MS_MIN      (TLS_BUSY_MS_MAX >> (ALERT_BUSY_LAST - ALERT_BUSY_FIRST))
 
 static const struct {
@@ -41,6 +42,7 @@ static const struct {
                      "set on all hosts of a "
                      "cluster or on none"},
     {ALERT_NO_CLUSTER, "the other side is in no cluster yet"},
+    {ALERT_NOT_LEADER, "the other side does not lead"},
 };
 
 static void write_record(int alert, uint8_t ret[TLS_ALERT_RECORD_SIZE])
@@ -57,8 +59,15 @@ void tls_alert_record(enum tls_no_tls why, uint8_t ret[TLS_ALERT_RECORD_SIZE])
     write_record(why == TLS_NO_TLS_INSECURE ? ALERT_INSECURE : ALERT_NO_CLUSTER, ret);
 }
 
+void tls_alert_not_leader_record(uint8_t ret[TLS_ALERT_RECORD_SIZE])
+{
+    write_record(ALERT_NOT_LEADER, ret);
+}
+
 uint64_t tls_alert_busy_ms(int alert)
 {
+    if (alert == ALERT_NOT_LEADER)
+        return TLS_NOT_LEADER_MS;
     if (alert < ALERT_BUSY_FIRST || alert > ALERT_BUSY_LAST)
         return 0;
     return (uint64_t)BUSY_MS_MIN << (alert - ALERT_BUSY_FIRST);
@@ -89,7 +98,7 @@ void tls_alert_text(int alert, char *text, size_t size)
 {
     const char *name;
 
-    if (tls_alert_busy_ms(alert) > 0) {
+    if (tls_alert_busy_ms(alert) >= BUSY_MS_MIN) {
         snprintf(text, size, "the other side is busy, because too many hosts connect at once");
         return;
     }

@@ -15,7 +15,10 @@ void tls_alert_record(enum tls_no_tls why, uint8_t ret[TLS_ALERT_RECORD_SIZE]);
  * record names, which is 'ms' rounded up, and at most TLS_BUSY_MS_MAX. */
 #define TLS_BUSY_MS_MAX 4096u
 uint64_t tls_alert_busy_record(uint64_t ms, uint8_t ret[TLS_ALERT_RECORD_SIZE]);
-/* The time that such an alert names; 0: it is another alert. */
+/* The answer to a caller that only wants the leader. It names a shorter time than any busy port. */
+#define TLS_NOT_LEADER_MS 32u
+void tls_alert_not_leader_record(uint8_t ret[TLS_ALERT_RECORD_SIZE]);
+/* The time that these alerts name; 0: it is another alert. */
 uint64_t tls_alert_busy_ms(int alert);
 
 /* The alert (gnutls_alert_description_t) for an error of pki_verify(). */

@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/times.h"
 #include "fleetd/worker/redial.h"
+#include "net/tls_alert.h"
 #include "protocol/decode.h"
 #include "protocol/limits.h"
 #include "protocol/report_pieces.h"
@@ -72,6 +73,8 @@ struct uplink {
     bool named; /* Raft has named 'leader'. Then no other member is asked. */
     struct strlist members;
     size_t next_member;
+    size_t sought;       /* Calls with CONN_RANK_SEEKING since the last session. */
+    enum conn_rank rank; /* Of 'conn'. */
     uint64_t heartbeat_ms;
     uint64_t heard_ms; /* When the leader was heard last, on the loop's clock. */
     uint64_t sequence, share_version;
@@ -290,6 +293,7 @@ static void on_accepted(struct uplink *uplink, const Fleet__SessionAccepted *acc
     uplink->keeps_data = accepted->part == FLEET__CONSENSUS_PART__CONSENSUS_PART_VOTER ||
                          accepted->part == FLEET__CONSENSUS_PART__CONSENSUS_PART_STANDBY;
     redial_succeeded(&uplink->redial);
+    uplink->sought = 0;
     uplink->heartbeat_ms =
         accepted->heartbeat_ms > HEARTBEAT_MS_MIN ? accepted->heartbeat_ms : HEARTBEAT_MS_MIN;
     set_trouble(uplink, "");
@@ -439,20 +443,22 @@ static enum redial_cause cause_of_end(const struct uplink *uplink, const Fleet__
 }
 
 /* Decides whom to call next: 'leader', or the members if that is empty. */
-static void choose_address(struct uplink *uplink, enum redial_cause cause, bool busy,
+static void choose_address(struct uplink *uplink, enum redial_cause cause, uint64_t busy_ms,
                            const Fleet__Welcome *refusal)
 {
     if (uplink->state == UPLINK_OPEN || uplink->refused)
         uplink->failures = 0;
     else if (uplink->named && (++uplink->failures >= NAMED_FAILURES_MAX || cause == REDIAL_REDIRECTED))
         uplink->named = false; /* The address from Raft may be outdated. */
-    if (uplink->named || busy)
+    if (uplink->named)
         return;
     if (cause == REDIAL_REDIRECTED)
         snprintf(uplink->leader, sizeof uplink->leader, "%s", refusal->leader_address);
-    else if (cause == REDIAL_CLOSED) /* If only this connection has broken, the host is back at once. */
+    /* After a closed session, only that connection may have broken. Only a leader is too busy for a seeker.
+     */
+    else if (cause == REDIAL_CLOSED || (uplink->rank == CONN_RANK_SEEKING && busy_ms > TLS_NOT_LEADER_MS))
         snprintf(uplink->leader, sizeof uplink->leader, "%s", uplink->dialled);
-    else if (streq(uplink->leader, uplink->dialled))
+    else if (busy_ms == 0 && streq(uplink->leader, uplink->dialled))
         uplink->leader[0] = '\0'; /* That host may not lead any more. */
 }
 
@@ -484,7 +490,7 @@ static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome
         set_trouble(uplink, reason);
     else
         set_trouble_with(uplink, uplink->dialled, reason);
-    choose_address(uplink, cause, conn_busy_ms(conn) > 0, refusal);
+    choose_address(uplink, cause, conn_busy_ms(conn), refusal);
     set_timer(uplink, choose_pause_ms(uplink, cause, conn_busy_ms(conn)));
     uplink->state = UPLINK_SEARCHING;
     uplink->greeted = uplink->refused = uplink->undecoded = uplink->gave_up = uplink->timed_out = false;
@@ -509,7 +515,14 @@ static enum conn_rank rank_of(const struct uplink *uplink)
 {
     if (uplink->named || uplink->keeps_data)
         return CONN_RANK_CONSENSUS;
-    return uplink->redial.urgent ? CONN_RANK_URGENT : CONN_RANK_ORDINARY;
+    if (uplink->redial.urgent)
+        return CONN_RANK_URGENT;
+    /* In a large cluster the first round spares the members a handshake for a redirection. Later rounds need
+     * it: the leader may be none of the members that this host knows. */
+    if (uplink->leader[0] == '\0' && uplink->redial.spread_ms > REDIAL_MS_MIN &&
+        uplink->sought < uplink->members.count)
+        return CONN_RANK_SEEKING;
+    return CONN_RANK_ORDINARY;
 }
 
 static void search(struct uplink *uplink)
@@ -529,7 +542,9 @@ static void search(struct uplink *uplink)
     uplink->state = UPLINK_GREETING;
     uplink->conn =
         port_dial(uplink->port, address, FLEET__PURPOSE__PURPOSE_SESSION, 0, &conn_callbacks, uplink);
-    conn_set_rank(uplink->conn, rank_of(uplink));
+    uplink->rank = rank_of(uplink);
+    uplink->sought += uplink->rank == CONN_RANK_SEEKING;
+    conn_set_rank(uplink->conn, uplink->rank);
     uplink->dialled_ms = uv_now(uplink->loop);
     set_timer(uplink, DIALLING_MS);
 }

@@ -178,6 +178,10 @@ bool port_is_busy(const struct port *port)
     return false;
 }
 
+void port_set_leads(struct port *port, bool leads)
+{
+}
+
 void port_set_backlog(struct port *port, unsigned count)
 {
 }

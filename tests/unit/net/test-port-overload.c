@@ -122,6 +122,17 @@ static void test_a_busy_owner_gets_fewer_callers(void **state)
     assert_true(session_gets_through(f, CONN_RANK_ORDINARY));
 }
 
+static void test_only_a_leader_shakes_hands_with_a_seeker(void **state)
+{
+    struct fixture *f = *state;
+
+    assert_false(session_gets_through(f, CONN_RANK_SEEKING));
+    assert_int_equal(busy_ms, TLS_NOT_LEADER_MS);
+    assert_false(port_is_busy(f->server));
+    port_set_leads(f->server, true);
+    assert_true(session_gets_through(f, CONN_RANK_SEEKING));
+}
+
 static void test_stalled_callers_lose_their_places(void **state)
 {
     fill_lane(*state, "127.0.0.1", 0);
@@ -199,6 +210,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_consensus_and_urgent_sessions_pass_a_full_lane, setup_secure,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_busy_owner_gets_fewer_callers, setup_secure, teardown),
+        cmocka_unit_test_setup_teardown(test_only_a_leader_shakes_hands_with_a_seeker, setup_secure,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_stalled_callers_lose_their_places, setup_secure, teardown),
         cmocka_unit_test_setup_teardown(test_one_address_cannot_hold_the_lane, setup_secure, teardown),
         cmocka_unit_test_setup_teardown(test_a_caller_that_has_left_gets_no_handshake, setup_secure,
