@@ -12,6 +12,7 @@ from lab import Host, wait_until
 from testing import Needs, lab_test
 
 SHARED = True
+ALONE = True
 NEEDS = Needs(hosts=3)
 
 
