@@ -34,6 +34,12 @@ static bool is_wanted_on(const struct registry_unit *unit, const struct sim_host
 
 static bool is_unprepared(const struct registry_unit *unit, const struct sim_host *host)
 {
+    const struct registry_copy *held = host != NULL && registry_is_held_back(unit, host->machine_id)
+                                           ? registry_copy_on(unit, host->machine_id)
+                                           : NULL;
+
+    if (held != NULL && held->content != NULL)
+        return sim_cannot_prepare(registry_requirements(unit, held->content), host);
     return host != NULL && sim_cannot_prepare(unit->requirements, host);
 }
 

@@ -24,6 +24,8 @@ static enum condition condition_on(const struct registry_unit *unit, const struc
 
     if (there == NULL || there->text == NULL)
         return NOT_AS_WANTED;
+    if (sim_cannot_prepare(unit->requirements, host)) /* An older revision runs. */
+        return UNCLEAR;
     if (unit->requirements->job.ends || unit->runs.count > 0) /* Its runs decide. */
         return there->state == SIM_FAILED ? UNCLEAR : AS_WANTED;
     if (unit->desired == UNIT_STATE_LOADED)
