@@ -113,7 +113,7 @@ def test_a_job_that_has_failed_for_good(b: Bench) -> None:
     b.expect(["list-unit-files", "--failed", "--no-legend", "--fields=unit"], 0, "b.service\nc.service\n", "")
     b.fake.on("GET", "/members", json={"members": [], "doing": ""})
     b.fake.on("GET", "/rollouts", json={})
-    b.expect(["status"], 0, ["b.service: exit status 3", "c.service: exit status 3"], None)
+    b.expect(["status"], 0, ["b.service has failed: exit status 3", "c.service has failed: exit status 3"], None)
 
 
 def test_verify_warns_of_clocks_and_timers(b: Bench) -> None:
