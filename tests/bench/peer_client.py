@@ -23,7 +23,10 @@ FOREVER_S = 1000000
 
 
 def run(*command: str) -> None:
-    subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
+    done = subprocess.run(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
+    if done.returncode != 0:
+        sys.stderr.write(done.stderr)
+    done.check_returncode()
 
 
 def timed(work: Callable[..., object], *arguments: object) -> float:
