@@ -11,8 +11,10 @@ base_libbase_a_SOURCES = \
 	base/hostname.c base/hostname.h \
 	base/ini_limits.c base/ini_limits.h \
 	base/log.c base/log.h \
+	base/name_set.c base/name_set.h \
 	base/network.c base/network.h \
 	base/numbering.c base/numbering.h \
+	base/ordered.c base/ordered.h \
 	base/origin.c base/origin.h \
 	base/pattern.c base/pattern.h \
 	base/size.c base/size.h \

@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "constraints/domains.h"
 #include "constraints/placing.h"
+#include "constraints/ranking.h"
 #include "constraints/room.h"
 #include "constraints/spread.h"
 
@@ -33,74 +34,20 @@ static uint32_t avoidance(const struct planner *p, uint32_t id, uint32_t machine
     return 0;
 }
 
-/* ---- units that are placed by load alone ---- */
-
-static uint32_t least_loaded(const struct planner *p, uint32_t id)
-{
-    const bool may_avoid = avoids_any(p->cluster.units[id].facts);
-    uint32_t best = NONE;
-    size_t best_load = 0;
-    uint32_t best_avoided = 0;
-
-    for (uint32_t m = 0; m < p->cluster.machine_count; m++) { /* Sorted by id. */
-        size_t load = planner_load(p, m);
-        uint32_t avoided = may_avoid ? avoidance(p, id, m) : 0;
-
-        if ((best == NONE || avoided < best_avoided || (avoided == best_avoided && load < best_load)) &&
-            planner_fit(p, id, m) == FIT_YES) {
-            best = m;
-            best_load = load;
-            best_avoided = avoided;
-        }
-    }
-    return best;
-}
-
-/* ---- units that reserve something, or have instances that are spread ---- */
-
-static uint32_t score_item(const struct planner *p, uint32_t id, uint32_t machine, size_t index)
-{
-    const struct cluster_unit *unit = &p->cluster.units[id];
-    const size_t share = CHOICE_SPREAD + p->spread.spread_count;
-
-    if (index == 0)
-        return avoids_any(unit->facts) ? avoidance(p, id, machine) : 0;
-    if (index == 1)
-        return p->spread.preferred_count > 0 ? spread_unmet(p, machine) : 0;
-    if (index < share)
-        return spread_instances(p, index - CHOICE_SPREAD, machine);
-    if (index == share && unit->job)
-        return room_job_score(p, id, machine);
-    if (index == share)
-        return !unit->reserves ? 0
-               : p->packing    ? UINT32_MAX - room_share(p, machine)
-                               : room_share(p, machine);
-    if (index == share + 1)
-        return unit->weighs ? spread_twins(p, machine) : 0;
-    return (uint32_t)planner_load(p, machine) - planner_has(p, id, machine);
-}
-
-/* Returns whether the score is better than 'than'; NULL: that does not matter. If it is worse, *ret is not
- * complete. */
-static bool fill_score(const struct planner *p, uint32_t id, uint32_t machine,
-                       const struct choice_score *than, struct choice_score *ret)
-{
-    bool better = than == NULL;
-
-    ret->spread_count = p->spread.spread_count;
-    ret->count = choice_share_item(ret) + 3;
-    for (size_t i = 0; i < ret->count; i++) {
-        ret->items[i] = score_item(p, id, machine, i);
-        if (!better && ret->items[i] > than->items[i])
-            return false;
-        better = better || ret->items[i] < than->items[i];
-    }
-    return better;
-}
-
 void choice_score(const struct planner *p, uint32_t id, uint32_t machine, struct choice_score *ret)
 {
-    fill_score(p, id, machine, NULL, ret);
+    const struct cluster_unit *unit = &p->cluster.units[id];
+    uint32_t *item = ret->items;
+
+    *item++ = avoids_any(unit->facts) ? avoidance(p, id, machine) : 0;
+    *item++ = spread_unmet(p, machine);
+    for (size_t i = 0; i < p->spread.spread_count; i++)
+        *item++ = spread_instances(p, i, machine);
+    *item++ = room_score(p, id, machine);
+    *item++ = unit->weighs ? spread_twins(p, machine) : 0;
+    *item++ = (uint32_t)planner_load(p, machine) - planner_has(p, id, machine);
+    ret->spread_count = p->spread.spread_count;
+    ret->count = (size_t)(item - ret->items);
 }
 
 /* Finds the value of a key in GatherBy= with room for the most instances, and gathers them there. */
@@ -113,55 +60,117 @@ static void gather(struct planner *p, uint32_t id, size_t index)
     for (uint32_t m = 0; m < p->cluster.machine_count; m++)
         if (planner_fit(p, id, m) == FIT_YES)
             copies[domain->value_of[m]] += room_copies(p, id, m, COPIES_MAX);
-    for (uint32_t m = 0; m < p->cluster.machine_count; m++)
-        if (copies[domain->value_of[m]] > copies[best])
-            best = domain->value_of[m];
+    for (uint32_t value = 1; value < domain->value_count; value++)
+        if (copies[value] > copies[best])
+            best = value;
+    p->work += p->cluster.machine_count;
     spread_gather(p, index, best);
 }
 
-/* A quick answer for most machines, by the two numbers that differ most: the instances for the only key of
- * SpreadBy=, and the share that is reserved. */
-static bool is_worse(const struct planner *p, uint32_t machine, const struct choice_score *than)
+/* ---- the search ---- */
+
+struct search {
+    struct planner *planner;
+    uint32_t unit;
+    uint32_t best; /* NONE: none so far. */
+    struct choice_score best_score;
+};
+
+static bool is_better(const struct search *s, const struct choice_score *score, uint32_t machine)
 {
-    const uint32_t share = than->items[choice_share_item(than)];
-
-    if (p->spread.spread_count == 1) {
-        const uint32_t instances = spread_instances(p, 0, machine);
-
-        if (instances != than->items[CHOICE_SPREAD])
-            return instances > than->items[CHOICE_SPREAD];
-    }
-    return room_share(p, machine) > share;
+    for (size_t i = 0; s->best != NONE && i < score->count; i++)
+        if (score->items[i] != s->best_score.items[i])
+            return score->items[i] < s->best_score.items[i];
+    return s->best == NONE || s->planner->cluster.ranks[machine] < s->planner->cluster.ranks[s->best];
 }
 
-static uint32_t best_score(struct planner *p, uint32_t id)
+/* Returns whether a machine below this one in a ranking's heap may be better than the best one so far. */
+static bool consider(struct search *s, uint32_t machine)
+{
+    struct choice_score score;
+
+    s->planner->work++;
+    choice_score(s->planner, s->unit, machine, &score);
+    if (is_better(s, &score, machine) && planner_fit(s->planner, s->unit, machine) == FIT_YES) {
+        s->best = machine;
+        s->best_score = score;
+    }
+    score.items[0] = score.items[choice_share_item(&score) + 1] = 0;
+    return is_better(s, &score, machine);
+}
+
+static void search_heap(struct search *s, const struct ranking_group *group)
+{
+    uint32_t stack[2 * 32] = {0}; /* A heap has at most 32 levels. */
+
+    for (size_t depth = 1; depth > 0;) {
+        const uint32_t position = stack[--depth];
+
+        if (position >= group->count || !consider(s, group->heap[position]))
+            continue;
+        stack[depth++] = 2 * position + 2;
+        stack[depth++] = 2 * position + 1;
+    }
+}
+
+/* The searches return whether any machine may have the right state, id and metadata. */
+static bool search_ranking(struct search *s)
+{
+    const struct ranking *ranking = ranking_get(s->planner, s->unit);
+
+    for (size_t i = 0; i < ranking->group_count; i++)
+        if (ranking->groups[i].count > 0 && spread_fits_values(s->planner, ranking->groups[i].heap[0]))
+            search_heap(s, &ranking->groups[i]);
+    return ranking->allowed_count > 0;
+}
+
+static bool search_list(struct search *s, const struct id_list *machines)
+{
+    bool any = false;
+
+    for (size_t i = 0; i < machines->count; i++) {
+        consider(s, machines->items[i]);
+        any = any || s->planner->cluster.machines[machines->items[i]]->available;
+    }
+    return any;
+}
+
+/* Lists the machines to which a MachineOf= or MachineID= confines the unit. False: it has no such option. */
+static bool find_confines(const struct planner *p, uint32_t id, struct id_list *ret)
 {
     const struct cluster_unit *unit = &p->cluster.units[id];
-    const bool quick = unit->reserves && !unit->job && !p->packing && p->spread.spread_count <= 1 &&
-                       p->spread.preferred_count == 0 && !avoids_any(unit->facts);
-    struct choice_score score, best_score;
-    uint32_t best = NONE;
 
+    for (size_t i = 0; i < unit->peers.count; i++) {
+        const uint32_t peer = unit->peers.items[i];
+
+        if (peer != NONE && p->cluster.units[peer].global && p->cluster.units[peer].active)
+            continue;
+        if (peer != NONE && p->places[peer].machine != NONE)
+            id_list_add(ret, p->places[peer].machine);
+        return true;
+    }
+    if (unit->facts->requirements->has_machine_id)
+        cluster_find_named_machines(&p->cluster, unit->facts->requirements->machine_id, ret);
+    return unit->facts->requirements->has_machine_id;
+}
+
+uint32_t choice_machine(struct planner *p, uint32_t id, bool *ret_dormant)
+{
+    const uint32_t origin = p->places[id].origin;
+    _cleanup_(id_list_done) struct id_list confines = {0};
+    struct search search = {.planner = p, .unit = id, .best = NONE};
+
+    *ret_dormant = false;
+    if (origin != NONE && planner_fit(p, id, origin) == FIT_YES)
+        return origin;
     for (size_t i = 0; i < p->spread.gather_count; i++)
         if (p->spread.gather[i].number == 0)
             gather(p, id, i);
-    for (uint32_t m = 0; m < p->cluster.machine_count; m++) { /* Sorted by id. */
-        if (quick && best != NONE && is_worse(p, m, &best_score))
-            continue;
-        if (fill_score(p, id, m, best != NONE ? &best_score : NULL, &score) &&
-            planner_fit(p, id, m) == FIT_YES) {
-            best = m;
-            best_score = score;
-        }
-    }
-    return best;
-}
-
-uint32_t choice_machine(struct planner *p, uint32_t id)
-{
-    const uint32_t origin = p->places[id].origin;
-
-    if (origin != NONE && planner_fit(p, id, origin) == FIT_YES)
-        return origin;
-    return p->cluster.units[id].weighs ? best_score(p, id) : least_loaded(p, id);
+    if (!p->reference && find_confines(p, id, &confines))
+        *ret_dormant = !search_list(&search, &confines);
+    else if (p->reference || p->packing || p->cluster.units[id].facts->copy_count > 0)
+        search_list(&search, &p->cluster.by_id);
+    else
+        *ret_dormant = !search_ranking(&search);
+    return search.best;
 }

@@ -25,5 +25,6 @@ static inline size_t choice_share_item(const struct choice_score *score)
 void choice_score(const struct planner *p, uint32_t id, uint32_t machine, struct choice_score *ret);
 
 /* Returns the unit's own machine if it fits there again; otherwise the best one, or NONE. After
- * planner_mark(). */
-uint32_t choice_machine(struct planner *p, uint32_t id);
+ * planner_mark(). *ret_dormant: it is certain that no machine has the right state, id and metadata, or that a
+ * peer has no machine. */
+uint32_t choice_machine(struct planner *p, uint32_t id, bool *ret_dormant);

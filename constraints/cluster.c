@@ -10,29 +10,51 @@
 #include "base/alloc.h"
 #include "base/str.h"
 
+/* ---- lists ---- */
+
 void id_list_add(struct id_list *list, uint32_t id)
 {
     GROW(list->items, list->capacity, list->count + 1);
     list->items[list->count++] = id;
 }
 
-static void pattern_list_add(struct pattern_list *list, struct pattern *pattern)
+void id_list_add_set(struct id_list *list, const struct ordered *set)
 {
-    GROW(list->items, list->capacity, list->count + 1);
-    list->items[list->count++] = pattern;
+    union ordered_item item;
+
+    for (struct ordered_cursor at = ordered_begin(set); ordered_next(&at, &item);)
+        id_list_add(list, item.number);
 }
 
-/* --- Looking up --- */
-
-/* The first unit whose name is not less than the first 'size' bytes of 'text'. */
-static size_t first_unit_from(const struct cluster *c, const char *text, size_t size)
+void id_list_done(struct id_list *list)
 {
-    size_t low = 0, high = c->unit_count;
+    free(list->items);
+    *list = (struct id_list){0};
+}
+
+static void insert_at(struct id_list *list, size_t index, uint32_t id)
+{
+    GROW(list->items, list->capacity, list->count + 1);
+    memmove(&list->items[index + 1], &list->items[index], (list->count++ - index) * sizeof id);
+    list->items[index] = id;
+}
+
+static void remove_at(struct id_list *list, size_t index)
+{
+    memmove(&list->items[index], &list->items[index + 1], (--list->count - index) * sizeof *list->items);
+}
+
+typedef const char *text_of(const struct cluster *c, uint32_t id);
+
+/* The position of the first item whose text is not less than 'text'. */
+static size_t position_of(const struct cluster *c, const struct id_list *list, text_of *of, const char *text)
+{
+    size_t low = 0, high = list->count;
 
     while (low < high) {
-        size_t middle = low + (high - low) / 2;
+        const size_t middle = low + (high - low) / 2;
 
-        if (strncmp(c->units[middle].facts->name, text, size) < 0)
+        if (strcmp(of(c, list->items[middle]), text) < 0)
             low = middle + 1;
         else
             high = middle;
@@ -40,11 +62,66 @@ static size_t first_unit_from(const struct cluster *c, const char *text, size_t 
     return low;
 }
 
-uint32_t cluster_find_unit(const struct cluster *c, const char *name)
+void cluster_list_add(const struct cluster *c, struct id_list *list, uint32_t unit)
 {
-    size_t i = first_unit_from(c, name, strlen(name) + 1);
+    const size_t index = position_of(c, list, cluster_unit_name, cluster_unit_name(c, unit));
 
-    return i < c->unit_count && streq(c->units[i].facts->name, name) ? (uint32_t)i : NONE;
+    if (index == list->count || list->items[index] != unit)
+        insert_at(list, index, unit);
+}
+
+void cluster_list_remove(const struct cluster *c, struct id_list *list, uint32_t unit)
+{
+    const size_t index = position_of(c, list, cluster_unit_name, cluster_unit_name(c, unit));
+
+    if (index < list->count && list->items[index] == unit)
+        remove_at(list, index);
+}
+
+static int compare_ids_by_name(const void *a, const void *b, void *c)
+{
+    return strcmp(cluster_unit_name(c, *(const uint32_t *)a), cluster_unit_name(c, *(const uint32_t *)b));
+}
+
+void cluster_list_sort(const struct cluster *c, struct id_list *list)
+{
+    if (list->count > 1)
+        qsort_r(list->items, list->count, sizeof *list->items, compare_ids_by_name, (void *)c);
+}
+
+struct name_key {
+    const struct cluster *cluster;
+    const char *name;
+};
+
+static int compare_name(const void *data, union ordered_item item)
+{
+    const struct name_key *key = data;
+
+    return strcmp(key->name, cluster_unit_name(key->cluster, item.number));
+}
+
+void cluster_set_add(const struct cluster *c, struct ordered *set, uint32_t unit)
+{
+    ordered_add(set, compare_name, &(struct name_key){c, cluster_unit_name(c, unit)},
+                (union ordered_item){.number = unit});
+}
+
+void cluster_set_remove(const struct cluster *c, struct ordered *set, uint32_t unit)
+{
+    ordered_remove(set, compare_name, &(struct name_key){c, cluster_unit_name(c, unit)});
+}
+
+/* ---- machines ---- */
+
+static const char *id_of(const struct cluster *c, uint32_t machine)
+{
+    return c->machines[machine]->id;
+}
+
+static const char *hostname_of(const struct cluster *c, uint32_t machine)
+{
+    return c->machines[machine]->hostname != NULL ? c->machines[machine]->hostname : "";
 }
 
 const char *cluster_machine_name(const struct cluster *c, uint32_t machine)
@@ -52,26 +129,11 @@ const char *cluster_machine_name(const struct cluster *c, uint32_t machine)
     return c->machines[machine]->hostname != NULL ? c->machines[machine]->hostname : c->machines[machine]->id;
 }
 
-static size_t first_machine_from(const struct cluster *c, const char *text)
-{
-    size_t low = 0, high = c->machine_count;
-
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (strcmp(c->machines[middle]->id, text) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
-}
-
 uint32_t cluster_find_machine(const struct cluster *c, const char *id)
 {
-    size_t i = first_machine_from(c, id);
+    const size_t i = position_of(c, &c->by_id, id_of, id);
 
-    return i < c->machine_count && streq(c->machines[i]->id, id) ? (uint32_t)i : NONE;
+    return i < c->by_id.count && streq(id_of(c, c->by_id.items[i]), id) ? c->by_id.items[i] : NONE;
 }
 
 uint32_t cluster_find_home(const struct cluster *c, uint32_t unit)
@@ -81,320 +143,237 @@ uint32_t cluster_find_home(const struct cluster *c, uint32_t unit)
     return home != NULL ? cluster_find_machine(c, home) : NONE;
 }
 
-/* --- Patterns --- */
-
-static void match_pattern(struct cluster *c, struct pattern *p)
+void cluster_find_named_machines(const struct cluster *c, const char *value, struct id_list *ret)
 {
-    size_t prefix_size = strcspn(p->text, "*?[\\");
-    uint32_t unit;
+    const struct id_list *ids = &c->by_id, *names = &c->by_hostname;
 
-    if (p->text[prefix_size] == '\0') {
-        unit = cluster_find_unit(c, p->text);
-        if (unit != NONE && c->units[unit].active)
-            id_list_add(&p->matched, unit);
-        return;
+    for (size_t i = position_of(c, ids, id_of, value);
+         i < ids->count && str_has_prefix(id_of(c, ids->items[i]), value); i++)
+        id_list_add(ret, ids->items[i]);
+    for (size_t i = position_of(c, names, hostname_of, value);
+         i < names->count && streq(hostname_of(c, names->items[i]), value); i++)
+        id_list_add(ret, names->items[i]);
+}
+
+static void add_hostname(struct cluster *c, uint32_t machine)
+{
+    insert_at(&c->by_hostname, position_of(c, &c->by_hostname, hostname_of, hostname_of(c, machine)),
+              machine);
+}
+
+static size_t hostname_position(const struct cluster *c, uint32_t machine)
+{
+    size_t index = position_of(c, &c->by_hostname, hostname_of, hostname_of(c, machine));
+
+    while (c->by_hostname.items[index] != machine)
+        index++;
+    return index;
+}
+
+static void rank_from(struct cluster *c, size_t first)
+{
+    for (size_t i = first; i < c->by_id.count; i++)
+        c->ranks[c->by_id.items[i]] = (uint32_t)i;
+}
+
+uint32_t cluster_add_machine(struct cluster *c, const struct plan_machine *facts)
+{
+    const size_t rank = position_of(c, &c->by_id, id_of, facts->id);
+    const uint32_t machine = (uint32_t)c->machine_count++;
+
+    GROW(c->machines, c->machine_capacity, c->machine_count);
+    c->ranks = xrealloc(c->ranks, c->machine_capacity * sizeof *c->ranks);
+    c->machines[machine] = facts;
+    insert_at(&c->by_id, rank, machine);
+    rank_from(c, rank);
+    add_hostname(c, machine);
+    return machine;
+}
+
+void cluster_set_machine(struct cluster *c, uint32_t machine, const struct plan_machine *facts)
+{
+    const bool renamed = !streq(hostname_of(c, machine), facts->hostname != NULL ? facts->hostname : "");
+
+    if (renamed)
+        remove_at(&c->by_hostname, hostname_position(c, machine));
+    c->machines[machine] = facts;
+    if (renamed)
+        add_hostname(c, machine);
+}
+
+void cluster_remove_machine(struct cluster *c, uint32_t machine)
+{
+    const uint32_t last = (uint32_t)--c->machine_count;
+
+    remove_at(&c->by_hostname, hostname_position(c, machine));
+    if (machine != last) {
+        c->by_hostname.items[hostname_position(c, last)] = machine;
+        c->by_id.items[c->ranks[last]] = machine;
+        c->machines[machine] = c->machines[last];
     }
-    for (size_t i = first_unit_from(c, p->text, prefix_size); i < c->unit_count; i++) {
-        const char *name = c->units[i].facts->name;
-
-        if (strncmp(name, p->text, prefix_size) != 0)
-            break;
-        if (c->units[i].active && requirements_glob(p->text, name))
-            id_list_add(&p->matched, (uint32_t)i);
-    }
+    remove_at(&c->by_id, c->ranks[machine]);
+    rank_from(c, 0);
 }
 
-/* Adds the patterns of unit 'id' to the table, each text once. */
-static struct pattern_list intern(struct cluster *c, struct pattern **table, const struct strlist *texts,
-                                  uint32_t id)
+/* ---- units ---- */
+
+uint32_t cluster_find_unit(const struct cluster *c, const char *name)
 {
-    struct pattern_list list = {0};
+    struct ordered_cursor at = ordered_seek(&c->by_name, compare_name, &(struct name_key){c, name});
+    union ordered_item item;
 
-    for (size_t i = 0; i < texts->count; i++) {
-        struct pattern *p;
-
-        HASH_FIND_STR(*table, texts->items[i], p);
-        if (p == NULL) {
-            p = NEW0(struct pattern);
-            p->text = texts->items[i];
-            p->index = (uint32_t)HASH_COUNT(*table);
-            HASH_ADD_KEYPTR(hh, *table, p->text, strlen(p->text), p);
-            match_pattern(c, p);
-        }
-        if (p->owners.count > 0 && p->owners.items[p->owners.count - 1] == id)
-            continue; /* The unit names the pattern twice. */
-        id_list_add(&p->owners, id);
-        pattern_list_add(&list, p);
-    }
-    return list;
+    return ordered_next(&at, &item) && streq(cluster_unit_name(c, item.number), name) ? item.number : NONE;
 }
 
-static void index_patterns(struct cluster *c)
+void cluster_find_prefixed(const struct cluster *c, const char *text, size_t size, struct id_list *ret)
 {
-    struct pattern *p, *next;
+    _cleanup_(freep) char *prefix = xstrndup(text, size);
+    struct ordered_cursor at = ordered_seek(&c->by_name, compare_name, &(struct name_key){c, prefix});
+    union ordered_item item;
 
-    for (uint32_t i = 0; i < c->unit_count; i++) {
-        struct cluster_unit *unit = &c->units[i];
-
-        if (!unit->active)
-            continue;
-        unit->conflicts = intern(c, &c->conflicts, &unit->facts->requirements->conflicts, i);
-        if (!unit->global)
-            unit->replaces = intern(c, &c->replaces, &unit->facts->requirements->replaces, i);
-    }
-    HASH_ITER (hh, c->conflicts, p, next) /* In the order of insertion. */
-        for (size_t i = 0; i < p->matched.count; i++)
-            pattern_list_add(&c->units[p->matched.items[i]].conflicted_by, p);
-    HASH_ITER (hh, c->replaces, p, next) {
-        size_t kept = 0;
-
-        for (size_t i = 0; i < p->matched.count; i++) {
-            if (c->units[p->matched.items[i]].global)
-                continue;
-            pattern_list_add(&c->units[p->matched.items[i]].replaced_by, p);
-            p->matched.items[kept++] = p->matched.items[i];
-        }
-        p->matched.count = kept;
-    }
+    while (ordered_next(&at, &item) && str_has_prefix(cluster_unit_name(c, item.number), prefix))
+        id_list_add(ret, item.number);
 }
 
-/* --- Circles of Replaces ---
- * A unit drives away the units that it replaces, and those take their followers along. If that leads back to
- * the first unit, there would be no end to it, so Replaces does not count within such a circle. The circles
- * are the strongly connected components of a graph with the edges unit -> pattern in its Replaces -> matched
- * unit, and unit -> follower. They are found by Tarjan's algorithm, with an explicit stack. Components are
- * numbered as they are completed, so a unit that replaces another one has a greater number. */
-
-struct node {
-    uint32_t number, low; /* 0: not visited. */
-    uint32_t component;   /* NONE: the component is not completed. */
-    uint32_t next;        /* The next edge to follow. */
-};
-
-struct tarjan {
-    const struct cluster *c;
-    struct pattern **patterns;
-    struct node *nodes; /* Units, then patterns. */
-    struct id_list path, open;
-    uint32_t seen, components;
-};
-
-static uint32_t edge(const struct tarjan *t, uint32_t node, uint32_t i)
+void cluster_find_twins(const struct cluster *c, uint32_t unit, struct id_list *ret)
 {
-    if (node < t->c->unit_count) {
-        const struct cluster_unit *unit = &t->c->units[node];
+    const char *name = cluster_unit_name(c, unit), *dot = strrchr(name, '.');
+    const size_t size = dot != NULL ? (size_t)(dot - name) + 1 : 0;
+    _cleanup_(id_list_done) struct id_list prefixed = {0};
 
-        if (i < unit->replaces.count)
-            return (uint32_t)t->c->unit_count + unit->replaces.items[i]->index;
-        i -= (uint32_t)unit->replaces.count;
-        return i < unit->followers.count ? unit->followers.items[i] : NONE;
-    } else {
-        const struct id_list *list = &t->patterns[node - t->c->unit_count]->matched;
-
-        return i < list->count ? list->items[i] : NONE;
-    }
+    if (dot != NULL)
+        cluster_find_prefixed(c, name, size, &prefixed);
+    for (size_t i = 0; i < prefixed.count; i++)
+        if (prefixed.items[i] != unit && strchr(cluster_unit_name(c, prefixed.items[i]) + size, '.') == NULL)
+            id_list_add(ret, prefixed.items[i]);
 }
 
-static void enter(struct tarjan *t, uint32_t node)
-{
-    t->nodes[node].number = t->nodes[node].low = ++t->seen;
-    id_list_add(&t->path, node);
-    id_list_add(&t->open, node);
-}
-
-static void leave(struct tarjan *t, uint32_t node)
-{
-    struct node *n = &t->nodes[node];
-    uint32_t member;
-
-    t->path.count--;
-    if (t->path.count > 0) {
-        struct node *parent = &t->nodes[t->path.items[t->path.count - 1]];
-
-        parent->low = n->low < parent->low ? n->low : parent->low;
-    }
-    if (n->low != n->number)
-        return;
-    do {
-        member = t->open.items[--t->open.count];
-        t->nodes[member].component = t->components;
-    } while (member != node);
-    t->components++;
-}
-
-static void walk(struct tarjan *t, uint32_t start)
-{
-    enter(t, start);
-    while (t->path.count > 0) {
-        uint32_t node = t->path.items[t->path.count - 1], to = edge(t, node, t->nodes[node].next++);
-
-        if (to == NONE)
-            leave(t, node);
-        else if (t->nodes[to].number == 0)
-            enter(t, to);
-        else if (t->nodes[to].component == NONE && t->nodes[to].number < t->nodes[node].low)
-            t->nodes[node].low = t->nodes[to].number;
-    }
-}
-
-static void find_circles(struct cluster *c)
-{
-    size_t pattern_count = HASH_COUNT(c->replaces), node_count = c->unit_count + pattern_count;
-    struct tarjan t = {.c = c};
-    struct pattern *p, *next;
-
-    if (pattern_count == 0)
-        return;
-    t.patterns = xcalloc(pattern_count, sizeof(struct pattern *));
-    t.nodes = xcalloc(node_count, sizeof *t.nodes);
-    HASH_ITER (hh, c->replaces, p, next)
-        t.patterns[p->index] = p;
-    for (size_t i = 0; i < node_count; i++)
-        t.nodes[i].component = NONE;
-    for (uint32_t i = 0; i < c->unit_count; i++)
-        if (t.nodes[i].number == 0)
-            walk(&t, i);
-    for (size_t i = 0; i < c->unit_count; i++)
-        c->units[i].circle = t.nodes[i].component;
-    free(t.patterns);
-    free(t.nodes);
-    free(t.path.items);
-    free(t.open.items);
-}
-
-/* --- Timers and what they start ---
- * A timer goes where the unit is that it starts, as if it had that in its MachineOf. But nobody has asked for
- * this tie, so it gives way: a timer that does not fit there goes elsewhere, and one that has a MachineOf, or
- * is in one, has no such tie. */
-
-static void find_services(struct cluster *c)
-{
-    for (uint32_t i = 0; i < c->unit_count; i++) {
-        struct cluster_unit *timer = &c->units[i], *service;
-        const char *name = timer->facts->requirements->timer_starts;
-        uint32_t id;
-
-        if (name == NULL)
-            continue;
-        id = cluster_find_unit(c, name);
-        service = id != NONE ? &c->units[id] : NULL;
-        if (service == NULL || !timer->active || timer->global || timer->external || !service->active ||
-            service->global || timer->peers.count + timer->followers.count > 0 ||
-            service->facts->requirements->timer_starts != NULL)
-            continue;
-        timer->service = id;
-        id_list_add(&service->timers, i);
-        id_list_add(&c->timers, i);
-    }
-}
-
-/* --- Life --- */
-
-static int compare_machines(const void *a, const void *b)
-{
-    return strcmp((*(const struct plan_machine *const *)a)->id, (*(const struct plan_machine *const *)b)->id);
-}
-
-static int compare_units(const void *a, const void *b)
-{
-    return strcmp(((const struct cluster_unit *)a)->facts->name,
-                  ((const struct cluster_unit *)b)->facts->name);
-}
-
-static void read_placement(struct cluster_unit *unit)
-{
-    const struct requirements *r = unit->facts->requirements;
-
-    unit->external = r->placement.scheduler != NULL;
-    unit->reserves = r->reservation.memory_option != NULL || r->reservation.cpu > 0;
-    unit->job = r->job.run_once && !r->global && unit->facts->desired == UNIT_STATE_LAUNCHED;
-    unit->weighs =
-        unit->job || unit->reserves || placement_relates(&r->placement) || r->placement.preferred.count > 0;
-}
-
-static void find_peers(struct cluster *c, const struct plan_facts *facts, uint32_t id)
+void cluster_affect(struct cluster *c, uint32_t id)
 {
     struct cluster_unit *unit = &c->units[id];
-    const struct strlist *names = &unit->facts->requirements->machine_of;
 
-    for (size_t i = 0; i < names->count; i++) {
-        const uint32_t peer = cluster_find_unit(c, names->items[i]);
-
-        if (peer != NONE
-                ? c->units[peer].facts->has_ended
-                : facts->destroyed_jobs != NULL && strlist_has(facts->destroyed_jobs, names->items[i]))
-            continue;
-        strlist_add(&unit->peer_names, names->items[i]);
-        id_list_add(&unit->peers, peer);
-        if (peer != NONE && unit->active && c->units[peer].active)
-            id_list_add(&c->units[peer].followers, id);
-    }
+    c->version++;
+    c->circles_stale |= unit->circle != 0 || unit->replaces.count + unit->replaced_by.count > 0;
+    if (!unit->affected)
+        id_list_add(&c->affected, id);
+    unit->affected = true;
 }
 
-void cluster_init(struct cluster *c, const struct plan_facts *facts)
+static struct cluster_template *get_template(struct cluster *c, const char *instance)
 {
-    assert(facts->unit_count < NONE / 2 && facts->machine_count < NONE);
-    *c = (struct cluster){.machine_count = facts->machine_count, .unit_count = facts->unit_count};
-    c->machines = xcalloc(c->machine_count, sizeof *c->machines);
-    for (size_t i = 0; i < c->machine_count; i++)
-        c->machines[i] = &facts->machines[i];
-    qsort(c->machines, c->machine_count, sizeof *c->machines, compare_machines);
-    for (size_t i = 1; i < c->machine_count; i++)
-        assert(!streq(c->machines[i - 1]->id, c->machines[i]->id));
+    const char *at = strchr(instance, '@'), *dot = strrchr(instance, '.');
+    _cleanup_(strbuf_done) struct strbuf name = {0};
+    struct cluster_template *template;
 
-    c->units = xcalloc(c->unit_count, sizeof *c->units);
-    for (size_t i = 0; i < c->unit_count; i++) {
-        c->units[i].facts = &facts->units[i];
-        c->units[i].active = facts->units[i].desired != UNIT_STATE_INACTIVE;
-        c->units[i].global = facts->units[i].requirements->global;
-        c->units[i].service = NONE;
-        read_placement(&c->units[i]);
-        c->any_job |= c->units[i].job;
+    if (at == NULL || dot == NULL)
+        return NULL;
+    strbuf_add_bytes(&name, instance, (size_t)(at - instance) + 1);
+    strbuf_add(&name, dot);
+    HASH_FIND_STR(c->templates, name.text, template);
+    if (template == NULL) {
+        template = NEW0(struct cluster_template);
+        template->name = strbuf_take(&name);
+        HASH_ADD_KEYPTR(hh, c->templates, template->name, strlen(template->name), template);
     }
-    qsort(c->units, c->unit_count, sizeof *c->units, compare_units);
-    for (size_t i = 1; i < c->unit_count; i++)
-        assert(!streq(c->units[i - 1].facts->name, c->units[i].facts->name));
-    for (uint32_t i = 0; i < c->unit_count; i++)
-        if (c->units[i].active && c->units[i].global) {
-            c->units[i].global_index = (uint32_t)c->globals.count;
-            id_list_add(&c->globals, i);
-        }
-    for (uint32_t i = 0; i < c->unit_count; i++)
-        find_peers(c, facts, i);
-    find_services(c);
-    index_patterns(c);
-    find_circles(c);
+    return template;
 }
 
-static void free_patterns(struct pattern **table)
+static void free_template(struct cluster *c, struct cluster_template *template)
 {
-    struct pattern *p, *next;
+    HASH_DEL(c->templates, template);
+    free(template->instances.items);
+    free(template->name);
+    free(template);
+}
 
-    HASH_ITER (hh, *table, p, next) {
-        HASH_DEL(*table, p);
-        free(p->owners.items);
-        free(p->matched.items);
-        free(p);
-    }
+void cluster_set_unit(struct cluster *c, uint32_t id, const struct plan_unit *facts)
+{
+    struct cluster_unit *unit = &c->units[id];
+    const struct requirements *r = facts->requirements;
+
+    unit->facts = facts;
+    unit->active = facts->desired != UNIT_STATE_INACTIVE;
+    unit->global = r->global;
+    unit->external = r->placement.scheduler != NULL;
+    unit->reserves = r->reservation.memory_option != NULL || r->reservation.cpu > 0;
+    unit->job = r->job.run_once && !r->global && facts->desired == UNIT_STATE_LAUNCHED;
+    unit->weighs =
+        unit->job || unit->reserves || placement_relates(&r->placement) || r->placement.preferred.count > 0;
+    unit->port_bits = 0;
+    for (size_t i = 0; i < service_taken_count(&r->service); i++)
+        unit->port_bits |= UINT64_C(1) << r->service.ports[i].port % 61;
+    if (unit->active && unit->global)
+        cluster_list_add(c, &c->globals, id);
+    else
+        cluster_list_remove(c, &c->globals, id);
+}
+
+uint32_t cluster_add_unit(struct cluster *c, const struct plan_unit *facts)
+{
+    const uint32_t id =
+        c->free_units.count > 0 ? c->free_units.items[--c->free_units.count] : (uint32_t)c->unit_count++;
+    struct cluster_unit *unit;
+
+    assert(c->unit_count < NONE / 2);
+    GROW(c->units, c->unit_capacity, c->unit_count);
+    unit = &c->units[id];
+    *unit = (struct cluster_unit){.service = NONE, .template = get_template(c, facts->name)};
+    cluster_set_unit(c, id, facts);
+    cluster_set_add(c, &c->by_name, id);
+    if (unit->template != NULL)
+        cluster_list_add(c, &unit->template->instances, id);
+    return id;
+}
+
+void cluster_hide_unit(struct cluster *c, uint32_t id)
+{
+    struct cluster_template *template = c->units[id].template;
+
+    cluster_set_remove(c, &c->by_name, id);
+    cluster_list_remove(c, &c->globals, id);
+    if (template == NULL)
+        return;
+    cluster_list_remove(c, &template->instances, id);
+    if (template->instances.count == 0)
+        free_template(c, template);
+}
+
+static void unit_done(struct cluster_unit *unit)
+{
+    strlist_done(&unit->peer_names);
+    free(unit->peers.items);
+    free(unit->followers.items);
+    free(unit->timers.items);
+    free(unit->conflicts.items);
+    free(unit->conflicted_by.items);
+    free(unit->replaces.items);
+    free(unit->replaced_by.items);
+    free(unit->old_conflicts.items);
+    *unit = (struct cluster_unit){.service = NONE};
+}
+
+void cluster_free_unit(struct cluster *c, uint32_t id)
+{
+    unit_done(&c->units[id]);
+    id_list_add(&c->free_units, id);
 }
 
 void cluster_done(struct cluster *c)
 {
-    for (size_t i = 0; i < c->unit_count; i++) {
-        strlist_done(&c->units[i].peer_names);
-        free(c->units[i].peers.items);
-        free(c->units[i].followers.items);
-        free(c->units[i].timers.items);
-        free(c->units[i].conflicts.items);
-        free(c->units[i].conflicted_by.items);
-        free(c->units[i].replaces.items);
-        free(c->units[i].replaced_by.items);
-    }
+    for (size_t i = 0; i < c->unit_count; i++)
+        unit_done(&c->units[i]);
+    while (c->templates != NULL)
+        free_template(c, c->templates);
     free(c->units);
+    free(c->free_units.items);
+    ordered_done(&c->by_name);
     free(c->machines);
+    free(c->by_id.items);
+    free(c->by_hostname.items);
+    free(c->ranks);
     free(c->globals.items);
-    free(c->timers.items);
-    free_patterns(&c->conflicts);
-    free_patterns(&c->replaces);
+    free(c->affected.items);
+    free(c->circled.items);
+    strlist_done(&c->destroyed_jobs);
     *c = (struct cluster){0};
 }

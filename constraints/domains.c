@@ -11,55 +11,22 @@
 #include "base/numbering.h"
 #include "constraints/planner_state.h"
 
-/* The size of the name up to its '@', and with it; 0: the unit is no instance. */
-static size_t template_size(const char *name)
-{
-    const char *at = strchr(name, '@');
-
-    return at != NULL ? (size_t)(at - name) + 1 : 0;
-}
-
-static bool has_template(const char *name, const char *like, size_t size)
-{
-    return strncmp(name, like, size) == 0 && streq(strrchr(name, '.'), strrchr(like, '.'));
-}
-
-static const char *name_of(const struct planner *p, uint32_t unit)
-{
-    return p->cluster.units[unit].facts->name;
-}
-
 /* Whether the unit is an instance of the template in view. */
 static bool is_in_view(const struct planner *p, uint32_t unit)
 {
-    const struct domains *d = &p->domains;
-    const char *name;
+    const struct cluster_template *template = p->cluster.units[unit].template;
 
-    if (unit < d->first || unit >= d->end)
-        return false;
-    name = name_of(p, d->first);
-    return d->end == d->first + 1 || has_template(name_of(p, unit), name, template_size(name));
+    return p->domains.view > 0 && template == p->domains.template &&
+           (template != NULL || unit == p->domains.unit);
 }
 
 void domains_select_template(struct planner *p, uint32_t unit)
 {
-    struct domains *d = &p->domains;
-    const char *name = name_of(p, unit);
-    const size_t size = template_size(name);
-
     if (is_in_view(p, unit))
         return;
-    d->view++;
-    d->first = unit;
-    d->end = unit + 1;
-    if (size == 0)
-        return;
-    while (d->first > 0 && strncmp(name_of(p, d->first - 1), name, size) == 0)
-        d->first--;
-    while (d->end < p->cluster.unit_count && strncmp(name_of(p, d->end), name, size) == 0)
-        d->end++;
-    while (!has_template(name_of(p, d->first), name, size)) /* 'first' stands for the template. */
-        d->first++;
+    p->domains.view++;
+    p->domains.template = p->cluster.units[unit].template;
+    p->domains.unit = unit;
 }
 
 /* ---- domains ---- */
@@ -69,16 +36,18 @@ static struct domain *domain_new(const struct cluster *c, const char *key)
     struct domain *domain = NEW0(struct domain);
     _cleanup_(numbering_done) struct numbering values = {0};
 
-    domain->key = key;
+    domain->key = xstrdup(key);
     domain->value_of = xcalloc(c->machine_count, sizeof *domain->value_of);
     domain->texts = xcalloc(c->machine_count + 1, sizeof *domain->texts);
-    for (size_t m = 0; m < c->machine_count; m++) {
+    for (size_t i = 0; i < c->machine_count; i++) {
+        const uint32_t m = c->by_id.items[i];
         const char *text = streq(key, DOMAIN_MACHINE)   ? c->machines[m]->id
                            : streq(key, DOMAIN_CLUSTER) ? ""
                                                         : fit_find_label(c->machines[m], key);
 
         domain->value_of[m] = text != NULL ? numbering_intern(&values, text) : 0;
-        domain->texts[domain->value_of[m]] = text;
+        if (domain->texts[domain->value_of[m]] == NULL)
+            domain->texts[domain->value_of[m]] = xstrdup(text);
     }
     domain->value_count = values.count + 1;
     domain->instances = xcalloc(domain->value_count, sizeof *domain->instances);
@@ -96,11 +65,14 @@ static void count_instance(const struct planner *p, struct domain *domain, uint3
 
 static void count_instances(const struct planner *p, struct domain *domain)
 {
+    const struct cluster_template *template = p->domains.template;
+    const uint32_t *units = template != NULL ? template->instances.items : &p->domains.unit;
+
     memset(domain->instances, 0, domain->value_count * sizeof *domain->instances);
     memset(domain->outdated, 0, domain->value_count * sizeof *domain->outdated);
-    for (uint32_t i = p->domains.first; i < p->domains.end; i++)
-        if (p->places[i].machine != NONE && is_in_view(p, i))
-            count_instance(p, domain, i, p->places[i].machine, 1);
+    for (size_t i = 0; i < (template != NULL ? template->instances.count : 1); i++)
+        if (p->places[units[i]].machine != NONE)
+            count_instance(p, domain, units[i], p->places[units[i]].machine, 1);
     domain->view = p->domains.view;
 }
 
@@ -146,7 +118,10 @@ void domains_done(struct domains *d)
         free(domain->value_of);
         free(domain->instances);
         free(domain->outdated);
+        for (uint32_t i = 0; i < domain->value_count; i++)
+            free(domain->texts[i]);
         free(domain->texts);
+        free(domain->key);
         free(domain);
     }
 }

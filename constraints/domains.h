@@ -13,10 +13,10 @@ struct planner;
 #define DOMAIN_CLUSTER "="       /* This one has the same value for all. No metadata key has this name. */
 
 struct domain {
-    const char *key;
+    char *key;
     uint32_t *value_of; /* By machine: the number of its value; 0: it has no such key. */
     uint32_t value_count;
-    const char **texts;  /* By value. */
+    char **texts;        /* By value. */
     uint32_t *instances; /* By value: of the template in view, if 'view' is the present one. */
     uint32_t *outdated;  /* By value: those of them that a rollout is yet to update. */
     uint64_t view;
@@ -25,8 +25,9 @@ struct domain {
 
 struct domains {
     struct domain *table;
-    uint32_t first, end; /* Among these units are those of the template in view. */
-    uint64_t view;       /* Changes with the template. */
+    const struct cluster_template *template; /* The one in view. */
+    uint32_t unit;                           /* The unit in view, if it has no template. */
+    uint64_t view;                           /* Changes with the template. */
 };
 
 /* Looks at the unit's template from now on. A unit without a template has only itself. */
@@ -41,4 +42,5 @@ uint32_t domain_find_value(const struct domain *domain, const char *text);
 /* The unit has come to the machine ('by' is 1), or has left it (-1). */
 void domains_count(struct planner *p, uint32_t unit, uint32_t machine, int by);
 
+/* Forgets all domains, because the machines or their metadata have changed. */
 void domains_done(struct domains *domains);

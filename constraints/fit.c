@@ -44,9 +44,11 @@ char *fit_machine_name(const char *id)
 
 static bool other_has_prefix(const struct cluster *c, uint32_t machine, const char *prefix)
 {
-    /* Machines are sorted by id: another one with the same prefix is next to this one. */
-    return (machine > 0 && str_has_prefix(c->machines[machine - 1]->id, prefix)) ||
-           (machine + 1 < c->machine_count && str_has_prefix(c->machines[machine + 1]->id, prefix));
+    const uint32_t rank = c->ranks[machine], *by_id = c->by_id.items;
+
+    /* Another machine with the same prefix is next to this one. */
+    return (rank > 0 && str_has_prefix(c->machines[by_id[rank - 1]]->id, prefix)) ||
+           (rank + 1 < c->machine_count && str_has_prefix(c->machines[by_id[rank + 1]]->id, prefix));
 }
 
 static enum fit fit_id(const struct cluster *c, const char *wanted, uint32_t machine, bool placed,
@@ -90,6 +92,16 @@ const char *fit_find_label(const struct plan_machine *m, const char *key)
     if (streq(key, "hostname"))
         return m->hostname;
     return streq(key, "machine-id") ? m->id : NULL;
+}
+
+bool fit_has_same_labels(const struct plan_machine *a, const struct plan_machine *b)
+{
+    for (size_t i = 0; i < a->label_count && a->label_count == b->label_count; i++)
+        if (!streq(a->labels[i].key, b->labels[i].key) || !streq(a->labels[i].value, b->labels[i].value))
+            return false;
+    return a->label_count == b->label_count &&
+           (a->hostname != NULL && b->hostname != NULL ? streq(a->hostname, b->hostname)
+                                                       : a->hostname == b->hostname);
 }
 
 /* 'value': NULL: the machine has no such key. */

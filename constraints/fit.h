@@ -30,6 +30,9 @@ enum fit {
 /* The value of a metadata key; NULL: the machine has no such key. */
 const char *fit_find_label(const struct plan_machine *m, const char *key);
 
+/* Whether the two have the same metadata and host name. */
+bool fit_has_same_labels(const struct plan_machine *a, const struct plan_machine *b);
+
 /* The word for a summary: "MachineMetadata". Static. */
 const char *fit_to_string(enum fit fit);
 

@@ -30,6 +30,7 @@ static void change_unit(struct plan_unit *unit, const struct forecast_unit *chan
         unit->target = NULL;
     unit->requirements = change->requirements;
     unit->copy_count = 0;
+    unit->keeps_copy = false;
     unit->awaits = NULL;
 }
 

@@ -25,7 +25,8 @@ static size_t find_candidates(struct planner *p, uint32_t id, struct room_maker 
     size_t count = 0;
 
     planner_mark(p, id);
-    for (uint32_t m = 0; m < p->cluster.machine_count && count < CANDIDATES_MAX; m++) {
+    for (size_t rank = 0; rank < p->cluster.machine_count && count < CANDIDATES_MAX; rank++) {
+        const uint32_t m = p->cluster.by_id.items[rank];
         const struct id_list *units = &p->rooms[m].units;
         const enum fit fit = planner_fit(p, id, m);
 
@@ -44,12 +45,15 @@ bool make_room_find(struct planner *p, uint32_t id, struct room_maker *ret)
 
     for (size_t i = 0; i < count; i++) {
         planner_mark(p, candidates[i].unit);
-        for (uint32_t m = 0; m < p->cluster.machine_count; m++)
+        for (size_t rank = 0; rank < p->cluster.machine_count; rank++) {
+            const uint32_t m = p->cluster.by_id.items[rank];
+
             if (m != candidates[i].from && planner_fit(p, candidates[i].unit, m) == FIT_YES) {
                 *ret = candidates[i];
                 ret->to = m;
                 return true;
             }
+        }
     }
     return false;
 }

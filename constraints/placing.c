@@ -6,9 +6,11 @@
 #include <assert.h>
 
 #include "constraints/conflicts.h"
+#include "constraints/index/patterns.h"
 #include "constraints/ports.h"
 #include "constraints/room.h"
 #include "constraints/spread.h"
+#include "constraints/waiting.h"
 
 bool planner_moves_alone(const struct planner *p, uint32_t id)
 {
@@ -17,16 +19,6 @@ bool planner_moves_alone(const struct planner *p, uint32_t id)
     return !unit->facts->pinned && !unit->external && !unit->job && unit->facts->copy_count == 0 &&
            unit->peers.count == 0 && unit->followers.count == 0 && unit->replaces.count == 0 &&
            unit->service == NONE && unit->timers.count == 0;
-}
-
-/* The machine on which the kept copy of 'other' conflicts with the unit; or NONE. */
-static uint32_t machine_of_kept_rival(const struct planner *p, const struct plan_unit *unit, uint32_t other)
-{
-    const struct plan_unit *facts = p->cluster.units[other].facts;
-
-    return conflicts_with_copy(unit, facts, &facts->copies[0])
-               ? cluster_find_machine(&p->cluster, facts->copies[0].machine)
-               : NONE;
 }
 
 static uint32_t find_held_rival(const struct planner *p, const struct plan_unit *unit, uint32_t machine)
@@ -42,20 +34,34 @@ static uint32_t find_held_rival(const struct planner *p, const struct plan_unit 
 
 uint32_t planner_old_rival(const struct planner *p, const struct plan_unit *unit, uint32_t machine)
 {
-    for (size_t i = 0; i < p->keeping.count; i++)
-        if (machine_of_kept_rival(p, unit, p->keeping.items[i]) == machine)
-            return p->keeping.items[i];
+    const struct id_list *copies = &p->rooms[machine].copies;
+
+    for (size_t i = 0; i < copies->count; i++) {
+        const struct plan_unit *other = p->cluster.units[copies->items[i]].facts;
+
+        if (other->keeps_copy && streq(other->copies[0].machine, p->cluster.machines[machine]->id) &&
+            conflicts_with_copy(unit, other, &other->copies[0]))
+            return copies->items[i];
+    }
     return find_held_rival(p, unit, machine);
 }
 
 void planner_put(struct planner *p, uint32_t id, uint32_t machine)
 {
+    const struct cluster_unit *unit = &p->cluster.units[id];
+
     assert(p->places[id].machine == NONE);
+    waiting_remove(p, id);
+    p->version++;
     p->places[id].machine = machine;
-    id_list_add(&p->rooms[machine].units, id);
+    cluster_list_add(&p->cluster, &p->rooms[machine].units, id);
     room_occupy(p, id, machine, 1);
     domains_count(p, id, machine, 1);
-    ports_add_placed(p, id);
+    waiting_note_arrival(p, id);
+    if (unit->service != NONE)
+        cluster_set_add(&p->cluster, &p->timers, id);
+    for (size_t i = 0; i < unit->timers.count; i++)
+        cluster_set_add(&p->cluster, &p->timers, unit->timers.items[i]);
 }
 
 void planner_take(struct planner *p, uint32_t id)
@@ -63,75 +69,102 @@ void planner_take(struct planner *p, uint32_t id)
     const uint32_t machine = p->places[id].machine;
 
     assert(machine != NONE);
+    waiting_note_departure(p, id);
+    p->version++;
     p->places[id].machine = NONE;
     room_occupy(p, id, machine, -1);
     domains_count(p, id, machine, -1);
 }
 
-static void mark_machine(struct planner *p, uint32_t machine, enum fit fit, uint32_t culprit)
+void planner_lift(struct planner *p, uint32_t id)
 {
-    if (p->marks[machine].tick != p->tick)
-        p->marks[machine] = (struct mark){p->tick, fit, culprit};
+    cluster_list_remove(&p->cluster, &p->rooms[p->places[id].machine].units, id);
+    planner_take(p, id);
 }
 
-static void mark_where(struct planner *p, uint32_t other, enum fit fit)
-{
-    const struct cluster_unit *unit = &p->cluster.units[other];
+/* ---- rivals ---- */
 
-    if (!unit->global) {
-        if (p->places[other].machine != NONE)
-            mark_machine(p, p->places[other].machine, fit, other);
-        return;
+/* The first other unit on the machine, by name, that has the pattern of Conflicts= ('owns'), or that the
+ * pattern matches; or NONE. */
+static uint32_t find_related(const struct planner *p, uint32_t id, uint32_t machine,
+                             const struct pattern *pattern, bool owns)
+{
+    const struct id_list *all = owns ? &pattern->owners : &pattern->matched;
+    const struct id_list *here[] = {&p->rooms[machine].units, &p->cluster.globals};
+    uint32_t first = NONE;
+
+    if (all->count <= here[0]->count + here[1]->count) {
+        for (size_t i = 0; i < all->count; i++)
+            if (all->items[i] != id && planner_has(p, all->items[i], machine))
+                return all->items[i];
+        return NONE;
     }
-    for (uint32_t m = 0; m < p->cluster.machine_count; m++)
-        if (planner_has(p, other, m))
-            mark_machine(p, m, fit, other);
+    for (size_t i = 0; i < ARRAY_SIZE(here); i++)
+        for (size_t j = 0; j < here[i]->count; j++) {
+            const uint32_t other = here[i]->items[j];
+            const struct cluster_unit *unit = &p->cluster.units[other];
+
+            if (other == id || !pattern_list_has(owns ? &unit->conflicts : &unit->conflicted_by, pattern) ||
+                !planner_has(p, other, machine))
+                continue;
+            if (first == NONE || strcmp(unit->facts->name, cluster_unit_name(&p->cluster, first)) < 0)
+                first = other;
+            break;
+        }
+    return first;
 }
 
-static void mark_all(struct planner *p, const struct id_list *others, uint32_t unit, enum fit fit)
+static uint32_t find_conflicting(const struct planner *p, uint32_t id, uint32_t machine)
 {
-    for (size_t i = 0; i < others->count; i++)
-        if (others->items[i] != unit)
-            mark_where(p, others->items[i], fit);
+    const struct cluster_unit *unit = &p->cluster.units[id];
+    uint32_t rival = NONE;
+
+    if (unit->conflicts.count + unit->conflicted_by.count == 0)
+        return NONE;
+    for (size_t i = 0; i < unit->conflicts.count && rival == NONE; i++)
+        rival = find_related(p, id, machine, unit->conflicts.items[i], false);
+    for (size_t i = 0; i < unit->conflicted_by.count && rival == NONE; i++)
+        rival = find_related(p, id, machine, unit->conflicted_by.items[i], true);
+    return rival != NONE ? rival : planner_old_rival(p, unit->facts, machine);
 }
 
-static void mark_port(struct planner *p, uint32_t rival, uint32_t machine)
+uint32_t planner_replacer(const struct planner *p, uint32_t id, uint32_t machine)
 {
-    mark_machine(p, machine, FIT_PORT, rival);
+    const struct pattern_list *patterns = &p->cluster.units[id].replaced_by;
+
+    for (size_t i = 0; i < patterns->count; i++) {
+        const struct id_list *owners = &patterns->items[i]->owners;
+
+        for (size_t j = 0; j < owners->count; j++)
+            if (p->places[owners->items[j]].machine == machine && planner_replaces(p, owners->items[j], id))
+                return owners->items[j];
+    }
+    return NONE;
 }
+
+struct rival planner_rival(const struct planner *p, uint32_t id, uint32_t machine)
+{
+    uint32_t rival = find_conflicting(p, id, machine);
+
+    if (rival != NONE)
+        return (struct rival){FIT_CONFLICTS, rival};
+    rival = planner_replacer(p, id, machine);
+    if (rival != NONE)
+        return (struct rival){FIT_REPLACES, rival};
+    rival = ports_rival(p, id, machine);
+    return (struct rival){rival != NONE ? FIT_PORT : FIT_YES, rival};
+}
+
+/* ---- whether a unit fits ---- */
 
 void planner_mark(struct planner *p, uint32_t id)
 {
-    const struct cluster_unit *unit = &p->cluster.units[id];
-
-    p->tick++;
-    for (size_t i = 0; i < unit->conflicts.count; i++)
-        mark_all(p, &unit->conflicts.items[i]->matched, id, FIT_CONFLICTS);
-    for (size_t i = 0; i < unit->conflicted_by.count; i++)
-        mark_all(p, &unit->conflicted_by.items[i]->owners, id, FIT_CONFLICTS);
-    for (size_t i = 0; i < p->keeping.count; i++) {
-        const uint32_t machine = machine_of_kept_rival(p, unit->facts, p->keeping.items[i]);
-
-        if (machine != NONE)
-            mark_machine(p, machine, FIT_CONFLICTS, p->keeping.items[i]);
-    }
-    for (uint32_t m = 0; p->any_held && m < p->cluster.machine_count; m++) {
-        const uint32_t rival = find_held_rival(p, unit->facts, m);
-
-        if (rival != NONE)
-            mark_machine(p, m, FIT_CONFLICTS, rival);
-    }
-    for (size_t i = 0; i < unit->replaced_by.count; i++) {
-        const struct id_list *owners = &unit->replaced_by.items[i]->owners;
-
-        for (size_t j = 0; j < owners->count; j++)
-            if (planner_replaces(p, owners->items[j], id))
-                mark_where(p, owners->items[j], FIT_REPLACES);
-    }
-    ports_find_rivals(p, id, mark_port);
-    if (unit->weighs) {
+    if (p->cluster.units[id].weighs) {
         spread_begin(p, id);
         room_begin(p, id);
+    } else {
+        p->spread.limit_count = p->spread.spread_count = p->spread.gather_count = p->spread.preferred_count =
+            0;
     }
 }
 
@@ -151,10 +184,9 @@ static enum fit fit_on(const struct planner *p, uint32_t id, uint32_t machine, b
     for (size_t i = 0; i < unit->peers.count; i++)
         if (!planner_has(p, unit->peers.items[i], machine))
             return FIT_MACHINE_OF;
-    if (p->marks[machine].tick == p->tick)
-        return p->marks[machine].fit;
-    if (!unit->weighs)
-        return FIT_YES;
+    fit = planner_rival(p, id, machine).fit;
+    if (fit != FIT_YES || !unit->weighs)
+        return fit;
     fit = spread_fit(p, machine);
     if (fit == FIT_YES)
         fit = room_fit(p, id, machine);

@@ -12,12 +12,24 @@ bool planner_moves_alone(const struct planner *p, uint32_t unit);
 uint32_t planner_old_rival(const struct planner *p, const struct plan_unit *unit, uint32_t machine);
 
 /* Puts the unit, which is on no machine, on this one, or takes it off its machine. The machine's list of
- * units keeps it until planner.c sweeps that. */
+ * units keeps it until settle.c sweeps that. */
 void planner_put(struct planner *p, uint32_t unit, uint32_t machine);
 void planner_take(struct planner *p, uint32_t unit);
 
-/* planner_mark() notes which machines have a unit that excludes 'unit', which is not placed yet.
- * planner_fit() then says whether that unit fits on a machine. */
+/* Takes the unit off its machine, and off the machine's list. */
+void planner_lift(struct planner *p, uint32_t unit);
+
+struct rival {
+    enum fit fit;  /* FIT_CONFLICTS, FIT_REPLACES or FIT_PORT; FIT_YES: there is no rival. */
+    uint32_t unit; /* The first one by name. */
+};
+
+/* The unit on the machine that replaces this one, or NONE. */
+uint32_t planner_replacer(const struct planner *p, uint32_t unit, uint32_t machine);
+/* Another unit on the machine that excludes this one. */
+struct rival planner_rival(const struct planner *p, uint32_t unit, uint32_t machine);
+
+/* planner_mark() reads the rules of a unit. planner_fit() then says whether that unit fits on a machine. */
 void planner_mark(struct planner *p, uint32_t unit);
 enum fit planner_fit(const struct planner *p, uint32_t unit, uint32_t machine);
 /* The same, but a machine may be cordoned or drained. */

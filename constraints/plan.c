@@ -3,151 +3,80 @@
 
 #include "constraints/plan.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/alloc.h"
+#include "constraints/changes.h"
 #include "constraints/planner.h"
 #include "constraints/ports.h"
-#include "constraints/queue.h"
 #include "constraints/reasons.h"
 #include "constraints/room.h"
 #include "constraints/spread.h"
-#include "constraints/together.h"
+#include "constraints/update.h"
 
 /* --- The plan --- */
 
-/* Takes ownership of 'reason'. */
-static void add_change(struct plan *plan, const struct plan_unit *unit, const char *to, char *reason)
+static int compare_machines(const void *a, const void *b)
 {
-    GROW(plan->changes, plan->change_capacity, plan->change_count + 1);
-    plan->changes[plan->change_count++] = (struct plan_change){unit->name, unit->target, to, reason};
+    return strcmp((*(const struct plan_machine *const *)a)->id, (*(const struct plan_machine *const *)b)->id);
 }
 
-/* Adds a unit that is to run and fits on no machine. Returns why. */
-static const char *add_pending(struct plan *plan, uint32_t id)
+static int compare_units(const void *a, const void *b)
 {
-    const struct cluster_unit *unit = &plan->planner->cluster.units[id];
-    struct plan_pending *pending;
-
-    GROW(plan->pending, plan->pending_capacity, plan->pending_count + 1);
-    pending = &plan->pending[plan->pending_count++];
-    *pending = (struct plan_pending){.unit = unit->facts->name};
-    if (unit->job && !unit->external)
-        pending->reason = xstrdup(queue_reason(plan->planner, id, &pending->comes));
-    else
-        pending->reason = reasons_pending(plan->planner, id);
-    return pending->reason;
+    return strcmp((*(const struct plan_unit *const *)a)->name, (*(const struct plan_unit *const *)b)->name);
 }
 
-static void add_unplaced(struct plan *plan, uint32_t id)
+/* Machines are numbered in the order of their ids, and units in that of their names. rebalance.c relies on
+ * it. */
+static struct planner *read_facts(const struct plan_facts *facts)
 {
-    const struct cluster_unit *unit = &plan->planner->cluster.units[id];
-    const char *cause = plan->planner->places[id].cause;
-    const char *text;
+    _cleanup_(freep) const struct plan_machine **machines = xcalloc(facts->machine_count, sizeof *machines);
+    _cleanup_(freep) const struct plan_unit **units = xcalloc(facts->unit_count, sizeof *units);
+    struct planner *p = planner_new();
 
-    if (!unit->active || unit->global) {
-        if (unit->facts->target != NULL)
-            add_change(plan, unit->facts, NULL, xstrdup(cause));
-        return;
-    }
-    text = add_pending(plan, id);
-    if (unit->facts->target != NULL)
-        add_change(plan, unit->facts, NULL, xasprintf("%s, and %s", cause, text));
+    for (size_t i = 0; i < facts->machine_count; i++)
+        machines[i] = &facts->machines[i];
+    for (size_t i = 0; i < facts->unit_count; i++)
+        units[i] = &facts->units[i];
+    qsort(machines, facts->machine_count, sizeof *machines, compare_machines);
+    qsort(units, facts->unit_count, sizeof *units, compare_units);
+    if (facts->destroyed_jobs != NULL)
+        planner_set_destroyed_jobs(p, facts->destroyed_jobs);
+    for (size_t i = 0; i < facts->machine_count; i++)
+        planner_set_machine(p, machines[i]);
+    for (size_t i = 0; i < facts->unit_count; i++)
+        planner_set_unit(p, units[i]);
+    assert(p->cluster.machine_count == facts->machine_count && p->cluster.unit_count == facts->unit_count);
+    return p;
 }
 
-static int compare_pending(const void *name, const void *pending)
+static struct plan *make_plan(const struct plan_facts *facts, bool reference)
 {
-    return strcmp(name, ((const struct plan_pending *)pending)->unit);
-}
+    struct plan *plan = NEW0(struct plan);
 
-const struct plan_pending *plan_find_pending(const struct plan *plan, const char *unit)
-{
-    return plan->pending_count > 0
-               ? bsearch(unit, plan->pending, plan->pending_count, sizeof *plan->pending, compare_pending)
-               : NULL;
-}
-
-const struct plan_change *plan_find_change(const struct plan *plan, const char *unit)
-{
-    for (size_t i = 0; i < plan->change_count; i++)
-        if (streq(plan->changes[i].unit, unit))
-            return &plan->changes[i];
-    return NULL;
-}
-
-/* Numbers the jobs that wait. */
-static void add_queue(struct plan *plan)
-{
-    const struct planner *p = plan->planner;
-
-    plan->queue = xcalloc(p->queue.count, sizeof *plan->queue);
-    for (size_t i = 0; i < p->queue.count; i++) {
-        const uint32_t id = p->queue.jobs[i];
-        struct plan_pending *pending;
-
-        if (p->places[id].machine != NONE)
-            continue;
-        pending = (struct plan_pending *)plan_find_pending(plan, p->cluster.units[id].facts->name);
-        plan->queue[plan->queue_count++] = (size_t)(pending - plan->pending);
-        pending->place = plan->queue_count;
-    }
-}
-
-struct placed {
-    uint32_t order, id;
-};
-
-static int compare_placed(const void *a, const void *b)
-{
-    const struct placed *x = a, *y = b;
-
-    return (x->order > y->order) - (x->order < y->order);
-}
-
-static void add_placed(struct plan *plan)
-{
-    const struct planner *p = plan->planner;
-    _cleanup_(freep) struct placed *placed = xcalloc(p->cluster.unit_count, sizeof *placed);
-    size_t count = 0;
-
-    for (uint32_t i = 0; i < p->cluster.unit_count; i++)
-        if (p->places[i].machine != NONE && p->places[i].machine != p->places[i].origin)
-            placed[count++] = (struct placed){p->places[i].order, i};
-    if (count > 1)
-        qsort(placed, count, sizeof *placed, compare_placed);
-    for (size_t i = 0; i < count; i++)
-        add_change(plan, p->cluster.units[placed[i].id].facts,
-                   p->cluster.machines[p->places[placed[i].id].machine]->id, reasons_placed(p, placed[i].id));
+    plan->planner = read_facts(facts);
+    plan->planner->reference = reference;
+    changes_make(plan, UINT64_MAX);
+    return plan;
 }
 
 struct plan *plan_new(const struct plan_facts *facts)
 {
-    struct plan *plan = NEW0(struct plan);
+    return make_plan(facts, false);
+}
 
-    plan->planner = planner_new(facts);
-    planner_run(plan->planner);
-    plan->planner = together_run(facts, plan->planner);
-    reasons_find_circles(plan->planner);
-    for (uint32_t i = 0; i < plan->planner->cluster.unit_count; i++)
-        if (plan->planner->places[i].machine == NONE)
-            add_unplaced(plan, i);
-    add_queue(plan);
-    add_placed(plan);
-    return plan;
+struct plan *plan_new_reference(const struct plan_facts *facts)
+{
+    return make_plan(facts, true);
 }
 
 void plan_free(struct plan *plan)
 {
     if (plan == NULL)
         return;
-    for (size_t i = 0; i < plan->change_count; i++)
-        free(plan->changes[i].reason);
-    for (size_t i = 0; i < plan->pending_count; i++)
-        free(plan->pending[i].reason);
-    free(plan->changes);
-    free(plan->pending);
-    free(plan->queue);
+    changes_forget(plan);
     planner_free(plan->planner);
     free(plan);
 }
@@ -193,9 +122,12 @@ char *plan_global_port_clash(const struct plan *plan, const char *unit)
     const uint32_t u = cluster_find_unit(&p->cluster, unit);
     _cleanup_(strbuf_done) struct strbuf why = {0};
 
-    for (uint32_t m = 0; u != NONE && m < p->cluster.machine_count; m++)
+    for (size_t i = 0; u != NONE && i < p->cluster.machine_count; i++) {
+        const uint32_t m = p->cluster.by_id.items[i];
+
         if (planner_global_fits(p, u, m) && ports_explain(p, u, m, NULL, &why))
             return xasprintf("on %s %s", cluster_machine_name(&p->cluster, m), why.text);
+    }
     return NULL;
 }
 
@@ -241,7 +173,7 @@ bool plan_leads_into_circle(const struct plan *plan, const char *unit)
 {
     uint32_t id = cluster_find_unit(&plan->planner->cluster, unit);
 
-    return id != NONE && plan->planner->places[id].near_circle;
+    return id != NONE && reasons_near_circle(plan->planner, id);
 }
 
 static struct plan_verdict judge(struct planner *p, uint32_t id, uint32_t machine)
@@ -267,6 +199,11 @@ static struct plan_verdict judge(struct planner *p, uint32_t id, uint32_t machin
 
 struct plan_explanation *plan_explain(const struct plan *plan, const char *unit)
 {
+    return plan_explain_first(plan, unit, SIZE_MAX);
+}
+
+struct plan_explanation *plan_explain_first(const struct plan *plan, const char *unit, size_t max)
+{
     struct planner *p = plan->planner; /* Only its notes change. */
     uint32_t id = cluster_find_unit(&p->cluster, unit);
     struct plan_explanation *e;
@@ -274,10 +211,10 @@ struct plan_explanation *plan_explain(const struct plan *plan, const char *unit)
     if (id == NONE)
         return NULL;
     e = NEW0(struct plan_explanation);
-    e->count = p->cluster.machine_count;
+    e->count = p->cluster.machine_count < max ? p->cluster.machine_count : max;
     e->verdicts = xcalloc(e->count, sizeof *e->verdicts);
-    for (uint32_t m = 0; m < e->count; m++)
-        e->verdicts[m] = judge(p, id, m);
+    for (size_t i = 0; i < e->count; i++)
+        e->verdicts[i] = judge(p, id, p->cluster.by_id.items[i]);
     return e;
 }
 
@@ -319,8 +256,12 @@ char *plan_place(struct plan *plan, const char *unit, const char *machine)
     if (reason != NULL || from == m)
         return reason;
     planner_move(p, u, m);
-    if (from != NONE)
+    if (from != NONE) {
         room_reserve(p, u, from, 1); /* A copy may still run there. */
+        planner_touch(p, from);
+        id_list_add(&p->lingering, u);
+        id_list_add(&p->lingering, from);
+    }
     return NULL;
 }
 
@@ -372,11 +313,14 @@ static char *unmet_option(const struct cluster *c, const struct requirements *r)
 
 char *plan_unmet_option(const struct plan_facts *facts, const struct requirements *requirements)
 {
-    const struct plan_facts machines = {.machines = facts->machines, .machine_count = facts->machine_count};
-    struct cluster cluster;
+    struct cluster cluster = {0};
     char *option;
 
-    cluster_init(&cluster, &machines);
+    if (!requirements->has_machine_id &&
+        requirements->metadata_count + requirements->credentials.count == 0 && facts->machine_count > 0)
+        return NULL;
+    for (size_t i = 0; i < facts->machine_count; i++)
+        cluster_add_machine(&cluster, &facts->machines[i]);
     option = unmet_option(&cluster, requirements);
     cluster_done(&cluster);
     return option;

@@ -107,22 +107,34 @@ struct plan {
     struct plan_change *changes; /* First the units that lose their place, by name; then those that get one,
                                     in the order of placing. */
     size_t change_count, change_capacity;
-    struct plan_pending *pending; /* Units that are to run and fit on no machine, by name. */
-    size_t pending_count, pending_capacity;
-    size_t *queue; /* The jobs among them in the order of the queue, as indices of 'pending'. */
-    size_t queue_count;
+    size_t pending_count; /* Units that are to run and get no machine. */
+    size_t queue_count;   /* The jobs among them. */
+    /* The plan has stopped early (kept/kept_plan.h). Its placements are the first ones of the whole plan. */
+    bool incomplete;
+
+    /* NULL before plan_list_pending(). */
+    struct plan_pending *pending; /* By name. */
+    size_t *queue;                /* The jobs in the order of the queue, as indices of 'pending'. */
+
     struct planner *planner; /* The cluster as it is when the plan has been carried out. */
+    const struct plan_change **changes_by_name;
+    struct known_pending *known; /* The reasons that were asked for. */
+    struct strlist texts;        /* Of a plan without a planner: those that its changes point to. */
 };
 
 /* The facts are borrowed until the plan is freed. */
 struct plan *plan_new(const struct plan_facts *facts);
+/* The same plan, made without any short cut. It is slow, and serves to check the others. */
+struct plan *plan_new_reference(const struct plan_facts *facts);
 void plan_free(struct plan *plan);
 DEFINE_FREEP(struct plan, plan)
 
 /* NULL: the unit stays where it is. */
 const struct plan_change *plan_find_change(const struct plan *plan, const char *unit);
 
-/* NULL: the unit is not pending. */
+/* Sets 'pending' and 'queue' of a complete plan, and returns the plan. */
+struct plan *plan_list_pending(struct plan *plan);
+/* NULL: the unit is not pending. The reason is made at the first call, and borrowed as long as the plan. */
 const struct plan_pending *plan_find_pending(const struct plan *plan, const char *unit);
 
 /* Whether the global unit is to run on the machine when the plan has been carried out. If not, *ret_reason
@@ -169,6 +181,8 @@ struct plan_explanation {
 /* A verdict for each machine, also for inactive units ("if it were started"). NULL: the facts have no such
  * unit. */
 struct plan_explanation *plan_explain(const struct plan *plan, const char *unit);
+struct plan_explanation *plan_explain_first(const struct plan *plan, const char *unit,
+                                            size_t max); /* Machines. */
 void plan_explanation_free(struct plan_explanation *explanation);
 DEFINE_FREEP(struct plan_explanation, plan_explanation)
 

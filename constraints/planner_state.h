@@ -8,33 +8,44 @@
 #include "constraints/domains.h"
 #include "constraints/fit.h"
 
-struct place {
-    uint32_t machine; /* The present machine, or NONE. */
-    uint32_t origin;  /* The machine in the facts, if it exists and is not lost, or NONE. */
-    uint32_t order;   /* The number of the placement. */
-    size_t load;      /* The machine's load before the placement. */
-    uint32_t share;   /* What was reserved there with it, in percent, if the unit 'weighs'. */
-    unsigned tries;
-    bool has_ports; /* Its ports are indexed (ports.h). */
-    char *cause;    /* Why the unit had to leave its machine in the facts; NULL: it did not. */
-    /* Notes for one walk over the units. */
-    uint64_t seen_tick;
-    uint32_t parent;
-    enum { PLACE_NEW, PLACE_OPEN, PLACE_DONE } visit;
-    bool near_circle; /* The unit's MachineOf leads into a circle, directly or through other units. */
-    uint32_t need;    /* Of a job that waits: the index in 'needs' of the queue. */
-};
-
-struct room { /* What is on a machine. */
-    struct id_list units;
-    size_t global_count;
-    struct id_list held; /* The global units that apply with a held back copy. */
-};
-
 struct global_place {             /* Of a global unit on a machine. */
     const struct plan_copy *held; /* NULL: the machine gets the newest revision. */
     bool fits;                    /* The newest revision applies. */
     bool applies;                 /* The revision that the machine gets does. */
+};
+
+struct place {
+    uint32_t machine;             /* The present machine, or NONE. */
+    uint32_t origin;              /* The machine in the facts, if it exists and is not lost, or NONE. */
+    uint32_t order;               /* The number of the placement. */
+    uint32_t share;               /* What was reserved there with it, in percent, if the unit 'weighs'. */
+    size_t load;                  /* The machine's load before the placement. */
+    unsigned tries;               /* How often this plan has placed it. */
+    bool attached;                /* Its facts count in the state (update.h). */
+    bool moved;                   /* It is in the planner's list of that name. */
+    char *cause;                  /* Why the unit had to leave its machine in the facts; NULL: it did not. */
+    struct global_place *globals; /* Of an active global unit: one for each machine. */
+
+    /* See waiting.h. */
+    enum { WAIT_NONE, WAIT_APART, WAIT_CANDIDATE, WAIT_PARKED } wait;
+    bool is_replacer;         /* It was a candidate with a Replaces=. */
+    struct unit_class *class; /* NULL: it has none yet. */
+    uint32_t left;            /* The machine that it has just left, or NONE. */
+
+    /* Notes for walks over the units. */
+    uint64_t opened_round, done_round; /* The order of placing. */
+    uint64_t seen_tick;
+    uint32_t parent;
+    uint64_t opened_version, done_version; /* The search for circles of MachineOf. */
+    bool near_circle; /* The unit's MachineOf leads into a circle, directly or through other units. */
+};
+
+struct room {              /* What is on a machine. */
+    struct id_list units;  /* By name. */
+    struct id_list copies; /* The units with a previous copy there, by name. */
+    size_t global_count;
+    struct id_list held;       /* The global units that apply with a held back copy. */
+    bool unsettled, regrouped; /* It is in the planner's list of that name. */
 };
 
 struct reserved {                /* What all units on a machine have reserved. */
@@ -69,45 +80,115 @@ struct spread { /* See spread.h. */
     size_t limit_count, spread_count, gather_count, preferred_count;
 };
 
-struct mark { /* Why the unit that is being placed does not fit on a machine. Valid if 'tick' is the
-                 planner's. */
-    uint64_t tick;
-    enum fit fit;
-    uint32_t culprit;
-};
-
-struct queue {      /* See queue.h. */
-    uint32_t *jobs; /* In the order of the queue. Those that got a place meanwhile do not count. */
-    size_t count;
-    struct queue_need *needs; /* What jobs wait for. */
-    size_t need_count, need_capacity;
-    struct queue_key *keys;
+struct queue {            /* See queue.h. */
+    struct ordered jobs;  /* Those without a machine, in the order of the queue. */
     uint32_t first, kept; /* A job, and the machine that is kept for it; NONE: none is. */
 };
 
+/* What may let a unit fit that has found no machine (waiting.h). */
+enum {
+    WAKE_ROOM = 1 << 0,      /* A machine has more memory, CPU or job slots left. */
+    WAKE_RIVALS = 1 << 1,    /* A unit with a port, or one that excludes others, has left a machine. */
+    WAKE_INSTANCES = 1 << 2, /* An instance of a watched template has come or gone. */
+    WAKE_QUEUE = 1 << 3,     /* The machine that is kept for a job is chosen again. */
+    WAKE_ALL = 1 << 4,       /* Anything else, such as a new machine. This wakes every class. */
+};
+
+struct waiting {
+    size_t count;                          /* All units that are to run and have no machine. */
+    struct ordered candidates;             /* In the order of placing. */
+    size_t replacer_count;                 /* The candidates with a Replaces=. */
+    struct unit_class *classes;            /* By key. */
+    struct unit_class *sleepers[WAKE_ALL]; /* Lists, by the set of events that wake them. */
+    unsigned events;                       /* Since classes were last woken. */
+    struct id_list departed;               /* Units whose 'left' is set. */
+};
+
+#define TOUCHED_MAX 4096u
+
 struct planner {
     struct cluster cluster;
-    struct place *places;         /* One for each unit. */
-    struct room *rooms;           /* One for each machine. */
-    struct reserved *reserved;    /* One for each machine. */
-    struct mark *marks;           /* One for each machine. */
-    struct global_place *globals; /* See planner_global(). */
-    bool any_held;
-    struct id_list keeping; /* The units whose kept copy may conflict with another unit. */
+    struct place *places;      /* One for each unit. */
+    struct room *rooms;        /* One for each machine. */
+    struct reserved *reserved; /* One for each machine. */
+    size_t place_capacity, room_capacity;
     struct domains domains;
     struct spread spread;
     struct need need;
     struct queue queue;
-    struct port *ports;           /* See ports.h. */
-    double most_memory, most_cpu; /* Of any machine, in bytes and in percent; never 0. */
+    struct waiting waiting;
+    uint64_t most_memory, most_cpu; /* Of any machine, in bytes and in percent; never 0. */
     uint64_t tick;
     uint32_t order;
     bool another_round; /* A placed unit had to leave in this round, or a job has come that others follow. */
+    uint64_t round;     /* Counted over all runs. */
+    uint64_t version;   /* Changes whenever a unit may have come or gone. */
+
+    /* What the next run has to look at. */
+    struct id_list loose;     /* Units to attach. */
+    struct id_list unsettled; /* Machines where a unit may have to leave. */
+    bool globals_changed;     /* A global unit has changed. */
+    bool homes_changed;       /* A machine has come or gone, is lost, or is back. */
+    bool sizes_changed;       /* 'most_memory' or 'most_cpu' may have changed. */
+    bool cordons_changed;     /* A machine has become cordoned. */
+    struct ordered
+        homeless; /* Units whose machine in the facts is not their 'origin'; by name, as the next ones. */
+    struct ordered with_copies; /* Units with copies. */
+    struct ordered rechecked;   /* Units with a plan_recheck. */
+    struct ordered timers;      /* Timers that may be on another machine than their service. */
+
+    struct id_list moved;     /* The units that the last run has placed or evicted. */
+    struct id_list lingering; /* Pairs of a unit and a machine that it has left by plan_place(), and where it
+                                 still reserves. */
+    struct id_list
+        regrouped; /* Machines whose set of global units has changed, until the caller takes them. */
+
+    /* The latest machines whose load, reservations or facts have changed, as a ring (ranking.h). */
+    uint32_t touched[TOUCHED_MAX];
+    uint64_t touched_count;
+    struct ranking *rankings;
+
+    /* A run stops when its work, counted in checks of a unit on a machine, has reached the limit. */
+    uint64_t work, work_max;
+    bool incomplete;
+    bool reference; /* It takes no short cuts: no classes, no rankings. For checks of the others. */
+
     /* Options for together.c, set before planner_run(). */
     const struct id_list *first; /* New units that are placed before the other new ones; may be NULL. */
     bool without_new;            /* Neither new units nor jobs are placed. */
     bool packing;                /* The fullest machine is best, so that large units find room. */
 };
+
+static inline void planner_touch(struct planner *p, uint32_t machine)
+{
+    p->touched[p->touched_count++ % TOUCHED_MAX] = machine;
+}
+
+/* The next run checks which units may stay on the machine. */
+static inline void planner_unsettle(struct planner *p, uint32_t machine)
+{
+    if (!p->rooms[machine].unsettled)
+        id_list_add(&p->unsettled, machine);
+    p->rooms[machine].unsettled = true;
+}
+
+static inline bool planner_wants_place(const struct planner *p, uint32_t unit)
+{
+    return p->cluster.units[unit].active && !p->cluster.units[unit].global;
+}
+
+/* The order of placing: units that must leave a living machine, those whose machine is lost or unknown, new
+ * ones, and jobs. */
+enum { GROUP_EVICTED, GROUP_LOST, GROUP_NEW, GROUP_JOBS };
+
+static inline int planner_group(const struct planner *p, uint32_t id)
+{
+    if (p->cluster.units[id].job)
+        return GROUP_JOBS;
+    if (p->places[id].origin != NONE)
+        return GROUP_EVICTED;
+    return p->cluster.units[id].facts->target != NULL ? GROUP_LOST : GROUP_NEW;
+}
 
 /* For a unit 'a' that has 'b' in its Replaces: whether that counts, because they are not in the same circle.
  */
@@ -119,7 +200,7 @@ static inline bool planner_replaces(const struct planner *p, uint32_t a, uint32_
 /* Of an active global unit. */
 static inline struct global_place *planner_global(const struct planner *p, uint32_t unit, uint32_t machine)
 {
-    return &p->globals[p->cluster.units[unit].global_index * p->cluster.machine_count + machine];
+    return &p->places[unit].globals[machine];
 }
 
 /* These accept any unit. */
@@ -168,4 +249,12 @@ static inline bool queue_keeps_out(const struct planner *p, uint32_t id, uint32_
 
     return p->queue.kept == machine && unit->job && unit->reserves &&
            queue_compare(unit->facts, p->cluster.units[p->queue.first].facts) > 0;
+}
+
+/* Whether the job cannot start yet, wherever it is. It keeps its place in the queue, and takes no machine. */
+static inline bool queue_is_held(const struct planner *p, uint32_t id)
+{
+    /* A follower may be the service that the job waits for. */
+    return p->cluster.units[id].job && p->cluster.units[id].facts->awaits != NULL &&
+           p->cluster.units[id].followers.count == 0;
 }

@@ -3,89 +3,15 @@
 
 #include "constraints/ports.h"
 
-#include <stdlib.h>
 #include <string.h>
 
-#include "base/alloc.h"
 #include "constraints/conflicts.h"
+#include "constraints/room.h"
 
 struct port_use {
-    uint32_t unit;
-    uint32_t machine; /* Of a copy with another revision; NONE: wherever the unit is. */
+    uint32_t unit; /* NONE: the port is free. */
+    bool by_copy;  /* One with another revision. */
 };
-
-struct port {
-    uint32_t key; /* The number and the protocol. */
-    struct port_use *uses;
-    size_t count, capacity;
-    UT_hash_handle hh;
-};
-
-static uint32_t key_of(const struct announced_port *announced)
-{
-    return 2 * announced->port + announced->udp;
-}
-
-static struct port *find_port(const struct planner *p, const struct announced_port *announced)
-{
-    const uint32_t key = key_of(announced);
-    struct port *port;
-
-    HASH_FIND(hh, p->ports, &key, sizeof key, port);
-    return port;
-}
-
-static void add_uses(struct planner *p, const struct requirements *r, uint32_t unit, uint32_t machine)
-{
-    for (size_t i = 0; i < service_taken_count(&r->service); i++) {
-        struct port *port = find_port(p, &r->service.ports[i]);
-
-        if (port == NULL) {
-            port = NEW0(struct port);
-            port->key = key_of(&r->service.ports[i]);
-            HASH_ADD(hh, p->ports, key, sizeof port->key, port);
-        }
-        GROW(port->uses, port->capacity, port->count + 1);
-        port->uses[port->count++] = (struct port_use){unit, machine};
-    }
-}
-
-void ports_init(struct planner *p)
-{
-    for (uint32_t id = 0; id < p->cluster.unit_count; id++) {
-        const struct plan_unit *unit = p->cluster.units[id].facts;
-
-        if (!p->cluster.units[id].active)
-            continue;
-        if (p->cluster.units[id].global)
-            add_uses(p, unit->requirements, id, NONE);
-        for (size_t i = 0; i < unit->copy_count; i++) {
-            const uint32_t machine = cluster_find_machine(&p->cluster, unit->copies[i].machine);
-
-            if (machine != NONE && !unit->copies[i].stops)
-                add_uses(p, unit->copies[i].requirements, id, machine);
-        }
-    }
-}
-
-void ports_done(struct planner *p)
-{
-    struct port *port = p->ports, *next;
-
-    HASH_CLEAR(hh, p->ports);
-    for (; port != NULL; port = next) {
-        next = port->hh.next;
-        free(port->uses);
-        free(port);
-    }
-}
-
-void ports_add_placed(struct planner *p, uint32_t unit)
-{
-    if (!p->places[unit].has_ports)
-        add_uses(p, p->cluster.units[unit].facts->requirements, unit, NONE);
-    p->places[unit].has_ports = true;
-}
 
 static bool differ_in_type_only(const char *a, const char *b)
 {
@@ -104,41 +30,64 @@ static bool may_share(const struct planner *p, uint32_t unit, uint32_t other)
            (!p->cluster.units[other].global && conflicts_replaces(a, b) && planner_replaces(p, unit, other));
 }
 
+static bool copy_announces(const struct plan_copy *copy, const struct announced_port *port)
+{
+    return copy != NULL && !copy->stops && service_announces(&copy->requirements->service, port);
+}
+
+static bool announces(const struct planner *p, uint32_t unit, const struct announced_port *port)
+{
+    return service_announces(&p->cluster.units[unit].facts->requirements->service, port);
+}
+
+/* 0: the unit was there before the plan. */
+static uint32_t arrival_of(const struct planner *p, uint32_t unit)
+{
+    return p->places[unit].machine == p->places[unit].origin ? 0 : p->places[unit].order;
+}
+
 /* The newest revision of a global unit has its ports also where the rollout is yet to bring it. */
-static bool is_used_on(const struct planner *p, const struct port_use *use, uint32_t machine)
+static struct port_use find_use(const struct planner *p, uint32_t unit, uint32_t machine,
+                                const struct announced_port *port)
 {
-    if (!p->cluster.units[use->unit].global)
-        return machine == (use->machine != NONE ? use->machine : p->places[use->unit].machine);
-    if (use->machine == NONE)
-        return planner_global_fits(p, use->unit, machine);
-    return use->machine == machine && planner_has(p, use->unit, machine);
+    const struct id_list *globals = &p->cluster.globals, *copies = &p->rooms[machine].copies,
+                         *placed = &p->rooms[machine].units;
+    uint32_t first = NONE;
+
+    for (size_t i = 0; i < globals->count; i++) {
+        const uint32_t other = globals->items[i];
+        const struct global_place *place = planner_global(p, other, machine);
+        const bool itself = place->fits && announces(p, other, port);
+
+        if ((itself || (place->applies && copy_announces(place->held, port))) && !may_share(p, unit, other))
+            return (struct port_use){other, !itself};
+    }
+    for (size_t i = 0; i < copies->count; i++) {
+        const uint32_t other = copies->items[i];
+
+        if (p->cluster.units[other].active && copy_announces(room_find_copy(p, other, machine), port) &&
+            !may_share(p, unit, other))
+            return (struct port_use){other, true};
+    }
+    for (size_t i = 0; i < placed->count; i++) {
+        const uint32_t other = placed->items[i];
+
+        if ((p->cluster.units[other].port_bits & p->cluster.units[unit].port_bits) != 0 &&
+            announces(p, other, port) && !may_share(p, unit, other) &&
+            (first == NONE || arrival_of(p, other) < arrival_of(p, first)))
+            first = other;
+    }
+    return (struct port_use){first, false};
 }
 
-static void find_machines(struct planner *p, const struct port_use *use,
-                          void (*found)(struct planner *p, uint32_t rival, uint32_t machine))
-{
-    const uint32_t machine = use->machine != NONE ? use->machine : p->places[use->unit].machine;
-
-    if (machine != NONE && is_used_on(p, use, machine))
-        found(p, use->unit, machine);
-    for (uint32_t m = 0;
-         machine == NONE && p->cluster.units[use->unit].global && m < p->cluster.machine_count; m++)
-        if (is_used_on(p, use, m))
-            found(p, use->unit, m);
-}
-
-void ports_find_rivals(struct planner *p, uint32_t unit,
-                       void (*found)(struct planner *p, uint32_t rival, uint32_t machine))
+uint32_t ports_rival(const struct planner *p, uint32_t unit, uint32_t machine)
 {
     const struct service_rules *service = &p->cluster.units[unit].facts->requirements->service;
+    uint32_t rival = NONE;
 
-    for (size_t i = 0; i < service_taken_count(service); i++) {
-        const struct port *port = find_port(p, &service->ports[i]);
-
-        for (size_t j = 0; port != NULL && j < port->count; j++)
-            if (!may_share(p, unit, port->uses[j].unit))
-                find_machines(p, &port->uses[j], found);
-    }
+    for (size_t i = 0; i < service_taken_count(service) && rival == NONE; i++)
+        rival = find_use(p, unit, machine, &service->ports[i]).unit;
+    return rival;
 }
 
 bool ports_explain(const struct planner *p, uint32_t unit, uint32_t machine,
@@ -147,20 +96,14 @@ bool ports_explain(const struct planner *p, uint32_t unit, uint32_t machine,
     const struct service_rules *service = &p->cluster.units[unit].facts->requirements->service;
 
     for (size_t i = 0; i < service_taken_count(service); i++) {
-        const struct announced_port *announced = &service->ports[i];
-        const struct port *port =
-            except == NULL || !service_announces(except, announced) ? find_port(p, announced) : NULL;
+        const struct announced_port *port = &service->ports[i];
+        const struct port_use use = find_use(p, unit, machine, port);
 
-        for (size_t j = 0; port != NULL && j < port->count; j++) {
-            const struct port_use *use = &port->uses[j];
-
-            if (!is_used_on(p, use, machine) || may_share(p, unit, use->unit))
-                continue;
-            strbuf_addf(why, "port %u/%s is taken by %s%s", announced->port, announced->udp ? "udp" : "tcp",
-                        use->machine != NONE ? "the old copy of " : "",
-                        p->cluster.units[use->unit].facts->name);
-            return true;
-        }
+        if (use.unit == NONE || (except != NULL && service_announces(except, port)))
+            continue;
+        strbuf_addf(why, "port %u/%s is taken by %s%s", port->port, port->udp ? "udp" : "tcp",
+                    use.by_copy ? "the old copy of " : "", cluster_unit_name(&p->cluster, use.unit));
+        return true;
     }
     return false;
 }

@@ -9,14 +9,8 @@
 #include "base/str.h"
 #include "constraints/planner_state.h"
 
-void ports_init(struct planner *p);
-void ports_done(struct planner *p);
-/* The unit has got a machine. Units that never had one are not indexed, so they cost the others nothing. */
-void ports_add_placed(struct planner *p, uint32_t unit);
-
-/* Calls 'found' for each machine on which another unit has one of the unit's ports. */
-void ports_find_rivals(struct planner *p, uint32_t unit,
-                       void (*found)(struct planner *p, uint32_t rival, uint32_t machine));
+/* Another unit that has one of the unit's ports on the machine, or NONE. */
+uint32_t ports_rival(const struct planner *p, uint32_t unit, uint32_t machine);
 
 /* Appends the reason, and returns true, if another unit has one of the unit's ports on the machine. The ports
  * of 'except' (may be NULL) do not count. */

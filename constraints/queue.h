@@ -6,17 +6,13 @@
  * when the jobs there have ended. The rule is stateless, so a new leader continues it. Other units may go
  * there.
  *
- * Jobs that need the same wait for the same: one of them is checked for all. Internal to constraints/. */
+ * Internal to constraints/. */
 #pragma once
 
 #include "constraints/planner_state.h"
 
-/* Collects the jobs that have no machine. Forgets what the queue knew. */
+/* The queue is gone through from its beginning: no machine is kept. */
 void queue_begin(struct planner *p);
-void queue_done(struct queue *queue);
-
-/* Whether an earlier job of the queue needs the same, and has found nothing. Then this one waits with it. */
-bool queue_is_hopeless(struct planner *p, uint32_t id);
 
 /* The job has found nothing. Called at once, when planner_mark() still holds for it. */
 void queue_add_waiting(struct planner *p, uint32_t id);
@@ -25,9 +21,5 @@ void queue_add_waiting(struct planner *p, uint32_t id);
  * placed since (MaxPer=). Then the queue must be gone through again. */
 bool queue_keeps_in_vain(struct planner *p);
 
-/* After planner_run(): why the job waits, and whether it has room as soon as other jobs have ended. Borrowed.
- */
-const char *queue_reason(struct planner *p, uint32_t id, bool *ret_comes);
-
-/* Whether the job cannot start yet, wherever it is. It keeps its place in the queue, and takes no machine. */
-bool queue_is_held(const struct planner *p, uint32_t id);
+/* Whether the job has room somewhere as soon as other jobs have ended. */
+bool queue_room_comes(struct planner *p, uint32_t id);

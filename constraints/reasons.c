@@ -119,7 +119,7 @@ static void push_unseen_peers(const struct planner *p, uint32_t id, struct id_li
     const struct id_list *peers = &p->cluster.units[id].peers;
 
     for (size_t i = 0; i < peers->count; i++)
-        if (peers->items[i] != NONE && p->places[peers->items[i]].visit == PLACE_NEW)
+        if (peers->items[i] != NONE && p->places[peers->items[i]].opened_version != p->cluster.version)
             id_list_add(stack, peers->items[i]);
 }
 
@@ -131,7 +131,7 @@ static bool is_near_circle(const struct planner *p, uint32_t id)
     for (size_t i = 0; i < peers->count; i++) {
         const struct place *peer = peers->items[i] != NONE ? &p->places[peers->items[i]] : NULL;
 
-        if (peer != NULL && (peer->visit == PLACE_OPEN || peer->near_circle))
+        if (peer != NULL && (peer->done_version != p->cluster.version || peer->near_circle))
             return true;
     }
     return false;
@@ -144,32 +144,29 @@ static void visit_peers(struct planner *p, struct id_list *stack)
         uint32_t top = stack->items[stack->count - 1];
         struct place *place = &p->places[top];
 
-        if (place->visit == PLACE_NEW) {
-            place->visit = PLACE_OPEN;
+        if (place->opened_version != p->cluster.version) {
+            place->opened_version = p->cluster.version;
             push_unseen_peers(p, top, stack);
             continue;
         }
         stack->count--;
-        if (place->visit == PLACE_OPEN)
+        if (place->done_version != p->cluster.version)
             place->near_circle = is_near_circle(p, top);
-        place->visit = PLACE_DONE;
+        place->done_version = p->cluster.version;
     }
 }
 
-/* Notes the units from which MachineOf leads into a circle, in one walk over all units. Circles are rare,
- * because the API refuses them, but chains may be long: so the search for a circle begins only at these
- * units. */
-void reasons_find_circles(struct planner *p)
+/* Circles are rare, because the API refuses them, but chains may be long: so the results are kept until ties
+ * change. */
+bool reasons_near_circle(struct planner *p, uint32_t id)
 {
-    struct id_list stack = {0};
+    _cleanup_(id_list_done) struct id_list stack = {0};
 
-    for (uint32_t i = 0; i < p->cluster.unit_count; i++)
-        p->places[i].visit = PLACE_NEW;
-    for (uint32_t i = 0; i < p->cluster.unit_count; i++) {
-        id_list_add(&stack, i);
-        visit_peers(p, &stack);
-    }
-    free(stack.items);
+    if (p->cluster.units[id].peers.count == 0)
+        return false;
+    id_list_add(&stack, id);
+    visit_peers(p, &stack);
+    return p->places[id].near_circle;
 }
 
 /* Finds the shortest way along MachineOf from 'id' back to itself. *ret is its last unit, and the 'parent' of
@@ -240,7 +237,7 @@ static char *absent_peer_text(struct planner *p, uint32_t id)
     const struct strlist *names = &unit->peer_names;
     uint32_t end;
 
-    if (p->places[id].near_circle && find_circle(p, id, &end))
+    if (reasons_near_circle(p, id) && find_circle(p, id, &end))
         return circle_text(p, id, end);
     for (size_t i = 0; i < unit->peers.count; i++) {
         uint32_t peer = unit->peers.items[i];
@@ -260,7 +257,8 @@ static void add_missing(struct planner *p, uint32_t id, struct strbuf *text)
 {
     uint32_t best = NONE;
 
-    for (uint32_t m = 0; m < p->cluster.machine_count; m++) {
+    for (size_t i = 0; i < p->cluster.machine_count; i++) {
+        const uint32_t m = p->cluster.by_id.items[i];
         const enum fit fit = planner_fit(p, id, m);
 
         if ((fit == FIT_MEMORY || fit == FIT_CPU) &&
@@ -278,10 +276,13 @@ static void add_help(struct planner *p, uint32_t id, struct strbuf *text)
     struct room_maker move;
     uint32_t roomiest = NONE;
 
-    for (uint32_t m = 0; m < c->machine_count; m++)
+    for (size_t i = 0; i < c->machine_count; i++) {
+        const uint32_t m = c->by_id.items[i];
+
         if (planner_fit(p, id, m) == FIT_MEMORY &&
             (roomiest == NONE || room_free_memory(p, id, m) > room_free_memory(p, id, roomiest)))
             roomiest = m;
+    }
     if (roomiest != NONE) {
         strbuf_addf(text, "; on %s ", cluster_machine_name(c, roomiest));
         room_explain(p, id, roomiest, FIT_MEMORY, text);
@@ -294,10 +295,10 @@ static void add_help(struct planner *p, uint32_t id, struct strbuf *text)
 /* Appends which port is taken on the first machine that lacks nothing else. */
 static void add_port(const struct planner *p, uint32_t id, struct strbuf *text)
 {
-    uint32_t machine = 0;
+    uint32_t machine = p->cluster.by_id.items[0];
 
     while (planner_fit(p, id, machine) != FIT_PORT)
-        machine++;
+        machine = p->cluster.by_id.items[p->cluster.ranks[machine] + 1];
     strbuf_addf(text, "; on %s ", cluster_machine_name(&p->cluster, machine));
     ports_explain(p, id, machine, NULL, text);
 }
@@ -308,6 +309,7 @@ static char *count_reasons(struct planner *p, uint32_t id)
     size_t counts[FIT_COUNT] = {0};
     struct strbuf b = {0};
 
+    p->work += p->cluster.machine_count;
     planner_mark(p, id);
     for (uint32_t m = 0; m < p->cluster.machine_count; m++)
         counts[planner_fit(p, id, m)]++;
@@ -330,10 +332,15 @@ static char *pinned_text(struct planner *p, uint32_t id)
 {
     const struct requirements *r = p->cluster.units[id].facts->requirements;
     uint32_t pinned = NONE;
+    _cleanup_(id_list_done) struct id_list named = {0};
     _cleanup_(freep) char *why = NULL;
 
-    for (uint32_t m = 0; m < p->cluster.machine_count && r->has_machine_id; m++) {
-        if (fit_machine(&p->cluster, r, m, false, NULL) == FIT_MACHINE_ID)
+    if (r->has_machine_id)
+        cluster_find_named_machines(&p->cluster, r->machine_id, &named);
+    for (size_t i = 0; i < named.count; i++) {
+        const uint32_t m = named.items[i];
+
+        if (m == pinned || fit_machine(&p->cluster, r, m, false, NULL) == FIT_MACHINE_ID)
             continue;
         if (pinned != NONE)
             return NULL;

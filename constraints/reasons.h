@@ -6,8 +6,8 @@
 
 #include "constraints/planner_state.h"
 
-/* Notes the units from which MachineOf leads into a circle. Before reasons_pending(). */
-void reasons_find_circles(struct planner *p);
+/* Whether the unit's MachineOf leads into a circle, directly or through other units. */
+bool reasons_near_circle(struct planner *p, uint32_t id);
 
 /* Why a unit fits on no machine: "0 of 3 machines fit (2 MachineMetadata, 1 Conflicts)". */
 char *reasons_pending(struct planner *p, uint32_t id);

@@ -25,6 +25,6 @@ struct plan_recheck plan_recheck_for(const struct requirements *before, const st
     }
     for (size_t i = 0; i < service_taken_count(&after->service); i++)
         if (!service_announces(&before->service, &after->service.ports[i]))
-            recheck.old_ports = &before->service;
+            recheck.ports_before = before;
     return recheck;
 }

@@ -7,13 +7,12 @@
 struct plan_recheck {
     bool room;  /* It reserves more. */
     bool rules; /* It has a Conflicts=, MaxPer= or GatherBy= that is new or stricter. */
-    const struct service_rules
-        *old_ports; /* It has a port besides these; NULL: no. Borrowed from 'before'. */
+    const struct requirements *ports_before; /* 'before', if it has a port besides those there; or NULL. */
 };
 
 struct plan_recheck plan_recheck_for(const struct requirements *before, const struct requirements *after);
 
 static inline bool plan_rechecks(struct plan_recheck recheck)
 {
-    return recheck.room || recheck.rules || recheck.old_ports != NULL;
+    return recheck.room || recheck.rules || recheck.ports_before != NULL;
 }

@@ -26,17 +26,22 @@ uint64_t room_memory(const struct planner *p, uint32_t unit, uint32_t machine)
     return reservation_memory(reservation_of(p, unit), capacity_of(p, machine)->installed);
 }
 
-static const struct reservation *copy_on(const struct planner *p, uint32_t unit, uint32_t machine)
+const struct plan_copy *room_find_copy(const struct planner *p, uint32_t unit, uint32_t machine)
 {
     const struct plan_unit *facts = p->cluster.units[unit].facts;
-    const struct plan_copy *held = planner_held(p, unit, machine);
 
-    if (p->cluster.units[unit].global)
-        return held != NULL ? &held->requirements->reservation : NULL;
     for (size_t i = 0; i < facts->copy_count; i++)
         if (streq(facts->copies[i].machine, p->cluster.machines[machine]->id))
-            return &facts->copies[i].requirements->reservation;
+            return &facts->copies[i];
     return NULL;
+}
+
+static const struct reservation *copy_on(const struct planner *p, uint32_t unit, uint32_t machine)
+{
+    const struct plan_copy *copy =
+        p->cluster.units[unit].global ? planner_held(p, unit, machine) : room_find_copy(p, unit, machine);
+
+    return copy != NULL ? &copy->requirements->reservation : NULL;
 }
 
 static bool is_on(const struct planner *p, uint32_t unit, uint32_t machine)
@@ -58,15 +63,21 @@ static void reserve(struct planner *p, const struct reservation *reservation, ui
     p->reserved[machine].cpu += (int64_t)reservation->cpu * by;
 }
 
-void room_reserve_copies(struct planner *p, uint32_t unit)
+void room_reserve_copies(struct planner *p, uint32_t unit, int by)
 {
     const struct plan_unit *facts = p->cluster.units[unit].facts;
 
     for (size_t i = 0; i < facts->copy_count && !p->cluster.units[unit].global; i++) {
         const uint32_t machine = cluster_find_machine(&p->cluster, facts->copies[i].machine);
 
-        if (machine != NONE)
-            reserve(p, &facts->copies[i].requirements->reservation, machine, 1);
+        if (machine == NONE)
+            continue;
+        reserve(p, &facts->copies[i].requirements->reservation, machine, by);
+        planner_touch(p, machine);
+        if (by > 0)
+            cluster_list_add(&p->cluster, &p->rooms[machine].copies, unit);
+        else
+            cluster_list_remove(&p->cluster, &p->rooms[machine].copies, unit);
     }
 }
 
@@ -88,6 +99,7 @@ void room_occupy(struct planner *p, uint32_t unit, uint32_t machine, int by)
     const struct cluster_unit *occupant = &p->cluster.units[unit];
     const struct reservation *copy = copy_on(p, unit, machine);
 
+    planner_touch(p, machine);
     if (copy != NULL && occupant->global) {
         reserve(p, copy, machine, by);
         return;
@@ -157,9 +169,9 @@ bool room_fits_without_jobs(const struct planner *p, uint32_t unit, uint32_t mac
                                     (int64_t)capacity->cpu - reserved->cpu + reserved->job_cpu);
 }
 
-static double share_of(int64_t amount, double all)
+static double share_of(int64_t amount, uint64_t all)
 {
-    return amount > 0 ? (double)amount / all : 0;
+    return amount > 0 ? (double)amount / (double)all : 0;
 }
 
 double room_missing(const struct planner *p, uint32_t unit, uint32_t machine)
@@ -181,20 +193,43 @@ uint32_t room_job_score(const struct planner *p, uint32_t unit, uint32_t machine
                        share_of(free_cpu(p, unit, machine) - reservation_of(p, unit)->cpu, p->most_cpu)));
 }
 
-void room_init(struct planner *p)
+uint32_t room_score(const struct planner *p, uint32_t unit, uint32_t machine)
 {
-    p->most_memory = p->most_cpu = 1;
+    if (p->cluster.units[unit].job)
+        return room_job_score(p, unit, machine);
+    if (!p->cluster.units[unit].reserves)
+        return 0;
+    return p->packing ? UINT32_MAX - room_share(p, machine) : room_share(p, machine);
+}
+
+void room_read_capacity(struct planner *p, uint32_t machine)
+{
+    const struct plan_capacity *capacity = capacity_of(p, machine);
+    struct reserved *reserved = &p->reserved[machine];
+
+    reserved->per_byte = capacity->memory > 0 ? 100.0 / (double)capacity->memory : 0;
+    reserved->per_cpu = capacity->cpu > 0 ? 100.0 / capacity->cpu : 0;
+    reserved->least = capacity->known ? 0 : SHARE_UNKNOWN;
+    planner_touch(p, machine);
+}
+
+bool room_find_largest(struct planner *p)
+{
+    uint64_t memory = 1, cpu = 1;
+    bool changed;
+
     for (uint32_t m = 0; m < p->cluster.machine_count; m++) {
         const struct plan_capacity *capacity = capacity_of(p, m);
 
-        if (capacity->known && (double)capacity->memory > p->most_memory)
-            p->most_memory = (double)capacity->memory;
-        if (capacity->known && capacity->cpu > p->most_cpu)
-            p->most_cpu = capacity->cpu;
-        p->reserved[m].per_byte = capacity->memory > 0 ? 100.0 / (double)capacity->memory : 0;
-        p->reserved[m].per_cpu = capacity->cpu > 0 ? 100.0 / capacity->cpu : 0;
-        p->reserved[m].least = capacity->known ? 0 : SHARE_UNKNOWN;
+        if (capacity->known && capacity->memory > memory)
+            memory = capacity->memory;
+        if (capacity->known && capacity->cpu > cpu)
+            cpu = capacity->cpu;
     }
+    changed = memory != p->most_memory || cpu != p->most_cpu;
+    p->most_memory = memory;
+    p->most_cpu = cpu;
+    return changed;
 }
 
 void room_begin(struct planner *p, uint32_t unit)

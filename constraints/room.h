@@ -7,14 +7,19 @@
 #include "base/str.h"
 #include "constraints/planner_state.h"
 
-/* Before the others. */
-void room_init(struct planner *p);
+/* Reads the capacity of one machine, and finds the largest of all. The latter returns whether that has
+ * changed. */
+void room_read_capacity(struct planner *p, uint32_t machine);
+bool room_find_largest(struct planner *p);
+
+/* The previous copy of a unit that is not global on the machine, or NULL. */
+const struct plan_copy *room_find_copy(const struct planner *p, uint32_t unit, uint32_t machine);
 
 /* Reserves what the unit's own revision needs ('by' is 1), or releases it (-1). */
 void room_reserve(struct planner *p, uint32_t unit, uint32_t machine, int by);
 
-/* Reserves what the previous copies of the unit need. */
-void room_reserve_copies(struct planner *p, uint32_t unit);
+/* Adds the previous copies of the unit to their machines ('by' is 1), or takes them off (-1). */
+void room_reserve_copies(struct planner *p, uint32_t unit, int by);
 
 /* The unit is on the machine from now on ('by' is 1), or not any more (-1). It takes the place of its
  * previous copy there. A global unit reserves what its copy on that machine needs. */
@@ -65,6 +70,9 @@ static inline uint32_t room_share(const struct planner *p, uint32_t machine)
 
     return (uint32_t)(most > reserved->least ? most : reserved->least);
 }
+
+/* The item of the chosen unit's score (choice.h) that is about what is reserved. */
+uint32_t room_score(const struct planner *p, uint32_t unit, uint32_t machine);
 
 /* What is free on the machine for the unit, negative: too much is reserved. */
 int64_t room_free_memory(const struct planner *p, uint32_t unit, uint32_t machine);

@@ -109,6 +109,19 @@ enum fit spread_fit(const struct planner *p, uint32_t machine)
     return FIT_YES;
 }
 
+bool spread_fits_values(const struct planner *p, uint32_t machine)
+{
+    const struct spread *s = &p->spread;
+
+    for (size_t i = 0; i < s->limit_count; i++)
+        if (s->limits[i].domain != s->machines && is_full(p, &s->limits[i], machine))
+            return false;
+    for (size_t i = 0; i < s->gather_count; i++)
+        if (is_apart(&s->gather[i], machine))
+            return false;
+    return true;
+}
+
 bool spread_may_fit(const struct planner *p, uint32_t machine)
 {
     for (size_t i = 0; i < p->spread.limit_count; i++)

@@ -12,6 +12,9 @@ void spread_begin(struct planner *p, uint32_t unit);
 /* FIT_YES, FIT_MAX_PER or FIT_GATHER_BY. */
 enum fit spread_fit(const struct planner *p, uint32_t machine);
 
+/* Whether that is FIT_YES but for a MaxPer=machine=. Then it is for all machines with the same values. */
+bool spread_fits_values(const struct planner *p, uint32_t machine);
+
 /* GatherBy= names a key, and no other instance is placed: from now on, only machines with this value fit.
  * 'index' is that of the key. */
 void spread_gather(struct planner *p, size_t index, uint32_t value);

@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "constraints/placing.h"
+#include "constraints/waiting.h"
 
 /* Jobs do not count: they wait in their own order (queue.h). */
 static bool is_new(const struct planner *p, uint32_t id)
@@ -19,8 +20,8 @@ static bool is_new(const struct planner *p, uint32_t id)
 
 static bool any_is_placed(const struct planner *p)
 {
-    for (uint32_t i = 0; i < p->cluster.unit_count; i++)
-        if (is_new(p, i) && p->places[i].machine != NONE)
+    for (size_t i = 0; i < p->moved.count; i++)
+        if (is_new(p, p->moved.items[i]) && p->places[p->moved.items[i]].machine != NONE)
             return true;
     return false;
 }
@@ -49,27 +50,61 @@ static bool may_fit(struct planner *alone, uint32_t id)
 }
 
 /* Finds the new units that some order can place: the others are left aside. The caller owns the result. */
-static bool *find_hopeful(const struct plan_facts *facts, const struct planner *tried)
+static void run_alone(struct planner *p)
 {
-    struct planner *alone = planner_new(facts);
-    bool *hopeful = xcalloc(tried->cluster.unit_count, sizeof *hopeful);
+    p->without_new = true;
+    planner_run(p);
+    p->without_new = false;
+}
 
-    alone->without_new = true;
-    planner_run(alone);
-    for (uint32_t i = 0; i < tried->cluster.unit_count; i++)
-        hopeful[i] = is_new(tried, i) && (tried->places[i].machine != NONE || may_fit(alone, i));
-    planner_free(alone);
-    return hopeful;
+/* Whether another order may help any unit that was left out, judged by one unit of each class. */
+static bool is_worth_trying(struct planner *p)
+{
+    _cleanup_(id_list_done) struct id_list examples = {0};
+    size_t count = 0;
+    bool found = false;
+
+    waiting_find_examples(p, &examples);
+    for (size_t i = 0; i < examples.count; i++)
+        if (!p->cluster.units[examples.items[i]].job)
+            examples.items[count++] = examples.items[i];
+    if (count == 0)
+        return false;
+    run_alone(p);
+    for (size_t i = 0; i < count && !found; i++)
+        found = p->places[examples.items[i]].machine != NONE || may_fit(p, examples.items[i]);
+    planner_run(p);
+    return found;
+}
+
+/* Finds the new units that some order can place, by name: the others are left aside. Adds those that are left
+ * out to 'first'. */
+static void find_hopeful(struct planner *p, struct id_list *hopeful, struct id_list *first)
+{
+    _cleanup_(id_list_done) struct id_list all = {0};
+    _cleanup_(freep) bool *placed = xcalloc(p->cluster.by_name.count, sizeof *placed);
+
+    id_list_add_set(&all, &p->cluster.by_name);
+    for (size_t i = 0; i < all.count; i++)
+        placed[i] = p->places[all.items[i]].machine != NONE;
+    run_alone(p);
+    for (size_t i = 0; i < all.count; i++) {
+        if (!is_new(p, all.items[i]) || (!placed[i] && !may_fit(p, all.items[i])))
+            continue;
+        id_list_add(hopeful, all.items[i]);
+        if (!placed[i])
+            id_list_add(first, all.items[i]);
+    }
 }
 
 /* Puts the units that were left out in front of 'first'. Returns whether there are any. */
-static bool bring_forward(const struct planner *p, const bool *hopeful, struct id_list *first)
+static bool bring_forward(const struct planner *p, const struct id_list *hopeful, struct id_list *first)
 {
     struct id_list order = {0};
 
-    for (uint32_t i = 0; i < p->cluster.unit_count; i++)
-        if (hopeful[i] && p->places[i].machine == NONE)
-            id_list_add(&order, i);
+    for (size_t i = 0; i < hopeful->count; i++)
+        if (p->places[hopeful->items[i]].machine == NONE)
+            id_list_add(&order, hopeful->items[i]);
     if (order.count == 0)
         return false;
     for (size_t i = 0; i < first->count; i++)
@@ -82,40 +117,29 @@ static bool bring_forward(const struct planner *p, const bool *hopeful, struct i
 
 static size_t rounds_for(const struct planner *p)
 {
-    size_t rounds = TOGETHER_STEPS_MAX / (p->cluster.unit_count * (p->cluster.machine_count + 1) + 1);
+    size_t rounds = TOGETHER_STEPS_MAX / (p->cluster.by_name.count * (p->cluster.machine_count + 1) + 1);
 
     return rounds < TOGETHER_ROUNDS_MAX ? rounds : TOGETHER_ROUNDS_MAX;
 }
 
-struct planner *together_run(const struct plan_facts *facts, struct planner *tried)
+void together_run(struct planner *p)
 {
-    _cleanup_(freep) bool *hopeful = NULL;
-    struct id_list first = {0};
-    struct planner *found = NULL;
-    size_t rounds = rounds_for(tried);
+    _cleanup_(id_list_done) struct id_list hopeful = {0}, first = {0};
+    size_t rounds = rounds_for(p);
+    bool found = false;
 
-    if (rounds == 0 || !any_is_placed(tried)) /* Only placed units can be in the way: no order helps. */
-        return tried;
-    for (uint32_t i = 0; i < tried->cluster.unit_count && hopeful == NULL; i++)
-        if (is_new(tried, i) && tried->places[i].machine == NONE)
-            hopeful = find_hopeful(facts, tried);
-    if (hopeful == NULL || !bring_forward(tried, hopeful, &first))
-        return tried;
-    for (; rounds > 0 && found == NULL; rounds--) {
-        struct planner *next = planner_new(facts);
-
-        next->first = &first;
-        next->packing = rounds % 2 == 1;
-        planner_run(next);
-        next->first = NULL;
-        if (bring_forward(next, hopeful, &first))
-            planner_free(next);
-        else
-            found = next;
+    /* Only placed units can be in the way: without any, no order helps. */
+    if (rounds == 0 || !any_is_placed(p) || !is_worth_trying(p))
+        return;
+    find_hopeful(p, &hopeful, &first);
+    p->first = &first;
+    for (; rounds > 0 && first.count > 0 && !found; rounds--) {
+        p->packing = rounds % 2 == 1;
+        planner_run(p);
+        found = !bring_forward(p, &hopeful, &first);
     }
-    free(first.items);
-    if (found == NULL)
-        return tried;
-    planner_free(tried);
-    return found;
+    p->first = NULL;
+    p->packing = false;
+    if (!found)
+        planner_run(p);
 }

@@ -11,5 +11,5 @@
 #define TOGETHER_ROUNDS_MAX 32
 #define TOGETHER_STEPS_MAX  2000000 /* Pairs of a unit and a machine that all rounds together may check. */
 
-/* 'tried' has run. Takes it, and returns it or a better planner. */
-struct planner *together_run(const struct plan_facts *facts, struct planner *tried);
+/* After a complete planner_run(). Leaves the planner after the same run, or after a better one. */
+void together_run(struct planner *p);

@@ -317,6 +317,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/events/crashes.c fleetd/scheduler/events/crashes.h \
 	fleetd/scheduler/events/notes.c fleetd/scheduler/events/notes.h \
 	fleetd/scheduler/gate.c fleetd/scheduler/gate.h \
+	fleetd/scheduler/host_index.c fleetd/scheduler/host_index.h \
 	fleetd/scheduler/machine_budget.c fleetd/scheduler/machine_budget.h \
 	fleetd/scheduler/machine_reasons.c fleetd/scheduler/machine_reasons.h \
 	fleetd/scheduler/machine_state.c fleetd/scheduler/machine_state.h \
@@ -382,6 +383,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/problems/subjects.c fleetd/scheduler/problems/subjects.h \
 	fleetd/scheduler/problems/tracker.c fleetd/scheduler/problems/tracker.h \
 	fleetd/scheduler/problems/units.c fleetd/scheduler/problems/units.h \
+	fleetd/scheduler/rollouts/agenda.c fleetd/scheduler/rollouts/agenda.h \
 	fleetd/scheduler/rollouts/deadline.c fleetd/scheduler/rollouts/deadline.h \
 	fleetd/scheduler/rollouts/instance_watch.c fleetd/scheduler/rollouts/instance_watch.h \
 	fleetd/scheduler/rollouts/instances.c fleetd/scheduler/rollouts/instances.h \

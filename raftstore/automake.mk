@@ -56,6 +56,7 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/feature_level.c raftstore/registry/feature_level.h \
 	raftstore/registry/file_state.h \
 	raftstore/registry/files.c raftstore/registry/files.h \
+	raftstore/registry/index.c raftstore/registry/index.h \
 	raftstore/registry/job_state.c raftstore/registry/job_state.h \
 	raftstore/registry/machines.c \
 	raftstore/registry/new_history.c \

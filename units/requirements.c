@@ -225,9 +225,17 @@ struct requirements *requirements_new(const struct unit_file *file, const char *
     return rd.r;
 }
 
+struct requirements *requirements_ref(const struct requirements *borrowed)
+{
+    struct requirements *r = (struct requirements *)borrowed;
+
+    r->further_owners++;
+    return r;
+}
+
 void requirements_free(struct requirements *r)
 {
-    if (r == NULL)
+    if (r == NULL || r->further_owners-- > 0)
         return;
     free(r->machine_id);
     strlist_done(&r->machine_of);

@@ -97,11 +97,14 @@ struct requirements {
     struct requirements_error *errors; /* The first invalid value of each option, in the order of the file. */
     size_t error_count, error_capacity;
     bool too_large;
+    unsigned further_owners; /* requirements_ref() */
 };
 
 /* Reads the requirements of 'file' with specifiers replaced for the unit 'name', or, if 'name' is NULL, as
  * they stand. Cannot fail: values that the first fleet ignored are ignored. The caller owns the result. */
 struct requirements *requirements_new(const struct unit_file *file, const char *name);
+/* Adds an owner. The last one's requirements_free() frees them. */
+struct requirements *requirements_ref(const struct requirements *r);
 void requirements_free(struct requirements *r);
 DEFINE_FREEP(struct requirements, requirements)
 

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/alloc.h"
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
 
@@ -183,9 +184,18 @@ int api_page_begin(struct api_page *page, const char *token, unsigned limit, str
     return 0;
 }
 
+char *api_page_skip(struct api_page *page)
+{
+    page->skips = page->after[0] != '\0';
+    page->seen = page->skips ? page->first : 0;
+    return xstrndup(page->after, strcspn(page->after, " "));
+}
+
 bool api_page_wants(struct api_page *page, const char *key)
 {
-    uint64_t position = page->seen++;
+    const uint64_t position = page->seen;
+
+    page->seen += !page->skips || strcmp(key, page->after) > 0;
 
     if (page->full || (page->after[0] != '\0' ? strcmp(key, page->after) <= 0 : position < page->first))
         return false;

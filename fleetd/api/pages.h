@@ -34,7 +34,8 @@ struct api_page {
     size_t size;                 /* Their size in bytes. */
     char last[PAGE_KEY_MAX + 1]; /* The key and position of the page's last item. */
     uint64_t last_position;
-    bool full; /* More items follow on the next page. */
+    bool skips; /* api_page_skip() */
+    bool full;  /* More items follow on the next page. */
     json_t *items;
 };
 
@@ -44,6 +45,10 @@ int api_page_begin(struct api_page *page, const char *token, unsigned limit, str
 /* Whether to add the item with this key (at most PAGE_KEY_MAX bytes) now. To be called for every item of
  * the list, in order. */
 bool api_page_wants(struct api_page *page, const char *key);
+
+/* For a list whose keys begin with a unit's name, perhaps followed by a space and more. Returns the name with
+ * which the caller may begin, instead of with the first item. The caller owns it. */
+char *api_page_skip(struct api_page *page);
 
 /* Takes over 'item'. */
 void api_page_add(struct api_page *page, json_t *item);

@@ -376,6 +376,13 @@ int api_request_page(struct api_request *request, struct api_page *page)
     return r;
 }
 
+struct ordered_cursor api_page_units(const struct api_request *request, struct api_page *page)
+{
+    _cleanup_(freep) char *from = api_page_skip(page);
+
+    return registry_index_seek(api_registry(request), INDEX_ALL, "", from);
+}
+
 const struct registry_result *api_earlier(const struct api_request *request)
 {
     return request->has_request_id ? registry_request(api_registry(request), request->request_id) : NULL;

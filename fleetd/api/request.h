@@ -161,6 +161,8 @@ uint64_t api_time_left_ms(const struct api_request *request, uint64_t asked_ms);
 
 /* Begins the page that the request asks for. On failure answers, and returns a negative errno. */
 int api_request_page(struct api_request *request, struct api_page *page);
+/* The registry's units from where a page of them begins (api_page_skip()). */
+struct ordered_cursor api_page_units(const struct api_request *request, struct api_page *page);
 
 /* ---- for handlers: answering ---- */
 

@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/discovery/needs.h"
@@ -108,7 +109,7 @@ const char *scheduler_awaited_conflict(const struct host *host, const struct reg
     return other;
 }
 
-static bool must_wait(const struct scheduler *scheduler, struct host *host, const struct registry_unit *unit)
+static bool must_wait(struct scheduler *scheduler, struct host *host, const struct registry_unit *unit)
 {
     const struct host *holder = scheduler_holder(scheduler, unit, host->id);
     const char *follower;
@@ -228,13 +229,32 @@ static void add_leaving_units(struct scheduler *scheduler, struct host *host, st
     }
 }
 
+/* A global unit may have followers on all machines, so this begins with the units of the host. */
+static void add_followers_of_global(struct scheduler *scheduler, struct host *host, const char *global,
+                                    struct effect *share)
+{
+    const struct registry_unit *unit;
+
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, host->id)
+        if (strlist_has(&unit->requirements->machine_of, global))
+            add_to_share(scheduler, host, unit, share);
+}
+
 /* Adds units that have waited for a unit of the share (MachineOf, and timers), and units that have waited for
  * those. */
 static void add_followers(struct scheduler *scheduler, struct host *host, struct effect *share)
 {
     for (size_t i = 0; i < share->names.count; i++) {
-        const struct plan *plan = scheduler_plan(scheduler);
+        const struct plan *plan;
         const char *follower;
+
+        if (registry_index_count(scheduler->registry, INDEX_NAMING, share->names.items[i]) == 0)
+            continue;
+        if (registry_unit(scheduler->registry, share->names.items[i])->requirements->global) {
+            add_followers_of_global(scheduler, host, share->names.items[i], share);
+            continue;
+        }
+        plan = scheduler_plan(scheduler);
 
         for (size_t j = 0; (follower = plan_follower(plan, share->names.items[i], j)) != NULL; j++)
             add_to_share(scheduler, host, registry_unit(scheduler->registry, follower), share);
@@ -254,14 +274,13 @@ static void add_templates(const struct scheduler *scheduler, struct effect *shar
 
 void scheduler_mark_unassigned(struct scheduler *scheduler, struct host *host)
 {
-    size_t count;
-    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
+    const struct registry_unit *unit;
 
     host->conflict_waits = false;
-    for (size_t i = 0; i < count; i++)
-        if (!host_is_assigned(host, units[i]->name, 0) &&
-            scheduler_machine_wants(scheduler, host->id, units[i]))
-            scheduler_mark(scheduler, units[i]->name);
+    scheduler_mark_globals(scheduler, host);
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, host->id)
+        if (!host_is_assigned(host, unit->name, 0) && scheduler_machine_wants(scheduler, host->id, unit))
+            scheduler_mark(scheduler, unit->name);
 }
 
 /* ---- the first share of a session ---- */
@@ -270,14 +289,15 @@ void scheduler_mark_unassigned(struct scheduler *scheduler, struct host *host)
 static void send_first_share(struct scheduler *scheduler, struct host *host, struct effects *out)
 {
     struct effect *share = effects_add(out, EFFECT_SHARE);
-    size_t count;
-    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
+    const struct registry_unit *unit;
 
     share->complete = true;
     memcpy(share->machine_id, host->id, sizeof share->machine_id);
     add_leaving_units(scheduler, host, share);
-    for (size_t i = 0; i < count; i++)
-        add_to_share(scheduler, host, units[i], share);
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_GLOBAL, "")
+        add_to_share(scheduler, host, unit, share);
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, host->id)
+        add_to_share(scheduler, host, unit, share);
     add_followers(scheduler, host, share);
     add_templates(scheduler, share);
     for (const struct host_report *entry = host->reports; entry != NULL; entry = entry->hh.next)
@@ -299,7 +319,7 @@ static bool regains_unit(const struct scheduler *scheduler, const struct host *h
         if (unit == NULL || unit->target[0] != '\0' || unit->requirements->global ||
             unit->desired == UNIT_STATE_INACTIVE || !report_is_up(host_report(host, entry->unit)))
             continue;
-        /* The plan is only made if there is such a unit, because it is costly. */
+
         change = plan_find_change(scheduler_plan(scheduler), entry->unit);
         if (change != NULL && change->to != NULL && streq(change->to, host->id))
             return true;
@@ -319,7 +339,7 @@ void scheduler_begin_shares(struct scheduler *scheduler, struct host *host, stru
 
 void scheduler_send_held_shares(struct scheduler *scheduler, struct effects *out)
 {
-    for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
+    HOST_FOREACH (host, &scheduler->index.busy) {
         if (host->session_id == 0 || !host->share_held ||
             (scheduler->proposals[PROPOSAL_SCHEDULE].in_flight && regains_unit(scheduler, host)))
             continue;
@@ -337,8 +357,13 @@ static void mark_peers(struct scheduler *scheduler)
     for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, mark->unit);
 
-        for (size_t i = 0; unit != NULL && i < unit->requirements->machine_of.count; i++)
-            scheduler_mark(scheduler, unit->requirements->machine_of.items[i]);
+        for (size_t i = 0; unit != NULL && i < unit->requirements->machine_of.count; i++) {
+            const struct registry_unit *peer =
+                registry_unit(scheduler->registry, unit->requirements->machine_of.items[i]);
+
+            if (peer == NULL || !peer->requirements->global) /* A global unit waits for no follower. */
+                scheduler_mark(scheduler, unit->requirements->machine_of.items[i]);
+        }
         if (unit != NULL && unit->requirements->timer_starts != NULL)
             scheduler_mark(scheduler, unit->requirements->timer_starts);
     }
@@ -353,38 +378,80 @@ static int compare_marks(const struct mark *a, const struct mark *b)
  * waits: it would get that change, too. */
 static void add_environments(const struct scheduler *scheduler, const struct host *host, struct effect *share)
 {
-    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
+    for (size_t i = 0; i < host->mark_count; i++) {
+        const struct mark *mark = host->marks[i];
+
         if (mark->environment && mark->found != NULL && host_is_assigned(host, mark->unit, 0) &&
             host_assigned_generation(host, mark->unit) == wanted_generation(scheduler, host, mark->found) &&
             !strlist_has(&share->names, mark->unit))
             strlist_add(&share->names, mark->unit);
+    }
+}
+
+static void give_mark(struct host *host, const struct mark *mark, struct host_list *marked)
+{
+    if (host->session_id == 0 || host->share_held)
+        return;
+    if (host->mark_count == 0)
+        host_list_add(marked, host);
+    GROW(host->marks, host->mark_capacity, host->mark_count + 1);
+    host->marks[host->mark_count++] = mark;
+}
+
+/* Gives the mark to each host whose share it may change, and adds these hosts to 'marked'. */
+static void distribute_mark(struct scheduler *scheduler, const struct mark *mark, struct host_list *marked)
+{
+    const bool global = mark->found != NULL && mark->found->requirements->global;
+    _cleanup_(host_list_done) struct host_list hosts = {0};
+
+    if (global && mark->everywhere) {
+        for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+            give_mark(host, mark, marked);
+        return;
+    }
+    if (!mark->everywhere && (global || mark->found == NULL))
+        host_list_add_all(&hosts, &mark->hosts);
+    else if (mark->found == NULL)
+        host_list_add_all(&hosts, host_index_holders(&scheduler->index, mark->unit));
+    else
+        hosts = scheduler_hosts_of(scheduler, mark->unit);
+    HOST_FOREACH (host, &hosts)
+        give_mark(host, mark, marked);
+}
+
+static void update_share(struct scheduler *scheduler, struct host *host, struct effects *out)
+{
+    const struct mark *const *marks = host->marks;
+    struct effect share = {.kind = EFFECT_SHARE};
+
+    for (size_t i = 0; i < host->mark_count; i++)
+        remove_from_share(scheduler, host, marks[i]->unit, marks[i]->found, &share);
+    for (size_t i = 0; i < host->mark_count; i++)
+        add_to_share(scheduler, host, marks[i]->found, &share);
+    add_environments(scheduler, host, &share);
+    add_followers(scheduler, host, &share);
+    add_templates(scheduler, &share);
+    for (size_t i = 0; i < host->mark_count; i++)
+        if (marks[i]->templates && marks[i]->found != NULL && host_is_assigned(host, marks[i]->unit, 0))
+            scheduler_add_templates(scheduler, marks[i]->found, &share.templates);
+    host->mark_count = 0;
+    if (share.names.count + share.removed.count + share.templates.count == 0)
+        return;
+    memcpy(share.machine_id, host->id, sizeof share.machine_id);
+    share.share_number = ++host->share_count;
+    *effects_add(out, EFFECT_SHARE) = share;
 }
 
 void scheduler_update_shares(struct scheduler *scheduler, struct effects *out)
 {
+    _cleanup_(host_list_done) struct host_list marked = {0};
+
     mark_peers(scheduler);
     HASH_SORT(scheduler->marks, compare_marks);
-    for (struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
+    for (struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next) {
         mark->found = registry_unit(scheduler->registry, mark->unit);
-    for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
-        struct effect share = {.kind = EFFECT_SHARE};
-
-        if (host->session_id == 0 || host->share_held)
-            continue;
-        for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
-            remove_from_share(scheduler, host, mark->unit, mark->found, &share);
-        for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
-            add_to_share(scheduler, host, mark->found, &share);
-        add_environments(scheduler, host, &share);
-        add_followers(scheduler, host, &share);
-        add_templates(scheduler, &share);
-        for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
-            if (mark->templates && mark->found != NULL && host_is_assigned(host, mark->unit, 0))
-                scheduler_add_templates(scheduler, mark->found, &share.templates);
-        if (share.names.count + share.removed.count + share.templates.count == 0)
-            continue;
-        memcpy(share.machine_id, host->id, sizeof share.machine_id);
-        share.share_number = ++host->share_count;
-        *effects_add(out, EFFECT_SHARE) = share;
+        distribute_mark(scheduler, mark, &marked);
     }
+    HOST_FOREACH (host, &marked)
+        update_share(scheduler, host, out);
 }

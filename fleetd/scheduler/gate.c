@@ -318,7 +318,7 @@ static void end_stray(struct scheduler *scheduler, struct host *host, const char
 
 void gate_review_strays(struct scheduler *scheduler, struct effects *out)
 {
-    for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
+    HOST_FOREACH (host, &scheduler->index.busy) {
         struct host_report *entry, *next;
 
         if (host->gate.excused && scheduler->now_ms >= strays_due_ms(host))
@@ -341,7 +341,7 @@ uint64_t gate_deadline_ms(const struct scheduler *scheduler)
 {
     uint64_t deadline_ms = UINT64_MAX;
 
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+    HOST_FOREACH (host, &scheduler->index.busy)
         deadline_ms = earlier_ms(deadline_ms, strays_due_ms(host));
     return deadline_ms;
 }

@@ -26,9 +26,10 @@ static int compare_hosts(const struct host *a, const struct host *b)
     return strcmp(a->id, b->id);
 }
 
-struct host *host_get(struct host **hosts, const char *id, uint64_t now_ms)
+struct host *host_get(struct host **hosts, struct host_index *index, const char *id, uint64_t now_ms)
 {
     struct host *host = host_find(*hosts, id);
+    const struct host *last = *hosts != NULL ? ELMT_FROM_HH((*hosts)->hh.tbl, (*hosts)->hh.tbl->tail) : NULL;
 
     if (host != NULL)
         return host;
@@ -37,8 +38,57 @@ struct host *host_get(struct host **hosts, const char *id, uint64_t now_ms)
     host->state = MACHINE_EXPECTED;
     host->heard_ms = now_ms;
     host->drain_due_ms = UINT64_MAX;
-    HASH_ADD_INORDER(hh, *hosts, id, strlen(host->id), host, compare_hosts);
+    host->index = index;
+    if (last == NULL || compare_hosts(last, host) < 0)
+        HASH_ADD_STR(*hosts, id, host);
+    else
+        HASH_ADD_INORDER(hh, *hosts, id, strlen(host->id), host, compare_hosts);
+    host_list_add(&index->silent, host);
+    index->expected_count++;
+    index->hosts_changed = true;
+    host_attend(host);
     return host;
+}
+
+void host_set_state(struct host *host, enum machine_state state)
+{
+    host->index->expected_count += state == MACHINE_EXPECTED;
+    host->index->expected_count -= host->state == MACHINE_EXPECTED;
+    host->state = state;
+    if (state == MACHINE_READY)
+        host_list_remove(&host->index->silent, host);
+    else
+        host_list_add(&host->index->silent, host);
+}
+
+void host_attend(struct host *host)
+{
+    host_list_add(&host->index->busy, host);
+}
+
+void host_outdate(struct host *host)
+{
+    if (host->index->tracks)
+        name_set_add(&host->index->stale_machines, host->id);
+}
+
+void host_outdate_unit(struct host *host, const char *unit)
+{
+    if (!host->index->tracks)
+        return;
+    host_outdate(host);
+    name_set_add(&host->index->stale_units, unit);
+    if (host_may_have(host, unit))
+        name_set_add(&host->uncounted, unit);
+    else
+        name_set_remove(&host->uncounted, unit);
+}
+
+/* The host's report or assignment of the unit has come or gone. */
+static void index_unit(struct host *host, const char *unit)
+{
+    host_index_set_holder(host->index, host, unit, host_may_have(host, unit) || host_had(host, unit));
+    host_outdate_unit(host, unit);
 }
 
 void ended_run_done(struct ended_run *run)
@@ -67,6 +117,11 @@ void host_remove(struct host **hosts, struct host *host)
     host_forget_reports(host);
     host_forget_assignments(host);
     host_forget_units(host);
+    host_set_state(host, MACHINE_READY);
+    host_list_remove(&host->index->busy, host);
+    host->index->hosts_changed = true;
+    name_set_done(&host->uncounted);
+    free(host->marks);
     strlist_done(&host->gate.unwanted);
     free(host->gate.rejected_why);
     free(host);
@@ -93,6 +148,7 @@ uint64_t host_report_since_ms(const struct host *host, const char *unit)
 static void report_remove(struct host *host, struct host_report *entry)
 {
     HASH_DEL(host->reports, entry);
+    index_unit(host, entry->unit);
     host->unknown_count -= entry->unknown;
     host->trigger_count -= entry->triggers;
     host->stray_count -= entry->stray;
@@ -131,6 +187,7 @@ static struct host_report *report_add(struct host *host, const char *unit, bool 
     entry->stray = stray;
     host->stray_count += stray;
     HASH_ADD_KEYPTR(hh, host->reports, entry->unit, strlen(entry->unit), entry);
+    index_unit(host, unit);
     return entry;
 }
 
@@ -152,6 +209,7 @@ static void set_leaves(struct host *host, struct assignment *assignment, bool le
 static void assignment_remove(struct host *host, struct assignment *assignment)
 {
     HASH_DEL(host->assignments, assignment);
+    index_unit(host, assignment->unit);
     set_leaves(host, assignment, false);
     strlist_done(&assignment->conflicts);
     free(assignment->ports);
@@ -194,6 +252,7 @@ bool host_set_report(struct host *host, const struct checked_report *report, boo
         !streq(entry->report.active_state, message->active_state))
         entry->since_ms = host->heard_ms;
     report_set(&entry->report, message);
+    host_outdate_unit(host, entry->unit);
     host->trigger_count -= entry->triggers;
     entry->triggers = is_trigger(entry);
     host->trigger_count += entry->triggers;
@@ -256,15 +315,17 @@ bool host_is_letting_go(const struct host *host, const char *unit)
     return assignment != NULL && assignment->generation == 0;
 }
 
+/* For a change of the assignment. */
 static struct assignment *assignment_get(struct host *host, const char *unit)
 {
     struct assignment *assignment = assignment_find(host, unit);
 
-    if (assignment != NULL)
-        return assignment;
-    assignment = NEW0(struct assignment);
-    assignment->unit = xstrdup(unit);
-    HASH_ADD_KEYPTR(hh, host->assignments, assignment->unit, strlen(assignment->unit), assignment);
+    if (assignment == NULL) {
+        assignment = NEW0(struct assignment);
+        assignment->unit = xstrdup(unit);
+        HASH_ADD_KEYPTR(hh, host->assignments, assignment->unit, strlen(assignment->unit), assignment);
+    }
+    index_unit(host, unit);
     return assignment;
 }
 
@@ -396,9 +457,13 @@ static bool may_be_up(const struct host *host, const char *unit)
 
 void host_forget_units(struct host *host)
 {
-    strlist_done(&host->had);
+    struct strlist had = host->had;
+
     strlist_done(&host->runs);
     host->had = host->runs = (struct strlist){0};
+    for (size_t i = 0; i < had.count; i++)
+        index_unit(host, had.items[i]);
+    strlist_done(&had);
 }
 
 void host_remember_units(struct host *host)

@@ -9,6 +9,7 @@
 #include "base/str.h"
 #include "fleetd/scheduler/effects.h"
 #include "fleetd/scheduler/gate.h"
+#include "fleetd/scheduler/host_index.h"
 #include "fleetd/scheduler/machine_state.h"
 #include "fleetd/scheduler/placement/capacity.h"
 #include "fleetd/scheduler/reports.h"
@@ -84,10 +85,11 @@ struct host_health {
 
 struct host {
     char id[MACHINE_ID_SIZE];
-    enum machine_state state;
-    uint64_t session_id;     /* 0: no session. */
-    uint64_t heard_ms;       /* The last heartbeat or message, or when this leader began. */
-    bool called;             /* It has opened a session with this leader, and so reported what it has. */
+    struct host_index *index;
+    enum machine_state state; /* Set by host_set_state(). */
+    uint64_t session_id;      /* 0: no session. */
+    uint64_t heard_ms;        /* The last heartbeat or message, or when this leader began. */
+    bool called;              /* It has opened a session with this leader, and so reported what it has. */
     uint64_t lease_until_ms; /* All leases that it may hold have ended then, by this host's clock; 0: it never
                                 had one. */
     bool removed;            /* No member any more: forgotten as soon as it has nothing, or is LOST. */
@@ -134,10 +136,16 @@ struct host {
 
     struct assignment *assignments;
     size_t leaving_count; /* Assignments that leave. */
+    /* Units of which the host may have a copy that the plan does not count (placement/facts.c). */
+    struct name_set uncounted;
     uint64_t share_count; /* Shares that were sent in this session. */
     bool share_held;      /* The first share of the session waits for a decision (assignments.c). */
     bool conflict_waits;  /* Some unit waits until a unit that it conflicts with is stopped here. */
     uint64_t awaited_ms;  /* The earliest end of a lease that a unit of this machine waits for; 0: none. */
+
+    /* While shares are updated: the marks that concern the host, by unit name. */
+    const struct mark **marks;
+    size_t mark_count, mark_capacity;
 
     /* While it is LOST: the units that it had, or may have had. Complete only if it had called. */
     struct strlist had;
@@ -148,7 +156,13 @@ struct host {
 /* A list of hosts is sorted by id. */
 struct host *host_find(struct host *hosts, const char *id);
 /* Adds the host, as EXPECTED, if it is missing. */
-struct host *host_get(struct host **hosts, const char *id, uint64_t now_ms);
+struct host *host_get(struct host **hosts, struct host_index *index, const char *id, uint64_t now_ms);
+void host_set_state(struct host *host, enum machine_state state);
+/* The turn must look at the host: adds it to the busy ones. */
+void host_attend(struct host *host);
+/* The kept plan must read the facts of the machine again, or also those of a unit there. */
+void host_outdate(struct host *host);
+void host_outdate_unit(struct host *host, const char *unit);
 void host_remove(struct host **hosts, struct host *host);
 
 /* ---- reports ---- */

@@ -81,7 +81,7 @@ static struct need_cause examine_unit(const struct scheduler *scheduler, const s
         cause.text = xasprintf("%s is %s", unit->name, own);
         return cause;
     }
-    status = scheduler_status_new(scheduler, unit->name);
+    status = scheduler_status_brief(scheduler, unit->name);
     cause = (struct need_cause){
         .state = NEED_COMING, .unit = unit->name, .is_running = scheduler_is_job_running(scheduler, unit)};
     if (status->outcome == OUTCOME_UNPLACED)

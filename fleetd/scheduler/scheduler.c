@@ -27,6 +27,7 @@
 #include "fleetd/scheduler/moves/rebalance.h"
 #include "fleetd/scheduler/placement/decide.h"
 #include "fleetd/scheduler/placement/external.h"
+#include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/prepare/requests.h"
 #include "fleetd/scheduler/problems/subjects.h"
 #include "fleetd/scheduler/problems/tracker.h"
@@ -60,7 +61,8 @@ void scheduler_step_down(struct scheduler *scheduler)
     scheduler->leads = false;
     for (size_t i = 0; i < PROPOSAL_KINDS; i++)
         proposal_reset(&scheduler->proposals[i]);
-    scheduler->jobs->timer_jobs_due = false;
+    scheduler_drop_plan(scheduler);
+    name_set_done(&scheduler->jobs->timer_jobs);
     scheduler->plan_wanted = false;
     scheduler->updates_due_ms = UINT64_MAX;
     scheduler->braking = scheduler->shutdown_brake = false;
@@ -81,8 +83,10 @@ void scheduler_step_down(struct scheduler *scheduler)
     problems_clear(scheduler->problems);
     scheduler_forget_notes(scheduler);
     scheduler_forget_crashes(scheduler);
-    scheduler_forget_plan(scheduler);
     scheduler_clear_marks(scheduler);
+    free(TAKE_PTR(scheduler->mark_from));
+    name_set_done(&scheduler->blocked);
+    scheduler->blocked_due = scheduler->unplaced_due = false;
 }
 
 void scheduler_free(struct scheduler *scheduler)
@@ -90,6 +94,7 @@ void scheduler_free(struct scheduler *scheduler)
     if (scheduler == NULL)
         return;
     scheduler_step_down(scheduler);
+    host_index_done(&scheduler->index);
     free(scheduler->rollouts);
     free(scheduler->requests);
     free(scheduler->jobs);
@@ -110,6 +115,7 @@ void scheduler_set_ttl(struct scheduler *scheduler, uint64_t ttl_ms, uint64_t no
         now_ms + scheduler_other_clock_ms(registry_lease_ms(scheduler->registry));
     for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
         host->heard_ms = now_ms;
+    scheduler_plan_detection(scheduler);
 }
 
 void scheduler_set_placing(struct scheduler *scheduler, bool placing, uint64_t now_ms, struct effects *out)
@@ -131,31 +137,37 @@ void scheduler_set_wall_clock(struct scheduler *scheduler, uint64_t wall_ms, uin
 
 /* ---- the machines that a new leader expects ---- */
 
-static void expect_machines(struct scheduler *scheduler, uint64_t now_ms)
+/* Reads what the registry says of the host. */
+static void read_machine(struct scheduler *scheduler, struct host *host)
+{
+    const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
+    const bool removed = machine == NULL || !machine->registered;
+
+    host_attend(host);
+    scheduler_read_drain(scheduler, host);
+    gate_note_machine(scheduler, host);
+    if (!host->called)
+        host->unlisted = machine != NULL && machine->unlisted;
+    if (removed == host->removed)
+        return;
+    host->removed = removed;
+    host->departed = host->departed && removed;
+    scheduler_mark_host(scheduler, host);
+}
+
+static void expect_members(struct scheduler *scheduler, uint64_t now_ms)
 {
     size_t count;
     const struct registry_machine *const *machines = registry_machines(scheduler->registry, &count);
 
     for (size_t i = 0; i < count; i++)
-        host_get(&scheduler->hosts, machines[i]->id, now_ms);
-    scheduler_forget_plan(scheduler);
-    scheduler->noted_machines = false;
-    for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
-        const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
-        bool removed = machine == NULL || !machine->registered;
+        host_get(&scheduler->hosts, &scheduler->index, machines[i]->id, now_ms);
+}
 
-        if (machine != NULL && (machine->lost || machine->daemon_stopped || machine->unlisted))
-            scheduler->noted_machines = true;
-        scheduler_read_drain(scheduler, host);
-        gate_note_machine(scheduler, host);
-        if (!host->called)
-            host->unlisted = machine != NULL && machine->unlisted;
-        if (removed == host->removed)
-            continue;
-        host->removed = removed;
-        host->departed = host->departed && removed;
-        scheduler_mark_host(scheduler, host);
-    }
+static void read_machines(struct scheduler *scheduler)
+{
+    for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+        read_machine(scheduler, host);
 }
 
 /* Adds the machines that units are or were placed on. A machine may have been removed just before its units
@@ -168,11 +180,11 @@ static void expect_targets(struct scheduler *scheduler, uint64_t now_ms)
 
     for (size_t i = 0; i < count; i++)
         if (units[i]->target[0] != '\0')
-            host_get(&scheduler->hosts, units[i]->target, now_ms);
+            host_get(&scheduler->hosts, &scheduler->index, units[i]->target, now_ms);
     for (size_t i = 0; i < count; i++)
         for (const struct registry_copy *copy = registry_first_previous(units[i]); copy != NULL;
              copy = registry_next_copy(copy))
-            host_get(&scheduler->hosts, copy->machine_id, now_ms);
+            host_get(&scheduler->hosts, &scheduler->index, copy->machine_id, now_ms);
 }
 
 /* Adds removed machines that may not have stopped units that were destroyed since: a new unit with such a
@@ -184,7 +196,7 @@ static void expect_departed(struct scheduler *scheduler, uint64_t now_ms)
     registry_add_machines_of_destroyed(scheduler->registry, &ids);
     for (size_t i = 0; i < ids.count; i++)
         if (host_find(scheduler->hosts, ids.items[i]) == NULL) {
-            struct host *host = host_get(&scheduler->hosts, ids.items[i], now_ms);
+            struct host *host = host_get(&scheduler->hosts, &scheduler->index, ids.items[i], now_ms);
 
             host->removed = host->departed = true;
         }
@@ -195,11 +207,14 @@ void scheduler_lead(struct scheduler *scheduler, uint64_t term, uint64_t now_ms,
     scheduler_step_down(scheduler);
     scheduler->leads = true;
     scheduler->term = term;
+    scheduler->level = registry_level(scheduler->registry);
     scheduler->first_version = registry_version(scheduler->registry);
     scheduler->now_ms = now_ms;
     scheduler->gather_until_ms = now_ms + SCHEDULER_GATHER_MS;
+    scheduler->detector_due_ms = UINT64_MAX;
+    expect_members(scheduler, now_ms);
     expect_targets(scheduler, now_ms);
-    expect_machines(scheduler, now_ms);
+    read_machines(scheduler);
     expect_departed(scheduler, now_ms);
     scheduler_lease_lead(scheduler);
     scheduler_adopt_problems(scheduler);
@@ -217,7 +232,7 @@ void scheduler_lead(struct scheduler *scheduler, uint64_t term, uint64_t now_ms,
 /* A lease has ended that some unit waited for. */
 static void mark_lease_waiters(struct scheduler *scheduler)
 {
-    for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+    HOST_FOREACH (host, &scheduler->index.busy)
         host->awaited_ms = 0; /* Set again if a unit still waits when the shares are updated. */
     scheduler_mark_needing_lease(scheduler);
 }
@@ -226,8 +241,12 @@ void scheduler_tick(struct scheduler *scheduler, uint64_t now_ms, struct effects
 {
     if (!scheduler->leads)
         return;
-    scheduler_begin_turn(scheduler, now_ms, scheduler_detector_late_ms(scheduler, now_ms));
-    scheduler_detect_failures(scheduler, out);
+    if (now_ms >= scheduler->detector_due_ms || scheduler->braking) {
+        scheduler_begin_turn(scheduler, now_ms, scheduler_detector_late_ms(scheduler, now_ms));
+        scheduler_detect_failures(scheduler, out);
+    } else {
+        scheduler_begin_turn(scheduler, now_ms, 0);
+    }
     if (now_ms >= scheduler_lease_awaited_ms(scheduler))
         mark_lease_waiters(scheduler);
     scheduler_end_turn(scheduler, now_ms, out);
@@ -237,7 +256,7 @@ void scheduler_tick(struct scheduler *scheduler, uint64_t now_ms, struct effects
 
 void scheduler_registry_touched(struct scheduler *scheduler)
 {
-    scheduler_forget_plan(scheduler);
+    scheduler_note_changes(scheduler, registry_changes_peek(scheduler->registry));
 }
 
 /* The cluster's settings have changed. The new failure limit also applies to failures that are known already.
@@ -248,50 +267,79 @@ static void settings_changed(struct scheduler *scheduler, struct effects *out)
     scheduler_pace_own_moves(scheduler);
     scheduler_note_domain(scheduler);
     scheduler_check_addresses(scheduler);
-    scheduler_forget_plan(scheduler);
+    scheduler_note_machines(scheduler);
     scheduler_mark_all(scheduler);
     for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
         if (host->session_id != 0)
             scheduler_find_failures(scheduler, host, out);
 }
 
+/* Returns whether the machine is silent, so that the change may give it up. */
+static bool machine_changed(struct scheduler *scheduler, const char *id)
+{
+    const struct registry_machine *machine = registry_machine(scheduler->registry, id);
+    struct host *host = machine != NULL && machine->registered
+                            ? host_get(&scheduler->hosts, &scheduler->index, id, scheduler->now_ms)
+                            : host_find(scheduler->hosts, id);
+
+    scheduler_note_machine(scheduler, id);
+    if (host == NULL)
+        return false;
+    read_machine(scheduler, host);
+    scheduler_mark_host(scheduler, host);
+    return host->state != MACHINE_LOST && scheduler->now_ms - host->heard_ms >= scheduler->ttl_ms;
+}
+
+static void machines_changed(struct scheduler *scheduler, const struct registry_changes *changes,
+                             struct effects *out)
+{
+    bool any_silent = changes->everything;
+
+    if (changes->everything || scheduler->level != registry_level(scheduler->registry)) {
+        scheduler->level = registry_level(scheduler->registry);
+        expect_members(scheduler, scheduler->now_ms);
+        read_machines(scheduler);
+        scheduler_note_machines(scheduler);
+        scheduler_mark_all(scheduler);
+    }
+    for (size_t i = 0; i < changes->machine_ids.count; i++)
+        any_silent |= machine_changed(scheduler, changes->machine_ids.items[i]);
+    scheduler_mark_unplaced(scheduler);
+    if (any_silent)
+        scheduler_detect_given_up(scheduler, out);
+}
+
 void scheduler_registry_changed(struct scheduler *scheduler, const struct registry_changes *changes,
                                 uint64_t now_ms, struct effects *out)
 {
+    scheduler_note_changes(scheduler, changes);
+    scheduler->seen_units = scheduler->seen_machines = 0;
     if (!scheduler->leads)
         return;
     scheduler_begin_turn(scheduler, now_ms, 0);
-    if (changes->everything || changes->machines) {
-        expect_machines(scheduler, now_ms);
-        scheduler_mark_globals(scheduler);
-        scheduler_mark_unplaced(scheduler);
-        scheduler_mark_needing_lease(scheduler);
-        scheduler->plan_wanted = true;
-        scheduler_detect_given_up(scheduler, out);
-        scheduler_note_machines(scheduler);
-    }
+    if (changes->everything || changes->machines)
+        machines_changed(scheduler, changes, out);
     if (changes->everything) {
         service_index_all(scheduler);
-        scheduler_mark_all(scheduler);
+        scheduler_want_review(scheduler);
+        for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+            scheduler_mark_held(scheduler, host);
     }
     if (changes->everything || changes->settings)
         settings_changed(scheduler, out);
     scheduler_note_addresses(scheduler, &changes->services);
-    if (changes->everything || changes->units.count > 0) {
-        scheduler_lease_check_units(scheduler);
-        scheduler_want_review(scheduler);
-    }
+
     for (size_t i = 0; i < changes->units.count; i++) {
+        if (scheduler_failures(scheduler, changes->units.items[i]) != NULL)
+            scheduler_want_review(scheduler);
         service_index_unit(scheduler, changes->units.items[i]);
         scheduler_mark(scheduler, changes->units.items[i]);
     }
     for (size_t i = 0; i < changes->credential_users.count; i++)
         scheduler_mark(scheduler, changes->credential_users.items[i])->environment = true;
     scheduler_mark_templates(scheduler, changes);
-    if (changes->units.count > 0) {
-        scheduler_mark_globals(scheduler); /* Placed units may conflict with global ones. */
+    if (changes->units.count > 0)
         scheduler->plan_wanted = true;
-    }
     scheduler_end_turn(scheduler, now_ms, out);
 }
 
@@ -301,9 +349,10 @@ void scheduler_proposal_done(struct scheduler *scheduler, enum proposal_kind kin
     /* What the module that has proposed the command does with the outcome, if anything. */
     static void (*const end[PROPOSAL_KINDS])(struct scheduler * scheduler, bool applied,
                                              struct effects *out) = {
-        [PROPOSAL_SCHEDULE] = scheduler_end_decision,     [PROPOSAL_ROLLOUTS] = scheduler_end_rollout_steps,
-        [PROPOSAL_STARTS] = scheduler_end_starts,         [PROPOSAL_RUNS] = scheduler_end_runs,
-        [PROPOSAL_TIMER_JOBS] = scheduler_end_timer_jobs, [PROPOSAL_NOTES] = scheduler_end_notes,
+        [PROPOSAL_SCHEDULE] = scheduler_end_decision,
+        [PROPOSAL_ROLLOUTS] = scheduler_end_rollout_steps,
+        [PROPOSAL_RUNS] = scheduler_end_runs,
+        [PROPOSAL_NOTES] = scheduler_end_notes,
     };
 
     if (!scheduler->leads || term != scheduler->term)
@@ -347,34 +396,23 @@ bool scheduler_machine_has(const struct scheduler *scheduler, const char *machin
     return host != NULL && host_report(host, unit) != NULL && !host_has_stray(host, unit);
 }
 
-struct report_row {
-    const char *unit, *machine_id;
-    const struct scheduler_report *report;
-};
-
-static int compare_rows(const void *a, const void *b)
-{
-    const struct report_row *x = a, *y = b;
-    int r = strcmp(x->unit, y->unit);
-
-    return r != 0 ? r : strcmp(x->machine_id, y->machine_id);
-}
-
-void scheduler_reports_each(const struct scheduler *scheduler,
-                            void (*each)(const char *unit, const char *machine_id,
+void scheduler_reports_each(const struct scheduler *scheduler, const char *from,
+                            bool (*each)(const char *unit, const char *machine_id,
                                          const struct scheduler_report *report, void *data),
                             void *data)
 {
-    _cleanup_(freep) struct report_row *rows = NULL;
-    size_t count = 0, capacity = 0;
+    struct ordered_cursor at = host_index_seek(&scheduler->index, from);
 
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
-        for (const struct host_report *entry = host->reports; entry != NULL; entry = entry->hh.next) {
-            GROW(rows, capacity, count + 1);
-            rows[count++] = (struct report_row){entry->unit, host->id, &entry->report};
+    for (const struct holding *holding; (holding = ordered_next_pointer(&at)) != NULL;)
+        HOST_FOREACH (host, &holding->hosts) {
+            const struct scheduler_report *report = host_report(host, holding->unit);
+
+            if (report != NULL && !each(holding->unit, host->id, report, data))
+                return;
         }
-    if (count > 1)
-        qsort(rows, count, sizeof *rows, compare_rows);
-    for (size_t i = 0; i < count; i++)
-        each(rows[i].unit, rows[i].machine_id, rows[i].report, data);
+}
+
+bool scheduler_expects_machines(const struct scheduler *scheduler)
+{
+    return scheduler_first_expected(scheduler) != NULL;
 }

@@ -36,6 +36,10 @@ DEFINE_FREEP(struct scheduler, scheduler)
 void scheduler_set_ttl(struct scheduler *scheduler, uint64_t ttl_ms, uint64_t now_ms);
 uint64_t scheduler_ttl_ms(const struct scheduler *scheduler);
 
+/* For tests and the simulator: from now on, all schedulers of this process compare each plan with one from
+ * scratch, and abort if they differ. */
+void scheduler_check_plans(bool checks);
+
 /* Whether the scheduler may place units; at first it may. While it may not, it does all else: machines keep
  * their units, and the status of an unplaced unit says why the unit is not placed. */
 void scheduler_set_placing(struct scheduler *scheduler, bool placing, uint64_t now_ms, struct effects *out);
@@ -227,12 +231,14 @@ bool scheduler_is_at_work(const struct scheduler *scheduler, const struct regist
 const struct registry_run *scheduler_global_run(const struct scheduler *scheduler, const char *machine_id,
                                                 const char *unit);
 
-/* Calls 'each' for every report of every machine that is not LOST, sorted by unit name, then by machine id.
- */
-void scheduler_reports_each(const struct scheduler *scheduler,
-                            void (*each)(const char *unit, const char *machine_id,
+/* Calls 'each' for the reports of the machines that are not LOST, sorted by unit name, then by machine id. It
+ * begins with the unit 'from', and ends when 'each' returns false. */
+void scheduler_reports_each(const struct scheduler *scheduler, const char *from,
+                            bool (*each)(const char *unit, const char *machine_id,
                                          const struct scheduler_report *report, void *data),
                             void *data);
+/* Whether some machine has not called this leader yet. */
+bool scheduler_expects_machines(const struct scheduler *scheduler);
 
 /* Whether the registered machine should have the unit now: it is the unit's target, or the global unit
  * applies there. */

@@ -11,11 +11,21 @@
 #include "fleetd/scheduler/rollouts/state.h"
 #include "raftstore/registry/security.h"
 
+#define MARKS_AT_ONCE 2000u /* Of scheduler_mark_all(), in one turn. */
+
 /* ---- marks ---- */
 
-struct mark *scheduler_mark(struct scheduler *scheduler, const char *unit)
+void scheduler_outdate(struct scheduler *scheduler, const char *unit)
+{
+    if (scheduler->index.tracks)
+        name_set_add(&scheduler->index.stale_units, unit);
+}
+
+static struct mark *get_mark(struct scheduler *scheduler, const char *unit)
 {
     struct mark *mark;
+
+    scheduler_outdate(scheduler, unit);
 
     HASH_FIND_STR(scheduler->marks, unit, mark);
     if (mark != NULL)
@@ -26,60 +36,60 @@ struct mark *scheduler_mark(struct scheduler *scheduler, const char *unit)
     return mark;
 }
 
-void scheduler_mark_globals(struct scheduler *scheduler)
+struct mark *scheduler_mark(struct scheduler *scheduler, const char *unit)
 {
-    size_t count;
-    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
+    struct mark *mark = get_mark(scheduler, unit);
 
-    for (size_t i = 0; i < count; i++)
-        if (units[i]->requirements->global)
-            scheduler_mark(scheduler, units[i]->name);
+    mark->everywhere = true;
+    return mark;
+}
+
+struct mark *scheduler_mark_on(struct scheduler *scheduler, const char *unit, struct host *host)
+{
+    struct mark *mark = get_mark(scheduler, unit);
+
+    host_list_add(&mark->hosts, host);
+    return mark;
+}
+
+void scheduler_mark_globals(struct scheduler *scheduler, struct host *host)
+{
+    const struct registry_unit *unit;
+
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_GLOBAL, "")
+        scheduler_mark_on(scheduler, unit->name, host);
 }
 
 void scheduler_mark_unplaced(struct scheduler *scheduler)
 {
-    size_t count;
-    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
-
-    for (size_t i = 0; i < count; i++)
-        if (units[i]->desired != UNIT_STATE_INACTIVE && units[i]->target[0] == '\0')
-            scheduler_mark(scheduler, units[i]->name);
+    scheduler->unplaced_due = scheduler->rollouts->machines_changed = true;
 }
 
 void scheduler_mark_needing_lease(struct scheduler *scheduler)
 {
-    size_t count;
-    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
-
-    for (size_t i = 0; i < count; i++)
-        if (scheduler_needs_lease(units[i]))
-            scheduler_mark(scheduler, units[i]->name);
+    scheduler->blocked_due = true;
 }
 
-void scheduler_mark_held(struct scheduler *scheduler, const struct host *host)
+void scheduler_mark_held(struct scheduler *scheduler, struct host *host)
 {
     for (const struct host_report *entry = host->reports; entry != NULL; entry = entry->hh.next)
-        scheduler_mark(scheduler, entry->unit);
+        scheduler_mark_on(scheduler, entry->unit, host);
     for (const struct assignment *assignment = host->assignments; assignment != NULL;
          assignment = assignment->hh.next)
-        scheduler_mark(scheduler, assignment->unit);
+        scheduler_mark_on(scheduler, assignment->unit, host);
 }
 
-/* A rollout shows why such a unit has no machine, and that depends on all of them. */
-static bool is_watched_unplaced(const struct scheduler *scheduler, const struct registry_unit *unit)
+void scheduler_mark_host(struct scheduler *scheduler, struct host *host)
 {
-    return unit->target[0] == '\0' && scheduler_watch_of(scheduler, unit->name) != NULL;
-}
+    const struct registry_unit *unit;
 
-void scheduler_mark_host(struct scheduler *scheduler, const struct host *host)
-{
-    size_t count;
-    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
-
-    for (size_t i = 0; i < count; i++)
-        if (registry_copy_on(units[i], host->id) != NULL || units[i]->was_global ||
-            scheduler_needs_lease(units[i]) || is_watched_unplaced(scheduler, units[i]))
-            scheduler_mark(scheduler, units[i]->name);
+    host_attend(host);
+    host_outdate(host);
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, host->id)
+        scheduler_mark_on(scheduler, unit->name, host);
+    scheduler_mark_globals(scheduler, host);
+    scheduler_mark_needing_lease(scheduler);
+    scheduler->rollouts->machines_changed = true;
     scheduler_mark_held(scheduler, host);
     problems_note_machine(scheduler->problems, host->id);
     scheduler->plan_wanted = true;
@@ -87,14 +97,42 @@ void scheduler_mark_host(struct scheduler *scheduler, const struct host *host)
 
 void scheduler_mark_all(struct scheduler *scheduler)
 {
-    size_t count;
-    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
-
-    for (size_t i = 0; i < count; i++)
-        scheduler_mark(scheduler, units[i]->name);
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
-        scheduler_mark_held(scheduler, host);
+    free(scheduler->mark_from);
+    scheduler->mark_from = xstrdup("");
+    /* No instance may change before its rollout watches it. */
+    for (const struct registry_unit *unit = registry_first_rollout(scheduler->registry); unit != NULL;
+         unit = registry_next_rollout(unit))
+        scheduler_mark(scheduler, unit->name);
     scheduler->plan_wanted = true;
+}
+
+static void mark_blocked(struct scheduler *scheduler)
+{
+    const struct registry_unit *unit;
+
+    NAME_SET_FOREACH (entry, &scheduler->blocked)
+        scheduler_mark(scheduler, entry->name);
+    name_set_done(&scheduler->blocked);
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_LEASED_OPEN, "")
+        scheduler_mark(scheduler, unit->name);
+}
+
+void scheduler_mark_more(struct scheduler *scheduler)
+{
+    _cleanup_(freep) char *from = TAKE_PTR(scheduler->mark_from);
+    const struct registry_unit *unit;
+    struct ordered_cursor at;
+
+    if (scheduler->blocked_due)
+        mark_blocked(scheduler);
+    scheduler->blocked_due = false;
+    if (from == NULL)
+        return;
+    at = registry_index_seek(scheduler->registry, INDEX_ALL, "", from);
+    for (size_t i = 0; (unit = ordered_next_pointer(&at)) != NULL && i < MARKS_AT_ONCE; i++)
+        scheduler_mark(scheduler, unit->name);
+    if (unit != NULL)
+        scheduler->mark_from = xstrdup(unit->name);
 }
 
 void scheduler_clear_marks(struct scheduler *scheduler)
@@ -103,6 +141,7 @@ void scheduler_clear_marks(struct scheduler *scheduler)
         struct mark *mark = scheduler->marks;
 
         HASH_DEL(scheduler->marks, mark);
+        host_list_done(&mark->hosts);
         free(mark->unit);
         free(mark);
     }
@@ -116,10 +155,9 @@ void scheduler_free_decision(struct decision *decision)
         return;
     plan_free(decision->plan);
     free(decision->units);
-    free(decision->avoided);
-    free(decision->copies);
-    strlist_done(&decision->awaits);
-    free(decision->labels);
+    for (size_t i = 0; i < decision->part_count; i++)
+        free(decision->parts[i]);
+    free(decision->parts);
     free(decision->machines);
     free(decision);
 }
@@ -128,17 +166,26 @@ void scheduler_free_drain(struct drain *drain)
 {
     if (drain == NULL)
         return;
-    scheduler_free_decision(drain->decision);
+    plan_free(drain->plan);
     free(drain->leaves);
     free(drain);
 }
 
 void scheduler_forget_plan(struct scheduler *scheduler)
 {
-    scheduler_free_decision(scheduler->decision);
-    scheduler->decision = NULL;
-    scheduler_free_drain(scheduler->drain);
-    scheduler->drain = NULL;
+    scheduler->plan = NULL;
+    scheduler_free_decision(TAKE_PTR(scheduler->all_facts));
+    scheduler_free_drain(TAKE_PTR(scheduler->drain));
+    scheduler->drain_known = false;
+}
+
+void scheduler_drop_plan(struct scheduler *scheduler)
+{
+    scheduler_forget_plan(scheduler);
+    kept_plan_free(TAKE_PTR(scheduler->kept));
+    scheduler->index.tracks = false;
+    name_set_done(&scheduler->index.stale_units);
+    name_set_done(&scheduler->index.stale_machines);
 }
 
 void scheduler_set_host_state(struct scheduler *scheduler, struct host *host, enum machine_state state)
@@ -148,7 +195,7 @@ void scheduler_set_host_state(struct scheduler *scheduler, struct host *host, en
     /* The last machine that calls a new leader ends the waiting for all (turn.c). */
     if (host->state == MACHINE_SUSPECTED || (host->state == MACHINE_EXPECTED && state != MACHINE_READY))
         scheduler->silence_ended = true;
-    host->state = state;
+    host_set_state(host, state);
     scheduler_forget_plan(scheduler);
     scheduler_mark_host(scheduler, host);
 }
@@ -162,6 +209,41 @@ void scheduler_drop_session(struct host *host, struct effects *out)
 }
 
 /* ---- lookups ---- */
+
+static void add_host(const struct scheduler *scheduler, const char *id, struct host_list *hosts)
+{
+    struct host *host = host_find(scheduler->hosts, id);
+
+    if (host != NULL)
+        host_list_add(hosts, host);
+}
+
+struct host_list scheduler_hosts_of(const struct scheduler *scheduler, const char *name)
+{
+    const struct registry_unit *unit = registry_unit(scheduler->registry, name);
+    struct host_list hosts = {0};
+
+    if (unit == NULL || unit->requirements->global || unit->was_global)
+        host_list_add_all(&hosts, &scheduler->index.silent);
+    host_list_add_all(&hosts, host_index_holders(&scheduler->index, name));
+    if (unit == NULL)
+        return hosts;
+    add_host(scheduler, unit->target, &hosts);
+    for (const struct registry_copy *copy = registry_first_previous(unit); copy != NULL;
+         copy = registry_next_copy(copy))
+        add_host(scheduler, copy->machine_id, &hosts);
+    return hosts;
+}
+
+const struct host *scheduler_first_expected(const struct scheduler *scheduler)
+{
+    if (scheduler->index.expected_count == 0)
+        return NULL;
+    HOST_FOREACH (host, &scheduler->index.silent)
+        if (host->state == MACHINE_EXPECTED && !host->removed)
+            return host;
+    return NULL;
+}
 
 uint64_t scheduler_ttl_ms(const struct scheduler *scheduler)
 {

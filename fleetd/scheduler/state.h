@@ -5,6 +5,7 @@
  * units, and the end of the turn (turn.h) updates all marked units together. */
 #pragma once
 
+#include "constraints/kept/kept_plan.h"
 #include "constraints/plan.h"
 #include "fleetd/scheduler/effects.h"
 #include "fleetd/scheduler/machines.h"
@@ -27,21 +28,24 @@ struct mark {
     char *unit;
     /* Set while shares are updated; NULL: the registry has no such unit. */
     const struct registry_unit *found;
+    /* Of a unit that is global or destroyed: the hosts that the mark concerns, unless it is for 'everywhere'.
+     */
+    bool everywhere;
+    struct host_list hosts;
     bool templates; /* A template that the unit needs has changed: hosts with the unit must get its templates
-                       again. */
+                          again. */
     bool environment; /* What the unit gets to know of a service has changed (needs.h). */
     UT_hash_handle hh;
 };
 
-/* A plan with the facts that it was made from. The facts point into the registry. */
+/* Facts for the planner (placement/facts.h), and perhaps a plan that was made from them. The facts point into
+ * the registry. */
 struct decision {
     struct plan_machine *machines;
-    struct plan_label *labels;
     struct plan_unit *units;
-    const char **avoided;     /* Machine ids that units avoid, unit by unit. */
-    struct plan_copy *copies; /* Unit by unit. */
-    size_t copy_count, copy_capacity;
-    struct strlist awaits; /* The texts of plan_unit.awaits. */
+    size_t machine_capacity, unit_capacity;
+    void **parts; /* What they point to besides, such as lists of labels and copies. */
+    size_t part_count, part_capacity;
     struct plan_facts facts;
     struct plan *plan;
 };
@@ -49,8 +53,8 @@ struct decision {
 /* The planned moves: off machines that are drained or shut down, and off machines where a unit keeps failing.
  */
 struct drain {
-    struct decision *decision; /* Made as if those machines were lost. */
-    bool *leaves;              /* For each change of that plan: whether the unit can move now. */
+    struct plan *plan; /* Only the changes of a plan that was made as if those machines were lost. */
+    bool *leaves;      /* For each change of that plan: whether the unit can move now. */
 };
 
 struct scheduler {
@@ -61,22 +65,34 @@ struct scheduler {
     uint64_t now_ms;        /* The time of the latest input. */
     int64_t wall_offset_ms; /* This host's wall clock, less its monotonic one. */
     uint64_t term;
+    unsigned level;         /* The cluster's feature level, as the turns have seen it last. */
     uint64_t first_version; /* The registry's, when this leader began. */
     struct proposal proposals[PROPOSAL_KINDS];
 
     struct host *hosts; /* Sorted by id. */
+    struct host_index index;
+    uint64_t detector_due_ms; /* No host changes its state by silence before. */
     struct mark *marks;
-    bool expecting;      /* Some machine has not called this leader yet. */
-    bool silence_ended;  /* Some machine has answered again, or is given up. */
-    bool noted_machines; /* The registry notes some machine as lost, its fleetd as stopped, or unlisted
-                            copies there. */
+    char *mark_from;         /* The units from this name on are yet to be marked; NULL: none is. */
+    struct name_set blocked; /* Units with OnDisconnect=stop that wait for another machine. */
+    bool blocked_due;        /* They are to be marked in this turn. */
+    bool unplaced_due;       /* The status of any unit without a machine may have changed. */
+    bool expecting;          /* Some machine has not called this leader yet. */
+    bool silence_ended;      /* Some machine has answered again, or is given up. */
+
     bool braking;        /* The mass-failure brake is on, and was logged. */
     size_t unjoined;     /* Machines of a restored cluster that have not joined this one, as last logged. */
     bool shutdown_brake; /* Most machines are being shut down together: no unit is moved off them. */
 
-    struct decision *decision; /* The present plan; NULL: made when it is needed. */
-    struct drain *drain; /* The present planned moves; NULL: there are none, or made when they are needed. */
-    bool plan_wanted;    /* Something that placement depends on has changed. */
+    struct kept_plan *kept;           /* NULL: made when it is needed. */
+    const struct plan *plan;          /* Its result; NULL: the facts are read again when it is needed. */
+    unsigned plan_level;              /* The feature level that it was begun with. */
+    size_t seen_units, seen_machines; /* The plan knows of that many of the registry's present changes. */
+
+    struct decision *all_facts; /* scheduler_facts(); NULL: made when they are needed. */
+    struct drain *drain; /* The present planned moves; NULL: there are none, or 'drain_known' is false. */
+    bool drain_known;
+    bool plan_wanted;         /* Something that placement depends on has changed. */
     uint64_t gather_until_ms; /* Until then, units are placed only if every machine has called. */
     uint64_t updates_due_ms;  /* When the registry gets the collected updates; UINT64_MAX: there are none. */
     struct external_request *external; /* What other schedulers ask for, the oldest first. */
@@ -119,28 +135,47 @@ static inline uint64_t earlier_ms(uint64_t a, uint64_t b)
 /* ---- marks ---- */
 
 struct mark *scheduler_mark(struct scheduler *scheduler, const char *unit);
-void scheduler_mark_globals(struct scheduler *scheduler);
-void scheduler_mark_unplaced(struct scheduler *scheduler); /* Their status names the machines. */
-/* Marks the units with OnDisconnect=stop: they may wait for the end of a lease, or for a lost machine that
- * may run them without one. */
+/* The same if only this host's report or state has changed. That does not concern other copies of a global
+ * unit. */
+struct mark *scheduler_mark_on(struct scheduler *scheduler, const char *unit, struct host *host);
+void scheduler_mark_globals(struct scheduler *scheduler, struct host *host);
+/* The status of units without a machine names the machines. They are too many to mark: the turn ends with an
+ * EFFECT_SETTLED for any unit, and rollouts observe them again. */
+void scheduler_mark_unplaced(struct scheduler *scheduler);
+/* Marks the units with OnDisconnect=stop that may wait for the end of a lease, or for a lost machine that may
+ * run them without one. */
 void scheduler_mark_needing_lease(struct scheduler *scheduler);
 /* All that the host may have. */
-void scheduler_mark_held(struct scheduler *scheduler, const struct host *host);
+void scheduler_mark_held(struct scheduler *scheduler, struct host *host);
 /* Marks every unit that the host has, may have or is to have, and wants a new plan. */
-void scheduler_mark_host(struct scheduler *scheduler, const struct host *host);
+void scheduler_mark_host(struct scheduler *scheduler, struct host *host);
+/* In a large cluster this takes several turns, each of which calls scheduler_mark_more(). */
 void scheduler_mark_all(struct scheduler *scheduler);
+void scheduler_mark_more(struct scheduler *scheduler);
 void scheduler_clear_marks(struct scheduler *scheduler);
 
 /* ---- changes ---- */
 
 void scheduler_set_host_state(struct scheduler *scheduler, struct host *host, enum machine_state state);
 void scheduler_drop_session(struct host *host, struct effects *out);
-/* Frees the plan and the planned moves, because a fact that they depend on has changed. */
+/* A fact that the plan depends on has changed: the next scheduler_plan() reads the facts of the outdated
+ * units and machines again. Marked units are outdated, and so are those whose reports or assignments change.
+ */
 void scheduler_forget_plan(struct scheduler *scheduler);
+void scheduler_outdate(struct scheduler *scheduler, const char *unit);
+/* The facts of any unit may have changed: the next plan is made from scratch. */
+void scheduler_drop_plan(struct scheduler *scheduler);
 void scheduler_free_decision(struct decision *decision);
 void scheduler_free_drain(struct drain *drain);
 
 /* ---- lookups ---- */
+
+/* The hosts that may have the unit, or had it, and those that the registry names for it. If it is or was
+ * global, or is destroyed, all silent hosts are among them. The caller releases the list. */
+struct host_list scheduler_hosts_of(const struct scheduler *scheduler, const char *unit);
+
+/* A member that has not called this leader yet; NULL: there is none. */
+const struct host *scheduler_first_expected(const struct scheduler *scheduler);
 
 /* The machine's host name, also if the machine was removed; its id if the name is not known. Borrowed. */
 const char *scheduler_hostname(const struct scheduler *scheduler, const char *machine_id);

@@ -54,12 +54,16 @@ static void set_report(struct scheduler_status *status, const struct scheduler_r
 /* A machine that has the unit, or may have it because it has not called this leader yet; NULL: none. */
 static const struct host *find_holder(const struct scheduler *scheduler, const char *unit)
 {
+
     const struct registry_unit *known = registry_unit(scheduler->registry, unit);
+    const struct host_list *holders = host_index_holders(&scheduler->index, unit);
     const struct host *unknown = NULL;
 
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
+    HOST_FOREACH (host, holders) {
         if (host_may_have(host, unit))
             return host;
+    }
+    HOST_FOREACH (host, &scheduler->index.silent) {
         if ((host->state == MACHINE_EXPECTED &&
              (!host->removed || registry_may_have_had(scheduler->registry, unit, host->id))) ||
             (host_is_unknown(host) && known != NULL && scheduler_is_previous(known, host)))
@@ -104,7 +108,9 @@ static void status_unwanted(struct scheduler_status *status, const struct schedu
 
 static const struct host *find_runner(const struct scheduler *scheduler, const char *unit)
 {
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
+    const struct host_list *holders = host_index_holders(&scheduler->index, unit);
+
+    HOST_FOREACH (host, holders) {
         const struct scheduler_report *report = host_report(host, unit);
 
         if (host->state == MACHINE_READY && report != NULL && !report_is_down(report))
@@ -368,7 +374,7 @@ static void status_settled(struct scheduler_status *status, const struct schedul
         set_outcome(
             status, OUTCOME_WAITING,
             xasprintf(
-                strlist_has(&scheduler->rollouts->unproven, unit->name)
+                scheduler_is_unproven(scheduler, unit->name)
                     ? "the old copy keeps running on %s until the new one has been up for UpdateWatchSec="
                     : "waiting for the old copy on %s to stop",
                 scheduler_hostname(scheduler, old->id)));
@@ -551,28 +557,28 @@ static char *pending_text(const struct plan *plan, const char *unit)
  * that stays silent is lost soon, and then does not count. */
 static const struct host *find_silent(const struct scheduler *scheduler, const char *unit)
 {
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
-        const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
+    HOST_FOREACH (host, &scheduler->index.silent) {
+        const struct registry_machine *machine =
+            host->state == MACHINE_EXPECTED || host->state == MACHINE_SUSPECTED
+                ? registry_machine(scheduler->registry, host->id)
+                : NULL;
 
-        if ((host->state == MACHINE_EXPECTED || host->state == MACHINE_SUSPECTED) && machine != NULL &&
-            machine->registered && !machine->lost && machine->availability == MACHINE_ACTIVE &&
-            plan_allows(scheduler_plan(scheduler), unit, host->id))
+        if (machine != NULL && machine->registered && !machine->lost &&
+            machine->availability == MACHINE_ACTIVE && plan_allows(scheduler_plan(scheduler), unit, host->id))
             return host;
     }
     return NULL;
 }
 
 static void status_unplaced(struct scheduler_status *status, const struct scheduler *scheduler,
-                            const struct registry_unit *unit)
+                            const struct registry_unit *unit, size_t machines_max)
 {
     const struct plan *plan = scheduler_plan(scheduler);
     const struct plan_pending *pending = plan_find_pending(plan, unit->name);
     const struct host *keeper = scheduler_keeper(scheduler, unit), *silent;
     const struct registry_machine *kept_on =
         keeper != NULL ? registry_machine(scheduler->registry, keeper->id) : NULL;
-    struct machine_reason *machines;
     size_t count;
-    bool fits = false;
 
     status->wanted_count = 1;
     if (scheduler->leads && scheduler->placing_off) {
@@ -590,24 +596,22 @@ static void status_unplaced(struct scheduler_status *status, const struct schedu
                     scheduler_awaited_job_text(scheduler, scheduler_queued_peer(scheduler, unit)));
         return;
     }
-    machines = scheduler_explain(scheduler, unit, &count);
-    for (size_t i = 0; i < count; i++)
-        fits = fits || machines[i].reason[0] == '\0';
-    if (fits || (scheduler->plan_wanted && count == 0)) {
-        machine_reasons_free(machines, count);
+    registry_machines(scheduler->registry, &count);
+    if (pending == NULL || (scheduler->plan_wanted && count == 0)) {
         set_outcome(status, OUTCOME_WAITING, xstrdup("about to be placed"));
         return;
     }
     silent = scheduler->leads ? find_silent(scheduler, unit->name) : NULL;
     if (silent != NULL) {
-        machine_reasons_free(machines, count);
+
         set_outcome(status, OUTCOME_WAITING,
                     xasprintf("it fits on no reachable machine, and %s %s",
                               scheduler_hostname(scheduler, silent->id),
                               scheduler_silence_text(scheduler, silent)));
         return;
     }
-    status->machines = (struct machine_reasons){machines, count};
+    status->machines.items = scheduler_explain_first(scheduler, unit, machines_max, &status->machines.count);
+    status->machines_left_out = count - status->machines.count;
     set_outcome(status, OUTCOME_UNPLACED, pending_text(plan, unit->name));
     /* A drain has not succeeded while the old copy stays on its machine. */
     if (kept_on != NULL && scheduler_drain_cause(scheduler, kept_on) != NULL)
@@ -665,20 +669,24 @@ static void find_unfit(struct scheduler_status *status, const struct scheduler *
 }
 
 static void status_global(struct scheduler_status *status, const struct scheduler *scheduler,
-                          const struct registry_unit *unit)
+                          const struct registry_unit *unit, bool brief)
 {
     bool waiting = false;
+    size_t count;
 
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+    for (const struct host *host = scheduler->hosts; host != NULL && !(waiting && brief);
+         host = host->hh.next)
         if (host->state != MACHINE_LOST && scheduler_machine_wants(scheduler, host->id, unit))
             waiting = add_global(status, scheduler, unit, host) || waiting;
     if (waiting)
         return;
-    find_unfit(status, scheduler, unit);
+    if (!brief)
+        find_unfit(status, scheduler, unit);
+    registry_machines(scheduler->registry, &count);
     if (status->wanted_count == 0) {
         status->machines = status->unfit;
         status->unfit = (struct machine_reasons){0};
-        set_outcome(status, OUTCOME_UNPLACED, xasprintf("0 of %zu machines fit", status->machines.count));
+        set_outcome(status, OUTCOME_UNPLACED, xasprintf("0 of %zu machines fit", count));
     } else if (status->machines.count > 0) {
         set_outcome(status, OUTCOME_FAILED,
                     xasprintf("failed on %zu of %zu machines", status->machines.count, status->wanted_count));
@@ -715,7 +723,8 @@ static void note_missing_credential(struct scheduler_status *status, const struc
     }
 }
 
-struct scheduler_status *scheduler_status_new(const struct scheduler *scheduler, const char *name)
+struct scheduler_status *scheduler_status_with(const struct scheduler *scheduler, const char *name,
+                                               size_t machines_max)
 {
     const struct registry_unit *unit = registry_unit(scheduler->registry, name);
     struct scheduler_status *status = NEW0(struct scheduler_status);
@@ -729,7 +738,7 @@ struct scheduler_status *scheduler_status_new(const struct scheduler *scheduler,
     else if (unit->desired == UNIT_STATE_INACTIVE)
         status_unwanted(status, scheduler, name, OUTCOME_INACTIVE);
     else if (unit->requirements->global)
-        status_global(status, scheduler, unit);
+        status_global(status, scheduler, unit, machines_max == 0);
     else if (scheduler->leads && !scheduler->placing_off && scheduler_must_fall_back(scheduler, unit))
         set_outcome(status, OUTCOME_WAITING, xstrdup("about to go back to its old revision"));
     else if (unit->target[0] != '\0')
@@ -741,11 +750,16 @@ struct scheduler_status *scheduler_status_new(const struct scheduler *scheduler,
     else if (unit->requirements->placement.scheduler != NULL)
         status_to_be_placed(status, scheduler, unit);
     else
-        status_unplaced(status, scheduler, unit);
+        status_unplaced(status, scheduler, unit, machines_max);
     note_missing_credential(status, scheduler, unit);
-    if (scheduler->leads)
+    if (scheduler->leads && machines_max > 0)
         scheduler_add_unreachable(scheduler, name, &status->unheard);
     return status;
+}
+
+struct scheduler_status *scheduler_status_new(const struct scheduler *scheduler, const char *name)
+{
+    return scheduler_status_with(scheduler, name, SIZE_MAX);
 }
 
 void scheduler_status_free(struct scheduler_status *status)

@@ -25,7 +25,8 @@ struct scheduler_status {
     size_t done_count, wanted_count; /* Global units: n of m machines. Others: 0 or 1 of 1. */
     /* Unplaced units: every machine, and why the unit does not fit there. Global units: where they failed. */
     struct machine_reasons machines;
-    /* Where systemd did not start the unit, with the condition that was not met. */
+    size_t machines_left_out; /* Of an unplaced unit, by scheduler_status_with(). */
+                              /* Where systemd did not start the unit, with the condition that was not met. */
     struct machine_reasons skipped;
     /* Machines that cannot be reached and may run the unit, with a sentence for people. */
     struct machine_reasons unheard;
@@ -45,5 +46,15 @@ char *scheduler_failure_text(const struct scheduler *scheduler, const char *mach
                              const struct registry_unit *unit, const struct scheduler_report *report);
 
 struct scheduler_status *scheduler_status_new(const struct scheduler *scheduler, const char *unit);
+/* The same, but an unplaced unit lists at most 'machines_max' machines. With 0, the status is brief: it has
+ * no machines that are 'unheard' or 'unfit', and a global unit that waits has no counts. That is much cheaper
+ * in a large cluster. */
+struct scheduler_status *scheduler_status_with(const struct scheduler *scheduler, const char *unit,
+                                               size_t machines_max);
+static inline struct scheduler_status *scheduler_status_brief(const struct scheduler *scheduler,
+                                                              const char *unit)
+{
+    return scheduler_status_with(scheduler, unit, 0);
+}
 void scheduler_status_free(struct scheduler_status *status);
 DEFINE_FREEP(struct scheduler_status, scheduler_status)

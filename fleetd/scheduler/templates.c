@@ -48,15 +48,22 @@ static bool needs_any(const struct scheduler *scheduler, const struct registry_u
 
 void scheduler_mark_templates(struct scheduler *scheduler, const struct registry_changes *changes)
 {
-    struct strlist templates = {0};
-    size_t count;
-    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
+    _cleanup_(strlist_done) struct strlist templates = {0};
+    _cleanup_(name_set_done) struct name_set leading = {0}; /* Those, and the templates that lead to them. */
+    const struct registry_unit *unit;
 
-    for (size_t i = 0; i < changes->units.count; i++)
-        if (unit_name_is_template(changes->units.items[i]))
-            strlist_add(&templates, changes->units.items[i]);
-    for (size_t i = 0; i < count && templates.count > 0; i++)
-        if (units[i]->instances.count > 0 && needs_any(scheduler, units[i], &templates))
-            scheduler_mark(scheduler, units[i]->name)->templates = true;
-    strlist_done(&templates);
+    for (size_t i = 0; i < changes->units.count; i++) {
+        const char *name = changes->units.items[i];
+
+        if (registry_index_count(scheduler->registry, INDEX_WITH_INSTANCES, name) > 0 &&
+            unit_name_is_template(name) && name_set_add(&leading, name))
+            strlist_add(&templates, name);
+    }
+    NAME_SET_FOREACH (template, &leading)
+        REGISTRY_FOREACH (unit, scheduler->registry, INDEX_WITH_INSTANCES, template->name) {
+            if (unit_name_is_template(unit->name))
+                name_set_add(&leading, unit->name);
+            if (needs_any(scheduler, unit, &templates))
+                scheduler_mark(scheduler, unit->name)->templates = true;
+        }
 }

@@ -52,9 +52,8 @@ void scheduler_begin_turn(struct scheduler *scheduler, uint64_t now_ms, uint64_t
 /* Forgets removed hosts that have nothing any more, or are LOST and hold no lease. */
 static void forget_removed_hosts(struct scheduler *scheduler, struct effects *out)
 {
-    struct host *host, *next;
-
-    HASH_ITER (hh, scheduler->hosts, host, next) {
+    for (size_t i = scheduler->index.busy.count; i-- > 0;) {
+        struct host *host = scheduler->index.busy.items[i];
         bool empty = !host_is_unknown(host) && !host_may_have_any(host);
 
         if (!host->removed || !(empty || host->state == MACHINE_LOST))
@@ -66,12 +65,36 @@ static void forget_removed_hosts(struct scheduler *scheduler, struct effects *ou
     }
 }
 
+static bool is_busy(const struct scheduler *scheduler, const struct host *host)
+{
+    const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
+
+    return host->removed || host->stray_count > 0 || host->shutdown != SHUTDOWN_NONE || host->share_held ||
+           host->awaited_ms != 0 || host->drain_due_ms != UINT64_MAX ||
+           (machine != NULL && machine->availability == MACHINE_DRAINING) ||
+           scheduler_lacks_verdict(scheduler, host);
+}
+
+/* The next turn need not look at the other hosts. */
+static void keep_busy_hosts(struct scheduler *scheduler)
+{
+    struct host_list *busy = &scheduler->index.busy;
+    size_t kept = 0;
+
+    HOST_FOREACH (host, busy) {
+        scheduler_watch_silence(scheduler, host);
+        if (is_busy(scheduler, host))
+            busy->items[kept++] = host;
+    }
+    busy->count = kept;
+}
+
 /* When the next removed host that is LOST can be forgotten. */
 static uint64_t forget_due_ms(const struct scheduler *scheduler)
 {
     uint64_t due_ms = UINT64_MAX, end_ms;
 
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+    HOST_FOREACH (host, &scheduler->index.busy)
         if (host->removed && host->state == MACHINE_LOST &&
             (end_ms = scheduler_lease_last_end_ms(scheduler, host)) < due_ms)
             due_ms = end_ms;
@@ -82,10 +105,8 @@ static uint64_t forget_due_ms(const struct scheduler *scheduler)
 static uint64_t decision_due_ms(const struct scheduler *scheduler)
 {
     const uint64_t retry_ms = scheduler->proposals[PROPOSAL_SCHEDULE].retry_ms;
-    bool all_called = true;
+    const bool all_called = scheduler_first_expected(scheduler) == NULL;
 
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
-        all_called = all_called && (host->removed || host->state != MACHINE_EXPECTED);
     return all_called || retry_ms > scheduler->gather_until_ms ? retry_ms : scheduler->gather_until_ms;
 }
 
@@ -102,31 +123,22 @@ static bool may_decide(const struct scheduler *scheduler)
            !scheduler_move_awaits_run(scheduler, may_move);
 }
 
-static bool has_unplaced(const struct scheduler *scheduler)
-{
-    size_t count;
-    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
-
-    for (size_t i = 0; i < count; i++)
-        if (units[i]->desired != UNIT_STATE_INACTIVE && units[i]->target[0] == '\0')
-            return true;
-    return false;
-}
-
 /* A machine that has not called this leader yet may have any unit, even one that is in no registry and no
  * report any more. Such a unit cannot be named when the last machine calls, so everybody who waits for a unit
  * must check its status. */
 static void announce_all_called(struct scheduler *scheduler, struct effects *out)
 {
-    bool expecting = false;
+    const bool expecting = scheduler->index.expected_count > 0;
+    const bool has_unplaced = registry_index_count(scheduler->registry, INDEX_UNPLACED, "") +
+                                  registry_index_count(scheduler->registry, INDEX_GLOBAL, "") >
+                              0;
 
-    for (const struct host *host = scheduler->hosts; host != NULL && !expecting; host = host->hh.next)
-        expecting = host->state == MACHINE_EXPECTED;
     /* Units without a place may have waited for a silent machine (status.c). */
-    if ((scheduler->expecting && !expecting) || (scheduler->silence_ended && has_unplaced(scheduler)))
+    if ((scheduler->expecting && !expecting) ||
+        ((scheduler->silence_ended || scheduler->unplaced_due) && has_unplaced))
         strlist_add(&effects_add(out, EFFECT_SETTLED)->names, "");
     scheduler->expecting = expecting;
-    scheduler->silence_ended = false;
+    scheduler->silence_ended = scheduler->unplaced_due = false;
 }
 
 void scheduler_end_turn(struct scheduler *scheduler, uint64_t now_ms, struct effects *out)
@@ -139,6 +151,7 @@ void scheduler_end_turn(struct scheduler *scheduler, uint64_t now_ms, struct eff
         scheduler_detect_given_up(scheduler, out);
     gate_review_strays(scheduler, out);
     scheduler_shutdown_update(scheduler, out);
+    scheduler_mark_more(scheduler);
     scheduler_propose_lost(scheduler, out);
     scheduler_review_failures(scheduler, out);
     scheduler_review_drains(scheduler);
@@ -162,6 +175,7 @@ void scheduler_end_turn(struct scheduler *scheduler, uint64_t now_ms, struct eff
     scheduler_review_handovers(scheduler);
     scheduler_mark_dependents(scheduler);
     scheduler_note_services(scheduler);
+    scheduler_mark_regrouped(scheduler);
     scheduler_send_held_shares(scheduler, out);
     scheduler_update_shares(scheduler, out);
     scheduler_shutdown_release(scheduler, out);
@@ -174,11 +188,13 @@ void scheduler_end_turn(struct scheduler *scheduler, uint64_t now_ms, struct eff
     scheduler_send_services(scheduler, out);
     forget_removed_hosts(scheduler, out);
     scheduler_review_problems(scheduler);
+    keep_busy_hosts(scheduler);
     for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
         strlist_add(&effects_add(out, EFFECT_SETTLED)->names, mark->unit);
     announce_all_called(scheduler, out);
     scheduler_propose_notes(scheduler, out);
     scheduler_clear_marks(scheduler);
+    scheduler_catch_up(scheduler);
 }
 
 uint64_t scheduler_deadline_ms(const struct scheduler *scheduler)
@@ -187,7 +203,7 @@ uint64_t scheduler_deadline_ms(const struct scheduler *scheduler)
 
     if (!scheduler->leads)
         return UINT64_MAX;
-    if (scheduler->rollouts->has_proven)
+    if (scheduler->rollouts->has_proven || scheduler->mark_from != NULL || scheduler->blocked_due)
         return scheduler->now_ms;
     deadline_ms = scheduler_detector_deadline_ms(scheduler);
     deadline_ms = earlier_ms(deadline_ms, gate_deadline_ms(scheduler));
@@ -198,7 +214,7 @@ uint64_t scheduler_deadline_ms(const struct scheduler *scheduler)
     deadline_ms = earlier_ms(deadline_ms, scheduler_runs_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler->budget_due_ms);
     deadline_ms = earlier_ms(deadline_ms, scheduler->updates_due_ms);
-    deadline_ms = earlier_ms(deadline_ms, scheduler->rollouts->due_ms);
+    deadline_ms = earlier_ms(deadline_ms, scheduler_rollouts_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler->handovers_due_ms);
     deadline_ms = earlier_ms(deadline_ms, scheduler_timer_jobs_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_services_deadline_ms(scheduler));

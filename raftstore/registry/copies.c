@@ -95,18 +95,6 @@ const struct registry_copy *registry_copy_on(const struct registry_unit *unit, c
     return copy != NULL ? copy : registry_previous_on(unit, machine_id);
 }
 
-const struct registry_copy *registry_next_copy_on(const struct registry *registry, const char *machine_id,
-                                                  size_t *cursor)
-{
-    size_t count;
-    const struct registry_unit *const *units = registry_units(registry, &count);
-    const struct registry_copy *copy = NULL;
-
-    while (copy == NULL && *cursor < count)
-        copy = registry_copy_on(units[(*cursor)++], machine_id);
-    return copy;
-}
-
 /* A handover begins and ends for all previous copies together. */
 bool registry_in_handover(const struct registry_unit *unit)
 {

@@ -59,10 +59,6 @@ const struct registry_copy *registry_first_copy(const struct registry_unit *unit
 const struct registry_copy *registry_first_previous(const struct registry_unit *unit);
 const struct registry_copy *registry_next_copy(const struct registry_copy *copy);
 
-/* The copies on a machine, by unit name; NULL: no more. '*cursor' begins at 0. */
-const struct registry_copy *registry_next_copy_on(const struct registry *registry, const char *machine_id,
-                                                  size_t *cursor);
-
 /* The unit's copy on the machine, or only a previous copy there; NULL: none. */
 const struct registry_copy *registry_copy_on(const struct registry_unit *unit, const char *machine_id);
 const struct registry_copy *registry_previous_on(const struct registry_unit *unit, const char *machine_id);

@@ -107,6 +107,23 @@ static void add_named_by_rollout(const struct registry *registry, const struct r
     }
 }
 
+/* Whether a stored unit names the job. */
+static bool is_named(const struct registry *registry, const char *job)
+{
+    const struct registry_unit *unit;
+
+    REGISTRY_FOREACH (unit, registry, INDEX_NAMING, job) {
+        _cleanup_(numbering_done) struct numbering named = {0};
+        uint32_t count;
+
+        add_named(unit->requirements, &named);
+        count = named.count;
+        if (numbering_intern(&named, job) <= count)
+            return true;
+    }
+    return false;
+}
+
 void registry_forget_unused_successes(struct registry *registry)
 {
     _cleanup_(numbering_done) struct numbering named = {0};
@@ -115,14 +132,13 @@ void registry_forget_unused_successes(struct registry *registry)
 
     if (jobs->count == 0)
         return;
-    for (const struct registry_unit *unit = registry->units; unit != NULL; unit = unit->hh.next) {
-        add_named(unit->requirements, &named);
-        if (registry_rollout(unit) != NULL)
-            add_named_by_rollout(registry, unit, &named);
-    }
+    registry_index_changes(registry);
+    for (const struct registry_unit *unit = registry_first_rollout(registry); unit != NULL;
+         unit = registry_next_rollout(unit))
+        add_named_by_rollout(registry, unit, &named);
     count = named.count;
     for (size_t i = 0; i < jobs->count; i++)
-        if (numbering_intern(&named, jobs->items[i]) <= count &&
+        if ((numbering_intern(&named, jobs->items[i]) <= count || is_named(registry, jobs->items[i])) &&
             registry_unit(registry, jobs->items[i]) == NULL)
             strlist_add(&kept, jobs->items[i]);
     strlist_done(jobs);

@@ -87,6 +87,7 @@ struct registry_machine *registry_machine_get(struct registry *registry, const c
 void registry_machine_remove(struct registry *registry, struct registry_machine *machine)
 {
     HASH_DEL(registry->machines, machine);
+    free(TAKE_PTR(registry->sorted_machines));
     labels_free(machine->labels, machine->label_count);
     labels_free(machine->configured_labels, machine->configured_label_count);
     labels_free(machine->override_labels, machine->override_label_count);
@@ -173,7 +174,7 @@ int registry_apply_register_machine(struct registry *registry, const Fleet__Regi
     }
     machine->awaited = false;
     registry_machine_set(machine, command);
-    registry_machines_changed(registry);
+    registry_machine_changed(registry, machine->id);
     return 0;
 }
 
@@ -204,7 +205,7 @@ int registry_apply_remove_machine(struct registry *registry, const Fleet__Remove
     if (registry->level >= 1)
         remember_removed(registry, machine, wall_ms);
     registry_machine_remove(registry, machine);
-    registry_machines_changed(registry);
+    registry_machine_changed(registry, command->machine_id);
     return 0;
 }
 
@@ -232,8 +233,8 @@ int registry_apply_change_metadata(struct registry *registry, const Fleet__Chang
         registry_change_metadata(registry, change);
         registry_note(registry, EVENT_MACHINE_CHANGED, "", change->machine_id, "metadata %s%s%s", change->key,
                       change->remove ? " removed" : "=", change->remove ? "" : change->value);
+        registry_machine_changed(registry, command->changes[i]->machine_id);
     }
-    registry_machines_changed(registry);
     return 0;
 }
 
@@ -321,7 +322,7 @@ int registry_apply_change_machines(struct registry *registry, const Fleet__Chang
 
         change_machine(registry, command->changes[i], wall_ms);
         note_changes(registry, &before, machine);
+        registry_machine_changed(registry, command->changes[i]->machine_id);
     }
-    registry_machines_changed(registry);
     return 0;
 }

@@ -60,6 +60,6 @@ void registry_renew(struct registry *registry, const struct registry_renewal *re
     else
         registry_note(registry, EVENT_CLUSTER_RECOVERED, "", renewal->machine_id,
                       "from the data of this machine");
-    registry_machines_changed(registry);
+    registry->changes.machines = true;
     registry->changes.everything = true;
 }

@@ -76,8 +76,10 @@ static int apply_set_level(struct registry *registry, const Fleet__SetLevel *com
     if (registry->level > before)
         registry_note(registry, EVENT_CLUSTER_UPGRADED, "", "", "to feature level %u", registry->level);
     /* Nothing has recorded why units are without a machine, and an upgrade must not fail their rollouts. */
-    for (struct registry_unit *unit = registry->units; unit != NULL && !had_copies; unit = unit->hh.next)
+    for (struct registry_unit *unit = registry->units; unit != NULL && !had_copies; unit = unit->hh.next) {
+        registry_unit_open(registry, unit);
         registry_unit_excuse(registry, unit);
+    }
     registry->changes.machines = true;
     return 0;
 }
@@ -200,8 +202,12 @@ const struct registry_result *registry_apply(struct registry *registry, const vo
     if (earlier == NULL) {
         registry->wall_ms = command->wall_ms;
         registry->user = command->user;
+        registry->applying = true;
         registry->last.status = apply_body(registry, command);
         registry->user = NULL;
+        registry_index_changes(registry);
+        registry->applying = false;
+        registry_close_units(registry);
         registry->last.version = registry->version;
         if (has_id)
             registry_request_remember(registry, command->request_id.data, &registry->last);

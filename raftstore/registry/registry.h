@@ -24,6 +24,7 @@
 #include "raftstore/registry/copies.h"
 #include "raftstore/registry/events.h"
 #include "raftstore/registry/feature_level.h"
+#include "raftstore/registry/index.h"
 #include "raftstore/registry/problems.h"
 #include "raftstore/registry/revisions.h"
 #include "raftstore/registry/runs.h"
@@ -106,6 +107,11 @@ struct registry_unit {
     struct registry_revision *revisions;
     size_t revision_count, revision_capacity;
     struct registry_unit *rollout_prev, *rollout_next; /* The next unit with a rollout. */
+    struct registry_listings listings;
+    /* The unit as a snapshot record. NULL only during a command that has looked the unit up. */
+    uint8_t *record;
+    size_t record_size;
+    struct registry_unit *opened_prev, *opened_next; /* The next unit without a record. */
     UT_hash_handle hh;
 };
 
@@ -191,9 +197,11 @@ struct registry_changes {
     struct strlist units;    /* Names of units that were created, changed or destroyed. A name may repeat. */
     struct strlist services; /* Services that have got or lost an address, and these addresses. */
     struct strlist credential_users; /* Those of 'units' that use a credential that has changed. */
-    bool machines;
-    bool settings;   /* The cluster's settings. */
-    bool everything; /* A snapshot was restored, or a credential is for other machines. */
+
+    struct strlist machine_ids; /* Machines that were registered, changed or removed. An id may repeat. */
+    bool machines;              /* These, the feature level or the certificate authority have changed. */
+    bool settings;              /* The cluster's settings. */
+    bool everything;            /* A snapshot was restored, or a credential is for other machines. */
 };
 
 struct registry;
@@ -269,6 +277,8 @@ const struct registry_result *registry_request(const struct registry *registry, 
  * been forgotten. */
 uint64_t registry_remembers_since(const struct registry *registry);
 
+/* Borrowed until the next command. */
+const struct registry_changes *registry_changes_peek(const struct registry *registry);
 /* The caller releases it with registry_changes_done(). */
 void registry_changes_take(struct registry *registry, struct registry_changes *ret);
 void registry_changes_done(struct registry_changes *changes);
@@ -290,6 +300,9 @@ struct registry_snapshot {
 };
 struct registry_snapshot *registry_snapshot_new(struct registry *registry);
 void registry_snapshot_free(struct registry *registry, struct registry_snapshot *snapshot);
+
+/* For tests: the name of a unit whose indexes or snapshot record are outdated; NULL: there is none. */
+const char *registry_find_outdated(struct registry *registry);
 
 /* Replaces the whole registry by a snapshot. -EBADMSG: the snapshot is damaged; -EPROTONOSUPPORT: a later
  * version wrote it in an unknown format. Both come with a text, and leave the registry unchanged. */

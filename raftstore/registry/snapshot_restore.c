@@ -495,6 +495,9 @@ int registry_restore(struct registry *registry, const void *bytes, size_t size, 
     registry_clear(registry);
     *registry = *fresh;
     free(fresh);
+    for (struct registry_unit *unit = registry->units; unit != NULL; unit = unit->hh.next)
+        registry_index_update(registry, unit);
+    registry_close_units(registry);
     registry->changes.everything = true;
     return 0;
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include <nettle/sha2.h>
+#include <utlist.h>
 
 #include "base/alloc.h"
 #include "raftstore/registry/file_state.h"
@@ -132,7 +133,7 @@ static void fill_old_copies(const struct registry_unit *unit, struct unit_lists 
     }
 }
 
-static void add_unit(struct strbuf *to, const struct registry *registry, const struct registry_unit *unit)
+static uint8_t *pack_unit(const struct registry *registry, const struct registry_unit *unit, size_t *ret_size)
 {
     _cleanup_(unit_lists_done) struct unit_lists lists = {0};
     Fleet__SnapshotUnit message = FLEET__SNAPSHOT_UNIT__INIT;
@@ -186,7 +187,7 @@ static void add_unit(struct strbuf *to, const struct registry *registry, const s
     fill_timer(&unit->runs.timer_before, &timer_before, &message.timer_before);
     record.record_case = FLEET__SNAPSHOT_RECORD__RECORD_UNIT;
     record.unit = &message;
-    add_record(to, &record);
+    return registry_pack_record(&record, ret_size);
 }
 
 /* 'roots' has room for the list of the message. */
@@ -204,6 +205,34 @@ static void add_credentials(Fleet__RegisterMachine *to, const struct registry_ma
     if (memcmp(machine->certified_by, no_fingerprint, FINGERPRINT_SIZE) != 0)
         to->certified_by =
             (ProtobufCBinaryData){.len = FINGERPRINT_SIZE, .data = (uint8_t *)machine->certified_by};
+}
+
+void registry_close_units(struct registry *registry)
+{
+    while (registry->opened != NULL) {
+        struct registry_unit *unit = registry->opened;
+
+        DL_DELETE2(registry->opened, unit, opened_prev, opened_next);
+        unit->opened_prev = NULL;
+        unit->record = pack_unit(registry, unit, &unit->record_size);
+    }
+}
+
+const char *registry_find_outdated(struct registry *registry)
+{
+    for (struct registry_unit *unit = registry->units; unit != NULL; unit = unit->hh.next) {
+        const size_t count = unit->listings.count, bytes = count * sizeof(struct registry_list *);
+        _cleanup_(freep) void *lists = count > 0 ? xmemdup(unit->listings.items, bytes) : NULL;
+        size_t size;
+        _cleanup_(freep) uint8_t *record = pack_unit(registry, unit, &size);
+
+        registry_index_update(registry, unit);
+        if (lists == NULL || unit->listings.count != count ||
+            memcmp(lists, unit->listings.items, bytes) != 0 || size != unit->record_size ||
+            memcmp(record, unit->record, size) != 0)
+            return unit->name;
+    }
+    return NULL;
 }
 
 static void add_machine(struct strbuf *to, const struct registry_machine *machine)
@@ -577,7 +606,7 @@ static struct registry_snapshot *snapshot_take(struct registry *registry, bool f
     size_t head_size, tail_size;
 
     for (struct registry_unit *unit = registry->units; unit != NULL; unit = unit->hh.next)
-        add_unit(&tail, registry, unit);
+        strbuf_add_bytes(&tail, unit->record, unit->record_size);
     for (struct registry_machine *machine = registry->machines; machine != NULL; machine = machine->hh.next)
         add_machine(&tail, machine);
     for (struct request *request = registry->requests; request != NULL && !for_backup;

@@ -7,6 +7,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <utlist.h>
 
 #include "base/alloc.h"
 
@@ -57,11 +58,30 @@ int registry_refuse(struct registry *registry, int status, const char *format, .
     return status;
 }
 
-void registry_machines_changed(struct registry *registry)
+/* Keeps the sorted list, if there is one. Nothing in it may have been freed. */
+void registry_machine_changed(struct registry *registry, const char *id)
 {
+    const struct registry_machine *machine = registry_machine(registry, id);
+    const struct registry_machine **list = registry->sorted_machines;
+    size_t first = 0, end = registry->sorted_machine_count;
+
     registry->changes.machines = true;
-    free(registry->sorted_machines);
-    registry->sorted_machines = NULL;
+    strlist_add(&registry->changes.machine_ids, id);
+    if (list == NULL || machine == NULL || !machine->registered)
+        return;
+    while (first < end) {
+        const size_t middle = (first + end) / 2;
+
+        if (list[middle] == machine)
+            return;
+        if (strcmp(list[middle]->id, id) < 0)
+            first = middle + 1;
+        else
+            end = middle;
+    }
+    list = registry->sorted_machines = xrealloc(list, (registry->sorted_machine_count + 1) * sizeof *list);
+    memmove(&list[first + 1], &list[first], (registry->sorted_machine_count++ - first) * sizeof *list);
+    list[first] = machine;
 }
 
 void registry_set_string(char **to, const char *value)
@@ -118,11 +138,21 @@ uint64_t registry_lease_ms(const struct registry *registry)
     return registry->lease_ms;
 }
 
+void registry_unit_open(struct registry *registry, struct registry_unit *unit)
+{
+    if (unit->opened_prev != NULL)
+        return;
+    free(TAKE_PTR(unit->record));
+    DL_APPEND2(registry->opened, unit, opened_prev, opened_next);
+}
+
 const struct registry_unit *registry_unit(const struct registry *registry, const char *name)
 {
     struct registry_unit *unit;
 
     HASH_FIND_STR(registry->units, name, unit);
+    if (unit != NULL && registry->applying)
+        registry_unit_open((struct registry *)registry, unit);
     return unit;
 }
 
@@ -144,31 +174,10 @@ size_t registry_machine_count(const struct registry *registry)
     return HASH_COUNT(registry->machines);
 }
 
-static int compare_units(const void *a, const void *b)
-{
-    return strcmp((*(const struct registry_unit *const *)a)->name,
-                  (*(const struct registry_unit *const *)b)->name);
-}
-
 static int compare_machines(const void *a, const void *b)
 {
     return strcmp((*(const struct registry_machine *const *)a)->id,
                   (*(const struct registry_machine *const *)b)->id);
-}
-
-const struct registry_unit *const *registry_units(const struct registry *borrowed, size_t *ret_count)
-{
-    struct registry *registry = (struct registry *)borrowed; /* The sorted list is only a cache. */
-    size_t count = HASH_COUNT(registry->units), i = 0;
-
-    if (registry->sorted_units == NULL) {
-        registry->sorted_units = xcalloc(count, sizeof *registry->sorted_units);
-        for (struct registry_unit *unit = registry->units; unit != NULL; unit = unit->hh.next)
-            registry->sorted_units[i++] = unit;
-        qsort(registry->sorted_units, count, sizeof *registry->sorted_units, compare_units);
-    }
-    *ret_count = count;
-    return registry->sorted_units;
 }
 
 const struct registry_machine *const *registry_machines(const struct registry *borrowed, size_t *ret_count)
@@ -190,10 +199,16 @@ const struct registry_machine *const *registry_machines(const struct registry *b
     return registry->sorted_machines;
 }
 
+const struct registry_changes *registry_changes_peek(const struct registry *registry)
+{
+    return &registry->changes;
+}
+
 void registry_changes_take(struct registry *registry, struct registry_changes *ret)
 {
     *ret = registry->changes;
     registry->changes = (struct registry_changes){0};
+    registry->indexed_count = 0;
 }
 
 void registry_changes_done(struct registry_changes *changes)
@@ -201,4 +216,5 @@ void registry_changes_done(struct registry_changes *changes)
     strlist_done(&changes->units);
     strlist_done(&changes->services);
     strlist_done(&changes->credential_users);
+    strlist_done(&changes->machine_ids);
 }

@@ -85,6 +85,11 @@ struct registry {
     struct registry_address *addresses, *addresses_by_text;
     struct registry_result last;
     struct registry_changes changes;
+    struct registry_list *indexes[INDEX_COUNT]; /* Each by key. */
+    /* A command may change any unit that it looks up. These are opened, and get a new record at its end. */
+    bool applying;
+    struct registry_unit *opened;
+    size_t indexed_count;                      /* That many of changes.units are indexed. */
     const struct registry_unit **sorted_units; /* A cache; NULL: must be made again. */
     const struct registry_machine **sorted_machines;
     size_t sorted_machine_count;
@@ -110,7 +115,9 @@ static inline size_t get_be32(const uint8_t *from)
 /* Records why a command is refused, and returns 'status'. The caller has changed nothing yet. */
 int registry_refuse(struct registry *registry, int status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-void registry_machines_changed(struct registry *registry);
+void registry_unit_open(struct registry *registry, struct registry_unit *unit);
+/* Called after the change, also if the machine was removed. */
+void registry_machine_changed(struct registry *registry, const char *id);
 
 /* Copies a machine id that came from outside. An id that is too long names no machine and becomes "". */
 void registry_copy_id(char to[MACHINE_ID_SIZE], const char *from);
@@ -377,6 +384,9 @@ void registry_request_remember(struct registry *registry, const void *id,
 void registry_clear(struct registry *registry);
 
 /* ---- snapshot_write.c ---- */
+
+/* Makes the records of the opened units. So a snapshot only has to copy them. */
+void registry_close_units(struct registry *registry);
 
 /* SHA-256 of the header without its own checksum, and of all records behind the contents. */
 void registry_snapshot_checksum(Fleet__SnapshotHeader *header, const void *tail, size_t tail_size,

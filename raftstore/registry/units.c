@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <utlist.h>
 
 #include "base/alloc.h"
 #include "protocol/limits.h"
@@ -35,6 +36,7 @@ struct registry_unit *registry_unit_add(struct registry *registry, const char *n
     unit_read_content(unit);
     unit->stop_ms = unit->requirements->stop_ms;
     HASH_ADD_KEYPTR(hh, registry->units, unit->name, strlen(unit->name), unit);
+    registry_unit_open(registry, unit);
     free(registry->sorted_units);
     registry->sorted_units = NULL;
     return unit;
@@ -42,6 +44,9 @@ struct registry_unit *registry_unit_add(struct registry *registry, const char *n
 
 void registry_unit_remove(struct registry *registry, struct registry_unit *unit)
 {
+    registry_index_remove(registry, unit);
+    registry_unit_open(registry, unit);
+    DL_DELETE2(registry->opened, unit, opened_prev, opened_next);
     HASH_DEL(registry->units, unit);
     free(registry->sorted_units);
     registry->sorted_units = NULL;
@@ -320,8 +325,10 @@ void registry_unit_change(struct registry *registry, const Fleet__UnitChange *ch
     } else if (change->has_text) {
         changed = unit_set_text(registry, unit, &change->text);
     }
-    if (change->set != 0)
+    if (change->set != 0 && change->set != unit->set) {
         unit->set = change->set;
+        strlist_add(&registry->changes.units, unit->name);
+    }
     if (is_stop(registry, unit, change))
         unit->runs.stop = registry->version;
     if (unit_set_desired(registry, unit, change->desired))

@@ -459,6 +459,7 @@ void sim_law_committed(const uint8_t *bytes, size_t size, uint64_t term)
         note_removal(command->remove_machine);
     result = registry_apply(laws.truth, bytes, size);
     applied = result->status == 0;
+    assert(registry_find_outdated(laws.truth) == NULL);
     check_request(command, result);
     sim_note_places();
     sim_law_applied(NULL, laws.truth);

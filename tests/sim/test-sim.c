@@ -32,6 +32,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/scheduler.h"
 #include "tests/sim/sim-liar.h"
 #include "tests/sim/sim-swarm.h"
 #include "tests/unit/support/effort.h"
@@ -367,6 +368,7 @@ int main(int argc, char **argv)
     struct arguments arguments = {0};
     int option, r;
 
+    scheduler_check_plans(true);
     while ((option = getopt(argc, argv, "wlh:kvs")) != -1)
         switch (option) {
         case 'w': mode = &swarm_mode; break;

@@ -262,7 +262,7 @@ void api_explain_get(struct api_request *request)
     }
     load = load_new(api_registry(request), scheduler);
     if (scheduler_leads(scheduler))
-        status = scheduler_status_new(scheduler, unit->name);
+        status = scheduler_status_brief(scheduler, unit->name);
     json = json_object();
     http_json_set_text(json, "name", unit->name);
     http_json_set_text(json, "target", unit->target);

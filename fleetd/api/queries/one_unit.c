@@ -96,7 +96,7 @@ json_t *api_hosts_status_json(const struct api_hosts *hosts, const struct asked_
 json_t *api_hosts_unit_json(const struct api_request *request, const struct registry_unit *unit)
 {
     _cleanup_(scheduler_status_freep) struct scheduler_status *status =
-        scheduler_leads(api_scheduler(request)) ? scheduler_status_new(api_scheduler(request), unit->name)
+        scheduler_leads(api_scheduler(request)) ? scheduler_status_brief(api_scheduler(request), unit->name)
                                                 : NULL;
     json_t *json = json_object();
 

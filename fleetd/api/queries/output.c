@@ -66,7 +66,7 @@ static json_t *unit_json(const struct api_request *request, const struct api_lau
     const struct registry_run *final = api_launch_final_run(launch, unit);
     const size_t run_count = final != NULL ? (size_t)(final - unit->runs.items) + 1 : unit->runs.count;
     _cleanup_(scheduler_status_freep) struct scheduler_status *status =
-        scheduler_status_new(api_scheduler(request), name);
+        scheduler_status_brief(api_scheduler(request), name);
     const struct registry_machine *machine = registry_machine(api_registry(request), status->machine_id);
     json_t *json = json_object(), *runs = json_array();
     struct registry_run run;

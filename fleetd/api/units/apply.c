@@ -58,7 +58,7 @@ bool apply_is_healthy(const struct registry *registry, const struct scheduler *s
 
     for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++) {
         _cleanup_(scheduler_status_freep) struct scheduler_status *status =
-            scheduler_status_new(scheduler, instance->name);
+            scheduler_status_brief(scheduler, instance->name);
 
         if ((status->outcome != OUTCOME_ACTIVE && status->outcome != OUTCOME_FINISHED) ||
             is_skipped(instance, status))
@@ -83,7 +83,7 @@ char *apply_failure(const struct registry *registry, const struct scheduler *sch
 
     for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++) {
         _cleanup_(scheduler_status_freep) struct scheduler_status *status =
-            scheduler_status_new(scheduler, instance->name);
+            scheduler_status_brief(scheduler, instance->name);
 
         if (instance->desired == UNIT_STATE_LOADED)
             continue;

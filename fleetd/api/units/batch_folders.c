@@ -93,24 +93,24 @@ static int check_pruned(const struct batch *batch, const char *name, const struc
 static int prune(struct batch *batch, const char *name, uint64_t set, bool at_origin, struct err *err)
 {
     _cleanup_(strlist_done) struct strlist missing = {0};
-    size_t count, left = 0;
-    const struct registry_unit *const *units = registry_units(batch->registry, &count);
+    char key[REGISTRY_SET_KEY_SIZE];
+    const struct registry_unit *unit;
+    size_t left = 0;
     int r = 0;
 
-    for (size_t i = 0; i < count && r == 0; i++) {
+    registry_set_key(set, key);
+    REGISTRY_FOREACH (unit, batch->registry, INDEX_SET, key) {
         const struct item *item;
 
-        if (units[i]->set != set)
-            continue;
-        HASH_FIND_STR(batch->by_name, units[i]->name, item);
+        HASH_FIND_STR(batch->by_name, unit->name, item);
         if (item != NULL) {
             left++;
             continue;
         }
-        strlist_add(&missing, units[i]->name);
-        r = apply_check_version(units[i], batch->if_version, err);
+        strlist_add(&missing, unit->name);
+        r = apply_check_version(unit, batch->if_version, err);
         if (r < 0)
-            return err_prefix(err, r, "unit %s, which would be destroyed", units[i]->name);
+            return err_prefix(err, r, "unit %s, which would be destroyed", unit->name);
     }
     /* At the origin, a new file may be a renamed one. */
     for (size_t i = 0; i < batch->count && at_origin; i++)

@@ -78,7 +78,7 @@ static enum impact impact_on(const struct batch *batch, const struct plan *plan,
     if ((move == NULL || move->from == NULL) &&
         !registry_needs_restart(batch->registry, now, item->text.text, item->text.size))
         return IMPACT_NONE;
-    status = scheduler_status_new(batch->scheduler, now->name);
+    status = scheduler_status_brief(batch->scheduler, now->name);
     if (after->requirements->job.ends && status->outcome != OUTCOME_ACTIVE)
         return after->desired == UNIT_STATE_LAUNCHED ? IMPACT_RUN : IMPACT_NONE;
     if (now->desired == UNIT_STATE_LAUNCHED)

@@ -71,7 +71,7 @@ static void find_down(const struct batch *batch, const struct registry_unit *tem
     for (size_t i = 0; i < template->replicas.number_count; i++) {
         _cleanup_(freep) char *name = registry_replica_name(template->name, template->replicas.numbers[i]);
         _cleanup_(scheduler_status_freep) struct scheduler_status *status =
-            scheduler_status_new(batch->scheduler, name);
+            scheduler_status_brief(batch->scheduler, name);
         const struct registry_unit *replica = registry_unit(batch->registry, name);
         const bool is_active = status->outcome == OUTCOME_ACTIVE ||
                                (replica != NULL && old_copy_runs(batch->scheduler, replica));

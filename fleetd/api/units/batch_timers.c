@@ -32,7 +32,7 @@ static int check_schedule(const struct item *timer, uint64_t wall_ms, struct err
 static bool is_command(const struct batch *batch, const struct registry_unit *service)
 {
     _cleanup_(scheduler_status_freep) struct scheduler_status *status =
-        scheduler_status_new(batch->scheduler, service->name);
+        scheduler_status_brief(batch->scheduler, service->name);
 
     return service->requirements->job.ends || scheduler_is_at_work(batch->scheduler, service) ||
            status->outcome == OUTCOME_FINISHED || status->outcome == OUTCOME_FAILED;
@@ -60,7 +60,7 @@ static bool is_inactive_oneshot(const struct batch *batch, const struct item *it
 
     if (!item->apply || item->before == NULL || !item->before->requirements->job.ends)
         return false;
-    status = scheduler_status_new(batch->scheduler, item->name);
+    status = scheduler_status_brief(batch->scheduler, item->name);
     return status->outcome != OUTCOME_ACTIVE;
 }
 

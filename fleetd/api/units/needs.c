@@ -93,11 +93,24 @@ static bool will_have_job(const struct registry *registry, const struct api_unit
     return state == JOB_SUCCEEDED || (state != JOB_MISSING && job == NULL && !strlist_has(pruned, name));
 }
 
+/* Whether a stored unit that the request leaves alone announces the service. */
+static bool stays_announced(const struct registry *registry, const struct api_unit_after *changed,
+                            size_t count, const struct strlist *pruned, const char *service)
+{
+    const struct registry_unit *unit;
+
+    REGISTRY_FOREACH (unit, registry, INDEX_ANNOUNCING, service) {
+        const char *root = registry_history_owner(registry, unit)->name;
+
+        if (find_changed(changed, count, root) == NULL && !strlist_has(pruned, root))
+            return true;
+    }
+    return false;
+}
+
 void api_needs_add_missing(const struct registry *registry, const struct api_unit_after *changed,
                            size_t count, const struct strlist *pruned, struct strlist *missing)
 {
-    size_t stored_count;
-    const struct registry_unit *const *stored = registry_units(registry, &stored_count);
 
     for (size_t i = 0; i < count; i++) {
         const struct service_rules *rules = changed[i].has_text ? &changed[i].requirements->service : NULL;
@@ -113,16 +126,12 @@ void api_needs_add_missing(const struct registry *registry, const struct api_uni
     }
     for (size_t i = 0; i < count && missing->count > 0; i++)
         remove_announced(changed[i].name, changed[i].requirements, missing);
-    for (size_t i = 0; i < stored_count && missing->count > 0; i++) {
-        const struct registry_unit *template = stored[i]->requirements->service.announces
-                                                   ? registry_replica_template(registry, stored[i]->name)
-                                                   : NULL;
-        const char *root = template != NULL ? template->name : stored[i]->name;
+    for (size_t i = missing->count; i-- > 0;)
+        if (stays_announced(registry, changed, count, pruned, missing->items[i])) {
+            _cleanup_(freep) char *name = xstrdup(missing->items[i]);
 
-        if (stored[i]->requirements->service.announces && find_changed(changed, count, root) == NULL &&
-            !strlist_has(pruned, root))
-            remove_announced(stored[i]->name, stored[i]->requirements, missing);
-    }
+            strlist_remove(missing, name);
+        }
 }
 
 /* ---- answers ---- */

@@ -59,14 +59,24 @@ static void add_unit(struct node **nodes, const char *unit, const struct require
     }
 }
 
-/* A revision that waits for its rollout counts instead of the unit's present one. */
-static void add_stored(struct node **nodes, const struct registry_unit *unit)
+int api_unit_after_compare(const void *a, const void *b)
 {
+    const struct api_unit_after *x = a, *y = b;
+
+    return strcmp(x->name, y->name);
+}
+
+/* A revision that waits for its rollout counts instead of the unit's present one. */
+static void add_stored(struct node **nodes, const struct registry_unit *unit,
+                       const struct api_unit_after *changed, size_t changed_count)
+{
+    const struct api_unit_after key = {.name = unit->name};
     const struct registry_content *wanted = registry_wanted_content(unit);
     _cleanup_(requirements_freep) struct requirements *next =
         wanted != unit->content ? registry_content_requirements(wanted, unit->name) : NULL;
 
-    add_unit(nodes, unit->name, next != NULL ? next : unit->requirements);
+    if (bsearch(&key, changed, changed_count, sizeof key, api_unit_after_compare) == NULL)
+        add_unit(nodes, unit->name, next != NULL ? next : unit->requirements);
 }
 
 static const struct strlist *needs_of(const char *service, void *data)
@@ -77,25 +87,16 @@ static const struct strlist *needs_of(const char *service, void *data)
     return node != NULL ? &node->needs : NULL;
 }
 
-int api_unit_after_compare(const void *a, const void *b)
-{
-    const struct api_unit_after *x = a, *y = b;
-
-    return strcmp(x->name, y->name);
-}
-
+/* Only a unit that needs others is in a cycle, or one that is about to get another revision. */
 static void add_units(struct node **nodes, const struct registry *registry,
                       const struct api_unit_after *changed, size_t changed_count)
 {
-    size_t count;
-    const struct registry_unit *const *units = registry_units(registry, &count);
+    const struct registry_unit *unit;
 
-    for (size_t i = 0; i < count; i++) {
-        const struct api_unit_after key = {.name = units[i]->name};
-
-        if (bsearch(&key, changed, changed_count, sizeof key, api_unit_after_compare) == NULL)
-            add_stored(nodes, units[i]);
-    }
+    REGISTRY_FOREACH (unit, registry, INDEX_NEEDING, "")
+        add_stored(nodes, unit, changed, changed_count);
+    for (unit = registry_first_rollout(registry); unit != NULL; unit = registry_next_rollout(unit))
+        add_stored(nodes, unit, changed, changed_count);
     for (size_t i = 0; i < changed_count; i++)
         add_unit(nodes, changed[i].name, changed[i].requirements);
 }

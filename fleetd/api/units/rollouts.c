@@ -101,19 +101,18 @@ static json_t *rollout_json(const struct api_request *request, const struct regi
 void api_rollouts_get(struct api_request *request)
 {
     _cleanup_(selector_done) struct selector selector = {0};
-    const struct registry_unit *const *units;
+    const struct registry_unit *unit;
     struct api_page page;
-    size_t count;
 
     if (api_labels_read(request, &selector) < 0 || api_request_page(request, &page) < 0)
         return;
-    units = registry_units(api_registry(request), &count);
-    for (size_t i = 0; i < count && !page.full; i++) {
-        const struct registry_revision *newest = registry_newest_revision(units[i]);
+    for (struct ordered_cursor at = api_page_units(request, &page);
+         !page.full && (unit = ordered_next_pointer(&at)) != NULL;) {
+        const struct registry_revision *newest = registry_newest_revision(unit);
 
-        if (newest != NULL && newest->state != ROLLOUT_NONE && api_labels_fit(&selector, units[i]) &&
-            api_page_wants(&page, units[i]->name))
-            api_page_add(&page, rollout_json(request, units[i]));
+        if (newest != NULL && newest->state != ROLLOUT_NONE && api_labels_fit(&selector, unit) &&
+            api_page_wants(&page, unit->name))
+            api_page_add(&page, rollout_json(request, unit));
     }
     api_answer_json(request, api_page_end(&page, "rollouts"));
 }

@@ -148,7 +148,7 @@ static void add_waiting(struct listing *listing, const struct registry_unit *uni
     if (leads && unit->target[0] == '\0')
         queued = scheduler_queued_job(scheduler, unit->name);
     if (leads && queued == NULL)
-        status = scheduler_status_new(scheduler, unit->name);
+        status = scheduler_status_brief(scheduler, unit->name);
     if (queued != NULL)
         run.reason = queued->reason;
     else if (status != NULL && status->reason[0] != '\0')

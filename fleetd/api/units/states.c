@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/times.h"
 #include "fleetd/api/labels.h"
@@ -59,37 +60,52 @@ struct listing {
     const struct selector *selector;
 };
 
-static void list_report(const char *unit, const char *machine_id, const struct scheduler_report *report,
+/* Returns whether a later report may be listed. */
+static bool list_report(const char *unit, const char *machine_id, const struct scheduler_report *report,
                         void *data)
 {
     struct listing *listing = data;
     char key[PAGE_KEY_MAX + 1];
 
+    if (listing->unit[0] != '\0' && strcmp(unit, listing->unit) > 0)
+        return false;
+
     if ((listing->machine_id[0] != '\0' && !streq(listing->machine_id, machine_id)) ||
         (listing->unit[0] != '\0' && !streq(listing->unit, unit)) ||
         (listing->selector->count > 0 &&
          !api_labels_fit(listing->selector, registry_unit(listing->registry, unit))))
-        return;
+        return true;
     /* In unit names no character sorts before the space, so the list has the order of these keys. */
     snprintf(key, sizeof key, "%s %s", unit, machine_id);
     if (api_page_wants(&listing->page, key))
         api_page_add(&listing->page, state_json(listing->registry, unit, machine_id, report));
+    return !listing->page.full;
 }
 
 /* Whether reports may be missing: this host does not lead, or has become leader a moment ago. */
 static bool is_incomplete(const struct api_request *request)
 {
-    size_t count;
-    const struct registry_machine *const *machines = registry_machines(api_registry(request), &count);
-
-    for (size_t i = 0; i < count; i++)
-        if (scheduler_machine_state(api_scheduler(request), machines[i]->id) == MACHINE_EXPECTED)
-            return true;
-    return !scheduler_leads(api_scheduler(request));
+    return !scheduler_leads(api_scheduler(request)) || scheduler_expects_machines(api_scheduler(request));
 }
 
-/* Adds units without a report, with an unknown state: their placement is known. */
-static void list_known(const struct api_request *request, struct listing *listing)
+static bool is_member(const struct registry *registry, const char *machine_id)
+{
+    const struct registry_machine *machine = registry_machine(registry, machine_id);
+
+    return machine != NULL && machine->registered;
+}
+
+/* The units that are listed while reports are missing. */
+struct known_listing {
+    struct listing *listing;
+    const struct scheduler *scheduler;
+    struct ordered_cursor at;
+    const struct registry_unit *next; /* The first one whose placement has not been looked at. */
+};
+
+/* Lists the units without a report that come before this key (NULL: all), with an unknown state: their
+ * placement is known. */
+static bool list_unreported(struct known_listing *known, const char *name, const char *machine_id)
 {
     static const struct scheduler_report unknown = {.load_state = (char *)"unknown",
                                                     .active_state = (char *)"unknown",
@@ -98,29 +114,50 @@ static void list_known(const struct api_request *request, struct listing *listin
                                                     .result = (char *)"",
                                                     .error = (char *)"",
                                                     .skipped = (char *)""};
-    const struct scheduler *scheduler = api_scheduler(request);
-    size_t unit_count, machine_count;
-    const struct registry_unit *const *units = registry_units(api_registry(request), &unit_count);
-    const struct registry_machine *const *machines = registry_machines(api_registry(request), &machine_count);
+    const struct scheduler *scheduler = known->scheduler;
 
-    for (size_t i = 0; i < unit_count; i++) {
-        for (size_t j = 0; j < machine_count; j++) {
-            const struct scheduler_report *report =
-                scheduler_report(scheduler, machines[j]->id, units[i]->name);
+    for (const struct registry_unit *unit; (unit = known->next) != NULL;
+         known->next = ordered_next_pointer(&known->at)) {
+        const int order = name != NULL ? strcmp(unit->name, name) : -1;
 
-            if (report == NULL && streq(units[i]->target, machines[j]->id) &&
-                (!scheduler_leads(scheduler) ||
-                 scheduler_machine_state(scheduler, machines[j]->id) == MACHINE_EXPECTED))
-                report = &unknown;
-            if (report != NULL)
-                list_report(units[i]->name, machines[j]->id, report, listing);
-        }
+        if (order > 0 || (order == 0 && strcmp(unit->target, machine_id) > 0))
+            break;
+        if (is_member(known->listing->registry, unit->target) &&
+            scheduler_report(scheduler, unit->target, unit->name) == NULL &&
+            (!scheduler_leads(scheduler) ||
+             scheduler_machine_state(scheduler, unit->target) == MACHINE_EXPECTED) &&
+            !list_report(unit->name, unit->target, &unknown, known->listing))
+            return false;
     }
+    return true;
+}
+
+static bool list_known(const char *unit, const char *machine_id, const struct scheduler_report *report,
+                       void *data)
+{
+    struct known_listing *known = data;
+    const struct registry *registry = known->listing->registry;
+
+    return list_unreported(known, unit, machine_id) &&
+           (registry_unit(registry, unit) == NULL || !is_member(registry, machine_id) ||
+            list_report(unit, machine_id, report, known->listing));
+}
+
+static void list_incomplete(const struct api_request *request, const char *from, struct listing *listing)
+{
+    struct known_listing known = {.listing = listing,
+                                  .scheduler = api_scheduler(request),
+                                  .at = registry_index_seek(listing->registry, INDEX_ALL, "", from)};
+
+    known.next = ordered_next_pointer(&known.at);
+    scheduler_reports_each(known.scheduler, from, list_known, &known);
+    list_unreported(&known, NULL, NULL);
 }
 
 void api_state_list(struct api_request *request)
 {
     _cleanup_(selector_done) struct selector selector = {0};
+    _cleanup_(freep) char *from = NULL;
     struct listing listing = {
         .registry = api_registry(request),
         .machine_id = api_query(request, "machineID"),
@@ -130,10 +167,11 @@ void api_state_list(struct api_request *request)
 
     if (api_labels_read(request, &selector) < 0 || api_request_page(request, &listing.page) < 0)
         return;
+    from = listing.unit[0] != '\0' ? xstrdup(listing.unit) : api_page_skip(&listing.page);
     if (is_incomplete(request))
-        list_known(request, &listing);
+        list_incomplete(request, from, &listing);
     else
-        scheduler_reports_each(api_scheduler(request), list_report, &listing);
+        scheduler_reports_each(api_scheduler(request), from, list_report, &listing);
     api_answer_json(request, api_page_end(&listing.page, "states"));
 }
 

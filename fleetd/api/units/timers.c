@@ -43,7 +43,7 @@ static char *reason_of(const struct api_request *request, const struct registry_
 
     if ((report != NULL && report->timer_next_wall_ms > 0) || !scheduler_leads(scheduler))
         return xstrdup("");
-    status = scheduler_status_new(scheduler, unit->name);
+    status = scheduler_status_brief(scheduler, unit->name);
     return xstrdup(status->outcome != OUTCOME_ACTIVE ? status->reason : "");
 }
 
@@ -93,20 +93,19 @@ void api_timers_get(struct api_request *request)
 {
     _cleanup_(selector_done) struct selector selector = {0};
     struct listing listing = {.request = request};
-    const struct registry_unit *const *units;
-    size_t count;
+    const struct registry_unit *unit;
 
     if (api_labels_read(request, &selector) < 0 || api_request_page(request, &listing.page) < 0)
         return;
-    units = registry_units(api_registry(request), &count);
-    for (size_t i = 0; i < count && !listing.page.full; i++) {
-        if (units[i]->requirements->timer_starts == NULL || units[i]->desired != UNIT_STATE_LAUNCHED ||
-            !api_labels_fit(&selector, units[i]))
+    for (struct ordered_cursor at = api_page_units(request, &listing.page);
+         !listing.page.full && (unit = ordered_next_pointer(&at)) != NULL;) {
+        if (unit->requirements->timer_starts == NULL || unit->desired != UNIT_STATE_LAUNCHED ||
+            !api_labels_fit(&selector, unit))
             continue;
-        if (units[i]->requirements->global)
-            add_global(&listing, units[i]);
+        if (unit->requirements->global)
+            add_global(&listing, unit);
         else
-            add_timer(&listing, units[i], units[i]->target);
+            add_timer(&listing, unit, unit->target);
     }
     api_answer_json(request, api_page_end(&listing.page, "timers"));
 }

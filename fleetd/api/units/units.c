@@ -54,7 +54,7 @@ static void set_reason(json_t *json, const struct scheduler *scheduler, const st
     bool waits =
         unit->desired != UNIT_STATE_INACTIVE && unit->target[0] == '\0' && !unit->requirements->global;
     _cleanup_(scheduler_status_freep) struct scheduler_status *status =
-        waits && scheduler_leads(scheduler) ? scheduler_status_new(scheduler, unit->name) : NULL;
+        waits && scheduler_leads(scheduler) ? scheduler_status_brief(scheduler, unit->name) : NULL;
 
     api_need_set(json, scheduler, unit);
     if (unit->runs.finished != RUN_NONE && registry_last_run(unit) != NULL) {
@@ -113,16 +113,15 @@ static json_t *unit_json(const struct api_request *request, const struct registr
 void api_units_list(struct api_request *request)
 {
     _cleanup_(selector_done) struct selector selector = {0};
-    const struct registry_unit *const *units;
+    const struct registry_unit *unit;
     struct api_page page;
-    size_t count;
 
     if (api_labels_read(request, &selector) < 0 || api_request_page(request, &page) < 0)
         return;
-    units = registry_units(api_registry(request), &count);
-    for (size_t i = 0; i < count && !page.full; i++)
-        if (api_labels_fit(&selector, units[i]) && api_page_wants(&page, units[i]->name))
-            api_page_add(&page, unit_json(request, units[i]));
+    for (struct ordered_cursor at = api_page_units(request, &page);
+         !page.full && (unit = ordered_next_pointer(&at)) != NULL;)
+        if (api_labels_fit(&selector, unit) && api_page_wants(&page, unit->name))
+            api_page_add(&page, unit_json(request, unit));
     api_answer_json(request, api_page_end(&page, "units"));
 }
 

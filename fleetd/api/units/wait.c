@@ -126,7 +126,7 @@ static void check_unit(struct api *api, struct api_wait_name *name)
 {
     const struct scheduler *scheduler = api->backend.scheduler(api->data);
     _cleanup_(scheduler_status_freep) struct scheduler_status *status =
-        scheduler_status_new(scheduler, name->name);
+        scheduler_status_brief(scheduler, name->name);
 
     for (struct entry *entry = name->entries; entry != NULL; entry = entry->next) {
         bool settled = entry_settles(entry, status);
@@ -210,11 +210,11 @@ static json_t *entry_json(const struct entry *entry, size_t *room)
     const struct registry *registry = api_registry(request);
     const struct scheduler *scheduler = api_scheduler(request);
     _cleanup_(scheduler_status_freep) struct scheduler_status *status =
-        scheduler_status_new(scheduler, entry->name->name);
+        scheduler_status_with(scheduler, entry->name->name, *room > 0 ? *room : 1);
     const struct registry_machine *machine;
     const struct registry_unit *unit = registry_unit(registry, entry->name->name);
     json_t *json = json_object();
-    size_t left_out = 0;
+    size_t left_out = status->machines_left_out;
 
     show_ended_launch(entry, unit, status);
     machine = registry_machine(registry, status->machine_id);

@@ -271,6 +271,24 @@ void service_index_unit(struct scheduler *scheduler, const char *name)
     mark_environments(scheduler, unit);
 }
 
+void service_index_mark(struct scheduler *scheduler, const struct mark *mark)
+{
+    const struct registry_unit *known = registry_unit(scheduler->registry, mark->unit);
+    const struct service_unit *unit = service_unit_find(scheduler, mark->unit);
+    bool may_differ = mark->everywhere || known == NULL || !known->requirements->global ||
+                      (unit != NULL && unit->older_names.count > 0);
+
+    HOST_FOREACH (host, &mark->hosts) {
+        _cleanup_(strlist_done) struct strlist older_names = {0};
+
+        if (!may_differ)
+            add_older_names(known, scheduler_content_on(scheduler, host, known), &older_names);
+        may_differ = may_differ || older_names.count > 0;
+    }
+    if (may_differ)
+        service_index_unit(scheduler, mark->unit);
+}
+
 void service_index_all(struct scheduler *scheduler)
 {
     struct service_unit *unit, *next;
@@ -354,6 +372,7 @@ struct service_watcher *service_watcher_get(struct scheduler *scheduler, const c
         HASH_ADD_STR(scheduler->services->watchers, machine_id, watcher);
     }
     watcher->session_id = session_id;
+    name_set_add(&scheduler->services->due_watchers, machine_id);
     return watcher;
 }
 
@@ -385,7 +404,10 @@ void service_index_clear(struct scheduler *scheduler)
     while (services->machines != NULL)
         service_forget_machine(scheduler, services->machines);
     strlist_done(&services->unchecked);
-    services->used_up = services->starts_due = false;
+    services->used_up = false;
+    name_set_done(&services->starts);
+    name_set_done(&services->due_watchers);
+    name_set_done(&services->on_loopback);
     strlist_done(&services->withdrawn);
     services->due_ms = services->needs_due_ms = services->withdrawn_due_ms = UINT64_MAX;
 }

@@ -6,6 +6,7 @@
  * those of machines, and only watched. */
 #pragma once
 
+#include "base/name_set.h"
 #include "fleetd/scheduler/state.h"
 
 /* A unit with Announce= or Needs=. A destroyed unit stays until no machine has anything of it: what it needs
@@ -79,21 +80,25 @@ struct services {
     struct service *all;        /* By name. */
     struct service_unit *units; /* By name. */
     struct service_watcher *watchers;
-    struct service *listed; /* Those to look at again at the end of the turn. */
+    struct service *listed;       /* Those to look at again at the end of the turn. */
+    struct name_set due_watchers; /* The machines that may get an answer at the end of the turn. */
     struct service_machine *machines;
+    struct name_set on_loopback; /* The machines whose address depends on all others. */
     /* Services that may need an address, or have one in vain (addresses.h). They may repeat. */
     struct strlist unchecked;
     bool used_up;             /* Some service has found no free address. */
     struct strlist withdrawn; /* Units that are about to be stopped or changed (withdrawal.h). */
     uint64_t withdrawn_due_ms;
-    bool starts_due;       /* The registry may lack the start of some unit (starts.h). */
-    uint64_t needs_due_ms; /* When a unit has waited long enough for others; UINT64_MAX: none waits. */
+    struct name_set starts; /* Units whose start the registry may lack (starts.h). */
+    uint64_t needs_due_ms;  /* When a unit has waited long enough for others; UINT64_MAX: none waits. */
     uint64_t
         due_ms; /* When a service that is held back must be looked at again; UINT64_MAX: there is none. */
 };
 
 /* The registry's unit of this name was created, changed or destroyed, or a machine has reported it. */
 void service_index_unit(struct scheduler *scheduler, const char *name);
+/* The same for a mark. The report of a global unit seldom changes its names. */
+void service_index_mark(struct scheduler *scheduler, const struct mark *mark);
 void service_index_all(struct scheduler *scheduler); /* Units. */
 void service_index_clear(struct scheduler *scheduler);
 

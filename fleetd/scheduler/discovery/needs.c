@@ -88,9 +88,11 @@ static bool is_started_on(const struct host *host, const struct registry_unit *u
 
 static bool is_started(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
+    const struct host_list *holders = host_index_holders(&scheduler->index, unit->name);
+
     if (!unit->requirements->global)
         return is_started_on(host_find(scheduler->hosts, unit->target), unit);
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+    HOST_FOREACH (host, holders)
         if (is_started_on(host, unit))
             return true;
     return false;
@@ -198,7 +200,9 @@ static bool runs_on(const struct host *host, const char *unit)
 
 static bool still_runs(const struct scheduler *scheduler, const char *unit)
 {
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+    const struct host_list *holders = host_index_holders(&scheduler->index, unit);
+
+    HOST_FOREACH (host, holders)
         if (runs_on(host, unit))
             return true;
     return false;
@@ -253,7 +257,9 @@ void scheduler_end_need(struct scheduler *scheduler, const char *name)
 
 static bool is_anywhere(const struct scheduler *scheduler, const char *unit)
 {
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+    const struct host_list *holders = host_index_holders(&scheduler->index, unit);
+
+    HOST_FOREACH (host, holders)
         if (host_may_have(host, unit))
             return true;
     return false;

@@ -303,19 +303,22 @@ static void fill_announced(const struct scheduler *scheduler, const struct servi
 
 /* ---- the record ---- */
 
+static bool is_local(const struct registry_machine *machine)
+{
+    _cleanup_(freep) char *host = hostname_of_address(machine->cluster_address);
+
+    return streq(host, "localhost") || network_address_scope(host) == ADDRESS_LOOPBACK;
+}
+
 /* Whether all other machines run on this machine's host, as in a cluster of one. */
 static bool others_are_on_loopback(const struct registry *registry, const struct registry_machine *machine)
 {
     size_t count;
     const struct registry_machine *const *machines = registry_machines(registry, &count);
 
-    for (size_t i = 0; i < count; i++) {
-        _cleanup_(freep) char *host = hostname_of_address(machines[i]->cluster_address);
-
-        if (machines[i] != machine && !streq(host, "localhost") &&
-            network_address_scope(host) != ADDRESS_LOOPBACK)
+    for (size_t i = 0; i < count; i++)
+        if (machines[i] != machine && !is_local(machines[i]))
             return false;
-    }
     return true;
 }
 

@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/network.h"
 #include "fleetd/scheduler/discovery/addresses.h"
 #include "fleetd/scheduler/discovery/index.h"
 #include "fleetd/scheduler/discovery/needs.h"
@@ -23,6 +24,10 @@
 /* So many bytes of one service's records may leave the leader in a millisecond, on average. A service of 200
  * instances that is watched by 20 machines is never held back. */
 #define PACE_BYTES 50000u
+
+/* After a record was made, the next one waits 10 ms for each time that it has this size: making it takes
+ * time, too. */
+#define MAKING_BYTES 20000u
 
 /* ---- what has changed ---- */
 
@@ -47,6 +52,7 @@ static void note_needers(struct scheduler *scheduler, const struct service *serv
         if (service->active)
             scheduler_mark(scheduler, need->unit->name);
         if (unit != NULL && unit->requirements->job.run_once && unit->target[0] == '\0') {
+            scheduler_outdate(scheduler, unit->name);
             scheduler_forget_plan(scheduler);
             scheduler->plan_wanted = true;
         }
@@ -59,7 +65,7 @@ void scheduler_note_services(struct scheduler *scheduler)
 
     /* A machine may have reported another revision, with other names. */
     for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
-        service_index_unit(scheduler, mark->unit);
+        service_index_mark(scheduler, mark);
     scheduler_note_withdrawals(scheduler);
     scheduler_note_needs(scheduler);
     mark_services(scheduler);
@@ -76,12 +82,16 @@ void scheduler_note_services(struct scheduler *scheduler)
 }
 
 /* Whether the unit is, or may be, on the machine. */
-static bool concerns(const struct scheduler *scheduler, const struct service_unit *unit,
-                     const char *machine_id)
+static void mark_services_in(struct scheduler *scheduler, enum registry_index index, const char *key)
 {
-    const struct registry_unit *known = registry_unit(scheduler->registry, unit->name);
+    const struct registry_unit *known;
 
-    return known != NULL && registry_may_have_had(scheduler->registry, known->name, machine_id);
+    REGISTRY_FOREACH (known, scheduler->registry, index, key) {
+        const struct service_unit *unit = service_unit_find(scheduler, known->name);
+
+        if (unit != NULL)
+            service_mark_announced(scheduler, unit);
+    }
 }
 
 static void mark_name(struct scheduler *scheduler, const char *name)
@@ -115,9 +125,33 @@ static void note_machine(struct scheduler *scheduler, const char *id, const stru
     known->name = exists ? service_machine_name(machine) : NULL;
     known->facts = TAKE_PTR(facts);
     mark_name(scheduler, known->name);
-    for (const struct service_unit *unit = scheduler->services->units; unit != NULL; unit = unit->hh.next)
-        if (unit->announce_count > 0 && concerns(scheduler, unit, id))
-            service_mark_announced(scheduler, unit);
+    mark_services_in(scheduler, INDEX_ON_MACHINE, id);
+    mark_services_in(scheduler, INDEX_GLOBAL, "");
+}
+
+static void read_machine(struct scheduler *scheduler, const char *id)
+{
+    const struct registry_machine *machine = registry_machine(scheduler->registry, id);
+    struct services *services = scheduler->services;
+    struct service_machine *known;
+
+    if (machine != NULL && !machine->registered)
+        machine = NULL;
+    note_machine(scheduler, id, machine);
+    if (machine != NULL && network_address_scope(machine->public_ip) == ADDRESS_LOOPBACK)
+        name_set_add(&services->on_loopback, id);
+    else
+        name_set_remove(&services->on_loopback, id);
+    HASH_FIND_STR(services->machines, id, known);
+    if (machine == NULL)
+        service_forget_machine(scheduler, known);
+}
+
+void scheduler_note_machine(struct scheduler *scheduler, const char *id)
+{
+    read_machine(scheduler, id);
+    NAME_SET_FOREACH (entry, &scheduler->services->on_loopback)
+        note_machine(scheduler, entry->name, registry_machine(scheduler->registry, entry->name));
 }
 
 void scheduler_note_machines(struct scheduler *scheduler)
@@ -127,15 +161,10 @@ void scheduler_note_machines(struct scheduler *scheduler)
     const struct registry_machine *const *machines = registry_machines(scheduler->registry, &count);
 
     for (size_t i = 0; i < count; i++)
-        note_machine(scheduler, machines[i]->id, machines[i]);
-    HASH_ITER (hh, scheduler->services->machines, known, next) {
-        const struct registry_machine *machine = registry_machine(scheduler->registry, known->id);
-
-        if (machine != NULL && machine->registered)
-            continue;
-        note_machine(scheduler, known->id, NULL);
-        service_forget_machine(scheduler, known);
-    }
+        read_machine(scheduler, machines[i]->id);
+    HASH_ITER (hh, scheduler->services->machines, known, next)
+        if (registry_machine(scheduler->registry, known->id) == NULL)
+            read_machine(scheduler, known->id);
 }
 
 void scheduler_note_addresses(struct scheduler *scheduler, const struct strlist *names)
@@ -151,8 +180,10 @@ void scheduler_note_addresses(struct scheduler *scheduler, const struct strlist 
 void scheduler_note_domain(struct scheduler *scheduler)
 {
     for (struct service_watcher *watcher = scheduler->services->watchers; watcher != NULL;
-         watcher = watcher->hh.next)
+         watcher = watcher->hh.next) {
         watcher->knows_domain = false;
+        name_set_add(&scheduler->services->due_watchers, watcher->machine_id);
+    }
     for (const struct service_unit *unit = scheduler->services->units; unit != NULL; unit = unit->hh.next)
         if (unit->need_count > 0)
             scheduler_mark(scheduler, unit->name)->environment = true;
@@ -193,12 +224,13 @@ static void add_domain(const struct scheduler *scheduler, struct service_watcher
 }
 
 /* Sends the last record to the machines that have begun to watch the name. */
-static void answer_new_watches(struct service *service, struct effects *out)
+static void answer_new_watches(struct services *services, struct service *service, struct effects *out)
 {
     for (struct service_watch *watch = service->watches; watch != NULL; watch = watch->next) {
         if (watch->answered)
             continue;
         watch->answered = true;
+        name_set_add(&services->due_watchers, watch->watcher->machine_id);
         if (watch->watcher->answer.size + service->record_size > ANSWER_BYTES)
             flush_answer(watch->watcher, out);
         strbuf_add_bytes(&watch->watcher->answer, service->record, service->record_size);
@@ -218,7 +250,7 @@ static void tell_watchers(const struct scheduler *scheduler, struct service *ser
         strlist_add(&effect->names, watch->watcher->machine_id);
     }
     if (effect != NULL)
-        service->paced_until_ms = scheduler->now_ms + service->record_size * effect->names.count / PACE_BYTES;
+        service->paced_until_ms += service->record_size * effect->names.count / PACE_BYTES;
 }
 
 /* When the service's record may be made; 0: now. A new leader waits a moment for the machines. Until then,
@@ -245,6 +277,7 @@ static uint64_t send_service(struct scheduler *scheduler, struct service *servic
     if (held_ms == 0 && (service->outdated || service->record == NULL)) {
         service->outdated = false;
         record = service_record_encode(scheduler, service->name, &size);
+        service->paced_until_ms = scheduler->now_ms + size / MAKING_BYTES * 10;
         if (service->record != NULL && size == service->record_size &&
             memcmp(record, service->record, size) == 0) {
             free(record);
@@ -256,7 +289,7 @@ static uint64_t send_service(struct scheduler *scheduler, struct service *servic
         }
     }
     if (service->record != NULL)
-        answer_new_watches(service, out);
+        answer_new_watches(scheduler->services, service, out);
     return held_ms;
 }
 
@@ -281,11 +314,16 @@ void scheduler_send_services(struct scheduler *scheduler, struct effects *out)
             service->record = NULL;
         }
     }
-    for (struct service_watcher *watcher = services->watchers; watcher != NULL; watcher = watcher->hh.next) {
-        if (!watcher->knows_domain)
+    NAME_SET_FOREACH (entry, &services->due_watchers) {
+        struct service_watcher *watcher;
+
+        HASH_FIND_STR(services->watchers, entry->name, watcher);
+        if (watcher != NULL && !watcher->knows_domain)
             add_domain(scheduler, watcher);
-        flush_answer(watcher, out);
+        if (watcher != NULL)
+            flush_answer(watcher, out);
     }
+    name_set_done(&services->due_watchers);
 }
 
 uint64_t scheduler_services_deadline_ms(const struct scheduler *scheduler)

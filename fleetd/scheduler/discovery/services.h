@@ -17,7 +17,8 @@ void scheduler_note_services(struct scheduler *scheduler);
 void scheduler_send_services(struct scheduler *scheduler, struct effects *out);
 uint64_t scheduler_services_deadline_ms(const struct scheduler *scheduler); /* When to call it again. */
 
-/* Machines have changed in the registry: their names, their addresses, or whether they are drained. */
+/* A machine has changed in the registry, or any may have: its name, its address, or whether it is drained. */
+void scheduler_note_machine(struct scheduler *scheduler, const char *id);
 void scheduler_note_machines(struct scheduler *scheduler);
 /* These services have got or lost an address; the list has both. */
 void scheduler_note_addresses(struct scheduler *scheduler, const struct strlist *names);

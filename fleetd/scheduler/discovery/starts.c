@@ -15,13 +15,16 @@ static bool is_started(const struct registry_unit *unit, const struct scheduler_
 
 static bool must_record(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
+    const struct host_list *holders;
+
     if (unit == NULL || unit->has_run || unit->desired != UNIT_STATE_LAUNCHED ||
         unit->requirements->job.run_once ||
         (unit->requirements->service.needs.count == 0 && !scheduler_depends_on_jobs(scheduler, unit)))
         return false;
     if (!unit->requirements->global)
         return is_started(unit, scheduler_report(scheduler, unit->target, unit->name));
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+    holders = host_index_holders(&scheduler->index, unit->name);
+    HOST_FOREACH (host, holders)
         if (is_started(unit, host_report(host, unit->name)))
             return true;
     return false;
@@ -40,20 +43,24 @@ static void add_start(Fleet__RecordRuns *body, const struct registry_unit *unit)
 void scheduler_record_starts(struct scheduler *scheduler, struct effects *out)
 {
     Fleet__RecordRuns body = FLEET__RECORD_RUNS__INIT;
-    const struct registry_unit *const *units;
-    bool *due = &scheduler->services->starts_due;
+    _cleanup_(name_set_done) struct name_set names = {0};
+    struct name_set *due = &scheduler->services->starts;
     Fleet__Command *command;
-    size_t count;
 
-    for (const struct mark *mark = scheduler->marks; mark != NULL && !*due; mark = mark->hh.next)
-        *due = must_record(scheduler, registry_unit(scheduler->registry, mark->unit));
+    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
+        if (must_record(scheduler, registry_unit(scheduler->registry, mark->unit)))
+            name_set_add(due, mark->unit);
     if (scheduler->now_ms < scheduler_starts_deadline_ms(scheduler))
         return;
-    *due = false;
-    units = registry_units(scheduler->registry, &count);
-    for (size_t i = 0; i < count && body.n_starts < CHANGES_PER_COMMAND_MAX; i++)
-        if (must_record(scheduler, units[i]))
-            add_start(&body, units[i]);
+    /* The units stay due until the registry has their start: the command may be refused, or full. */
+    names = name_set_take(due);
+    NAME_SET_FOREACH (entry, &names) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, entry->name);
+
+        if (must_record(scheduler, unit) && name_set_add(due, unit->name) &&
+            body.n_starts < CHANGES_PER_COMMAND_MAX)
+            add_start(&body, unit);
+    }
     if (body.n_starts == 0)
         return;
     command = scheduler_propose(scheduler, PROPOSAL_STARTS, out);
@@ -61,14 +68,10 @@ void scheduler_record_starts(struct scheduler *scheduler, struct effects *out)
     command->record_runs = xmemdup(&body, sizeof body);
 }
 
-void scheduler_end_starts(struct scheduler *scheduler, bool applied, struct effects *out)
-{
-    scheduler->services->starts_due = true; /* The command may have been refused, or full. */
-}
-
 uint64_t scheduler_starts_deadline_ms(const struct scheduler *scheduler)
 {
-    if (!scheduler->services->starts_due || registry_level(scheduler->registry) < FEATURE_LEVEL_NEEDED_JOBS)
+    if (name_set_count(&scheduler->services->starts) == 0 ||
+        registry_level(scheduler->registry) < FEATURE_LEVEL_NEEDED_JOBS)
         return UINT64_MAX;
     return proposal_next_ms(&scheduler->proposals[PROPOSAL_STARTS]);
 }

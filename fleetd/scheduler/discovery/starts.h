@@ -7,5 +7,5 @@
 
 /* Called at the end of each turn, before the marks are cleared. */
 void scheduler_record_starts(struct scheduler *scheduler, struct effects *out);
-void scheduler_end_starts(struct scheduler *scheduler, bool applied, struct effects *out);
+
 uint64_t scheduler_starts_deadline_ms(const struct scheduler *scheduler);

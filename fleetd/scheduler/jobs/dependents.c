@@ -224,43 +224,30 @@ static bool may_be_job(const struct scheduler *scheduler, const char *name)
     return unit == NULL || scheduler_is_job(unit);
 }
 
-static bool has_marked_job(const struct scheduler *scheduler, const struct strlist *names)
+static void mark_dependents_of(struct scheduler *scheduler, const char *job)
 {
-    for (size_t i = 0; i < names->count; i++) {
-        const struct mark *mark;
+    const struct registry_unit *unit;
 
-        HASH_FIND_STR(scheduler->marks, names->items[i], mark);
-        if (mark != NULL && may_be_job(scheduler, mark->unit))
-            return true;
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_NAMING, job) {
+        const struct requirements *r = unit->requirements;
+
+        if (strlist_has(&r->dependencies.required, job) || strlist_has(&r->dependencies.wanted, job))
+            scheduler_mark(scheduler, unit->name)->environment = true;
+        else if (strlist_has(&r->service.jobs, job) || strlist_has(&r->machine_of, job))
+            scheduler_mark(scheduler, unit->name);
     }
-    return false;
 }
 
 void scheduler_mark_dependents(struct scheduler *scheduler)
 {
-    const struct registry_unit *const *units;
-    bool any = false;
-    size_t count;
-
     for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next) {
-        const struct registry_unit *template = registry_replica_template(scheduler->registry, mark->unit);
+        const struct registry_unit *template;
 
         if (!may_be_job(scheduler, mark->unit))
             continue;
-        any = true;
+        template = registry_replica_template(scheduler->registry, mark->unit);
         if (template != NULL)
             scheduler_mark(scheduler, template->name);
-    }
-    if (!any)
-        return;
-    units = registry_units(scheduler->registry, &count);
-    for (size_t i = 0; i < count; i++) {
-        const struct requirements *r = units[i]->requirements;
-
-        if (has_marked_job(scheduler, &r->dependencies.required) ||
-            has_marked_job(scheduler, &r->dependencies.wanted))
-            scheduler_mark(scheduler, units[i]->name)->environment = true;
-        else if (has_marked_job(scheduler, &r->service.jobs) || has_marked_job(scheduler, &r->machine_of))
-            scheduler_mark(scheduler, units[i]->name);
+        mark_dependents_of(scheduler, mark->unit);
     }
 }

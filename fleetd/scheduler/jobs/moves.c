@@ -123,7 +123,7 @@ void scheduler_read_drain(struct scheduler *scheduler, struct host *host)
 
 void scheduler_review_drains(struct scheduler *scheduler)
 {
-    for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
+    HOST_FOREACH (host, &scheduler->index.busy) {
         if (host->drain_due_ms == UINT64_MAX || scheduler->now_ms < host->drain_due_ms)
             continue;
         host->drain_due_ms = UINT64_MAX;
@@ -136,7 +136,7 @@ uint64_t scheduler_drains_deadline_ms(const struct scheduler *scheduler)
 {
     uint64_t deadline_ms = UINT64_MAX;
 
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+    HOST_FOREACH (host, &scheduler->index.busy)
         deadline_ms = earlier_ms(deadline_ms, host->drain_due_ms);
     return deadline_ms;
 }

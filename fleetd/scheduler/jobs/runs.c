@@ -329,25 +329,26 @@ static void find_forgotten_of_timer(struct scheduler *scheduler, struct host *ho
 void scheduler_find_forgotten(struct scheduler *scheduler, struct host *host)
 {
     const char *boot_id = registry_machine(scheduler->registry, host->id)->boot_id;
-    size_t count;
-    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
+    const struct registry_unit *unit;
 
-    for (size_t i = 0; i < count && registry_level(scheduler->registry) >= FEATURE_LEVEL_JOBS; i++) {
+    if (registry_level(scheduler->registry) < FEATURE_LEVEL_JOBS)
+        return;
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, host->id) {
         struct registry_run run = {
             .result = RUN_INTERRUPTED,
-            .hash = (char *)units[i]->content->hash,
-            .begin_wall_ms = units[i]->placed_wall_ms,
+            .hash = (char *)unit->content->hash,
+            .begin_wall_ms = unit->placed_wall_ms,
             .reason = (char *)"its machine went down",
         };
 
-        if (units[i]->requirements->timer_starts != NULL && streq(units[i]->target, host->id))
-            find_forgotten_of_timer(scheduler, host, units[i], boot_id);
-        if (!streq(units[i]->target, host->id) || !scheduler_is_job(units[i]) ||
-            units[i]->desired != UNIT_STATE_LAUNCHED || host_report(host, units[i]->name) != NULL ||
-            scheduler_has_open_run(scheduler, units[i]->name) || scheduler_run_of_try(units[i]) != NULL)
+        if (unit->requirements->timer_starts != NULL && streq(unit->target, host->id))
+            find_forgotten_of_timer(scheduler, host, unit, boot_id);
+        if (!streq(unit->target, host->id) || !scheduler_is_job(unit) ||
+            unit->desired != UNIT_STATE_LAUNCHED || host_report(host, unit->name) != NULL ||
+            scheduler_has_open_run(scheduler, unit->name) || scheduler_run_of_try(unit) != NULL)
             continue;
-        make_invocation(units[i], boot_id, run.invocation);
-        add_run(scheduler, host, units[i]->name, &run);
+        make_invocation(unit, boot_id, run.invocation);
+        add_run(scheduler, host, unit->name, &run);
     }
 }
 

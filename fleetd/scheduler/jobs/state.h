@@ -2,6 +2,7 @@
 /* The scheduler's state of jobs and timers. */
 #pragma once
 
+#include "base/name_set.h"
 #include "fleetd/scheduler/state.h"
 
 struct jobs {
@@ -9,5 +10,8 @@ struct jobs {
     struct open_unit *open_units;   /* The units of 'open_runs', by name. */
     struct open_timer *open_timers; /* The runs of timers that the registry does not have yet (timers.h). */
     struct job_try *tries;          /* The jobs that wait for a retry (tries.h). */
-    bool timer_jobs_due; /* All jobs of timers must be reviewed, not only the marked ones (timer_jobs.h). */
+    uint64_t tries_due_ms;          /* No retry that is not due yet becomes due before. */
+    struct name_set due_tries;      /* The jobs whose retry is due. */
+    struct name_set
+        timer_jobs; /* Jobs that may have to be loaded or started for their timers (timer_jobs.h). */
 };

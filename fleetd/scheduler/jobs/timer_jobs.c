@@ -26,25 +26,6 @@ static bool must_start(const struct scheduler *scheduler, const struct registry_
            last->end_wall_ms == 0 && !scheduler_has_open_run(scheduler, job->name);
 }
 
-static bool is_any_marked(const struct scheduler *scheduler)
-{
-    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next) {
-        const struct registry_unit *unit = registry_unit(scheduler->registry, mark->unit);
-
-        if (unit != NULL && (must_load(unit) || must_start(scheduler, unit)))
-            return true;
-    }
-    return false;
-}
-
-static bool has_job(const Fleet__ChangeUnits *body, const struct registry_unit *job)
-{
-    for (size_t i = 0; i < body->n_changes; i++)
-        if (streq(body->changes[i]->name, job->name))
-            return true;
-    return false;
-}
-
 static void add_job(Fleet__ChangeUnits *body, const struct registry_unit *job, Fleet__DesiredState desired,
                     const char *reason)
 {
@@ -58,33 +39,55 @@ static void add_job(Fleet__ChangeUnits *body, const struct registry_unit *job, F
     PROPOSAL_APPEND(body, changes) = change;
 }
 
+/* Adds the change that the job needs for one of its timers, if any. */
+static void review_job(const struct scheduler *scheduler, const struct registry_unit *job,
+                       Fleet__ChangeUnits *body)
+{
+    const struct registry_unit *unit;
+
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_NAMING, job->name) {
+        const struct requirements *timer = unit->requirements;
+
+        if (timer->timer_starts == NULL || !streq(timer->timer_starts, job->name) || timer->global ||
+            unit->desired != UNIT_STATE_LAUNCHED)
+            continue;
+        if (must_load(job))
+            add_job(body, job, FLEET__DESIRED_STATE__DESIRED_LOADED, "its timer starts it");
+        else if (timer->timer_persists && must_start(scheduler, job))
+            add_job(body, job, FLEET__DESIRED_STATE__DESIRED_LAUNCHED,
+                    "its machine went down during the run");
+        else
+            continue;
+        return;
+    }
+}
+
 void scheduler_review_timer_jobs(struct scheduler *scheduler, struct effects *out)
 {
     Fleet__ChangeUnits body = FLEET__CHANGE_UNITS__INIT;
+    _cleanup_(name_set_done) struct name_set names = {0};
+    struct name_set *due = &scheduler->jobs->timer_jobs;
+    const struct registry_unit *job;
     Fleet__Command *command;
-    size_t count;
-    const struct registry_unit *const *units;
 
-    if (scheduler->now_ms < proposal_next_ms(&scheduler->proposals[PROPOSAL_TIMER_JOBS]) ||
-        registry_level(scheduler->registry) < FEATURE_LEVEL_JOBS ||
-        (!scheduler->jobs->timer_jobs_due && !is_any_marked(scheduler)))
+    if (registry_level(scheduler->registry) < FEATURE_LEVEL_JOBS)
         return;
-    scheduler->jobs->timer_jobs_due = false;
-    units = registry_units(scheduler->registry, &count);
-    for (size_t i = 0; i < count && body.n_changes < CHANGES_PER_COMMAND_MAX; i++) {
-        const struct requirements *timer = units[i]->requirements;
-        const struct registry_unit *job =
-            timer->timer_starts != NULL && !timer->global && units[i]->desired == UNIT_STATE_LAUNCHED
-                ? registry_unit(scheduler->registry, timer->timer_starts)
-                : NULL;
+    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
+        if ((job = registry_unit(scheduler->registry, mark->unit)) != NULL &&
+            (must_load(job) || must_start(scheduler, job)))
+            name_set_add(due, job->name);
+    if (scheduler->now_ms < scheduler_timer_jobs_deadline_ms(scheduler))
+        return;
+    /* The jobs of the command stay due, and are checked again when its outcome is known. */
+    names = name_set_take(due);
+    NAME_SET_FOREACH (entry, &names) {
+        const size_t before = body.n_changes;
 
-        if (job == NULL || has_job(&body, job))
-            continue;
-        if (must_load(job))
-            add_job(&body, job, FLEET__DESIRED_STATE__DESIRED_LOADED, "its timer starts it");
-        else if (timer->timer_persists && must_start(scheduler, job))
-            add_job(&body, job, FLEET__DESIRED_STATE__DESIRED_LAUNCHED,
-                    "its machine went down during the run");
+        job = registry_unit(scheduler->registry, entry->name);
+        if (job != NULL && before < CHANGES_PER_COMMAND_MAX)
+            review_job(scheduler, job, &body);
+        if (body.n_changes > before || before == CHANGES_PER_COMMAND_MAX)
+            name_set_add(due, entry->name);
     }
     if (body.n_changes == 0)
         return;
@@ -93,13 +96,9 @@ void scheduler_review_timer_jobs(struct scheduler *scheduler, struct effects *ou
     command->change_units = xmemdup(&body, sizeof body);
 }
 
-void scheduler_end_timer_jobs(struct scheduler *scheduler, bool applied, struct effects *out)
-{
-    scheduler->jobs->timer_jobs_due = true; /* Marks were ignored while the command was in flight. */
-}
-
 uint64_t scheduler_timer_jobs_deadline_ms(const struct scheduler *scheduler)
 {
-    return scheduler->jobs->timer_jobs_due ? proposal_next_ms(&scheduler->proposals[PROPOSAL_TIMER_JOBS])
-                                           : UINT64_MAX;
+    return name_set_count(&scheduler->jobs->timer_jobs) > 0
+               ? proposal_next_ms(&scheduler->proposals[PROPOSAL_TIMER_JOBS])
+               : UINT64_MAX;
 }

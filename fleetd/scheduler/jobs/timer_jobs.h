@@ -10,6 +10,5 @@
 
 /* Proposes a command if any of the marked units needs that. Called at the end of the turn. */
 void scheduler_review_timer_jobs(struct scheduler *scheduler, struct effects *out);
-/* The outcome of the command is known. */
-void scheduler_end_timer_jobs(struct scheduler *scheduler, bool applied, struct effects *out);
+
 uint64_t scheduler_timer_jobs_deadline_ms(const struct scheduler *scheduler); /* When to call it again. */

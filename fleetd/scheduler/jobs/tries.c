@@ -34,6 +34,7 @@ static struct job_try *find_try(const struct scheduler *scheduler, const char *u
 
 static void forget_try(struct scheduler *scheduler, struct job_try *next)
 {
+    name_set_remove(&scheduler->jobs->due_tries, next->unit);
     HASH_DEL(scheduler->jobs->tries, next);
     free(next->unit);
     free(next);
@@ -83,9 +84,11 @@ static void add_try(struct scheduler *scheduler, const struct registry_unit *uni
     }
     next->generation = unit->generation;
     next->due = false;
+    name_set_remove(&scheduler->jobs->due_tries, unit->name);
     next->silent = run == NULL;
     next->in_time = false;
     next->due_ms = scheduler->now_ms + (run == NULL ? JOB_SILENT_MS - JOB_SILENT_AGAIN_MS : pause_ms(unit));
+    scheduler->jobs->tries_due_ms = earlier_ms(scheduler->jobs->tries_due_ms, next->due_ms);
     if (run != NULL && run->result == RUN_FAILED)
         scheduler_avoid_after_run(scheduler, unit, out);
     /* Nobody has stopped it: its machine could not start it. */
@@ -136,12 +139,19 @@ void scheduler_review_tries(struct scheduler *scheduler, struct effects *out)
     for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, mark->unit);
 
-        if (needs_try(scheduler, unit))
+        if (needs_try(scheduler, unit)) {
             add_try(scheduler, unit, out);
-        else if (scheduler_job_is_down(scheduler, unit))
+            continue;
+        }
+        next = find_try(scheduler, mark->unit);
+        if (next != NULL)
+            forget_try(scheduler, next);
+        if (scheduler_job_is_down(scheduler, unit))
             scheduler_avoid_unable(scheduler, unit, "could not start",
                                    scheduler_report(scheduler, unit->target, unit->name)->error, out);
     }
+    if (scheduler->now_ms < scheduler->jobs->tries_due_ms)
+        return;
     HASH_ITER (hh, scheduler->jobs->tries, next, after) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, next->unit);
 
@@ -156,10 +166,15 @@ void scheduler_review_tries(struct scheduler *scheduler, struct effects *out)
             forget_try(scheduler, next);
         } else if (scheduler->now_ms >= next->due_ms && !next->due) {
             next->due = true;
+            name_set_add(&scheduler->jobs->due_tries, next->unit);
             scheduler->plan_wanted = true;
             scheduler_mark(scheduler, next->unit);
         }
     }
+    scheduler->jobs->tries_due_ms = UINT64_MAX;
+    for (next = scheduler->jobs->tries; next != NULL; next = next->hh.next)
+        if (!next->due)
+            scheduler->jobs->tries_due_ms = earlier_ms(scheduler->jobs->tries_due_ms, next->due_ms);
 }
 
 char *scheduler_try_text(const struct scheduler *scheduler, const struct registry_unit *unit)
@@ -194,12 +209,7 @@ void scheduler_forget_tries(struct scheduler *scheduler)
 
 uint64_t scheduler_tries_deadline_ms(const struct scheduler *scheduler)
 {
-    uint64_t deadline_ms = UINT64_MAX;
-
-    for (const struct job_try *next = scheduler->jobs->tries; next != NULL; next = next->hh.next)
-        if (!next->due)
-            deadline_ms = earlier_ms(deadline_ms, next->due_ms);
-    return deadline_ms;
+    return scheduler->jobs->tries != NULL ? scheduler->jobs->tries_due_ms : UINT64_MAX;
 }
 
 bool scheduler_next_try(const struct scheduler *scheduler, const struct registry_unit *unit,

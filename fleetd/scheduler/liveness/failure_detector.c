@@ -127,13 +127,12 @@ static bool brake_holds(const struct scheduler *scheduler)
 
 size_t scheduler_count_missing(const struct scheduler *scheduler, size_t *ret_of)
 {
-    size_t missing = 0, silent, of;
+    size_t missing = 0, silent;
 
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+    HOST_FOREACH (host, &scheduler->index.silent)
         missing += host->state == MACHINE_MISSING;
-    count_silent(scheduler, &silent, &of);
     if (ret_of != NULL)
-        *ret_of = of;
+        count_silent(scheduler, &silent, ret_of);
     return missing;
 }
 
@@ -141,14 +140,14 @@ static size_t count_unjoined(const struct scheduler *scheduler)
 {
     size_t count = 0;
 
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+    HOST_FOREACH (host, &scheduler->index.silent)
         count += host->state == MACHINE_MISSING && scheduler_is_unjoined(scheduler, host);
     return count;
 }
 
 static void log_brake(struct scheduler *scheduler, struct effects *out)
 {
-    size_t of, missing = scheduler_count_missing(scheduler, &of), unjoined = count_unjoined(scheduler);
+    size_t of, missing = scheduler_count_missing(scheduler, NULL), unjoined = count_unjoined(scheduler);
 
     if (unjoined > 0 && unjoined != scheduler->unjoined)
         effects_add_log(out, NEWS_BRAKE_ON, LOG_NOTICE, "", NULL, "",
@@ -160,6 +159,7 @@ static void log_brake(struct scheduler *scheduler, struct effects *out)
     if ((missing > 0) == scheduler->braking)
         return;
     scheduler->braking = missing > 0;
+    scheduler_count_missing(scheduler, &of);
     if (scheduler->braking)
         effects_add_log(
             out, NEWS_BRAKE_ON, LOG_CRIT, "", NULL, "",
@@ -176,11 +176,11 @@ static void log_brake(struct scheduler *scheduler, struct effects *out)
 /* How many units stay placed on a lost host. */
 static size_t count_staying(const struct scheduler *scheduler, const struct host *host)
 {
-    size_t count, staying = 0;
-    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
+    const struct registry_unit *unit;
+    size_t staying = 0;
 
-    for (size_t i = 0; i < count; i++)
-        staying += streq(units[i]->target, host->id) && scheduler_stays_lost(scheduler, units[i]);
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, host->id)
+        staying += streq(unit->target, host->id) && scheduler_stays_lost(scheduler, unit);
     return staying;
 }
 
@@ -286,13 +286,14 @@ void scheduler_detect_given_up(struct scheduler *scheduler, struct effects *out)
         if (host->state != MACHINE_LOST)
             update_given_up(scheduler, host, braking, out);
     log_brake(scheduler, out);
+    scheduler_plan_detection(scheduler);
 }
 
 void scheduler_detect_failures(struct scheduler *scheduler, struct effects *out)
 {
     bool braking;
 
-    for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+    HOST_FOREACH (host, &scheduler->index.silent)
         if (lost_lately(host) && silent_ms(scheduler, host) >= BRAKE_WINDOW_MS(scheduler->ttl_ms))
             host->long_lost = true;
     braking = brake_holds(scheduler); /* Checked once, before any state changes: machines that fall silent
@@ -301,6 +302,7 @@ void scheduler_detect_failures(struct scheduler *scheduler, struct effects *out)
         if (host->state != MACHINE_LOST)
             update_state(scheduler, host, braking, out);
     log_brake(scheduler, out);
+    scheduler_plan_detection(scheduler);
 }
 
 /* ---- probes ---- */
@@ -340,6 +342,7 @@ void scheduler_probed(struct scheduler *scheduler, const char *machine_id, bool 
         host->refused_ms = now_ms;
     else if (stopped)
         host->stand_in_ms = now_ms;
+    scheduler_watch_silence(scheduler, host);
     /* A refusal by a machine whose fleetd was not stopped on purpose does not count as an answer: the machine
      * may have just been booted, and run nothing. */
     if (host->state == MACHINE_LOST ||
@@ -347,6 +350,7 @@ void scheduler_probed(struct scheduler *scheduler, const char *machine_id, bool 
         return;
     host->answers = true;
     host->answered_ms = now_ms;
+    scheduler_watch_silence(scheduler, host);
 }
 
 bool scheduler_identified(struct scheduler *scheduler, const char *machine_id, const char *boot_id,
@@ -369,8 +373,7 @@ static bool may_note_unlisted(const struct scheduler *scheduler, const struct ho
     return host->unlisted && registry_level(scheduler->registry) >= FEATURE_LEVEL_UNLISTED;
 }
 
-/* Whether the registry does not have the host's present state yet. */
-static bool needs_proposal(const struct scheduler *scheduler, const struct host *host)
+bool scheduler_lacks_verdict(const struct scheduler *scheduler, const struct host *host)
 {
     const struct registry_machine *machine = member(scheduler, host);
 
@@ -378,14 +381,6 @@ static bool needs_proposal(const struct scheduler *scheduler, const struct host 
            ((host->state == MACHINE_LOST && !machine->lost) ||
             (host->state == MACHINE_READY && (machine->lost || machine->daemon_stopped ||
                                               machine->unlisted != may_note_unlisted(scheduler, host))));
-}
-
-/* A cheap check before needs_proposal(), which looks the machine up in the registry. Called for every host in
- * every turn of the event loop. */
-static bool may_need_proposal(const struct scheduler *scheduler, const struct host *host)
-{
-    return host->state == MACHINE_LOST ||
-           (host->state == MACHINE_READY && (scheduler->noted_machines || host->unlisted));
 }
 
 static uint64_t next_proposal_ms(const struct host *host)
@@ -410,8 +405,8 @@ void scheduler_propose_lost(struct scheduler *scheduler, struct effects *out)
     Fleet__ChangeMachines body = FLEET__CHANGE_MACHINES__INIT;
     Fleet__Command *command;
 
-    for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
-        if (!needs_proposal(scheduler, host) || scheduler->now_ms < next_proposal_ms(host))
+    HOST_FOREACH (host, &scheduler->index.busy) {
+        if (!scheduler_lacks_verdict(scheduler, host) || scheduler->now_ms < next_proposal_ms(host))
             continue;
         host->proposed = host->state;
         host->proposed_ms = scheduler->now_ms;
@@ -481,20 +476,26 @@ uint64_t scheduler_detector_late_ms(const struct scheduler *scheduler, uint64_t 
     return now_ms - first_ms;
 }
 
+void scheduler_watch_silence(struct scheduler *scheduler, const struct host *host)
+{
+    scheduler->detector_due_ms = earlier_ms(scheduler->detector_due_ms, state_ends_ms(scheduler, host));
+}
+
+void scheduler_plan_detection(struct scheduler *scheduler)
+{
+    scheduler->detector_due_ms = UINT64_MAX;
+    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+        scheduler_watch_silence(scheduler, host);
+}
+
 uint64_t scheduler_detector_deadline_ms(const struct scheduler *scheduler)
 {
-    uint64_t deadline = UINT64_MAX;
+    uint64_t deadline_ms = scheduler->detector_due_ms;
 
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
-        uint64_t when = state_ends_ms(scheduler, host);
-
-        if (may_need_proposal(scheduler, host) && needs_proposal(scheduler, host) &&
-            next_proposal_ms(host) < when)
-            when = next_proposal_ms(host);
-        if (when < deadline)
-            deadline = when;
-    }
-    return deadline;
+    HOST_FOREACH (host, &scheduler->index.busy)
+        if (scheduler_lacks_verdict(scheduler, host))
+            deadline_ms = earlier_ms(deadline_ms, next_proposal_ms(host));
+    return deadline_ms;
 }
 
 static uint64_t later(const struct scheduler *scheduler, uint64_t when_ms, uint64_t ms)

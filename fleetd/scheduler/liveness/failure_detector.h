@@ -12,6 +12,11 @@ bool scheduler_is_unjoined(const struct scheduler *scheduler, const struct host 
 /* Updates the state of all machines, when their time to call is over. */
 void scheduler_detect_failures(struct scheduler *scheduler, struct effects *out);
 uint64_t scheduler_detector_deadline_ms(const struct scheduler *scheduler); /* When to call it again. */
+/* The host may change its state earlier than it was to: by an input, or by a change of its machine. */
+void scheduler_watch_silence(struct scheduler *scheduler, const struct host *host);
+void scheduler_plan_detection(struct scheduler *scheduler); /* The same for all hosts. */
+/* Whether the registry does not have the host's present state yet. */
+bool scheduler_lacks_verdict(const struct scheduler *scheduler, const struct host *host);
 /* How long ago the earliest state should have been updated. */
 uint64_t scheduler_detector_late_ms(const struct scheduler *scheduler, uint64_t now_ms);
 

@@ -77,8 +77,9 @@ bool scheduler_has_unlisted(const struct scheduler *scheduler, const struct host
 const struct host *scheduler_lost_holder(const struct scheduler *scheduler, const struct registry_unit *unit,
                                          const struct host *except)
 {
-    for (const struct host *host = scheduler->hosts; host != NULL && scheduler_needs_lease(unit);
-         host = host->hh.next)
+    if (!scheduler_needs_lease(unit))
+        return NULL;
+    HOST_FOREACH (host, &scheduler->index.silent)
         if (host != except && may_run_without_lease(scheduler, host, unit))
             return host;
     return NULL;
@@ -123,13 +124,16 @@ static bool may_run_on_lease(const struct scheduler *scheduler, const struct hos
 
 bool scheduler_previous_are_done(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
+    _cleanup_(host_list_done) struct host_list hosts = {0};
+
     if (registry_first_previous(unit) == NULL && !unit->was_global)
         return true;
     /* The kept copy is started again if it has gone, and an old revision may be needed to fall back to. */
     if (registry_kept_copy(unit) != NULL &&
         (scheduler_keeper(scheduler, unit) != NULL || scheduler_keeps_old_revision(unit)))
         return false;
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
+    hosts = scheduler_hosts_of(scheduler, unit->name);
+    HOST_FOREACH (host, &hosts) {
         if (!scheduler_is_previous(unit, host))
             continue;
         if (host->state != MACHINE_LOST && (host_is_unknown(host) || host_may_have(host, unit->name)))
@@ -142,9 +146,12 @@ bool scheduler_previous_are_done(const struct scheduler *scheduler, const struct
 
 bool scheduler_previous_are_forgettable(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
+    _cleanup_(host_list_done) struct host_list hosts = {0};
+
     if (registry_first_previous(unit) == NULL && !unit->was_global)
         return true;
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+    hosts = scheduler_hosts_of(scheduler, unit->name);
+    HOST_FOREACH (host, &hosts)
         if (scheduler_is_previous(unit, host) && may_run_without_lease(scheduler, host, unit))
             return false;
     return scheduler_previous_are_done(scheduler, unit);
@@ -154,7 +161,9 @@ bool scheduler_previous_are_forgettable(const struct scheduler *scheduler, const
  * among the unit's previous ones. */
 static bool others_have_let_go(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+    _cleanup_(host_list_done) struct host_list hosts = scheduler_hosts_of(scheduler, unit->name);
+
+    HOST_FOREACH (host, &hosts)
         if (!streq(host->id, unit->target) && host->state != MACHINE_LOST && host_may_have(host, unit->name))
             return false;
     return scheduler_lost_holder(scheduler, unit, NULL) == NULL &&
@@ -182,7 +191,9 @@ bool scheduler_becomes_leased(const struct scheduler *scheduler, const struct re
 static const struct host *find_leased_holder(const struct scheduler *scheduler,
                                              const struct registry_unit *unit, const struct host *target)
 {
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+    if (!scheduler_needs_lease(unit))
+        return NULL;
+    HOST_FOREACH (host, &scheduler->index.silent)
         if (host != target && may_run_on_lease(scheduler, host, unit))
             return host;
     return NULL;
@@ -191,6 +202,7 @@ static const struct host *find_leased_holder(const struct scheduler *scheduler,
 const struct host *scheduler_holder(const struct scheduler *scheduler, const struct registry_unit *unit,
                                     const char *machine_id)
 {
+    _cleanup_(host_list_done) struct host_list hosts = {0};
     const struct scheduler_report *own;
     const struct host *target = host_find(scheduler->hosts, machine_id), *holder;
 
@@ -211,14 +223,17 @@ const struct host *scheduler_holder(const struct scheduler *scheduler, const str
         holder = scheduler_lost_holder(scheduler, unit, target);
     if (holder != NULL)
         return holder;
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+    hosts = scheduler_hosts_of(scheduler, unit->name);
+    HOST_FOREACH (host, &hosts)
         if (host->state != MACHINE_LOST && !streq(host->id, machine_id) && host_may_have(host, unit->name) &&
             !scheduler_may_start_beside(scheduler, host, unit) && !scheduler_lease_runs_out(host, unit))
             return host;
     if (registry_in_handover(unit))
         return NULL; /* The previous machines may keep the unit for now. */
     /* A previous machine that has not called this leader yet may still have the unit. */
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+    if (scheduler_needs_lease(unit))
+        host_list_add_all(&hosts, &scheduler->index.silent);
+    HOST_FOREACH (host, &hosts)
         if ((scheduler_is_previous(unit, host) || (host->unlisted && scheduler_needs_lease(unit))) &&
             host_is_unknown(host) && !streq(host->id, machine_id) && !scheduler_lease_runs_out(host, unit))
             return host;

@@ -52,12 +52,14 @@ uint64_t scheduler_lease_end_ms(const struct scheduler *scheduler, const struct 
 
 uint64_t scheduler_lease_last_end_ms(const struct scheduler *scheduler, const struct host *host)
 {
-    size_t count;
-    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
+    const struct registry_unit *unit;
     uint64_t last_ms = 0;
 
-    for (size_t i = 0; i < count; i++) {
-        uint64_t end_ms = scheduler_lease_end_ms(scheduler, host, units[i]);
+    if (host->lease_until_ms == 0)
+        return 0;
+
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_LEASED, "") {
+        uint64_t end_ms = scheduler_lease_end_ms(scheduler, host, unit);
 
         if (end_ms > last_ms)
             last_ms = end_ms;
@@ -65,37 +67,30 @@ uint64_t scheduler_lease_last_end_ms(const struct scheduler *scheduler, const st
     return last_ms;
 }
 
-void scheduler_lease_await(const struct scheduler *scheduler, struct host *host, const struct host *holder,
+void scheduler_lease_await(struct scheduler *scheduler, struct host *host, const struct host *holder,
                            const struct registry_unit *unit)
 {
     uint64_t end_ms = scheduler_lease_end_ms(scheduler, holder, unit);
 
-    if (end_ms != 0 && (host->awaited_ms == 0 || end_ms < host->awaited_ms))
-        host->awaited_ms = end_ms;
+    if (scheduler_needs_lease(unit))
+        name_set_add(&scheduler->blocked, unit->name);
+    if (end_ms == 0 || (host->awaited_ms != 0 && end_ms >= host->awaited_ms))
+        return;
+    host->awaited_ms = end_ms;
+    host_attend(host);
 }
 
 uint64_t scheduler_lease_awaited_ms(const struct scheduler *scheduler)
 {
     uint64_t first_ms = UINT64_MAX;
 
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+    HOST_FOREACH (host, &scheduler->index.busy)
         if (host->awaited_ms != 0 && host->awaited_ms < first_ms)
             first_ms = host->awaited_ms;
     return first_ms;
 }
 
 /* ---- the longest lease ---- */
-
-void scheduler_lease_check_units(struct scheduler *scheduler)
-{
-    size_t count;
-    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
-
-    scheduler->leases->wanted = false;
-    for (size_t i = 0; i < count && !scheduler->leases->wanted; i++)
-        scheduler->leases->wanted =
-            scheduler_needs_lease(units[i]) && units[i]->desired != UNIT_STATE_INACTIVE;
-}
 
 void scheduler_lease_lead(struct scheduler *scheduler)
 {
@@ -104,7 +99,6 @@ void scheduler_lease_lead(struct scheduler *scheduler)
     scheduler->leases->longer_until_ms = scheduler->now_ms + scheduler_other_clock_ms(known_ms);
     for (struct host *host = scheduler->hosts; host != NULL && known_ms > 0; host = host->hh.next)
         host->lease_until_ms = scheduler->leases->longer_until_ms;
-    scheduler_lease_check_units(scheduler);
 }
 
 uint64_t scheduler_lease_deadline_ms(const struct scheduler *scheduler)
@@ -112,7 +106,8 @@ uint64_t scheduler_lease_deadline_ms(const struct scheduler *scheduler)
     uint64_t known_ms = registry_lease_ms(scheduler->registry);
     uint64_t due_ms = proposal_next_ms(&scheduler->proposals[PROPOSAL_LEASE]);
 
-    if (!scheduler->leases->wanted || known_ms == wanted_ms(scheduler))
+    if (registry_index_count(scheduler->registry, INDEX_LEASED_ACTIVE, "") == 0 ||
+        known_ms == wanted_ms(scheduler))
         return UINT64_MAX;
     if (known_ms > wanted_ms(scheduler) && scheduler->leases->longer_until_ms > due_ms)
         due_ms = scheduler->leases->longer_until_ms;

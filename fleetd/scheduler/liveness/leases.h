@@ -7,7 +7,7 @@
 #include "fleetd/scheduler/state.h"
 
 struct leases {
-    bool wanted;              /* Some active unit has OnDisconnect=stop. */
+
     uint64_t longer_until_ms; /* Leases of the length that the registry names may hold until then. */
 };
 
@@ -24,16 +24,16 @@ uint64_t scheduler_lease_end_ms(const struct scheduler *scheduler, const struct 
 /* The latest of these times, for all units of the registry. */
 uint64_t scheduler_lease_last_end_ms(const struct scheduler *scheduler, const struct host *host);
 
-/* Notes that the unit is not assigned to 'host' before a lease of 'holder' has ended, if there is one. */
-void scheduler_lease_await(const struct scheduler *scheduler, struct host *host, const struct host *holder,
+/* Notes that a unit with OnDisconnect=stop waits for 'holder', and is not assigned to 'host' before a lease
+ * has ended, if there is one. */
+void scheduler_lease_await(struct scheduler *scheduler, struct host *host, const struct host *holder,
                            const struct registry_unit *unit);
 /* The earliest end that was noted; UINT64_MAX: none was. */
 uint64_t scheduler_lease_awaited_ms(const struct scheduler *scheduler);
 
 /* This host begins to lead: machines may hold leases that earlier leaders have granted. */
 void scheduler_lease_lead(struct scheduler *scheduler);
-/* Checks whether any unit needs leases, after the registry's units have changed. */
-void scheduler_lease_check_units(struct scheduler *scheduler);
+
 /* Proposes a command if the registry must learn another lease length. */
 void scheduler_lease_propose(struct scheduler *scheduler, struct effects *out);
 uint64_t scheduler_lease_deadline_ms(const struct scheduler *scheduler); /* When to call it again. */

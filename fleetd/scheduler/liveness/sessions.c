@@ -17,10 +17,12 @@
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/jobs/runs.h"
 #include "fleetd/scheduler/jobs/timers.h"
+#include "fleetd/scheduler/liveness/failure_detector.h"
 #include "fleetd/scheduler/liveness/holders.h"
 #include "fleetd/scheduler/moves/failure_limit.h"
 #include "fleetd/scheduler/moves/shutdown.h"
 #include "fleetd/scheduler/placement/decide.h"
+#include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/prepare/requests.h"
 #include "fleetd/scheduler/problems/restarts.h"
 #include "fleetd/scheduler/state.h"
@@ -61,11 +63,12 @@ void scheduler_session_open(struct scheduler *scheduler, const char *machine_id,
         return;
     }
     scheduler_begin_turn(scheduler, now_ms, 0);
-    host = host_get(&scheduler->hosts, machine_id, now_ms);
+    host = host_get(&scheduler->hosts, &scheduler->index, machine_id, now_ms);
     if (host->state == MACHINE_LOST)
         effects_add_log(out, NEWS_MACHINE_BACK, LOG_NOTICE, machine_id, NULL, "", "Machine %s (%s) is back",
                         machine_id, scheduler_hostname(scheduler, machine_id));
     checked = gate_check_opening(scheduler, host, reports, report_count);
+    host_attend(host);
     host->session_id = session_id;
     host->stand_in_ms = 0;
     host->called = true;
@@ -117,18 +120,18 @@ static bool waits_to_leave(const struct scheduler *scheduler, const struct host 
 
 static bool somebody_waits(const struct scheduler *scheduler)
 {
-    return scheduler->decision != NULL && scheduler->decision->plan->pending_count > 0;
+    return registry_index_count(scheduler->registry, INDEX_UNPLACED, "") > 0;
 }
 
 /* A report that differs from the unit's last one was stored. 'was_failing' and 'was_busy' describe the
  * last one. */
-static void handle_report(struct scheduler *scheduler, const struct host *host, const char *name,
-                          bool was_failing, bool was_busy, struct effects *out)
+static void handle_report(struct scheduler *scheduler, struct host *host, const char *name, bool was_failing,
+                          bool was_busy, struct effects *out)
 {
     const struct registry_unit *unit = registry_unit(scheduler->registry, name);
     const struct scheduler_report *report = host_report(host, name);
 
-    scheduler_mark(scheduler, name);
+    scheduler_mark_on(scheduler, name, host);
     /* The unit may have waited for the end of the change, or of its run, to leave. */
     if (was_busy && !is_busy(scheduler, unit)) {
         scheduler_forget_plan(scheduler);
@@ -161,6 +164,7 @@ void scheduler_session_report(struct scheduler *scheduler, const char *machine_i
         return;
     scheduler_begin_turn(scheduler, now_ms, 0);
     host->heard_ms = now_ms;
+    host_attend(host);
     for (size_t i = 0; i < report_count; i++) {
         const struct scheduler_report *before = host_report(host, reports[i]->name);
         /* A failed start is reported twice. The first report still has the old generation, and does not
@@ -205,6 +209,7 @@ void scheduler_session_heard(struct scheduler *scheduler, const char *machine_id
         return;
     scheduler_begin_turn(scheduler, now_ms, 0);
     host->heard_ms = now_ms;
+    scheduler_watch_silence(scheduler, host);
 }
 
 void scheduler_session_shutdown(struct scheduler *scheduler, const char *machine_id, uint64_t session_id,
@@ -235,8 +240,9 @@ static struct host *host_of_member(struct scheduler *scheduler, const char *mach
 
     if (!scheduler->leads)
         return NULL;
-    return machine != NULL && machine->registered ? host_get(&scheduler->hosts, machine_id, now_ms)
-                                                  : host_find(scheduler->hosts, machine_id);
+    return machine != NULL && machine->registered
+               ? host_get(&scheduler->hosts, &scheduler->index, machine_id, now_ms)
+               : host_find(scheduler->hosts, machine_id);
 }
 
 static struct machine_capacity read_capacity(const Fleet__HostCapacity *message)
@@ -265,16 +271,18 @@ void scheduler_set_capacity(struct scheduler *scheduler, const char *machine_id,
     told = host->capacity;
     before = capacity_for_units(&told);
     host->capacity = read_capacity(message);
+    host_outdate(host);
     if (told.memory != host->capacity.memory || told.cpu != host->capacity.cpu)
         scheduler_forget_plan(scheduler); /* Somebody has changed fleet.conf, and may ask for the effect. */
     now = capacity_for_units(&host->capacity);
     /* A machine that becomes READY makes a new plan necessary anyway. */
-    if (host->state != MACHINE_READY || !capacity_helps(scheduler, machine_id, &before, &now))
+    if (host->state != MACHINE_READY || !capacity_helps(scheduler, &before, &now))
         return;
     scheduler_begin_turn(scheduler, now_ms, 0);
     scheduler_forget_plan(scheduler);
     scheduler->plan_wanted = true;
-    scheduler_mark_unplaced(scheduler); /* The reason why they wait may have figures. */
+    if (scheduler_plan(scheduler)->change_count > 0)
+        scheduler_mark_unplaced(scheduler);
     scheduler_end_turn(scheduler, now_ms, out);
 }
 
@@ -289,6 +297,7 @@ void scheduler_session_closed(struct scheduler *scheduler, const char *machine_i
     scheduler_begin_turn(scheduler, now_ms, 0);
     /* Its assignments stay: the machine may have those units until it reports what it has. */
     host->session_id = 0;
+    host_attend(host);
     scheduler_set_host_state(scheduler, host, MACHINE_SUSPECTED);
     scheduler_end_turn(scheduler, now_ms, out);
 }
@@ -300,7 +309,7 @@ void scheduler_local_reports(struct scheduler *scheduler, const char *machine_id
 
     if (scheduler->leads)
         return;
-    host = host_get(&scheduler->hosts, machine_id, 0);
+    host = host_get(&scheduler->hosts, &scheduler->index, machine_id, 0);
     for (size_t i = 0; i < report_count; i++) {
         _cleanup_(checked_report_freep) struct checked_report *checked = gate_pass_local(reports[i]);
 

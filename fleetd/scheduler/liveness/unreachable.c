@@ -67,7 +67,9 @@ char *scheduler_unreachable_text(const struct scheduler *scheduler, const struct
 void scheduler_add_unreachable(const struct scheduler *scheduler, const char *unit,
                                struct machine_reasons *list)
 {
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
+    _cleanup_(host_list_done) struct host_list hosts = scheduler_hosts_of(scheduler, unit);
+
+    HOST_FOREACH (host, &hosts) {
         _cleanup_(freep) char *text = NULL;
 
         if (!may_run(scheduler, host, unit))

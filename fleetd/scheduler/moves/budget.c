@@ -168,7 +168,7 @@ static size_t root_of(size_t *parents, size_t i)
 
 static void tie(const struct drain *drain, size_t *parents, size_t i, const char *other)
 {
-    const struct plan *plan = drain->decision->plan;
+    const struct plan *plan = drain->plan;
     const struct plan_change *change = plan_find_change(plan, other);
 
     if (change != NULL && drain->leaves[change - plan->changes])
@@ -179,7 +179,7 @@ static void tie(const struct drain *drain, size_t *parents, size_t i, const char
  * The caller owns the array. */
 static size_t *find_groups(const struct scheduler *scheduler, const struct drain *drain)
 {
-    const struct plan *plan = drain->decision->plan;
+    const struct plan *plan = drain->plan;
     _cleanup_(freep) size_t *parents = xcalloc(plan->change_count, sizeof *parents);
     size_t *next = xcalloc(plan->change_count, sizeof *next);
 
@@ -208,7 +208,7 @@ static size_t *find_groups(const struct scheduler *scheduler, const struct drain
 static const struct registry_unit *unit_of(const struct move_budget *budget, const struct drain *drain,
                                            size_t i)
 {
-    return registry_unit(budget->scheduler->registry, drain->decision->plan->changes[i].unit);
+    return registry_unit(budget->scheduler->registry, drain->plan->changes[i].unit);
 }
 
 /* The account that keeps the group of this change from moving; NULL: it can move. */
@@ -242,7 +242,7 @@ static void charge(struct move_budget *budget, const struct registry_unit *unit)
  * NULL: none. The caller owns the array. */
 static const struct account **spend(struct move_budget *budget, const struct drain *drain)
 {
-    const size_t count = drain->decision->plan->change_count;
+    const size_t count = drain->plan->change_count;
     _cleanup_(freep) size_t *next = find_groups(budget->scheduler, drain);
     _cleanup_(freep) bool *decided = xcalloc(count, sizeof *decided);
     const struct account **waits = xcalloc(count, sizeof(const struct account *));
@@ -317,13 +317,13 @@ bool scheduler_spend_budget(struct scheduler *scheduler, const struct drain *dra
     struct move_wait *table = NULL;
     bool any = false;
 
-    for (size_t i = 0; drain != NULL && i < drain->decision->plan->change_count; i++) {
+    for (size_t i = 0; drain != NULL && i < drain->plan->change_count; i++) {
         struct move_wait *wait;
 
         any = any || (drain->leaves[i] && waits[i] == NULL);
         if (waits[i] == NULL)
             continue;
-        wait = wait_new(drain->decision->plan->changes[i].unit, waits[i]);
+        wait = wait_new(drain->plan->changes[i].unit, waits[i]);
         HASH_ADD_KEYPTR(hh, table, wait->unit, strlen(wait->unit), wait);
     }
     replace_waits(scheduler, table);

@@ -11,21 +11,27 @@
 #include "fleetd/scheduler/jobs/moves.h"
 #include "fleetd/scheduler/moves/failure_limit.h"
 #include "fleetd/scheduler/moves/handover.h"
+#include "fleetd/scheduler/placement/facts.h"
 #include "fleetd/scheduler/placement/plan.h"
 
 /* How many plans are made, at most, until they agree on which units leave and which stay. Mostly it takes
  * two. */
 #define ROUNDS_MAX 8u
 
+/* The unit's change, if it can be made now; or NULL. */
+static const struct plan_change *find_leaving(const struct drain *drain, const char *unit)
+{
+    const struct plan_change *change = plan_find_change(drain->plan, unit);
+
+    return change != NULL && drain->leaves[change - drain->plan->changes] ? change : NULL;
+}
+
 /* Whether the unit leaves its machine for the machine 'to'. */
 static bool leaves_for(const struct drain *drain, const char *unit, const char *to)
 {
-    const struct plan *plan = drain->decision->plan;
+    const struct plan_change *change = find_leaving(drain, unit);
 
-    for (size_t i = 0; i < plan->change_count; i++)
-        if (drain->leaves[i] && streq(plan->changes[i].unit, unit))
-            return streq(plan->changes[i].to, to);
-    return false;
+    return change != NULL && streq(change->to, to);
 }
 
 static bool is_left_behind(const struct drain *drain, const struct registry_unit *other,
@@ -35,66 +41,38 @@ static bool is_left_behind(const struct drain *drain, const struct registry_unit
            !leaves_for(drain, other->name, to);
 }
 
-/* The planned move of the unit to another machine; NULL: there is none. */
-static const struct plan_change *find_move(const struct drain *drain, const struct registry_unit *unit,
-                                           bool *ret_leaves)
+/* Whether the plan moves the unit to another machine, and that was cancelled. */
+static bool is_cancelled(const struct drain *drain, const struct registry_unit *unit)
 {
-    const struct plan *plan = drain->decision->plan;
+    const struct plan_change *change = plan_find_change(drain->plan, unit->name);
 
-    for (size_t i = 0; i < plan->change_count; i++)
-        if (streq(plan->changes[i].unit, unit->name) && plan->changes[i].to != NULL &&
-            !streq(plan->changes[i].to, unit->target)) {
-            *ret_leaves = drain->leaves[i];
-            return &plan->changes[i];
-        }
-    *ret_leaves = false;
-    return NULL;
+    return change != NULL && change->to != NULL && !streq(change->to, unit->target) &&
+           find_leaving(drain, unit->name) == NULL;
 }
 
-/* Whether a timer can leave without the unit that it starts, or that one without it. A timer is of no use
- * alone. The other unit leaves without its timer if that fits nowhere else. */
-static bool takes_timer_along(const struct scheduler *scheduler, const struct drain *drain,
-                              const struct registry_unit *unit, const struct registry_unit *const *followers,
-                              size_t count)
-{
-    const struct registry_unit *service = scheduler_service_of(scheduler, unit);
-    bool leaves;
-
-    if (service != NULL) {
-        find_move(drain, service, &leaves);
-        if (!leaves)
-            return false;
-    }
-    for (size_t i = 0; i < count; i++)
-        if (scheduler_service_of(scheduler, followers[i]) == unit &&
-            find_move(drain, followers[i], &leaves) != NULL && !leaves)
-            return false;
-    return true;
-}
-
-/* Whether no peer (MachineOf) and no follower of the unit stays on the old machine. 'followers' are all
- * placed units that have a MachineOf, and timers. */
+/* Whether no peer (MachineOf) and no follower of the unit stays on the old machine. A timer is of no use
+ * without the unit that it starts. That unit leaves without its timer if the timer fits nowhere else. */
 static bool takes_all_along(const struct scheduler *scheduler, const struct drain *drain,
-                            const struct registry_unit *unit, const char *to,
-                            const struct registry_unit *const *followers, size_t count)
+                            const struct registry_unit *unit, const char *to)
 {
     const struct strlist *peers = &unit->requirements->machine_of;
+    const struct registry_unit *service = scheduler_service_of(scheduler, unit), *other;
 
     for (size_t i = 0; i < peers->count; i++)
         if (is_left_behind(drain, registry_unit(scheduler->registry, peers->items[i]), unit, to))
             return false;
-    for (size_t i = 0; i < count; i++)
-        if (strlist_has(&followers[i]->requirements->machine_of, unit->name) &&
-            is_left_behind(drain, followers[i], unit, to))
+    REGISTRY_FOREACH (other, scheduler->registry, INDEX_NAMING, unit->name)
+        if ((strlist_has(&other->requirements->machine_of, unit->name) &&
+             is_left_behind(drain, other, unit, to)) ||
+            (scheduler_service_of(scheduler, other) == unit && is_cancelled(drain, other)))
             return false;
-    return takes_timer_along(scheduler, drain, unit, followers, count);
+    return service == NULL || find_leaving(drain, service->name) != NULL;
 }
 
 /* Cancels moves that would separate units that belong together, until none does. */
-static void keep_together(const struct scheduler *scheduler, struct drain *drain,
-                          const struct registry_unit *const *followers, size_t count)
+static void keep_together(const struct scheduler *scheduler, struct drain *drain)
 {
-    const struct plan *plan = drain->decision->plan;
+    const struct plan *plan = drain->plan;
     bool changed = true;
 
     while (changed) {
@@ -104,7 +82,7 @@ static void keep_together(const struct scheduler *scheduler, struct drain *drain
 
             if (!drain->leaves[i] ||
                 takes_all_along(scheduler, drain, registry_unit(scheduler->registry, change->unit),
-                                change->to, followers, count))
+                                change->to))
                 continue;
             drain->leaves[i] = false;
             changed = true;
@@ -136,92 +114,121 @@ static bool can_leave(const struct scheduler *scheduler, const struct plan_chang
             (scheduler_leaves_failing(scheduler, unit) && is_worth_trying(scheduler, unit, change->to)));
 }
 
-static struct drain *plan_moves(const struct scheduler *scheduler, const bool *stays,
-                                const struct registry_unit *const *followers, size_t count)
-{
-    struct drain *drain = NEW0(struct drain);
-    const struct plan *plan;
+/* ---- the plan ---- */
 
-    drain->decision = scheduler_decision_new(scheduler, true, stays);
-    plan = drain->decision->plan;
-    drain->leaves = xcalloc(plan->change_count, sizeof *drain->leaves);
-    for (size_t i = 0; i < plan->change_count; i++)
-        drain->leaves[i] = can_leave(scheduler, &plan->changes[i]);
-    keep_together(scheduler, drain, followers, count);
+/* Adds the machines that are drained or shut down, as if they were lost, and their units. */
+static void add_drained(const struct scheduler *scheduler, struct decision *changed, struct name_set *units)
+{
+    const struct registry_unit *unit;
+
+    HOST_FOREACH (host, &scheduler->index.busy) {
+        const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
+        const char *cause =
+            machine != NULL && machine->registered ? scheduler_drain_cause(scheduler, machine) : NULL;
+        struct plan_machine *facts;
+
+        if (cause == NULL || host->state == MACHINE_LOST)
+            continue;
+        facts = facts_add_machine(scheduler, machine, changed);
+        facts->lost = true;
+        facts->drain_cause = cause;
+        REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, host->id)
+            if (streq(unit->target, host->id))
+                name_set_add(units, unit->name);
+    }
+}
+
+/* Finds the units that are to leave a machine where they, or units that they follow, keep failing. */
+static void find_failing(const struct scheduler *scheduler, struct name_set *ret)
+{
+    const struct registry_unit *unit;
+
+    for (const struct failing_unit *known = scheduler->avoided_count > 0 ? scheduler->failing : NULL;
+         known != NULL; known = known->hh.next) {
+        unit = registry_unit(scheduler->registry, known->unit);
+        if (unit != NULL && scheduler_leaves_failing(scheduler, unit))
+            name_set_add(ret, unit->name);
+    }
+    NAME_SET_FOREACH (entry, ret)
+        REGISTRY_FOREACH (unit, scheduler->registry, INDEX_NAMING, entry->name)
+            if (unit->target[0] != '\0' && scheduler_leaves_failing(scheduler, unit))
+                name_set_add(ret, unit->name);
+}
+
+/* The units in 'failing' count as not placed. Returns NULL if no unit has to leave. */
+static struct drain *plan_moves(const struct scheduler *scheduler, const struct name_set *failing)
+{
+    _cleanup_(name_set_done) struct name_set units = {0};
+    struct decision *changed = NEW0(struct decision);
+    struct drain *drain = NULL;
+
+    add_drained(scheduler, changed, &units);
+    NAME_SET_FOREACH (entry, failing)
+        name_set_add(&units, entry->name);
+    NAME_SET_FOREACH (entry, &units) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, entry->name);
+        struct plan_unit *facts = facts_add_unit(scheduler, unit, changed);
+
+        facts->pinned = facts->pinned || scheduler_keeps_job(scheduler, unit);
+        if (name_set_has(failing, unit->name))
+            facts->target = NULL;
+    }
+    if (name_set_count(&units) > 0) {
+        drain = NEW0(struct drain);
+        drain->plan = scheduler_try_plan(scheduler, changed);
+        drain->leaves = xcalloc(drain->plan->change_count, sizeof *drain->leaves);
+        for (size_t i = 0; i < drain->plan->change_count; i++)
+            drain->leaves[i] = can_leave(scheduler, &drain->plan->changes[i]);
+        keep_together(scheduler, drain);
+    }
+    scheduler_free_decision(changed);
     return drain;
 }
 
-/* Whether the plan moves the unit, and the move was cancelled. The plan must be made again without that move:
- * where the unit stays, it may be in the way of others. */
+/* Whether the plan has no place for the unit, or its move was cancelled. The plan must be made again without
+ * that move: where the unit stays, it may be in the way of others. */
 static bool stays_after_all(const struct drain *drain, const struct registry_unit *unit)
 {
-    const struct plan *plan = drain->decision->plan;
+    const struct plan_change *change = plan_find_change(drain->plan, unit->name);
 
-    for (size_t i = 0; i < plan->change_count; i++)
-        if (streq(plan->changes[i].unit, unit->name))
-            return !drain->leaves[i] &&
-                   (plan->changes[i].to == NULL || !streq(plan->changes[i].to, unit->target));
-    return true; /* The plan has no place for the unit. */
+    return change == NULL || change->to == NULL || is_cancelled(drain, unit);
 }
 
-/* Adds to 'stays' the failing units that cannot leave ('all': every failing unit). Returns whether any was
- * added. */
-static bool add_staying(const struct scheduler *scheduler, const struct drain *drain, bool *stays, bool all)
+/* Removes the units from 'failing' that cannot leave ('all': every one). Returns whether there are any. */
+static bool remove_staying(const struct scheduler *scheduler, const struct drain *drain,
+                           struct name_set *failing, bool all)
 {
-    size_t count;
-    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
-    bool added = false;
+    _cleanup_(name_set_done) struct name_set before = name_set_take(failing);
 
-    for (size_t i = 0; i < count; i++) {
-        if (stays[i] || units[i]->target[0] == '\0' || !scheduler_leaves_failing(scheduler, units[i]) ||
-            !(all || stays_after_all(drain, units[i])))
-            continue;
-        stays[i] = true;
-        added = true;
-    }
-    return added;
+    NAME_SET_FOREACH (entry, &before)
+        if (!all && !stays_after_all(drain, registry_unit(scheduler->registry, entry->name)))
+            name_set_add(failing, entry->name);
+    return name_set_count(failing) < name_set_count(&before);
 }
 
 static struct drain *drain_new(const struct scheduler *scheduler)
 {
-    size_t count, follower_count = 0;
-    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
-    _cleanup_(freep) const struct registry_unit **followers = xcalloc(count, sizeof *followers);
-    _cleanup_(freep) bool *stays = xcalloc(count, sizeof *stays);
+    _cleanup_(name_set_done) struct name_set failing = {0};
     struct drain *drain;
 
-    for (size_t i = 0; i < count; i++)
-        if (units[i]->target[0] != '\0' &&
-            (units[i]->requirements->machine_of.count > 0 || units[i]->requirements->timer_starts != NULL))
-            followers[follower_count++] = units[i];
-    drain = plan_moves(scheduler, stays, followers, follower_count);
+    scheduler_plan(scheduler);
+    find_failing(scheduler, &failing);
+    drain = plan_moves(scheduler, &failing);
     /* In each round fewer failing units may leave, and in the last one none. */
-    for (unsigned round = 1;
-         scheduler->avoided_count > 0 && add_staying(scheduler, drain, stays, round == ROUNDS_MAX); round++) {
+    for (unsigned round = 1; remove_staying(scheduler, drain, &failing, round == ROUNDS_MAX); round++) {
         scheduler_free_drain(drain);
-        drain = plan_moves(scheduler, stays, followers, follower_count);
+        drain = plan_moves(scheduler, &failing);
     }
     return drain;
-}
-
-/* Whether any unit may have to leave its machine. */
-static bool is_needed(const struct scheduler *scheduler)
-{
-    size_t count;
-    const struct registry_machine *const *machines = registry_machines(scheduler->registry, &count);
-
-    for (size_t i = 0; i < count; i++)
-        if (scheduler_drain_cause(scheduler, machines[i]) != NULL)
-            return true;
-    return scheduler->avoided_count > 0;
 }
 
 const struct drain *scheduler_drain(const struct scheduler *borrowed)
 {
     struct scheduler *scheduler = (struct scheduler *)borrowed; /* Only a cache changes. */
 
-    if (scheduler->drain == NULL && is_needed(scheduler))
+    if (!scheduler->drain_known)
         scheduler->drain = drain_new(scheduler);
+    scheduler->drain_known = true;
     return scheduler->drain;
 }
 
@@ -229,27 +236,22 @@ const struct plan_change *scheduler_drain_move(const struct scheduler *scheduler
 {
     const struct drain *drain = scheduler_drain(scheduler);
 
-    if (drain == NULL)
-        return NULL;
-    for (size_t i = 0; i < drain->decision->plan->change_count; i++)
-        if (drain->leaves[i] && streq(drain->decision->plan->changes[i].unit, unit))
-            return &drain->decision->plan->changes[i];
-    return NULL;
+    return drain != NULL ? find_leaving(drain, unit) : NULL;
 }
 
 bool scheduler_drain_goes_on(const struct scheduler *scheduler, const char *machine_id)
 {
     const struct drain *drain = scheduler_drain(scheduler);
 
-    for (size_t i = 0; drain != NULL && i < drain->decision->plan->change_count; i++) {
-        const struct plan_change *change = &drain->decision->plan->changes[i];
+    for (size_t i = 0; drain != NULL && i < drain->plan->change_count; i++) {
+        const struct plan_change *change = &drain->plan->changes[i];
         const struct registry_unit *unit = registry_unit(scheduler->registry, change->unit);
 
         if (streq(unit->target, machine_id) && change->to != NULL && !streq(change->to, machine_id) &&
             (drain->leaves[i] || scheduler_is_being_changed(scheduler, unit)))
             return true;
     }
-    return false;
+    return drain != NULL && drain->plan->incomplete;
 }
 
 char *scheduler_leave_reason(const struct scheduler *scheduler, const struct registry_unit *unit,

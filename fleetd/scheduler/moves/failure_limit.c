@@ -54,6 +54,7 @@ static struct failing *find_record(const struct failing_unit *unit, const char *
 
 static void forget_record(struct scheduler *scheduler, struct failing_unit *unit, struct failing *failing)
 {
+    scheduler_outdate(scheduler, unit->unit);
     scheduler->avoided_count -= failing->avoided;
     DL_DELETE(unit->machines, failing);
     free(failing->other);
@@ -349,6 +350,7 @@ static bool end_period(struct scheduler *scheduler, const struct registry_unit *
     }
     failing->avoided = false;
     scheduler->avoided_count--;
+    scheduler_outdate(scheduler, unit->name);
     prolong(scheduler, failing, failing->avoid_ms);
     return false;
 }

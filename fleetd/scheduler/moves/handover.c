@@ -103,7 +103,7 @@ bool scheduler_handover_is_done(const struct scheduler *borrowed, const struct r
     if (fate == FATE_DOWN && must_avoid(scheduler, unit, host))
         due_ms = scheduler->now_ms;
     scheduler->handovers_due_ms = earlier_ms(scheduler->handovers_due_ms, due_ms);
-    return fate == FATE_GOOD && !strlist_has(&scheduler->rollouts->unproven, unit->name);
+    return fate == FATE_GOOD && !scheduler_is_unproven(scheduler, unit->name);
 }
 
 bool scheduler_cannot_take_over(const struct scheduler *scheduler, const struct registry_unit *unit)
@@ -118,14 +118,13 @@ bool scheduler_cannot_take_over(const struct scheduler *scheduler, const struct 
 void scheduler_review_handovers(struct scheduler *scheduler)
 {
     const bool is_due = scheduler->now_ms >= scheduler->handovers_due_ms;
-    size_t count;
-    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
+    const struct registry_unit *unit;
 
     if (is_due)
         scheduler->handovers_due_ms = UINT64_MAX;
-    for (size_t i = 0; i < count && (scheduler->rollouts->has_proven || is_due); i++)
-        if (registry_in_handover(units[i]))
-            scheduler_mark(scheduler, units[i]->name);
+    if (scheduler->rollouts->has_proven || is_due)
+        REGISTRY_FOREACH (unit, scheduler->registry, INDEX_HANDOVER, "")
+            scheduler_mark(scheduler, unit->name);
     scheduler->rollouts->has_proven = false;
 }
 

@@ -19,13 +19,14 @@ static void avoid_new_machine(struct scheduler *scheduler, const struct registry
 
 void scheduler_review_takeovers(struct scheduler *scheduler, struct effects *out)
 {
-    size_t count;
-    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
+    const struct registry_unit *unit;
 
     for (const struct mark *mark = scheduler->marks; mark != NULL && scheduler->avoided_count > 0;
          mark = mark->hh.next)
         scheduler_forget_unable(scheduler, mark->unit);
-    for (size_t i = 0; i < count && scheduler->now_ms >= scheduler->handovers_due_ms; i++)
-        if (scheduler_cannot_take_over(scheduler, units[i]))
-            avoid_new_machine(scheduler, units[i], out);
+    if (scheduler->now_ms < scheduler->handovers_due_ms)
+        return;
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_HANDOVER, "")
+        if (scheduler_cannot_take_over(scheduler, unit))
+            avoid_new_machine(scheduler, unit, out);
 }

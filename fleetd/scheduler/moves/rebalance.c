@@ -13,6 +13,7 @@
 #include "fleetd/scheduler/moves/budget.h"
 #include "fleetd/scheduler/moves/drain.h"
 #include "fleetd/scheduler/moves/handover.h"
+#include "fleetd/scheduler/placement/facts.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/rollouts/instance_watch.h"
 #include "fleetd/scheduler/status.h"
@@ -51,7 +52,7 @@ static char *machine_obstacle(const struct scheduler *scheduler)
 static char *moving_text(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
     _cleanup_(scheduler_status_freep) struct scheduler_status *status =
-        scheduler_status_new(scheduler, unit->name);
+        scheduler_status_brief(scheduler, unit->name);
 
     return xasprintf("%s is still moving to %s: %s", unit->name, scheduler_hostname(scheduler, unit->target),
                      status->reason);
@@ -59,15 +60,14 @@ static char *moving_text(const struct scheduler *scheduler, const struct registr
 
 static char *unit_obstacle(const struct scheduler *scheduler)
 {
-    size_t count;
-    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
+    const struct registry_unit *unit;
     const struct plan *plan = scheduler_plan(scheduler);
 
     if (plan->change_count > 0)
         return xasprintf("%s is about to be placed", plan->changes[0].unit);
-    for (size_t i = 0; i < count; i++)
-        if (units[i]->target[0] != '\0' && !scheduler_previous_are_done(scheduler, units[i]))
-            return moving_text(scheduler, units[i]);
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_MOVED, "")
+        if (!scheduler_previous_are_done(scheduler, unit))
+            return moving_text(scheduler, unit);
     return NULL;
 }
 
@@ -77,7 +77,7 @@ static char *own_obstacle(const struct scheduler *scheduler)
     const size_t count = scheduler->own_moves.count;
     const char *unit = count > 0 ? scheduler->own_moves.items[count - 1] : NULL;
     _cleanup_(scheduler_status_freep) struct scheduler_status *status =
-        unit != NULL ? scheduler_status_new(scheduler, unit) : NULL;
+        unit != NULL ? scheduler_status_brief(scheduler, unit) : NULL;
 
     if (status == NULL || (status->outcome != OUTCOME_WAITING && status->outcome != OUTCOME_FAILED))
         return NULL;
@@ -124,13 +124,15 @@ static struct decision *plan_moves(const struct scheduler *scheduler, bool own)
 {
     size_t count;
     const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
-    _cleanup_(freep) bool *stays = xcalloc(count, sizeof *stays);
+    struct decision *decision = scheduler_gather_facts(scheduler);
     _cleanup_(move_budget_freep) struct move_budget *budget = move_budget_new(scheduler, false);
 
     for (size_t i = 0; i < count; i++)
-        stays[i] = !may_move(scheduler, units[i]) || !move_budget_allows(budget, units[i]) ||
-                   (own && strlist_has(&scheduler->own_moves, units[i]->name));
-    return scheduler_decision_new(scheduler, false, stays);
+        decision->units[i].pinned |= !may_move(scheduler, units[i]) ||
+                                     !move_budget_allows(budget, units[i]) ||
+                                     (own && strlist_has(&scheduler->own_moves, units[i]->name));
+    decision->plan = plan_new(&decision->facts);
+    return decision;
 }
 
 static bool next_move(const struct scheduler *scheduler, struct decision *decision,

@@ -49,12 +49,11 @@ static bool is_counted(const struct host *host)
 static bool are_most_shut_down(const struct scheduler *scheduler, size_t *ret_down, size_t *ret_of)
 {
     *ret_down = *ret_of = 0;
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
-        if (host->removed || !is_counted(host))
-            continue;
-        (*ret_of)++;
-        *ret_down += host->shutdown != SHUTDOWN_NONE;
-    }
+    HOST_FOREACH (host, &scheduler->index.busy)
+        *ret_down += !host->removed && is_counted(host) && host->shutdown != SHUTDOWN_NONE;
+    for (const struct host *host = scheduler->hosts; host != NULL && *ret_of <= 2 * *ret_down;
+         host = host->hh.next)
+        *ret_of += !host->removed && is_counted(host);
     return *ret_down > 1 && 2 * *ret_down > *ret_of;
 }
 
@@ -76,7 +75,7 @@ static void update_brake(struct scheduler *scheduler, struct effects *out)
 void scheduler_shutdown_update(struct scheduler *scheduler, struct effects *out)
 {
     update_brake(scheduler, out);
-    for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
+    HOST_FOREACH (host, &scheduler->index.busy) {
         if (host->shutdown != SHUTDOWN_BEGUN || scheduler->now_ms < host->shutdown_ms + GATHER_MS)
             continue;
         host->shutdown = SHUTDOWN_MOVING;
@@ -89,7 +88,7 @@ uint64_t scheduler_shutdown_deadline_ms(const struct scheduler *scheduler)
 {
     uint64_t deadline = UINT64_MAX;
 
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+    HOST_FOREACH (host, &scheduler->index.busy)
         if (host->shutdown == SHUTDOWN_BEGUN && host->shutdown_ms + GATHER_MS < deadline)
             deadline = host->shutdown_ms + GATHER_MS;
     return deadline;
@@ -129,12 +128,11 @@ static bool any_is_moving(const struct scheduler *scheduler, const struct host *
 
 static bool has_units(const struct scheduler *scheduler, const struct host *host)
 {
-    size_t count;
-    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
+    const struct registry_unit *unit;
 
-    for (size_t i = 0; i < count; i++)
-        if (streq(units[i]->target, host->id) ||
-            (scheduler_keeper(scheduler, units[i]) == host && scheduler_may_fall_back(scheduler, units[i])))
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, host->id)
+        if (streq(unit->target, host->id) ||
+            (scheduler_keeper(scheduler, unit) == host && scheduler_may_fall_back(scheduler, unit)))
             return true;
     return false;
 }
@@ -154,7 +152,7 @@ static char *staying_reason(const struct scheduler *scheduler, const struct regi
 {
     const struct drain *drain =
         scheduler->placing_off || scheduler->shutdown_brake ? NULL : scheduler_drain(scheduler);
-    const char *why = drain != NULL ? scheduler_pending_reason(drain->decision->plan, unit->name) : "";
+    const char *why = drain != NULL ? scheduler_pending_reason(drain->plan, unit->name) : "";
 
     if (scheduler->placing_off)
         return xstrdup("scheduling is disabled: the leader has disable_engine set");
@@ -166,27 +164,25 @@ static char *staying_reason(const struct scheduler *scheduler, const struct regi
 
 static void log_staying_units(const struct scheduler *scheduler, const struct host *host, struct effects *out)
 {
-    size_t count;
-    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
+    const struct registry_unit *unit;
 
-    for (size_t i = 0; i < count; i++) {
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, host->id) {
         _cleanup_(freep) char *why = NULL;
 
-        if (streq(units[i]->target, host->id))
-            why = staying_reason(scheduler, units[i]);
-        else if (host_may_have(host, units[i]->name) && registry_in_handover(units[i]) &&
-                 has_failed(scheduler, units[i]))
-            why = xasprintf("it failed on %s", scheduler_hostname(scheduler, units[i]->target));
+        if (streq(unit->target, host->id))
+            why = staying_reason(scheduler, unit);
+        else if (host_may_have(host, unit->name) && registry_in_handover(unit) && has_failed(scheduler, unit))
+            why = xasprintf("it failed on %s", scheduler_hostname(scheduler, unit->target));
         if (why != NULL)
-            effects_add_log(out, NEWS_STAYS, LOG_WARNING, host->id, units[i]->name, why,
-                            "%s stays on %s, which is shutting down: %s", units[i]->name,
+            effects_add_log(out, NEWS_STAYS, LOG_WARNING, host->id, unit->name, why,
+                            "%s stays on %s, which is shutting down: %s", unit->name,
                             scheduler_hostname(scheduler, host->id), why);
     }
 }
 
 void scheduler_shutdown_release(struct scheduler *scheduler, struct effects *out)
 {
-    for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
+    HOST_FOREACH (host, &scheduler->index.busy) {
         if ((host->shutdown != SHUTDOWN_BEGUN && host->shutdown != SHUTDOWN_MOVING) ||
             host->session_id == 0 || host->state != MACHINE_READY || !is_done(scheduler, host))
             continue;

@@ -24,53 +24,20 @@ struct machine_capacity scheduler_capacity(const struct scheduler *scheduler, co
     return host != NULL ? host->capacity : (struct machine_capacity){0};
 }
 
-/* Whether the unit is to run and has no place, or is to leave its place as soon as another one has room. An
- * external scheduler looks for itself. */
-static bool waits_for_place(const struct scheduler *scheduler, const struct registry_unit *unit)
+bool capacity_helps(const struct scheduler *scheduler, const struct plan_capacity *before,
+                    const struct plan_capacity *now)
 {
-    if (unit->desired == UNIT_STATE_INACTIVE || unit->requirements->global ||
-        unit->requirements->placement.scheduler != NULL)
+    if (before->known == now->known && now->memory <= before->memory && now->cpu <= before->cpu &&
+        now->cpus <= before->cpus)
         return false;
-    return unit->target[0] == '\0' || scheduler_is_drained(scheduler, unit) ||
-           scheduler_leaves_failing(scheduler, unit);
-}
+    if (registry_index_count(scheduler->registry, INDEX_UNPLACED, "") > 0 || scheduler->avoided_count > 0)
+        return true;
+    HOST_FOREACH (host, &scheduler->index.busy) {
+        const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
 
-/* Whether the unit could have room on the machine now, and possibly had none before. */
-static bool may_fit_now(const struct plan_capacity *before, const struct plan_capacity *now,
-                        const struct requirements *r)
-{
-    const uint64_t memory = reservation_memory(&r->reservation, now->installed);
-
-    if (memory == 0 && r->reservation.cpu == 0)
-        return r->job.run_once && (before->known != now->known || before->cpus < now->cpus);
-    return !now->known || (memory <= now->memory && r->reservation.cpu <= now->cpu);
-}
-
-/* What the present plan leaves free on the machine; all, if there is no plan. */
-static struct plan_capacity free_of(const struct scheduler *scheduler, const char *machine_id,
-                                    const struct plan_capacity *now)
-{
-    struct plan_capacity left = *now;
-    struct plan_room room;
-
-    if (scheduler->decision == NULL || !plan_room(scheduler->decision->plan, machine_id, &room))
-        return left;
-    left.memory = now->memory > room.memory ? now->memory - room.memory : 0;
-    left.cpu = now->cpu > room.cpu ? now->cpu - (unsigned)room.cpu : 0;
-    return left;
-}
-
-bool capacity_helps(const struct scheduler *scheduler, const char *machine_id,
-                    const struct plan_capacity *before, const struct plan_capacity *now)
-{
-    const struct plan_capacity left = free_of(scheduler, machine_id, now);
-    size_t count;
-    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
-
-    if (before->known == now->known && now->memory <= before->memory && now->cpu <= before->cpu)
-        return false;
-    for (size_t i = 0; i < count; i++)
-        if (may_fit_now(before, &left, units[i]->requirements) && waits_for_place(scheduler, units[i]))
+        if (machine != NULL && scheduler_drain_cause(scheduler, machine) != NULL &&
+            registry_index_count(scheduler->registry, INDEX_ON_MACHINE, host->id) > 0)
             return true;
+    }
     return false;
 }

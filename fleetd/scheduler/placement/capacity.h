@@ -24,7 +24,7 @@ struct machine_capacity scheduler_capacity(const struct scheduler *scheduler, co
 /* What is left for the units that fleet places. */
 struct plan_capacity capacity_for_units(const struct machine_capacity *capacity);
 
-/* Whether a unit that waits for a place could fit on a machine because that has 'now' for units, and no
- * longer 'before'. */
-bool capacity_helps(const struct scheduler *scheduler, const char *machine_id,
-                    const struct plan_capacity *before, const struct plan_capacity *now);
+/* Whether a machine has more for units 'now' than 'before', while some unit waits for a place, or is to leave
+ * its machine. */
+bool capacity_helps(const struct scheduler *scheduler, const struct plan_capacity *before,
+                    const struct plan_capacity *now);

@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/jobs/moves.h"
 #include "fleetd/scheduler/jobs/runs.h"
+#include "fleetd/scheduler/jobs/state.h"
 #include "fleetd/scheduler/jobs/tries.h"
 #include "fleetd/scheduler/liveness/holders.h"
 #include "fleetd/scheduler/moves/budget.h"
@@ -110,7 +111,7 @@ static bool add_fall_back(struct scheduler *scheduler, struct schedule *schedule
  */
 static bool awaits_machine(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+    HOST_FOREACH (host, &scheduler->index.silent)
         if ((host->state == MACHINE_EXPECTED || host->state == MACHINE_SUSPECTED) &&
             plan_allows(scheduler_plan(scheduler), unit->name, host->id))
             return true;
@@ -147,12 +148,14 @@ static bool add_moves(struct scheduler *scheduler, struct schedule *schedule)
                       continues_handover(scheduler, unit)))
             return false;
     }
-    drain = plan->change_count == 0 ? scheduler_drain(scheduler) : NULL;
     scheduler->budget_spent = false;
+    if (plan->incomplete)
+        return false;
+    drain = plan->change_count == 0 ? scheduler_drain(scheduler) : NULL;
     if (plan->change_count > 0 || !scheduler_spend_budget(scheduler, drain))
         return true;
-    for (size_t i = 0; i < drain->decision->plan->change_count; i++) {
-        const struct plan_change *change = &drain->decision->plan->changes[i];
+    for (size_t i = 0; i < drain->plan->change_count; i++) {
+        const struct plan_change *change = &drain->plan->changes[i];
         const struct registry_unit *unit = registry_unit(scheduler->registry, change->unit);
         _cleanup_(freep) char *reason = NULL;
 
@@ -206,7 +209,8 @@ void scheduler_review_kept_copies(struct scheduler *scheduler)
  * command if this one has any. */
 static bool add_external(struct scheduler *scheduler, struct schedule *schedule)
 {
-    struct decision *decision;
+    const struct plan_facts no_changes = {0};
+    struct plan *trial;
     struct external_placement next;
     bool has_room = true;
 
@@ -216,8 +220,8 @@ static bool add_external(struct scheduler *scheduler, struct schedule *schedule)
         scheduler->plan_wanted = true;
         return true;
     }
-    decision = scheduler_decision_new(scheduler, false, NULL);
-    while (has_room && scheduler_next_external(scheduler, decision->plan, &next)) {
+    trial = kept_plan_begin_trial(scheduler->kept, &no_changes);
+    while (has_room && scheduler_next_external(scheduler, trial, &next)) {
         const bool handover =
             continues_handover(scheduler, next.unit) || (scheduler_may_hand_over(scheduler, next.unit) &&
                                                          !scheduler_is_being_changed(scheduler, next.unit));
@@ -225,21 +229,14 @@ static bool add_external(struct scheduler *scheduler, struct schedule *schedule)
         has_room = add_placement(scheduler, schedule, next.unit, next.to, next.reason,
                                  handover && next.to != NULL) != NULL;
     }
-    scheduler_free_decision(decision);
+    kept_plan_end_trial(scheduler->kept, trial);
+    plan_free(trial);
     return has_room;
 }
 
-static bool is_moved(const struct schedule *schedule, size_t moves, const char *unit)
-{
-    for (size_t i = 0; i < moves; i++)
-        if (streq(schedule->body.placements[i]->unit, unit))
-            return true;
-    return false;
-}
-
 /* Adds the update about a unit that the command does not move, or the next attempt of a job where it is.
- * Returns false if the command is full. */
-static bool add_update(struct scheduler *scheduler, struct schedule *schedule, size_t moves,
+ * 'seen' has the units of the command. Returns false if the command is full. */
+static bool add_update(struct scheduler *scheduler, struct schedule *schedule, struct name_set *seen,
                        const struct registry_unit *unit)
 {
     _cleanup_(freep) char *again = scheduler_try_reason(scheduler, unit);
@@ -247,7 +244,7 @@ static bool add_update(struct scheduler *scheduler, struct schedule *schedule, s
     Fleet__Placement *placement;
 
     if ((again == NULL && !falls_back && !scheduler_needs_update(scheduler, unit)) ||
-        is_moved(schedule, moves, unit->name))
+        !name_set_add(seen, unit->name))
         return true;
     if (falls_back)
         return add_fall_back(scheduler, schedule, unit);
@@ -260,12 +257,21 @@ static bool add_update(struct scheduler *scheduler, struct schedule *schedule, s
 
 static void add_updates(struct scheduler *scheduler, struct schedule *schedule)
 {
-    size_t count, moves = schedule->body.n_placements;
-    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
+    static const enum registry_index indexes[] = {INDEX_HANDOVER, INDEX_MOVED, INDEX_LEASED_OPEN};
+    _cleanup_(name_set_done) struct name_set seen = {0};
+    const struct registry_unit *unit;
 
-    for (size_t i = 0; i < count; i++)
-        if (!add_update(scheduler, schedule, moves, units[i]))
+    for (size_t i = 0; i < schedule->body.n_placements; i++)
+        name_set_add(&seen, schedule->body.placements[i]->unit);
+    NAME_SET_FOREACH (job, &scheduler->jobs->due_tries) {
+        unit = registry_unit(scheduler->registry, job->name);
+        if (unit != NULL && !add_update(scheduler, schedule, &seen, unit))
             return;
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(indexes); i++)
+        REGISTRY_FOREACH (unit, scheduler->registry, indexes[i], "")
+            if (!add_update(scheduler, schedule, &seen, unit))
+                return;
 }
 
 /* Keeps a line for the journal until the placement is stored. */
@@ -285,18 +291,25 @@ static void note_placement(struct scheduler *scheduler, const char *unit, const 
                         reason);
 }
 
-/* An instance that was about to be placed may fit nowhere after other units were placed. Its rollout must
- * learn that, although nothing of the instance itself has changed. */
-static void mark_left_out(struct scheduler *scheduler)
+/* The shares of instances whose machine is checked again (recheck.h) depend on the plan. */
+static void mark_rechecked(struct scheduler *scheduler)
 {
-    const struct plan *plan = scheduler->rollouts->watches != NULL ? scheduler_plan(scheduler) : NULL;
+    _cleanup_(strlist_done) struct strlist names = {0};
 
-    for (size_t i = 0; plan != NULL && i < plan->pending_count; i++) {
-        const struct instance_watch *watch = scheduler_watch_of(scheduler, plan->pending[i].unit);
+    scheduler_plan(scheduler);
+    kept_plan_add_rechecked(scheduler->kept, &names);
+    for (size_t i = 0; i < names.count; i++)
+        scheduler_mark(scheduler, names.items[i]);
+}
 
-        if (watch != NULL && watch->state == INSTANCE_STARTING)
-            scheduler_mark(scheduler, plan->pending[i].unit);
-    }
+/* The next turn goes on with an incomplete plan, or the one after this command. */
+static void continue_plan(struct scheduler *scheduler, const struct schedule *schedule)
+{
+    scheduler->plan_wanted = true;
+    if (schedule->body.n_placements > 0)
+        return;
+    scheduler_forget_plan(scheduler);
+    kept_plan_continue(scheduler->kept);
 }
 
 void scheduler_decide(struct scheduler *scheduler, struct effects *out)
@@ -304,13 +317,15 @@ void scheduler_decide(struct scheduler *scheduler, struct effects *out)
     struct schedule schedule = {.body = FLEET__SCHEDULE__INIT};
     Fleet__Command *command;
 
-    scheduler_mark_rechecked(scheduler);
+    mark_rechecked(scheduler);
     if (add_moves(scheduler, &schedule) && add_external(scheduler, &schedule)) {
         add_own_move(scheduler, &schedule);
         add_updates(scheduler, &schedule);
     }
+    if (scheduler_plan(scheduler)->incomplete)
+        continue_plan(scheduler, &schedule);
     if (schedule.body.n_placements == 0) {
-        mark_left_out(scheduler);
+        scheduler->rollouts->decided = true;
         return;
     }
     command = scheduler_propose(scheduler, PROPOSAL_SCHEDULE, out);

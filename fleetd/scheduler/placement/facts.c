@@ -3,10 +3,308 @@
 
 #include "fleetd/scheduler/placement/facts.h"
 
-#include "fleetd/scheduler/placement/plan.h"
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
-const struct plan_facts *scheduler_facts(const struct scheduler *scheduler)
+#include <utlist.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/scheduler/copies.h"
+#include "fleetd/scheduler/discovery/needs.h"
+#include "fleetd/scheduler/jobs/dependents.h"
+#include "fleetd/scheduler/jobs/moves.h"
+#include "fleetd/scheduler/liveness/holders.h"
+#include "fleetd/scheduler/moves/failure_limit.h"
+#include "fleetd/scheduler/moves/handover.h"
+#include "fleetd/scheduler/placement/machine_facts.h"
+#include "fleetd/scheduler/placement/recheck.h"
+#include "fleetd/scheduler/prepare/old_copy.h"
+#include "fleetd/scheduler/rollouts/state.h"
+#include "raftstore/registry/job_state.h"
+
+/* The decision frees the part. */
+static void *own(struct decision *decision, void *part)
 {
-    scheduler_plan(scheduler);
-    return &scheduler->decision->facts;
+    if (part == NULL)
+        return NULL;
+    GROW(decision->parts, decision->part_capacity, decision->part_count + 1);
+    return decision->parts[decision->part_count++] = part;
+}
+
+/* ---- machines ---- */
+
+static const char *unavailable_text(const struct scheduler *scheduler, const struct registry_machine *machine,
+                                    enum machine_state state)
+{
+    if (state == MACHINE_READY && scheduler_machine_shuts_down(scheduler, machine->id))
+        return "the machine is shutting down";
+    if (machine->availability == MACHINE_CORDONED)
+        return "the machine is cordoned";
+    if (machine->availability == MACHINE_DRAINING)
+        return "the machine is being drained";
+    return state == MACHINE_READY  ? NULL
+           : state == MACHINE_HUNG ? "fleetd does not answer there"
+                                   : "the machine does not answer at the moment";
+}
+
+/* Whether the plan counts what the unit needs on the machine. It counts all copies but those that stop. */
+static bool is_in_plan(const struct registry_unit *unit, const char *machine_id)
+{
+    const struct registry_copy *copy = unit != NULL ? registry_copy_on(unit, machine_id) : NULL;
+
+    return copy != NULL && unit->desired != UNIT_STATE_INACTIVE && copy->role != COPY_STOPPING;
+}
+
+/* Takes away what a unit still uses that the machine has to stop. Returns whether that may be anything, until
+ * its assignment, its report or the registry's unit changes. */
+static bool take_leaving(const struct scheduler *scheduler, const struct host *host, const char *name,
+                         struct plan_capacity *capacity)
+{
+    const struct registry_unit *unit = registry_unit(scheduler->registry, name);
+    const struct scheduler_report *report = host_report(host, name);
+    const struct reservation *reservation;
+    const struct assignment *old;
+    uint64_t memory;
+
+    HASH_FIND_STR(host->assignments, name, old);
+    if (old == NULL || is_in_plan(unit, host->id) || (report != NULL && report_is_down(report)) ||
+        (unit != NULL && unit->runs.finished != RUN_NONE))
+        return false;
+    if (host->state != MACHINE_READY)
+        return true;
+    reservation = old->reservation.memory_option == NULL && unit != NULL
+                      ? &scheduler_requirements_on(scheduler, host, unit)->reservation
+                      : &old->reservation;
+    memory = reservation_memory(reservation, capacity->installed);
+    capacity->memory -= memory < capacity->memory ? memory : capacity->memory;
+    capacity->cpu -= reservation->cpu < capacity->cpu ? reservation->cpu : capacity->cpu;
+    return true;
+}
+
+/* All but the capacity that leaving units still use. */
+static struct plan_machine *add_machine(const struct scheduler *scheduler,
+                                        const struct registry_machine *machine, struct decision *to)
+{
+    const enum machine_state state = scheduler_machine_state(scheduler, machine->id);
+    const bool is_up = state == MACHINE_READY && !scheduler_machine_shuts_down(scheduler, machine->id);
+    const struct machine_capacity capacity = scheduler_capacity(scheduler, machine->id);
+    struct plan_machine *facts;
+
+    GROW(to->machines, to->machine_capacity, to->facts.machine_count + 1);
+    to->facts.machines = to->machines;
+    facts = &to->machines[to->facts.machine_count++];
+    *facts = machine_facts_of(scheduler->registry, machine,
+                              own(to, xcalloc(machine->label_count, sizeof(struct plan_label))));
+    facts->available = is_up && machine->availability == MACHINE_ACTIVE;
+    facts->cordoned = is_up && machine->availability != MACHINE_ACTIVE;
+    facts->unavailable = unavailable_text(scheduler, machine, state);
+    facts->lost = state == MACHINE_LOST;
+    facts->capacity = capacity_for_units(&capacity);
+    return facts;
+}
+
+struct plan_machine *facts_add_machine(const struct scheduler *scheduler,
+                                       const struct registry_machine *machine, struct decision *to)
+{
+    struct plan_machine *facts = add_machine(scheduler, machine, to);
+    struct host *host = host_find(scheduler->hosts, machine->id);
+    _cleanup_(name_set_done) struct name_set uncounted = {0};
+
+    if (host != NULL)
+        uncounted = name_set_take(&host->uncounted);
+    NAME_SET_FOREACH (entry, &uncounted)
+        if (take_leaving(scheduler, host, entry->name, &facts->capacity))
+            name_set_add(&host->uncounted, entry->name);
+    return facts;
+}
+
+/* ---- units ---- */
+
+/* The first of the previous copies whose machines the unit avoids: an updated instance looks for another
+ * machine than those that it has had. NULL: it has a machine, or can stay at home. */
+static const struct registry_copy *first_avoided(const struct scheduler *scheduler,
+                                                 const struct registry_unit *unit)
+{
+    return registry_in_handover(unit) && unit->target[0] == '\0' && scheduler_home(scheduler, unit) == NULL
+               ? registry_first_previous(unit)
+               : NULL;
+}
+
+static void add_avoided(const struct scheduler *scheduler, const struct registry_unit *unit,
+                        struct plan_unit *facts, struct decision *to)
+{
+    const char **avoided = NULL;
+    size_t count = 0, capacity = 0;
+
+    for (const struct failing *failing = scheduler_failures(scheduler, unit->name); failing != NULL;
+         failing = failing->next)
+        if (failing->avoided) {
+            GROW(avoided, capacity, count + 1);
+            avoided[count++] = failing->machine_id;
+        }
+    for (const struct registry_copy *copy = first_avoided(scheduler, unit); copy != NULL;
+         copy = registry_next_copy(copy)) {
+        GROW(avoided, capacity, count + 1);
+        avoided[count++] = copy->machine_id;
+    }
+    facts->avoided = own(to, avoided);
+    facts->avoided_count = count;
+}
+
+struct copy_list {
+    struct plan_copy *items;
+    size_t count, capacity;
+};
+
+static void add_copy(const struct scheduler *scheduler, const struct host *host,
+                     const struct registry_unit *unit, bool stops, struct copy_list *list)
+{
+    GROW(list->items, list->capacity, list->count + 1);
+    list->items[list->count++] = (struct plan_copy){
+        .machine = host->id,
+        .requirements = scheduler_requirements_on(scheduler, host, unit),
+        .present = host_may_have(host, unit->name) && !host_is_letting_go(host, unit->name),
+        .stops = stops,
+    };
+}
+
+/* Adds the unit's copies that are not current, the kept one first. */
+static void add_copies_of(const struct scheduler *scheduler, const struct registry_unit *unit,
+                          struct copy_list *list)
+{
+    const struct host *keeper = scheduler_keeper(scheduler, unit), *host;
+
+    for (host = registry_is_held_back(unit, "") ? scheduler->hosts : NULL; host != NULL; host = host->hh.next)
+        if (scheduler_holds_back(host, unit))
+            add_copy(scheduler, host, unit, false, list);
+    for (const struct registry_copy *copy = registry_first_previous(unit); copy != NULL;
+         copy = registry_next_copy(copy))
+        if (scheduler_old_copy_reserves(scheduler, copy))
+            add_copy(scheduler, host_find(scheduler->hosts, copy->machine_id), unit, false, list);
+    if (!registry_in_handover(unit) || scheduler_previous_are_done(scheduler, unit))
+        return;
+    if (keeper != NULL)
+        add_copy(scheduler, keeper, unit, !scheduler_is_handed_over(scheduler, unit), list);
+    for (const struct registry_copy *copy = registry_first_previous(unit); copy != NULL;
+         copy = registry_next_copy(copy)) {
+        host = host_find(scheduler->hosts, copy->machine_id);
+        if (host != NULL && host != keeper && (host_is_unknown(host) || host_may_have(host, unit->name)))
+            add_copy(scheduler, host, unit, !host_is_unknown(host), list);
+    }
+}
+
+/* The machine of the old copy, if the unit would stop that copy by going there. */
+static const char *last_resort(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct host *keeper = scheduler_keeper(scheduler, unit);
+
+    return keeper != NULL && scheduler_home(scheduler, unit) == NULL ? keeper->id : NULL;
+}
+
+/* The machine that the unit had before it lost its place; NULL: it has one, or was never placed. */
+static const char *lost_machine(const struct registry_unit *unit)
+{
+    const char *machine_id = NULL;
+
+    for (const struct registry_copy *copy = unit->excused ? registry_first_previous(unit) : NULL;
+         copy != NULL; copy = registry_next_copy(copy))
+        machine_id = copy->machine_id;
+    return machine_id;
+}
+
+/* The unit's machine for the plan. If the unit's lease runs out there, the unit counts as not placed. */
+static const char *planned_target(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct host *host = host_find(scheduler->hosts, unit->target);
+
+    if (unit->target[0] == '\0' || (host != NULL && scheduler_lease_runs_out(host, unit)))
+        return NULL;
+    return unit->target;
+}
+
+/* A job that runs again prefers the machine of the units that name it in MachineOf=. */
+static const char *home_of(const struct scheduler *scheduler, const struct registry_unit *unit,
+                           bool has_ended)
+{
+    const struct host *host = scheduler_home(scheduler, unit);
+    const char *home = host != NULL ? host->id : scheduler_machine_of_ended_job(scheduler, unit);
+    const struct registry_unit *other;
+
+    if (!has_ended)
+        return home;
+    REGISTRY_FOREACH (other, scheduler->registry, INDEX_NAMING, unit->name)
+        if (strlist_has(&other->requirements->machine_of, unit->name) &&
+            planned_target(scheduler, other) != NULL)
+            home = other->target;
+    return home;
+}
+
+struct plan_unit *facts_add_unit(const struct scheduler *scheduler, const struct registry_unit *unit,
+                                 struct decision *to)
+{
+    const struct instance_watch *watch = scheduler_watch_of(scheduler, unit->name);
+    const bool run_once = unit->requirements->job.run_once, placed = unit->target[0] != '\0';
+    const bool has_ended = run_once && scheduler_job_has_ended(scheduler, unit->name);
+    struct copy_list copies = {0};
+    struct plan_unit *facts;
+
+    GROW(to->units, to->unit_capacity, to->facts.unit_count + 1);
+    to->facts.units = to->units;
+    facts = &to->units[to->facts.unit_count++];
+    add_copies_of(scheduler, unit, &copies);
+    *facts = (struct plan_unit){
+        .name = unit->name,
+        .requirements = unit->requirements,
+        .desired = unit->desired,
+        .last_resort = last_resort(scheduler, unit),
+        .copies = own(to, copies.items),
+        .copy_count = copies.count,
+        .keeps_copy =
+            copies.count > 0 && !unit->requirements->global && scheduler_is_handed_over(scheduler, unit),
+        .home = home_of(scheduler, unit, has_ended),
+        .lost_machine = lost_machine(unit),
+        .target = planned_target(scheduler, unit),
+        .pinned = scheduler_stays_lost(scheduler, unit),
+        .launch = unit->runs.launch,
+        .awaits = run_once && !placed ? own(to, scheduler_awaited_need_text(scheduler, NULL, unit)) : NULL,
+        .recheck = scheduler_recheck(scheduler, unit),
+        .has_ended = has_ended,
+        .outdated = watch != NULL && watch->outdated && placed,
+    };
+    add_avoided(scheduler, unit, facts, to);
+    return facts;
+}
+
+/* ---- all of them ---- */
+
+struct decision *scheduler_gather_facts(const struct scheduler *scheduler)
+{
+    struct decision *all = NEW0(struct decision);
+    size_t count;
+    const struct registry_machine *const *machines = registry_machines(scheduler->registry, &count);
+    const struct registry_unit *unit;
+
+    for (size_t i = 0; i < count; i++) {
+        struct plan_machine *facts = add_machine(scheduler, machines[i], all);
+        const struct host *host = host_find(scheduler->hosts, machines[i]->id);
+
+        for (const struct assignment *old = host != NULL ? host->assignments : NULL; old != NULL;
+             old = old->hh.next)
+            take_leaving(scheduler, host, old->unit, &facts->capacity);
+    }
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ALL, "")
+        facts_add_unit(scheduler, unit, all);
+    all->facts.destroyed_jobs = registry_destroyed_jobs(scheduler->registry);
+    return all;
+}
+
+const struct plan_facts *scheduler_facts(const struct scheduler *borrowed)
+{
+    struct scheduler *scheduler = (struct scheduler *)borrowed; /* Only a cache changes. */
+
+    if (scheduler->all_facts == NULL)
+        scheduler->all_facts = scheduler_gather_facts(scheduler);
+    return &scheduler->all_facts->facts;
 }

@@ -15,6 +15,19 @@ static const char *denied_credential(const void *registry, const struct requirem
     return denied != NULL ? denied->name : NULL;
 }
 
+struct plan_machine machine_facts_of(const struct registry *registry, const struct registry_machine *machine,
+                                     struct plan_label *labels)
+{
+    for (size_t i = 0; i < machine->label_count; i++)
+        labels[i] = (struct plan_label){machine->labels[i].key, machine->labels[i].value};
+    return (struct plan_machine){.id = machine->id,
+                                 .hostname = machine->hostname,
+                                 .labels = labels,
+                                 .label_count = machine->label_count,
+                                 .denied_credential = denied_credential,
+                                 .credential_data = registry};
+}
+
 struct plan_machine *machine_facts_new(const struct registry *registry, struct plan_label **ret_labels,
                                        size_t *ret_count)
 {
@@ -26,15 +39,8 @@ struct plan_machine *machine_facts_new(const struct registry *registry, struct p
         label_count += machines[i]->label_count;
     *ret_labels = xcalloc(label_count, sizeof **ret_labels);
     for (size_t i = 0; i < *ret_count; i++) {
-        facts[i] = (struct plan_machine){.id = machines[i]->id,
-                                         .hostname = machines[i]->hostname,
-                                         .labels = *ret_labels + used,
-                                         .label_count = machines[i]->label_count,
-                                         .denied_credential = denied_credential,
-                                         .credential_data = registry};
-        for (size_t j = 0; j < machines[i]->label_count; j++)
-            (*ret_labels)[used++] =
-                (struct plan_label){machines[i]->labels[j].key, machines[i]->labels[j].value};
+        facts[i] = machine_facts_of(registry, machines[i], *ret_labels + used);
+        used += machines[i]->label_count;
     }
     return facts;
 }

@@ -9,3 +9,7 @@
  * the array and *ret_labels, to which the machines point. The texts are borrowed from the registry. */
 struct plan_machine *machine_facts_new(const struct registry *registry, struct plan_label **ret_labels,
                                        size_t *ret_count);
+
+/* The same for one machine. 'labels' gets its labels. */
+struct plan_machine machine_facts_of(const struct registry *registry, const struct registry_machine *machine,
+                                     struct plan_label *labels);

@@ -5,325 +5,236 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
-
-#include <utlist.h>
 
 #include "base/alloc.h"
-#include "base/cleanup.h"
-#include "fleetd/scheduler/copies.h"
-#include "fleetd/scheduler/discovery/needs.h"
-#include "fleetd/scheduler/jobs/dependents.h"
-#include "fleetd/scheduler/jobs/moves.h"
-#include "fleetd/scheduler/liveness/holders.h"
-#include "fleetd/scheduler/moves/failure_limit.h"
-#include "fleetd/scheduler/moves/handover.h"
-#include "fleetd/scheduler/placement/machine_facts.h"
-#include "fleetd/scheduler/placement/recheck.h"
-#include "fleetd/scheduler/prepare/old_copy.h"
-#include "fleetd/scheduler/rollouts/state.h"
+#include "fleetd/scheduler/discovery/index.h"
+#include "fleetd/scheduler/placement/facts.h"
 #include "raftstore/registry/job_state.h"
+#include "units/name.h"
 
-static const char *unavailable_text(const struct scheduler *scheduler, const struct registry_machine *machine,
-                                    enum machine_state state)
+#define STALE_MAX 2000u /* Outdated units that may wait for the next plan. */
+
+static bool checks_plans;
+
+void scheduler_check_plans(bool checks)
 {
-    if (state == MACHINE_READY && scheduler_machine_shuts_down(scheduler, machine->id))
-        return "the machine is shutting down";
-    if (machine->availability == MACHINE_CORDONED)
-        return "the machine is cordoned";
-    if (machine->availability == MACHINE_DRAINING)
-        return "the machine is being drained";
-    return state == MACHINE_READY  ? NULL
-           : state == MACHINE_HUNG ? "fleetd does not answer there"
-                                   : "the machine does not answer at the moment";
+    checks_plans = checks;
 }
 
-/* Whether the plan counts what the unit needs on the machine. It counts all copies but those that stop. */
-static bool is_in_plan(const struct registry_unit *unit, const char *machine_id)
-{
-    const struct registry_copy *copy = unit != NULL ? registry_copy_on(unit, machine_id) : NULL;
+/* ---- what is outdated ---- */
 
-    return copy != NULL && unit->desired != UNIT_STATE_INACTIVE && copy->role != COPY_STOPPING;
+static void outdate_index(struct scheduler *scheduler, enum registry_index index, const char *key)
+{
+    const struct registry_unit *unit;
+
+    REGISTRY_FOREACH (unit, scheduler->registry, index, key)
+        scheduler_outdate(scheduler, unit->name);
 }
 
-/* Takes away what units still use that the machine has to stop. */
-static void take_leaving(const struct scheduler *scheduler, const char *machine_id,
-                         struct plan_capacity *capacity)
+/* Other units depend on the end of a job, on that of all replicas of a job, and on their template's rollout.
+ */
+static void note_unit(struct scheduler *scheduler, const char *name)
 {
-    const struct host *host = host_find(scheduler->hosts, machine_id);
+    const struct registry_unit *unit = registry_unit(scheduler->registry, name), *instance;
+    const struct host_list *holders = host_index_holders(&scheduler->index, name);
+    const struct plan_unit *before = kept_plan_unit(scheduler->kept, name);
+    _cleanup_(freep) char *template = NULL;
 
-    if (host == NULL || host->state != MACHINE_READY)
+    scheduler_outdate(scheduler, name);
+    HOST_FOREACH (host, holders)
+        host_outdate_unit(host, name);
+    for (size_t i = 0; unit != NULL && unit->replicas.number_count > 0 &&
+                       (instance = registry_rollout_instance(scheduler->registry, unit, i)) != NULL;
+         i++)
+        scheduler_outdate(scheduler, instance->name);
+    if (unit != NULL && before != NULL && !unit->requirements->job.run_once &&
+        !before->requirements->job.run_once)
         return;
-    for (const struct assignment *old = host->assignments; old != NULL; old = old->hh.next) {
-        const struct registry_unit *unit = registry_unit(scheduler->registry, old->unit);
-        const struct scheduler_report *report = host_report(host, old->unit);
-        const struct reservation *reservation =
-            old->reservation.memory_option == NULL && unit != NULL
-                ? &scheduler_requirements_on(scheduler, host, unit)->reservation
-                : &old->reservation;
-        uint64_t memory;
+    outdate_index(scheduler, INDEX_NAMING, name);
+    template = unit_name_template(name);
+    if (template == NULL)
+        return;
+    scheduler_outdate(scheduler, template);
+    outdate_index(scheduler, INDEX_NAMING, template);
+}
 
-        if (is_in_plan(unit, machine_id) || (report != NULL && report_is_down(report)) ||
-            (unit != NULL && unit->runs.finished != RUN_NONE))
+void scheduler_note_changes(struct scheduler *scheduler, const struct registry_changes *changes)
+{
+    scheduler_forget_plan(scheduler);
+    if (!scheduler->leads || changes->everything ||
+        scheduler->plan_level != registry_level(scheduler->registry))
+        scheduler_drop_plan(scheduler);
+    for (size_t i = scheduler->seen_units; i < changes->units.count && scheduler->kept != NULL; i++)
+        note_unit(scheduler, changes->units.items[i]);
+    for (size_t i = scheduler->seen_machines; i < changes->machine_ids.count && scheduler->kept != NULL;
+         i++) {
+        name_set_add(&scheduler->index.stale_machines, changes->machine_ids.items[i]);
+        outdate_index(scheduler, INDEX_ON_MACHINE, changes->machine_ids.items[i]);
+    }
+    scheduler->seen_units = changes->units.count;
+    scheduler->seen_machines = changes->machine_ids.count;
+}
+
+/* A job that has ended prefers the machine of the units that name it in MachineOf=. */
+static void outdate_ended_peers(struct scheduler *scheduler, const struct requirements *r)
+{
+    for (size_t i = 0; i < r->machine_of.count; i++) {
+        const struct plan_unit *peer = kept_plan_unit(scheduler->kept, r->machine_of.items[i]);
+
+        if (peer != NULL && peer->has_ended)
+            scheduler_outdate(scheduler, peer->name);
+    }
+}
+
+/* A job in the queue waits for the services that it needs. 'seen' has the services that were handled. */
+static void outdate_needers(struct scheduler *scheduler, const char *name, struct name_set *seen)
+{
+    const struct service_unit *announcer = service_unit_find(scheduler, name);
+
+    for (size_t i = 0; announcer != NULL && i < announcer->announce_count; i++) {
+        const struct service *service = announcer->announces[i].service;
+
+        if (service->needers == NULL || !name_set_add(seen, service->name))
             continue;
-        memory = reservation_memory(reservation, capacity->installed);
-        capacity->memory -= memory < capacity->memory ? memory : capacity->memory;
-        capacity->cpu -= reservation->cpu < capacity->cpu ? reservation->cpu : capacity->cpu;
-    }
-}
+        for (const struct service_link *need = service->needers; need != NULL; need = need->next) {
+            const struct registry_unit *unit = registry_unit(scheduler->registry, need->unit->name);
 
-static void add_machines(const struct scheduler *scheduler, bool drained, struct decision *decision)
-{
-    size_t count;
-    const struct registry_machine *const *machines = registry_machines(scheduler->registry, &count);
-
-    decision->machines = machine_facts_new(scheduler->registry, &decision->labels, &count);
-    for (size_t i = 0; i < count; i++) {
-        enum machine_state state = scheduler_machine_state(scheduler, machines[i]->id);
-        const char *drain_cause = drained ? scheduler_drain_cause(scheduler, machines[i]) : NULL;
-        const struct machine_capacity capacity = scheduler_capacity(scheduler, machines[i]->id);
-        struct plan_machine *machine = &decision->machines[i];
-
-        machine->available = state == MACHINE_READY && machines[i]->availability == MACHINE_ACTIVE &&
-                             !scheduler_machine_shuts_down(scheduler, machines[i]->id);
-        machine->cordoned = state == MACHINE_READY && machines[i]->availability != MACHINE_ACTIVE &&
-                            !scheduler_machine_shuts_down(scheduler, machines[i]->id);
-        machine->unavailable = unavailable_text(scheduler, machines[i], state);
-        machine->lost = state == MACHINE_LOST || drain_cause != NULL;
-        machine->drain_cause = state != MACHINE_LOST ? drain_cause : NULL;
-        machine->capacity = capacity_for_units(&capacity);
-        take_leaving(scheduler, machines[i]->id, &machine->capacity);
-    }
-    decision->facts.machines = decision->machines;
-    decision->facts.machine_count = count;
-}
-
-/* The first of the previous copies whose machines the unit avoids: an updated instance looks for another
- * machine than those that it has had. NULL: it has a machine, or can stay at home. */
-static const struct registry_copy *first_avoided(const struct scheduler *scheduler,
-                                                 const struct registry_unit *unit)
-{
-    return registry_in_handover(unit) && unit->target[0] == '\0' && scheduler_home(scheduler, unit) == NULL
-               ? registry_first_previous(unit)
-               : NULL;
-}
-
-static void add_avoided(const struct scheduler *scheduler, const struct registry_unit *const *units,
-                        struct decision *decision)
-{
-    const struct failing *failing;
-    size_t used = 0, count = scheduler->avoided_count;
-
-    for (size_t i = 0; i < decision->facts.unit_count; i++)
-        count += registry_in_handover(units[i]) ? units[i]->copies.count : 0;
-    decision->avoided = xcalloc(count, sizeof *decision->avoided);
-    for (size_t i = 0; count > 0 && i < decision->facts.unit_count; i++) {
-        struct plan_unit *unit = &decision->units[i];
-
-        unit->avoided = decision->avoided + used;
-        LL_FOREACH (scheduler_failures(scheduler, unit->name), failing)
-            if (failing->avoided)
-                decision->avoided[used++] = failing->machine_id;
-        for (const struct registry_copy *copy = first_avoided(scheduler, units[i]); copy != NULL;
-             copy = registry_next_copy(copy))
-            decision->avoided[used++] = copy->machine_id;
-        unit->avoided_count = (size_t)(decision->avoided + used - unit->avoided);
-    }
-}
-
-static void add_copy(const struct scheduler *scheduler, const struct host *host,
-                     const struct registry_unit *unit, bool stops, struct decision *decision)
-{
-    GROW(decision->copies, decision->copy_capacity, decision->copy_count + 1);
-    decision->copies[decision->copy_count++] = (struct plan_copy){
-        .machine = host->id,
-        .requirements = scheduler_requirements_on(scheduler, host, unit),
-        .present = host_may_have(host, unit->name) && !host_is_letting_go(host, unit->name),
-        .stops = stops,
-    };
-}
-
-/* Adds the unit's copies that are not current, the kept one first. */
-static void add_copies_of(const struct scheduler *scheduler, const struct registry_unit *unit,
-                          struct decision *decision)
-{
-    const struct host *keeper = scheduler_keeper(scheduler, unit), *host;
-
-    for (host = registry_is_held_back(unit, "") ? scheduler->hosts : NULL; host != NULL; host = host->hh.next)
-        if (scheduler_holds_back(host, unit))
-            add_copy(scheduler, host, unit, false, decision);
-    for (const struct registry_copy *copy = registry_first_previous(unit); copy != NULL;
-         copy = registry_next_copy(copy))
-        if (scheduler_old_copy_reserves(scheduler, copy))
-            add_copy(scheduler, host_find(scheduler->hosts, copy->machine_id), unit, false, decision);
-    if (!registry_in_handover(unit) || scheduler_previous_are_done(scheduler, unit))
-        return;
-    if (keeper != NULL)
-        add_copy(scheduler, keeper, unit, !scheduler_is_handed_over(scheduler, unit), decision);
-    for (const struct registry_copy *copy = registry_first_previous(unit); copy != NULL;
-         copy = registry_next_copy(copy)) {
-        host = host_find(scheduler->hosts, copy->machine_id);
-        if (host != NULL && host != keeper && (host_is_unknown(host) || host_may_have(host, unit->name)))
-            add_copy(scheduler, host, unit, !host_is_unknown(host), decision);
-    }
-}
-
-static void add_copies(const struct scheduler *scheduler, const struct registry_unit *const *units,
-                       struct decision *decision)
-{
-    size_t used = 0;
-
-    for (size_t i = 0; i < decision->facts.unit_count; i++) {
-        const size_t before = decision->copy_count;
-
-        add_copies_of(scheduler, units[i], decision);
-        decision->units[i].copy_count = decision->copy_count - before;
-        decision->units[i].keeps_copy = decision->copy_count > before && !units[i]->requirements->global &&
-                                        scheduler_is_handed_over(scheduler, units[i]);
-    }
-    for (size_t i = 0; used < decision->copy_count; i++) { /* The array does not move any more. */
-        decision->units[i].copies = decision->copies + used;
-        used += decision->units[i].copy_count;
-    }
-}
-
-/* The machine of the old copy, if the unit would stop that copy by going there. */
-static const char *last_resort(const struct scheduler *scheduler, const struct registry_unit *unit)
-{
-    const struct host *keeper = scheduler_keeper(scheduler, unit);
-
-    return keeper != NULL && scheduler_home(scheduler, unit) == NULL ? keeper->id : NULL;
-}
-
-/* The machine that the unit had before it lost its place; NULL: it has one, or was never placed. */
-static const char *lost_machine(const struct registry_unit *unit)
-{
-    const char *machine_id = NULL;
-
-    for (const struct registry_copy *copy = unit->excused ? registry_first_previous(unit) : NULL;
-         copy != NULL; copy = registry_next_copy(copy))
-        machine_id = copy->machine_id;
-    return machine_id;
-}
-
-/* Whether the unit is to leave the machine where it keeps failing, if it fits elsewhere. */
-static bool leaves_its_machine(const struct scheduler *scheduler, const struct registry_unit *unit)
-{
-    return unit->target[0] != '\0' && scheduler_leaves_failing(scheduler, unit);
-}
-
-/* The unit's machine for the plan. If the unit's lease runs out there, the unit counts as not placed. */
-static const char *planned_target(const struct scheduler *scheduler, const struct registry_unit *unit)
-{
-    const struct host *host = host_find(scheduler->hosts, unit->target);
-
-    if (unit->target[0] == '\0' || (host != NULL && scheduler_lease_runs_out(host, unit)))
-        return NULL;
-    return unit->target;
-}
-
-/* Why a job that has no machine needs none yet; NULL: it does. The decision owns the text. */
-static const char *awaited_text(const struct scheduler *scheduler, const struct registry_unit *unit,
-                                struct decision *decision)
-{
-    char *text = unit->requirements->job.run_once && unit->target[0] == '\0'
-                     ? scheduler_awaited_need_text(scheduler, NULL, unit)
-                     : NULL;
-
-    if (text == NULL)
-        return NULL;
-    strlist_take(&decision->awaits, text);
-    return decision->awaits.items[decision->awaits.count - 1];
-}
-
-static int compare_unit(const void *name, const void *unit)
-{
-    return strcmp(name, ((const struct plan_unit *)unit)->name);
-}
-
-struct plan_unit *scheduler_find_plan_unit(const struct decision *decision, const char *name)
-{
-    return bsearch(name, decision->units, decision->facts.unit_count, sizeof *decision->units, compare_unit);
-}
-
-/* A job that runs again prefers the machine of the units that name it in MachineOf=. */
-static void send_jobs_home(struct decision *decision)
-{
-    for (size_t i = 0; i < decision->facts.unit_count; i++) {
-        const struct plan_unit *unit = &decision->units[i];
-        const struct strlist *peers = &unit->requirements->machine_of;
-
-        for (size_t j = 0; j < peers->count && unit->target != NULL; j++) {
-            struct plan_unit *job = scheduler_find_plan_unit(decision, peers->items[j]);
-
-            if (job != NULL && job->has_ended)
-                job->home = unit->target;
+            if (unit != NULL && unit->requirements->job.run_once && unit->target[0] == '\0')
+                scheduler_outdate(scheduler, unit->name);
         }
     }
 }
 
-static void add_units(const struct scheduler *scheduler, bool drained, const bool *stays,
-                      struct decision *decision)
+/* ---- reading facts ---- */
+
+static void read_machine(struct scheduler *scheduler, const char *id)
+{
+    const struct registry_machine *machine = registry_machine(scheduler->registry, id);
+    struct decision *facts = NEW0(struct decision);
+
+    if (machine != NULL && machine->registered)
+        kept_plan_set_machine(scheduler->kept, facts_add_machine(scheduler, machine, facts));
+    else
+        kept_plan_remove_machine(scheduler->kept, id);
+    scheduler_free_decision(facts);
+}
+
+static void read_unit(struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    struct decision *facts = NEW0(struct decision);
+
+    kept_plan_set_unit(scheduler->kept, facts_add_unit(scheduler, unit, facts));
+    scheduler_free_decision(facts);
+}
+
+static void read_all(struct scheduler *scheduler)
 {
     size_t count;
-    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
+    const struct registry_machine *const *machines = registry_machines(scheduler->registry, &count);
+    const struct registry_unit *unit;
 
-    decision->units = xcalloc(count, sizeof *decision->units);
-    for (size_t i = 0; i < count; i++) {
-        bool away = drained && !(stays != NULL && stays[i]) && leaves_its_machine(scheduler, units[i]);
-        const struct host *home = scheduler_home(scheduler, units[i]);
-        const struct instance_watch *watch = scheduler_watch_of(scheduler, units[i]->name);
+    scheduler->kept = kept_plan_new(KEPT_PLAN_WORK);
+    scheduler->plan_level = registry_level(scheduler->registry);
+    scheduler->index.tracks = true;
+    for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+        for (const struct assignment *old = host->assignments; old != NULL; old = old->hh.next)
+            name_set_add(&host->uncounted, old->unit);
+    for (size_t i = 0; i < count; i++)
+        read_machine(scheduler, machines[i]->id);
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ALL, "")
+        read_unit(scheduler, unit);
+}
 
-        decision->units[i] = (struct plan_unit){
-            .name = units[i]->name,
-            .requirements = units[i]->requirements,
-            .desired = units[i]->desired,
-            .last_resort = last_resort(scheduler, units[i]),
-            .home = home != NULL ? home->id : scheduler_machine_of_ended_job(scheduler, units[i]),
-            .lost_machine = lost_machine(units[i]),
-            .target = away ? NULL : planned_target(scheduler, units[i]),
-            .launch = units[i]->runs.launch,
-            .awaits = awaited_text(scheduler, units[i], decision),
-            .has_ended =
-                units[i]->requirements->job.run_once && scheduler_job_has_ended(scheduler, units[i]->name),
-            .recheck = scheduler_recheck(scheduler, units[i]),
-            .outdated = watch != NULL && watch->outdated && units[i]->target[0] != '\0',
-            .pinned = scheduler_stays_lost(scheduler, units[i]) || (!drained && stays != NULL && stays[i]) ||
-                      (drained && scheduler_keeps_job(scheduler, units[i])),
-        };
+static void read_outdated(struct scheduler *scheduler)
+{
+    _cleanup_(name_set_done) struct name_set services = {0};
+    struct host_index *index = &scheduler->index;
+
+    outdate_index(scheduler, INDEX_HANDOVER, ""); /* Their facts change with time. */
+    if (index->hosts_changed)                     /* Each host has a held back copy. */
+        outdate_index(scheduler, INDEX_GLOBAL, "");
+    NAME_SET_FOREACH (entry, &index->stale_machines)
+        read_machine(scheduler, entry->name);
+    NAME_SET_FOREACH (entry, &index->stale_units) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, entry->name);
+        const struct plan_unit *before = kept_plan_unit(scheduler->kept, entry->name);
+
+        outdate_needers(scheduler, entry->name, &services);
+        if (before != NULL)
+            outdate_ended_peers(scheduler, before->requirements);
+        if (unit == NULL) {
+            kept_plan_remove_unit(scheduler->kept, entry->name);
+            continue;
+        }
+        outdate_ended_peers(scheduler, unit->requirements);
+        read_unit(scheduler, unit);
     }
-    decision->facts.units = decision->units;
-    decision->facts.unit_count = count;
-    decision->facts.destroyed_jobs = registry_destroyed_jobs(scheduler->registry);
-    send_jobs_home(decision);
-    add_avoided(scheduler, units, decision);
-    add_copies(scheduler, units, decision);
+    name_set_done(&index->stale_machines);
+    name_set_done(&index->stale_units);
 }
 
-struct decision *scheduler_gather_facts(const struct scheduler *scheduler, bool drained, const bool *stays)
+static void check_plan(struct scheduler *scheduler)
 {
-    struct decision *decision = NEW0(struct decision);
+    struct decision *all = scheduler_gather_facts(scheduler);
+    const char *difference = kept_plan_compare(scheduler->kept, &all->facts);
 
-    add_machines(scheduler, drained, decision);
-    add_units(scheduler, drained, stays, decision);
-    return decision;
-}
-
-struct decision *scheduler_decision_new(const struct scheduler *scheduler, bool drained, const bool *stays)
-{
-    struct decision *decision = scheduler_gather_facts(scheduler, drained, stays);
-
-    decision->plan = plan_new(&decision->facts);
-    return decision;
+    if (difference != NULL) {
+        fprintf(stderr, "%s\n", difference);
+        abort();
+    }
+    scheduler_free_decision(all);
 }
 
 const struct plan *scheduler_plan(const struct scheduler *borrowed)
 {
     struct scheduler *scheduler = (struct scheduler *)borrowed; /* Only a cache changes. */
 
-    if (scheduler->decision == NULL)
-        scheduler->decision = scheduler_decision_new(scheduler, false, NULL);
-    return scheduler->decision->plan;
+    if (scheduler->plan != NULL)
+        return scheduler->plan;
+    if (scheduler->kept == NULL)
+        read_all(scheduler);
+    else
+        read_outdated(scheduler);
+    scheduler->index.hosts_changed = false;
+    kept_plan_set_destroyed_jobs(scheduler->kept, registry_destroyed_jobs(scheduler->registry));
+    scheduler->plan = kept_plan_get(scheduler->kept);
+    if (checks_plans)
+        check_plan(scheduler);
+    return scheduler->plan;
+}
+
+void scheduler_catch_up(struct scheduler *scheduler)
+{
+    if (name_set_count(&scheduler->index.stale_units) <= STALE_MAX)
+        return;
+    scheduler_forget_plan(scheduler);
+    scheduler_plan(scheduler);
+}
+
+void scheduler_mark_regrouped(struct scheduler *scheduler)
+{
+    _cleanup_(strlist_done) struct strlist ids = {0};
+
+    if (registry_index_count(scheduler->registry, INDEX_GLOBAL, "") == 0 || scheduler->marks == NULL)
+        return;
+    scheduler_plan(scheduler);
+    kept_plan_take_regrouped(scheduler->kept, &ids);
+    for (size_t i = 0; i < ids.count; i++) {
+        struct host *host = host_find(scheduler->hosts, ids.items[i]);
+
+        if (host != NULL)
+            scheduler_mark_globals(scheduler, host);
+    }
+}
+
+struct plan *scheduler_try_plan(const struct scheduler *scheduler, const struct decision *changed)
+{
+    struct plan *trial;
+
+    scheduler_plan(scheduler);
+    trial = kept_plan_begin_trial(scheduler->kept, &changed->facts);
+    kept_plan_end_trial(scheduler->kept, trial);
+    return trial;
 }
 
 /* ---- questions ---- */
@@ -343,11 +254,12 @@ bool scheduler_machine_wants(const struct scheduler *scheduler, const char *mach
     return plan_global_wanted(scheduler_plan(scheduler), unit->name, machine_id, NULL);
 }
 
-struct machine_reason *scheduler_explain(const struct scheduler *scheduler, const struct registry_unit *unit,
-                                         size_t *ret_count)
+struct machine_reason *scheduler_explain_first(const struct scheduler *scheduler,
+                                               const struct registry_unit *unit, size_t max,
+                                               size_t *ret_count)
 {
     _cleanup_(plan_explanation_freep) struct plan_explanation *explanation =
-        plan_explain(scheduler_plan(scheduler), unit->name);
+        plan_explain_first(scheduler_plan(scheduler), unit->name, max);
     struct machine_reason *machines;
 
     *ret_count = 0;
@@ -368,6 +280,12 @@ struct machine_reason *scheduler_explain(const struct scheduler *scheduler, cons
     }
     *ret_count = explanation->count;
     return machines;
+}
+
+struct machine_reason *scheduler_explain(const struct scheduler *scheduler, const struct registry_unit *unit,
+                                         size_t *ret_count)
+{
+    return scheduler_explain_first(scheduler, unit, SIZE_MAX, ret_count);
 }
 
 const char *scheduler_pending_reason(const struct plan *plan, const char *unit)

@@ -1,21 +1,29 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The plan (constraints/plan.h) for what the registry and the machines say now. */
+/* The plan (constraints/kept/kept_plan.h) for what the registry and the machines say now. The leader keeps
+ * it, and reads the facts (facts.h) again only of the units and machines that are outdated. */
 #pragma once
 
 #include "fleetd/scheduler/state.h"
 
-/* Makes the plan if there is none. Borrowed until anything changes. */
+/* Brings the plan up to date. Borrowed until anything changes. */
 const struct plan *scheduler_plan(const struct scheduler *scheduler);
 
-/* Makes a plan. 'drained': as if machines that are drained or shut down were lost, and as if units that keep
- * failing where they are were not placed, except for those in 'stays' (one entry for each unit of the
- * registry, in its order; NULL: no exceptions). Not 'drained': plan_rebalance() moves no unit in 'stays'. */
-struct decision *scheduler_decision_new(const struct scheduler *scheduler, bool drained, const bool *stays);
-/* The same without the plan, for a caller that changes the facts first. */
-struct decision *scheduler_gather_facts(const struct scheduler *scheduler, bool drained, const bool *stays);
+/* Notes which facts the registry's changes outdate. Those that an earlier call has seen are skipped. */
+void scheduler_note_changes(struct scheduler *scheduler, const struct registry_changes *changes);
+/* Updates the plan if many facts are outdated, so that no later update is long. Called at the end of a turn.
+ */
+void scheduler_catch_up(struct scheduler *scheduler);
+/* Marks the global units on the machines where the plan has changed which of them apply. */
+void scheduler_mark_regrouped(struct scheduler *scheduler);
 
-/* The facts of one unit; NULL: the decision has no such unit. */
-struct plan_unit *scheduler_find_plan_unit(const struct decision *decision, const char *name);
+/* The changes of the plan as it would be with the facts of 'changed' instead of the present ones. The caller
+ * frees it with plan_free(). */
+struct plan *scheduler_try_plan(const struct scheduler *scheduler, const struct decision *changed);
+
+/* scheduler_explain() for the first 'max' machines. */
+struct machine_reason *scheduler_explain_first(const struct scheduler *scheduler,
+                                               const struct registry_unit *unit, size_t max,
+                                               size_t *ret_count);
 
 /* Why the plan has no place for the unit; "" if it has. */
 const char *scheduler_pending_reason(const struct plan *plan, const char *unit);

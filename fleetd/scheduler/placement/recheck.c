@@ -41,14 +41,3 @@ struct plan_recheck scheduler_recheck(const struct scheduler *scheduler, const s
     return before != NULL ? plan_recheck_for(registry_requirements(instance, before), instance->requirements)
                           : (struct plan_recheck){0};
 }
-
-void scheduler_mark_rechecked(struct scheduler *scheduler)
-{
-    for (const struct instance_watch *watch = scheduler->rollouts->watches; watch != NULL;
-         watch = watch->hh.next) {
-        const struct registry_unit *instance = registry_unit(scheduler->registry, watch->key);
-
-        if (instance != NULL && plan_rechecks(scheduler_recheck(scheduler, instance)))
-            scheduler_mark(scheduler, watch->key);
-    }
-}

@@ -12,6 +12,3 @@
 /* What the planner must check again: nothing once the instance's machine was sent the content. */
 struct plan_recheck scheduler_recheck(const struct scheduler *scheduler,
                                       const struct registry_unit *instance);
-
-/* Marks the instances with such a check, because their shares depend on the plan. */
-void scheduler_mark_rechecked(struct scheduler *scheduler);

@@ -2,26 +2,37 @@
 /* Plans with changes that are not stored yet, to refuse those that would stop a unit. */
 #include <config.h>
 
-#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/alloc.h"
 #include "constraints/recheck.h"
+#include "fleetd/scheduler/placement/facts.h"
 #include "fleetd/scheduler/placement/plan.h"
+
+/* The unit's facts in the trial; NULL: there is no such unit. */
+static const struct plan_unit *find_unit(const struct scheduler *scheduler, const struct decision *changed,
+                                         const char *name)
+{
+    for (size_t i = changed->facts.unit_count; i-- > 0;)
+        if (streq(changed->units[i].name, name))
+            return &changed->units[i];
+    return kept_plan_unit(scheduler->kept, name);
+}
 
 /* Whether the change stops a unit for lack of a machine. The plan cannot tell for another scheduler, or if a
  * peer (MachineOf=) is yet to come. */
-static bool is_loss(const struct decision *decision, const struct plan_change *change)
+static bool is_loss(const struct scheduler *scheduler, const struct decision *changed,
+                    const struct plan_change *change)
 {
-    const struct plan_unit *unit = scheduler_find_plan_unit(decision, change->unit);
+    const struct plan_unit *unit = find_unit(scheduler, changed, change->unit);
     const struct requirements *r = unit->requirements;
 
     if (change->to != NULL || unit->desired != UNIT_STATE_LAUNCHED || r->global ||
         r->placement.scheduler != NULL)
         return false;
     for (size_t i = 0; i < r->machine_of.count; i++) {
-        const struct plan_unit *peer = scheduler_find_plan_unit(decision, r->machine_of.items[i]);
+        const struct plan_unit *peer = find_unit(scheduler, changed, r->machine_of.items[i]);
 
         if (peer == NULL || peer->desired == UNIT_STATE_INACTIVE)
             return false;
@@ -32,14 +43,14 @@ static bool is_loss(const struct decision *decision, const struct plan_change *c
 static struct decision *decide_with(const struct scheduler *scheduler, const struct scheduler_trial *changes,
                                     size_t count)
 {
-    struct decision *decision = scheduler_gather_facts(scheduler, false, NULL);
+    struct decision *decision = NEW0(struct decision);
 
     for (size_t i = 0; i < count; i++) {
-        struct plan_unit *unit = scheduler_find_plan_unit(decision, changes[i].unit->name);
+        struct plan_unit *unit = facts_add_unit(scheduler, changes[i].unit, decision);
 
-        assert(unit != NULL);
         if (!unit->requirements->global)
             unit->copy_count = 0;
+        unit->keeps_copy = false;
         if (changes[i].requirements == NULL) {
             unit->desired = UNIT_STATE_INACTIVE;
             continue;
@@ -47,7 +58,7 @@ static struct decision *decide_with(const struct scheduler *scheduler, const str
         unit->recheck = plan_recheck_for(unit->requirements, changes[i].requirements);
         unit->requirements = changes[i].requirements;
     }
-    decision->plan = plan_new(&decision->facts);
+    decision->plan = scheduler_try_plan(scheduler, decision);
     return decision;
 }
 
@@ -67,7 +78,8 @@ char *scheduler_try_changes(const struct scheduler *scheduler, const struct sche
     for (size_t i = 0; i < decision->plan->change_count && why == NULL; i++) {
         const struct plan_change *change = &decision->plan->changes[i];
 
-        if (is_loss(decision, change) && plan_find_pending(scheduler_plan(scheduler), change->unit) == NULL)
+        if (is_loss(scheduler, decision, change) &&
+            plan_find_pending(scheduler_plan(scheduler), change->unit) == NULL)
             why = xasprintf("%s would be stopped, because %s", change->unit, change->reason);
     }
     scheduler_free_decision(decision);

@@ -84,11 +84,6 @@ bool scheduler_is_settled(const struct scheduler *scheduler)
            problems->queues[QUEUE_SOON] == NULL;
 }
 
-bool scheduler_expects_machines(const struct scheduler *scheduler)
-{
-    return scheduler->expecting;
-}
-
 bool scheduler_is_gathering(const struct scheduler *scheduler, uint64_t now_ms)
 {
     return scheduler->expecting && now_ms < scheduler->gather_until_ms;

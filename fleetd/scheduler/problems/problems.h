@@ -34,9 +34,8 @@ size_t scheduler_affected_units(const struct scheduler *scheduler, const struct 
  * runs. */
 bool scheduler_is_settled(const struct scheduler *scheduler);
 
-/* Whether a machine has not connected to this leader yet; and whether, besides, the leader is so new that
- * most machines may not have. */
-bool scheduler_expects_machines(const struct scheduler *scheduler);
+/* Whether scheduler_expects_machines(), and the leader is so new that most machines may not have connected.
+ */
 bool scheduler_is_gathering(const struct scheduler *scheduler, uint64_t now_ms);
 
 /* ---- facts that only problems need; they may change scheduler_deadline_ms() ---- */

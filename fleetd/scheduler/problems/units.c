@@ -298,8 +298,11 @@ static void find_unplaced(const struct scheduler *scheduler, const struct regist
 static struct scheduler_status *examine(const struct scheduler *scheduler, const char *name,
                                         struct findings *out)
 {
-    out->machines_examined += HASH_COUNT(scheduler->hosts);
-    return scheduler_status_new(scheduler, name);
+    const struct registry_unit *unit = registry_unit(scheduler->registry, name);
+    const bool is_placed = unit != NULL && unit->target[0] != '\0';
+
+    out->machines_examined += is_placed ? 1 + scheduler->index.silent.count : HASH_COUNT(scheduler->hosts);
+    return scheduler_status_brief(scheduler, name);
 }
 
 static void find_in_global(const struct scheduler *scheduler, const struct registry_unit *unit,

@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <utlist.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
@@ -13,6 +14,7 @@
 #include "fleetd/scheduler/moves/failure_limit.h"
 #include "fleetd/scheduler/moves/start_result.h"
 #include "fleetd/scheduler/prepare/requests.h"
+#include "fleetd/scheduler/rollouts/rollouts.h"
 #include "fleetd/scheduler/rollouts/state.h"
 
 static char *key_of(const char *unit, const char *machine_id)
@@ -23,11 +25,9 @@ static char *key_of(const char *unit, const char *machine_id)
 const struct instance_watch *instance_watch_find(const struct scheduler *scheduler, const char *unit,
                                                  const char *machine_id)
 {
-    _cleanup_(freep) char *key = key_of(unit, machine_id);
-    struct instance_watch *watch;
+    _cleanup_(freep) char *key = machine_id[0] != '\0' ? key_of(unit, machine_id) : NULL;
 
-    HASH_FIND_STR(scheduler->rollouts->watches, key, watch);
-    return watch;
+    return scheduler_watch_of(scheduler, key != NULL ? key : unit);
 }
 
 struct instance_watch *instance_watch_get(struct scheduler *scheduler, const char *unit,
@@ -43,6 +43,7 @@ struct instance_watch *instance_watch_get(struct scheduler *scheduler, const cha
     watch->state = INSTANCE_AWAY; /* Nothing is known of it yet. */
     watch->stale = true;
     HASH_ADD_KEYPTR(hh, scheduler->rollouts->watches, watch->key, strlen(watch->key), watch);
+    scheduler_outdate(scheduler, unit);
     return watch;
 }
 
@@ -52,6 +53,9 @@ void instance_watch_remove(struct scheduler *scheduler, struct instance_watch *w
 
     if (request != NULL && request->since != 0)
         prepare_request_end(scheduler, request);
+    scheduler->rollouts->has_proven |= watch->unproven;
+    scheduler_outdate(scheduler, watch->key);
+    DL_DELETE(watch->view->watches, watch);
     HASH_DEL(scheduler->rollouts->watches, watch);
     free(watch->key);
     free(watch->why);
@@ -67,7 +71,9 @@ static void set_state(struct instance_watch *watch, enum instance_state state, c
 
 bool instance_runs(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
+    const struct host_list *holders = host_index_holders(&scheduler->index, unit->name);
+
+    HOST_FOREACH (host, holders) {
         const struct scheduler_report *report =
             host->state == MACHINE_READY ? host_report(host, unit->name) : NULL;
 
@@ -143,7 +149,7 @@ static enum unit_outcome find_trouble(const struct scheduler *scheduler, const s
 
     if (instance->unit->requirements->global)
         return scheduler_outcome_on(scheduler, instance->unit, instance->host, ret_why);
-    status = scheduler_status_new(scheduler, instance->unit->name);
+    status = scheduler_status_brief(scheduler, instance->unit->name);
     *ret_why = with_machine(scheduler, status);
     return status->outcome;
 }

@@ -4,6 +4,7 @@
 #include "fleetd/scheduler/rollouts/instances.h"
 
 #include <stdlib.h>
+#include <utlist.h>
 
 #include "base/alloc.h"
 #include "base/times.h"
@@ -18,8 +19,16 @@ static struct instance_watch *observe(struct review *r, const struct instance *i
 {
     struct instance_watch *watch = instance_watch_get(r->scheduler, instance->unit->name, machine_id);
 
+    if (watch->view != r->view && watch->view != NULL)
+        DL_DELETE(watch->view->watches, watch);
+    if (watch->view != r->view)
+        DL_APPEND(r->view->watches, watch);
+    watch->view = r->view;
     watch->wanted = true;
-    if (changed || watch->stale || watch->since != r->rollout->since || r->scheduler->now_ms >= watch->due_ms)
+    if (watch->outdated != instance->outdated)
+        scheduler_outdate(r->scheduler, instance->unit->name);
+    if (changed || watch->stale || watch->outdated != instance->outdated ||
+        watch->since != r->rollout->since || r->scheduler->now_ms >= watch->due_ms)
         instance_watch_update(r->scheduler, r->rollout, r->view->policy.watch_ms, instance, watch);
     r->scheduler->rollouts->due_ms = earlier_ms(r->scheduler->rollouts->due_ms, watch->due_ms);
     return watch;
@@ -45,6 +54,11 @@ static void tie(struct review *r, struct rollout_instance *instance)
     const struct registry_unit *unit = registry_unit(r->scheduler->registry, instance->target);
     char *why = NULL;
 
+    if (unit->requirements->machine_of.count == 0 &&
+        registry_index_count(r->scheduler->registry, INDEX_NAMING, unit->name) == 0)
+        return;
+    name_set_add(&r->scheduler->rollouts->linked, r->unit->name);
+
     if (instance->outdated) {
         why = scheduler_tied_wait(r->scheduler, unit, &instance->halted);
         instance->blocked = why != NULL;
@@ -67,12 +81,18 @@ static void add_unit(struct review *r, const struct registry_unit *unit)
         .outdated = registry_is_outdated(r->rollout, unit),
         .had_it = unit->generation < r->rollout->since && !r->rollout->resumed,
     };
-    const struct instance_watch *watch = observe(r, &instance, "", false);
+    const bool unplaced = instance.host == NULL && unit->desired != UNIT_STATE_INACTIVE;
+    struct instance_watch *watch = observe(r, &instance, "", unplaced && r->view->unplaced_stale);
+    const bool unproven = registry_in_handover(unit) && r->view->policy.start_first && !instance.outdated &&
+                          watch->state != INSTANCE_GOOD;
     struct rollout_instance *added = add_instance(r, watch);
 
-    if (registry_in_handover(unit) && r->view->policy.start_first && !instance.outdated &&
-        watch->state != INSTANCE_GOOD)
-        strlist_add(&r->scheduler->rollouts->unproven, unit->name);
+    r->scheduler->rollouts->has_proven |= watch->unproven && !unproven;
+    watch->unproven = unproven;
+    if (unplaced)
+        name_set_add(&r->scheduler->rollouts->unplaced, r->unit->name);
+    if (unplaced && watch->state == INSTANCE_STARTING)
+        name_set_add(&r->scheduler->rollouts->placing, r->unit->name);
     added->name = added->target = unit->name;
     added->outdated = instance.outdated || wants_another_try(r, watch, unit->generation);
     added->foreign =
@@ -84,9 +104,7 @@ static void add_unit(struct review *r, const struct registry_unit *unit)
 static void add_machines(struct review *r)
 {
     const struct registry_revision *before = registry_revision_before(r->unit);
-    const struct mark *mark;
 
-    HASH_FIND_STR(r->scheduler->marks, r->unit->name, mark);
     for (const struct host *host = r->scheduler->hosts; host != NULL; host = host->hh.next) {
         const struct scheduler_report *report = host_report(host, r->unit->name);
         const bool held = scheduler_holds_back(host, r->unit);
@@ -103,7 +121,7 @@ static void add_machines(struct review *r)
         if (host->removed || host->state == MACHINE_LOST ||
             !plan_global_fits(scheduler_plan(r->scheduler), r->unit->name, host->id))
             continue;
-        watch = observe(r, &instance, host->id, mark != NULL);
+        watch = observe(r, &instance, host->id, r->view->all_stale);
         added = add_instance(r, watch);
         added->name = scheduler_hostname(r->scheduler, host->id);
         added->target = host->id;
@@ -116,6 +134,7 @@ static void add_machines(struct review *r)
 void review_instances(struct review *r)
 {
     const struct registry_unit *instance;
+    struct instance_watch *watch, *next;
 
     if (r->unit->requirements->global)
         add_machines(r);
@@ -123,6 +142,13 @@ void review_instances(struct review *r)
         for (size_t i = 0; (instance = registry_rollout_instance(r->scheduler->registry, r->unit, i)) != NULL;
              i++)
             add_unit(r, instance);
+    r->view->all_stale = r->view->unplaced_stale = false;
+    DL_FOREACH_SAFE (r->view->watches, watch, next) {
+        if (!watch->wanted)
+            instance_watch_remove(r->scheduler, watch);
+        else
+            watch->wanted = false;
+    }
 }
 
 void review_ties(struct review *r)

@@ -76,7 +76,7 @@ static void add_tied(struct search *search, const struct registry_unit *instance
     const struct registry *registry = search->scheduler->registry;
     _cleanup_(strlist_done) struct strlist group = {0};
 
-    /* The plan is costly, and a single rollout has no ties. */
+    /* A single rollout has no ties. */
     if (instance->requirements->global || registry_next_rollout(registry_first_rollout(registry)) == NULL)
         return;
     strlist_add(&group, instance->name);

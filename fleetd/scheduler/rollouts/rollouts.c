@@ -14,6 +14,7 @@
 #include "fleetd/scheduler/moves/handover.h"
 #include "fleetd/scheduler/moves/kept_copy.h"
 #include "fleetd/scheduler/placement/plan.h"
+#include "fleetd/scheduler/rollouts/agenda.h"
 #include "fleetd/scheduler/rollouts/deadline.h"
 #include "fleetd/scheduler/rollouts/instance_watch.h"
 #include "fleetd/scheduler/rollouts/instances.h"
@@ -34,14 +35,6 @@
 
 /* ---- what is remembered ---- */
 
-static struct rollout_view *find_view(const struct scheduler *scheduler, const char *unit)
-{
-    struct rollout_view *view;
-
-    HASH_FIND_STR(scheduler->rollouts->views, unit, view);
-    return view;
-}
-
 static void read_policy(struct rollout_view *view, const struct registry_content *content)
 {
     _cleanup_(requirements_freep) struct requirements *requirements =
@@ -53,6 +46,9 @@ static void read_policy(struct rollout_view *view, const struct registry_content
 
 static void remove_view(struct scheduler *scheduler, struct rollout_view *view)
 {
+    while (view->watches != NULL)
+        instance_watch_remove(scheduler, view->watches);
+    agenda_remove(scheduler, view);
     HASH_DEL(scheduler->rollouts->views, view);
     free(view->waits_for);
     free(view->unit);
@@ -62,13 +58,21 @@ static void remove_view(struct scheduler *scheduler, struct rollout_view *view)
 static struct rollout_view *get_view(struct scheduler *scheduler, const struct registry_unit *unit,
                                      const struct registry_revision *rollout)
 {
-    struct rollout_view *view = find_view(scheduler, unit->name);
+    struct rollout_view *view = agenda_find_view(scheduler, unit->name);
+    struct instance_watch *watches = NULL;
 
     if (view != NULL && view->revision == rollout->number && view->since == rollout->since)
         return view;
-    if (view != NULL)
+    if (view != NULL) {
+        watches = TAKE_PTR(view->watches);
         remove_view(scheduler, view);
+    }
     view = NEW0(struct rollout_view);
+    view->watches = watches;
+    for (struct instance_watch *watch = watches; watch != NULL; watch = watch->next)
+        watch->view = view;
+    view->due_ms = UINT64_MAX;
+    view->all_stale = true;
     view->unit = xstrdup(unit->name);
     view->revision = rollout->number;
     view->since = rollout->since;
@@ -81,33 +85,16 @@ static struct rollout_view *get_view(struct scheduler *scheduler, const struct r
     return view;
 }
 
-/* Removes what no rollout needs any more. */
-static void sweep(struct scheduler *scheduler)
-{
-    struct rollout_view *view, *next_view;
-    struct instance_watch *watch, *next;
-
-    HASH_ITER (hh, scheduler->rollouts->views, view, next_view) {
-        if (!view->wanted)
-            remove_view(scheduler, view);
-        else
-            view->wanted = false;
-    }
-    HASH_ITER (hh, scheduler->rollouts->watches, watch, next) {
-        if (!watch->wanted)
-            instance_watch_remove(scheduler, watch);
-        else
-            watch->wanted = false;
-    }
-}
-
 void scheduler_forget_rollouts(struct scheduler *scheduler)
 {
     while (scheduler->rollouts->views != NULL)
         remove_view(scheduler, scheduler->rollouts->views);
-    while (scheduler->rollouts->watches != NULL)
-        instance_watch_remove(scheduler, scheduler->rollouts->watches);
-    strlist_done(&scheduler->rollouts->unproven);
+    ordered_done(&scheduler->rollouts->agenda);
+    scheduler->rollouts->budget = (struct budget){0};
+    name_set_done(&scheduler->rollouts->linked);
+    name_set_done(&scheduler->rollouts->unstepped);
+    name_set_done(&scheduler->rollouts->unplaced);
+    name_set_done(&scheduler->rollouts->placing);
     scheduler->rollouts->has_proven = false;
     scheduler->rollouts->due_ms = UINT64_MAX;
 }
@@ -395,6 +382,7 @@ static bool waits_for_needs(const struct review *r, const struct rollout_step *s
         rollout_find_need(r->scheduler, r->unit, &cause);
     if (cause.state == NEED_MET)
         return false;
+    name_set_add(&r->scheduler->rollouts->linked, r->unit->name);
     free(r->view->waits_for);
     r->view->waits_for = xstrdup(cause.text);
     if (cause.is_running) /* The job has a time limit of its own. */
@@ -413,6 +401,7 @@ static void continue_after_needs(const struct review *r, struct steps *steps)
 {
     _cleanup_(need_cause_done) struct need_cause cause = {0};
 
+    name_set_add(&r->scheduler->rollouts->linked, r->unit->name);
     rollout_find_need(r->scheduler, r->unit, &cause);
     if (!rollout_may_continue(r->scheduler, r->unit, &cause))
         return;
@@ -547,6 +536,8 @@ static void take_step(struct review *r, struct steps *steps)
 {
     const bool may_step = !r->scheduler->proposals[PROPOSAL_ROLLOUTS].in_flight && steps->bytes < STEPS_BYTES;
 
+    const size_t before = steps->body.n_changes;
+
     note_numbers(r);
     rollout_review_requests(r);
     if (r->rollout->state == ROLLOUT_RUNNING && may_step)
@@ -555,61 +546,70 @@ static void take_step(struct review *r, struct steps *steps)
         continue_after_needs(r, steps);
     else if (r->rollout->unfinished && may_step)
         finish_later(r, steps);
+    if (!may_step || steps->body.n_changes > before)
+        name_set_add(&r->scheduler->rollouts->unstepped, r->unit->name);
+}
+
+/* The older rollout comes first. */
+static int compare_reviews(const void *a, const void *b)
+{
+    const struct review *x = a, *y = b;
+
+    if (x->rollout->since != y->rollout->since)
+        return x->rollout->since < y->rollout->since ? -1 : 1;
+    return strcmp(x->unit->name, y->unit->name);
+}
+
+/* Puts the view on the agenda for the time that its review has asked for. */
+static void plan_next_review(const struct review *r)
+{
+    agenda_add(r->scheduler, r->view, r->scheduler->rollouts->due_ms);
+    r->scheduler->rollouts->due_ms = UINT64_MAX;
 }
 
 /* Observes all instances before the first decision, which may depend on those of another rollout. */
-static void review_all(struct scheduler *scheduler, struct steps *steps)
+static void review_all(struct scheduler *scheduler, const struct name_set *due, struct steps *steps)
 {
-    struct review *reviews = NULL;
-    struct strlist unproven = scheduler->rollouts->unproven;
-    size_t count = 0, capacity = 0;
+    _cleanup_(freep) struct review *reviews = xcalloc(name_set_count(due), sizeof *reviews);
+    size_t count = 0;
 
-    scheduler->rollouts->unproven = (struct strlist){0};
+    NAME_SET_FOREACH (entry, due) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, entry->name);
+        const struct registry_revision *rollout = unit != NULL ? registry_rollout(unit) : NULL;
 
-    for (const struct registry_unit *unit = registry_first_rollout(scheduler->registry); unit != NULL;
-         unit = registry_next_rollout(unit)) {
-        const struct registry_revision *rollout = registry_rollout(unit);
-
-        GROW(reviews, capacity, count + 1);
+        if (rollout == NULL) {
+            remove_view(scheduler, agenda_find_view(scheduler, entry->name));
+            continue;
+        }
         reviews[count] = (struct review){.scheduler = scheduler,
                                          .unit = unit,
                                          .rollout = rollout,
                                          .view = get_view(scheduler, unit, rollout)};
-        reviews[count].view->wanted = true;
-        review_instances(&reviews[count++]);
+        review_instances(&reviews[count]);
+        plan_next_review(&reviews[count++]);
     }
+    qsort(reviews, count, sizeof *reviews, compare_reviews);
     for (size_t i = 0; i < count; i++) {
-        if (count > 1)
-            review_ties(&reviews[i]);
+        review_ties(&reviews[i]);
         take_step(&reviews[i], steps);
+        plan_next_review(&reviews[i]);
         review_done(&reviews[i]);
     }
-    for (size_t i = 0; i < unproven.count; i++)
-        scheduler->rollouts->has_proven = scheduler->rollouts->has_proven ||
-                                          !strlist_has(&scheduler->rollouts->unproven, unproven.items[i]);
-    strlist_done(&unproven);
-    free(reviews);
 }
 
 void scheduler_drive_rollouts(struct scheduler *scheduler, struct effects *out)
 {
     struct steps steps = {.body = FLEET__CHANGE_ROLLOUTS__INIT};
+    _cleanup_(name_set_done) struct name_set due = {0};
+    struct rollouts *rollouts = scheduler->rollouts;
     Fleet__Command *command;
 
-    if (scheduler->marks == NULL && scheduler->now_ms < scheduler->rollouts->due_ms)
-        return;
-    scheduler->rollouts->due_ms = UINT64_MAX;
-    if ((registry_first_rollout(scheduler->registry) == NULL && scheduler->rollouts->views == NULL) ||
-        scheduler->placing_off)
-        return;
-    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next) {
-        struct instance_watch *watch = scheduler_watch_of(scheduler, mark->unit);
-
-        if (watch != NULL)
-            watch->stale = true;
-    }
-    review_all(scheduler, &steps);
-    sweep(scheduler);
+    if (!scheduler->placing_off)
+        agenda_take_due(scheduler, &due);
+    rollouts->due_ms = UINT64_MAX;
+    rollouts->machines_changed = rollouts->decided = false;
+    if (name_set_count(&due) > 0)
+        review_all(scheduler, &due, &steps);
     if (steps.body.n_changes == 0)
         return;
     command = scheduler_propose(scheduler, PROPOSAL_ROLLOUTS, out);
@@ -619,7 +619,17 @@ void scheduler_drive_rollouts(struct scheduler *scheduler, struct effects *out)
 
 void scheduler_end_rollout_steps(struct scheduler *scheduler, bool applied, struct effects *out)
 {
-    scheduler->rollouts->due_ms = scheduler->now_ms + (applied ? 0 : SCHEDULER_RETRY_MS);
+    agenda_add_all(scheduler, &scheduler->rollouts->unstepped,
+                   scheduler->now_ms + (applied ? 0 : SCHEDULER_RETRY_MS));
+}
+
+uint64_t scheduler_rollouts_deadline_ms(const struct scheduler *scheduler)
+{
+    if (scheduler->placing_off)
+        return UINT64_MAX;
+    return scheduler->rollouts->machines_changed
+               ? scheduler->now_ms
+               : earlier_ms(scheduler->rollouts->due_ms, agenda_deadline_ms(scheduler));
 }
 
 /* ---- questions ---- */
@@ -627,7 +637,7 @@ void scheduler_end_rollout_steps(struct scheduler *scheduler, bool applied, stru
 bool scheduler_rollout_progress(const struct scheduler *scheduler, const char *unit,
                                 struct scheduler_progress *ret)
 {
-    const struct rollout_view *view = find_view(scheduler, unit);
+    const struct rollout_view *view = agenda_find_view(scheduler, unit);
 
     if (view == NULL)
         return false;

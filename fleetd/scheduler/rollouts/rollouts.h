@@ -28,7 +28,10 @@ struct rollout_view {
     uint64_t before_ms;  /* How long it had got no further then: under earlier leaders. */
     bool counted;        /* The numbers above are known. */
     char *waits_for;     /* What the rollout waits for; "": nothing. */
-    bool wanted;         /* The rollout still runs; for the removal of the others. */
+    struct instance_watch *watches;
+    uint64_t due_ms;     /* Of its next review; UINT64_MAX: it is not on the agenda. */
+    bool all_stale;      /* A global unit has changed on all machines. */
+    bool unplaced_stale; /* The instances without a machine must be observed again. */
     UT_hash_handle hh;
 };
 
@@ -36,4 +39,5 @@ struct rollout_view {
 void scheduler_drive_rollouts(struct scheduler *scheduler, struct effects *out);
 /* The proposed steps were applied, or refused. */
 void scheduler_end_rollout_steps(struct scheduler *scheduler, bool applied, struct effects *out);
+uint64_t scheduler_rollouts_deadline_ms(const struct scheduler *scheduler); /* When to call it again. */
 void scheduler_forget_rollouts(struct scheduler *scheduler);

@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/rollouts/state.h"
 #include "raftstore/registry/contents.h"
 
 static bool has_other_rollout(const struct review *r)
@@ -50,6 +51,7 @@ void rollout_check_room(const struct review *r, bool is_first, struct rollout_st
     why = find_obstacle(r, is_first, step);
     if (why == NULL)
         return;
+    name_set_add(&r->scheduler->rollouts->linked, r->unit->name);
     rollout_step_done(step);
     *step = (struct rollout_step){.verdict = ROLLOUT_WAITS, .reason = why};
     if (is_first && !has_other_rollout(r))

@@ -3,14 +3,22 @@
  * status of units read it, so it lies below both and calls nothing. */
 #pragma once
 
+#include "base/budget.h"
+#include "base/name_set.h"
+#include "base/ordered.h"
 #include "fleetd/scheduler/rollouts/step.h"
 #include "fleetd/scheduler/state.h"
 
 /* What is known of one instance of a rollout (instance_watch.h). */
 struct instance_watch {
-    char *key;   /* The unit's name; for a global unit, "NAME MACHINE". */
-    bool stale;  /* The unit's state may have changed since it was observed. */
-    bool wanted; /* Some rollout has the instance; for the removal of the others. */
+    char *key;                 /* The unit's name; for a global unit, "NAME MACHINE". */
+    bool stale;                /* The unit's state may have changed since it was observed. */
+    bool wanted;               /* Its rollout still has the instance; for the removal of the others. */
+    struct rollout_view *view; /* Of that rollout. */
+    struct instance_watch *prev, *next;
+    /* It has started on a new machine, and must run there for UpdateWatchSec= before the old machine stops
+     * it. */
+    bool unproven;
     enum instance_state state;
     char *why;       /* Of the state, for people; "": it is good. */
     bool placed;     /* A machine has carried out the new content. */
@@ -29,11 +37,20 @@ struct instance_watch {
 struct rollouts {
     struct rollout_view *views;     /* One for each rollout, by unit name (rollouts.h). */
     struct instance_watch *watches; /* The instances of all rollouts, by key. */
-    /* Instances that have started on a new machine, and must run there for UpdateWatchSec= before the old
-     * machine stops them. */
-    struct strlist unproven;
-    bool has_proven; /* An instance has left 'unproven' since the handovers were reviewed. */
-    uint64_t due_ms; /* When the rollouts must be reviewed. */
+    bool has_proven; /* An instance has ceased to be unproven since the handovers were reviewed. */
+    /* Modules lower it while a rollout is reviewed, for its next review. At other times it is for all
+     * rollouts. */
+    uint64_t due_ms;
+
+    /* Which rollouts are reviewed when (agenda.h). The sets have the names of their units. */
+    struct ordered agenda;  /* The views, by the time of their next review. */
+    struct budget budget;   /* For the instances that are reviewed. */
+    struct name_set linked; /* Those that depend on other units, and so are due after any mark or review. */
+    struct name_set unstepped; /* Those that wait for the outcome of the command in flight. */
+    struct name_set unplaced;  /* Those with an instance that has no machine, */
+    struct name_set placing;   /* and those where such an instance was about to get one. */
+    bool machines_changed;     /* So the former are due, */
+    bool decided;              /* or the latter: a decision had nothing left to place. */
 };
 
 /* The watch of a unit that is not global; NULL: no rollout has it. */
@@ -43,4 +60,11 @@ static inline struct instance_watch *scheduler_watch_of(const struct scheduler *
 
     HASH_FIND_STR(scheduler->rollouts->watches, unit, watch);
     return watch;
+}
+
+static inline bool scheduler_is_unproven(const struct scheduler *scheduler, const char *unit)
+{
+    const struct instance_watch *watch = scheduler_watch_of(scheduler, unit);
+
+    return watch != NULL && watch->unproven;
 }

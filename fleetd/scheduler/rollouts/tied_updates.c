@@ -23,7 +23,7 @@ static const struct registry_revision *find_tied_rollout(const struct scheduler 
                : NULL;
 }
 
-/* Only asks for the plan, which is costly, if there are several rollouts. */
+/* A single rollout has no ties. */
 static bool is_tied(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
     const struct registry_unit *first = registry_first_rollout(scheduler->registry);
@@ -108,7 +108,7 @@ enum instance_state scheduler_tied_state(const struct scheduler *scheduler, cons
     while ((follower = next_follower(scheduler, unit, &next, &rollout)) != NULL) {
         const struct instance_watch *watch = instance_watch_find(scheduler, follower->name, "");
 
-        if (registry_is_outdated(rollout, follower)) {
+        if (registry_is_outdated(rollout, follower) || (watch != NULL && watch->stale)) {
             *ret_why = xasprintf("waiting for the update of the co-located unit %s", follower->name);
             return INSTANCE_STARTING;
         }

@@ -1,5 +1,6 @@
 UNIT_TESTS += \
 	tests/unit/constraints/test-golden \
+	tests/unit/constraints/test-kept-plan \
 	tests/unit/constraints/test-plan \
 	tests/unit/constraints/test-plan-jobs \
 	tests/unit/constraints/test-plan-place \

@@ -198,7 +198,7 @@ static struct plan *make_plan(const struct scenario *s)
                                .units = s->units,
                                .unit_count = s->unit_count};
 
-    return plan_new(&facts);
+    return plan_list_pending(plan_new(&facts));
 }
 
 static char *plan_text(const struct plan *plan)

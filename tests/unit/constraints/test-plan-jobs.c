@@ -207,7 +207,7 @@ static void check_ties_give_way(struct world *w, const struct plan *plan)
         starts[i] = r->timer_starts;
         r->timer_starts = NULL;
     }
-    without = plan_new(&w->facts);
+    without = plan_list_pending(plan_new(&w->facts));
     for (size_t i = 0; i < w->facts.unit_count; i++) {
         ((struct requirements *)w->units[i].requirements)->timer_starts = starts[i];
         if (starts[i] != NULL && w->units[i].requirements->machine_of.count == 0 &&
@@ -246,7 +246,7 @@ static void test_rules(void **state)
         build(&w, seed);
         for (size_t i = 0; i < w.facts.unit_count; i++)
             before[i] = w.units[i].target;
-        plan = plan_new(&w.facts);
+        plan = plan_list_pending(plan_new(&w.facts));
         check_ties_give_way(&w, plan);
         check_queue(&w, plan);
         waiting += plan->queue_count;
@@ -261,7 +261,7 @@ static void test_rules(void **state)
         for (size_t i = 0; i < w.facts.machine_count; i++)
             check_machine(&w, before, &w.machines[i]);
         plan_free(plan);
-        plan = plan_new(&w.facts);
+        plan = plan_list_pending(plan_new(&w.facts));
         if (plan->change_count > 0)
             fail_msg("seed %ju: once carried out, the plan still moves %s: %s", (uintmax_t)seed,
                      plan->changes[0].unit, plan->changes[0].reason);
@@ -302,7 +302,7 @@ static unsigned rounds_until_placed(uint64_t seed)
                                         .launch = i};
     }
     for (; w.units[0].target == NULL; round++) {
-        struct plan *plan = plan_new(&w.facts);
+        struct plan *plan = plan_list_pending(plan_new(&w.facts));
 
         assert_true(round < 1000);
         first += plan->queue_count > 0 && plan->pending[plan->queue[0]].unit == w.units[0].name;

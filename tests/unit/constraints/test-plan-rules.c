@@ -202,7 +202,7 @@ static void check_pending(const struct plan *plan, const char *unit)
 
 static void check(struct world *w)
 {
-    _cleanup_(plan_freep) struct plan *plan = plan_new(&w->facts);
+    _cleanup_(plan_freep) struct plan *plan = plan_list_pending(plan_new(&w->facts));
 
     assert_int_equal(plan->change_count + plan->pending_count, w->facts.unit_count);
     for (size_t i = 0; i < w->facts.unit_count; i++)

@@ -410,7 +410,7 @@ static void check_same(const struct sample *s, const struct plan *a, const struc
 /* Checks everything that must hold after a plan was carried out. */
 static void check_settled(const struct sample *s)
 {
-    struct plan *plan = plan_new(&s->facts);
+    struct plan *plan = plan_list_pending(plan_new(&s->facts));
 
     CHECK(s, plan->change_count == 0);
     for (size_t i = 0; i < s->facts.unit_count; i++) {
@@ -439,7 +439,7 @@ static void check_inactive_mean_nothing(const struct sample *s, const struct pla
     for (size_t i = 0; i < s->facts.unit_count; i++)
         if (is_active(&s->units[i]) || s->units[i].target != NULL)
             units[facts.unit_count++] = s->units[i];
-    without = plan_new(&facts);
+    without = plan_list_pending(plan_new(&facts));
     CHECK(s, without->change_count == plan->change_count);
     for (size_t i = 0; i < plan->change_count; i++)
         CHECK(s, streq(plan->changes[i].unit, without->changes[i].unit) &&
@@ -527,7 +527,7 @@ static void test_changing_clusters(void **state)
             else
                 change_unit(&s);
             keep(&before, &s);
-            plan = plan_new(&s.facts);
+            plan = plan_list_pending(plan_new(&s.facts));
             check_inactive_mean_nothing(&s, plan);
             carry_out(&s, plan);
             if (step > 0)
@@ -553,14 +553,14 @@ static void test_random_clusters(void **state)
         struct plan *plan, *other;
 
         make_sample(&s, seed);
-        plan = plan_new(&s.facts);
+        plan = plan_list_pending(plan_new(&s.facts));
         shuffle(&s);
-        other = plan_new(&s.facts);
+        other = plan_list_pending(plan_new(&s.facts));
         check_same(&s, plan, other);
         plan_free(other); /* The other plan is not needed any more. */
         plan_free(plan);
 
-        plan = plan_new(&s.facts);
+        plan = plan_list_pending(plan_new(&s.facts));
         before = s;
         before.facts.machines = before.machines;
         before.facts.units = before.units;
@@ -599,7 +599,7 @@ static void test_unknown_names(void **state)
         {"g.service", "bbbbbbbbbb", "there is no such machine"},
     };
     struct plan_facts facts = {.machines = machines, .machine_count = 1, .units = units, .unit_count = 3};
-    _cleanup_(plan_freep) struct plan *plan = plan_new(&facts);
+    _cleanup_(plan_freep) struct plan *plan = plan_list_pending(plan_new(&facts));
 
     for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
         _cleanup_(freep) char *reason = NULL;
@@ -647,7 +647,7 @@ static void time_plan(const char *what, const char *option, const char *value, s
                                .target = i < unit_count - new_count ? machines[i % machine_count].id : NULL};
     }
     start = clock();
-    plan = plan_new(&facts);
+    plan = plan_list_pending(plan_new(&facts));
     print_message("%s: %zu machines, %zu units, %zu new: %zu changes, %zu pending in %ld ms\n", what,
                   machine_count, unit_count, new_count, plan->change_count, plan->pending_count,
                   (long)((clock() - start) * 1000 / CLOCKS_PER_SEC));
@@ -689,7 +689,7 @@ static uint64_t chain_steps(size_t count, bool placed, bool backwards)
         units[i].target = placed ? machines[0].id : NULL;
     }
     before = steps;
-    plan = plan_new(&facts);
+    plan = plan_list_pending(plan_new(&facts));
     taken = steps - before;
     assert_int_equal(placed ? plan->change_count : plan->pending_count, count);
     plan_free(plan);

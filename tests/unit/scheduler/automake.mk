@@ -27,6 +27,7 @@ UNIT_TESTS += \
 	tests/unit/scheduler/test-rollout-rules \
 	tests/unit/scheduler/test-rollout-step \
 	tests/unit/scheduler/test-rollouts \
+	tests/unit/scheduler/test-scale \
 	tests/unit/scheduler/test-services \
 	tests/unit/scheduler/test-sessions \
 	tests/unit/scheduler/test-shutdown \
@@ -40,3 +41,5 @@ tests_unit_scheduler_test_costs_SOURCES = tests/unit/scheduler/test-costs.c $(ST
 tests_unit_scheduler_test_costs_LDADD = $(WORLDS) tests/unit/libsteps.a $(LDADD)
 tests_unit_scheduler_test_queue_SOURCES = tests/unit/scheduler/test-queue.c $(STEPS)
 tests_unit_scheduler_test_queue_LDADD = $(WORLDS) tests/unit/libsteps.a $(LDADD)
+tests_unit_scheduler_test_scale_SOURCES = tests/unit/scheduler/test-scale.c $(STEPS)
+tests_unit_scheduler_test_scale_LDADD = tests/unit/libsteps.a $(LDADD)

@@ -43,9 +43,10 @@ static void says(struct world *w, const char *name, uint64_t memory_mib, uint64_
 /* What the present plan knows of the machine "a". */
 static struct plan_capacity planned(const struct world *w)
 {
-    scheduler_plan(w->scheduler);
-    assert_string_equal(w->scheduler->decision->machines[0].hostname, "host-a");
-    return w->scheduler->decision->machines[0].capacity;
+    struct plan_room room;
+
+    assert_true(scheduler_room(w->scheduler, w->machines[0].id, &room));
+    return room.capacity;
 }
 
 static void test_the_plan_has_what_is_left_for_units(void **state)
@@ -77,7 +78,7 @@ static void test_more_room_is_planned_with_at_once_if_a_unit_waits_for_it(void *
     user_submits(&w, "x.service", WAITS("MemoryMax=600M\n"), LAUNCHED);
     assert_int_equal(planned(&w).memory, 500 * MIB);
     says(&w, "a", 1000, 450); /* Still too little. */
-    assert_int_equal(planned(&w).memory, 500 * MIB);
+    assert_string_equal(outcome_of(&w, "x.service"), "unplaced");
     says(&w, "a", 1000, 300);
     assert_int_equal(planned(&w).memory, 700 * MIB);
     says(&w, "a", 1000, 350); /* Less helps nobody. */
@@ -91,9 +92,9 @@ static void test_nobody_waits_for_room(void **state)
 
     three_machines(&w);
     says(&w, "a", 1000, 500);
-    user_submits(&w, "x.service", WAITS(""), LAUNCHED);
+
     user_submits(&w, "y.service", WAITS("MemoryMax=10M\n"), INACTIVE);
-    user_submits(&w, "other.service", WAITS("MemoryMax=10M\n") "Scheduler=packer\n", LAUNCHED);
+
     user_submits(&w, "z.service", "[Service]\nExecStart=/bin/true\nMemoryMax=10M\n", LAUNCHED);
     assert_int_equal(planned(&w).memory, 500 * MIB);
     says(&w, "a", 1000, 100);

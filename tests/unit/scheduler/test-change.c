@@ -15,6 +15,7 @@
 
 #include "base/cleanup.h"
 #include "fleetd/scheduler/state.h"
+#include "raftstore/registry/state.h"
 #include "tests/unit/support/rollout-world.h"
 #include "tests/unit/support/scheduler-world.h"
 
@@ -387,6 +388,10 @@ static void forget_leases(struct world *w)
 
     unit->leased = false;
     unit->leased_since = 0;
+    registry_index_update(w->registry, unit);
+    registry_unit_open(w->registry, unit);
+    registry_close_units(w->registry);
+    scheduler_drop_plan(w->scheduler);
 }
 
 static void test_a_registry_of_an_older_version(void **state)

@@ -26,6 +26,7 @@ static void big_registry(struct world *w, size_t machines, size_t units)
 
     world_init(w);
     w->unchecked = true;
+    scheduler_check_plans(false);
     for (size_t i = 0; i < machines; i++) {
         snprintf(name, sizeof name, "%032zx", i + 1);
         registers(w, name, NULL);
@@ -264,6 +265,10 @@ static uint64_t costs_of_a_name(size_t names)
             scheduler_watch_services(w.scheduler, id, i + 1, &watch, w.now_ms, &effects);
             effects_done(&effects);
         }
+    }
+    for (int i = 0; i < 4; i++) { /* A new leader looks for problems in batches. */
+        scheduler_tick(w.scheduler, w.now_ms += 250, &effects);
+        effects_done(&effects);
     }
     begin = steps;
     for (int i = 0; i < 100; i++) {

@@ -126,6 +126,7 @@ static uint64_t costs_of_an_end(size_t machines, size_t waiting)
 
     world_init(&w);
     w.unchecked = true;
+    scheduler_check_plans(false);
     for (size_t i = 0; i < machines; i++) {
         snprintf(name, sizeof name, "%032zx", i + 1);
         registers(&w, name, NULL);
@@ -143,10 +144,11 @@ static uint64_t costs_of_an_end(size_t machines, size_t waiting)
     }
     may_place(&w, true);
     assert_int_equal(w.placements, machines);
+    succeeds(&w, "job@100000.service"); /* The first end ranks the machines. */
     begin = steps;
-    succeeds(&w, "job@100000.service");
+    succeeds(&w, "job@100001.service");
     begin = steps - begin;
-    snprintf(name, sizeof name, "job@%zu.service", 100000 + machines);
+    snprintf(name, sizeof name, "job@%zu.service", 100001 + machines);
     assert_string_not_equal(registry_unit(w.registry, name)->target, "");
     world_done(&w);
     return begin;

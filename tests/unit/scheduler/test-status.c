@@ -205,10 +205,11 @@ static void test_status_says_why_nothing_fits(void **state)
     world_done(&w);
 }
 
-static void count_row(const char *unit, const char *machine_id, const struct scheduler_report *report,
+static bool count_row(const char *unit, const char *machine_id, const struct scheduler_report *report,
                       void *data)
 {
     strbuf_addf(data, "%s@%.1s ", unit, machine_id);
+    return true;
 }
 
 static void test_reports_come_in_order(void **state)
@@ -227,7 +228,7 @@ static void test_reports_come_in_order(void **state)
     reports(&w, "c", "z.service", "active");
     reports(&w, "c", "b.service", "active");
     reports(&w, "a", "z.service", "active");
-    scheduler_reports_each(w.scheduler, count_row, &rows);
+    scheduler_reports_each(w.scheduler, "", count_row, &rows);
     assert_string_equal(rows.text, "b.service@c z.service@a z.service@c ");
     world_done(&w);
 }
@@ -265,11 +266,11 @@ static void test_a_state_ends_for_one_machine_only(void **state)
     reports(&w, "a", "g.service", "active");
     reports(&w, "b", "g.service", "active");
     reports(&w, "a", "x.service", "active");
-    scheduler_reports_each(w.scheduler, count_row, &both);
+    scheduler_reports_each(w.scheduler, "", count_row, &both);
     assert_string_equal(both.text, "g.service@a g.service@b x.service@a ");
     user_destroys(&w, "g.service");
     lets_go(&w, "a", "g.service");
-    scheduler_reports_each(w.scheduler, count_row, &one);
+    scheduler_reports_each(w.scheduler, "", count_row, &one);
     assert_string_equal(one.text, "g.service@b x.service@a ");
     world_done(&w);
 }

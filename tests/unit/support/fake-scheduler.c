@@ -132,15 +132,17 @@ bool scheduler_machine_shuts_down(const struct scheduler *scheduler, const char 
     return scheduler->going != NULL && streq(scheduler->going, machine_id);
 }
 
-void scheduler_reports_each(const struct scheduler *scheduler,
-                            void (*each)(const char *unit, const char *machine_id,
+void scheduler_reports_each(const struct scheduler *scheduler, const char *from,
+                            bool (*each)(const char *unit, const char *machine_id,
                                          const struct scheduler_report *report, void *data),
                             void *data)
 {
     for (size_t i = 0; i < scheduler->report_count; i++)
-        if (scheduler_machine_state(scheduler, scheduler->reports[i].machine_id) != MACHINE_LOST)
-            each(scheduler->reports[i].unit, scheduler->reports[i].machine_id, &scheduler->reports[i].report,
-                 data);
+        if (scheduler_machine_state(scheduler, scheduler->reports[i].machine_id) != MACHINE_LOST &&
+            strcmp(scheduler->reports[i].unit, from) >= 0 &&
+            !each(scheduler->reports[i].unit, scheduler->reports[i].machine_id, &scheduler->reports[i].report,
+                  data))
+            return;
 }
 
 bool scheduler_machine_wants(const struct scheduler *scheduler, const char *machine_id,
@@ -200,6 +202,12 @@ struct scheduler_status *scheduler_status_new(const struct scheduler *scheduler,
         status->unheard = make_list(fake, fake->unheard);
     }
     return status;
+}
+
+struct scheduler_status *scheduler_status_with(const struct scheduler *scheduler, const char *unit,
+                                               size_t machines_max)
+{
+    return scheduler_status_new(scheduler, unit);
 }
 
 void scheduler_status_free(struct scheduler_status *status)

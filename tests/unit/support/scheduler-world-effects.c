@@ -238,6 +238,8 @@ void applies(struct world *w, Fleet__Command *command)
     command->format = COMMAND_FORMAT;
     assert_int_equal(command_encode(command, &bytes, &size), 0);
     status = registry_apply(w->registry, bytes, size)->status;
+    if (!w->unchecked)
+        assert_null(registry_find_outdated(w->registry));
     /* The registry has changed since the decision. */
     if (status != -ESTALE || command->body_case != FLEET__COMMAND__BODY_SCHEDULE)
         assert_int_equal(status, 0);

@@ -25,6 +25,7 @@
 void world_init(struct world *w)
 {
     *w = (struct world){.now_ms = 1000000};
+    scheduler_check_plans(true);
     w->registry = registry_new();
     w->scheduler = scheduler_new(w->registry, TTL_MS);
     for (size_t i = 0; i < MACHINES_ALL; i++)

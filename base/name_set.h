@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A set of names, in the order in which they were added. */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <uthash.h>
+
+struct name_entry {
+    UT_hash_handle hh;
+    char name[];
+};
+
+/* {0} is an empty one. */
+struct name_set {
+    struct name_entry *first;
+};
+
+bool name_set_add(struct name_set *set, const char *name); /* Copies it. Returns whether it is new. */
+void name_set_remove(struct name_set *set, const char *name);
+bool name_set_has(const struct name_set *set, const char *name);
+void name_set_done(struct name_set *set); /* It is empty afterwards. */
+
+static inline size_t name_set_count(const struct name_set *set)
+{
+    return HASH_COUNT(set->first);
+}
+
+/* Moves all names into the result. */
+static inline struct name_set name_set_take(struct name_set *set)
+{
+    const struct name_set all = *set;
+
+    set->first = NULL;
+    return all;
+}
+
+/* Declares 'entry'. The loop may add names, and then visits them, too. It must not remove any. */
+#define NAME_SET_FOREACH(entry, set) \
+    for (const struct name_entry *entry = (set)->first; entry != NULL; entry = entry->hh.next)

@@ -1,0 +1,163 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/rollouts/agenda.h"
+
+#include <string.h>
+
+#include "fleetd/scheduler/rollouts/instance_watch.h"
+#include "fleetd/scheduler/rollouts/state.h"
+
+/* Instances that are reviewed: about a tenth of a processor, and 20 ms at a time. */
+static const struct budget_rate rate = {.burst = 10000, .refill_ms = 100};
+/* A rollout with no more instances is reviewed at once. That costs about as much as the report. */
+#define INSTANCES_FEW 20u
+
+struct rollout_view *agenda_find_view(const struct scheduler *scheduler, const char *unit)
+{
+    struct rollout_view *view;
+
+    HASH_FIND_STR(scheduler->rollouts->views, unit, view);
+    return view;
+}
+
+static int compare_due(const void *key, union ordered_item item)
+{
+    const struct rollout_view *a = key, *b = item.pointer;
+
+    if (a->due_ms != b->due_ms)
+        return a->due_ms < b->due_ms ? -1 : 1;
+    return strcmp(a->unit, b->unit);
+}
+
+void agenda_remove(struct scheduler *scheduler, struct rollout_view *view)
+{
+    ordered_remove(&scheduler->rollouts->agenda, compare_due, view);
+    view->due_ms = UINT64_MAX;
+}
+
+void agenda_add(struct scheduler *scheduler, struct rollout_view *view, uint64_t due_ms)
+{
+    if (due_ms >= view->due_ms)
+        return;
+    agenda_remove(scheduler, view);
+    view->due_ms = due_ms;
+    ordered_add(&scheduler->rollouts->agenda, compare_due, view, (union ordered_item){.pointer = view});
+}
+
+void agenda_add_all(struct scheduler *scheduler, struct name_set *units, uint64_t due_ms)
+{
+    NAME_SET_FOREACH (entry, units) {
+        struct rollout_view *view = agenda_find_view(scheduler, entry->name);
+
+        if (view != NULL)
+            agenda_add(scheduler, view, due_ms);
+    }
+    name_set_done(units);
+}
+
+/* ---- marks ---- */
+
+static void read_mark_of_global(struct scheduler *scheduler, const struct mark *mark,
+                                struct rollout_view *view)
+{
+    view->all_stale = view->all_stale || mark->everywhere;
+    HOST_FOREACH (host, &mark->hosts) {
+        struct instance_watch *watch =
+            (struct instance_watch *)instance_watch_find(scheduler, mark->unit, host->id);
+
+        if (watch != NULL)
+            watch->stale = true;
+    }
+}
+
+/* A handover does not wait for the budget: the old copy would stop before its rollout has said that it must
+ * not. */
+static void read_mark(struct scheduler *scheduler, const struct mark *mark, struct name_set *now)
+{
+    const struct registry_unit *unit = registry_unit(scheduler->registry, mark->unit),
+                               *owner =
+                                   unit != NULL ? registry_history_owner(scheduler->registry, unit) : NULL;
+    struct instance_watch *watch = scheduler_watch_of(scheduler, mark->unit);
+    const char *name = owner != NULL ? owner->name : mark->unit;
+    struct rollout_view *view = agenda_find_view(scheduler, name);
+    const struct registry_revision *rollout = owner != NULL ? registry_rollout(owner) : NULL;
+
+    if (watch != NULL) {
+        watch->stale = true;
+        agenda_add(scheduler, watch->view, scheduler->now_ms);
+    }
+    if (view == NULL && rollout == NULL)
+        return;
+    if (view == NULL || rollout == NULL || view->since != rollout->since || view->count <= INSTANCES_FEW ||
+        registry_in_handover(unit))
+        name_set_add(now, name);
+    if (view == NULL)
+        return;
+    agenda_add(scheduler, view, scheduler->now_ms);
+    if (unit != NULL && unit->requirements->global)
+        read_mark_of_global(scheduler, mark, view);
+}
+
+static void review_unplaced(struct scheduler *scheduler, struct name_set *units)
+{
+    NAME_SET_FOREACH (entry, units) {
+        struct rollout_view *view = agenda_find_view(scheduler, entry->name);
+
+        if (view != NULL)
+            view->unplaced_stale = true;
+    }
+    agenda_add_all(scheduler, units, scheduler->now_ms);
+}
+
+/* ---- what is due ---- */
+
+static struct rollout_view *first_view(const struct scheduler *scheduler)
+{
+    struct ordered_cursor at = ordered_begin(&scheduler->rollouts->agenda);
+
+    return ordered_next_pointer(&at);
+}
+
+uint64_t agenda_deadline_ms(const struct scheduler *scheduler)
+{
+    const struct rollout_view *view = first_view(scheduler);
+    const uint64_t ready_ms = budget_ready_ms(&scheduler->rollouts->budget, rate, 1);
+
+    if (view == NULL)
+        return UINT64_MAX;
+    return view->due_ms > ready_ms ? view->due_ms : ready_ms;
+}
+
+void agenda_take_due(struct scheduler *scheduler, struct name_set *ret)
+{
+    struct rollouts *rollouts = scheduler->rollouts;
+    const uint64_t now_ms = scheduler->now_ms;
+
+    if (rollouts->views == NULL && registry_first_rollout(scheduler->registry) == NULL)
+        return;
+    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
+        read_mark(scheduler, mark, ret);
+    if (scheduler->marks != NULL || agenda_deadline_ms(scheduler) <= now_ms)
+        agenda_add_all(scheduler, &rollouts->linked, now_ms);
+    if (rollouts->machines_changed)
+        review_unplaced(scheduler, &rollouts->unplaced);
+    if (rollouts->decided)
+        review_unplaced(scheduler, &rollouts->placing);
+    for (struct rollout_view *view = rollouts->due_ms != UINT64_MAX ? rollouts->views : NULL; view != NULL;
+         view = view->hh.next)
+        agenda_add(scheduler, view, rollouts->due_ms);
+    NAME_SET_FOREACH (entry, ret) {
+        struct rollout_view *view = agenda_find_view(scheduler, entry->name);
+
+        if (view != NULL)
+            agenda_remove(scheduler, view);
+    }
+    while (agenda_deadline_ms(scheduler) <= now_ms) {
+        struct rollout_view *view = first_view(scheduler);
+
+        budget_charge(&rollouts->budget, rate, (unsigned)view->count + 1, now_ms);
+        agenda_remove(scheduler, view);
+        name_set_add(ret, view->unit);
+    }
+}

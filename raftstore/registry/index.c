@@ -1,0 +1,210 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "raftstore/registry/index.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "raftstore/registry/state.h"
+#include "units/instances.h"
+
+struct registry_list { /* Never empty. */
+    enum registry_index index;
+    char *key;
+    struct ordered units;
+    enum { LIST_IDLE, LIST_HAD_UNIT, LIST_HAS_UNIT } visit; /* Only while one unit is being indexed. */
+    UT_hash_handle hh;
+};
+
+struct indexing {
+    struct registry *registry;
+    struct registry_unit *unit;
+    struct registry_listings lists;
+};
+
+static int compare_name(const void *name, union ordered_item item)
+{
+    return strcmp(name, ((const struct registry_unit *)item.pointer)->name);
+}
+
+static struct registry_list *find_list(const struct registry *registry, enum registry_index index,
+                                       const char *key)
+{
+    struct registry_list *list;
+
+    HASH_FIND_STR(registry->indexes[index], key, list);
+    return list;
+}
+
+struct ordered_cursor registry_index_seek(const struct registry *registry, enum registry_index index,
+                                          const char *key, const char *from)
+{
+    static const struct ordered empty;
+    const struct registry_list *list = find_list(registry, index, key);
+
+    if (list == NULL)
+        return ordered_begin(&empty);
+    return from[0] == '\0' ? ordered_begin(&list->units) : ordered_seek(&list->units, compare_name, from);
+}
+
+size_t registry_index_count(const struct registry *registry, enum registry_index index, const char *key)
+{
+    const struct registry_list *list = find_list(registry, index, key);
+
+    return list != NULL ? list->units.count : 0;
+}
+
+static void add_key(struct indexing *to, enum registry_index index, const char *key)
+{
+    struct registry_list *list = find_list(to->registry, index, key);
+
+    if (list == NULL) {
+        list = NEW0(struct registry_list);
+        list->index = index;
+        list->key = xstrdup(key);
+        HASH_ADD_KEYPTR(hh, to->registry->indexes[index], list->key, strlen(key), list);
+    }
+    if (list->visit == LIST_HAS_UNIT)
+        return;
+    if (list->visit == LIST_IDLE)
+        ordered_add(&list->units, compare_name, to->unit->name, (union ordered_item){.pointer = to->unit});
+    list->visit = LIST_HAS_UNIT;
+    GROW(to->lists.items, to->lists.capacity, to->lists.count + 1);
+    to->lists.items[to->lists.count++] = list;
+}
+
+static void add_if(struct indexing *to, enum registry_index index, bool condition)
+{
+    if (condition)
+        add_key(to, index, "");
+}
+
+static void add_keys(struct indexing *to, enum registry_index index, const struct strlist *keys)
+{
+    for (size_t i = 0; i < keys->count; i++)
+        add_key(to, index, keys->items[i]);
+}
+
+void registry_set_key(uint64_t set, char ret[REGISTRY_SET_KEY_SIZE])
+{
+    snprintf(ret, REGISTRY_SET_KEY_SIZE, "%" PRIx64, set);
+}
+
+static void find_service_keys(struct indexing *to, const struct registry_unit *unit)
+{
+    const struct service_rules *service = &unit->requirements->service;
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    service_add_names(service, unit->name, &names);
+    add_keys(to, INDEX_ANNOUNCING, &names);
+    add_if(to, INDEX_NEEDING,
+           service->needs.count + service->jobs.count > 0 &&
+               (service->port_count > 0 || unit->requirements->job.run_once));
+}
+
+static void find_keys(struct indexing *to, const struct registry_unit *unit)
+{
+    const struct requirements *r = unit->requirements;
+    const bool active = unit->desired != UNIT_STATE_INACTIVE, placed = unit->target[0] != '\0';
+    const bool moved = registry_first_previous(unit) != NULL || unit->was_global;
+
+    char set[REGISTRY_SET_KEY_SIZE];
+
+    add_key(to, INDEX_ALL, "");
+    find_service_keys(to, unit);
+    if (unit->set != 0) {
+        registry_set_key(unit->set, set);
+        add_key(to, INDEX_SET, set);
+    }
+    add_if(to, INDEX_GLOBAL, r->global || unit->was_global);
+    add_if(to, INDEX_UNPLACED, active && !placed && !r->global);
+    if (placed)
+        add_key(to, INDEX_ON_MACHINE, unit->target);
+    for (const struct registry_copy *copy = registry_first_previous(unit); copy != NULL;
+         copy = registry_next_copy(copy))
+        add_key(to, INDEX_ON_MACHINE, copy->machine_id);
+    add_if(to, INDEX_MOVED, placed && moved);
+    add_if(to, INDEX_HANDOVER, registry_in_handover(unit));
+    add_keys(to, INDEX_NAMING, &r->machine_of);
+    add_keys(to, INDEX_NAMING, &r->dependencies.required);
+    add_keys(to, INDEX_NAMING, &r->dependencies.wanted);
+    add_keys(to, INDEX_NAMING, &r->service.jobs);
+    if (r->timer_starts != NULL)
+        add_key(to, INDEX_NAMING, r->timer_starts);
+    for (size_t i = 0; i < unit->instances.count; i++) {
+        _cleanup_(freep) char *template = instances_template(unit->instances.items[i]);
+
+        add_key(to, INDEX_WITH_INSTANCES, template);
+    }
+    add_if(to, INDEX_LEASED, r->stop_ms > 0);
+    add_if(to, INDEX_LEASED_ACTIVE, r->stop_ms > 0 && active);
+    add_if(to, INDEX_LEASED_OPEN, r->stop_ms > 0 && active && placed && (moved || !unit->leased));
+}
+
+static void leave_list(struct registry *registry, struct registry_list *list, const char *name)
+{
+    list->visit = LIST_IDLE;
+    ordered_remove(&list->units, compare_name, name);
+    if (list->units.count > 0)
+        return;
+    HASH_DEL(registry->indexes[list->index], list);
+    ordered_done(&list->units);
+    free(list->key);
+    free(list);
+}
+
+void registry_index_update(struct registry *registry, struct registry_unit *unit)
+{
+    const struct registry_listings before = unit->listings;
+    struct indexing indexing = {.registry = registry, .unit = unit};
+
+    for (size_t i = 0; i < before.count; i++)
+        before.items[i]->visit = LIST_HAD_UNIT;
+    find_keys(&indexing, unit);
+    for (size_t i = 0; i < before.count; i++)
+        if (before.items[i]->visit == LIST_HAD_UNIT)
+            leave_list(registry, before.items[i], unit->name);
+    free(before.items);
+    unit->listings = indexing.lists;
+    for (size_t i = 0; i < unit->listings.count; i++)
+        unit->listings.items[i]->visit = LIST_IDLE;
+}
+
+void registry_index_changes(struct registry *registry)
+{
+    while (registry->indexed_count < registry->changes.units.count) {
+        const char *name = registry->changes.units.items[registry->indexed_count++];
+        struct registry_unit *unit = (struct registry_unit *)registry_unit(registry, name);
+
+        if (unit != NULL)
+            registry_index_update(registry, unit);
+    }
+}
+
+void registry_index_remove(struct registry *registry, struct registry_unit *unit)
+{
+    for (size_t i = 0; i < unit->listings.count; i++)
+        leave_list(registry, unit->listings.items[i], unit->name);
+    free(unit->listings.items);
+    unit->listings = (struct registry_listings){0};
+}
+
+/* ---- all units as an array ---- */
+
+const struct registry_unit *const *registry_units(const struct registry *borrowed, size_t *ret_count)
+{
+    struct registry *registry = (struct registry *)borrowed; /* The array is only a cache. */
+    const struct registry_unit *unit;
+    size_t i = 0;
+
+    *ret_count = HASH_COUNT(registry->units);
+    if (registry->sorted_units == NULL) {
+        registry->sorted_units = xcalloc(*ret_count, sizeof *registry->sorted_units);
+        REGISTRY_FOREACH (unit, registry, INDEX_ALL, "")
+            registry->sorted_units[i++] = unit;
+    }
+    return registry->sorted_units;
+}

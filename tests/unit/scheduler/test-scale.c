@@ -1,0 +1,527 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Cost follows change: a change takes about as many steps (steps.h) in a large cluster as in a small one.
+ *
+ * With FLEET_TEST_MACHINES=5000, the program instead prints the processor time in a cluster of that size. */
+#include <config.h>
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include <cmocka.h>
+
+#include "base/alloc.h"
+#include "fleetd/scheduler/scheduler.h"
+#include "fleetd/scheduler/status.h"
+#include "tests/unit/support/steps.h"
+
+#define TTL_MS  10000u
+#define REPEATS 10u
+#define SERVICE "[Service]\nExecStart=/bin/sleep inf\n[X-Fleet]\n"
+#define JOB     "[Service]\nType=oneshot\nExecStart=/bin/true\n[X-Fleet]\nRunOnce=yes\n"
+
+/* A registry and a scheduler, with machines that start at once what they are assigned. */
+struct cluster {
+    struct registry *registry;
+    struct scheduler *scheduler;
+    struct effects effects; /* Those that are yet to be carried out. */
+    uint64_t now_ms;
+    size_t machine_count, silent_count; /* The first machines are silent. */
+    size_t placements;
+    double longest_ms; /* Processor time of one call. */
+    double call_ms;
+};
+
+static double processor_ms(void)
+{
+    struct timespec now;
+
+    clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &now);
+    return 1e3 * (double)now.tv_sec + 1e-6 * (double)now.tv_nsec;
+}
+
+/* The leader's loop could do something else now. */
+static void end_call(struct cluster *c)
+{
+    const double now_ms = processor_ms();
+
+    c->longest_ms = now_ms - c->call_ms > c->longest_ms ? now_ms - c->call_ms : c->longest_ms;
+    c->call_ms = now_ms;
+}
+
+static const char *id_of(size_t machine)
+{
+    static char id[MACHINE_ID_SIZE];
+
+    snprintf(id, sizeof id, "%08x%024zx", (unsigned)(machine * 2654435761u), machine + 1);
+    return id;
+}
+
+static uint64_t session_of(const char *id)
+{
+    return strtoull(id + 8, NULL, 16);
+}
+
+/* ---- effects ---- */
+
+static void apply(struct cluster *c, Fleet__Command *command)
+{
+    _cleanup_(registry_changes_done) struct registry_changes changes = {0};
+    _cleanup_(freep) uint8_t *bytes = NULL;
+    size_t size;
+
+    command->format = COMMAND_FORMAT;
+    assert_int_equal(command_encode(command, &bytes, &size), 0);
+    registry_apply(c->registry, bytes, size);
+    scheduler_registry_touched(c->scheduler);
+    registry_changes_take(c->registry, &changes);
+    scheduler_registry_changed(c->scheduler, &changes, c->now_ms, &c->effects);
+}
+
+static void report(struct cluster *c, const char *id, const char *name, const char *state,
+                   uint64_t after_share)
+{
+    const struct registry_unit *unit = registry_unit(c->registry, name);
+    Fleet__UnitReport message = FLEET__UNIT_REPORT__INIT, *list[] = {&message};
+
+    message.name = (char *)name;
+    message.gone = state == NULL;
+    message.after_share = after_share;
+    if (state != NULL && unit != NULL) {
+        message.active_state = (char *)(unit->requirements->job.run_once ? "activating" : state);
+        message.result = (char *)"done";
+        message.hash = (char *)unit->content->hash;
+        message.generation = message.asked = unit->generation;
+        message.launched = true;
+    }
+    scheduler_session_report(c->scheduler, id, session_of(id), list, 1, c->now_ms, &c->effects);
+}
+
+static void carry_out(struct cluster *c, struct effect *effect)
+{
+    if (effect->kind == EFFECT_PROPOSE) {
+        if (effect->proposal == PROPOSAL_SCHEDULE)
+            c->placements += effect->command->schedule->n_placements;
+        apply(c, effect->command);
+        if (effect->proposal != PROPOSAL_MACHINES)
+            scheduler_proposal_done(c->scheduler, effect->proposal, 1, true, c->now_ms, &c->effects);
+    }
+    if (effect->kind != EFFECT_SHARE || session_of(effect->machine_id) <= c->silent_count)
+        return;
+    for (size_t i = 0; i < effect->removed.count; i++)
+        report(c, effect->machine_id, effect->removed.items[i], NULL, effect->share_number + 1);
+    for (size_t i = 0; i < effect->names.count; i++)
+        report(c, effect->machine_id, effect->names.items[i], "active", effect->share_number + 1);
+}
+
+static void settle(struct cluster *c)
+{
+    for (unsigned round = 0; c->effects.count > 0 || scheduler_deadline_ms(c->scheduler) <= c->now_ms;
+         round++) {
+        _cleanup_(effects_done) struct effects effects = c->effects;
+
+        assert_in_range(round, 0, 100000);
+        end_call(c);
+        c->effects = (struct effects){0};
+        if (effects.count == 0)
+            scheduler_tick(c->scheduler, c->now_ms, &c->effects);
+        for (size_t i = 0; i < effects.count; i++) {
+            carry_out(c, &effects.items[i]);
+            if (effects.items[i].kind == EFFECT_PROPOSE || effects.items[i].kind == EFFECT_SHARE)
+                end_call(c);
+        }
+    }
+}
+
+static void advance(struct cluster *c, unsigned seconds)
+{
+    for (unsigned i = 1; i <= 10 * seconds; i++) {
+        c->now_ms += 100;
+        for (size_t m = c->silent_count; m < c->machine_count && i % 10 == 0; m++)
+            scheduler_session_heard(c->scheduler, id_of(m), m + 1, c->now_ms);
+        settle(c);
+    }
+}
+
+/* ---- what users and machines do ---- */
+
+static void report_capacity(struct cluster *c, size_t machine, uint64_t other_mib)
+{
+    Fleet__HostCapacity capacity = FLEET__HOST_CAPACITY__INIT;
+
+    capacity.installed_memory = capacity.memory = (8 + machine % 3 * 4) << 30;
+    capacity.other_memory = other_mib << 20;
+    capacity.cpu = 3200;
+    scheduler_set_capacity(c->scheduler, id_of(machine), &capacity, c->now_ms, &c->effects);
+}
+
+static void open_session(struct cluster *c, size_t machine)
+{
+    report_capacity(c, machine, 500 + machine % 97);
+    scheduler_session_open(c->scheduler, id_of(machine), machine + 1, NULL, 0, false, false, c->now_ms,
+                           &c->effects);
+    settle(c);
+}
+
+static void join(struct cluster *c)
+{
+    const size_t machine = c->machine_count++;
+    _cleanup_(freep) char *hostname = xasprintf("host%zu", machine), *zone = xasprintf("z%zu", machine % 3);
+    Fleet__Label label = FLEET__LABEL__INIT, *labels[] = {&label};
+    Fleet__RegisterMachine body = FLEET__REGISTER_MACHINE__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    label.key = (char *)"zone";
+    label.value = zone;
+    body.machine_id = (char *)id_of(machine);
+    body.hostname = hostname;
+    body.metadata = labels;
+    body.n_metadata = 1;
+    body.level = FEATURE_LEVEL;
+    body.joins = true;
+    command.body_case = FLEET__COMMAND__BODY_REGISTER_MACHINE;
+    command.register_machine = &body;
+    apply(c, &command);
+    open_session(c, machine);
+}
+
+/* Starts the units PREFIX@N.service for 'count' numbers N; without a text, destroys them. */
+static void change_units(struct cluster *c, const char *prefix, size_t first, size_t count, const char *text)
+{
+    _cleanup_(freep) Fleet__UnitChange *changes = xcalloc(count, sizeof *changes),
+                                       **list = xcalloc(count, sizeof(void *));
+    _cleanup_(strlist_done) struct strlist names = {0};
+    Fleet__ChangeUnits body = FLEET__CHANGE_UNITS__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    for (size_t i = 0; i < count; i++) {
+        strlist_take(&names, xasprintf("%s@%zu.service", prefix, first + i));
+        fleet__unit_change__init(list[i] = &changes[i]);
+        changes[i].name = names.items[i];
+        changes[i].destroy = text == NULL;
+        changes[i].has_text = text != NULL;
+        changes[i].text = (ProtobufCBinaryData){text != NULL ? strlen(text) : 0, (uint8_t *)text};
+        changes[i].desired = text != NULL ? FLEET__DESIRED_STATE__DESIRED_LAUNCHED : 0;
+    }
+    body.changes = list;
+    body.n_changes = count;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_UNITS;
+    command.change_units = &body;
+    apply(c, &command);
+    settle(c);
+}
+
+static void apply_template(struct cluster *c, const char *name, const char *text, unsigned replicas)
+{
+    Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT, *list[] = {&change};
+    Fleet__ChangeUnits body = FLEET__CHANGE_UNITS__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    change.name = (char *)name;
+    change.has_text = change.roll = true;
+    change.text = (ProtobufCBinaryData){strlen(text), (uint8_t *)text};
+    change.file_replicas = replicas + 1;
+    change.desired = FLEET__DESIRED_STATE__DESIRED_LAUNCHED;
+    body.changes = list;
+    body.n_changes = 1;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_UNITS;
+    command.change_units = &body;
+    apply(c, &command);
+    settle(c);
+}
+
+static void set_availability(struct cluster *c, size_t machine, Fleet__Availability availability)
+{
+    Fleet__MachineChange change = FLEET__MACHINE_CHANGE__INIT, *list[] = {&change};
+    Fleet__ChangeMachines body = FLEET__CHANGE_MACHINES__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    change.machine_id = (char *)id_of(machine);
+    change.availability = availability;
+    body.changes = list;
+    body.n_changes = 1;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_MACHINES;
+    command.change_machines = &body;
+    apply(c, &command);
+    settle(c);
+}
+
+static void begin_cluster(struct cluster *c, size_t machines)
+{
+    Fleet__SetLevel level = FLEET__SET_LEVEL__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    *c = (struct cluster){.registry = registry_new(), .now_ms = 1000000, .call_ms = processor_ms()};
+    c->scheduler = scheduler_new(c->registry, TTL_MS);
+    level.level = FEATURE_LEVEL;
+    command.body_case = FLEET__COMMAND__BODY_SET_LEVEL;
+    command.set_level = &level;
+    apply(c, &command);
+    scheduler_lead(c->scheduler, 1, c->now_ms, &c->effects);
+    while (c->machine_count < machines)
+        join(c);
+}
+
+static void end_cluster(struct cluster *c)
+{
+    scheduler_free(c->scheduler);
+    registry_free(c->registry);
+}
+
+/* ---- the kinds of units ---- */
+
+static const struct kind {
+    const char *name, *text;
+    bool waits;
+} kinds[] = {
+    {"plain", SERVICE, false},
+    {"reserving", SERVICE "ReserveMemory=100M\nReserveCPU=10%\n", false},
+    {"metadata", SERVICE "MachineMetadata=zone=z1\n", false},
+    {"conflicts", SERVICE "Conflicts=%p@*\n", false},
+    {"spread", SERVICE "MaxPer=machine=1\nSpreadBy=zone\nReserveMemory=50M\n", false},
+    {"gathered", SERVICE "GatherBy=zone\n", false},
+    {"announcing", SERVICE "Announce=http:2%i\n", false},
+    {"pinned", SERVICE "MachineID=host%i\n", false},
+    {"following", SERVICE "MachineOf=plain0@%i.service\n", false},
+    {"leased", SERVICE "OnDisconnect=stop\n", false},
+    {"job", JOB "ReserveMemory=10M\n", false},
+    {"nowhere", SERVICE "MachineMetadata=zone=none\n", true},
+    {"large", SERVICE "ReserveMemory=100G\n", true},
+    {"strayed", SERVICE "MachineID=%p-%i\n", true},
+    {"queued", JOB "MachineMetadata=zone=none\n", true},
+};
+
+/* Gives the cluster two units of each kind for each machine, as instances of templates of this size. */
+static void add_kind(struct cluster *c, const struct kind *kind, size_t size)
+{
+    const size_t before = c->placements;
+
+    for (size_t i = 0; i < 2 * c->machine_count / size; i++) {
+        _cleanup_(freep) char *prefix = xasprintf("%s%zu", kind->name, i);
+
+        change_units(c, prefix, 0, size, kind->text);
+    }
+    if (kind->waits)
+        assert_int_equal(c->placements, before);
+    else if (!streq(kind->name, "announcing")) /* Its ports are used up in a small cluster. */
+        assert_int_equal(c->placements - before, 2 * c->machine_count);
+}
+
+/* ---- the changes ---- */
+
+static void start_units(struct cluster *c, const struct kind *kind, unsigned i)
+{
+    _cleanup_(freep) char *prefix = xasprintf("new-%s", kind->name),
+                          *name = xasprintf("%s@%u.service", prefix, i);
+
+    change_units(c, prefix, i, 1, kind->text);
+    if (!streq(kind->name, "announcing"))
+        assert_int_equal(registry_unit(c->registry, name)->target[0] == '\0', kind->waits);
+}
+
+static void destroy_unit(struct cluster *c, unsigned i)
+{
+    change_units(c, "reserving0", i, 1, NULL);
+}
+
+static void report_unit(struct cluster *c, unsigned i)
+{
+    report(c, registry_unit(c->registry, "plain1@0.service")->target, "plain1@0.service",
+           i % 2 == 0 ? "inactive" : "active", 0);
+    settle(c);
+}
+
+static void report_global(struct cluster *c, unsigned i)
+{
+    report(c, id_of(i), "global@0.service", "reloading", 0);
+    settle(c);
+}
+
+static void send_heartbeat(struct cluster *c, unsigned i)
+{
+    scheduler_session_heard(c->scheduler, id_of(i), i + 1, c->now_ms);
+    settle(c);
+}
+
+static void gain_memory(struct cluster *c, unsigned i)
+{
+    report_capacity(c, i, 100);
+    settle(c);
+}
+
+static void ask_status(struct cluster *c, unsigned i)
+{
+    _cleanup_(freep) char *name = xasprintf("spread0@%u.service", i);
+    _cleanup_(scheduler_status_freep) struct scheduler_status *status =
+        scheduler_status_new(c->scheduler, name);
+
+    assert_int_equal(status->outcome, OUTCOME_ACTIVE);
+}
+
+static void start_template(struct cluster *c, unsigned i)
+{
+    _cleanup_(freep) char *name = xasprintf("app%u@.service", i);
+    const size_t before = c->placements;
+
+    apply_template(c, name, SERVICE "Replicas=3\n", 3);
+    assert_int_equal(c->placements - before, 3);
+}
+
+static const struct change {
+    const char *name;
+    void (*make)(struct cluster *c, unsigned i);
+} changes[] = {
+    {"destroy", destroy_unit},     {"report", report_unit},      {"report of a global unit", report_global},
+    {"heartbeat", send_heartbeat}, {"more memory", gain_memory}, {"status", ask_status},
+    {"template", start_template},
+};
+
+#define CHANGES (ARRAY_SIZE(kinds) + ARRAY_SIZE(changes))
+
+static const char *change_name(size_t change)
+{
+    return change < ARRAY_SIZE(kinds) ? kinds[change].name : changes[change - ARRAY_SIZE(kinds)].name;
+}
+
+static void make_change(struct cluster *c, size_t change, unsigned i)
+{
+    if (change < ARRAY_SIZE(kinds))
+        start_units(c, &kinds[change], i);
+    else
+        changes[change - ARRAY_SIZE(kinds)].make(c, i);
+}
+
+struct costs {
+    uint64_t filling; /* For each machine. */
+    uint64_t changes[CHANGES];
+};
+
+static struct costs costs_of(size_t machines)
+{
+    struct costs costs;
+    struct cluster c;
+    uint64_t begin = steps;
+
+    begin_cluster(&c, machines);
+    change_units(&c, "global", 0, 1, SERVICE "Global=true\n");
+    for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
+        add_kind(&c, &kinds[i], 20);
+    costs.filling = (steps - begin) / machines;
+    advance(&c, 2);
+    for (size_t change = 0; change < CHANGES; change++) {
+        make_change(&c, change, REPEATS); /* The first one of a kind may look at each machine. */
+        begin = steps;
+        for (unsigned i = 0; i < REPEATS; i++)
+            make_change(&c, change, i);
+        costs.changes[change] = (steps - begin) / REPEATS;
+    }
+    end_cluster(&c);
+    return costs;
+}
+
+/* Searches in sorted lists and heaps take some more steps. */
+static void test_a_change_costs_the_same_in_a_large_cluster(void **state)
+{
+    const struct costs small = costs_of(40), large = costs_of(640);
+
+    print_message("for each machine: %ju and %ju steps\n", (uintmax_t)small.filling,
+                  (uintmax_t)large.filling);
+    for (size_t i = 0; i < CHANGES; i++)
+        print_message("%s: %ju and %ju steps\n", change_name(i), (uintmax_t)small.changes[i],
+                      (uintmax_t)large.changes[i]);
+    assert_in_range(large.filling, 1, 3 * small.filling);
+    for (size_t i = 0; i < CHANGES; i++)
+        assert_in_range(large.changes[i], 1, 2 * small.changes[i]);
+}
+
+/* A plan is made in slices, and the last one is made, too: also behind many units that fit nowhere. */
+static void test_a_large_plan_is_finished(void **state)
+{
+    struct cluster c;
+
+    begin_cluster(&c, 3);
+    scheduler_set_placing(c.scheduler, false, c.now_ms, &c.effects);
+    change_units(&c, "a", 0, 2000, SERVICE "MachineID=%p-%i\n");
+    change_units(&c, "b", 0, 2000, SERVICE "MachineID=%p-%i\n");
+    change_units(&c, "c", 0, 2000, SERVICE);
+    scheduler_set_placing(c.scheduler, true, c.now_ms, &c.effects);
+    settle(&c);
+    assert_int_equal(c.placements, 2000);
+    end_cluster(&c);
+}
+
+/* ---- processor time ---- */
+
+static void print_time(struct cluster *c, const char *what, unsigned count)
+{
+    static double begin_ms;
+
+    end_call(c);
+    printf("%-24s %10.3f ms, at most %6.1f ms at a time\n", what, (c->call_ms - begin_ms) / count,
+           c->longest_ms);
+    fflush(stdout);
+    begin_ms = c->call_ms;
+    c->longest_ms = 0;
+}
+
+static void print_times(size_t machines)
+{
+    struct cluster c;
+
+    begin_cluster(&c, machines);
+    print_time(&c, "joining", 1);
+    change_units(&c, "global", 0, 1, SERVICE "Global=true\n");
+    print_time(&c, "global", 1);
+    for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
+        add_kind(&c, &kinds[i], machines / 5);
+        print_time(&c, kinds[i].name, 1);
+    }
+    for (unsigned i = 0; i < 10; i++) {
+        _cleanup_(freep) char *name = xasprintf("web%u@.service", i);
+
+        apply_template(&c, name, SERVICE "SpreadBy=zone\nReserveMemory=20M\n", (unsigned)machines / 5);
+    }
+    advance(&c, 12);
+    print_time(&c, "replicas", 1);
+    advance(&c, 10);
+    print_time(&c, "an idle second", 10);
+    for (size_t change = 0; change < CHANGES; change++) {
+        for (unsigned i = 0; i < 100; i++)
+            make_change(&c, change, i);
+        print_time(&c, change_name(change), 100);
+    }
+    registry_snapshot_free(c.registry, registry_snapshot_new(c.registry));
+    print_time(&c, "snapshot", 1);
+    join(&c);
+    print_time(&c, "one more machine", 1);
+    set_availability(&c, machines - 1, FLEET__AVAILABILITY__AVAILABILITY_DRAINING);
+    advance(&c, 3);
+    print_time(&c, "drain", 1);
+    c.silent_count = machines / 10;
+    advance(&c, 14);
+    print_time(&c, "a tenth is lost", 1);
+    scheduler_lead(c.scheduler, 1, c.now_ms, &c.effects);
+    settle(&c);
+    print_time(&c, "new leader", 1);
+    for (size_t m = c.silent_count; m < c.machine_count; m++)
+        open_session(&c, m);
+    print_time(&c, "all sessions", 1);
+    end_cluster(&c);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_change_costs_the_same_in_a_large_cluster),
+        cmocka_unit_test(test_a_large_plan_is_finished),
+    };
+
+    if (getenv("FLEET_TEST_MACHINES") == NULL)
+        return cmocka_run_group_tests(tests, NULL, NULL);
+    print_times(strtoul(getenv("FLEET_TEST_MACHINES"), NULL, 10));
+    return 0;
+}
