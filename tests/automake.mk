@@ -11,6 +11,7 @@ FUZZ_TARGETS = \
 	tests/fuzz/fuzz-pattern tests/fuzz/fuzz-pem tests/fuzz/fuzz-raft-message tests/fuzz/fuzz-reading \
 	tests/fuzz/fuzz-registry tests/fuzz/fuzz-requirements tests/fuzz/fuzz-session-down tests/fuzz/fuzz-session-up \
 	tests/fuzz/fuzz-progress-file tests/fuzz/fuzz-snapshot tests/fuzz/fuzz-tls-stream tests/fuzz/fuzz-unit-file \
+	tests/fuzz/fuzz-credential \
 	tests/fuzz/fuzz-manifest tests/fuzz/fuzz-named-paths \
 	tests/fuzz/fuzz-written-unit \
 	tests/fuzz/fuzz-unit-name tests/fuzz/fuzz-url

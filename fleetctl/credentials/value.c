@@ -110,9 +110,10 @@ int credential_value_read(const char *path, const char *name, struct strbuf *ret
     int fd = STDIN_FILENO;
 
     if (path != NULL && !streq(path, "-")) {
-        fd = own = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
-        if (fd < 0)
+        own = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
+        if (own < 0)
             return err_set(err, -errno, "cannot open %s: %s", path, strerror(errno));
+        fd = own;
     }
     return isatty(fd) ? read_terminal(fd, name, ret, err) : read_value(fd, false, ret, err);
 }

@@ -247,8 +247,8 @@ static void change_scope(struct registry *registry, struct registry_credential *
         registry->changes.everything = true; /* Other machines may fit its units now. */
 }
 
-static int check_limits(const struct registry *registry, const char *name, size_t size, size_t machines,
-                        struct err *err)
+int registry_check_credential(const struct registry *registry, const char *name, size_t size, size_t machines,
+                              struct err *err)
 {
     const struct registry_credential *old = find(registry, name);
     const int r = credential_name_check(name, err);
@@ -276,7 +276,7 @@ int registry_apply_set_credential(struct registry *registry, const Fleet__SetCre
     struct registry_credential *credential = find(registry, command->name);
     const bool is_new = !registry_credential_has_value(credential, command->value.data, command->value.len);
     struct err err = {0};
-    int r = check_limits(registry, command->name, command->value.len, command->n_only_on, &err);
+    int r = registry_check_credential(registry, command->name, command->value.len, command->n_only_on, &err);
 
     if (r < 0)
         return registry_refuse(registry, r, "%s", err.text);
@@ -326,6 +326,16 @@ int registry_apply_compact_log(struct registry *registry)
     return 0;
 }
 
+void registry_credentials_drop_values(struct registry *registry)
+{
+    for (struct registry_credential *credential = registry->credentials.by_name; credential != NULL;
+         credential = credential->hh.next)
+        if (registry_credential_is_set(credential)) {
+            set_value(registry, credential, NULL);
+            credential->state = FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_NOT_RESTORED;
+        }
+}
+
 void registry_credentials_clear(struct registry *registry)
 {
     while (registry->credentials.by_name != NULL)
@@ -360,7 +370,7 @@ int registry_restore_credential(struct registry *registry, const Fleet__Snapshot
     if (find(registry, message->name) != NULL ||
         HASH_COUNT(registry->credentials.by_name) >= CREDENTIALS_MAX ||
         (unsigned)message->state > FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_NOT_RESTORED ||
-        check_limits(registry, message->name, message->value.len, message->n_only_on, NULL) < 0)
+        registry_check_credential(registry, message->name, message->value.len, message->n_only_on, NULL) < 0)
         return err_set(err, -EBADMSG, "the snapshot has an invalid credential");
     credential = add(registry, message->name);
     credential->state = message->state;

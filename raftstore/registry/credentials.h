@@ -12,6 +12,7 @@
 
 #include <uthash.h>
 
+#include "base/err.h"
 #include "base/str.h"
 #include "protocol/fleet.pb-c.h"
 #include "units/credentials/uses.h"
@@ -72,5 +73,13 @@ const struct registry_credential *registry_denied_credential(const struct regist
                                                              const struct credential_uses *uses,
                                                              const char *machine_id);
 
+/* Whether the registry can store a value of this size for this number of machines: -EINVAL, -E2BIG or
+ * -ENOSPC. The leader asks first, because the value of a refused command would stay in the log. */
+int registry_check_credential(const struct registry *registry, const char *name, size_t size, size_t machines,
+                              struct err *err);
+
 /* How many CompactLog commands the leader has yet to propose. */
 unsigned registry_compactions_due(const struct registry *registry);
+
+/* For new_history.c: leaves only the names, like a backup without values. */
+void registry_credentials_drop_values(struct registry *registry);

@@ -27,6 +27,8 @@ static void begin_cluster(struct registry *registry, const uint8_t *cluster_id,
     memcpy(registry->cluster_id, cluster_id, CLUSTER_ID_SIZE);
     registry_requests_forget(registry);
     registry_security_clear(registry);
+    if (authority == NULL) /* Any host could join, and be sent them. */
+        registry_credentials_drop_values(registry);
     if (authority != NULL && registry_set_authority(&registry->authorities.issuing, authority) < 0)
         abort(); /* This host has made the authority itself. */
     if (authority != NULL && registry->level < FEATURE_LEVEL_SECURE)

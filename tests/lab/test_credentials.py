@@ -109,7 +109,8 @@ def test_only_the_unit_gets_the_value(cluster: Cluster) -> None:
         host.systemctl("kill", "--kill-whom=main", "-s", "USR1", "fleetd")
         said += host.run(["journalctl", "--all", "-o", "export"]).stdout
         found = files_with(host, forms, "/run", "/etc/fleet", "/etc/systemd", "/tmp", "/var/lib/fleet")
-        allowed = ("/var/lib/fleet/raft/",) + ((f"{VALUES}/web.service/", "/run/credentials/web.service/") if host is home else ())
+        of_the_unit = (f"{VALUES}/web.service/", "/run/credentials/web.service/")
+        allowed = ("/var/lib/fleet/raft/", *(of_the_unit if host is home else ()))
         assert [path for path in found if not path.startswith(allowed)] == [], (host, found)
         assert host is not home or any(path.startswith(VALUES) for path in found), found
     assert not any(form in said for form in forms)
@@ -240,6 +241,23 @@ def test_only_on(cluster: Cluster) -> None:
         wait_seen(second, unit, {"scoped": "value"})
     wait_until(lambda: files_with(first, ["value"], VALUES), 10, "the value to leave the host", accept=lambda files: files == [])
     assert files_with(client, ["value"], VALUES) == []
+
+
+@lab_test(long=True)
+def test_exec_prepare_has_the_credentials(cluster: Cluster) -> None:
+    """Also on a machine that prepares the unit before it is assigned: for a rollout, and for a move."""
+    client = cluster.hosts[0]
+    set_up(cluster)
+    for name in ("first", "second"):
+        put(cluster, name, name)
+        xfleet = {"ExecPrepare": "/usr/local/bin/reader prepare once", "OnDisconnect": "stop"}
+        cluster.ctl(client, "apply", reader(client, "app.service", {"LoadCredential": name}, xfleet))
+        [home] = cluster.wait_active("app.service")
+        assert seen(home, "prepare") == seen(home, "app") == {name: digest(name)}
+    cluster.ctl(client, "drain", home.name)
+    cluster.ctl(client, "undrain", home.name)
+    [other] = cluster.wait_active("app.service")
+    assert other is not home and seen(other, "prepare") == seen(other, "app") == {"second": digest("second")}
 
 
 @lab_test(long=True)

@@ -151,8 +151,10 @@ int credential_change_check(const struct api_request *request, struct credential
     const struct registry *registry = api_registry(request);
     const struct registry_credential *old = registry_credential(registry, change->name);
     _cleanup_(allowed_machines_done) struct allowed_machines allowed = {0};
-    int r = 0;
+    int r = registry_check_credential(registry, change->name, change->size, change->only_on.count, err);
 
+    if (r < 0)
+        return r;
     if (!change->has_scope && old != NULL)
         strlist_copy(&change->only_on, &old->only_on);
     change->is_first = !registry_has_credentials(registry);

@@ -441,6 +441,38 @@ static void test_snapshots_and_backups(void **state)
     assert_false(registry_credential_allows(registry_credential(world->registry, "db"), ID_B));
 }
 
+static void test_an_insecure_cluster_restores_no_values(void **state)
+{
+    static const uint8_t cluster_id[CLUSTER_ID_SIZE] = {1};
+    struct world *world = *state;
+    struct registry_renewal renewal = {.history.recoveries = 1, .machine_id = ID_A, .server_id = 9};
+
+    set(world, "db", SECRET, "");
+    registry_renew(world->registry, &renewal); /* As by --recover-quorum. */
+    assert_true(registry_credential_is_set(registry_credential(world->registry, "db")));
+    renewal.cluster_id = cluster_id;
+    registry_renew(world->registry, &renewal);
+    assert_false(registry_credential_is_set(registry_credential(world->registry, "db")));
+}
+
+static void test_a_refused_value_is_not_proposed(void **state)
+{
+    struct world *world = *state;
+    unsigned proposals;
+
+    for (unsigned i = 0; i < CREDENTIALS_MAX; i++) {
+        _cleanup_(freep) char *name = xasprintf("c%u", i);
+
+        set(world, name, "x", "");
+    }
+    proposals = world->proposals;
+    set_as(world, PKI_ROLE_ADMIN, "db", SECRET, "");
+    assert_error(world, 507, "the cluster has 4096 credentials");
+    assert_int_equal(world->proposals, proposals);
+    call(world, "DELETE", V1 "/credentials/c7", NULL, NULL);
+    set(world, "db", SECRET, "");
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, setup, world_teardown)
 
 int main(void)
@@ -461,6 +493,8 @@ int main(void)
         CASE(test_a_limit_stops_no_unit),
         CASE(test_the_registry_decides_who_gets_a_value),
         CASE(test_snapshots_and_backups),
+        CASE(test_an_insecure_cluster_restores_no_values),
+        CASE(test_a_refused_value_is_not_proposed),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
