@@ -210,8 +210,12 @@ static void fill_share_unit(const struct leader *leader, const char *machine_id,
         (part.content != NULL && part.requirements->prepare.needed))
         ret->text = text_of(part.content);
     fill_needs(leader, part.requirements, ret, needs);
-    share_credentials_of_unit(store_registry(leader->store), machine_id, unit, part.requirements,
-                              &needs->credentials);
+    if (ahead != NULL)
+        share_credentials_to_prepare(store_registry(leader->store), machine_id, unit, part.requirements,
+                                     &needs->credentials);
+    else
+        share_credentials_of_unit(store_registry(leader->store), machine_id, unit, part.requirements,
+                                  &needs->credentials);
     ret->credentials = needs->credentials.list;
     ret->n_credentials = needs->credentials.count;
 }

@@ -60,6 +60,13 @@ void share_credentials_of_unit(const struct registry *registry, const char *mach
     fill(registry, machine_id, unit, &sent->credentials, ret);
 }
 
+void share_credentials_to_prepare(const struct registry *registry, const char *machine_id,
+                                  const struct registry_unit *unit, const struct requirements *ahead,
+                                  struct share_credentials *ret)
+{
+    fill(registry, machine_id, ahead->prepare.commands.count > 0 ? NULL : unit, &ahead->credentials, ret);
+}
+
 void share_credentials_of_template(const struct registry *registry, const char *machine_id,
                                    const struct registry_unit *template, struct share_credentials *ret)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The credentials in a share. This is the only place where a value leaves the registry for a machine. A
- * machine gets a value only if the registry says that it runs a revision that needs it: its reports do not
- * count. */
+ * machine gets a value only if the registry says that it runs a revision that needs it, or if the leader has
+ * chosen it to prepare one: its reports do not count. */
 #pragma once
 
 #include "raftstore/registry/registry.h"
@@ -16,6 +16,11 @@ struct share_credentials {
 void share_credentials_of_unit(const struct registry *registry, const char *machine_id,
                                const struct registry_unit *unit, const struct requirements *sent,
                                struct share_credentials *ret);
+/* For a revision that the leader lets the machine prepare ahead of its assignment. Only ExecPrepare= needs
+ * the values that early. */
+void share_credentials_to_prepare(const struct registry *registry, const char *machine_id,
+                                  const struct registry_unit *unit, const struct requirements *ahead,
+                                  struct share_credentials *ret);
 /* For a template that systemd instantiates for a unit that the machine is assigned. */
 void share_credentials_of_template(const struct registry *registry, const char *machine_id,
                                    const struct registry_unit *template, struct share_credentials *ret);

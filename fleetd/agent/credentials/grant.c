@@ -37,10 +37,12 @@ uint64_t grant_since(const char *token)
 
 const char *grant_find(const struct strlist *tokens, const char *name)
 {
-    for (size_t i = 0; i < tokens->count; i++)
-        if (grant_since(tokens->items[i]) > 0 && grant_name(tokens->items[i]) != NULL &&
-            streq(grant_name(tokens->items[i]), name))
+    for (size_t i = 0; i < tokens->count; i++) {
+        const char *own = grant_name(tokens->items[i]);
+
+        if (own != NULL && streq(own, name) && grant_since(tokens->items[i]) > 0)
             return tokens->items[i];
+    }
     return NULL;
 }
 

@@ -81,9 +81,16 @@ static bool is_assigned(const struct registry_unit *unit, const struct sim_host 
     return copy != NULL && copy->content != NULL && unit->desired != UNIT_STATE_INACTIVE;
 }
 
-/* Returns the number of values. */
+static bool has_exec_prepare(const Fleet__ShareUnit *message)
+{
+    static const char line[] = "\nExecPrepare=";
+
+    return message->text.len > 0 && memmem(message->text.data, message->text.len, line, strlen(line)) != NULL;
+}
+
+/* Returns the number of values. 'prepares': the machine is to run the unit's ExecPrepare= ahead. */
 static size_t check_unit(const struct registry *registry, const struct sim_host *host,
-                         const Fleet__ShareUnit *message)
+                         const Fleet__ShareUnit *message, bool prepares)
 {
     size_t count = 0;
 
@@ -93,7 +100,7 @@ static size_t check_unit(const struct registry *registry, const struct sim_host 
 
         if (message->credentials[i]->value.len == 0)
             continue;
-        if (!is_assigned(registry_unit(registry, message->name), host))
+        if (!prepares && !is_assigned(registry_unit(registry, message->name), host))
             sim_fail("law 29: %s gets credential %s for %s, which it is not assigned", host->name,
                      credential->name, message->name);
         if (credential->only_on.count > 0 && !strlist_has(&credential->only_on, host->machine_id))
@@ -127,9 +134,9 @@ void swarm_check_credentials(const struct registry *registry, const struct sim_h
     if (!registry_has_credentials(registry))
         return;
     for (size_t i = 0; share != NULL && i < share->n_units; i++)
-        explained += check_unit(registry, host, share->units[i]);
+        explained += check_unit(registry, host, share->units[i], false);
     for (size_t i = 0; share != NULL && i < share->n_prepare; i++)
-        explained += check_unit(registry, host, share->prepare[i]);
+        explained += check_unit(registry, host, share->prepare[i], has_exec_prepare(share->prepare[i]));
     if (count_values(message) != explained)
         sim_fail("law 29: %s gets the value of a credential outside of its assignments", host->name);
 }

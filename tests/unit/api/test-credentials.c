@@ -419,7 +419,7 @@ static bool restore(struct world *world, struct registry_snapshot *snapshot)
         strbuf_add_bytes(&bytes, snapshot->pieces[i].base, snapshot->pieces[i].size);
     registry_snapshot_free(world->registry, snapshot);
     assert_int_equal(registry_restore(world->registry, bytes.text, bytes.size, NULL), 0);
-    return memmem(bytes.text, bytes.size, SECRET, strlen(SECRET)) != NULL;
+    return bytes.text != NULL && memmem(bytes.text, bytes.size, SECRET, strlen(SECRET)) != NULL;
 }
 
 static void test_snapshots_and_backups(void **state)
