@@ -106,6 +106,14 @@ const struct scheduler_report *scheduler_report(const struct scheduler *schedule
     return NULL;
 }
 
+/* Its header, fleetd/scheduler/prepare/old_copy.h, has the real struct scheduler. */
+bool scheduler_old_copy_reserves(const struct scheduler *scheduler, const struct registry_copy *copy);
+
+bool scheduler_old_copy_reserves(const struct scheduler *scheduler, const struct registry_copy *copy)
+{
+    return false;
+}
+
 bool scheduler_machine_has(const struct scheduler *scheduler, const char *machine_id, const char *unit)
 {
     return scheduler_report(scheduler, machine_id, unit) != NULL;
