@@ -34,6 +34,7 @@ static void start_cluster(struct world *w)
 {
     world_init(w);
     w->unchecked = true;
+    scheduler_check_plans(false); /* The world would compare each plan with one from scratch. */
     for (unsigned i = 0; i < MACHINES; i++) {
         snprintf(ids[i], sizeof ids[i], "%032x", i + 1);
         registers(w, ids[i], NULL);
