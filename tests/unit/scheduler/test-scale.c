@@ -454,6 +454,37 @@ static void test_a_large_plan_is_finished(void **state)
     end_cluster(&c);
 }
 
+static bool is_placed(const struct cluster *c, const char *name)
+{
+    return registry_unit(c->registry, name)->target[0] != '\0';
+}
+
+/* Other schedulers have let such units sleep for ever. Nomad did when only CPU became free. */
+static void test_waiting_units_wake_up(void **state)
+{
+    static const char *const texts[] = {SERVICE "ReserveCPU=2000%\n", SERVICE "ReserveMemory=5G\n",
+                                        SERVICE "Conflicts=%p@*\n", SERVICE "MaxPer=machine=1\n",
+                                        SERVICE "Announce=http:80\n"};
+    struct cluster c;
+
+    for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
+        begin_cluster(&c, 1);
+        change_units(&c, "a", 0, 4, texts[i]);
+        assert_false(is_placed(&c, "a@1.service"));
+        change_units(&c, "a", 0, 1, NULL);
+        assert_true(is_placed(&c, "a@1.service"));
+        set_availability(&c, 0, FLEET__AVAILABILITY__AVAILABILITY_CORDONED);
+        change_units(&c, "a", 1, 1, NULL);
+        assert_false(is_placed(&c, "a@2.service"));
+        set_availability(&c, 0, FLEET__AVAILABILITY__AVAILABILITY_ACTIVE);
+        assert_true(is_placed(&c, "a@2.service"));
+        assert_false(is_placed(&c, "a@3.service"));
+        join(&c);
+        assert_true(is_placed(&c, "a@3.service"));
+        end_cluster(&c);
+    }
+}
+
 /* ---- processor time ---- */
 
 static void print_time(struct cluster *c, const char *what, unsigned count)
@@ -517,6 +548,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_change_costs_the_same_in_a_large_cluster),
+        cmocka_unit_test(test_waiting_units_wake_up),
         cmocka_unit_test(test_a_large_plan_is_finished),
     };
 
