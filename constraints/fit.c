@@ -16,6 +16,7 @@ static const char *const words[FIT_COUNT] = {
     [FIT_LOST] = "lost",
     [FIT_LEFT] = "being vacated",
     [FIT_NOT_AVAILABLE] = "taking no new units",
+    [FIT_HOME] = "not its home",
     [FIT_MACHINE_ID] = "MachineID",
     [FIT_METADATA] = "MachineMetadata",
     [FIT_CREDENTIAL] = "credential not allowed",

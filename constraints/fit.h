@@ -11,6 +11,7 @@ enum fit {
     FIT_LOST,
     FIT_LEFT, /* The plan treats the machine as lost, because it is being drained or shut down. */
     FIT_NOT_AVAILABLE,
+    FIT_HOME, /* The unit is bound to another machine. */
     FIT_MACHINE_ID,
     FIT_METADATA,
     FIT_CREDENTIAL,

@@ -16,9 +16,9 @@ bool planner_moves_alone(const struct planner *p, uint32_t id)
 {
     const struct cluster_unit *unit = &p->cluster.units[id];
 
-    return !unit->facts->pinned && !unit->external && !unit->job && unit->facts->copy_count == 0 &&
-           unit->peers.count == 0 && unit->followers.count == 0 && unit->replaces.count == 0 &&
-           unit->service == NONE && unit->timers.count == 0;
+    return !unit->facts->pinned && unit->facts->bound_to == NULL && !unit->external && !unit->job &&
+           unit->facts->copy_count == 0 && unit->peers.count == 0 && unit->followers.count == 0 &&
+           unit->replaces.count == 0 && unit->service == NONE && unit->timers.count == 0;
 }
 
 static uint32_t find_held_rival(const struct planner *p, const struct plan_unit *unit, uint32_t machine)
@@ -178,6 +178,8 @@ static enum fit fit_on(const struct planner *p, uint32_t id, uint32_t machine, b
         return m->drain_cause != NULL ? FIT_LEFT : FIT_LOST;
     if (!m->available && p->places[id].origin != machine && !(cordoned && m->cordoned))
         return FIT_NOT_AVAILABLE;
+    if (planner_is_bound_elsewhere(p, id, machine))
+        return FIT_HOME;
     fit = fit_machine(&p->cluster, unit->facts->requirements, machine, p->places[id].origin == machine, NULL);
     if (fit != FIT_YES)
         return fit;

@@ -233,8 +233,18 @@ bool plan_allows(const struct plan *plan, const char *unit, const char *machine)
     const struct cluster *c = &plan->planner->cluster;
     const uint32_t u = cluster_find_unit(c, unit), m = cluster_find_machine(c, machine);
 
-    return u != NONE && m != NONE &&
+    return u != NONE && m != NONE && !planner_is_bound_elsewhere(plan->planner, u, m) &&
            fit_machine(c, c->units[u].facts->requirements, m, false, NULL) == FIT_YES;
+}
+
+char *plan_obstacle(const struct plan *plan, const char *unit, const char *machine, bool moving)
+{
+    struct planner *p = plan->planner; /* Only its notes change. */
+    const uint32_t u = cluster_find_unit(&p->cluster, unit), m = cluster_find_machine(&p->cluster, machine);
+
+    if (u == NONE || m == NONE)
+        return xstrdup(u == NONE ? "there is no such unit" : "there is no such machine");
+    return moving ? reasons_against_move(p, u, m) : reasons_against(p, u, m);
 }
 
 char *plan_place(struct plan *plan, const char *unit, const char *machine)

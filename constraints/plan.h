@@ -75,6 +75,9 @@ struct plan_unit {
     const char *lost_machine;
     const char *target; /* The id of its machine, which need not be in the facts; NULL: not placed. */
     bool pinned;        /* It stays on its machine even if that is lost. */
+    /* The id of the only machine that it may be on, which need not be in the facts: a sticky unit's home.
+     * NULL: none. */
+    const char *bound_to;
     uint64_t launch;    /* Of a job: jobs wait in this order, and then by name. */
     const char *awaits; /* Of a job: why it cannot start yet, and so takes no machine; NULL: it can. */
     struct plan_recheck recheck; /* It has new content, which its machine must fit. */
@@ -186,9 +189,14 @@ struct plan_explanation *plan_explain_first(const struct plan *plan, const char 
 void plan_explanation_free(struct plan_explanation *explanation);
 DEFINE_FREEP(struct plan_explanation, plan_explanation)
 
-/* Whether the unit's MachineID and MachineMetadata allow the machine, alive or not, and whatever runs there.
+/* Whether the unit's home, MachineID and MachineMetadata allow the machine, alive or not, and whatever runs
+ * there.
  */
 bool plan_allows(const struct plan *plan, const char *unit, const char *machine);
+
+/* Why the unit does not fit on the machine; NULL: it does. 'moving': the machine is to become the unit's
+ * home, and the units that it names in MachineOf= come along. The caller owns the text. */
+char *plan_obstacle(const struct plan *plan, const char *unit, const char *machine, bool moving);
 
 /* Puts the unit on the machine in the plan, as another scheduler wants it; NULL: takes it off its machine.
  * What it has reserved on the machine that it leaves is not free yet. Returns NULL, or why it cannot be

@@ -190,11 +190,19 @@ static inline int planner_group(const struct planner *p, uint32_t id)
     return p->cluster.units[id].facts->target != NULL ? GROUP_LOST : GROUP_NEW;
 }
 
-/* For a unit 'a' that has 'b' in its Replaces: whether that counts, because they are not in the same circle.
- */
+/* For a unit 'a' that has 'b' in its Replaces: whether that counts, because they are not in the same circle,
+ * and 'b' can go elsewhere. */
 static inline bool planner_replaces(const struct planner *p, uint32_t a, uint32_t b)
 {
-    return p->cluster.units[a].circle != p->cluster.units[b].circle;
+    return p->cluster.units[a].circle != p->cluster.units[b].circle &&
+           p->cluster.units[b].facts->bound_to == NULL;
+}
+
+static inline bool planner_is_bound_elsewhere(const struct planner *p, uint32_t unit, uint32_t machine)
+{
+    const char *home = p->cluster.units[unit].facts->bound_to;
+
+    return home != NULL && !streq(home, p->cluster.machines[machine]->id);
 }
 
 /* Of an active global unit. */

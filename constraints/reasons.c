@@ -39,7 +39,7 @@ static bool explain_clash(const struct planner *p, uint32_t id, uint32_t other, 
         strbuf_addf(why, "conflicts with %s", b->facts->name);
         return true;
     }
-    if (a->global || b->global || !conflicts_replaces(b->facts, a->facts) ||
+    if (a->global || b->global || a->facts->bound_to != NULL || !conflicts_replaces(b->facts, a->facts) ||
         (a->active && b->active && a->circle == b->circle))
         return false;
     strbuf_addf(why, "replaced by %s", b->facts->name);
@@ -85,14 +85,14 @@ static bool explain_room(struct planner *p, uint32_t id, uint32_t machine, struc
     return true;
 }
 
-char *reasons_against(struct planner *p, uint32_t id, uint32_t machine)
+static char *against(struct planner *p, uint32_t id, uint32_t machine, bool with_peers)
 {
     const struct cluster_unit *unit = &p->cluster.units[id];
     const struct plan_machine *m = p->cluster.machines[machine];
     struct strbuf why = {0};
     const char *peer;
 
-    if (planner_has(p, id, machine))
+    if (planner_has(p, id, machine) && !(m->lost && unit->facts->bound_to != NULL))
         return NULL;
     if (planner_global_fits(p, id, machine))
         return xstrdup(
@@ -103,13 +103,31 @@ char *reasons_against(struct planner *p, uint32_t id, uint32_t machine)
         return xstrdup(m->unavailable != NULL ? m->unavailable : "the machine takes no new units now");
     if (fit_machine(&p->cluster, unit->facts->requirements, machine, false, &why) != FIT_YES)
         return strbuf_take(&why);
-    if (!unit->global && missing_peer(p, id, machine, &peer) != NONE)
+    if (with_peers && !unit->global && missing_peer(p, id, machine, &peer) != NONE)
         strbuf_addf(&why, "MachineOf=%s is not on this machine", peer);
     else if (!explain_clashes(p, id, machine, &why) &&
              (unit->global || !ports_explain(p, id, machine, NULL, &why)) &&
              !explain_room(p, id, machine, &why))
         return NULL;
     return strbuf_take(&why);
+}
+
+char *reasons_against(struct planner *p, uint32_t id, uint32_t machine)
+{
+    const char *home = p->cluster.units[id].facts->bound_to;
+    uint32_t known;
+
+    if (!planner_is_bound_elsewhere(p, id, machine))
+        return against(p, id, machine, true);
+    known = cluster_find_machine(&p->cluster, home);
+    return known != NONE
+               ? xasprintf("it is sticky, and its home is %s", cluster_machine_name(&p->cluster, known))
+               : xstrdup("it is sticky, and its home was removed");
+}
+
+char *reasons_against_move(struct planner *p, uint32_t id, uint32_t machine)
+{
+    return against(p, id, machine, false);
 }
 
 /* --- Why a unit is on no machine --- */

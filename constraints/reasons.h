@@ -14,6 +14,8 @@ char *reasons_pending(struct planner *p, uint32_t id);
 
 /* Why a unit does not fit on the machine. NULL: it fits. */
 char *reasons_against(struct planner *p, uint32_t id, uint32_t machine);
+/* The same, but regardless of the unit's home and its MachineOf=. */
+char *reasons_against_move(struct planner *p, uint32_t id, uint32_t machine);
 
 /* Why a unit got its machine. The caller owns these texts. */
 char *reasons_placed(const struct planner *p, uint32_t id);

@@ -143,19 +143,27 @@ static uint32_t find_conflict_in_set(const struct planner *p, uint32_t id)
     return NONE;
 }
 
-static bool evict_conflicting(struct planner *p, uint32_t machine)
+static void evict_conflicting_among(struct planner *p, const struct id_list *units, bool bound)
 {
-    const struct id_list *units = &p->rooms[machine].units;
-
-    p->tick++;
     for (size_t i = 0; i < units->count; i++) {
-        uint32_t culprit = find_conflict_in_set(p, units->items[i]);
+        uint32_t culprit;
 
+        if ((p->cluster.units[units->items[i]].facts->bound_to != NULL) != bound)
+            continue;
+        culprit = find_conflict_in_set(p, units->items[i]);
         if (culprit != NONE)
             evict(p, units->items[i], xasprintf("conflicts with %s", unit_name(p, culprit)));
         else
             note_in_set(p, units->items[i]);
     }
+}
+
+/* Of two units, the one that can go elsewhere leaves. */
+static bool evict_conflicting(struct planner *p, uint32_t machine)
+{
+    p->tick++;
+    evict_conflicting_among(p, &p->rooms[machine].units, true);
+    evict_conflicting_among(p, &p->rooms[machine].units, false);
     return sweep(p, machine);
 }
 

@@ -366,6 +366,7 @@ static void make_key(const struct planner *p, uint32_t id, struct strbuf *key)
     add_text(key, cordoned_home(p, id));
     for (size_t i = 0; i < r->credentials.count; i++)
         add_text(key, r->credentials.items[i].name);
+    add_text(key, unit->facts->bound_to);
 }
 
 /* Returns NULL if the class does not exist, unless it 'creates' it. */

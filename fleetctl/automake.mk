@@ -17,6 +17,8 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/files/text_diff.c fleetctl/files/text_diff.h \
 	fleetctl/files/unit_diff.c fleetctl/files/unit_diff.h \
 	fleetctl/files/upload.c fleetctl/files/upload.h \
+	fleetctl/homes/move.c \
+	fleetctl/homes/stranded.c fleetctl/homes/stranded.h \
 	fleetctl/journal_reader.c fleetctl/journal_reader.h \
 	fleetctl/labels.c fleetctl/labels.h \
 	fleetctl/priorities.c fleetctl/priorities.h \

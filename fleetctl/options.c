@@ -112,6 +112,10 @@ static const struct row {
      "use this revision instead of the current one"},
     {"generated", 0, BOOL, OPTION_GENERATED, FIELD(generated), NULL,
      "show the files that the machines have written for systemd"},
+    {"empty", 0, BOOL, OPTION_MOVE, FIELD(empty), NULL, "start on the new home without the unit's state"},
+    {"copied", 0, BOOL, OPTION_MOVE, FIELD(copied), NULL,
+     "start with the state that you have copied to MACHINE"},
+    {"what", 0, TEXT, OPTION_WHAT, FIELD(what), "state", "delete the directories of StateDirectory="},
     {"max-moves", 0, INT, OPTION_MAX_MOVES, FIELD(max_moves), "N", "move at most N units"},
     {"once", 0, BOOL, OPTION_TOP, FIELD(once), NULL, "print one table and exit"},
     {"iterations", 'n', INT, OPTION_TOP, FIELD(iterations), "COUNT", "exit after COUNT tables"},
@@ -180,6 +184,7 @@ static const struct row {
     {"parallel", 0, INT, OPTION_RUN, FIELD(run.parallel), "N", "limit concurrent runs to N"},
     {"keep", 0, BOOL, OPTION_RUN, FIELD(run.keep), NULL, "keep the unit after the command exits"},
     {"collect", 'G', BOOL, OPTION_RUN, FIELD(run.collect), NULL, NULL}, /* As without it. */
+    {"co", 0, BOOL, OPTION_RUN, FIELD(run.collect), NULL, NULL}, /* An abbreviation from before --copied. */
     {"endpoint", 0, TEXT, OPTION_GLOBAL, FIELD(endpoint), "URL", "connect to this unix, http or https URL"},
     {"tunnel", 0, TEXT, OPTION_GLOBAL, FIELD(tunnel), "HOST[:PORT]", "connect through this host with ssh"},
     {"request-timeout", 0, SECONDS, OPTION_GLOBAL, FIELD(request_timeout_ms), "TIME",
@@ -665,6 +670,7 @@ void ctl_options_done(struct ctl_options *o)
                            o->events.cursor_file,
                            o->events.after_cursor,
                            o->events.exec,
+                           o->what,
                            o->run.description,
                            o->run.slice,
                            o->run.uid,

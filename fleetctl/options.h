@@ -74,6 +74,8 @@ enum option_bit {
     OPTION_CREDENTIAL = 1ull << 57,       /* Only set-credential. */
     OPTION_WITH_CREDENTIALS = 1ull << 58, /* Only backup. */
     OPTION_EVENTS = 1ull << 60,           /* Only events. */
+    OPTION_MOVE = 1ull << 61,             /* Only move. */
+    OPTION_WHAT = 1ull << 62,             /* Only clean. */
 };
 
 enum tristate {
@@ -153,6 +155,8 @@ struct ctl_options {
     bool no_restart, with_credentials;
     struct run_options run;
     struct events_options events;
+    bool empty, copied; /* For move. */
+    char *what;         /* For clean; NULL: not given. */
     uint64_t request_timeout_ms;
     uint64_t deadline_ms;         /* 0: see block_attempts. */
     uint64_t used;                /* The bits of the options on the command line. */

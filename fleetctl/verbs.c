@@ -40,6 +40,10 @@ const struct verb verbs[] = {
      1, 1, "One file must be provided", OPTION_VERIFY | OPTION_WITH_CREDENTIALS, false, verb_backup},
     {"cat", VERBS_UNITS, "UNIT|PATTERN...", "Show stored unit files", NULL, 1, ANY,
      "One unit file must be provided", OPTION_LABEL | OPTION_REVISION | OPTION_GENERATED, false, verb_cat},
+    {"clean", VERBS_UNITS, "UNIT...", "Delete the state of stopped units",
+     "Deletes the directories of StateDirectory= on the unit's home, and forgets that home. Needs "
+     "--what=state. Also works for a unit that was destroyed.",
+     1, ANY, "No units given", OPTION_WHAT | OPTION_FULL, false, verb_clean},
     {"client-cert", VERBS_CLUSTER, "NAME", "Create a client certificate for the remote API",
      "Generates a private key, has the cluster's certificate authority (CA) sign it, and writes the key, the "
      "certificate and the CA certificates to one file that only its owner can read. On the client, pass the "
@@ -175,6 +179,11 @@ const struct verb verbs[] = {
      0, ANY, NULL, LIST | OPTION_STATES | OPTION_LABEL, false, verb_list_units},
     {"load", VERBS_UNITS, "UNIT|PATTERN...", "Place units on machines without starting them", CREATE_DETAIL,
      1, ANY, "No units given", CREATE | WAIT | OPTION_LABEL, false, verb_load},
+    {"move", VERBS_UNITS, "UNIT [MACHINE]", "Give a sticky unit a new home",
+     "Stops the unit, and then starts it on MACHINE, or on a machine that fits. fleet copies and deletes no "
+     "data, so the command needs --copied or --empty.",
+     1, 2, "One unit must be provided", OPTION_MOVE | OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_FULL, false,
+     verb_move},
     {"pause", VERBS_UPDATES, "UNIT|PATTERN...", "Pause rolling updates",
      "Instances that are already updated keep the new revision. \"resume\" continues the update.", 1, ANY,
      "No units given", OPTION_MESSAGE | OPTION_LABEL, false, verb_pause},
@@ -319,6 +328,7 @@ static bool came_later(const char *name)
 {
     static const char *const names[] = {
         "apply",
+        "clean",
         "diff",
         "events",
         "history",
@@ -328,6 +338,7 @@ static bool came_later(const char *name)
         "list-runs",
         "list-services",
         "list-timers",
+        "move",
         "pause",
         "rebalance",
         "reload",

@@ -71,6 +71,7 @@ fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/queries/unit_journal.c fleetd/worker/queries/unit_journal.h \
 	fleetd/worker/queries/unit_properties.c fleetd/worker/queries/unit_properties.h \
 	fleetd/worker/queries/unit_queries.c fleetd/worker/queries/unit_queries.h \
+	fleetd/worker/queries/unit_state.c fleetd/worker/queries/unit_state.h \
 	fleetd/worker/queries/unit_status.c fleetd/worker/queries/unit_status.h \
 	fleetd/worker/shutdown/delay.c fleetd/worker/shutdown/delay.h \
 	fleetd/worker/shutdown/logind.c fleetd/worker/shutdown/logind.h \
@@ -102,6 +103,9 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/files/check.c fleetd/api/files/check.h \
 	fleetd/api/files/file_store.c fleetd/api/files/file_store.h \
 	fleetd/api/files/small_files.c \
+	fleetd/api/homes/clean.c \
+	fleetd/api/homes/homes.c fleetd/api/homes/homes.h \
+	fleetd/api/homes/move.c \
 	fleetd/api/labels.c fleetd/api/labels.h \
 	fleetd/api/metrics.c fleetd/api/metrics.h \
 	fleetd/api/older_leader.c fleetd/api/older_leader.h \
@@ -267,6 +271,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/prepare/helper_io.c fleetd/agent/prepare/helper_io.h \
 	fleetd/agent/prepare/helper_unit.c fleetd/agent/prepare/helper_unit.h \
 	fleetd/agent/prepare/phase.c fleetd/agent/prepare/phase.h \
+	fleetd/agent/prepare/state_check.c fleetd/agent/prepare/state_check.h \
 	fleetd/agent/prepare/step.c fleetd/agent/prepare/step.h \
 	fleetd/agent/prepare/steps.c fleetd/agent/prepare/steps.h \
 	fleetd/agent/prepare/ties.c fleetd/agent/prepare/ties.h \
@@ -318,6 +323,8 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/events/notes.c fleetd/scheduler/events/notes.h \
 	fleetd/scheduler/gate.c fleetd/scheduler/gate.h \
 	fleetd/scheduler/host_index.c fleetd/scheduler/host_index.h \
+	fleetd/scheduler/homes/reasons.c fleetd/scheduler/homes/reasons.h \
+	fleetd/scheduler/homes/uses.c fleetd/scheduler/homes/uses.h \
 	fleetd/scheduler/machine_budget.c fleetd/scheduler/machine_budget.h \
 	fleetd/scheduler/machine_reasons.c fleetd/scheduler/machine_reasons.h \
 	fleetd/scheduler/machine_state.c fleetd/scheduler/machine_state.h \

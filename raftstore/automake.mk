@@ -57,6 +57,8 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/file_state.h \
 	raftstore/registry/files.c raftstore/registry/files.h \
 	raftstore/registry/index.c raftstore/registry/index.h \
+	raftstore/registry/home_changes.c \
+	raftstore/registry/homes.c raftstore/registry/homes.h \
 	raftstore/registry/job_state.c raftstore/registry/job_state.h \
 	raftstore/registry/machines.c \
 	raftstore/registry/new_history.c \

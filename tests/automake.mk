@@ -90,6 +90,7 @@ tests_sim_test_sim_SOURCES = \
 	tests/sim/swarm/law-commands.c \
 	tests/sim/swarm/law-copies.c \
 	tests/sim/swarm/law-events.c \
+	tests/sim/swarm/law-homes.c \
 	tests/sim/swarm/law-leader.c \
 	tests/sim/swarm/law-prepare.c \
 	tests/sim/swarm/law-revisions.c \

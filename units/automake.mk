@@ -20,6 +20,7 @@ units_libunits_a_SOURCES = \
 	units/instances.c units/instances.h \
 	units/job.c units/job.h \
 	units/job_warnings.c units/job_warnings.h \
+	units/local_state/rules.c units/local_state/rules.h \
 	units/name.c units/name.h \
 	units/options.c units/options.h \
 	units/placement.c units/placement.h \

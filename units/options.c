@@ -254,6 +254,8 @@ static const struct xfleet_row rows[XFLEET_OPTION_COUNT] = {
         {"HealthTimeoutSec", NULL, XFLEET_LINE, health_parse_timeout, .era = REQUIREMENTS_APPLICATIONS},
     [XFLEET_HEALTH_RETRIES] =
         {"HealthRetries", NULL, XFLEET_LINE, health_parse_retries, .era = REQUIREMENTS_APPLICATIONS},
+    [XFLEET_STICKY] =
+        {"Sticky", NULL, XFLEET_LINE, state_parse_sticky, .era = REQUIREMENTS_APPLICATIONS},
     [XFLEET_ANNOUNCE] =
         {"Announce", NULL, XFLEET_INSTANCE_WORDS, service_parse_announce, .era = JOBS, .is_list = true,
          .restricts = true},

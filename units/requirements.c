@@ -210,6 +210,7 @@ struct requirements *requirements_new(const struct unit_file *file, const char *
     health_read_service(&rd.r->health, file);
     rd.r->prepare.needed |= health_is_checked(&rd.r->health);
     job_read_service(&rd.r->job, file);
+    state_read_service(rd.r, file, name);
     dependencies_read(&rd.r->dependencies, file, name);
     credential_uses_read(&rd.r->credentials, file, name);
     rd.r->prepare.needed = rd.r->prepare.needed || rd.r->credentials.count > 0;
@@ -255,6 +256,7 @@ void requirements_free(struct requirements *r)
     health_done(&r->health);
     placement_done(&r->placement);
     service_done(&r->service);
+    state_rules_done(&r->state);
     strlist_done(&r->prepare.commands);
     dependencies_done(&r->dependencies);
     credential_uses_done(&r->credentials);
@@ -330,6 +332,10 @@ int requirements_check(const struct requirements *r, struct err *err)
          "once"},
         {r->job.run_once && r->update.start_first,
          "RunOnce cannot be used with UpdateOrder=start-first: a job never has two copies"},
+        {r->global && r->state.sticky == STICKY_YES,
+         "Global cannot be used with Sticky=yes: the copies of a global unit never move"},
+        {r->state.sticky == STICKY_YES && r->update.start_first,
+         "Sticky=yes cannot be used with UpdateOrder=start-first: two copies cannot share the unit's state"},
     };
     int code;
 

@@ -23,6 +23,7 @@
 #include "units/file.h"
 #include "units/health/health.h"
 #include "units/job.h"
+#include "units/local_state/rules.h"
 #include "units/placement.h"
 #include "units/prepare/rules.h"
 #include "units/reservation.h"
@@ -85,6 +86,7 @@ struct requirements {
     struct reservation reservation;
     struct health_rules health;
     struct job_rules job;
+    struct state_rules state;
     struct service_rules service;
     struct prepare_rules prepare;
     struct dependencies dependencies;

@@ -49,8 +49,9 @@ enum xfleet_option {
     XFLEET_EXEC_PREPARE,
     XFLEET_PREPARE_TIMEOUT,
     XFLEET_DYNAMIC_PORT,
+    XFLEET_STICKY,
 };
-#define XFLEET_OPTION_COUNT (XFLEET_DYNAMIC_PORT + 1)
+#define XFLEET_OPTION_COUNT (XFLEET_STICKY + 1)
 
 struct requirements;
 

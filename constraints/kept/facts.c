@@ -43,6 +43,7 @@ const struct plan_unit *facts_copy_unit(const struct plan_unit *unit)
     copy->name = xstrdup(unit->name);
     copy->last_resort = xstrdup(unit->last_resort);
     copy->home = xstrdup(unit->home);
+    copy->bound_to = xstrdup(unit->bound_to);
     copy->lost_machine = xstrdup(unit->lost_machine);
     copy->target = xstrdup(unit->target);
     copy->awaits = xstrdup(unit->awaits);
@@ -67,6 +68,7 @@ void facts_free_unit(const struct plan_unit *copy)
     free_const(copy->name);
     free_const(copy->last_resort);
     free_const(copy->home);
+    free_const(copy->bound_to);
     free_const(copy->lost_machine);
     free_const(copy->target);
     free_const(copy->awaits);
@@ -92,7 +94,7 @@ bool facts_units_equal(const struct plan_unit *a, const struct plan_unit *b)
         if (!copies_equal(&a->copies[i], &b->copies[i]))
             return false;
     return a->requirements == b->requirements && a->desired == b->desired && same(a->target, b->target) &&
-           same(a->last_resort, b->last_resort) && same(a->home, b->home) &&
+           same(a->last_resort, b->last_resort) && same(a->home, b->home) && same(a->bound_to, b->bound_to) &&
            same(a->lost_machine, b->lost_machine) && same(a->awaits, b->awaits) &&
            a->keeps_copy == b->keeps_copy && a->pinned == b->pinned && a->launch == b->launch &&
            a->has_ended == b->has_ended && a->outdated == b->outdated && a->recheck.room == b->recheck.room &&

@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetctl/changes/change.h"
+#include "fleetctl/homes/stranded.h"
 #include "fleetctl/machine.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
@@ -131,6 +132,8 @@ int verb_confirm_lost(struct ctl *ctl, const struct strlist *args)
     if (r < 0)
         return ctl_fail(&err, r, "Error confirming that machines are lost");
     say_each(ctl, ids, "is marked as lost: its units are rescheduled");
+    for (size_t i = 0; i < json_array_size(ids); i++)
+        stranded_print(ctl, json_string_value(json_array_get(ids, i)));
     return CTL_EXIT_DONE;
 }
 
@@ -157,6 +160,7 @@ int verb_remove_machine(struct ctl *ctl, const struct strlist *args)
         }
         print_line("Machine %s removed", legend);
         fflush(stdout);
+        stranded_print(ctl, json_string_value(id));
     }
     return code;
 }

@@ -38,6 +38,12 @@ void api_clients_get(struct api_request *request);
 void api_clients_post(struct api_request *request, const Fleet__ApiRequest *message);
 void api_client_delete(struct api_request *request, const Fleet__ApiRequest *message);
 
+/* homes/ */
+void api_homes_get(struct api_request *request);
+void api_homes_post(struct api_request *request, const Fleet__ApiRequest *message);
+void api_clean_begin(struct api_request *request, const Fleet__ApiRequest *message);
+void api_clean_ask(struct api_request *request);
+
 /* events/events.c */
 void api_events_get(struct api_request *request);
 

@@ -153,6 +153,7 @@ struct share_needs {
         char *environment;
         struct strlist jobs;
         struct share_credentials credentials;
+        struct strlist directories;
     } * items;
     size_t count;
 };
@@ -163,6 +164,7 @@ static void share_needs_done(struct share_needs *needs)
         free(needs->items[i].environment);
         strlist_done(&needs->items[i].jobs);
         share_credentials_done(&needs->items[i].credentials);
+        strlist_done(&needs->items[i].directories);
     }
     free(needs->items);
 }
@@ -175,6 +177,22 @@ static void fill_needs(const struct leader *leader, const struct requirements *r
     scheduler_add_pulled_jobs(leader->scheduler, requirements, &needs->jobs);
     ret->jobs = needs->jobs.items;
     ret->n_jobs = needs->jobs.count;
+}
+
+/* The directories that the unit has used on its home, and that this revision still has. A stop needs none. */
+static void fill_state(const struct leader *leader, const struct registry_unit *unit,
+                       const struct requirements *requirements, Fleet__ShareUnit *ret,
+                       struct unit_needs *needs)
+{
+    const struct registry_home *home = registry_home_of(store_registry(leader->store), unit);
+
+    if (home == NULL || (unit->desired == UNIT_STATE_LOADED && unit->runs.stop > unit->runs.launch))
+        return;
+    for (size_t i = 0; i < home->directories.count; i++)
+        if (strlist_has(&requirements->state.directories, home->directories.items[i]))
+            strlist_add(&needs->directories, home->directories.items[i]);
+    ret->state_directories = needs->directories.items;
+    ret->n_state_directories = needs->directories.count;
 }
 
 /* Describes a unit of a share. The text is left out if the host has it. 'needs' gets the texts that 'ret'
@@ -206,7 +224,8 @@ static void fill_share_unit(const struct leader *leader, const char *machine_id,
         ret->stop = unit->runs.stop > 0 ? unit->runs.stop : 1;
     ret->calendar_wall_ms = unit->runs.calendar_wall_ms;
     fill_timer(leader, unit, ret, ret_timer);
-    if (report == NULL || !streq(report->hash, part.hash) ||
+    fill_state(leader, unit, part.requirements, ret, needs);
+    if (report == NULL || !streq(report->hash, part.hash) || ret->n_state_directories > 0 ||
         (part.content != NULL && part.requirements->prepare.needed))
         ret->text = text_of(part.content);
     fill_needs(leader, part.requirements, ret, needs);

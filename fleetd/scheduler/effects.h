@@ -18,6 +18,7 @@ enum proposal_kind {
     PROPOSAL_STARTS,     /* First starts of units that wait for others (discovery/starts.h). */
     PROPOSAL_ADDRESSES,  /* Addresses of services (discovery/addresses.h). */
     PROPOSAL_LEASE,      /* The longest lease (liveness/leases.h). */
+    PROPOSAL_HOMES,      /* Sticky units that have started (homes/uses.h). */
     PROPOSAL_NOTES,      /* Events and problems (events/notes.h). */
     /* Machines that are lost, or back. This kind is never in flight and needs no scheduler_proposal_done():
      * the failure detector repeats it for each machine until the registry agrees. */

@@ -14,6 +14,7 @@
 #include "fleetd/scheduler/discovery/starts.h"
 #include "fleetd/scheduler/events/crashes.h"
 #include "fleetd/scheduler/events/notes.h"
+#include "fleetd/scheduler/homes/uses.h"
 #include "fleetd/scheduler/jobs/moves.h"
 #include "fleetd/scheduler/jobs/runs.h"
 #include "fleetd/scheduler/jobs/state.h"
@@ -83,6 +84,7 @@ void scheduler_step_down(struct scheduler *scheduler)
     problems_clear(scheduler->problems);
     scheduler_forget_notes(scheduler);
     scheduler_forget_crashes(scheduler);
+    scheduler_forget_home_uses(scheduler);
     scheduler_clear_marks(scheduler);
     free(TAKE_PTR(scheduler->mark_from));
     name_set_done(&scheduler->blocked);

@@ -297,6 +297,11 @@ const struct plan_pending *scheduler_queued_job(const struct scheduler *schedule
 struct machine_reason *scheduler_explain(const struct scheduler *scheduler, const struct registry_unit *unit,
                                          size_t *ret_count);
 
+/* Why the registered machine cannot become the home of the sticky unit; NULL: it can. The caller owns the
+ * text. */
+char *scheduler_move_refusal(const struct scheduler *scheduler, const struct registry_unit *unit,
+                             const char *machine_id);
+
 /* Why the unit is placed on the machine only if no other one fits: it failed there lately. NULL: it did not.
  * The caller owns the text. */
 char *scheduler_avoided_text(const struct scheduler *scheduler, const struct registry_unit *unit,

@@ -118,6 +118,7 @@ struct scheduler {
     struct services *services;         /* discovery/index.h */
     struct notes *notes;               /* events/notes.h */
     struct crashes *crashes;           /* events/crashes.h */
+    struct home_use *home_uses;        /* homes/uses.h */
 };
 
 /* What this host's clock counts at most while another host's clock counts 'ms': the clocks of two hosts

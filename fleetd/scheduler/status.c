@@ -13,6 +13,7 @@
 #include "fleetd/scheduler/assignments.h"
 #include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/discovery/needs.h"
+#include "fleetd/scheduler/homes/reasons.h"
 #include "fleetd/scheduler/jobs/dependents.h"
 #include "fleetd/scheduler/jobs/moves.h"
 #include "fleetd/scheduler/jobs/runs.h"
@@ -207,8 +208,9 @@ static char *silence_text(const struct scheduler *scheduler, const struct regist
     if (host->state == MACHINE_SUSPECTED)
         return xasprintf("%s does not answer at the moment", name);
     if (scheduler_lease_runs_out(host, unit))
-        return xasprintf(
-            "fleetd does not answer on %s, and its lease is expiring: the unit will be rescheduled", name);
+        return xasprintf("fleetd does not answer on %s, and its lease is expiring: the unit %s", name,
+                         registry_binding(scheduler->registry, unit) != NULL ? "stops, and waits for its home"
+                                                                             : "will be rescheduled");
     if (scheduler_daemon_was_stopped(scheduler, host))
         return xasprintf("fleetd was stopped on %s: its units keep running, and changes wait until fleetd is "
                          "started there",
@@ -380,6 +382,8 @@ static void status_settled(struct scheduler_status *status, const struct schedul
                 scheduler_hostname(scheduler, old->id)));
     else if (scheduler_is_drained(scheduler, unit) && unit->requirements->placement.scheduler != NULL)
         status_to_be_moved(status, scheduler, unit, outcome);
+    else if (scheduler_is_drained(scheduler, unit) && registry_binding(scheduler->registry, unit) != NULL)
+        set_outcome(status, outcome, scheduler_home_stays_text(scheduler, unit));
     else if (kept != NULL)
         set_outcome(status, OUTCOME_WAITING, TAKE_PTR(kept));
     else if (scheduler_is_drained(scheduler, unit))
@@ -579,6 +583,7 @@ static void status_unplaced(struct scheduler_status *status, const struct schedu
     const struct registry_machine *kept_on =
         keeper != NULL ? registry_machine(scheduler->registry, keeper->id) : NULL;
     size_t count;
+    char *at_home;
 
     status->wanted_count = 1;
     if (scheduler->leads && scheduler->placing_off) {
@@ -612,10 +617,24 @@ static void status_unplaced(struct scheduler_status *status, const struct schedu
     }
     status->machines.items = scheduler_explain_first(scheduler, unit, machines_max, &status->machines.count);
     status->machines_left_out = count - status->machines.count;
-    set_outcome(status, OUTCOME_UNPLACED, pending_text(plan, unit->name));
+    at_home = scheduler_home_unfit_text(scheduler, unit);
+    set_outcome(status, OUTCOME_UNPLACED, at_home != NULL ? at_home : pending_text(plan, unit->name));
     /* A drain has not succeeded while the old copy stays on its machine. */
     if (kept_on != NULL && scheduler_drain_cause(scheduler, kept_on) != NULL)
         memcpy(status->machine_id, kept_on->id, sizeof status->machine_id);
+}
+
+/* ---- sticky units ---- */
+
+/* The unit may still be placed on the home that it waits for. */
+static void status_homeless(struct scheduler_status *status, const struct scheduler *scheduler,
+                            const struct registry_unit *unit)
+{
+    set_outcome(status, OUTCOME_UNPLACED, scheduler_home_gone_text(scheduler, unit));
+    memcpy(status->machine_id, unit->target, sizeof status->machine_id);
+    status->wanted_count = 1;
+    status->blocked = true;
+    status->advice = scheduler_home_advice(scheduler, unit);
 }
 
 /* ---- global units ---- */
@@ -739,6 +758,8 @@ struct scheduler_status *scheduler_status_with(const struct scheduler *scheduler
         status_unwanted(status, scheduler, name, OUTCOME_INACTIVE);
     else if (unit->requirements->global)
         status_global(status, scheduler, unit, machines_max == 0);
+    else if (scheduler_home_is_gone(scheduler, unit))
+        status_homeless(status, scheduler, unit);
     else if (scheduler->leads && !scheduler->placing_off && scheduler_must_fall_back(scheduler, unit))
         set_outcome(status, OUTCOME_WAITING, xstrdup("about to go back to its old revision"));
     else if (unit->target[0] != '\0')

@@ -9,6 +9,7 @@
 #include "fleetd/scheduler/discovery/starts.h"
 #include "fleetd/scheduler/events/notes.h"
 #include "fleetd/scheduler/gate.h"
+#include "fleetd/scheduler/homes/uses.h"
 #include "fleetd/scheduler/jobs/dependents.h"
 #include "fleetd/scheduler/jobs/moves.h"
 #include "fleetd/scheduler/jobs/runs.h"
@@ -183,6 +184,7 @@ void scheduler_end_turn(struct scheduler *scheduler, uint64_t now_ms, struct eff
     scheduler_send_requests(scheduler, out);
     scheduler_review_kept_copies(scheduler);
     scheduler_record_starts(scheduler, out);
+    scheduler_record_home_uses(scheduler, out);
     scheduler_assign_addresses(scheduler, out);
     scheduler_review_timer_jobs(scheduler, out);
     scheduler_send_services(scheduler, out);
@@ -221,6 +223,7 @@ uint64_t scheduler_deadline_ms(const struct scheduler *scheduler)
     deadline_ms = earlier_ms(deadline_ms, scheduler_starts_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_problems_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_notes_deadline_ms(scheduler));
+    deadline_ms = earlier_ms(deadline_ms, scheduler_home_uses_deadline_ms(scheduler));
     if (!scheduler->plan_wanted)
         deadline_ms = earlier_ms(deadline_ms, scheduler->own_move_ms);
     deadline_ms = earlier_ms(deadline_ms, scheduler_lease_deadline_ms(scheduler));

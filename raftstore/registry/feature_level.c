@@ -127,6 +127,14 @@ static unsigned level_of_schedule(const Fleet__Schedule *command)
     return 0;
 }
 
+static unsigned level_of_settings(const Fleet__ChangeSettings *command)
+{
+    for (size_t i = 0; i < command->n_changes; i++)
+        if (streq(command->changes[i]->name, settings_row(SETTING_STICKY_STATE)->name))
+            return FEATURE_LEVEL_APPLICATIONS;
+    return command->n_changes > 0 ? 1 : 0;
+}
+
 /* The switch has no default, so the compiler demands a case for each new command. */
 unsigned level_of_command(const Fleet__Command *command)
 {
@@ -139,7 +147,7 @@ unsigned level_of_command(const Fleet__Command *command)
     case FLEET__COMMAND__BODY_SET_LEVEL: return 0;
     case FLEET__COMMAND__BODY_CHANGE_UNITS: return level_of_units(command->change_units);
     case FLEET__COMMAND__BODY_CHANGE_MACHINES: return level_of_changes(command->change_machines);
-    case FLEET__COMMAND__BODY_CHANGE_SETTINGS: return command->change_settings->n_changes > 0 ? 1 : 0;
+    case FLEET__COMMAND__BODY_CHANGE_SETTINGS: return level_of_settings(command->change_settings);
     case FLEET__COMMAND__BODY_ROTATE_AUTHORITY:
     case FLEET__COMMAND__BODY_ADD_JOIN_TOKEN:
     case FLEET__COMMAND__BODY_REVOKE_JOIN_TOKEN:

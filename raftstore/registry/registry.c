@@ -44,6 +44,7 @@ static int apply_create_cluster(struct registry *registry, const Fleet__CreateCl
 
 static int apply_change_settings(struct registry *registry, const Fleet__ChangeSettings *command)
 {
+    const uint64_t was_sticky = registry_setting_number(registry, SETTING_STICKY_STATE);
     _cleanup_(freep) char *why = NULL;
 
     if (command->voters > SETTING_VOTERS_MAX || (command->voters != 0 && command->voters % 2 == 0))
@@ -54,6 +55,8 @@ static int apply_change_settings(struct registry *registry, const Fleet__ChangeS
         return registry_refuse(registry, -EINVAL, "%s", why);
     registry->version++;
     registry_settings_change(registry, command);
+    if (registry_setting_number(registry, SETTING_STICKY_STATE) > was_sticky)
+        registry_homes_adopt(registry);
     return 0;
 }
 
@@ -73,6 +76,8 @@ static int apply_set_level(struct registry *registry, const Fleet__SetLevel *com
     set_level(registry, command->level);
     if (before < FEATURE_LEVEL_EVENTS && registry->level >= FEATURE_LEVEL_EVENTS)
         registry_events_begin(registry);
+    if (before < FEATURE_LEVEL_APPLICATIONS && registry->level >= FEATURE_LEVEL_APPLICATIONS)
+        registry_settings_keep_old_defaults(registry);
     if (registry->level > before)
         registry_note(registry, EVENT_CLUSTER_UPGRADED, "", "", "to feature level %u", registry->level);
     /* Nothing has recorded why units are without a machine, and an upgrade must not fail their rollouts. */
@@ -126,6 +131,8 @@ static int apply_body(struct registry *registry, const Fleet__Command *command)
                                          command->wall_ms);
     case FLEET__COMMAND__BODY_REVOKE_CLIENT:
         return registry_apply_revoke_client(registry, command->revoke_client);
+    case FLEET__COMMAND__BODY_CHANGE_HOMES:
+        return registry_apply_change_homes(registry, command->change_homes);
     case FLEET__COMMAND__BODY_NOTE_EVENTS: return registry_apply_note_events(registry, command->note_events);
     default:
         /* A leader proposes only commands that every host knows. So this host should not be in this
@@ -262,6 +269,7 @@ void registry_clear(struct registry *registry)
     strlist_done(&registry->destroyed_jobs);
     registry_events_clear(registry);
     registry_problems_clear(registry);
+    registry_homes_clear(registry);
     registry_security_clear(registry);
     registry_clients_clear(registry);
     registry_credentials_clear(registry);

@@ -24,6 +24,7 @@
 #include "raftstore/registry/copies.h"
 #include "raftstore/registry/events.h"
 #include "raftstore/registry/feature_level.h"
+#include "raftstore/registry/homes.h"
 #include "raftstore/registry/index.h"
 #include "raftstore/registry/problems.h"
 #include "raftstore/registry/revisions.h"

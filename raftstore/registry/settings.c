@@ -19,6 +19,7 @@
 
 /* In the order of enum pki_role. */
 static const char *const roles[] = {"none", "viewer", "operator", "admin"};
+static const char *const switches[] = {"no", "yes"};
 #define DAY_MS (24ull * 3600 * 1000)
 #define GIB    (1ull << 30)
 
@@ -52,6 +53,9 @@ static const struct setting rows[SETTING_COUNT] = {
     [SETTING_SERVICE_NETWORK] = {"service_network", SETTING_NETWORK, 0, 0, 0, false,
                                  "Network for the virtual addresses of services; nothing else may use it",
                                  NULL, NULL},
+    [SETTING_STICKY_STATE] = {"sticky_state", SETTING_WORD, 1, 0, 1, false,
+                              "Whether a service with StateDirectory= stays on the machine that has its data",
+                              switches, NULL},
     [SETTING_VOTERS] = {"voters", SETTING_NUMBER, 5, 1, SETTING_VOTERS_MAX, true,
                         "Number of voters, if the cluster has enough machines", NULL, NULL},
     [SETTING_VOTERS_GRACE] = {"voters_grace", SETTING_DURATION, 300000, 1000, 30 * 86400000ull, false,

@@ -27,6 +27,7 @@ enum setting_id {
     SETTING_HOST_ROLE,
     SETTING_REBALANCE_MOVES_PER_HOUR, /* So many units the leader moves by itself in an hour; 0: none. */
     SETTING_SERVICE_NETWORK,          /* The network of the services' addresses; "": they have none. */
+    SETTING_STICKY_STATE,             /* Whether a StateDirectory= makes a unit sticky (homes.h). */
     SETTING_VOTERS,           /* The number of voters: odd, because an even number survives no more losses. */
     SETTING_VOTERS_GRACE,     /* A voter that has been away for this long, in milliseconds, is replaced. */
     SETTING_VOTERS_SPREAD_BY, /* The metadata key by which voters are spread; "": none. */

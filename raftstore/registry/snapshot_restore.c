@@ -345,6 +345,7 @@ static int restore_record(struct registry *registry, const Fleet__SnapshotRecord
         return registry_restore_credential(registry, record->credential, err);
     case FLEET__SNAPSHOT_RECORD__RECORD_CLIENT: return registry_restore_client(registry, record->client, err);
     case FLEET__SNAPSHOT_RECORD__RECORD_EVENT: return registry_restore_event(registry, record->event, err);
+    case FLEET__SNAPSHOT_RECORD__RECORD_HOME: return registry_restore_home(registry, record->home, err);
     case FLEET__SNAPSHOT_RECORD__RECORD_PROBLEM:
         return registry_restore_problem(registry, record->problem, err);
     case FLEET__SNAPSHOT_RECORD__RECORD_FILE: return registry_restore_file(registry, record->file, err);
@@ -436,6 +437,8 @@ static int restore_all(struct registry *registry, Fleet__SnapshotHeader *header,
         r = restore_records(registry, reader, header->events, FLEET__SNAPSHOT_RECORD__RECORD_EVENT);
     if (r >= 0)
         r = restore_records(registry, reader, header->problems, FLEET__SNAPSHOT_RECORD__RECORD_PROBLEM);
+    if (r >= 0)
+        r = restore_records(registry, reader, header->homes, FLEET__SNAPSHOT_RECORD__RECORD_HOME);
     if (r >= 0)
         r = restore_records(registry, reader, header->addresses, FLEET__SNAPSHOT_RECORD__RECORD_ADDRESS);
     return r;

@@ -413,6 +413,20 @@ static void add_problems(struct strbuf *to, const struct registry *registry)
     }
 }
 
+static void add_homes(struct strbuf *to, const struct registry *registry)
+{
+    Fleet__SnapshotHome message;
+    Fleet__SnapshotRecord record = FLEET__SNAPSHOT_RECORD__INIT;
+
+    record.record_case = FLEET__SNAPSHOT_RECORD__RECORD_HOME;
+    record.home = &message;
+    for (const struct registry_home *home = registry_first_home(registry); home != NULL;
+         home = registry_next_home(registry, home)) {
+        registry_home_message(home, &message);
+        add_record(to, &record);
+    }
+}
+
 static void add_client(struct strbuf *to, const struct registry_client *client)
 {
     Fleet__ClientCertificate message;
@@ -566,6 +580,7 @@ static uint8_t *make_header(const struct registry *registry, bool for_backup, co
     message.events = registry_event_count(registry);
     registry_event_queue_messages(registry, &event_queues, &message);
     message.problems = HASH_COUNT(registry->problems);
+    message.homes = HASH_COUNT(registry->homes) + HASH_COUNT(registry->orphan_homes);
     message.addresses = HASH_COUNT(registry->addresses);
     authorities.issuing = &issuing;
     authorities.next = known->next.certificate != NULL ? &next : NULL;
@@ -627,6 +642,7 @@ static struct registry_snapshot *snapshot_take(struct registry *registry, bool f
     add_unit_credentials(&tail, registry, with_values);
     add_events(&tail, registry);
     add_problems(&tail, registry);
+    add_homes(&tail, registry);
     for (const struct registry_address *address = registry->addresses; address != NULL;
          address = address->hh.next)
         add_address(&tail, address);

@@ -77,6 +77,8 @@ struct registry {
     uint64_t last_event_number;
     struct registry_problem *problems; /* Oldest first. */
     size_t unit_problem_count;
+    struct registry_home *homes;        /* Of units that exist. */
+    struct registry_home *orphan_homes; /* Oldest first. */
     struct registry_authorities authorities;
     struct registry_join_token *join_tokens; /* Oldest first. */
     struct registry_removed *removed;        /* Oldest first. */
@@ -236,6 +238,41 @@ void registry_problem_message(const struct registry_problem *problem, Fleet__Pro
 int registry_restore_problem(struct registry *registry, const Fleet__Problem *message, struct err *err);
 void registry_problems_clear(struct registry *registry);
 
+/* ---- homes.c ---- */
+
+#define TIED_MAX 64u /* How many units are followed along MachineOf=. */
+
+/* Units that were reached along MachineOf=, each once. */
+struct tied_units {
+    const struct registry_unit *items[TIED_MAX];
+    size_t count;
+};
+
+/* Finds the units that 'unit' names in MachineOf=, directly or through others. The first item is 'unit'. */
+void registry_find_peers(const struct registry *registry, const struct registry_unit *unit,
+                         struct tied_units *ret);
+/* Reports those units as changed. Called before and after a change of 'unit': it may bind them to its home.
+ */
+void registry_home_touch_peers(struct registry *registry, const struct registry_unit *unit);
+
+/* Called after a change of the unit's machine, revision or desired state. */
+void registry_home_update(struct registry *registry, const struct registry_unit *unit);
+void registry_homes_adopt(struct registry *registry); /* The same for all units. */
+/* The unit has run on its machine, with its present revision. */
+void registry_home_use(struct registry *registry, const struct registry_unit *unit);
+/* A unit of this name was created or destroyed. */
+void registry_home_refile(struct registry *registry, const char *name);
+struct registry_home *registry_home_set(struct registry *registry, const char *name, const char *machine_id);
+void registry_home_forget(struct registry *registry, const char *name); /* It must have one. */
+
+void registry_home_message(const struct registry_home *home, Fleet__SnapshotHome *ret);
+int registry_restore_home(struct registry *registry, const Fleet__SnapshotHome *message, struct err *err);
+void registry_homes_clear(struct registry *registry);
+
+/* ---- home_changes.c ---- */
+
+int registry_apply_change_homes(struct registry *registry, const Fleet__ChangeHomes *command);
+
 /* ---- runs.c ---- */
 
 /* The unit is about to leave its machine before its run there has ended, as far as the cluster knows. A timer
@@ -315,6 +352,9 @@ char *registry_settings_refusal(const struct registry *registry, Fleet__Setting 
 void registry_settings_init(struct registry *registry);
 void registry_settings_done(struct registry *registry);
 void registry_settings_change(struct registry *registry, const Fleet__ChangeSettings *command);
+/* The cluster has reached FEATURE_LEVEL_APPLICATIONS by an upgrade, which must not change where units may
+ * run. */
+void registry_settings_keep_old_defaults(struct registry *registry);
 void registry_setting_set(struct registry *registry, const char *name, const char *value);
 void registry_set_voters(struct registry *registry, uint32_t voters); /* 0: no change. */
 

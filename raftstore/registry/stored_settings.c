@@ -118,6 +118,13 @@ void registry_settings_change(struct registry *registry, const Fleet__ChangeSett
     registry->changes.settings = true;
 }
 
+void registry_settings_keep_old_defaults(struct registry *registry)
+{
+    if (registry->setting_count < SETTINGS_MAX)
+        registry_setting_set(registry, settings_row(SETTING_STICKY_STATE)->name, "no");
+    registry->changes.settings = true;
+}
+
 void registry_settings_init(struct registry *registry)
 {
     for (size_t i = 0; i < SETTING_COUNT; i++)
@@ -152,6 +159,8 @@ char *registry_setting_text(const struct registry *registry, enum setting_id id)
     const char *value = registry_setting(registry, settings_row(id)->name);
     char *text;
 
+    if (id == SETTING_STICKY_STATE && registry->level < FEATURE_LEVEL_APPLICATIONS)
+        return settings_format(id, 0);
     return value != NULL && settings_normalise(id, value, &text, NULL) >= 0 ? text : settings_fallback(id);
 }
 

@@ -272,6 +272,8 @@ void registry_unit_touch(struct registry *registry, struct registry_unit *unit)
 {
     unit->generation = registry->version;
     registry_update_copies(registry, unit);
+    registry_home_update(registry, unit);
+    registry_home_touch_peers(registry, unit);
     strlist_add(&registry->changes.units, unit->name);
 }
 
@@ -310,9 +312,12 @@ void registry_unit_change(struct registry *registry, const Fleet__UnitChange *ch
     struct registry_unit *unit = (struct registry_unit *)registry_unit(registry, change->name);
     bool changed = false;
 
+    if (unit != NULL)
+        registry_home_touch_peers(registry, unit);
     if (change->destroy) {
         strlist_add(&registry->changes.units, unit->name);
         unit_destroy(registry, unit);
+        registry_home_refile(registry, change->name);
         return;
     }
     if (unit == NULL) {
@@ -320,6 +325,7 @@ void registry_unit_change(struct registry *registry, const Fleet__UnitChange *ch
                                  registry_content_get(registry, change->text.data, change->text.len));
         unit->leased = true;
         unit_inherit(registry, unit);
+        registry_home_refile(registry, unit->name);
         unit_update_lease(registry, unit);
         changed = true;
     } else if (change->has_text) {
@@ -359,9 +365,24 @@ static void unit_set_leased(struct registry_unit *unit)
         unit->leased_since = unit->generation;
 }
 
+/* Why the unit leaves its machine or gets one, and whether it loses its state. The caller owns the text. */
+static char *placement_reason(const struct registry *registry, const struct registry_unit *unit,
+                              const Fleet__Placement *placement)
+{
+    const struct registry_machine *machine = registry_machine(registry, unit->target);
+
+    if (registry->level < FEATURE_LEVEL_APPLICATIONS || unit->target[0] == '\0' ||
+        !unit->requirements->state.follows_setting || registry_home_of(registry, unit) != NULL)
+        return xstrdup(placement->reason);
+    return xasprintf("%s; its state stays on %s (see Sticky=)", placement->reason,
+                     machine != NULL ? machine->hostname : "its previous machine");
+}
+
 static void place_unit(struct registry *registry, struct registry_unit *unit,
                        const Fleet__Placement *placement, uint64_t wall_ms)
 {
+    _cleanup_(freep) char *reason = placement_reason(registry, unit, placement);
+
     if (placement->former_gone) {
         unit->leased = unit->leased || (unit->target[0] == '\0' && has_previous_machines(unit));
         unit->was_global = false;
@@ -383,9 +404,9 @@ static void place_unit(struct registry *registry, struct registry_unit *unit,
                                      .kind = placement->to[0] != '\0' ? EVENT_PLACED : EVENT_UNPLACED,
                                      .machine_id = placement->to,
                                      .user = (char *)registry->user,
-                                     .reason = placement->reason,
+                                     .reason = reason,
                                  });
-    unit_set_target(registry, unit, placement->to, placement->reason);
+    unit_set_target(registry, unit, placement->to, reason);
     unit->excused = placement->excused;
     unit->generation = registry->version;
     unit_update_lease(registry, unit);
@@ -439,16 +460,20 @@ static void apply_placement(struct registry *registry, struct registry_unit *uni
         registry_copies_hand_over(registry, unit, kept, old);
     registry_content_put(registry, old);
     registry_update_copies(registry, unit);
+    registry_home_update(registry, unit);
     strlist_add(&registry->changes.units, unit->name);
 }
 
 /* Whether the unit has changed since the leader decided on this placement. */
-static bool is_outdated(const struct registry_unit *unit, const Fleet__Placement *placement)
+static bool is_outdated(const struct registry *registry, const Fleet__Placement *placement)
 {
+    const struct registry_unit *unit = registry_unit(registry, placement->unit);
+    const struct registry_home *home = unit != NULL ? registry_home_of(registry, unit) : NULL;
     const struct registry_copy *kept = unit != NULL ? registry_kept_copy(unit) : NULL;
 
     return unit == NULL || unit->generation != placement->if_generation ||
            unit->desired == UNIT_STATE_INACTIVE || !streq(unit->target, placement->from) ||
+           (home != NULL && placement->to[0] != '\0' && !streq(placement->to, home->machine_id)) ||
            (placement->falls_back && (kept == NULL || !streq(kept->machine_id, placement->to)));
 }
 
@@ -457,7 +482,7 @@ static bool is_outdated(const struct registry_unit *unit, const Fleet__Placement
 int registry_apply_schedule(struct registry *registry, const Fleet__Schedule *command, uint64_t wall_ms)
 {
     for (size_t i = 0; i < command->n_placements; i++)
-        if (is_outdated(registry_unit(registry, command->placements[i]->unit), command->placements[i]))
+        if (is_outdated(registry, command->placements[i]))
             return registry_refuse(registry, -ESTALE, "unit %s has changed since the scheduling decision",
                                    command->placements[i]->unit);
     registry->version++;
@@ -469,7 +494,7 @@ int registry_apply_schedule(struct registry *registry, const Fleet__Schedule *co
         const Fleet__Placement *placement = command->placements[i];
         struct registry_unit *unit = (struct registry_unit *)registry_unit(registry, placement->unit);
 
-        if (!is_outdated(unit, placement)) /* The command may name the unit twice. */
+        if (!is_outdated(registry, placement)) /* The command may name the unit twice. */
             apply_placement(registry, unit, placement, wall_ms);
     }
     return 0;

@@ -38,7 +38,7 @@ def test_events_are_printed_page_after_page(b: Bench) -> None:
     assert [query.get("cursor") for query in queries(b)] == [None, "a-1"]
     page(b, event(1))
     assert json.loads(b.run("events", "-o", "json")[1]) == event(1, unit="", machineID="", hostname="", user="", reason="",
-                                                                problem="")
+                                                                 problem="")
     page(b)
     b.expect(["events"], 0, "", "")
 
@@ -105,7 +105,8 @@ def test_a_wrong_cursor_file_is_left_alone(b: Bench) -> None:
 def test_history_shows_the_whole_time_in_80_columns(b: Bench) -> None:
     b.fake.add("web.service", "[Service]\nExecStart=/bin/true\n")
     b.fake.on("GET", "/history/web.service", json={
-        "revisions": [{"revision": 1, "state": "done", "created": 61000, "user": "alice (uid 1000) on node1", "message": "the first",
+        "revisions": [{"revision": 1, "state": "done", "created": 61000, "user": "alice (uid 1000) on node1",
+                       "message": "the first",
                        "reason": "all instances are healthy"}],
         "events": [{"name": "web@12345678.service", "event": "restarted", "at": 62000, "machineID": ONE,
                     "reason": "least loaded machine that fits"}]})

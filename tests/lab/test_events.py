@@ -103,7 +103,7 @@ def test_a_follower_gets_each_event_once_through_20_kills_of_the_leader(cluster:
         leader = cluster.wait_leader()
         pid = leader.main_pid("fleetd")
         leader.systemctl("reset-failed", "fleetd")
-        leader.systemctl("kill", "--signal=KILL", "fleetd")
+        leader.run(["kill", "-KILL", str(pid)])
         wait_until(lambda: leader.main_pid("fleetd") not in (0, pid), 30, "fleetd to run again")
         cluster.wait_ready()
     writer.systemctl("stop", "writer", check=False)

@@ -10,12 +10,13 @@
 #include "fleetd/agent/ports/surge.h"
 #include "fleetd/agent/prepare/command.h"
 #include "fleetd/agent/prepare/files.h"
+#include "fleetd/agent/prepare/state_check.h"
 
 /* ExecPrepare= comes after the steps whose results it may use. The surge copy runs the finished
  * revision. */
 static const struct prepare_step *const steps[] = {
-    &prepare_files_step, &prepare_credentials_step, &prepare_ports_step,
-    &health_step,        &prepare_command_step,     &prepare_surge_step,
+    &state_check_step, &prepare_files_step,   &prepare_credentials_step, &prepare_ports_step,
+    &health_step,      &prepare_command_step, &prepare_surge_step,
 };
 
 _Static_assert(ARRAY_SIZE(steps) <= PREPARE_STEPS_MAX, "a preparation has a state for each step");

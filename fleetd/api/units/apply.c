@@ -140,14 +140,35 @@ int apply_check_version(const struct registry_unit *unit, uint64_t version, stru
                    newest->user, newest->user[0] != '\0' ? ": " : "", newest->number);
 }
 
-static int check_instance(const struct plan_facts *facts, const struct registry_unit *instance,
-                          const struct unit_file *file, struct err *err)
+/* A unit that stays sticky must fit its home. */
+static int check_home(const struct registry *registry, const struct plan_facts *facts,
+                      const struct registry_unit *instance, const struct requirements *after, struct err *err)
+{
+    const struct registry_home *home =
+        registry_is_sticky(registry, after) ? registry_home_of(registry, instance) : NULL;
+
+    for (size_t i = 0; home != NULL && i < facts->machine_count; i++) {
+        const struct plan_facts only = {.machines = &facts->machines[i], .machine_count = 1};
+        _cleanup_(freep) char *unmet =
+            streq(facts->machines[i].id, instance->target) ? plan_unmet_option(&only, after) : NULL;
+
+        if (unmet != NULL)
+            return err_set(
+                err, -EINVAL,
+                "%s would be stopped, because its home, %s, does not have %s; apply that after fleetctl move",
+                instance->name, registry_home_name(registry, home), unmet);
+    }
+    return 0;
+}
+
+static int check_instance(const struct registry *registry, const struct plan_facts *facts,
+                          const struct registry_unit *instance, const struct unit_file *file, struct err *err)
 {
     _cleanup_(requirements_freep) struct requirements *after = requirements_new(file, instance->name);
     _cleanup_(freep) char *unmet = plan_unmet_option(facts, after), *before = NULL;
 
     if (unmet == NULL)
-        return 0;
+        return check_home(registry, facts, instance, after, err);
     before = plan_unmet_option(facts, instance->requirements);
     if (before != NULL)
         return 0;
@@ -168,7 +189,8 @@ int apply_check_machines(const struct registry *registry, const struct registry_
         return r;
     facts.machines = machines = machine_facts_new(registry, &labels, &facts.machine_count);
     for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++) {
-        r = instance->desired == UNIT_STATE_LAUNCHED ? check_instance(&facts, instance, file, err) : 0;
+        r = instance->desired == UNIT_STATE_LAUNCHED ? check_instance(registry, &facts, instance, file, err)
+                                                     : 0;
         if (r < 0)
             return r;
     }

@@ -6,6 +6,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/api/homes/homes.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/api/unit_turns.h"
 #include "fleetd/api/units/needs.h"
@@ -96,6 +97,7 @@ static json_t *item_json(const struct batch *batch, const struct item *item, uin
     add_warnings(json, &item->credential_warnings);
     api_needs_warn(json, item->requirements, &batch->missing_needs);
     api_ports_warn(json, batch->registry, item->requirements);
+    api_home_warn(json, batch->registry, item->name, item->requirements);
     return json;
 }
 

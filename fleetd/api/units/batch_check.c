@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/api/files/check.h"
+#include "fleetd/api/homes/homes.h"
 #include "fleetd/api/units/launch.h"
 #include "fleetd/api/units/needs.h"
 #include "fleetd/http/json.h"
@@ -258,6 +259,7 @@ static int instantiate(struct batch *batch, struct item *item, struct err *err)
 static int check_options(const struct batch *batch, struct item *item, struct err *err)
 {
     _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    const struct registry_unit *before;
     int r;
 
     if (item->destroy || json_array_size(item->options) == 0)
@@ -269,9 +271,13 @@ static int check_options(const struct batch *batch, struct item *item, struct er
     r = api_change_check_text(item->name, file, &item->text, err);
     if (r >= 0)
         r = api_files_check(batch->registry, item->name, file, batch->dry_run, err);
-    if (r >= 0)
-        item->requirements = requirements_new(file, item->name);
-    return r;
+    if (r < 0)
+        return r;
+    item->requirements = requirements_new(file, item->name);
+    before = registry_unit(batch->registry, item->name);
+    if (before != NULL && streq(registry_wanted_content(before)->hash, item->text.hash))
+        return 0;
+    return api_home_check_revision(batch->registry, item->requirements, err);
 }
 
 static int check_replicas(const struct item *item, struct err *err)

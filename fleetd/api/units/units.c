@@ -7,6 +7,7 @@
 
 #include "base/cleanup.h"
 #include "fleetd/api/files/check.h"
+#include "fleetd/api/homes/homes.h"
 #include "fleetd/api/labels.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/api/units/needs.h"
@@ -358,6 +359,8 @@ static void put_create(struct put *put, struct api_request *request, const struc
         r = api_files_check(api_registry(request), request->name, put->file, false, &err);
     if (r >= 0)
         r = api_change_check_template(before, requirements, &err);
+    if (r >= 0)
+        r = api_home_check_revision(api_registry(request), requirements, &err);
     if (r >= 0)
         r = put_check_peers(request, requirements,
                             before != NULL && !streq(before->content->hash, put->text.hash), &err);

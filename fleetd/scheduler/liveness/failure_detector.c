@@ -184,6 +184,16 @@ static size_t count_staying(const struct scheduler *scheduler, const struct host
     return staying;
 }
 
+static size_t count_at_home(const struct scheduler *scheduler, const struct host *host)
+{
+    const struct registry_unit *unit;
+    size_t count = 0;
+
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, host->id)
+        count += streq(unit->target, host->id) && registry_binding(scheduler->registry, unit) != NULL;
+    return count;
+}
+
 static void set_lost(struct scheduler *scheduler, struct host *host, struct effects *out)
 {
     const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
@@ -196,6 +206,8 @@ static void set_lost(struct scheduler *scheduler, struct host *host, struct effe
     staying = count_staying(scheduler, host);
     if (staying > 0)
         but = xasprintf(", except %zu that may still be running there (fleetctl explain says why)", staying);
+    else if (count_at_home(scheduler, host) > 0)
+        but = xasprintf(", except %zu whose home it is (Sticky=)", count_at_home(scheduler, host));
     if (host->called || !host->departed)
         effects_add_log(out, NEWS_MACHINE_LOST, LOG_WARNING, host->id, NULL, "",
                         "Machine %s (%s) is lost: unreachable for %.1f s. Its units are rescheduled%s",

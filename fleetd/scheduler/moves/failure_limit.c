@@ -154,7 +154,8 @@ static void count_failure(struct scheduler *scheduler, const struct registry_uni
     const struct failure_limit limit = limit_of(scheduler, unit);
     struct failing *failing;
 
-    if (limit.burst == 0 || unit->requirements->global || scheduler_is_job(unit))
+    if (limit.burst == 0 || unit->requirements->global || scheduler_is_job(unit) ||
+        registry_binding(scheduler->registry, unit) != NULL)
         return;
     failing = get_record(scheduler, unit);
     failing->times_ms[failing->count++ % FAILURES_MAX] = scheduler->now_ms;
@@ -292,7 +293,7 @@ bool scheduler_leaves_failing(const struct scheduler *scheduler, const struct re
     unsigned left = FOLLOWED_MAX;
 
     return scheduler->avoided_count > 0 && !unit->requirements->global &&
-           fails_above(scheduler, unit, &left) != NULL;
+           registry_binding(scheduler->registry, unit) == NULL && fails_above(scheduler, unit, &left) != NULL;
 }
 
 void scheduler_find_failures(struct scheduler *scheduler, const struct host *host, struct effects *out)

@@ -158,6 +158,8 @@ static char *staying_reason(const struct scheduler *scheduler, const struct regi
         return xstrdup("scheduling is disabled: the leader has disable_engine set");
     if (scheduler->shutdown_brake)
         return xstrdup("most machines are shutting down at the same time");
+    if (registry_binding(scheduler->registry, unit) != NULL)
+        return xasprintf("it is the home of %s (Sticky=)", registry_binding(scheduler->registry, unit)->unit);
     return why[0] != '\0' ? xstrdup(why)
                           : xstrdup("a unit that it is co-located with cannot move (MachineOf=)");
 }

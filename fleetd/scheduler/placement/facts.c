@@ -219,7 +219,8 @@ static const char *planned_target(const struct scheduler *scheduler, const struc
 {
     const struct host *host = host_find(scheduler->hosts, unit->target);
 
-    if (unit->target[0] == '\0' || (host != NULL && scheduler_lease_runs_out(host, unit)))
+    if (unit->target[0] == '\0' || (host != NULL && scheduler_lease_runs_out(host, unit) &&
+                                    registry_binding(scheduler->registry, unit) == NULL))
         return NULL;
     return unit->target;
 }
@@ -239,6 +240,16 @@ static const char *home_of(const struct scheduler *scheduler, const struct regis
             planned_target(scheduler, other) != NULL)
             home = other->target;
     return home;
+}
+
+/* A unit stays placed on its home while that is lost or drained. */
+static void bind_to_home(const struct scheduler *scheduler, const struct registry_unit *unit,
+                         struct plan_unit *facts)
+{
+    const struct registry_home *home = registry_binding(scheduler->registry, unit);
+
+    facts->bound_to = home != NULL ? home->machine_id : NULL;
+    facts->pinned = facts->pinned || (home != NULL && streq(home->machine_id, unit->target));
 }
 
 struct plan_unit *facts_add_unit(const struct scheduler *scheduler, const struct registry_unit *unit,
@@ -273,6 +284,7 @@ struct plan_unit *facts_add_unit(const struct scheduler *scheduler, const struct
         .has_ended = has_ended,
         .outdated = watch != NULL && watch->outdated && placed,
     };
+    bind_to_home(scheduler, unit, facts);
     add_avoided(scheduler, unit, facts, to);
     return facts;
 }

@@ -56,6 +56,9 @@ static struct decision *decide_with(const struct scheduler *scheduler, const str
             continue;
         }
         unit->recheck = plan_recheck_for(unit->requirements, changes[i].requirements);
+        if (registry_is_sticky(scheduler->registry, unit->requirements) &&
+            !registry_is_sticky(scheduler->registry, changes[i].requirements))
+            unit->bound_to = NULL;
         unit->requirements = changes[i].requirements;
     }
     decision->plan = scheduler_try_plan(scheduler, decision);
@@ -70,8 +73,11 @@ char *scheduler_try_changes(const struct scheduler *scheduler, const struct sche
     char *why = NULL;
 
     for (size_t i = 0; i < count && !is_stricter; i++)
-        is_stricter = changes[i].requirements != NULL &&
-                      plan_rechecks(plan_recheck_for(changes[i].unit->requirements, changes[i].requirements));
+        is_stricter =
+            changes[i].requirements != NULL &&
+            (plan_rechecks(plan_recheck_for(changes[i].unit->requirements, changes[i].requirements)) ||
+             (changes[i].requirements->machine_of.count > 0 &&
+              registry_home_of(scheduler->registry, changes[i].unit) != NULL));
     if (!is_stricter)
         return NULL;
     decision = decide_with(scheduler, changes, count);

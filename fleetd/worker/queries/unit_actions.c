@@ -107,6 +107,57 @@ static void wait_for_jobs(struct running *running, sd_bus *bus)
 
 /* ---- orders ---- */
 
+/* Appends the property ExecStart, which has the type a(sasb). */
+static int append_command(sd_bus_message *m, const struct strlist *argv)
+{
+    int r = sd_bus_message_open_container(m, 'r', "sv");
+
+    if (r >= 0)
+        r = sd_bus_message_append(m, "s", "ExecStart");
+    if (r >= 0)
+        r = sd_bus_message_open_container(m, 'v', "a(sasb)");
+    if (r >= 0)
+        r = sd_bus_message_open_container(m, 'a', "(sasb)");
+    if (r >= 0)
+        r = sd_bus_message_open_container(m, 'r', "sasb");
+    if (r >= 0)
+        r = sd_bus_message_append(m, "s", argv->items[0]);
+    if (r >= 0)
+        r = sd_bus_message_open_container(m, 'a', "s");
+    for (size_t i = 0; i < argv->count && r >= 0; i++)
+        r = sd_bus_message_append(m, "s", argv->items[i]);
+    if (r >= 0)
+        r = sd_bus_message_close_container(m);
+    if (r >= 0)
+        r = sd_bus_message_append(m, "b", 0);
+    for (unsigned depth = 4; depth > 0 && r >= 0; depth--)
+        r = sd_bus_message_close_container(m);
+    return r;
+}
+
+static int start_command(const struct unit_order *order, sd_bus *bus, const char *unit, sd_bus_error *error,
+                         sd_bus_message **ret_reply)
+{
+    _cleanup_(sd_bus_message_unrefp) sd_bus_message *m = NULL;
+    const struct strlist *argv = order->command;
+    int r = sd_bus_message_new_method_call(bus, &m, SYSTEMD, OBJECT, MANAGER, "StartTransientUnit");
+
+    if (r >= 0)
+        r = sd_bus_message_append(m, "ss", unit, "fail");
+    if (r >= 0)
+        r = sd_bus_message_open_container(m, 'a', "(sv)");
+    if (r >= 0)
+        r = sd_bus_message_append(m, "(sv)(sv)(sv)", "Type", "s", "oneshot", "CollectMode", "s",
+                                  "inactive-or-failed", "Before", "as", 1, order->before);
+    if (r >= 0)
+        r = append_command(m, argv);
+    if (r >= 0)
+        r = sd_bus_message_close_container(m);
+    if (r >= 0)
+        r = sd_bus_message_append(m, "a(sa(sv))", 0);
+    return r < 0 ? r : sd_bus_call(bus, m, 0, error, ret_reply);
+}
+
 static int call(struct running *running, sd_bus *bus, const char *unit, sd_bus_error *error)
 {
     const struct unit_order *order = running->order;
@@ -122,8 +173,11 @@ static int call(struct running *running, sd_bus *bus, const char *unit, sd_bus_e
         return sd_bus_call_method(bus, SYSTEMD, OBJECT, MANAGER, "ResetFailedUnit", error, NULL, "s", unit);
     default: break;
     }
-    r = sd_bus_call_method(bus, SYSTEMD, OBJECT, MANAGER, method_of(order->order), error, &reply, "ss", unit,
-                           "fail");
+    if (order->command != NULL)
+        r = start_command(order, bus, unit, error, &reply);
+    else
+        r = sd_bus_call_method(bus, SYSTEMD, OBJECT, MANAGER, method_of(order->order), error, &reply, "ss",
+                               unit, "fail");
     if (r >= 0)
         r = sd_bus_message_read(reply, "o", &job);
     if (r >= 0)

@@ -14,6 +14,7 @@
 #include <systemd/sd-bus.h>
 
 #include "base/err.h"
+#include "base/str.h"
 #include "protocol/fleet.pb-c.h"
 
 struct unit_order {
@@ -24,6 +25,10 @@ struct unit_order {
     int signal;
     uint64_t until_ms; /* When to stop waiting for the jobs (now_ms()); 0: do not wait. */
     int cancel_fd;     /* When it is readable, the answer is not needed any more. Jobs go on. */
+    /* Instead of 'order': the unit is a temporary service that runs this command as root. A start of the unit
+     * 'before' waits for its end. NULL: none. */
+    const struct strlist *command;
+    const char *before;
 };
 
 /* *ret is an object that the caller owns: {NAME: {"error":"..."}, ...}. A unit without an error was handled.

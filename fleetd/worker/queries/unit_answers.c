@@ -19,6 +19,7 @@
 #include "fleetd/worker/queries/unit_actions.h"
 #include "fleetd/worker/queries/unit_journal.h"
 #include "fleetd/worker/queries/unit_properties.h"
+#include "fleetd/worker/queries/unit_state.h"
 #include "fleetd/worker/queries/unit_status.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/runs.h"
@@ -190,7 +191,11 @@ static int read_one_status(const struct asked *asked, json_t **ret, struct err *
     _cleanup_(unit_journal_closep) sd_journal *journal = NULL;
     int r = unit_status_connect(asked->user, &bus, err);
 
-    return r < 0 ? r : read_status(asked, bus, &journal, asked->units[0], asked->max, ret, err);
+    if (r >= 0)
+        r = read_status(asked, bus, &journal, asked->units[0], asked->max, ret, err);
+    if (r >= 0 && asked->request->n_state_directories > 0 && !asked->user)
+        json_object_set_new(*ret, "stateDirectories", unit_state_find(asked->request));
+    return r;
 }
 
 /* Reads the status of each unit while there is time and room, but at least of the first one. */
@@ -284,6 +289,21 @@ static int read_credstore(const Fleet__HostRequest *request, json_t **ret)
     return 0;
 }
 
+static int clean(const struct asked *asked, json_t **ret, struct err *err)
+{
+    _cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = NULL;
+    int r;
+
+    if (asked->user)
+        return err_set(err, -ENOTSUP, "it runs units in a user's manager: use systemctl --user clean there");
+    r = unit_status_connect(false, &bus, err);
+    if (r >= 0)
+        r = unit_state_delete(bus, asked->request, asked->cancel_fd, err);
+    if (r >= 0)
+        *ret = json_object();
+    return r;
+}
+
 int unit_answer(const Fleet__HostRequest *request, bool user, int cancel_fd, json_t **ret, size_t *ret_max,
                 struct err *err)
 {
@@ -320,6 +340,7 @@ int unit_answer(const Fleet__HostRequest *request, bool user, int cancel_fd, jso
     case FLEET__HOST_QUESTION__HOST_QUESTION_STATUSES:
     case FLEET__HOST_QUESTION__HOST_QUESTION_PROPERTIES:
     case FLEET__HOST_QUESTION__HOST_QUESTION_ORDER: return ask_systemd(&asked, ret, err);
+    case FLEET__HOST_QUESTION__HOST_QUESTION_CLEAN: return clean(&asked, ret, err);
     default: return err_set(err, -ENOTSUP, "its fleetd is too old for this question");
     }
 }

@@ -297,6 +297,30 @@ static void rebalance(const struct sim_deed *deed)
     swarm_read(host_a(deed), "GET", "rebalance", NULL, on_moves, host_a(deed));
 }
 
+/* The app's unit, or one of its replicas. The caller owns the name. */
+static char *instance_of(const struct sim_deed *deed)
+{
+    return app_of(deed)->kind == APP_TEMPLATE ? xasprintf("%.2s%u.service", deed->unit, 1 + deed->variant % 2)
+                                              : xstrdup(deed->unit);
+}
+
+static void move_home(const struct sim_deed *deed)
+{
+    _cleanup_(freep) char *unit = instance_of(deed);
+    json_t *body = json_pack("{s:s, s:s, s:s}", "unit", unit, "state", "empty", "machineID",
+                             deed->mask % 2 == 0 ? host_b(deed)->machine_id : "");
+
+    swarm_change(host_a(deed), (struct change){"POST", "homes", body, app_of(deed), .takes = true});
+}
+
+static void clean(const struct sim_deed *deed)
+{
+    _cleanup_(freep) char *unit = instance_of(deed);
+
+    swarm_change(host_a(deed),
+                 (struct change){"POST", "clean", json_pack("{s:s}", "unit", unit), .app = app_of(deed)});
+}
+
 /* The external scheduler places all its units on random machines. */
 static void on_cluster(const json_t *reply, void *data)
 {
@@ -380,6 +404,7 @@ static const char *const setting_values[SETTING_COUNT][2] = {
     [SETTING_HOST_ROLE] = {"admin", "admin"}, /* Simulated clusters are insecure. */
     [SETTING_REBALANCE_MOVES_PER_HOUR] = {"3600", "0"},
     [SETTING_SERVICE_NETWORK] = {"10.99.0.0/24", "10.98.0.0/24"},
+    [SETTING_STICKY_STATE] = {"no", "yes"},
     [SETTING_VOTERS] = {"3", "5"},
     [SETTING_VOTERS_GRACE] = {"12s", "5min"},
     [SETTING_VOTERS_SPREAD_BY] = {"role", "hostname"},
@@ -457,6 +482,8 @@ const struct command swarm_commands[] = {
     {{"set-credential", 10, swarm_set_credential}, "PUT credentials/", 2},
     {{"remove-credential", 3, swarm_remove_credential}, "DELETE credentials/", 3},
     {{"rebalance", 6, rebalance}, "POST rebalance", 4},
+    {{"move", 6, move_home}, "POST homes", 2},
+    {{"clean", 2, clean}, "POST clean", 6},
     {{"place", 4, place}, "POST placements", 1},
     {{"cordon", 3, cordon}, "POST availability", 4},
     {{"uncordon", 3, uncordon}, "POST availability", 2},

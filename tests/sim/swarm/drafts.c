@@ -70,6 +70,7 @@ static const struct samples samples[XFLEET_OPTION_COUNT] = {
                              {"/bin/true", "/bin/true", SIM_SLOW, SIM_FALSE, SIM_FALSE "-0", SIM_FALSE "-1"}},
     [XFLEET_PREPARE_TIMEOUT] = {6, ANY, 0, {"10s", "1h"}},
     [XFLEET_DYNAMIC_PORT] = {2, LASTING, 0, {"yes", "yes", "yes", "no"}},
+    [XFLEET_STICKY] = {5, PLACED, 0, {"yes", "yes", "yes", "no"}},
 };
 
 char *sim_swarm_missing_option(void)

@@ -155,9 +155,12 @@ static bool is_tied(const char *name, const struct requirements *rules)
 static bool fits_on(const char *name, const struct requirements *rules, const struct sim_host *host)
 {
     const struct registry_machine *machine = registry_machine(sim_truth(), host->machine_id);
+    const struct registry_home *home = registry_recorded_home(sim_truth(), name);
     size_t count;
     const struct registry_unit *const *units = registry_units(sim_truth(), &count);
 
+    if (home != NULL && !streq(home->machine_id, host->machine_id))
+        return false;
     if (!sim_fleetd_acts(host) || swarm.restart_ms[host->index] > sim.now_ms || machine == NULL ||
         (machine->availability != MACHINE_ACTIVE && !rules->global) || !sim_machine_matches(rules, host))
         return false;

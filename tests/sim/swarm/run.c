@@ -439,12 +439,19 @@ static void on_began(const struct sim_host *host, const struct sim_unit *unit)
 {
     swarm_runs_began(host, unit);
     swarm_prepare_began(host, unit);
+    swarm_homes_began(host, unit);
+}
+
+static void on_committed(void)
+{
+    swarm_copies_committed();
+    swarm_homes_committed();
 }
 
 bool sim_swarm_run(uint64_t seed, const uint8_t *mask)
 {
     static const struct sim_observer observer = {swarm_copies_changed, on_began, swarm_runs_succeeded,
-                                                 swarm_copies_committed};
+                                                 on_committed};
     static const char *const roles[] = {"db", "web", "web", NULL, "db"};
     jmp_buf fails;
 
@@ -456,6 +463,7 @@ bool sim_swarm_run(uint64_t seed, const uint8_t *mask)
     swarm_copies_begin();
     swarm_runs_begin();
     swarm_events_begin();
+    swarm_homes_begin();
     if (setjmp(fails) != 0)
         return false; /* The run's memory is not freed: its state is broken. */
     sim.hosts[swarm.host_count].is_copy = true;

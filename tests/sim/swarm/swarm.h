@@ -8,6 +8,7 @@
  * 24. A command that reports success has made true what it was asked (law-commands.c).
  * 25. A change of leader changes no decision (law-leader.c).
  * 26. A reader of /events gets each event once, in order (law-events.c).
+ * 27. A sticky unit leaves its home only when a user moves it (law-homes.c).
  * 28. A failed preparation takes no instance down (law-prepare.c).
  * 29. No machine gets a credential for a unit that it is not assigned (credentials.c). */
 #pragma once
@@ -59,6 +60,7 @@ struct app {
     unsigned open_takes;
     uint64_t taken_version;
     uint64_t stopped_version; /* Of a template: the last version in which it was not started. */
+    uint64_t freed_version;   /* The last version in which some of its units could get another home. */
     bool expires;             /* A revision had ExpireSec= or RemoveAfterSec=. */
 };
 
@@ -212,6 +214,12 @@ void swarm_pursue(struct sim_host *at, struct change change, enum goal goal, con
 
 void swarm_events_begin(void);
 void swarm_events_end(void); /* Waits until the reader has all events. */
+
+/* ---- law-homes.c ---- */
+
+void swarm_homes_begin(void);
+void swarm_homes_committed(void);
+void swarm_homes_began(const struct sim_host *host, const struct sim_unit *unit);
 
 /* ---- law-leader.c ---- */
 

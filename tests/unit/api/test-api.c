@@ -722,8 +722,9 @@ static void test_settings_refused(void **state)
         {"{\"settings\":[\"voters\"]}", "unable to decode body: \\\"settings\\\" must be an object\""},
         {"{\"settings\":{\"voter\":3}}",
          "there is no setting \\\"voter\\\"; the settings are certificate_lifetime, dns_domain, "
-         "failure_limit_burst, failure_limit_interval, host_role, "
-         "rebalance_moves_per_hour, service_network, voters, voters_grace and voters_spread_by\""},
+         "failure_limit_burst, failure_limit_interval, file_store_size, host_role, "
+         "rebalance_moves_per_hour, service_network, sticky_state, voters, voters_grace and "
+         "voters_spread_by\""},
         {"{\"settings\":{\"failure_limit_burst\":3,\"\":null}}",
          "there is no setting \\\"\\\"; the settings are"},
         {"{\"settings\":{\"nnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnn\":"
@@ -771,6 +772,8 @@ static void test_settings_refused(void **state)
     "{\"default\":\"\",\"limits\":\"a network such as 10.96.0.0/16, or empty\",\"meaning\":\"Network for "   \
     "the virtual addresses of services; nothing else may use "                                               \
     "it\",\"name\":\"service_network\",\"value\":\"\"},"                                                     \
+    "{\"default\":\"yes\",\"limits\":\"no or yes\",\"meaning\":\"Whether a service with StateDirectory= "    \
+    "stays on the machine that has its data\",\"name\":\"sticky_state\",\"value\":\"no\"},"                  \
     "{\"default\":\"5\",\"limits\":\"1, 3, 5 or 7\",\"meaning\":\"Number of voters, if the cluster has "     \
     "enough machines\",\"name\":\"voters\",\"value\":\"" voters "\"},"                                       \
     "{\"default\":\"5min\",\"limits\":\"1s to 30d\",\"meaning\":\"Time after which an unreachable voter is " \

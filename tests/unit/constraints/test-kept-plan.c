@@ -160,7 +160,7 @@ static void change_unit(struct world *w, size_t i)
                                    .launch = pick(w, 4)};
         return;
     }
-    switch (pick(w, 12)) {
+    switch (pick(w, 13)) {
     case 0:
         unit->requirements = random_requirements(w, i);
         unit->recheck = plan_recheck_for(before, unit->requirements);
@@ -187,6 +187,9 @@ static void change_unit(struct world *w, size_t i)
         unit->outdated = pick(w, 2) == 0;
         break;
     case 9: unit->home = pick(w, 2) == 0 ? machine : NULL; break;
+    case 10:
+        unit->bound_to = unit->bound_to != NULL ? NULL : unit->target != NULL ? unit->target : machine;
+        break;
     default:
         unit->recheck = (struct plan_recheck){0};
         unit->desired = UNIT_STATE_LAUNCHED;

@@ -403,6 +403,12 @@ const struct plan_pending *scheduler_queued_job(const struct scheduler *schedule
     return NULL;
 }
 
+char *scheduler_move_refusal(const struct scheduler *scheduler, const struct registry_unit *unit,
+                             const char *machine_id)
+{
+    return NULL;
+}
+
 char *scheduler_move_obstacle(const struct scheduler *scheduler)
 {
     return scheduler->obstacle != NULL ? xstrdup(scheduler->obstacle) : NULL;

@@ -1,0 +1,147 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* POST /clean deletes the state of a stopped unit on its machine, and then forgets its home. */
+#include <config.h>
+
+#include <errno.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/api/homes/homes.h"
+#include "fleetd/api/routes.h"
+#include "fleetd/http/json.h"
+
+#define REPLY_MS 5000u /* Beyond the time for which the machine waits. */
+
+void api_clean_begin(struct api_request *request, const Fleet__ApiRequest *message)
+{
+    _cleanup_(http_json_decrefp) json_t *body = NULL;
+
+    home_request_begin(request, message, &body);
+}
+
+static void answer_cleaned(struct api_request *request, const struct registry_result *result)
+{
+    const struct home_request *work = request->work;
+    json_t *json = json_object(), *directories = json_array();
+
+    for (size_t i = 0; i < work->directories.count; i++)
+        json_array_append_new(directories, http_json_text(work->directories.items[i]));
+    http_json_set_text(json, "machineID", work->from);
+    http_json_set_array(json, "directories", directories);
+    api_answer_json(request, json);
+}
+
+static bool is_within(const char *inner, const char *outer)
+{
+    return str_has_prefix(inner, outer) && (inner[strlen(outer)] == '\0' || inner[strlen(outer)] == '/');
+}
+
+static bool overlaps(const struct strlist *a, const struct strlist *b)
+{
+    for (size_t i = 0; i < a->count; i++)
+        for (size_t j = 0; j < b->count; j++)
+            if (is_within(a->items[i], b->items[j]) || is_within(b->items[j], a->items[i]))
+                return true;
+    return false;
+}
+
+/* Another unit that has one of the directories on that machine; NULL: none. A destroyed unit does not count.
+ */
+static const char *find_sharer(const struct home_request *work)
+{
+    const struct registry *registry = api_registry(work->request);
+    const struct registry_unit *unit;
+
+    REGISTRY_FOREACH (unit, registry, INDEX_ON_MACHINE, work->from)
+        if (!streq(unit->name, work->unit) &&
+            overlaps(&unit->requirements->state.directories, &work->directories))
+            return unit->name;
+    for (const struct registry_home *home = registry_first_home(registry); home != NULL;
+         home = registry_next_home(registry, home))
+        if (streq(home->machine_id, work->from) && !streq(home->unit, work->unit) &&
+            overlaps(&home->directories, &work->directories) && registry_unit(registry, home->unit) != NULL)
+            return home->unit;
+    return NULL;
+}
+
+static int check_unit(struct home_request *work, struct err *err)
+{
+    const struct registry *registry = api_registry(work->request);
+    const struct registry_unit *unit = registry_unit(registry, work->unit);
+    const struct registry_home *home = registry_recorded_home(registry, work->unit);
+    const char *sharer;
+
+    if (unit == NULL && home == NULL)
+        return err_set(err, -ENOENT, "unit %s does not exist", work->unit);
+    if (unit != NULL && unit->desired == UNIT_STATE_LAUNCHED)
+        return err_set(err, -EBUSY, "%s is started: stop it first", work->unit);
+    if (home == NULL && unit->target[0] == '\0')
+        return err_set(err, -EBUSY, "%s has no home and is not on one machine, so fleet knows of no state",
+                       work->unit);
+    if (unit != NULL && unit->requirements->state.has_others)
+        return err_set(err, -EBUSY,
+                       "only systemd can tell the names in the StateDirectory= of %s: use systemctl clean on "
+                       "its machine",
+                       work->unit);
+    memcpy(work->from, home != NULL ? home->machine_id : unit->target, sizeof work->from);
+    home_request_find_directories(work);
+    if (home == NULL && work->directories.count == 0)
+        return err_set(err, -EBUSY, "%s has no StateDirectory=", work->unit);
+    sharer = find_sharer(work);
+    return sharer != NULL
+               ? err_set(err, -EBUSY, "%s shares its state directory with %s: destroy that unit first",
+                         work->unit, sharer)
+               : 0;
+}
+
+static void on_deleted(const Fleet__HostReply *reply, const char *why, void *data)
+{
+    struct home_request *work = data;
+
+    work->ask = NULL;
+    if (reply == NULL)
+        api_answer_error(work->request, 504, "outcome unknown: %s; repeat the command", why);
+    else if (reply->error[0] != '\0')
+        api_answer_error(work->request, 409, "the state of %s is not deleted, or not all of it: %s",
+                         work->unit, reply->error);
+    else
+        home_request_propose(work, answer_cleaned);
+}
+
+static int delete_state(struct home_request *work, struct err *err)
+{
+    struct api_request *request = work->request;
+    Fleet__HostRequest query = FLEET__HOST_REQUEST__INIT;
+    struct err why = {0};
+    int r;
+
+    query.question = FLEET__HOST_QUESTION__HOST_QUESTION_CLEAN;
+    query.unit = work->unit;
+    query.state_directories = work->directories.items;
+    query.n_state_directories = work->directories.count;
+    r = api_ask(request, work->from, &query, API_ORDER_WAIT_MS_MAX + REPLY_MS, on_deleted, work, &work->ask,
+                &why);
+    if (r == -EAGAIN)
+        return err_set(err, r, "%s", why.text);
+    if (r < 0)
+        return err_set(err, -EBUSY,
+                       "cannot reach the machine with its state: %s; to give that state up, run: fleetctl "
+                       "move %s --empty",
+                       why.text, work->unit);
+    request->proposed = true; /* From now on the machine may delete the state. */
+    request->outcome = xasprintf("clean %s", work->unit);
+    return 0;
+}
+
+void api_clean_ask(struct api_request *request)
+{
+    struct home_request *work = request->work;
+    struct err err = {0};
+    int r = check_unit(work, &err);
+
+    work->step = FLEET__HOME_STEP__HOME_STEP_CLEANED;
+    if (r >= 0 && work->directories.count == 0)
+        home_request_propose(work, answer_cleaned);
+    else if (r < 0 || (r = delete_state(work, &err)) < 0)
+        api_answer_failure(request, r, &err);
+}

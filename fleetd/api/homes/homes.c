@@ -1,0 +1,179 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/api/homes/homes.h"
+
+#include <errno.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/api/routes.h"
+#include "fleetd/http/json.h"
+#include "raftstore/registry/replicas.h"
+#include "units/name.h"
+
+#define HOMES_LISTED_MAX 1000u
+
+/* ---- GET /homes ---- */
+
+static json_t *home_json(const struct registry *registry, const struct registry_home *home)
+{
+    json_t *json = json_object(), *directories = json_array();
+
+    http_json_set_text(json, "unit", home->unit);
+    http_json_set_text(json, "machineID", home->machine_id);
+    http_json_set_text(json, "hostname", registry_home_name(registry, home));
+    json_object_set_new(json, "destroyed", json_boolean(registry_unit(registry, home->unit) == NULL));
+    for (size_t i = 0; i < home->directories.count; i++)
+        json_array_append_new(directories, http_json_text(home->directories.items[i]));
+    http_json_set_array(json, "directories", directories);
+    return json;
+}
+
+void api_homes_get(struct api_request *request)
+{
+    const struct registry *registry = api_registry(request);
+    const char *machine_id = api_query(request, "machineID"), *name = api_query(request, "unit");
+    json_t *homes = json_array(), *json = json_pack("{s:o}", "homes", homes);
+    size_t left_out = 0;
+
+    for (const struct registry_home *home = registry_first_home(registry); home != NULL;
+         home = registry_next_home(registry, home)) {
+        const struct registry_unit *unit;
+
+        if ((machine_id[0] != '\0' && !streq(home->machine_id, machine_id)) ||
+            (name[0] != '\0' && !streq(home->unit, name)))
+            continue;
+        unit = registry_unit(registry, home->unit);
+        if (unit != NULL && !registry_is_sticky(registry, unit->requirements))
+            continue;
+        if (json_array_size(homes) < HOMES_LISTED_MAX)
+            json_array_append_new(homes, home_json(registry, home));
+        else
+            left_out++;
+    }
+    http_json_set_count(json, "leftOut", left_out);
+    api_answer_json(request, json);
+}
+
+/* ---- requests that change a home ---- */
+
+static void work_free(void *data)
+{
+    struct home_request *work = data;
+
+    api_ask_cancel(work->ask);
+    strlist_done(&work->directories);
+    free(work->unit);
+    free(work);
+}
+
+struct home_request *home_request_begin(struct api_request *request, const Fleet__ApiRequest *message,
+                                        json_t **ret_body)
+{
+    struct home_request *work;
+    struct err err = {0};
+    const char *name = "";
+    int r = http_json_parse_object(message->body.data, message->body.len, ret_body, &err);
+
+    if (r >= 0)
+        r = http_json_get_string(*ret_body, "unit", &name, &err);
+    if (r >= 0)
+        r = unit_name_check_stored(name, &err);
+    if (r >= 0 && unit_name_is_template(name))
+        r = err_set(&err, -EINVAL, "%s is a template: name one of its instances", name);
+    if (r >= 0 && registry_level(api_registry(request)) < FEATURE_LEVEL_APPLICATIONS)
+        r = err_set(&err, -EPROTO,
+                    "units have homes when all hosts of the cluster run fleet %s or newer (fleetctl "
+                    "list-machines says which do not)",
+                    level_row(FEATURE_LEVEL_APPLICATIONS)->version);
+    if (r < 0) {
+        api_answer_failure(request, r, &err);
+        return NULL;
+    }
+    work = NEW0(struct home_request);
+    work->request = request;
+    work->unit = xstrdup(name);
+    request->work = work;
+    request->work_free = work_free;
+    return work;
+}
+
+void home_request_find_directories(struct home_request *work)
+{
+    const struct registry *registry = api_registry(work->request);
+    const struct registry_unit *unit = registry_unit(registry, work->unit);
+
+    strlist_copy(&work->directories, unit != NULL
+                                         ? &unit->requirements->state.directories
+                                         : &registry_recorded_home(registry, work->unit)->directories);
+}
+
+void home_request_propose(struct home_request *work,
+                          void (*applied)(struct api_request *request, const struct registry_result *result))
+{
+    Fleet__HomeChange change = FLEET__HOME_CHANGE__INIT, *list[] = {&change};
+    Fleet__ChangeHomes body = FLEET__CHANGE_HOMES__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    change.unit = work->unit;
+    change.step = work->step;
+    change.from = work->from;
+    change.to = work->to;
+    body.changes = list;
+    body.n_changes = 1;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_HOMES;
+    command.change_homes = &body;
+    api_propose(work->request, &command, applied);
+}
+
+/* ---- requests that store units ---- */
+
+static bool state_is_sticky(const struct registry *registry)
+{
+    return registry_level(registry) >= FEATURE_LEVEL_APPLICATIONS &&
+           registry_setting_number(registry, SETTING_STICKY_STATE) != 0;
+}
+
+int api_home_check_revision(const struct registry *registry, const struct requirements *requirements,
+                            struct err *err)
+{
+    if (!requirements->state.follows_setting || !requirements->update.start_first ||
+        !state_is_sticky(registry))
+        return 0;
+    return err_set(err, -EINVAL,
+                   "StateDirectory= makes the unit sticky, so it cannot have UpdateOrder=start-first; use "
+                   "stop-first, or "
+                   "Sticky=no if its state may be lost");
+}
+
+static void warn(json_t *json, const char *text)
+{
+    if (json_object_get(json, "warnings") == NULL)
+        json_object_set_new(json, "warnings", json_array());
+    json_array_append_new(json_object_get(json, "warnings"), json_string(text));
+}
+
+static bool keeps_instances_apart(const char *template, const struct requirements *requirements)
+{
+    _cleanup_(freep) char *replica = registry_replica_name(template, 1);
+
+    return requirements->global || placement_keeps_apart(&requirements->placement) ||
+           requirements_glob_any(&requirements->conflicts, replica);
+}
+
+void api_home_warn(json_t *json, const struct registry *registry, const char *name,
+                   const struct requirements *requirements)
+{
+    if (requirements == NULL || registry_level(registry) < FEATURE_LEVEL_APPLICATIONS)
+        return;
+    if (requirements->state.follows_setting && !registry_is_sticky(registry, requirements))
+        warn(json, "its StateDirectory= stays behind if the unit moves to another machine: add Sticky=yes or "
+                   "Sticky=no "
+                   "to [X-Fleet], or run: fleetctl set sticky_state=yes");
+    if (unit_name_is_template(name) && requirements->state.is_shared &&
+        requirements->state.sticky != STICKY_NO && !requirements->job.ends &&
+        !keeps_instances_apart(name, requirements))
+        warn(json, "instances on one machine share its StateDirectory=: add %i to the name, or "
+                   "MaxPer=machine=1 to [X-Fleet]");
+}

@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the routes about the homes of sticky units share (raftstore/registry/homes.h), and what requests that
+ * store units check of them. */
+#pragma once
+
+#include "fleetd/api/queries/ask.h"
+
+/* The work of a request that asks a machine, and then changes a home. */
+struct home_request {
+    struct api_request *request;
+    char *unit;
+    Fleet__HomeStep step;
+    char from[MACHINE_ID_SIZE], to[MACHINE_ID_SIZE];
+    struct strlist directories;
+    struct api_ask *ask;
+};
+
+/* Reads "unit" of the body, and becomes the request's work. *ret_body is the caller's. Answers the request
+ * and returns NULL if the body is invalid, or the cluster's feature level is too low. */
+struct home_request *home_request_begin(struct api_request *request, const Fleet__ApiRequest *message,
+                                        json_t **ret_body);
+
+/* Sets 'directories' to those of the unit's revision, or, if the unit is destroyed, to those of its home. */
+void home_request_find_directories(struct home_request *work);
+
+void home_request_propose(struct home_request *work,
+                          void (*applied)(struct api_request *request, const struct registry_result *result));
+
+/* Refuses a revision that would be sticky by the cluster's setting, but cannot be: -EINVAL. */
+int api_home_check_revision(const struct registry *registry, const struct requirements *requirements,
+                            struct err *err);
+
+/* Appends warnings about the state of a unit that is stored with these requirements, which may be NULL. */
+void api_home_warn(json_t *json, const struct registry *registry, const char *name,
+                   const struct requirements *requirements);

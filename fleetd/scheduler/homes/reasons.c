@@ -1,0 +1,83 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/homes/reasons.h"
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/scheduler/placement/plan.h"
+
+/* "its home, node1,", or for a unit that a sticky one needs: "node1, the home of db.service (MachineOf=),".
+ */
+static char *describe(const struct scheduler *scheduler, const struct registry_unit *unit,
+                      const struct registry_home *home)
+{
+    const char *name = registry_home_name(scheduler->registry, home);
+
+    return streq(home->unit, unit->name) ? xasprintf("its home, %s,", name)
+                                         : xasprintf("%s, the home of %s (MachineOf=),", name, home->unit);
+}
+
+char *scheduler_home_advice(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    return xasprintf("fleetctl move %s --empty", registry_binding(scheduler->registry, unit)->unit);
+}
+
+static bool is_member(const struct scheduler *scheduler, const struct registry_home *home)
+{
+    const struct registry_machine *machine = registry_machine(scheduler->registry, home->machine_id);
+
+    return machine != NULL && machine->registered;
+}
+
+bool scheduler_home_is_gone(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct registry_home *home = scheduler->leads ? registry_binding(scheduler->registry, unit) : NULL;
+
+    return home != NULL && (!is_member(scheduler, home) ||
+                            scheduler_machine_state(scheduler, home->machine_id) == MACHINE_LOST);
+}
+
+char *scheduler_home_gone_text(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct registry_home *home = registry_binding(scheduler->registry, unit);
+    _cleanup_(freep) char *which = describe(scheduler, unit, home);
+
+    return xasprintf("%s %s; to start elsewhere without the state, run: fleetctl move %s --empty", which,
+                     is_member(scheduler, home) ? "is lost, and the unit waits for it"
+                                                : "was removed from the cluster",
+                     home->unit);
+}
+
+char *scheduler_home_unfit_text(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct registry_home *home = registry_binding(scheduler->registry, unit);
+    _cleanup_(freep) char *which = NULL, *why = NULL;
+
+    if (home == NULL)
+        return NULL;
+    which = describe(scheduler, unit, home);
+    why = plan_obstacle(scheduler_plan(scheduler), unit->name, home->machine_id, false);
+    return xasprintf("%s cannot take it: %s; to run it elsewhere: fleetctl move %s MACHINE --copied|--empty",
+                     which, why != NULL ? why : "it does not fit", home->unit);
+}
+
+char *scheduler_home_stays_text(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct registry_home *home = registry_binding(scheduler->registry, unit);
+    _cleanup_(freep) char *which = NULL;
+
+    if (home == NULL)
+        return NULL;
+    which = describe(scheduler, unit, home);
+    return xasprintf(
+        "%s %s, but sticky units stay with their state (fleetctl move %s MACHINE --copied|--empty)", which,
+        scheduler_drain_cause(scheduler, registry_machine(scheduler->registry, home->machine_id)),
+        home->unit);
+}
+
+char *scheduler_move_refusal(const struct scheduler *scheduler, const struct registry_unit *unit,
+                             const char *machine_id)
+{
+    return plan_obstacle(scheduler_plan(scheduler), unit->name, machine_id, true);
+}

@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds and deletes the state directories of a unit on this host. Blocks: call it in a thread of its own
+ * (unit_queries.h). */
+#pragma once
+
+#include <jansson.h>
+#include <systemd/sd-bus.h>
+
+#include "base/err.h"
+#include "protocol/fleet.pb-c.h"
+
+/* An object that maps the path of each of the request's directories that exists to whether it may have data.
+ */
+json_t *unit_state_find(const Fleet__HostRequest *request);
+
+/* Deletes the request's directories, unless its unit runs here. fleetd's sandbox cannot, so a temporary
+ * service does it. That also works for a unit that systemd no longer has. */
+int unit_state_delete(sd_bus *bus, const Fleet__HostRequest *request, int cancel_fd, struct err *err);

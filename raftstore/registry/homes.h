@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The homes of sticky units: the machines that have their data (docs/design/local-state.md). Pure.
+ *
+ * A sticky unit with a home is placed there or nowhere; the registry refuses any other placement. A home
+ * belongs to the unit's name, and outlives the unit. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include <uthash.h>
+
+#include "base/str.h"
+#include "raftstore/registry/copies.h"
+
+#define ORPHAN_HOMES_MAX 4096u /* Of units that do not exist. The oldest one is forgotten. */
+
+struct registry;
+struct registry_unit;
+struct requirements;
+
+struct registry_home {
+    char *unit;
+    char machine_id[MACHINE_ID_SIZE];
+    char *hostname; /* When it became the home. For a machine that was removed. */
+    /* The unit has started with these directories of its StateDirectory=, so they must exist. */
+    struct strlist directories;
+    uint64_t since; /* The registry's version when it became the home. */
+    UT_hash_handle hh;
+};
+
+/* Whether a unit with these requirements is sticky in this cluster. */
+bool registry_is_sticky(const struct registry *registry, const struct requirements *requirements);
+
+/* The home that is recorded for the name, even if there is no such sticky unit now. NULL: none. */
+const struct registry_home *registry_recorded_home(const struct registry *registry, const char *name);
+/* NULL: the unit is not sticky, or has not started yet. */
+const struct registry_home *registry_home_of(const struct registry *registry,
+                                             const struct registry_unit *unit);
+
+/* The only machine on which the unit may be placed: its own home, or that of a sticky unit which needs it
+ * there (MachineOf=). NULL: there is no such restriction. */
+const struct registry_home *registry_binding(const struct registry *registry,
+                                             const struct registry_unit *unit);
+
+/* The host name of the home's machine. Borrowed. */
+const char *registry_home_name(const struct registry *registry, const struct registry_home *home);
+
+/* All homes: first those of existing units. NULL: there is no further one. */
+const struct registry_home *registry_first_home(const struct registry *registry);
+const struct registry_home *registry_next_home(const struct registry *registry,
+                                               const struct registry_home *home);
+
+/* Whether a start of the unit on its machine would tell the registry something new. */
+bool registry_home_lacks_use(const struct registry *registry, const struct registry_unit *unit);

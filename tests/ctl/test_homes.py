@@ -1,0 +1,29 @@
+# SPDX-License-Identifier: Apache-2.0
+"""fleetctl move and clean. Run by test_ctl.py."""
+
+from __future__ import annotations
+
+from bench import Bench
+from fake_fleetd import MACHINES
+
+ONE = MACHINES[0]["id"]
+
+
+def test_move_needs_to_know_what_the_unit_finds(b: Bench) -> None:
+    b.expect(["move", "db"], 2, "", ["use either --copied"])
+    b.expect(["move", "db", "node1", "--empty", "--copied"], 2, "", ["use either --copied"])
+    b.expect(["move", "db", "--copied"], 2, "", ["--copied needs the machine"])
+    b.expect(["clean", "db"], 2, "", ["clean needs --what=state"])
+    b.expect(["clean", "db", "--what=cache"], 2, "", ["clean needs --what=state"])
+    assert not b.fake.requests("POST", "/homes") and not b.fake.requests("POST", "/clean")
+
+
+def test_move_names_the_new_home_and_stranded_units(b: Bench) -> None:
+    b.fake.on("POST", "/homes", json={"machineID": ONE, "desiredState": "inactive", "stranded": ["log.service"]})
+    b.expect(["move", "db", "node1", "--copied"], 0, ["Unit db.service has its home on"], ["log.service needs it (MachineOf=)"])
+
+
+def test_clean_says_what_it_has_deleted(b: Bench) -> None:
+    b.fake.on("POST", "/clean", times=1, status=409, json={"error": {"code": 409, "message": "web.service is started"}})
+    b.fake.on("POST", "/clean", json={"machineID": ONE, "directories": ["db", "db-log"]})
+    b.expect(["clean", "--what=state", "web", "db"], 1, ["deleted /var/lib/db, /var/lib/db-log"], ["web.service is started"])

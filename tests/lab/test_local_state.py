@@ -1,0 +1,104 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Sticky units: they stay with their data, until a user moves or cleans them."""
+
+from __future__ import annotations
+
+import time
+
+from fleet import Cluster, write_service
+from host import Host
+from kernel import wait_until
+from testing import Needs, lab_test
+
+SHARED = True
+NEEDS = Needs(hosts=3, deadline_s=180)
+
+
+def start(cluster: Cluster, name: str, service: dict[str, str] = {}) -> tuple[Host, Host]:
+    """Starts a unit that adds a line to its state at each start. Returns its home and another host."""
+    host = cluster.hosts[0]
+    cluster.ctl(host, "start", write_service(host, f"{name}.service", service={"StateDirectory": name, **service},
+                                             execstart="/bin/sh -c 'echo %H >>$STATE_DIRECTORY/starts; exec sleep infinity'"))
+    [home] = cluster.wait_active(f"{name}.service")
+    wait_until(lambda: starts(home, name), 10, "the unit's data")
+    time.sleep(2)  # After a second the cluster expects the directory.
+    return home, cluster.others_of(home)[0]
+
+
+def starts(host: Host, name: str) -> list[str]:
+    return host.run(["cat", f"/var/lib/{name}/starts"], check=False).stdout.split()
+
+
+def said(cluster: Cluster, host: Host, *arguments: str) -> str:
+    result = cluster.ctl(host, *arguments, check=False)
+    return f"{result.returncode}: {result.stdout}{result.stderr}"
+
+
+def test_a_unit_moves_only_with_move_and_clean_deletes_its_state(cluster: Cluster) -> None:
+    home, other = start(cluster, "db")
+    drained = said(cluster, other, "drain", home.name)
+    assert drained.startswith("1:") and "fleetctl move db.service" in drained, drained
+    assert "lacks the state of db.service" in said(cluster, other, "move", "db", other.name, "--copied")
+    other.write("/var/lib/db/starts", home.read("/var/lib/db/starts"))
+    assert "already has /var/lib/db" in said(cluster, other, "move", "db", other.name, "--empty")
+    cluster.ctl(other, "move", "db", other.name, "--copied")
+    assert cluster.where_truly("db.service") == [other]
+    wait_until(lambda: starts(other, "db") == [home.name, other.name], 10, "a start with the copy")
+    cluster.ctl(other, "uncordon", home.name)
+    assert "stop it first" in said(cluster, home, "clean", "--what=state", "db")
+    cluster.ctl(home, "destroy", "db")
+    cluster.ctl(home, "clean", "--what=state", "db")
+    assert not starts(other, "db") and starts(home, "db") == [home.name]
+    events = cluster.ctl(home, "events", "db", "--kind=unit.moved,unit.cleaned").stdout
+    assert [line.split()[4] for line in events.splitlines()] == ["unit.moved", "unit.cleaned"]
+
+
+@lab_test(long=True)
+def test_a_unit_waits_for_its_home_and_returns_with_its_data(cluster: Cluster) -> None:
+    cluster.wait_voters(3)
+    home, other = start(cluster, "waits", {"DynamicUser": "yes"})
+    home.power_cut()
+    wait_until(lambda: said(cluster, other, "explain", "waits"), 60, "the home to be lost",
+               accept=lambda text: f"its home, {home.name}, is lost" in text and "fleetctl move waits.service --empty" in text)
+    assert "fleetctl move waits.service --empty" in said(cluster, other, "status", "waits")
+    assert "fleetctl move waits.service --empty" in said(cluster, other, "confirm-lost", home.name)
+    time.sleep(3)
+    assert not any(starts(host, "waits") for host in cluster.others_of(home))
+    home.boot()
+    wait_until(lambda: starts(home, "waits") == [home.name] * 2, 60, "a start with the data")
+    cluster.wait_ready()
+    cluster.ctl(other, "stop", "waits")
+    cluster.ctl(other, "clean", "--what=state", "waits")
+    assert home.run(["ls", "-d", "/var/lib/waits", "/var/lib/private/waits"], check=False).stdout == ""
+    cluster.ctl(other, "start", "waits")
+    cluster.ctl(other, "destroy", "waits")
+
+
+@lab_test(long=True)
+def test_a_home_with_an_empty_disk_does_not_start_the_unit(cluster: Cluster) -> None:
+    cluster.wait_voters(3)
+    home, other = start(cluster, "empty")
+    home.run(["rm", "-r", "/var/lib/empty"])
+    home.power_cut()
+    home.boot()
+    wait_until(lambda: said(cluster, other, "status", "empty"), 60, "the error",
+               accept=lambda text: "its state is missing: /var/lib/empty" in text)
+    assert cluster.where_truly("empty.service") == [] and not starts(home, "empty")
+    cluster.wait_ready()
+    cluster.ctl(other, "move", "empty", home.name, "--empty")
+    wait_until(lambda: starts(home, "empty") == [home.name], 10, "a start without data")
+    cluster.ctl(other, "destroy", "empty")
+
+
+@lab_test(long=True)
+def test_a_removed_home_names_the_way_out(cluster: Cluster) -> None:
+    cluster.wait_voters(3)
+    home, other = start(cluster, "gone")
+    home.power_cut()
+    wait_until(lambda: said(cluster, other, "explain", "gone"), 60, "the home to be lost", accept=lambda text: "is lost" in text)
+    removed = said(cluster, other, "remove-machine", home.name)
+    assert removed.startswith("0:") and "fleetctl move gone.service --empty" in removed, removed
+    assert f"its home, {home.name}, was removed" in said(cluster, other, "status", "gone")
+    cluster.ctl(other, "move", "gone", "--empty")
+    [new] = cluster.where_truly("gone.service")
+    wait_until(lambda: starts(new, "gone") == [new.name], 10, "a start without data")

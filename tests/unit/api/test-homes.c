@@ -1,0 +1,212 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* /homes and /clean, and what the API says about units with local state. */
+#include <config.h>
+
+#include <stdio.h>
+
+#include "base/alloc.h"
+#include "tests/unit/support/api-world.h"
+
+#define DB "db.service"
+#define WITH_STATE(directory, more)                                                                     \
+    "\"options\":[" OPTION("Service", "ExecStart", "/bin/true") "," OPTION("Service", "StateDirectory", \
+                                                                           directory) more "]"
+#define AND(name, value)     "," OPTION("X-Fleet", name, value)
+#define LAUNCHED(options)    "{\"desiredState\":\"launched\"," options "}"
+#define BATCH(name, options) "{\"units\":[{\"name\":\"" name "\",\"desiredState\":\"launched\"," options "}]}"
+#define MOVE(state, id)      "{\"unit\":\"" DB "\",\"state\":\"" state "\",\"machineID\":\"" id "\"}"
+#define CLEAN                "{\"unit\":\"" DB "\"}"
+#define HAS(data)            "{\"stateDirectories\":{\"/var/lib/db\":" data "}}"
+#define HAS_NOTHING          "{\"stateDirectories\":{}}"
+
+static void has_started(struct world *world, const char *name)
+{
+    Fleet__HomeChange change = FLEET__HOME_CHANGE__INIT, *list[] = {&change};
+    Fleet__ChangeHomes body = FLEET__CHANGE_HOMES__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    place(world, name, ID_A);
+    change.unit = (char *)name;
+    change.from = (char *)ID_A;
+    change.since = registry_unit(world->registry, name)->generation;
+    body.changes = list;
+    body.n_changes = 1;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_HOMES;
+    command.change_homes = &body;
+    world_apply(world, &command);
+}
+
+static struct world *begin(void **state)
+{
+    struct world *world = *state;
+
+    add_machine(world, ID_A, "alpha", "10.0.0.1", 1);
+    add_machine(world, ID_B, "beta", "10.0.0.2", 2);
+    set_setting(world, "sticky_state", "yes");
+    put(world, DB, LAUNCHED(WITH_STATE("db", "")), 201);
+    has_started(world, DB);
+    return world;
+}
+
+/* Sends a request for which the leader asks a machine. */
+static void post(struct world *world, const char *path, const char *body, const char *reply)
+{
+    ask_raw(world, &(struct ask){"POST", path, .body = body, .content_type = "application/json",
+                                 .content_type_count = 1});
+    assert_int_equal(world->asked_count, 1);
+    unit_answers(world, reply, "the session has ended");
+}
+
+static const char *home_of(const struct world *world, const char *name)
+{
+    const struct registry_home *home = registry_recorded_home(world->registry, name);
+
+    return home != NULL ? home->machine_id : "";
+}
+
+static void test_a_move_checks_what_the_new_home_has(void **state)
+{
+    struct world *world = begin(state);
+
+    post(world, V1 "/homes", MOVE("copied", ID_B), HAS_NOTHING);
+    assert_error(world, 409, "beta lacks the state of db.service: copy /var/lib/db there first");
+    post(world, V1 "/homes", MOVE("empty", ID_B), HAS("true"));
+    assert_error(world, 409, "beta already has /var/lib/db");
+    post(world, V1 "/homes", MOVE("empty", ID_B), NULL);
+    assert_error(world, 409, "cannot check the new home");
+    post(world, V1 "/homes", MOVE("empty", ID_A), HAS("true"));
+    assert_error(world, 409, "db.service has its state on alpha");
+    assert_string_equal(home_of(world, DB), ID_A);
+    post(world, V1 "/homes", MOVE("copied", ID_B), HAS("true"));
+    assert_int_equal(world->status, 200);
+    assert_get(world, V1 "/homes", "machineID=" ID_B,
+               "{\"homes\":[{\"destroyed\":false,\"directories\":[\"db\"],\"hostname\":\"beta\","
+               "\"machineID\":\"" ID_B "\",\"unit\":\"db.service\"}],\"leftOut\":0}");
+    post(world, V1 "/homes", MOVE("empty", ""), HAS_NOTHING);
+    assert_string_equal(home_of(world, DB), ID_A);
+}
+
+static void test_moves_that_are_refused(void **state)
+{
+    struct world *world = begin(state);
+
+    ask(world, "POST", V1 "/homes", CLEAN);
+    assert_error(world, 400, "\\\"state\\\" must be");
+    ask(world, "POST", V1 "/homes", MOVE("copied", ""));
+    assert_int_equal(world->status, 400);
+    ask(world, "POST", V1 "/homes", MOVE("empty", "cccc"));
+    assert_error(world, 404, "machine cccc does not exist");
+    ask(world, "POST", V1 "/homes", "{\"unit\":\"x.service\",\"state\":\"empty\"}");
+    assert_error(world, 404, "unit x.service does not exist");
+    put(world, "x.service", LAUNCHED(WITH_STATE("x", AND("Sticky", "no"))), 201);
+    has_started(world, "x.service");
+    ask(world, "POST", V1 "/homes", "{\"unit\":\"x.service\",\"state\":\"empty\"}");
+    assert_error(world, 409, "x.service is not sticky");
+}
+
+static void test_clean_forgets_the_home_only_after_the_state_is_gone(void **state)
+{
+    struct world *world = begin(state);
+
+    ask(world, "POST", V1 "/clean", CLEAN);
+    assert_error(world, 409, "db.service is started: stop it first");
+    ask(world, "DELETE", V1 "/units/" DB, NULL);
+    post(world, V1 "/clean", CLEAN, NULL);
+    assert_error(world, 504, "outcome unknown");
+    assert_string_equal(home_of(world, DB), ID_A);
+    put(world, "other.service", LAUNCHED(WITH_STATE("db/inner", "")), 201);
+    has_started(world, "other.service");
+    ask(world, "POST", V1 "/clean", CLEAN);
+    assert_error(world, 409, "db.service shares its state directory with other.service");
+    ask(world, "DELETE", V1 "/units/other.service", NULL);
+    post(world, V1 "/clean", CLEAN, "{}");
+    assert_has(world, "\"directories\":[\"db\"]");
+    assert_string_equal(home_of(world, DB), "");
+}
+
+static void test_start_first_is_refused(void **state)
+{
+    struct world *world = begin(state);
+
+    put(world, "x.service", LAUNCHED(WITH_STATE("x", AND("UpdateOrder", "start-first"))), 400);
+    assert_has(world, "cannot have UpdateOrder=start-first");
+    ask(world, "POST", V1 "/units", BATCH("x.service", WITH_STATE("x", AND("UpdateOrder", "start-first"))));
+    assert_has(world, "cannot have UpdateOrder=start-first");
+    put(world, "x.service", LAUNCHED(WITH_STATE("x", AND("UpdateOrder", "start-first") AND("Sticky", "yes"))),
+        400);
+    put(world, "x.service", LAUNCHED(WITH_STATE("x", AND("Global", "yes") AND("Sticky", "yes"))), 400);
+    put(world, "x.service", LAUNCHED(WITH_STATE("x", AND("UpdateOrder", "start-first") AND("Sticky", "no"))),
+        201);
+}
+
+static void test_apply_refuses_a_revision_that_does_not_fit_the_home(void **state)
+{
+    struct world *world = begin(state);
+
+    ask(world, "POST", V1 "/units",
+        "{\"units\":[{\"name\":\"" DB
+        "\",\"apply\":true,\"desiredState\":\"launched\"," WITH_STATE("db", AND("MachineID", "beta")) "}]}");
+    assert_has(world, "its home, alpha, does not have MachineID=beta");
+}
+
+/* moby#26445 */
+static void test_warnings(void **state)
+{
+    struct world *world = begin(state);
+
+    ask(world, "POST", V1 "/units", BATCH("a@.service", WITH_STATE("a", AND("Replicas", "2"))));
+    assert_has(world, "instances on one machine share its StateDirectory=");
+    ask(world, "POST", V1 "/units", BATCH("b@.service", WITH_STATE("b-%i", AND("Replicas", "2"))));
+    assert_lacks(world, "warnings");
+    set_setting(world, "sticky_state", "no");
+    ask(world, "POST", V1 "/units", BATCH("c.service", WITH_STATE("c", "")));
+    assert_has(world, "its StateDirectory= stays behind");
+    ask(world, "POST", V1 "/units", BATCH("d.service", WITH_STATE("d", AND("Sticky", "no"))));
+    assert_lacks(world, "warnings");
+}
+
+static void test_names_that_leave_var_lib_are_never_deleted(void **state)
+{
+    static const char *const bad[] = {"", ".", "..", "/etc", "a/../..", "a//b", "private", "private/x", "%H"};
+
+    for (size_t i = 0; i < ARRAY_SIZE(bad); i++)
+        assert_false(state_directory_is_valid(bad[i]));
+    assert_true(state_directory_is_valid("a/.b"));
+}
+
+static void test_the_homes_of_destroyed_units_are_bounded(void **state)
+{
+    struct world *world = begin(state);
+
+    for (unsigned i = 0; i <= ORPHAN_HOMES_MAX; i++) {
+        _cleanup_(freep) char *name = xasprintf("u%u.service", i), *path = xasprintf(V1 "/units/%s", name);
+
+        put(world, name, LAUNCHED(WITH_STATE("%N", "")), 201);
+        place(world, name, ID_B);
+        ask(world, "DELETE", path, NULL);
+    }
+    assert_string_equal(home_of(world, "u0.service"), "");
+    assert_string_equal(home_of(world, "u1.service"), ID_B);
+    assert_string_equal(home_of(world, DB), ID_A);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_a_move_checks_what_the_new_home_has, world_setup_newest,
+                                        world_teardown),
+        cmocka_unit_test_setup_teardown(test_moves_that_are_refused, world_setup_newest, world_teardown),
+        cmocka_unit_test_setup_teardown(test_clean_forgets_the_home_only_after_the_state_is_gone,
+                                        world_setup_newest, world_teardown),
+        cmocka_unit_test_setup_teardown(test_start_first_is_refused, world_setup_newest, world_teardown),
+        cmocka_unit_test_setup_teardown(test_apply_refuses_a_revision_that_does_not_fit_the_home,
+                                        world_setup_newest, world_teardown),
+        cmocka_unit_test_setup_teardown(test_warnings, world_setup_newest, world_teardown),
+        cmocka_unit_test_setup_teardown(test_names_that_leave_var_lib_are_never_deleted, world_setup_newest,
+                                        world_teardown),
+        cmocka_unit_test_setup_teardown(test_the_homes_of_destroyed_units_are_bounded, world_setup_newest,
+                                        world_teardown),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "units/local_state/rules.h"
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "units/name.h"
+#include "units/requirements.h"
+
+const char *state_parse_sticky(struct requirements *r, const char *value)
+{
+    if (value[0] == '\0')
+        r->state.sticky = STICKY_UNSET;
+    else if (xfleet_is_true(value))
+        r->state.sticky = STICKY_YES;
+    else if (xfleet_is_false(value))
+        r->state.sticky = STICKY_NO;
+    else
+        return "expected yes or no";
+    return NULL;
+}
+
+bool state_directory_is_valid(const char *name)
+{
+    if (strlen(name) > STATE_DIRECTORY_SIZE_MAX || strpbrk(name, "%$'\"\n") != NULL ||
+        streq(name, "private") || str_has_prefix(name, "private/"))
+        return false;
+    for (const char *part = name;; part++) {
+        const size_t size = strcspn(part, "/");
+
+        if (size <= 2 && strspn(part, ".") == size)
+            return false;
+        part += size;
+        if (*part == '\0')
+            return true;
+    }
+}
+
+/* A word is "DIRECTORY" or "DIRECTORY:LINK". */
+static void add_directory(struct state_rules *rules, const char *word, const char *name)
+{
+    size_t size = strcspn(word, ":");
+    _cleanup_(freep) char *text = NULL, *directory = NULL;
+
+    while (size > 0 && word[size - 1] == '/')
+        size--;
+    text = xstrndup(word, size < STATE_DIRECTORY_SIZE_MAX ? size : STATE_DIRECTORY_SIZE_MAX + 1);
+    directory = name != NULL ? unit_name_expand(name, text) : xstrdup(text);
+    rules->is_shared = rules->is_shared || (!unit_name_text_varies(text) && strstr(text, "%I") == NULL);
+    if (strchr(text, '\\') != NULL || !state_directory_is_valid(directory) ||
+        rules->directories.count == STATE_DIRECTORIES_MAX)
+        rules->has_others = true;
+    else if (!strlist_has(&rules->directories, directory))
+        strlist_take(&rules->directories, TAKE_PTR(directory));
+}
+
+static void read_directories(struct state_rules *rules, const char *value, const char *name)
+{
+    _cleanup_(strlist_done) struct strlist words = {0};
+
+    xfleet_split_words(value, &words);
+    if (words.count == 0) {
+        state_rules_done(rules);
+        *rules = (struct state_rules){.sticky = rules->sticky};
+    }
+    for (size_t i = 0; i < words.count; i++)
+        add_directory(rules, words.items[i], name);
+}
+
+void state_read_service(struct requirements *r, const struct unit_file *file, const char *name)
+{
+    struct state_rules *rules = &r->state;
+
+    for (size_t i = 0; i < file->count; i++)
+        if (streq(file->options[i].name, "StateDirectory") && streq(file->options[i].section, "Service"))
+            read_directories(rules, file->options[i].value, name);
+    rules->follows_setting =
+        (rules->directories.count > 0 || rules->has_others) && rules->sticky == STICKY_UNSET && !r->global &&
+        (!r->job.ends || xfleet_is_true(unit_file_last(file, "Service", "RemainAfterExit")));
+}
+
+void state_rules_done(struct state_rules *rules)
+{
+    strlist_done(&rules->directories);
+}

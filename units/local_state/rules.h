@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The data that a unit keeps on its machine: Sticky= of [X-Fleet], and systemd's StateDirectory=
+ * (fleet.unit(5)). Plain data: raftstore/registry/homes.h acts on it. */
+#pragma once
+
+#include <stdbool.h>
+
+#include "base/str.h"
+#include "units/file.h"
+
+#define STATE_DIRECTORIES_MAX    16u
+#define STATE_DIRECTORY_SIZE_MAX 512u
+#define STATE_ROOT               "/var/lib/"
+#define STATE_PRIVATE_ROOT       "/var/lib/private/" /* With DynamicUser=yes. */
+
+struct requirements;
+
+enum stickiness {
+    STICKY_UNSET,
+    STICKY_NO,
+    STICKY_YES,
+};
+
+struct state_rules {
+    enum stickiness sticky;
+    /* The unit is a lasting service on one machine, has a StateDirectory=, and no Sticky=. The cluster's
+     * setting sticky_state decides. */
+    bool follows_setting;
+    struct strlist directories; /* Below STATE_ROOT. */
+    bool has_others;            /* There are further directories, whose names only systemd can tell. */
+    bool is_shared;             /* Some directory is the same for all instances of a template. */
+};
+
+/* The parser for the table in options.h. */
+const char *state_parse_sticky(struct requirements *r, const char *value);
+
+/* Reads StateDirectory=, for the unit 'name', which may be NULL. Called after all of [X-Fleet]. */
+void state_read_service(struct requirements *r, const struct unit_file *file, const char *name);
+void state_rules_done(struct state_rules *rules);
+
+/* Whether the name can be one of 'directories': a plain relative path that stays below STATE_ROOT. */
+bool state_directory_is_valid(const char *name);
