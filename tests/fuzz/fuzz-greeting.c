@@ -39,7 +39,7 @@ void conn_move(struct conn *conn, enum conn_state to)
     saw.open = true;
 }
 
-void conn_mark_identified(struct conn *conn)
+void conn_leave_lane(struct conn *conn)
 {
 }
 

@@ -162,14 +162,28 @@ static void find_in_loaded(const struct scheduler *scheduler, const struct regis
         findings_add_unknown(out, kind, copy->host->id); /* The next run has no result yet. */
 }
 
+/* Whether the unit waits for something or provides something, and so is inactive only after a stop. */
+static bool stays_active(const struct registry_unit *unit)
+{
+    static const char *const types[] = {".socket", ".path", ".mount", ".automount", ".swap"};
+    const char *type = strrchr(unit->name, '.');
+
+    if (streq(type, ".timer"))
+        return strstr(unit->content->text, "\nRemainAfterElapse=") == NULL;
+    return STR_INDEX(types, type) >= 0;
+}
+
 /* A global unit may choose its machines by a condition. */
 static void find_in_finished(const struct registry_unit *unit, const struct copy_status *copy,
                              struct findings *out)
 {
     const struct scheduler_report *report = host_report(copy->host, unit->name);
 
-    if (!scheduler_has_ended(unit, report))
+    if (!scheduler_has_ended(unit, report)) {
+        if (stays_active(unit))
+            add_for_copy(out, PROBLEM_UNIT_FAILED, copy, xstrdup("it was stopped on its host"));
         return;
+    }
     if (report->skipped[0] == '\0')
         add_for_copy(
             out, PROBLEM_UNIT_FAILED, copy,
