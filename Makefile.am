@@ -51,6 +51,7 @@ include fleetctl/automake.mk
 include tests/automake.mk
 include man/automake.mk
 include data/automake.mk
+include examples/automake.mk
 
 .PHONY: format fuzzers lint
 format:

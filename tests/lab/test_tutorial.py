@@ -32,6 +32,11 @@ def test_guide_updates(lab: Lab) -> None:
 
 
 @lab_test(long=True)
+def test_guide_files(lab: Lab) -> None:
+    Reader(form(lab), GUIDE / "files.md").follow()
+
+
+@lab_test(long=True)
 def test_guide_jobs(lab: Lab) -> None:
     Reader(form(lab), GUIDE / "jobs.md").follow()
 

@@ -16,6 +16,16 @@ from lab import HOLD_DIR, Host, Lab, exit_on_signals, remove_lab, wait_until  # 
 
 CITIES = {1: "region=eu,disk=ssd", 2: "region=eu", 3: "region=us,disk=ssd"}
 
+GREETER = """[Service]
+DynamicUser=yes
+LoadCredential=token
+ExecStart=/bin/sh -c 'echo "$$(cat %Y/greeting) My token has $$(wc -c <%d/token) bytes."; exec sleep infinity'
+
+[X-Fleet]
+Replicas=3
+UpdateWatchSec=1s
+"""
+
 
 def say(text: str) -> None:
     print(f"\n\033[1m{text}\033[0m" if sys.stdout.isatty() else f"\n== {text}", flush=True)
@@ -26,7 +36,8 @@ def show(cluster: Cluster, host: Host, *arguments: str, check: bool = True) -> s
     shown = [argument.removeprefix("/root/units/") for argument in arguments]
     print(f"{host.name}# fleetctl {' '.join(shown)}", flush=True)
     result = cluster.ctl(host, *arguments, check=check)
-    print((result.stdout + result.stderr).expandtabs(), end="", flush=True)
+    streams = (result.stderr, result.stdout) if arguments[0] == "apply" else (result.stdout, result.stderr)  # Progress first.
+    print("".join(streams).expandtabs(), end="", flush=True)
     return result.stdout
 
 
@@ -101,6 +112,39 @@ def tell_names(cluster: Cluster) -> None:
     show(cluster, one, "destroy", "shop@1", "shop@2")
 
 
+def write_and_show(host: Host, path: str, text: str) -> None:
+    host.write(f"/root/units/{path}", text)
+    print(f"{host.name}# cat {path}\n{text}", end="", flush=True)
+
+
+def show_greetings(cluster: Cluster, word: str) -> None:
+    words = ("journal", "-o", "cat", f"--grep={word}", "greeter@*")
+    wait_until(lambda: cluster.ctl(cluster.hosts[0], *words).stdout.count(word), 30, "three greetings",
+               accept=lambda count: count == 3)
+    show(cluster, cluster.hosts[0], *words)
+
+
+def tell_application(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    for host in cluster.hosts:
+        host.run(["mount", "--make-rshared", "/"])  # Credentials need it. Outside of containers, systemd does this at boot.
+    say("A directory is an application. This one has three replicas, a file (%Y/) and a credential.")
+    write_and_show(one, "app/greeter@.service", GREETER)
+    write_and_show(one, "app/greeting", "Hello!\n")
+    one.write("/root/units/token", "swordfish", 0o600)
+    show(cluster, one, "set-credential", "token", "--file", "/root/units/token")
+    show(cluster, one, "apply", "/root/units/app")
+    show_greetings(cluster, "Hello")
+
+    say("A changed file is a new revision, which is rolled out replica by replica.")
+    write_and_show(one, "app/greeting", "Bonjour!\n")
+    show(cluster, one, "diff", "/root/units/app", check=False)
+    show(cluster, one, "apply", "/root/units/app")
+    show_greetings(cluster, "Bonjour")
+    show(cluster, one, "history", "greeter@")
+    show(cluster, one, "destroy", "greeter@")
+
+
 def tell_crash(cluster: Cluster) -> None:
     asked = cluster.hosts[0]
     victim = cluster.where("hello@2.service")[0]
@@ -136,6 +180,7 @@ def tell(cluster: Cluster) -> None:
     tell_basics(cluster)
     tell_placement(cluster)
     tell_names(cluster)
+    tell_application(cluster)
     tell_crash(cluster)
 
 

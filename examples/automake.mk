@@ -1,0 +1,12 @@
+# Installed with the documentation.
+shopdir = $(docdir)/examples/shop
+dist_shop_DATA = \
+	examples/shop/README.md \
+	examples/shop/backup.service examples/shop/backup.timer \
+	examples/shop/db.env examples/shop/db.service examples/shop/pg_hba.conf \
+	examples/shop/db-password.service examples/shop/password.sql \
+	examples/shop/migrate.service examples/shop/schema.sql \
+	examples/shop/proxy.service examples/shop/haproxy.cfg \
+	examples/shop/web@.service examples/shop/web.env
+shopprogramsdir = $(shopdir)/bin
+dist_shopprograms_SCRIPTS = examples/shop/bin/backup examples/shop/bin/db examples/shop/bin/web

@@ -1,0 +1,2 @@
+\set password `cat "$CREDENTIALS_DIRECTORY/db-password"`
+ALTER ROLE shop PASSWORD :'password';
