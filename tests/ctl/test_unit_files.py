@@ -6,7 +6,7 @@ from __future__ import annotations
 import base64
 import hashlib
 import os
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 
 from bench import Bench
 from test_directories import make
@@ -79,7 +79,7 @@ def test_bad_files_are_refused_before_anything_is_sent(b: Bench) -> None:
         for number in range(4096):
             os.link(f"{b.folder}/d/conf/a", f"{b.folder}/d/conf/{number}")
 
-    cases = [
+    cases: list[tuple[dict[str, str], Callable[[], None] | None, str]] = [
         ({}, None, "ExecStart= names %Y/conf: no such file or directory"),
         ({"conf": "-> gone"}, None, "%Y/conf: it is a link to a missing file"),
         ({"conf": "-> /etc/passwd"}, None, "%Y/conf: a link leads out of the unit's directory, to /etc/passwd"),
