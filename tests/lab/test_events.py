@@ -45,8 +45,8 @@ def lines_of(host: Host, path: str) -> list[dict[str, Any]]:
 
 
 def follow(host: Host, name: str) -> None:
-    host.run(["systemd-run", f"--unit={name}", "-p", f"StandardOutput=file:/root/{name}", "fleetctl", "events", "-f", "-n", "all",
-              "-o", "json"])
+    host.run(["systemd-run", f"--unit={name}", "-p", f"StandardOutput=file:/root/{name}", "-p", "StandardError=journal",
+              "fleetctl", "events", "-f", "-n", "all", "-o", "json"])
 
 
 def test_crashes_and_the_actions_of_users_are_listed(cluster: Cluster) -> None:
@@ -90,7 +90,7 @@ def test_the_example_sends_webhooks_and_repeats_one_that_failed(cluster: Cluster
     host.systemctl("stop", "fleet-webhook", "receiver")
 
 
-@lab_test(long=True)
+@lab_test(hosts=4, conf={"voters": "3"}, deadline_s=300, long=True)
 def test_a_follower_gets_each_event_once_through_20_kills_of_the_leader(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     for host in cluster.hosts:  # The fleetd of some readers is killed, too.
@@ -119,6 +119,7 @@ def test_a_follower_gets_each_event_once_through_20_kills_of_the_leader(cluster:
 
 @lab_test(long=True)
 def test_a_follower_is_told_of_a_recovery_and_continues(cluster: Cluster) -> None:
+    cluster.wait_voters(3)
     host = cluster.wait_leader()
     follow(host, "survivor")
     wait_until(lambda: lines_of(host, "/root/survivor"), 20, "the reader")
