@@ -44,22 +44,14 @@ static bool is_user_name(const char *name)
     return true;
 }
 
-static const char *last_value(const struct unit_file *file, const char *section, const char *name)
-{
-    for (size_t i = file->count; i-- > 0;)
-        if (streq(file->options[i].section, section) && streq(file->options[i].name, name))
-            return file->options[i].value;
-    return "";
-}
-
 /* Adds the defaults that systemd would take from the unit's name. Returns false if the helper gets another
  * dynamic user than the unit. */
 static bool add_identity(struct unit_file *file, const char *unit, const struct unit_file *written)
 {
     _cleanup_(freep) char *prefix = prefix_of(unit);
 
-    if (!xfleet_is_true(last_value(written, "Service", "DynamicUser")) ||
-        last_value(written, "Service", "User")[0] != '\0')
+    if (!xfleet_is_true(unit_file_last(written, "Service", "DynamicUser")) ||
+        unit_file_last(written, "Service", "User")[0] != '\0')
         return true;
     if (is_user_name(prefix))
         unit_file_add(file, "Service", "User", prefix);
@@ -111,7 +103,7 @@ char *helper_unit_for_commands(const char *unit, const struct unit_file *written
                                bool keeps_user)
 {
     _cleanup_(unit_file_freep) struct unit_file *file = unit_file_new();
-    const char *directory = last_value(written, "Service", "WorkingDirectory");
+    const char *directory = unit_file_last(written, "Service", "WorkingDirectory");
     bool has_directories;
 
     unit_file_add(file, "Unit", "Description", "Prepare %n");
@@ -175,7 +167,7 @@ bool helper_unit_keeps_user(const struct unit_file *before, const struct unit_fi
     static const char *const names[] = {"User", "Group", "DynamicUser"};
 
     for (size_t i = 0; i < ARRAY_SIZE(names); i++)
-        if (!streq(last_value(before, "Service", names[i]), last_value(after, "Service", names[i])))
+        if (!streq(unit_file_last(before, "Service", names[i]), unit_file_last(after, "Service", names[i])))
             return false;
     return true;
 }
