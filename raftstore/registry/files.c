@@ -194,10 +194,16 @@ static struct registry_file *find_named(const struct registry *registry, const v
 
 struct registry_file *registry_manifest_get(struct registry *registry, const void *text, size_t size)
 {
-    struct registry_file *file = find_named(registry, text, size);
+    char hash[FILE_HASH_SIZE];
+    struct registry_file *file;
 
-    if (file == NULL || (file->units == 0 && !manifest_acquire(registry, file)))
+    if (!manifest_of_text(text, size, hash))
         return NULL;
+    file = find(registry, hash);
+    if (file == NULL || (file->units == 0 && !manifest_acquire(registry, file))) {
+        registry->may_lack_files = true;
+        return NULL;
+    }
     file->units++;
     return file;
 }
@@ -209,6 +215,18 @@ void registry_manifest_put(struct registry *registry, struct registry_file *file
 }
 
 /* ---- commands ---- */
+
+/* An older leader may have stored a unit file that names a manifest. It gets its files as soon as they are
+ * there, as it would on a replica that restores a snapshot. */
+static void give_files_to_older_units(struct registry *registry)
+{
+    if (!registry->may_lack_files)
+        return;
+    registry->may_lack_files = false;
+    for (struct registry_content *content = registry->contents; content != NULL; content = content->hh.next)
+        if (content->manifest == NULL)
+            content->manifest = registry_manifest_get(registry, content->text, content->text_size);
+}
 
 int registry_apply_store_files(struct registry *registry, const Fleet__StoreFiles *command)
 {
@@ -232,6 +250,7 @@ int registry_apply_store_files(struct registry *registry, const Fleet__StoreFile
         list_upload(registry, file != NULL ? file : add(registry, hash, command->files[i]),
                     registry->wall_ms);
     }
+    give_files_to_older_units(registry);
     return 0;
 }
 

@@ -67,6 +67,7 @@ struct registry {
     struct registry_file *files;
     struct registry_file *uploads; /* Oldest first. */
     uint64_t file_bytes;
+    bool may_lack_files; /* A unit file may name a manifest that is not stored. */
     struct registry_unit *units;
     struct registry_unit *rollouts; /* Those for which registry_rollout() is not NULL. */
     struct registry_machine *machines;

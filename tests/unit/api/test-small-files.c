@@ -196,6 +196,41 @@ static void test_a_unit_from_before_files_stays_valid(void **state)
     put(world, "new.service", "{\"options\":[" USES_CONF "]}", 400);
 }
 
+/* An older leader stores the output of a newer "fleetctl cat" like any other text. */
+static void test_a_unit_that_was_stored_before_its_files_gets_them(void **state)
+{
+    struct world *world = *state;
+    Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT, *changes[] = {&change};
+    Fleet__ChangeUnits body = FLEET__CHANGE_UNITS__INIT;
+    Fleet__SetLevel level = FLEET__SET_LEVEL__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    _cleanup_(freep) char *manifest = NULL, *text = NULL;
+    struct sample sample;
+
+    file_hash("one", 3, sample.file);
+    manifest = xasprintf("file small %s 3 conf", sample.file);
+    file_hash(manifest, strlen(manifest) + 1, sample.manifest);
+    text = xasprintf("[Service]\nExecStart=/bin/web %%Y/conf\n\n[X-Fleet-Files]\nManifest=%s\n",
+                     sample.manifest);
+    change.name = "a.service";
+    change.has_text = true;
+    change.text = (ProtobufCBinaryData){.len = strlen(text), .data = (uint8_t *)text};
+    body.changes = changes;
+    body.n_changes = 1;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_UNITS;
+    command.change_units = &body;
+    world_apply(world, &command);
+    level.level = FEATURE_LEVEL;
+    command.body_case = FLEET__COMMAND__BODY_SET_LEVEL;
+    command.set_level = &level;
+    world_apply(world, &command);
+
+    upload_conf(world, "one");
+    assert_non_null(registry_manifest_of(registry_unit(world->registry, "a.service")->content));
+    ask(world, "DELETE", V1 "/units/a.service", NULL);
+    assert_false(has(world->registry, &sample));
+}
+
 static void take_bytes(struct registry *registry, struct registry_snapshot *snapshot, struct strbuf *ret)
 {
     for (size_t i = 0; i < snapshot->count; i++)
@@ -241,6 +276,7 @@ int main(void)
         NEWEST(test_refusals),
         NEWEST(test_files_that_go_before_the_command_refuse_it),
         TEST(test_a_unit_from_before_files_stays_valid),
+        TEST(test_a_unit_that_was_stored_before_its_files_gets_them),
         NEWEST(test_snapshots_and_backups),
     };
 
