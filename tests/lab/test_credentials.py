@@ -211,6 +211,21 @@ def test_imports_bytes_and_units_that_systemd_starts(cluster: Cluster) -> None:
 
 
 @lab_test(long=True)
+def test_a_template_with_files_and_credentials(cluster: Cluster) -> None:
+    client = cluster.hosts[0]
+    set_up(cluster)
+    put(cluster, "pager", "one")
+    client.write("/root/paging/reader", PROGRAM, 0o755)
+    client.write("/root/paging/page@.service", "[Service]\nType=oneshot\nLoadCredential=pager\nExecStart=%Y/reader %N once\n")
+    client.write("/root/paging/task.service", "[Unit]\nOnSuccess=page@x.service\n[Service]\nType=oneshot\nExecStart=/bin/true\n"
+                 f"[X-Fleet]\nMachineID={client.machine_id}\n")
+    cluster.ctl(client, "submit", "/root/paging/page@.service")
+    cluster.ctl(client, "load", "/root/paging/task.service")
+    client.systemctl("start", "task.service")
+    wait_seen(client, "page@x", {"pager": "one"})
+
+
+@lab_test(long=True)
 def test_the_store_of_a_host_stays_valid(cluster: Cluster) -> None:
     client, having, lacking = cluster.hosts
     set_up(cluster)

@@ -11,6 +11,7 @@
 #include "fleetd/agent/credentials/credstore.h"
 #include "fleetd/agent/credentials/grant.h"
 #include "fleetd/agent/credentials/values.h"
+#include "fleetd/agent/trees/template_trees.h"
 #include "units/credentials/missing.h"
 #include "units/name.h"
 
@@ -196,6 +197,17 @@ static void write_lines(const struct preparation *p, const void *state, struct w
     grant_write(state, &p->revision.requirements->credentials, p->agent->credentials_directory, unit);
 }
 
+/* 'text' may be NULL. */
+static void read_template_grants(const char *text, size_t size, struct strlist *tokens)
+{
+    size_t start;
+
+    if (text == NULL)
+        return;
+    start = template_trees_header_size(text, size);
+    grant_read(text + start, size - start, tokens);
+}
+
 static void collect(struct agent *agent, const struct strlist *used)
 {
     _cleanup_(strlist_done) struct strlist keys = {0};
@@ -204,8 +216,8 @@ static void collect(struct agent *agent, const struct strlist *used)
         return;
     strlist_copy(&keys, used);
     for (const struct agent_template *t = agent->templates.items; t != NULL; t = t->hh.next) {
-        grant_read(t->text, t->text_size, &keys);
-        grant_read(t->file_text, t->file_text_size, &keys);
+        read_template_grants(t->text, t->text_size, &keys);
+        read_template_grants(t->file_text, t->file_text_size, &keys);
     }
     strlist_sort(&keys);
     credential_files_collect(agent->credentials_directory, &keys);
@@ -254,7 +266,7 @@ static char *write_template(struct agent *agent, const Fleet__ShareTemplate *tem
     credential_uses_read(&uses, file, template->name);
     HASH_FIND_STR(agent->templates.items, template->name, installed);
     if (installed != NULL)
-        grant_read(installed->file_text, installed->file_text_size, &offer.present);
+        read_template_grants(installed->file_text, installed->file_text_size, &offer.present);
     if (accept_offer(&offer, &tokens, &err) < 0)
         log_warn("%s: %s", template->name, err.text);
     if (offer.count > 0 && render_template(&offer, &tokens, &template->text, &text, &err) < 0)

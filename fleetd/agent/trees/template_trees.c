@@ -11,7 +11,9 @@
 #include "fleetd/agent/prepare/written_unit.h"
 #include "units/files/manifest.h"
 
-#define KEPT_PREFIX "# files="
+#define KEPT_PREFIX      "# files="
+#define KEPT_PREFIX_SIZE (sizeof KEPT_PREFIX - 1)
+#define KEPT_LINE_SIZE   (KEPT_PREFIX_SIZE + FILE_HASH_SIZE)
 
 static void keep(struct template_trees *kept, struct trees *trees, const char *hash)
 {
@@ -43,13 +45,21 @@ char *template_trees_render(struct template_trees *kept, struct trees *trees, co
     return strbuf_take(&written);
 }
 
+size_t template_trees_header_size(const char *text, size_t size)
+{
+    size_t at = 0;
+
+    while (size - at >= KEPT_LINE_SIZE && memcmp(text + at, KEPT_PREFIX, KEPT_PREFIX_SIZE) == 0)
+        at += KEPT_LINE_SIZE;
+    return at;
+}
+
 void template_trees_adopt(struct template_trees *kept, struct trees *trees, const char *text, size_t size)
 {
-    const size_t prefix_size = strlen(KEPT_PREFIX), line_size = prefix_size + FILE_HASH_SIZE;
+    const size_t end = template_trees_header_size(text, size);
 
-    for (size_t at = 0; size - at >= line_size && memcmp(text + at, KEPT_PREFIX, prefix_size) == 0;
-         at += line_size) {
-        _cleanup_(freep) char *hash = xstrndup(text + at + prefix_size, FILE_HASH_SIZE - 1);
+    for (size_t at = 0; at < end; at += KEPT_LINE_SIZE) {
+        _cleanup_(freep) char *hash = xstrndup(text + at + KEPT_PREFIX_SIZE, FILE_HASH_SIZE - 1);
 
         if (trees != NULL && file_hash_is_valid(hash))
             keep(kept, trees, hash);

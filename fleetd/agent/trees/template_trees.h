@@ -19,6 +19,9 @@ struct template_trees {
 char *template_trees_render(struct template_trees *kept, struct trees *trees, const char *text, size_t size,
                             size_t *ret_size);
 
+/* The size of the lines that template_trees_render() has put before the text. */
+size_t template_trees_header_size(const char *text, size_t size);
+
 /* Keeps the trees that a written text names. */
 void template_trees_adopt(struct template_trees *kept, struct trees *trees, const char *text, size_t size);
 
