@@ -339,6 +339,8 @@ void scheduler_registry_changed(struct scheduler *scheduler, const struct regist
     }
     for (size_t i = 0; i < changes->credential_users.count; i++)
         scheduler_mark(scheduler, changes->credential_users.items[i])->environment = true;
+    if (changes->credential_users.count > 0)
+        prepare_requests_repeat(scheduler);
     scheduler_mark_templates(scheduler, changes);
     if (changes->units.count > 0)
         scheduler->plan_wanted = true;

@@ -221,6 +221,12 @@ static struct registry_credential *find_removed(const struct registry *registry)
     return credential;
 }
 
+/* The revisions of an open rollout may need the credential even if the unit's own does not. */
+static bool may_need(const struct registry_unit *unit, const char *name)
+{
+    return registry_rollout(unit) != NULL || credential_uses_have(&unit->requirements->credentials, name);
+}
+
 /* Called before the change. The machines of the credential's units must hear of it. */
 static void begin_change(struct registry *registry, struct registry_credential *credential, const char *user,
                          bool discards_value)
@@ -230,7 +236,7 @@ static void begin_change(struct registry *registry, struct registry_credential *
     if (discards_value && registry_credential_is_set(credential))
         registry->credentials.compactions_due = CREDENTIAL_COMPACTIONS;
     for (const struct registry_unit *unit = registry->units; unit != NULL; unit = unit->hh.next)
-        if (credential_uses_have(&unit->requirements->credentials, credential->name)) {
+        if (may_need(unit, credential->name)) {
             strlist_add(&registry->changes.units, unit->name);
             strlist_add(&registry->changes.credential_users, unit->name);
         }

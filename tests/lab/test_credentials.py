@@ -226,6 +226,27 @@ def test_a_template_with_files_and_credentials(cluster: Cluster) -> None:
 
 
 @lab_test(long=True)
+def test_a_preparation_gets_the_credentials_of_its_revision(cluster: Cluster) -> None:
+    client = cluster.hosts[0]
+    here = {"MachineID": client.machine_id}
+    set_up(cluster)
+    put(cluster, "registry", "one")
+    cluster.ctl(client, "apply", reader(client, "app.service", {}, here))
+    pulls = {**here, "ExecPrepare": "/usr/local/bin/reader pull once"}
+    cluster.ctl(client, "apply", reader(client, "app.service", {"LoadCredential": "registry"}, pulls))
+    assert seen(client, "pull") == seen(client, "app") == {"registry": digest("one")}
+
+    # The machine that waits for a credential of the next revision hears that it is set.
+    cluster.ctl(client, "apply", reader(client, "app.service", {}, here))
+    cluster.ctl(client, "remove-credential", "registry")
+    cluster.ctl(client, "rollback", "--no-block", "app.service")
+    wait_until(lambda: cluster.ctl(client, "status", "app.service", check=False).stdout, 20, "the rollout to wait",
+               accept=lambda text: "credential registry" in text)
+    put(cluster, "registry", "two", "--no-restart")
+    wait_seen(client, "app", {"registry": "two"})
+
+
+@lab_test(long=True)
 def test_the_store_of_a_host_stays_valid(cluster: Cluster) -> None:
     client, having, lacking = cluster.hosts
     set_up(cluster)
