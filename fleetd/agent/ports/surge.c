@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/log.h"
+#include "fleetd/agent/lease/lease.h"
 #include "fleetd/agent/ports/port_map.h"
 #include "fleetd/agent/ports/port_probe.h"
 #include "fleetd/agent/ports/ports.h"
@@ -135,11 +136,17 @@ static bool needs_no_surge(const struct local_unit *unit)
     return listens(&ports, &requirements->service);
 }
 
+/* A surge copy has no lease, so it cannot serve for a later revision that must run only once. */
+static bool may_have_copy(const struct local_unit *unit)
+{
+    return (unit->desired == AGENT_DESIRED_LAUNCHED || unit->desired == AGENT_DESIRED_UNKNOWN) &&
+           !agent_lease_applies(unit) && !unit->is_job;
+}
+
 static uint64_t advance(struct surge *surge)
 {
     const struct local_unit *unit = surge->unit;
     const uint64_t now_ms = uv_now(surge->agent->loop);
-    const bool is_wanted = unit->desired == AGENT_DESIRED_LAUNCHED || unit->desired == AGENT_DESIRED_UNKNOWN;
 
     if (surge->state == SURGE_STOPPING && surge->helper->state == HELPER_STOPPED) {
         surge_free(surge);
@@ -147,7 +154,7 @@ static uint64_t advance(struct surge *surge)
     }
     if (surge->state == SURGE_STOPPING || surge->preparation != NULL)
         return UINT64_MAX;
-    if (!is_wanted || has_ended(surge) || surge->state < SURGE_SWITCHING ||
+    if (!may_have_copy(unit) || has_ended(surge) || surge->state < SURGE_SWITCHING ||
         (surge->state == SURGE_RETIRING && now_ms >= surge->until_ms)) {
         set_state(surge, SURGE_STOPPING, 0);
         return UINT64_MAX;
@@ -212,6 +219,14 @@ static bool interrupts_service(const struct preparation *p, const struct unit_fi
             unit_difference(present, written) == UNIT_DIFFERS_INSIDE);
 }
 
+static bool would_disturb(const struct local_unit *unit, const struct unit_file *written)
+{
+    _cleanup_(unit_file_freep) struct unit_file *present = NULL;
+
+    return unit_file_parse(unit->file_text, unit->file_text_size, &present, NULL) >= 0 &&
+           helper_unit_surge_takes_directories(unit->name, present, written);
+}
+
 static int render(const struct preparation *p, struct unit_file **ret, struct err *err)
 {
     _cleanup_(freep) char *text = NULL;
@@ -258,6 +273,12 @@ static enum prepare_result begin(struct preparation *p, void **state)
     if (!interrupts_service(p, written) ||
         (p->unit->surge != NULL && serves(p->unit->surge) && !needs_no_surge(p->unit)))
         return PREPARE_DONE;
+    if (would_disturb(p->unit, written)) {
+        agent_unit_log(p->unit, LOG_WARNING,
+                       "restarting it without a surge copy, which would run as another user and take over "
+                       "its directories");
+        return PREPARE_DONE;
+    }
     if (p->unit->surge != NULL)
         return prepare_wait(p, "waiting for the previous surge copy to stop");
     return start(p, written, state);

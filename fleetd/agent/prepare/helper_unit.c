@@ -44,14 +44,19 @@ static bool is_user_name(const char *name)
     return true;
 }
 
+static bool has_implied_user(const struct unit_file *file)
+{
+    return xfleet_is_true(unit_file_last(file, "Service", "DynamicUser")) &&
+           unit_file_last(file, "Service", "User")[0] == '\0';
+}
+
 /* Adds the defaults that systemd would take from the unit's name. Returns false if the helper gets another
  * dynamic user than the unit. */
 static bool add_identity(struct unit_file *file, const char *unit, const struct unit_file *written)
 {
     _cleanup_(freep) char *prefix = prefix_of(unit);
 
-    if (!xfleet_is_true(unit_file_last(written, "Service", "DynamicUser")) ||
-        unit_file_last(written, "Service", "User")[0] != '\0')
+    if (!has_implied_user(written))
         return true;
     if (is_user_name(prefix))
         unit_file_add(file, "Service", "User", prefix);
@@ -170,4 +175,20 @@ bool helper_unit_keeps_user(const struct unit_file *before, const struct unit_fi
         if (!streq(unit_file_last(before, "Service", names[i]), unit_file_last(after, "Service", names[i])))
             return false;
     return true;
+}
+
+bool helper_unit_surge_takes_directories(const char *unit, const struct unit_file *before,
+                                         const struct unit_file *after)
+{
+    static const char *const names[] = {"RuntimeDirectory", "StateDirectory", "CacheDirectory",
+                                        "LogsDirectory"};
+    _cleanup_(freep) char *prefix = prefix_of(unit);
+
+    if (helper_unit_keeps_user(before, after) && (!has_implied_user(after) || is_user_name(prefix)))
+        return false;
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++)
+        if (unit_file_last(before, "Service", names[i])[0] != '\0' &&
+            unit_file_last(after, "Service", names[i])[0] != '\0')
+            return true;
+    return false;
 }

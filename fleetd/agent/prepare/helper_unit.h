@@ -18,3 +18,8 @@ char *helper_unit_for_surge(const char *unit, const struct unit_file *written, c
 
 /* Whether both unit files run as the same user and group. */
 bool helper_unit_keeps_user(const struct unit_file *before, const struct unit_file *after);
+
+/* Whether a surge copy of 'after' would run as another user than the unit, while both have a directory such
+ * as StateDirectory=. systemd would give it to that user, under the running unit. */
+bool helper_unit_surge_takes_directories(const char *unit, const struct unit_file *before,
+                                         const struct unit_file *after);

@@ -273,10 +273,13 @@ static bool is_ready(const struct preparation *p)
     return p->unit != NULL && p->result == PREPARE_DONE && p->awaited == NULL;
 }
 
+/* The leader has not named the unit again. The assignment may be from an earlier session, and then no lease
+ * may start it (lease/lease.c). */
 static void release_assignment(struct preparation *p, prepare_apply *apply)
 {
     struct agent_unit assignment = p->assignment;
     struct local_unit *unit = p->unit;
+    const uint64_t named_batch = unit->named_batch;
 
     assignment.text = p->text;
     assignment.text_size = p->text != NULL ? strlen(p->text) : 0;
@@ -284,6 +287,7 @@ static void release_assignment(struct preparation *p, prepare_apply *apply)
         !streq(unit->record.hash, assignment.hash)) /* Only its stop was carried out. */
         unit->record.generation--;
     apply(p->agent, &assignment);
+    unit->named_batch = named_batch;
     p->request = 0;
     prepare_cancel(unit);
 }

@@ -16,9 +16,12 @@
 #include "base/cleanup.h"
 #include "base/times.h"
 #include "fleetd/agent/local_unit.h"
+#include "fleetd/agent/ports/surge.h"
+#include "fleetd/agent/prepare/phase.h"
 #include "fleetd/agent/reconcile.h"
 
 #define LEASE_MS 60000u
+#define HASH     "0123456789012345678901234567890123456789"
 
 struct world {
     struct agent agent;
@@ -123,6 +126,83 @@ static void test_another_session_has_to_name_it_again(void **state)
     is_named(w);
     is_granted(w, beats(w));
     assert_true(may_start(w));
+}
+
+static void begin_prepare_phase(struct world *w, uv_loop_t *loop)
+{
+    assert_int_equal(uv_loop_init(loop), 0);
+    w->agent.loop = loop;
+    w->agent.open_parts = 2; /* It never finishes closing. */
+    prepare_start(&w->agent);
+}
+
+static void end_prepare_phase(struct world *w)
+{
+    prepare_close(&w->agent);
+    uv_run(w->agent.loop, UV_RUN_NOWAIT);
+    assert_int_equal(uv_loop_close(w->agent.loop), 0);
+}
+
+/* What the agent does for the lease when an assignment becomes the desired state. */
+static void apply(struct agent *agent, const struct agent_unit *assignment)
+{
+    agent_find(agent, assignment->name)->named_batch = agent->batch;
+}
+
+static void test_the_end_of_a_preparation_does_not_name_it(void **state)
+{
+    static const char text[] = "[Service]\nExecStart=/x\n[X-Fleet]\nHealthCheck=tcp://localhost:1\n";
+    const struct agent_unit wanted = {.name = "x.service",
+                                      .hash = HASH,
+                                      .text = text,
+                                      .text_size = strlen(text),
+                                      .desired = UNIT_STATE_LAUNCHED,
+                                      .generation = 2,
+                                      .stop_ms = 1000};
+    struct world *w = *state;
+    uv_loop_t loop;
+
+    begin_prepare_phase(w, &loop);
+    prepare_accept(&w->agent, &wanted, 1, apply);
+    agent_lease_session_lost(&w->agent);
+    assert_true(prepare_advance(&w->agent, apply));
+    is_granted(w, beats(w)); /* The leader has not sent the unit in this session. */
+    assert_false(may_start(w));
+    w->agent.batch++;
+    prepare_accept(&w->agent, &wanted, 1, apply);
+    assert_true(prepare_advance(&w->agent, apply));
+    is_granted(w, beats(w));
+    assert_true(may_start(w));
+    end_prepare_phase(w);
+}
+
+static bool surge_copy_serves(struct world *w)
+{
+    struct agent_report report = {0};
+
+    surges_advance(&w->agent);
+    surge_fill_report(w->unit, &report);
+    return report.surge_hash != NULL;
+}
+
+static void test_a_surge_copy_does_not_serve_for_a_unit_under_a_lease(void **state)
+{
+    struct world *w = *state;
+    struct helper *left = NEW0(struct helper);
+    uv_loop_t loop;
+
+    *left = (struct helper){
+        .name = xstrdup("fleetd-surge-x.service"), .text = xstrdup(""), .state = HELPER_LEFTOVER};
+    strlist_add(&left->tokens, "surge:revision=" HASH);
+    DL_APPEND(w->agent.helpers.all, left);
+    strcpy(w->unit->file_hash, HASH);
+    w->unit->record.restart = true;
+    w->unit->stop_ms = 0;
+    begin_prepare_phase(w, &loop);
+    assert_true(surge_copy_serves(w));
+    w->unit->stop_ms = 1000;
+    assert_false(surge_copy_serves(w));
+    end_prepare_phase(w);
 }
 
 static void test_an_answer_of_an_older_session_grants_nothing(void **state)
@@ -354,6 +434,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_only_a_lease_asked_for_after_it_was_named_starts_it, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_another_session_has_to_name_it_again, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_the_end_of_a_preparation_does_not_name_it, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_surge_copy_does_not_serve_for_a_unit_under_a_lease, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(test_an_answer_of_an_older_session_grants_nothing, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_lease_counts_from_when_the_heartbeat_was_sent, set_up,
                                         tear_down),

@@ -109,6 +109,29 @@ static void variables_and_the_surge_copy(void **state)
     assert_null(strstr(text, "WantedBy"));
 }
 
+static void a_surge_copy_must_not_take_the_directories(void **state)
+{
+    static const struct {
+        const char *name, *before, *after;
+        bool takes;
+    } cases[] = {
+        {"web.service", "User=a\nCacheDirectory=x", "User=a\nCacheDirectory=x", false},
+        {"web.service", "User=a\nCacheDirectory=x", "User=b\nCacheDirectory=x", true},
+        {"web.service", "RuntimeDirectory=x", "DynamicUser=yes\nRuntimeDirectory=x", true},
+        {"web.service", "User=a", "User=b\nLogsDirectory=x", false},
+        {"web@1.service", "DynamicUser=yes\nStateDirectory=x", "DynamicUser=yes\nStateDirectory=x", false},
+        {"my.web.service", "DynamicUser=yes\nStateDirectory=x", "DynamicUser=yes\nStateDirectory=x", true},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(freep) char *old = xasprintf("[Service]\n%s\n", cases[i].before),
+                              *new = xasprintf("[Service]\n%s\n", cases[i].after);
+        _cleanup_(unit_file_freep) struct unit_file *before = parse(old), *after = parse(new);
+
+        assert_int_equal(helper_unit_surge_takes_directories(cases[i].name, before, after), cases[i].takes);
+    }
+}
+
 static void bad_units_are_refused(void **state)
 {
     static const struct {
@@ -149,6 +172,7 @@ int main(void)
         cmocka_unit_test(ports_of_other_programs_are_tried_again_later),
         cmocka_unit_test(the_probe_sees_bound_and_listening_sockets),
         cmocka_unit_test(variables_and_the_surge_copy),
+        cmocka_unit_test(a_surge_copy_must_not_take_the_directories),
         cmocka_unit_test(bad_units_are_refused),
         cmocka_unit_test(other_variables_need_a_restart),
     };
