@@ -29,12 +29,30 @@ const char *health_parse_url(struct requirements *r, const char *value)
     return value[0] != '\0' ? health_target_check(value) : NULL;
 }
 
+/* Whether it has a ";" as a word of its own, outside of quotes. */
+static bool has_separator(const char *command)
+{
+    char quote = '\0';
+
+    for (const char *p = command; *p != '\0'; p++) {
+        if (*p == '\\' && p[1] != '\0' && p[1] != '\n')
+            p++;
+        else if (quote != '\0' && *p == quote)
+            quote = '\0';
+        else if (quote == '\0' && (*p == '"' || *p == '\''))
+            quote = *p;
+        else if (quote == '\0' && isspace((unsigned char)*p) && p[1] == ';' && isspace((unsigned char)p[2]))
+            return true;
+    }
+    return false;
+}
+
 const char *health_parse_command(struct requirements *r, const char *value)
 {
     replace(&r->health.command, value);
     if (value[0] != '\0' && !isalnum((unsigned char)value[0]) && strchr("/%$\"'", value[0]) == NULL)
         return "expected a command without a prefix such as + or -";
-    if (strstr(value, " ; ") != NULL && strpbrk(value, "'\"") == NULL)
+    if (has_separator(value))
         return "expected one command; for several, use sh -c";
     return NULL;
 }
@@ -88,6 +106,10 @@ void health_read_service(struct health_rules *health, const struct unit_file *fi
     else if (xfleet_is_true(unit_file_last(file, "Service", "PrivatePIDs")))
         health->unfit = "a health check cannot be used with PrivatePIDs=yes, because systemd would end the "
                         "checker after the start: use ProtectProc=invisible";
+    else if (!xfleet_is_false(unit_file_last(file, "Service", "PermissionsStartOnly")))
+        health->unfit =
+            "a health check cannot be used with PermissionsStartOnly=yes, because it would run as "
+            "root: put + before the commands that need privileges instead";
 }
 
 /* systemd replaces the specifiers, and the checker the variables. %20 is no specifier. */

@@ -54,12 +54,16 @@ static void mistakes_are_refused(void **state)
         {SERVICE FLEET "HealthCheck=http://localhost/ # alive\n", "without blanks"},
         {SERVICE FLEET "ExecHealthCheck=+/bin/true\n", "without a prefix"},
         {SERVICE FLEET "ExecHealthCheck=/bin/true ; /bin/false\n", "one command"},
+        {SERVICE FLEET "ExecHealthCheck=test -f 'a b' ; test -f c\n", "one command"},
+        {SERVICE FLEET "ExecHealthCheck=/bin/true\t;\t/bin/false\n", "one command"},
+        {SERVICE FLEET "ExecHealthCheck=find /a -exec b {} \\; -quit\n", NULL},
         {SERVICE CHECK "HealthIntervalSec=0\n", "from 100ms"},
         {SERVICE CHECK "HealthRetries=0\n", "from 1 to 1000"},
         {SERVICE "Type=oneshot\n" CHECK, "services that keep running"},
         {"[Socket]\nListenStream=80\n" CHECK, "services that keep running"},
         {SERVICE "StandardOutput=truncate:/var/log/web\n" CHECK, "use append:"},
         {SERVICE "PrivatePIDs=yes\n" CHECK, "PrivatePIDs="},
+        {SERVICE "User=web\nPermissionsStartOnly=true\n" CHECK, "would run as root"},
         {SERVICE "Type=oneshot\n" CHECK "HealthCheck=\n", NULL},
     };
 
