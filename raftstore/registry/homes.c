@@ -258,7 +258,9 @@ void registry_home_use(struct registry *registry, const struct registry_unit *un
 void registry_homes_adopt(struct registry *registry)
 {
     for (const struct registry_unit *unit = registry->units; unit != NULL; unit = unit->hh.next)
-        registry_home_update(registry, unit);
+        if (unit->target[0] != '\0' && find(registry, unit->name) == NULL && !registry_in_handover(unit) &&
+            unit->requirements->state.follows_setting && registry_is_sticky(registry, unit->requirements))
+            registry_home_set(registry, unit->name, unit->target);
 }
 
 /* ---- snapshots ---- */

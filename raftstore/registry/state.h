@@ -258,7 +258,8 @@ void registry_home_touch_peers(struct registry *registry, const struct registry_
 
 /* Called after a change of the unit's machine, revision or desired state. */
 void registry_home_update(struct registry *registry, const struct registry_unit *unit);
-void registry_homes_adopt(struct registry *registry); /* The same for all units. */
+/* Units have become sticky. Each placed one gets a home: a stopped unit may have data, too. */
+void registry_homes_adopt(struct registry *registry);
 /* The unit has run on its machine, with its present revision. */
 void registry_home_use(struct registry *registry, const struct registry_unit *unit);
 /* A unit of this name was created or destroyed. */

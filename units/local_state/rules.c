@@ -8,6 +8,8 @@
 #include "units/name.h"
 #include "units/requirements.h"
 
+#define BLANKS " \t\r\n"
+
 const char *state_parse_sticky(struct requirements *r, const char *value)
 {
     if (value[0] == '\0')
@@ -48,18 +50,44 @@ static void add_directory(struct state_rules *rules, const char *word, const cha
     text = xstrndup(word, size < STATE_DIRECTORY_SIZE_MAX ? size : STATE_DIRECTORY_SIZE_MAX + 1);
     directory = name != NULL ? unit_name_expand(name, text) : xstrdup(text);
     rules->is_shared = rules->is_shared || (!unit_name_text_varies(text) && strstr(text, "%I") == NULL);
-    if (strchr(text, '\\') != NULL || !state_directory_is_valid(directory) ||
-        rules->directories.count == STATE_DIRECTORIES_MAX)
+    if (!state_directory_is_valid(directory) || rules->directories.count == STATE_DIRECTORIES_MAX)
         rules->has_others = true;
     else if (!strlist_has(&rules->directories, directory))
         strlist_take(&rules->directories, TAKE_PTR(directory));
+}
+
+/* Splits as systemd does: at ASCII blanks only, and with both kinds of quotes. A word that was cut out
+ * otherwise would name a directory of some other program. Returns false if the words are uncertain. */
+static bool split_words(const char *value, struct strlist *words)
+{
+    _cleanup_(freep) char *text = xfleet_join_lines(value);
+    const char *p = text + strspn(text, BLANKS);
+    char quote = '\0';
+
+    for (; *p != '\0'; p += strspn(p, BLANKS)) {
+        struct strbuf word = {0};
+
+        for (; *p != '\0' && (quote != '\0' || strchr(BLANKS, *p) == NULL); p++) {
+            if (*p == quote)
+                quote = '\0';
+            else if (quote == '\0' && (*p == '"' || *p == '\''))
+                quote = *p;
+            else
+                strbuf_add_bytes(&word, p, 1);
+        }
+        strlist_take(words, strbuf_take(&word));
+    }
+    return quote == '\0' && strchr(text, '\\') == NULL;
 }
 
 static void read_directories(struct state_rules *rules, const char *value, const char *name)
 {
     _cleanup_(strlist_done) struct strlist words = {0};
 
-    xfleet_split_words(value, &words);
+    if (!split_words(value, &words)) {
+        rules->has_others = true;
+        return;
+    }
     if (words.count == 0) {
         state_rules_done(rules);
         *rules = (struct state_rules){.sticky = rules->sticky};

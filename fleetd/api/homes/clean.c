@@ -56,6 +56,11 @@ static const char *find_sharer(const struct home_request *work)
         if (!streq(unit->name, work->unit) &&
             overlaps(&unit->requirements->state.directories, &work->directories))
             return unit->name;
+    REGISTRY_FOREACH (unit, registry, INDEX_GLOBAL, "")
+        if (!streq(unit->name, work->unit) &&
+            overlaps(&unit->requirements->state.directories, &work->directories) &&
+            scheduler_report(api_scheduler(work->request), work->from, unit->name) != NULL)
+            return unit->name;
     for (const struct registry_home *home = registry_first_home(registry); home != NULL;
          home = registry_next_home(registry, home))
         if (streq(home->machine_id, work->from) && !streq(home->unit, work->unit) &&
@@ -64,12 +69,21 @@ static const char *find_sharer(const struct home_request *work)
     return NULL;
 }
 
+/* One of the directories in which fleet keeps its own data; NULL: none is. */
+static const char *find_own_directory(const struct strlist *directories)
+{
+    for (size_t i = 0; i < directories->count; i++)
+        if (is_within(directories->items[i], "fleet") || is_within(directories->items[i], "fleet-files"))
+            return directories->items[i];
+    return NULL;
+}
+
 static int check_unit(struct home_request *work, struct err *err)
 {
     const struct registry *registry = api_registry(work->request);
     const struct registry_unit *unit = registry_unit(registry, work->unit);
     const struct registry_home *home = registry_recorded_home(registry, work->unit);
-    const char *sharer;
+    const char *sharer, *own;
 
     if (unit == NULL && home == NULL)
         return err_set(err, -ENOENT, "unit %s does not exist", work->unit);
@@ -87,6 +101,11 @@ static int check_unit(struct home_request *work, struct err *err)
     home_request_find_directories(work);
     if (home == NULL && work->directories.count == 0)
         return err_set(err, -EBUSY, "%s has no StateDirectory=", work->unit);
+    own = find_own_directory(&work->directories);
+    if (own != NULL)
+        return err_set(err, -EBUSY,
+                       "%s shares " STATE_ROOT "%s with fleet itself: delete the unit's files there by hand",
+                       work->unit, own);
     sharer = find_sharer(work);
     return sharer != NULL
                ? err_set(err, -EBUSY, "%s shares its state directory with %s: destroy that unit first",

@@ -124,6 +124,61 @@ static void test_clean_forgets_the_home_only_after_the_state_is_gone(void **stat
     assert_string_equal(home_of(world, DB), "");
 }
 
+static void test_clean_spares_the_state_of_global_units_and_of_fleet(void **state)
+{
+    struct world *world = begin(state);
+
+    ask(world, "DELETE", V1 "/units/" DB, NULL);
+    put(world, "all.service", LAUNCHED(WITH_STATE("db", AND("Global", "yes"))), 201);
+    fake_scheduler_report(&world->scheduler, "all.service", ID_A, "active", true);
+    ask(world, "POST", V1 "/clean", CLEAN);
+    assert_error(world, 409, "db.service shares its state directory with all.service");
+    put(world, DB, LAUNCHED(WITH_STATE("fleet", "")), 201);
+    has_started(world, DB);
+    ask(world, "DELETE", V1 "/units/" DB, NULL);
+    ask(world, "POST", V1 "/clean", CLEAN);
+    assert_error(world, 409, "db.service shares /var/lib/fleet with fleet itself");
+}
+
+static void test_directories_are_split_as_systemd_does(void **state)
+{
+    static const struct {
+        const char *value, *directories;
+        bool has_others;
+    } cases[] = {
+        {"a\tb:link \\\n  \"c d\"/", "a|b|c d", false},
+        {"'my old data' b", "my old data|b", false},
+        {"my\302\240data", "my\302\240data", false},
+        {"my\\ data", "", true},
+        {"'my old data", "", true},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(unit_file_freep) struct unit_file *file = unit_file_new();
+        _cleanup_(requirements_freep) struct requirements *r = NULL;
+        _cleanup_(freep) char *found = NULL;
+
+        unit_file_add(file, "Service", "StateDirectory", cases[i].value);
+        r = requirements_new(file, DB);
+        found = strlist_join(&r->state.directories, "|");
+        assert_string_equal(found, cases[i].directories);
+        assert_int_equal(r->state.has_others, cases[i].has_others);
+    }
+}
+
+static void test_the_setting_gives_a_stopped_unit_a_home(void **state)
+{
+    struct world *world = begin(state);
+
+    set_setting(world, "sticky_state", "no");
+    put(world, "x.service", LAUNCHED(WITH_STATE("x", "")), 201);
+    has_started(world, "x.service");
+    put(world, "x.service", "{\"desiredState\":\"loaded\"}", 204);
+    assert_string_equal(home_of(world, "x.service"), "");
+    set_setting(world, "sticky_state", "yes");
+    assert_string_equal(home_of(world, "x.service"), ID_A);
+}
+
 static void test_start_first_is_refused(void **state)
 {
     struct world *world = begin(state);
@@ -198,6 +253,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_moves_that_are_refused, world_setup_newest, world_teardown),
         cmocka_unit_test_setup_teardown(test_clean_forgets_the_home_only_after_the_state_is_gone,
                                         world_setup_newest, world_teardown),
+        cmocka_unit_test_setup_teardown(test_clean_spares_the_state_of_global_units_and_of_fleet,
+                                        world_setup_newest, world_teardown),
+        cmocka_unit_test(test_directories_are_split_as_systemd_does),
+        cmocka_unit_test_setup_teardown(test_the_setting_gives_a_stopped_unit_a_home, world_setup_newest,
+                                        world_teardown),
         cmocka_unit_test_setup_teardown(test_start_first_is_refused, world_setup_newest, world_teardown),
         cmocka_unit_test_setup_teardown(test_apply_refuses_a_revision_that_does_not_fit_the_home,
                                         world_setup_newest, world_teardown),
