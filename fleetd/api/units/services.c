@@ -26,41 +26,82 @@ static int compare_announcers(const void *a, const void *b)
     return r != 0 ? r : strcmp(x->unit->name, y->unit->name);
 }
 
-/* The content of the copy, if it is an older one than the unit's; or NULL. */
-static const struct registry_content *older_content(const struct registry_copy *copy)
+struct revision_list {
+    const struct registry_content **items;
+    size_t count, capacity;
+};
+
+static void add_revision(struct revision_list *list, const struct registry_content *content)
 {
-    return copy->content != copy->unit->content ? copy->content : NULL;
+    for (size_t i = 0; i < list->count; i++)
+        if (list->items[i] == content)
+            return;
+    if (content == NULL)
+        return;
+    GROW(list->items, list->capacity, list->count + 1);
+    list->items[list->count++] = content;
 }
 
-/* The services of the unit, and those of the older revisions that its copies run. Each is added once. */
-static void add_names(const struct registry_unit *unit, struct strlist *names)
+static void add_reported(const struct api_request *request, const struct registry_unit *unit,
+                         const char *machine_id, struct revision_list *list)
 {
-    service_add_names(&unit->requirements->service, unit->name, names);
+    const struct scheduler_report *report = scheduler_report(api_scheduler(request), machine_id, unit->name);
+
+    if (report != NULL)
+        add_revision(list, registry_find_content(api_registry(request), unit, report->hash));
+}
+
+/* The unit's own revision, and those of its copies. A machine that still prepares an update reports an older
+ * revision than the registry has for its copy. The caller frees the items. */
+static struct revision_list find_revisions(const struct api_request *request,
+                                           const struct registry_unit *unit)
+{
+    struct revision_list list = {0};
+    size_t count = 0;
+    const struct registry_machine *const *machines =
+        unit->requirements->global ? registry_machines(api_registry(request), &count) : NULL;
+
+    add_revision(&list, unit->content);
     for (const struct registry_copy *copy = registry_first_copy(unit); copy != NULL;
          copy = registry_next_copy(copy)) {
-        _cleanup_(strlist_done) struct strlist older = {0};
-
-        if (older_content(copy) != NULL)
-            service_add_names(&registry_requirements(unit, copy->content)->service, unit->name, &older);
-        for (size_t i = 0; i < older.count; i++)
-            if (!strlist_has(names, older.items[i]))
-                strlist_add(names, older.items[i]);
+        add_revision(&list, copy->content);
+        add_reported(request, unit, copy->machine_id, &list);
     }
+    for (size_t i = 0; i < count; i++)
+        add_reported(request, unit, machines[i]->id, &list);
+    return list;
+}
+
+/* The services of all these revisions. Each is added once. */
+static void add_names(const struct api_request *request, const struct registry_unit *unit,
+                      struct strlist *names)
+{
+    const struct revision_list revisions = find_revisions(request, unit);
+
+    for (size_t i = 0; i < revisions.count; i++) {
+        _cleanup_(strlist_done) struct strlist own = {0};
+
+        service_add_names(&registry_requirements(unit, revisions.items[i])->service, unit->name, &own);
+        for (size_t j = 0; j < own.count; j++)
+            if (!strlist_has(names, own.items[j]))
+                strlist_add(names, own.items[j]);
+    }
+    free((void *)revisions.items);
 }
 
 /* Sorted by service. */
-static struct announcer *find_announcers(const struct registry *registry, const struct selector *selector,
+static struct announcer *find_announcers(const struct api_request *request, const struct selector *selector,
                                          size_t *ret_count)
 {
     struct announcer *list = NULL;
     size_t count, used = 0, capacity = 0;
-    const struct registry_unit *const *units = registry_units(registry, &count);
+    const struct registry_unit *const *units = registry_units(api_registry(request), &count);
 
     for (size_t i = 0; i < count; i++) {
         _cleanup_(strlist_done) struct strlist names = {0};
 
         if (api_labels_fit(selector, units[i]))
-            add_names(units[i], &names);
+            add_names(request, units[i], &names);
         GROW(list, capacity, used + names.count);
         for (size_t j = 0; j < names.count; j++)
             list[used++] = (struct announcer){xstrdup(names.items[j]), units[i]};
@@ -142,13 +183,12 @@ static json_t *service_json(const struct api_request *request, const struct sele
 
     for (size_t i = 0; i < count; i++) {
         const struct registry_unit *unit = announcers[i].unit;
+        const struct revision_list revisions = find_revisions(request, unit);
 
         json_array_append_new(units, http_json_text(unit->name));
-        add_ports_of(&announcers[i], unit->content, ports);
-        for (const struct registry_copy *copy = registry_first_copy(unit); copy != NULL;
-             copy = registry_next_copy(copy))
-            if (older_content(copy) != NULL)
-                add_ports_of(&announcers[i], copy->content, ports);
+        for (size_t j = 0; j < revisions.count; j++)
+            add_ports_of(&announcers[i], revisions.items[j], ports);
+        free((void *)revisions.items);
     }
     add_instances(registry, selector, record->instances, record->n_instances, false, instances);
     add_instances(registry, selector, record->leaving, record->n_leaving, true, instances);
@@ -178,7 +218,7 @@ void api_services_get(struct api_request *request)
 
     if (api_labels_read(request, &selector) < 0 || api_request_page(request, &page) < 0)
         return;
-    announcers = find_announcers(api_registry(request), &selector, &count);
+    announcers = find_announcers(request, &selector, &count);
     for (size_t i = 0; i < count && !page.full; i += same) {
         for (same = 1; i + same < count && streq(announcers[i + same].service, announcers[i].service); same++)
             ;
