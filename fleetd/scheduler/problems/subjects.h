@@ -58,6 +58,7 @@ struct subject {
     char *name; /* Of a machine: its id. */
     struct tracked *tracked;
     struct restarts *restarts;
+    uint64_t generation; /* Of a unit, at its last examination. */
 
     enum subject_queue queue;
     uint64_t due_ms;

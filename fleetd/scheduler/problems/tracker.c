@@ -96,6 +96,14 @@ static void end_others(struct scheduler *scheduler, struct subject *subject)
     }
 }
 
+static void note_generation(const struct scheduler *scheduler, struct subject *subject)
+{
+    const struct registry_unit *unit =
+        subject->type == SUBJECT_UNIT ? registry_unit(scheduler->registry, subject->name) : NULL;
+
+    subject->generation = unit != NULL ? unit->generation : 0;
+}
+
 static void adopt(struct scheduler *scheduler, const struct registry_problem *stored)
 {
     const int kind = problem_kind_from_string(stored->kind);
@@ -112,6 +120,7 @@ static void adopt(struct scheduler *scheduler, const struct registry_problem *st
         subject = subject_get(scheduler->problems, SUBJECT_MACHINE, stored->machine_id);
     else
         subject = subject_get(scheduler->problems, SUBJECT_CLUSTER, "");
+    note_generation(scheduler, subject);
     tracked = tracked_add(scheduler->problems, subject, (enum problem_kind)kind, stored->machine_id);
     tracked->problem.since_wall_ms = stored->since_wall_ms;
     tracked->problem.reason = xstrdup(stored->reason);
@@ -163,6 +172,7 @@ static size_t examine(struct scheduler *scheduler, struct subject *subject)
 
     subject_dequeue(problems, subject);
     find(scheduler, subject, &findings);
+    note_generation(scheduler, subject);
     for (size_t i = 0; i < findings.count; i++)
         due_ms = earlier_ms(due_ms, track(scheduler, subject, &findings.items[i]));
     end_others(scheduler, subject);

@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/moves/failure_limit.h"
 #include "fleetd/scheduler/moves/start_result.h"
@@ -260,11 +261,28 @@ static char *restarting_text(const struct scheduler_report *report)
                      report->last_exit[0] != '\0' ? report->last_exit : "it has exited");
 }
 
+/* Whether the unit waits for ExecPrepare=, and no user has changed or started it since its last examination.
+ * A machine forgets a failed preparation when its fleetd restarts, or when a new leader assigns the unit
+ * late. That ends no problem: the next attempt has no result yet. */
+static bool prepares_again(const struct scheduler *scheduler, const struct registry_unit *unit,
+                           const struct copy_status *copy)
+{
+    const struct subject *subject = subject_find(scheduler->problems, SUBJECT_UNIT, unit->name);
+    const struct scheduler_report *report = copy->host != NULL ? host_report(copy->host, unit->name) : NULL;
+
+    return copy->host != NULL && copy->outcome == OUTCOME_WAITING &&
+           unit->requirements->prepare.commands.count > 0 && subject != NULL &&
+           subject->generation == unit->generation &&
+           (report == NULL || report->generation < scheduler_generation_on(copy->host, unit));
+}
+
 static void find_in_copy(const struct scheduler *scheduler, const struct registry_unit *unit,
                          const struct copy_status *copy, struct findings *out)
 {
     const bool has_report = copy->host != NULL && host_report(copy->host, unit->name) != NULL;
 
+    if (prepares_again(scheduler, unit, copy))
+        findings_add_unknown(out, PROBLEM_UNIT_FAILED, copy->host->id);
     if (has_report && find_flapping(scheduler, unit, copy->host, out) && !copy->blocked)
         return;
     if (copy->outcome == OUTCOME_WAITING && has_report && awaits_restart(unit, copy))
