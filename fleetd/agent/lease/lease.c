@@ -12,6 +12,7 @@
 #include "base/str.h"
 #include "base/times.h"
 #include "fleetd/agent/local_unit.h"
+#include "fleetd/agent/prepare/step.h"
 #include "fleetd/agent/systemd/call.h"
 
 void agent_lease_init(struct agent *agent, const char *file)
@@ -189,12 +190,14 @@ bool agent_lease_has_bound(const struct agent *agent)
     return false;
 }
 
+/* A unit that is being prepared counts, so that it has its lease when it is ready to start. */
 bool agent_wants_lease(const struct agent *agent)
 {
     struct local_unit *unit, *tmp;
 
     HASH_ITER (hh, agent->units, unit, tmp)
-        if (agent_lease_applies(unit) && unit->desired != AGENT_DESIRED_ABSENT)
+        if ((agent_lease_applies(unit) && unit->desired != AGENT_DESIRED_ABSENT) ||
+            (unit->pending != NULL && unit->pending->assignment.stop_ms > 0))
             return true;
     return false;
 }
