@@ -135,8 +135,7 @@ static bool search_list(struct search *s, const struct id_list *machines)
     return any;
 }
 
-/* Lists the machines to which a MachineOf= or MachineID= confines the unit. False: it has no such option. */
-static bool find_confines(const struct planner *p, uint32_t id, struct id_list *ret)
+bool choice_confines(const struct planner *p, uint32_t id, struct id_list *ret)
 {
     const struct cluster_unit *unit = &p->cluster.units[id];
 
@@ -173,7 +172,7 @@ uint32_t choice_machine(struct planner *p, uint32_t id, bool *ret_dormant)
     for (size_t i = 0; i < p->spread.gather_count; i++)
         if (p->spread.gather[i].number == 0)
             gather(p, id, i);
-    if (!p->reference && find_confines(p, id, &confines))
+    if (!p->reference && choice_confines(p, id, &confines))
         *ret_dormant = !search_list(&search, &confines);
     else if (p->reference || p->packing || p->cluster.units[id].facts->copy_count > 0)
         search_list(&search, &p->cluster.by_id);

@@ -28,3 +28,6 @@ void choice_score(const struct planner *p, uint32_t id, uint32_t machine, struct
  * planner_mark(). *ret_dormant: it is certain that no machine has the right state, id and metadata, or that a
  * peer has no machine. */
 uint32_t choice_machine(struct planner *p, uint32_t id, bool *ret_dormant);
+
+/* Lists the machines to which a MachineOf= or MachineID= confines the unit. False: it has no such option. */
+bool choice_confines(const struct planner *p, uint32_t id, struct id_list *ret);

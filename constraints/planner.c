@@ -73,6 +73,7 @@ static uint32_t machine_before(const struct planner *p, uint32_t id)
 static void place_unit(struct planner *p, uint32_t id)
 {
     struct place *place = &p->places[id];
+    _cleanup_(id_list_done) struct id_list confines = {0};
     bool dormant = false;
     uint32_t machine;
 
@@ -92,7 +93,7 @@ static void place_unit(struct planner *p, uint32_t id)
     if (machine == NONE) {
         if (p->cluster.units[id].job && !dormant)
             queue_add_waiting(p, id);
-        waiting_park(p, id, dormant);
+        waiting_park(p, id, dormant, choice_confines(p, id, &confines) ? &confines : NULL);
         return;
     }
     place->tries++;

@@ -91,7 +91,9 @@ enum {
     WAKE_RIVALS = 1 << 1,    /* A unit with a port, or one that excludes others, has left a machine. */
     WAKE_INSTANCES = 1 << 2, /* An instance of a watched template has come or gone. */
     WAKE_QUEUE = 1 << 3,     /* The machine that is kept for a job is chosen again. */
-    WAKE_ALL = 1 << 4,       /* Anything else, such as a new machine. This wakes every class. */
+    WAKE_MACHINES = 1 << 4,  /* Any machine takes units again. */
+    WAKE_OWN = 1 << 5,       /* The only machine that the class could get does. */
+    WAKE_ALL = 1 << 6,       /* Anything else, such as a new machine. This wakes every class. */
 };
 
 struct waiting {

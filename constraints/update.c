@@ -420,7 +420,7 @@ static void change_machine(struct planner *p, uint32_t machine, const struct pla
         p->homes_changed = true; /* The cause may be another one. */
     if (facts->available > before->available || facts->cordoned > before->cordoned ||
         facts->lost < before->lost)
-        p->waiting.events |= WAKE_ALL;
+        waiting_note_machine(p, machine);
     if (resized || has->known != had->known || has->memory > had->memory || has->cpu > had->cpu ||
         has->cpus > had->cpus)
         p->waiting.events |= WAKE_ROOM;

@@ -273,6 +273,32 @@ void waiting_note_arrival(struct planner *p, uint32_t id)
     wake_dependents(p, id);
 }
 
+static void wake_class(struct planner *p, struct unit_class *class)
+{
+    set_awake(p, class);
+    if (class->parked.count > 0)
+        add_candidate(p, first_parked(class));
+}
+
+void waiting_note_machine(struct planner *p, uint32_t machine)
+{
+    struct waiting *w = &p->waiting;
+
+    w->events |= WAKE_MACHINES;
+    /* Waking a class may wake others, so they are found first. */
+    for (unsigned events = WAKE_OWN; events < WAKE_ALL && (w->events & WAKE_ALL) == 0; events++) {
+        _cleanup_(id_list_done) struct id_list units = {0};
+
+        for (const struct unit_class *class = w->sleepers[events]; class != NULL; class = class->next)
+            if (class->machine == machine && class->parked.count > 0)
+                id_list_add(&units, first_parked(class));
+            else if (class->machine == machine)
+                w->events |= WAKE_OWN;
+        for (size_t i = 0; i < units.count; i++)
+            wake_class(p, p->places[units.items[i]].class);
+    }
+}
+
 void waiting_wake(struct planner *p)
 {
     struct waiting *w = &p->waiting;
@@ -285,13 +311,8 @@ void waiting_wake(struct planner *p)
         waiting_confirm_departure(p, id);
     }
     for (unsigned events = 0; events < WAKE_ALL && w->events != 0; events++)
-        while (w->sleepers[events] != NULL && ((events | WAKE_ALL) & w->events) != 0) {
-            struct unit_class *class = w->sleepers[events];
-
-            set_awake(p, class);
-            if (class->parked.count > 0)
-                add_candidate(p, first_parked(class));
-        }
+        while (w->sleepers[events] != NULL && ((events | WAKE_ALL) & w->events) != 0)
+            wake_class(p, w->sleepers[events]);
     w->events = 0;
 }
 
@@ -424,7 +445,21 @@ bool waiting_is_hopeless(struct planner *p, uint32_t id)
     return true;
 }
 
-void waiting_park(struct planner *p, uint32_t id, bool dormant)
+/* Which machines matter to a waiting unit when they take units again. */
+static unsigned machine_events(const struct planner *p, uint32_t id, bool dormant,
+                               const struct id_list *confines)
+{
+    const struct cluster_unit *unit = &p->cluster.units[id];
+
+    /* The machine that is kept for an earlier job depends on all machines. */
+    if (confines == NULL || confines->count > 1 || unit->service != NONE || p->places[id].origin != NONE ||
+        cordoned_home(p, id) != NULL || unit->timers.count + unit->facts->copy_count > 0 ||
+        (unit->job && !dormant))
+        return WAKE_MACHINES;
+    return confines->count == 1 ? WAKE_OWN : 0;
+}
+
+void waiting_park(struct planner *p, uint32_t id, bool dormant, const struct id_list *confines)
 {
     const struct cluster_unit *unit = &p->cluster.units[id];
     const struct placement_rules *rules = &unit->facts->requirements->placement;
@@ -439,6 +474,8 @@ void waiting_park(struct planner *p, uint32_t id, bool dormant)
     class->events = class->dormant ? 0
                                    : events_of(unit) | (counts_instances ? WAKE_INSTANCES : 0) |
                                          (unit->job && unit->reserves ? WAKE_QUEUE : 0);
+    class->events |= machine_events(p, id, dormant, confines);
+    class->machine = confines != NULL && confines->count == 1 ? confines->items[0] : NONE;
     if (counts_instances)
         unit->template->watched = true;
     class->asleep = true;

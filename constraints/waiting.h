@@ -18,8 +18,9 @@ struct unit_class {
     size_t member_count;
     struct ordered parked; /* In the order of placing. */
     bool asleep;
-    bool dormant;    /* No machine has the right state, id and metadata. */
-    unsigned events; /* Those that wake it, besides WAKE_ALL. */
+    bool dormant;     /* No machine has the right state, id and metadata. */
+    unsigned events;  /* Those that wake it, besides WAKE_ALL. */
+    uint32_t machine; /* For WAKE_OWN. */
     /* Why its units wait, for the planner's version 'reason_version' (reasons.h); NULL: not known. */
     char *reason;
     bool comes;
@@ -42,6 +43,8 @@ void waiting_note_arrival(struct planner *p, uint32_t unit);
 void waiting_note_departure(struct planner *p, uint32_t unit);
 /* The unit's options are about to change, so its departure counts in any case. */
 void waiting_confirm_departure(struct planner *p, uint32_t unit);
+/* The machine takes units again. */
+void waiting_note_machine(struct planner *p, uint32_t machine);
 /* Wakes the classes that the events and departures since the last call concern. */
 void waiting_wake(struct planner *p);
 /* A candidate with a Replaces= may make room for any unit in the middle of a round. So if there is one, this
@@ -53,8 +56,8 @@ uint32_t waiting_first(const struct planner *p, int group);
 uint32_t waiting_next(const struct planner *p, uint32_t unit);
 /* Whether the unit's class sleeps. Then the unit is parked. */
 bool waiting_is_hopeless(struct planner *p, uint32_t unit);
-/* The unit has found no machine. */
-void waiting_park(struct planner *p, uint32_t unit, bool dormant);
+/* The unit has found no machine. 'confines': the only machines that it could get; NULL: any. */
+void waiting_park(struct planner *p, uint32_t unit, bool dormant, const struct id_list *confines);
 /* Adds the candidates, and one unit of each class that other units may be in the way of. */
 void waiting_find_examples(const struct planner *p, struct id_list *ret);
 
