@@ -89,6 +89,7 @@ void scheduler_step_down(struct scheduler *scheduler)
     free(TAKE_PTR(scheduler->mark_from));
     name_set_done(&scheduler->blocked);
     scheduler->blocked_due = scheduler->unplaced_due = false;
+    scheduler->blocked_next_ms = 0;
 }
 
 void scheduler_free(struct scheduler *scheduler)

@@ -13,6 +13,11 @@
 
 #define MARKS_AT_ONCE 2000u /* Of scheduler_mark_all(), in one turn. */
 
+/* Each session of a new leader concerns all units that wait for a lease. If there are more than BLOCKED_FEW,
+ * a pause follows each time that they are marked. */
+#define BLOCKED_FEW       100u
+#define BLOCKED_IN_ONE_MS 10u
+
 /* ---- marks ---- */
 
 void scheduler_outdate(struct scheduler *scheduler, const char *unit)
@@ -108,8 +113,12 @@ void scheduler_mark_all(struct scheduler *scheduler)
 
 static void mark_blocked(struct scheduler *scheduler)
 {
+    const size_t count = name_set_count(&scheduler->blocked) +
+                         registry_index_count(scheduler->registry, INDEX_LEASED_OPEN, "");
     const struct registry_unit *unit;
 
+    scheduler->blocked_due = false;
+    scheduler->blocked_next_ms = count > BLOCKED_FEW ? scheduler->now_ms + count / BLOCKED_IN_ONE_MS : 0;
     NAME_SET_FOREACH (entry, &scheduler->blocked)
         scheduler_mark(scheduler, entry->name);
     name_set_done(&scheduler->blocked);
@@ -123,9 +132,8 @@ void scheduler_mark_more(struct scheduler *scheduler)
     const struct registry_unit *unit;
     struct ordered_cursor at;
 
-    if (scheduler->blocked_due)
+    if (scheduler->blocked_due && scheduler->now_ms >= scheduler->blocked_next_ms)
         mark_blocked(scheduler);
-    scheduler->blocked_due = false;
     if (from == NULL)
         return;
     at = registry_index_seek(scheduler->registry, INDEX_ALL, "", from);

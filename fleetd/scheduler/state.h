@@ -73,12 +73,13 @@ struct scheduler {
     struct host_index index;
     uint64_t detector_due_ms; /* No host changes its state by silence before. */
     struct mark *marks;
-    char *mark_from;         /* The units from this name on are yet to be marked; NULL: none is. */
-    struct name_set blocked; /* Units with OnDisconnect=stop that wait for another machine. */
-    bool blocked_due;        /* They are to be marked in this turn. */
-    bool unplaced_due;       /* The status of any unit without a machine may have changed. */
-    bool expecting;          /* Some machine has not called this leader yet. */
-    bool silence_ended;      /* Some machine has answered again, or is given up. */
+    char *mark_from;          /* The units from this name on are yet to be marked; NULL: none is. */
+    struct name_set blocked;  /* Units with OnDisconnect=stop that wait for another machine. */
+    bool blocked_due;         /* They are to be marked, */
+    uint64_t blocked_next_ms; /* but not before this time. */
+    bool unplaced_due;        /* The status of any unit without a machine may have changed. */
+    bool expecting;           /* Some machine has not called this leader yet. */
+    bool silence_ended;       /* Some machine has answered again, or is given up. */
 
     bool braking;        /* The mass-failure brake is on, and was logged. */
     size_t unjoined;     /* Machines of a restored cluster that have not joined this one, as last logged. */

@@ -205,9 +205,12 @@ uint64_t scheduler_deadline_ms(const struct scheduler *scheduler)
 
     if (!scheduler->leads)
         return UINT64_MAX;
-    if (scheduler->rollouts->has_proven || scheduler->mark_from != NULL || scheduler->blocked_due)
+    if (scheduler->rollouts->has_proven || scheduler->mark_from != NULL ||
+        (scheduler->blocked_due && scheduler->now_ms >= scheduler->blocked_next_ms))
         return scheduler->now_ms;
     deadline_ms = scheduler_detector_deadline_ms(scheduler);
+    if (scheduler->blocked_due)
+        deadline_ms = earlier_ms(deadline_ms, scheduler->blocked_next_ms);
     deadline_ms = earlier_ms(deadline_ms, gate_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_shutdown_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_failures_deadline_ms(scheduler));

@@ -438,6 +438,40 @@ static void test_a_change_costs_the_same_in_a_large_cluster(void **state)
         assert_in_range(large.changes[i], 1, 2 * small.changes[i]);
 }
 
+/* Steps for each session of a new leader. In the meantime, units wait for leases and for their machines. */
+static uint64_t session_cost(size_t machines, const char *text)
+{
+    struct cluster c;
+    uint64_t begin, cost;
+
+    begin_cluster(&c, machines);
+    change_units(&c, "a", 0, 4 * machines, text);
+    advance(&c, 2);
+    scheduler_lead(c.scheduler, 2, c.now_ms, &c.effects);
+    advance(&c, 2);
+    for (size_t m = 0; m < machines / 2; m++)
+        open_session(&c, m);
+    begin = steps;
+    for (size_t i = 0; i < REPEATS; i++)
+        open_session(&c, machines / 2 + i);
+    cost = (steps - begin) / REPEATS;
+    end_cluster(&c);
+    return cost;
+}
+
+static void test_a_session_costs_the_same_in_a_large_cluster(void **state)
+{
+    static const char *const texts[] = {SERVICE "MachineID=%p-%i\n", SERVICE "MachineOf=b@%i.service\n",
+                                        SERVICE "OnDisconnect=stop\n"};
+
+    for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
+        const uint64_t small = session_cost(40, texts[i]), large = session_cost(320, texts[i]);
+
+        print_message("%ju and %ju steps\n", (uintmax_t)small, (uintmax_t)large);
+        assert_in_range(large, 1, 2 * small);
+    }
+}
+
 /* A plan is made in slices, and the last one is made, too: also behind many units that fit nowhere. */
 static void test_a_large_plan_is_finished(void **state)
 {
@@ -548,6 +582,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_change_costs_the_same_in_a_large_cluster),
+        cmocka_unit_test(test_a_session_costs_the_same_in_a_large_cluster),
         cmocka_unit_test(test_waiting_units_wake_up),
         cmocka_unit_test(test_a_large_plan_is_finished),
     };
