@@ -19,6 +19,10 @@
 /* For one collection: a server that sends more pages than that is broken. */
 #define LIST_ITEMS_MAX 10000000
 
+/* The rest of a long list is read in larger pages. Versions before 2.9.0 ignore the parameter. */
+#define LONG_LIST_ITEMS 500
+#define LONG_LIST_QUERY "&pageSize=1000"
+
 void ctl_done(struct ctl *ctl)
 {
     json_decref(ctl->hostnames);
@@ -74,10 +78,11 @@ static int read_pages(struct ctl *ctl, const char *resource, const char *key, js
 
     do {
         _cleanup_(freep) char *escaped = ctl_api_escape(token);
-        _cleanup_(freep) char *path = token[0] == '\0'
-                                          ? xstrdup(resource)
-                                          : xasprintf("%s%snextPageToken=%s", resource,
-                                                      strchr(resource, '?') != NULL ? "&" : "?", escaped);
+        _cleanup_(freep) char *path =
+            token[0] == '\0'
+                ? xstrdup(resource)
+                : xasprintf("%s%snextPageToken=%s%s", resource, strchr(resource, '?') != NULL ? "&" : "?",
+                            escaped, json_array_size(items) >= LONG_LIST_ITEMS ? LONG_LIST_QUERY : "");
         _cleanup_(json_decrefp) json_t *page = NULL;
 
         r = read_now(ctl, path, &page, err);

@@ -174,7 +174,7 @@ int api_page_begin(struct api_page *page, const char *token, unsigned limit, str
 {
     int r;
 
-    *page = (struct api_page){.limit = limit};
+    *page = (struct api_page){.limit = limit, .capacity = limit};
     if (token != NULL) {
         r = read_token(page, token, err);
         if (r < 0)
@@ -199,7 +199,7 @@ bool api_page_wants(struct api_page *page, const char *key)
 
     if (page->full || (page->after[0] != '\0' ? strcmp(key, page->after) <= 0 : position < page->first))
         return false;
-    if (page->count == page->limit || (page->size >= API_PAGE_SIZE_MAX && page->count > 0)) {
+    if (page->count == page->capacity || (page->size >= API_PAGE_SIZE_MAX && page->count > 0)) {
         page->full = true;
         return false;
     }
@@ -221,7 +221,7 @@ json_t *api_page_end(struct api_page *page, const char *name)
 
     http_json_set_array(object, name, page->items);
     page->items = NULL;
-    if (page->full || page->count == page->limit) /* The last page may be empty. */
+    if (page->full || page->count == page->capacity) /* The last page may be empty. */
         write_token(object, page);
     return object;
 }

@@ -29,7 +29,8 @@ struct api_page {
     /* The page begins after the item with this key or, if the key is "", after 'first' items. */
     char after[PAGE_KEY_MAX + 1];
     uint64_t first;
-    uint64_t limit;              /* The greatest number of items on the page. */
+    uint64_t limit;              /* token_limit, which tokens repeat. */
+    uint64_t capacity;           /* The greatest number of items on the page; at first the limit. */
     uint64_t seen, count;        /* Items of the list so far, and on the page. */
     size_t size;                 /* Their size in bytes. */
     char last[PAGE_KEY_MAX + 1]; /* The key and position of the page's last item. */

@@ -364,15 +364,18 @@ int api_request_page(struct api_request *request, struct api_page *page)
 {
     size_t tokens = api_query_count(request, "nextPageToken");
     struct err err = {0};
-    int r;
+    uint64_t size;
+    int r = api_query_number(request, "pageSize", 0, &size, &err);
 
     if (tokens > 1)
         r = err_set(&err, -EINVAL, "too many values for page token");
-    else
+    else if (r == 0)
         r = api_page_begin(page, tokens > 0 ? api_query(request, "nextPageToken") : NULL,
                            request->api->token_limit, &err);
     if (r < 0)
         api_answer_failure(request, r, &err);
+    else if (size > 0)
+        page->capacity = size;
     return r;
 }
 

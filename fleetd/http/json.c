@@ -4,6 +4,8 @@
 #include "fleetd/http/json.h"
 
 #include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -12,8 +14,7 @@
 #include "base/str.h"
 #include "protocol/limits.h"
 
-#define PRINT_FLAGS (JSON_COMPACT | JSON_SORT_KEYS | JSON_ENCODE_ANY)
-#define COUNT_MAX   (1ull << 53)
+#define COUNT_MAX (1ull << 53)
 
 /* ---- reading ---- */
 
@@ -196,39 +197,129 @@ void http_json_set_count(json_t *object, const char *key, uint64_t count)
     json_object_set_new(object, key, json_integer((json_int_t)count));
 }
 
-size_t http_json_size(const json_t *json)
+/* ---- printing ---- */
+
+/* The text is that of json_dumpb(), which is too slow for long lists. */
+struct printer {
+    struct strbuf *text; /* NULL: only count, as for http_json_size(). */
+    size_t size;
+};
+
+struct member {
+    const char *key;
+    const json_t *value;
+};
+
+static void print_value(struct printer *p, const json_t *json);
+
+static void print_bytes(struct printer *p, const char *bytes, size_t size)
 {
-    return json_dumpb(json, NULL, 0, PRINT_FLAGS);
+    p->size += size;
+    if (p->text != NULL)
+        strbuf_add_bytes(p->text, bytes, size);
 }
 
-/* Escapes "<", ">" and "&", which jansson prints as they are. They occur only in strings. */
-static char *escape_markup(const char *text, size_t size, size_t *ret_size)
+static void print_escape(struct printer *p, unsigned char c)
 {
-    struct strbuf escaped = {0};
+    static const char plain[] = "\"\\\b\f\n\r\t", letters[] = "\"\\bfnrt";
+    const char *found = memchr(plain, c, sizeof plain - 1);
+    char text[sizeof "\\u0000"];
 
-    while (size > 0) {
-        size_t plain = 0;
+    if (found != NULL)
+        snprintf(text, sizeof text, "\\%c", letters[found - plain]);
+    else
+        snprintf(text, sizeof text, c < ' ' ? "\\u%04X" : "\\u%04x", c);
+    print_bytes(p, text, strlen(text));
+}
 
-        while (plain < size && memchr("<>&", text[plain], 3) == NULL)
-            plain++;
-        strbuf_add_bytes(&escaped, text, plain);
-        if (plain < size)
-            strbuf_addf(&escaped, "\\u%04x", (unsigned char)text[plain++]);
-        text += plain;
-        size -= plain;
+static void print_string(struct printer *p, const char *text, size_t size)
+{
+    const bool escapes_markup = p->text != NULL;
+    size_t done = 0;
+
+    print_bytes(p, "\"", 1);
+    for (size_t i = 0; i < size; i++) {
+        const unsigned char c = (unsigned char)text[i];
+
+        if (c >= ' ' && c != '"' && c != '\\' && !(escapes_markup && (c == '<' || c == '>' || c == '&')))
+            continue;
+        print_bytes(p, text + done, i - done);
+        print_escape(p, c);
+        done = i + 1;
     }
-    *ret_size = escaped.size;
-    return strbuf_take(&escaped);
+    print_bytes(p, text + done, size - done);
+    print_bytes(p, "\"", 1);
+}
+
+static int compare_members(const void *a, const void *b)
+{
+    return strcmp(((const struct member *)a)->key, ((const struct member *)b)->key);
+}
+
+static void print_object(struct printer *p, const json_t *object)
+{
+    _cleanup_(freep) struct member *members = xcalloc(json_object_size(object), sizeof *members);
+    size_t count = 0;
+
+    for (void *at = json_object_iter((json_t *)object); at != NULL;
+         at = json_object_iter_next((json_t *)object, at))
+        members[count++] = (struct member){json_object_iter_key(at), json_object_iter_value(at)};
+    if (p->text != NULL && count > 1)
+        qsort(members, count, sizeof *members, compare_members);
+    print_bytes(p, "{", 1);
+    for (size_t i = 0; i < count; i++) {
+        if (i > 0)
+            print_bytes(p, ",", 1);
+        print_string(p, members[i].key, strlen(members[i].key));
+        print_bytes(p, ":", 1);
+        print_value(p, members[i].value);
+    }
+    print_bytes(p, "}", 1);
+}
+
+static void print_array(struct printer *p, const json_t *array)
+{
+    print_bytes(p, "[", 1);
+    for (size_t i = 0; i < json_array_size(array); i++) {
+        if (i > 0)
+            print_bytes(p, ",", 1);
+        print_value(p, json_array_get(array, i));
+    }
+    print_bytes(p, "]", 1);
+}
+
+static void print_value(struct printer *p, const json_t *json)
+{
+    char scalar[64]; /* A number has at most 24 characters. */
+
+    if (json_is_string(json))
+        print_string(p, json_string_value(json), json_string_length(json));
+    else if (json_is_object(json))
+        print_object(p, json);
+    else if (json_is_array(json))
+        print_array(p, json);
+    else
+        print_bytes(p, scalar, json_dumpb(json, scalar, sizeof scalar, JSON_ENCODE_ANY));
+}
+
+size_t http_json_size(const json_t *json)
+{
+    struct printer p = {0};
+
+    print_value(&p, json);
+    return p.size;
 }
 
 char *http_json_print(const json_t *json, size_t *ret_size)
 {
-    size_t size = http_json_size(json);
-    _cleanup_(freep) char *text = xmalloc(size + 1);
+    struct strbuf text = {0};
 
-    json_dumpb(json, text, size, PRINT_FLAGS);
-    return escape_markup(text, size, ret_size);
+    print_value(&(struct printer){.text = &text}, json);
+    *ret_size = text.size;
+    return strbuf_take(&text);
 }
+
+/* ---- errors ---- */
 
 json_t *json_error(unsigned status, const char *text)
 {

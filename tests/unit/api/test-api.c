@@ -9,6 +9,7 @@
 #include <nettle/base64.h>
 
 #include "base/alloc.h"
+#include "fleetd/http/json.h"
 #include "protocol/limits.h"
 #include "tests/unit/support/api-world.h"
 
@@ -382,6 +383,31 @@ static void test_tokens_refused(void **state)
     }
 }
 
+static void test_json_is_printed_as_by_jansson(void **state)
+{
+    json_t *json =
+        json_pack("{s:[i,I,f,f,b,b,n,{},[]], s:{s:s, s:s}, s:s, s:s}", "z", -1, (json_int_t)INT64_MIN, 0.1,
+                  -1e300, 1, 0, "a\"\n", "ab", "", "a", "\xc3\xa4/", "\xc3\xa4", "\\", "", "x");
+    _cleanup_(freep) char *expected = NULL, *text = NULL, *markup = NULL;
+    size_t size;
+
+    for (char c = 0; c < 0x7f; c++)
+        if (memchr("<>&", c, 3) == NULL)
+            json_array_append_new(json_object_get(json, "z"), json_stringn((char[]){'a', c, 0x7f}, 3));
+    expected = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
+    text = http_json_print(json, &size);
+    assert_string_equal(text, expected);
+    assert_int_equal(size, strlen(expected));
+    assert_int_equal(http_json_size(json), size);
+    json_decref(json);
+
+    json = json_string("<a>&");
+    markup = http_json_print(json, &size);
+    assert_string_equal(markup, "\"\\u003ca\\u003e\\u0026\"");
+    assert_int_equal(http_json_size(json), 6);
+    json_decref(json);
+}
+
 static void test_pages(void **state)
 {
     struct world *world = *state;
@@ -408,6 +434,16 @@ static void test_pages(void **state)
     assert_has(world, "d.service");
     assert_lacks(world, "b.service");
     assert_get(world, V1 "/units", "nextPageToken=AgAAAAQAAAAAAAAAZC5zZXJ2aWNl", "{}");
+
+    /* The token of a larger page has the usual limit, so a leader of an older version accepts it. */
+    ask_raw(world, &(struct ask){.method = "GET", .path = V1 "/units", .query = "pageSize=4"});
+    assert_has(world, "\"nextPageToken\":\"AgAAAAQAAAAAAAAAZC5zZXJ2aWNl\"");
+    assert_has(world, "a.service");
+    assert_has(world, "d.service");
+    ask_raw(world, &(struct ask){.method = "GET", .path = V1 "/units", .query = "pageSize=5"});
+    assert_lacks(world, "nextPageToken");
+    ask_raw(world, &(struct ask){.method = "GET", .path = V1 "/units", .query = "pageSize=-1"});
+    assert_int_equal(world->status, 400);
 
     ask_raw(world, &(struct ask){.method = "GET", .path = V1 "/units", .query = "nextPageToken=%00"});
     assert_int_equal(world->status, 400);
@@ -1462,6 +1498,7 @@ int main(void)
         TEST(test_global),
         TEST(test_becomes_global),
         TEST(test_tokens_refused),
+        cmocka_unit_test(test_json_is_printed_as_by_jansson),
         TEST(test_pages),
         TEST(test_pages_while_others_come_and_go),
         TEST(test_large_pages),
