@@ -105,6 +105,11 @@ void kept_plan_set_destroyed_jobs(struct kept_plan *kept, const struct strlist *
 
 /* ---- the plan ---- */
 
+void kept_plan_prepare(struct kept_plan *kept)
+{
+    planner_prepare(change(kept));
+}
+
 const struct plan *kept_plan_get(struct kept_plan *kept)
 {
     assert(kept->trial == NULL);

@@ -28,6 +28,8 @@ void kept_plan_set_destroyed_jobs(struct kept_plan *kept, const struct strlist *
 const struct plan_machine *kept_plan_machine(const struct kept_plan *kept, const char *id);
 const struct plan_unit *kept_plan_unit(const struct kept_plan *kept, const char *name);
 
+/* Does the part of the next kept_plan_get() that needs only the facts so far. */
+void kept_plan_prepare(struct kept_plan *kept);
 /* Borrowed until a fact changes, or until kept_plan_continue(). */
 const struct plan *kept_plan_get(struct kept_plan *kept);
 /* An incomplete plan has no change to carry out: the next kept_plan_get() goes on, with twice the work. */

@@ -191,6 +191,7 @@ void scheduler_drop_plan(struct scheduler *scheduler)
 {
     scheduler_forget_plan(scheduler);
     kept_plan_free(TAKE_PTR(scheduler->kept));
+    free(TAKE_PTR(scheduler->read_from));
     scheduler->index.tracks = false;
     name_set_done(&scheduler->index.stale_units);
     name_set_done(&scheduler->index.stale_machines);

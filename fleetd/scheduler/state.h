@@ -86,6 +86,7 @@ struct scheduler {
     bool shutdown_brake; /* Most machines are being shut down together: no unit is moved off them. */
 
     struct kept_plan *kept;           /* NULL: made when it is needed. */
+    char *read_from;                  /* It lacks units from this name on; NULL: it has all. */
     const struct plan *plan;          /* Its result; NULL: the facts are read again when it is needed. */
     unsigned plan_level;              /* The feature level that it was begun with. */
     size_t seen_units, seen_machines; /* The plan knows of that many of the registry's present changes. */

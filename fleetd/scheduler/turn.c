@@ -119,7 +119,7 @@ static bool may_move(const struct scheduler *scheduler, const char *unit)
 
 static bool may_decide(const struct scheduler *scheduler)
 {
-    return scheduler->plan_wanted && !scheduler->placing_off &&
+    return scheduler->plan_wanted && !scheduler->placing_off && !scheduler_plan_is_loading(scheduler) &&
            !scheduler->proposals[PROPOSAL_SCHEDULE].in_flight &&
            !scheduler_move_awaits_run(scheduler, may_move);
 }
@@ -206,6 +206,7 @@ uint64_t scheduler_deadline_ms(const struct scheduler *scheduler)
     if (!scheduler->leads)
         return UINT64_MAX;
     if (scheduler->rollouts->has_proven || scheduler->mark_from != NULL ||
+        scheduler_plan_is_loading(scheduler) ||
         (scheduler->blocked_due && scheduler->now_ms >= scheduler->blocked_next_ms))
         return scheduler->now_ms;
     deadline_ms = scheduler_detector_deadline_ms(scheduler);

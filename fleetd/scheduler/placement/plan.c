@@ -13,6 +13,7 @@
 #include "units/name.h"
 
 #define STALE_MAX 2000u /* Outdated units that may wait for the next plan. */
+#define READ_MAX  2000u /* Units that a turn adds to a new plan, unless the plan is needed at once. */
 
 static bool checks_plans;
 
@@ -127,13 +128,14 @@ static void read_unit(struct scheduler *scheduler, const struct registry_unit *u
     scheduler_free_decision(facts);
 }
 
-static void read_all(struct scheduler *scheduler)
+/* Reads the machines. read_more() reads the units. */
+static void begin_plan(struct scheduler *scheduler)
 {
     size_t count;
     const struct registry_machine *const *machines = registry_machines(scheduler->registry, &count);
-    const struct registry_unit *unit;
 
     scheduler->kept = kept_plan_new(KEPT_PLAN_WORK);
+    scheduler->read_from = xstrdup("");
     scheduler->plan_level = registry_level(scheduler->registry);
     scheduler->index.tracks = true;
     for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
@@ -141,8 +143,18 @@ static void read_all(struct scheduler *scheduler)
             name_set_add(&host->uncounted, old->unit);
     for (size_t i = 0; i < count; i++)
         read_machine(scheduler, machines[i]->id);
-    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ALL, "")
+}
+
+static void read_more(struct scheduler *scheduler, size_t max)
+{
+    _cleanup_(freep) char *from = TAKE_PTR(scheduler->read_from);
+    struct ordered_cursor at = registry_index_seek(scheduler->registry, INDEX_ALL, "", from);
+    const struct registry_unit *unit;
+
+    for (size_t i = 0; (unit = ordered_next_pointer(&at)) != NULL && i < max; i++)
         read_unit(scheduler, unit);
+    if (unit != NULL)
+        scheduler->read_from = xstrdup(unit->name);
 }
 
 static void read_outdated(struct scheduler *scheduler)
@@ -185,17 +197,24 @@ static void check_plan(struct scheduler *scheduler)
     scheduler_free_decision(all);
 }
 
+static void read_facts(struct scheduler *scheduler, size_t max)
+{
+    if (scheduler->kept == NULL)
+        begin_plan(scheduler);
+    else
+        read_outdated(scheduler);
+    if (scheduler->read_from != NULL)
+        read_more(scheduler, max);
+    scheduler->index.hosts_changed = false;
+}
+
 const struct plan *scheduler_plan(const struct scheduler *borrowed)
 {
     struct scheduler *scheduler = (struct scheduler *)borrowed; /* Only a cache changes. */
 
     if (scheduler->plan != NULL)
         return scheduler->plan;
-    if (scheduler->kept == NULL)
-        read_all(scheduler);
-    else
-        read_outdated(scheduler);
-    scheduler->index.hosts_changed = false;
+    read_facts(scheduler, SIZE_MAX);
     kept_plan_set_destroyed_jobs(scheduler->kept, registry_destroyed_jobs(scheduler->registry));
     scheduler->plan = kept_plan_get(scheduler->kept);
     if (checks_plans)
@@ -203,8 +222,19 @@ const struct plan *scheduler_plan(const struct scheduler *borrowed)
     return scheduler->plan;
 }
 
+bool scheduler_plan_is_loading(const struct scheduler *scheduler)
+{
+    return scheduler->kept != NULL ? scheduler->read_from != NULL
+                                   : registry_index_count(scheduler->registry, INDEX_ALL, "") > READ_MAX;
+}
+
 void scheduler_catch_up(struct scheduler *scheduler)
 {
+    if (scheduler_plan_is_loading(scheduler)) {
+        read_facts(scheduler, READ_MAX);
+        kept_plan_prepare(scheduler->kept);
+        return;
+    }
     if (name_set_count(&scheduler->index.stale_units) <= STALE_MAX)
         return;
     scheduler_forget_plan(scheduler);

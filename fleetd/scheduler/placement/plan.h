@@ -10,8 +10,10 @@ const struct plan *scheduler_plan(const struct scheduler *scheduler);
 
 /* Notes which facts the registry's changes outdate. Those that an earlier call has seen are skipped. */
 void scheduler_note_changes(struct scheduler *scheduler, const struct registry_changes *changes);
-/* Updates the plan if many facts are outdated, so that no later update is long. Called at the end of a turn.
- */
+/* Whether the plan lacks many units yet, as that of a new leader. scheduler_plan() would read them all. */
+bool scheduler_plan_is_loading(const struct scheduler *scheduler);
+/* Reads some of those units, or updates the plan if many facts are outdated, so that no later update is long.
+ * Called at the end of a turn. */
 void scheduler_catch_up(struct scheduler *scheduler);
 /* Marks the global units on the machines where the plan has changed which of them apply. */
 void scheduler_mark_regrouped(struct scheduler *scheduler);

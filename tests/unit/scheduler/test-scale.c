@@ -15,6 +15,7 @@
 #include <cmocka.h>
 
 #include "base/alloc.h"
+#include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/scheduler.h"
 #include "fleetd/scheduler/status.h"
 #include "tests/unit/support/steps.h"
@@ -493,6 +494,33 @@ static bool is_placed(const struct cluster *c, const char *name)
     return registry_unit(c->registry, name)->target[0] != '\0';
 }
 
+/* Units change on both sides of the slice that was read, and some follow units that are read later. */
+static void test_a_new_leader_reads_its_plan_in_slices(void **state)
+{
+    struct cluster c;
+    size_t before;
+
+    begin_cluster(&c, 5);
+    change_units(&c, "a", 0, 50, SERVICE "MachineOf=z@%i.service\n");
+    change_units(&c, "m", 0, 4100, SERVICE);
+    change_units(&c, "z", 0, 50, SERVICE);
+    advance(&c, 2);
+    before = c.placements;
+    scheduler_check_plans(true);
+    scheduler_lead(c.scheduler, 2, c.now_ms, &c.effects);
+    assert_true(scheduler_plan_is_loading(c.scheduler));
+    change_units(&c, "a", 50, 1, SERVICE);
+    assert_false(scheduler_plan_is_loading(c.scheduler));
+    scheduler_lead(c.scheduler, 3, c.now_ms, &c.effects);
+    change_units(&c, "m", 999, 1, NULL);
+    for (size_t m = 0; m < c.machine_count; m++)
+        open_session(&c, m);
+    assert_true(is_placed(&c, "a@50.service"));
+    assert_int_equal(c.placements - before, 1);
+    scheduler_check_plans(false);
+    end_cluster(&c);
+}
+
 /* Other schedulers have let such units sleep for ever. Nomad did when only CPU became free. */
 static void test_waiting_units_wake_up(void **state)
 {
@@ -584,6 +612,7 @@ int main(void)
         cmocka_unit_test(test_a_change_costs_the_same_in_a_large_cluster),
         cmocka_unit_test(test_a_session_costs_the_same_in_a_large_cluster),
         cmocka_unit_test(test_waiting_units_wake_up),
+        cmocka_unit_test(test_a_new_leader_reads_its_plan_in_slices),
         cmocka_unit_test(test_a_large_plan_is_finished),
     };
 
