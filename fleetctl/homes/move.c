@@ -45,6 +45,19 @@ static void print_move(struct ctl *ctl, const char *name, const json_t *reply)
     }
 }
 
+/* fleet cannot tell how old a copy is. A launched unit may have written until the move stopped it. */
+static void warn_of_old_state(const struct ctl *ctl, const char *name, const json_t *reply)
+{
+    if (ctl->options.copied && streq(ctl_api_text(reply, "desiredState"), "launched"))
+        print_error("WARNING: %s was not stopped before the move, so the copy may be outdated: changes since "
+                    "the copy stay on the old home. To keep all changes, stop a unit, copy its state, and "
+                    "then move it",
+                    name);
+    print_error("Any old state of %s stays on the machine that it has left; do not mistake it for a current "
+                "copy in a later move",
+                name);
+}
+
 static int wait_for_move(struct ctl *ctl, char *name, const json_t *reply)
 {
     const char *desired = ctl_api_text(reply, "desiredState");
@@ -86,6 +99,7 @@ int verb_move(struct ctl *ctl, const struct strlist *args)
     if (r < 0)
         return fail(ctl, &err, r, "moving", name);
     print_move(ctl, name, reply);
+    warn_of_old_state(ctl, name, reply);
     return wait_for_move(ctl, name, reply);
 }
 

@@ -23,6 +23,13 @@ def test_move_names_the_new_home_and_stranded_units(b: Bench) -> None:
     b.expect(["move", "db", "node1", "--copied"], 0, ["Unit db.service has its home on"], ["log.service needs it (MachineOf=)"])
 
 
+def test_move_warns_of_outdated_copies(b: Bench) -> None:
+    for desired, flag, warns in (("launched", "--copied", True), ("loaded", "--copied", False), ("launched", "--empty", False)):
+        b.fake.on("POST", "/homes", times=1, json={"machineID": ONE, "desiredState": desired})
+        said = b.expect(["move", "--no-block", "db", "node1", flag], 0, None, ["old state of db.service stays on the machine"])[2]
+        assert ("WARNING: db.service was not stopped before the move" in said) == warns, said
+
+
 def test_clean_says_what_it_has_deleted(b: Bench) -> None:
     b.fake.on("POST", "/clean", times=1, status=409, json={"error": {"code": 409, "message": "web.service is started"}})
     b.fake.on("POST", "/clean", json={"machineID": ONE, "directories": ["db", "db-log"]})
