@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/scheduler/placement/plan.h"
+#include "fleetd/scheduler/problems/kinds.h"
 
 /* "its home, node1,", or for a unit that a sticky one needs: "node1, the home of db.service (MachineOf=),".
  */
@@ -20,7 +21,7 @@ static char *describe(const struct scheduler *scheduler, const struct registry_u
 
 char *scheduler_home_advice(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    return xasprintf("fleetctl move %s --empty", registry_binding(scheduler->registry, unit)->unit);
+    return problem_kind_advice(PROBLEM_UNIT_UNPLACED, registry_binding(scheduler->registry, unit)->unit);
 }
 
 static bool is_member(const struct scheduler *scheduler, const struct registry_home *home)
@@ -43,10 +44,12 @@ char *scheduler_home_gone_text(const struct scheduler *scheduler, const struct r
     const struct registry_home *home = registry_binding(scheduler->registry, unit);
     _cleanup_(freep) char *which = describe(scheduler, unit, home);
 
-    return xasprintf("%s %s; to start elsewhere without the state, run: fleetctl move %s --empty", which,
-                     is_member(scheduler, home) ? "is lost, and the unit waits for it"
-                                                : "was removed from the cluster",
-                     home->unit);
+    return xasprintf(
+        "%s %s start the unit elsewhere without its state: fleetctl move %s --empty", which,
+        is_member(scheduler, home)
+            ? "is lost, and the unit waits for it; start that machine again, or, only if it will not return,"
+            : "was removed from the cluster; to",
+        home->unit);
 }
 
 char *scheduler_home_unfit_text(const struct scheduler *scheduler, const struct registry_unit *unit)

@@ -57,6 +57,14 @@ static void user_moves(struct world *w, const char *unit, const char *to)
     applies(w, &command);
 }
 
+static void assert_advice(struct world *w, const char *name, const char *advice)
+{
+    struct scheduler_status *status = scheduler_status_brief(w->scheduler, name);
+
+    assert_string_equal(status->advice, advice);
+    scheduler_status_free(status);
+}
+
 static void test_it_waits_for_its_lost_home(void **state)
 {
     static const char *const texts[] = {STICKY, STICKY "OnDisconnect=stop\n"};
@@ -70,6 +78,8 @@ static void test_it_waits_for_its_lost_home(void **state)
         check_watched(&w);
         assert_string_equal(outcome_of(&w, DB), "unplaced");
         assert_reason(&w, DB, "its home, host-a, is lost");
+        assert_reason(&w, DB, "start that machine again, or, only if it will not return,");
+        assert_advice(&w, DB, "fleetctl explain db.service");
         assert_reason(&w, DB, "fleetctl move db.service --empty");
         leads(&w);
         opens_session(&w, "b");
