@@ -163,7 +163,10 @@ static void propose_set(struct api_request *request, const struct credential_cha
     body.only_on = change->only_on.items;
     body.n_only_on = change->only_on.count;
     body.user = user;
-    body.restarts = count > 0 ? &restarts : NULL;
+    if (count > 0) {
+        body.effect_case = FLEET__SET_CREDENTIAL__EFFECT_RESTARTS;
+        body.restarts = &restarts;
+    }
     command.body_case = FLEET__COMMAND__BODY_SET_CREDENTIAL;
     command.set_credential = &body;
     api_propose(request, &command, on_set);

@@ -31,6 +31,10 @@ const struct decode_type decode_types[] = {
     {&fleet__command__descriptor, COMMAND_MAX, 100},
     {&fleet__snapshot_record__descriptor, COMMAND_MAX, 100},
     {&fleet__watch_services__descriptor, FRAME_MAX, 20},
+    {&fleet__store_report__descriptor, FRAME_MAX, 20},
+    {&fleet__store_order__descriptor, FRAME_MAX, 20},
+    {&fleet__piece__descriptor, FRAME_MAX, 20},
+    {&fleet__piece_request__descriptor, FRAME_MAX, 20},
 };
 const size_t decode_type_count = sizeof decode_types / sizeof *decode_types;
 
