@@ -104,11 +104,22 @@ static char *read_message(sd_journal *journal)
     return text;
 }
 
+/* In a file of an earlier boot, a seek by monotonic time leads to its first entry. */
+static bool is_recent(sd_journal *journal, uint64_t since_us)
+{
+    sd_id128_t boot, entry_boot;
+    uint64_t time_us;
+
+    return sd_id128_get_boot(&boot) >= 0 &&
+           sd_journal_get_monotonic_usec(journal, &time_us, &entry_boot) >= 0 &&
+           sd_id128_equal(boot, entry_boot) && time_us >= since_us;
+}
+
 /* Reads the new entries up to the end or an error, and keeps the first message of the best rank. */
 static void read_entries(sd_journal *journal, struct question *q, enum rank *best)
 {
     while (*best > RANK_ERROR && sd_journal_next(journal) > 0) {
-        enum rank rank = rank_entry(journal);
+        enum rank rank = is_recent(journal, q->since_us) ? rank_entry(journal) : RANK_NONE;
 
         if (rank >= *best)
             continue;
