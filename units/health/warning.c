@@ -19,13 +19,41 @@ static bool restarts_after_watchdog(const struct unit_file *file)
     return STR_INDEX(values, unit_file_last(file, "Service", "Restart")) >= 0;
 }
 
-static bool may_have_port(const struct unit_file *file)
+static bool has_dynamic_port(const struct unit_file *file)
 {
+    return xfleet_is_true(unit_file_last(file, XFLEET_SECTION, "DynamicPort"));
+}
+
+/* Whether the service may have the variable, whose name has 'size' bytes. */
+static bool may_have_variable(const struct unit_file *file, const char *name, size_t size)
+{
+    _cleanup_(freep) char *assignment = xasprintf("%.*s=", (int)size, name);
+
     for (size_t i = 0; i < file->count; i++)
-        if (streq(file->options[i].name, "Environment") && strstr(file->options[i].value, "PORT") != NULL)
+        if (streq(file->options[i].name, "Environment") && strstr(file->options[i].value, assignment) != NULL)
             return true;
-    return xfleet_is_true(unit_file_last(file, XFLEET_SECTION, "DynamicPort")) ||
-           is_set(file, "Service", "EnvironmentFile") || is_set(file, "Service", "PassEnvironment");
+    return (has_dynamic_port(file) && str_has_prefix(name, "PORT")) ||
+           is_set(file, XFLEET_SECTION, "Needs") || is_set(file, "Service", "EnvironmentFile") ||
+           is_set(file, "Service", "PassEnvironment");
+}
+
+static char *url_warning(const struct unit_file *file, const char *url, const char **ret_suggestion)
+{
+    const char *name = strchr(url, '$');
+    size_t size;
+
+    if (name == NULL && has_dynamic_port(file)) {
+        *ret_suggestion = "write ${PORT} instead of the number";
+        return xstrdup("HealthCheck= has a fixed port, but DynamicPort=yes gives each instance another one");
+    }
+    if (name == NULL)
+        return NULL;
+    name += name[1] == '{' ? 2 : 1;
+    size = strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_");
+    if (size == 0 || may_have_variable(file, name, size))
+        return NULL;
+    *ret_suggestion = "set it with Environment=, or use ${PORT} with DynamicPort=yes";
+    return xasprintf("HealthCheck= uses $%.*s, which is not set", (int)size, name);
 }
 
 char *health_warning(const struct unit_file *file, const struct unit_option *option,
@@ -35,6 +63,7 @@ char *health_warning(const struct unit_file *file, const struct unit_option *opt
                                                                                 "HealthIntervalSec",
                                                                                 "HealthTimeoutSec",
                                                                                 "HealthRetries"};
+    char *text;
 
     if (!streq(option->section, XFLEET_SECTION))
         return NULL;
@@ -46,11 +75,9 @@ char *health_warning(const struct unit_file *file, const struct unit_option *opt
     if (STR_INDEX(checks, option->name) < 0 || option->value[0] == '\0' ||
         option->value != unit_file_last(file, XFLEET_SECTION, option->name))
         return NULL;
-    if ((strstr(option->value, "$PORT") != NULL || strstr(option->value, "${PORT") != NULL) &&
-        !may_have_port(file)) {
-        *ret_suggestion = "add DynamicPort=yes, or write the port's number";
-        return xasprintf("%s= uses $PORT, which is not set", option->name);
-    }
+    text = streq(option->name, checks[0]) ? url_warning(file, option->value, ret_suggestion) : NULL;
+    if (text != NULL)
+        return text;
     if (!restarts_after_watchdog(file)) {
         *ret_suggestion = "add Restart=on-failure to [Service]";
         return xstrdup("the service is stopped when its health check fails, and not restarted");

@@ -7,6 +7,7 @@
 #include "base/times.h"
 #include "units/requirements.h"
 #include "units/text.h"
+#include <ctype.h>
 
 #define SYSTEMD_NAME_MAX 255
 
@@ -17,6 +18,8 @@ const char *prepare_parse_command(struct requirements *r, const char *value)
         r->prepare.commands = (struct strlist){0};
         return NULL;
     }
+    if (!isalnum((unsigned char)value[0]) && strchr("/%$\"'-+!@:|", value[0]) == NULL)
+        return "expected a command, as in ExecStart=";
     if (r->prepare.commands.count >= PREPARE_COMMANDS_MAX)
         return "a unit has at most " TEXT_OF_VALUE(PREPARE_COMMANDS_MAX) " such commands";
     strlist_add(&r->prepare.commands, value);

@@ -88,6 +88,10 @@ static void surprises_are_warned_of(void **state)
         {"[Service]\nExecStart=/bin/web\n" FLEET "ExecHealthCheck=true\n", "not restarted"},
         {SERVICE FLEET "HealthRetries=2\n", "no effect"},
         {SERVICE FLEET "HealthCheck=tcp://localhost:${PORT}\n", "$PORT, which is not set"},
+        {SERVICE FLEET "DynamicPort=yes\nAnnounce=80\nHealthCheck=tcp://localhost:${PROT}\n",
+         "$PROT, which is not set"},
+        {SERVICE FLEET "DynamicPort=yes\nAnnounce=80\nHealthCheck=tcp://localhost:80\n", "a fixed port"},
+        {SERVICE FLEET "DynamicPort=yes\nAnnounce=80\nHealthCheck=tcp://localhost:$PORT\n", NULL},
         {SERVICE "Environment=PORT=80\n" FLEET "HealthCheck=tcp://localhost:${PORT}\n", NULL},
     };
 
