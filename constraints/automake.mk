@@ -8,7 +8,7 @@ constraints_libconstraints_a_SOURCES = \
 	constraints/domains.c constraints/domains.h \
 	constraints/fit.c constraints/fit.h \
 	constraints/forecast.c constraints/forecast.h \
-	constraints/index/circles.c constraints/index/circles.h \
+	constraints/index/cycles.c constraints/index/cycles.h \
 	constraints/index/patterns.c constraints/index/patterns.h \
 	constraints/index/ties.c constraints/index/ties.h \
 	constraints/kept/compare.c \

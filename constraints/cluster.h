@@ -34,7 +34,7 @@ struct pattern {
      * pattern, and one that the pattern matches. */
     uint64_t owner_tick, matched_tick;
     uint32_t owner, match;
-    uint32_t node;        /* For index/circles.c. */
+    uint32_t node;        /* For index/cycles.c. */
     struct pattern *next; /* With the same prefix. */
 };
 
@@ -76,7 +76,7 @@ struct cluster_unit {
     struct pattern_list conflicts, conflicted_by;
     struct pattern_list replaces, replaced_by; /* The same; empty for global units. */
     struct pattern_list old_conflicts;         /* Those of its copies. */
-    /* Replaces counts only from a unit with a greater number to one with a smaller (index/circles.h). */
+    /* Replaces counts only from a unit with a greater number to one with a smaller (index/cycles.h). */
     uint32_t circle;
 };
 

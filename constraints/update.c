@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "constraints/index/circles.h"
+#include "constraints/index/cycles.h"
 #include "constraints/index/patterns.h"
 #include "constraints/index/ties.h"
 #include "constraints/placing.h"

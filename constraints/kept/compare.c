@@ -49,7 +49,7 @@ static void describe_unit(const struct plan *plan, const struct plan_facts *fact
     for (size_t i = 0; (other = plan_timer(plan, unit->name, i)) != NULL; i++)
         strbuf_addf(text, "%s starts %s\n", other, unit->name);
     if (plan_leads_into_circle(plan, unit->name))
-        strbuf_addf(text, "%s leads into a circle\n", unit->name);
+        strbuf_addf(text, "%s leads into a cycle\n", unit->name);
     for (size_t i = 0; unit->requirements->global && i < facts->machine_count; i++) {
         const char *id = facts->machines[i].id;
 

@@ -4,7 +4,7 @@
  * Components are numbered as they are completed. */
 #include <config.h>
 
-#include "constraints/index/circles.h"
+#include "constraints/index/cycles.h"
 
 #include <stdlib.h>
 
