@@ -28,7 +28,12 @@
 #include "raftstore/offline.h"
 #include "raftstore/registry/addresses.h"
 #include "raftstore/registry/clients.h"
+#include "raftstore/registry/credentials.h"
+#include "raftstore/registry/events.h"
+#include "raftstore/registry/files.h"
+#include "raftstore/registry/homes.h"
 #include "raftstore/registry/job_state.h"
+#include "raftstore/registry/problems.h"
 #include "raftstore/registry/replicas.h"
 #include "tests/unit/support/deadline.h"
 #include "tests/unit/support/store-node.h"
@@ -831,6 +836,35 @@ static void test_a_store_with_copies(void **state)
     offline_log_done(&log);
 }
 
+/* Feature level 9: files, credentials, homes, events and problems. */
+static void test_a_store_with_an_application(void **state)
+{
+    static const uint8_t cluster[CLUSTER_ID_SIZE] = {0x45, 0xa3, 0x02, 0x16, 0x67, 0x74, 0x27, 0x2d,
+                                                     0x7e, 0x74, 0x53, 0x5f, 0xcb, 0x27, 0xb6, 0xc4};
+    const struct manifest *manifest;
+    const struct registry_home *home;
+    struct event_reader events;
+    struct offline_log log;
+    struct err err = {0};
+
+    if (offline_read(SOURCE_DIR "/tests/data/store-9", cluster, 0x50a9a7e783c01a64, &log, &err) < 0)
+        fail_msg("%s", err.text);
+    assert_int_equal(registry_level(log.registry), 9);
+    manifest = registry_manifest_of(registry_unit(log.registry, "web.service")->content);
+    assert_string_equal(manifest->entries[0].path, "web.env");
+    assert_memory_equal(registry_file(log.registry, manifest->entries[0].hash)->bytes, "VERSION=2\n", 10);
+    assert_true(registry_credential_has_value(registry_credential(log.registry, "db"), "second", 6));
+    assert_false(registry_credential_is_set(registry_credential(log.registry, "old")));
+    home = registry_home_of(log.registry, registry_unit(log.registry, "db.service"));
+    assert_string_equal(home->hostname, "node2");
+    assert_string_equal(registry_credential(log.registry, "db")->only_on.items[0], home->machine_id);
+    assert_string_equal(registry_first_problem(log.registry)->unit, "broken.service");
+    event_reader_init(&events, log.registry, 0);
+    assert_int_equal(event_reader_next(&events)->number, 1);
+    assert_true(registry_last_event_number(log.registry) > 25);
+    offline_log_done(&log);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -849,6 +883,7 @@ int main(void)
         cmocka_unit_test(test_a_store_with_addresses),
         cmocka_unit_test(test_a_store_with_a_scheduler),
         cmocka_unit_test(test_a_store_with_copies),
+        cmocka_unit_test(test_a_store_with_an_application),
         cmocka_unit_test_setup_teardown(test_a_new_log_lives, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_power_cut_in_between, setup, teardown),
     };
