@@ -79,7 +79,7 @@ def test_a_terminal_does_not_show_a_credential(b: Bench) -> None:
 
 
 def test_list_and_remove_credentials(b: Bench) -> None:
-    listed = {"name": "db", "state": "set", "version": 2, "changed": 0, "unitCount": 0, "outdatedCount": 0}
+    listed: dict[str, object] = {"name": "db", "state": "set", "version": 2, "changed": 0, "unitCount": 0, "outdatedCount": 0}
     b.fake.on("GET", "/credentials", json={"credentials": [listed, {**listed, "name": "token"}]})
     assert json.loads(b.expect(["list-credentials", "d*", "-o", "json"], 0, None, "")[1]) == \
         [{**listed, "user": "", "onlyOn": [], "units": [], "outdated": []}]

@@ -15,6 +15,7 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "fleetd/api/api.h"
+#include "fleetd/api/metrics.h"
 #include "protocol/pipe.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/support/fake-scheduler.h"
@@ -97,11 +98,12 @@ static void on_answer(const struct api_answer *answer, void *data)
     world->answers++;
     world->status = answer->status;
     assert(answer->status >= 200 && answer->status < 600 && answer->status != 500);
-    if (answer->size == 0 || strcmp(answer->content_type, PIPE_CONTENT_TYPE) == 0)
+    if (answer->size == 0 || strcmp(answer->content_type, PIPE_CONTENT_TYPE) == 0 ||
+        strcmp(answer->content_type, METRICS_CONTENT_TYPE) == 0)
         return;
     assert(strcmp(answer->content_type, "application/json") == 0);
     json = json_loadb(answer->body, answer->size, 0, NULL);
-    assert(json_is_object(json));
+    assert(json_is_object(json) || json_is_array(json)); /* Prometheus reads its targets as an array. */
     json_decref(json);
 }
 

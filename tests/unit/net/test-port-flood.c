@@ -206,9 +206,10 @@ static void test_crowd(void **state)
     print_message("%zu pings among %u connections: half of them within %ju us (quiet %ju), 99 of 100 within "
                   "%ju us (%ju), "
                   "all within %ju us (%ju)\n",
-                  loud.count, atomic_load(&crowd->came), (uintmax_t)worst_us(&loud, 50), (uintmax_t)worst_us(&quiet, 50),
-                  (uintmax_t)worst_us(&loud, 99), (uintmax_t)worst_us(&quiet, 99),
-                  (uintmax_t)worst_us(&loud, 100), (uintmax_t)worst_us(&quiet, 100));
+                  loud.count, atomic_load(&crowd->came), (uintmax_t)worst_us(&loud, 50),
+                  (uintmax_t)worst_us(&quiet, 50), (uintmax_t)worst_us(&loud, 99),
+                  (uintmax_t)worst_us(&quiet, 99), (uintmax_t)worst_us(&loud, 100),
+                  (uintmax_t)worst_us(&quiet, 100));
     assert_true(loud.count > 50);
     if (!RUNNING_ON_VALGRIND) { /* Valgrind runs one thread at a time, and ignores priorities. */
         assert_true(worst_us(&loud, 50) < 10 * worst_us(&quiet, 50) + 5000);

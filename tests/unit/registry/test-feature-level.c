@@ -251,6 +251,7 @@ static void test_removed_as_older_versions_do(void **state)
 
 static void test_commands_wait(void **state)
 {
+    Fleet__Setting change = FLEET__SETTING__INIT, *changes[] = {&change};
     Fleet__ChangeSettings settings = FLEET__CHANGE_SETTINGS__INIT;
     Fleet__Command command = FLEET__COMMAND__INIT;
 
@@ -259,7 +260,11 @@ static void test_commands_wait(void **state)
     settings.voters = 3;
     assert_int_equal(level_of_command(&command), 0); /* The first version knew this. */
     settings.n_changes = 1;
+    settings.changes = changes;
+    change.name = (char *)"agent_ttl";
     assert_int_equal(level_of_command(&command), 1);
+    change.name = (char *)"sticky_state";
+    assert_int_equal(level_of_command(&command), FEATURE_LEVEL_APPLICATIONS);
     command.body_case = FLEET__COMMAND__BODY_ADD_JOIN_TOKEN;
     assert_int_equal(level_of_command(&command), 1);
 }

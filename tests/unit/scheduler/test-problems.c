@@ -133,6 +133,19 @@ static void test_service_that_has_exited_is_down(void **state)
     world_done(&w);
 }
 
+static void test_socket_that_was_stopped_on_its_host(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    user_submits(&w, "x.socket", "[Socket]\nListenStream=80\n", LAUNCHED);
+    reports(&w, "a", "x.socket", "active");
+    assert_problems(&w, "");
+    reports(&w, "a", "x.socket", "inactive");
+    assert_problems(&w, "unit-failed x.socket a");
+    world_done(&w);
+}
+
 static void test_loaded_service_that_fails(void **state)
 {
     struct world w;
@@ -623,6 +636,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_failed_unit),
         cmocka_unit_test(test_service_that_has_exited_is_down),
+        cmocka_unit_test(test_socket_that_was_stopped_on_its_host),
         cmocka_unit_test(test_loaded_service_that_fails),
         cmocka_unit_test(test_unit_that_fits_nowhere),
         cmocka_unit_test(test_global_unit_has_a_problem_for_each_machine),
