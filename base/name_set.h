@@ -36,5 +36,7 @@ static inline struct name_set name_set_take(struct name_set *set)
 }
 
 /* Declares 'entry'. The loop may add names, and then visits them, too. It must not remove any. */
+/* NOLINTBEGIN(bugprone-macro-parentheses): the argument is a declarator. */
 #define NAME_SET_FOREACH(entry, set) \
     for (const struct name_entry *entry = (set)->first; entry != NULL; entry = entry->hh.next)
+/* NOLINTEND(bugprone-macro-parentheses) */

@@ -3,6 +3,7 @@
 
 #include "constraints/index/patterns.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 #include <utlist.h>
@@ -114,6 +115,7 @@ static void put_pattern(struct cluster *c, enum kind kind, struct pattern *patte
         list->count = kept;
     }
     HASH_FIND(hh, *table_of(c, kind), pattern->text, size, prefix);
+    assert(prefix != NULL);
     free_pattern(c, kind, prefix, pattern);
 }
 

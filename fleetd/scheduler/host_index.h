@@ -21,10 +21,12 @@ void host_list_add_all(struct host_list *list, const struct host_list *others);
 void host_list_done(struct host_list *list);
 
 /* Declares 'name'. The loop must not change the list. */
+/* NOLINTBEGIN(bugprone-macro-parentheses): the argument is a declarator. */
 #define HOST_FOREACH(name, list)                                                                        \
     for (struct host **name##_at = (list)->items, *name;                                                \
          name##_at != NULL && name##_at < (list)->items + (list)->count && (name = *name##_at) != NULL; \
          name##_at++)
+/* NOLINTEND(bugprone-macro-parentheses) */
 
 struct holding { /* The hosts that may have a unit, or had it when they were lost. Never empty. */
     char *unit;

@@ -134,12 +134,12 @@ static struct registry_home *take_out(struct registry *registry, const char *nam
 {
     struct registry_home *home = find_in(registry->homes, name);
 
-    if (home != NULL) {
+    if (registry->homes != NULL && home != NULL) {
         HASH_DEL(registry->homes, home);
         return home;
     }
     home = find_in(registry->orphan_homes, name);
-    if (home != NULL)
+    if (registry->orphan_homes != NULL && home != NULL)
         HASH_DEL(registry->orphan_homes, home);
     return home;
 }

@@ -31,7 +31,8 @@ static int check_as(const struct batch *batch, struct item *item, const char *na
     if (content != NULL && unit_file_parse(content->text, content->text_size, &old, NULL) >= 0)
         credential_uses_read(&before, old, name);
     return credential_check_unit(check, &uses, &before,
-                                 item->before == NULL || !streq(content->hash, item->text.hash),
+                                 item->before == NULL || content == NULL ||
+                                     !streq(content->hash, item->text.hash),
                                  &item->credential_warnings, err);
 }
 

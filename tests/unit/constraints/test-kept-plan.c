@@ -351,8 +351,9 @@ static void run_history(uint64_t seed, uint64_t work)
 
 static size_t seed_count(void)
 {
-    return getenv("FLEET_TEST_SEEDS") != NULL ? strtoul(getenv("FLEET_TEST_SEEDS"), NULL, 10)
-                                              : effort_part(SEEDS);
+    const char *seeds = getenv("FLEET_TEST_SEEDS");
+
+    return seeds != NULL ? strtoul(seeds, NULL, 10) : effort_part(SEEDS);
 }
 
 static void test_equals_the_plan_from_scratch(void **state)

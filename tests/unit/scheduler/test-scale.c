@@ -615,9 +615,10 @@ int main(void)
         cmocka_unit_test(test_a_new_leader_reads_its_plan_in_slices),
         cmocka_unit_test(test_a_large_plan_is_finished),
     };
+    const char *machines = getenv("FLEET_TEST_MACHINES");
 
-    if (getenv("FLEET_TEST_MACHINES") == NULL)
+    if (machines == NULL)
         return cmocka_run_group_tests(tests, NULL, NULL);
-    print_times(strtoul(getenv("FLEET_TEST_MACHINES"), NULL, 10));
+    print_times(strtoul(machines, NULL, 10));
     return 0;
 }
