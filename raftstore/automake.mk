@@ -51,19 +51,19 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/contents.c raftstore/registry/contents.h \
 	raftstore/registry/copies.c raftstore/registry/copies.h \
 	raftstore/registry/credentials.c raftstore/registry/credentials.h \
-	raftstore/registry/event_kinds.c raftstore/registry/event_kinds.h \
-	raftstore/registry/events.c raftstore/registry/events.h \
+	raftstore/registry/events/event_kinds.c raftstore/registry/events/event_kinds.h \
+	raftstore/registry/events/events.c raftstore/registry/events/events.h \
 	raftstore/registry/feature_level.c raftstore/registry/feature_level.h \
 	raftstore/registry/file_state.h \
 	raftstore/registry/files.c raftstore/registry/files.h \
 	raftstore/registry/index.c raftstore/registry/index.h \
-	raftstore/registry/home_changes.c \
-	raftstore/registry/homes.c raftstore/registry/homes.h \
+	raftstore/registry/homes/home_changes.c \
+	raftstore/registry/homes/homes.c raftstore/registry/homes/homes.h \
 	raftstore/registry/job_state.c raftstore/registry/job_state.h \
 	raftstore/registry/machines.c \
 	raftstore/registry/new_history.c \
 	raftstore/registry/peers.c raftstore/registry/peers.h \
-	raftstore/registry/problems.c raftstore/registry/problems.h \
+	raftstore/registry/events/problems.c raftstore/registry/events/problems.h \
 	raftstore/registry/record_runs.c \
 	raftstore/registry/registry.c raftstore/registry/registry.h \
 	raftstore/registry/replicas.c raftstore/registry/replicas.h \

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The data that a unit keeps on its machine: Sticky= of [X-Fleet], and systemd's StateDirectory=
- * (fleet.unit(5)). Plain data: raftstore/registry/homes.h acts on it. */
+ * (fleet.unit(5)). Plain data: raftstore/registry/homes/homes.h acts on it. */
 #pragma once
 
 #include <stdbool.h>

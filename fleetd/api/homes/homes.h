@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the routes about the homes of sticky units share (raftstore/registry/homes.h), and what requests that
- * store units check of them. */
+/* What the routes about the homes of sticky units share (raftstore/registry/homes/homes.h), and what requests
+ * that store units check of them. */
 #pragma once
 
 #include "fleetd/api/queries/ask.h"

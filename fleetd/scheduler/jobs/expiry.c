@@ -11,7 +11,7 @@
 #include "base/alloc.h"
 #include "base/str.h"
 #include "base/times.h"
-#include "raftstore/registry/events.h"
+#include "raftstore/registry/events/events.h"
 #include "raftstore/registry/replicas.h"
 
 /* A unit that goes at some time. */

@@ -12,7 +12,7 @@
 #include <stdint.h>
 
 #include "base/cleanup.h"
-#include "raftstore/registry/events.h"
+#include "raftstore/registry/events/events.h"
 #include "raftstore/registry/registry.h"
 
 /* A jump of the clock by more than this is in doubt. */

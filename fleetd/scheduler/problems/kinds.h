@@ -3,7 +3,7 @@
  * fleetctl knows no kind. So a new kind needs a row here, and a rule that finds it (findings.h). */
 #pragma once
 
-#include "raftstore/registry/events.h"
+#include "raftstore/registry/events/events.h"
 
 /* In the order in which problems are listed: errors first, and causes before their effects. */
 enum problem_kind {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <config.h>
 
-#include "raftstore/registry/event_kinds.h"
+#include "raftstore/registry/events/event_kinds.h"
 
 #include <assert.h>
 

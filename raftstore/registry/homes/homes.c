@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <config.h>
 
-#include "raftstore/registry/homes.h"
+#include "raftstore/registry/homes/homes.h"
 
 #include <errno.h>
 #include <stdlib.h>

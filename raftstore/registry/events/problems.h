@@ -11,7 +11,7 @@
 
 #include <uthash.h>
 
-#include "raftstore/registry/event_kinds.h"
+#include "raftstore/registry/events/event_kinds.h"
 
 #define REGISTRY_PROBLEMS_MAX 2000u /* Of units, and as many others. Further ones are not recorded. */
 #define PROBLEM_KIND_MAX      32u   /* In bytes. */

@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "raftstore/registry/event_kinds.h"
+#include "raftstore/registry/events/event_kinds.h"
 
 #define REGISTRY_EVENTS_MAX         10000u /* Events of units. */
 #define REGISTRY_CLUSTER_EVENTS_MAX 2000u  /* All others. Each of their queues is sure of one half. */

@@ -2,7 +2,7 @@
 /* The open problems, and the command NoteEvents, which changes them. */
 #include <config.h>
 
-#include "raftstore/registry/problems.h"
+#include "raftstore/registry/events/problems.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <config.h>
 
-#include "raftstore/registry/events.h"
+#include "raftstore/registry/events/events.h"
 
 #include <errno.h>
 #include <stdarg.h>
