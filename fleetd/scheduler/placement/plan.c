@@ -222,6 +222,12 @@ const struct plan *scheduler_plan(const struct scheduler *borrowed)
     return scheduler->plan;
 }
 
+void scheduler_refresh_plan(const struct scheduler *borrowed)
+{
+    ((struct scheduler *)borrowed)->plan = NULL; /* Only a cache changes. */
+    scheduler_plan(borrowed);
+}
+
 bool scheduler_plan_is_loading(const struct scheduler *scheduler)
 {
     return scheduler->kept != NULL ? scheduler->read_from != NULL

@@ -7,6 +7,8 @@
 
 /* Brings the plan up to date. Borrowed until anything changes. */
 const struct plan *scheduler_plan(const struct scheduler *scheduler);
+/* Also reads the facts that no waiting unit cares about, such as memory that a stopped unit has freed. */
+void scheduler_refresh_plan(const struct scheduler *scheduler);
 
 /* Notes which facts the registry's changes outdate. Those that an earlier call has seen are skipped. */
 void scheduler_note_changes(struct scheduler *scheduler, const struct registry_changes *changes);

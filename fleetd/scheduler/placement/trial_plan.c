@@ -80,6 +80,7 @@ char *scheduler_try_changes(const struct scheduler *scheduler, const struct sche
               registry_home_of(scheduler->registry, changes[i].unit) != NULL));
     if (!is_stricter)
         return NULL;
+    scheduler_refresh_plan(scheduler);
     decision = decide_with(scheduler, changes, count);
     for (size_t i = 0; i < decision->plan->change_count && why == NULL; i++) {
         const struct plan_change *change = &decision->plan->changes[i];

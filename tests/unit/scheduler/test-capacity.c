@@ -128,6 +128,33 @@ static void test_a_unit_that_stops_needs_its_memory(void **state)
     }
 }
 
+/* No unit waits for that memory, so nothing else makes the leader plan again. */
+static void test_a_new_revision_may_use_what_was_just_freed(void **state)
+{
+    static const char text[] = ON_A_WITH("MemoryMax=900M\n");
+    struct scheduler_trial trial;
+    struct unit_file *file;
+    struct world w;
+
+    three_machines(&w);
+    says(&w, "a", 1000, 0);
+    user_submits(&w, "x.service", ON_A_WITH("MemoryMax=200M\n"), LAUNCHED);
+    user_submits(&w, "y.service", ON_A_WITH("MemoryMax=200M\n"), LAUNCHED);
+    reports(&w, "a", "x.service", "active");
+    reports(&w, "a", "y.service", "active");
+    user_destroys(&w, "x.service");
+    assert_int_equal(planned(&w).memory, 800 * MIB);
+    lets_go(&w, "a", "x.service");
+
+    assert_int_equal(unit_file_parse(text, strlen(text), &file, NULL), 0);
+    trial = (struct scheduler_trial){registry_unit(w.scheduler->registry, "y.service"),
+                                     requirements_new(file, "y.service")};
+    assert_null(scheduler_try_changes(w.scheduler, &trial, 1));
+    requirements_free(trial.requirements);
+    unit_file_free(file);
+    world_done(&w);
+}
+
 static void test_an_old_copy_needs_its_memory(void **state)
 {
     static const char limits[] = "[Service]\nExecStart=/bin/true\nMemoryMax=600M\n";
@@ -177,6 +204,7 @@ int main(void)
         cmocka_unit_test(test_more_room_is_planned_with_at_once_if_a_unit_waits_for_it),
         cmocka_unit_test(test_nobody_waits_for_room),
         cmocka_unit_test(test_a_unit_that_stops_needs_its_memory),
+        cmocka_unit_test(test_a_new_revision_may_use_what_was_just_freed),
         cmocka_unit_test(test_an_old_copy_needs_its_memory),
         cmocka_unit_test(test_a_new_leader_learns_it_again),
     };
