@@ -2,6 +2,7 @@
 /* GET /events, and the registry's events behind it: order, cursors, gaps, filters and bounds. */
 #include <config.h>
 
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -318,18 +319,20 @@ static void test_noise_does_not_displace_what_matters(void **state)
     assert_kinds(world, "kind=machine.lost&kind=token", "token.created");
 }
 
-static void test_100000_events_leave_the_snapshot_at_its_bound(void **state)
+static void test_100000_events_leave_memory_and_snapshot_at_their_bound(void **state)
 {
     char reason[2 * EVENT_REASON_MAX] = "";
-    size_t sizes[2];
+    size_t sizes[2], memory[2];
     struct world *world = *state;
 
     memset(reason, 'r', sizeof reason - 1);
     for (size_t i = 0; i < 2; i++) {
         note(world, 40000, event_of("unit.crashed", "x.service", "", reason));
         note(world, 10000, event_of("machine.changed", "", "root", reason));
+        memory[i] = mallinfo2().uordblks;
         sizes[i] = reload(world);
     }
+    assert_true(memory[1] <= memory[0] + memory[0] / 10);
     assert_int_equal(registry_last_event_number(world->registry), 100001);
     assert_int_equal(sizes[1], sizes[0]);
     assert_true(sizes[1] <
@@ -372,7 +375,7 @@ int main(void)
         NEWEST(test_a_cursor_does_not_outlive_a_recovery_or_a_restore),
         NEWEST(test_the_numbers_give_the_order_when_the_clock_jumps_back),
         NEWEST(test_noise_does_not_displace_what_matters),
-        NEWEST(test_100000_events_leave_the_snapshot_at_its_bound),
+        NEWEST(test_100000_events_leave_memory_and_snapshot_at_their_bound),
         TEST(test_the_events_of_an_older_cluster_get_numbers),
     };
 
