@@ -33,7 +33,6 @@ static void the_other_machines_prepare_after_the_first(void **state)
 {
     struct world w;
 
-    world_init(&w);
     three_replicas(&w, FIRST);
     user_applies(&w, WEB, SECOND PREPARES);
     assert_true(is_asked(&w, "a", "web@1.service"));
@@ -58,7 +57,6 @@ static void a_failure_pauses_and_resume_asks_again(void **state)
 {
     struct world w;
 
-    world_init(&w);
     three_replicas(&w, FIRST);
     user_applies(&w, WEB, SECOND PREPARES);
     prepares(&w, "a", "web@1.service", FAILED, "no such tag");
@@ -78,7 +76,6 @@ static void a_failure_rolls_back_without_a_restart(void **state)
     struct world w;
     uint64_t generation;
 
-    world_init(&w);
     three_replicas(&w, FIRST);
     generation = registry_unit(w.registry, "web@1.service")->generation;
     user_applies(&w, WEB, SECOND PREPARES "UpdateOnFailure=rollback\n");
@@ -95,7 +92,6 @@ static void the_progress_deadline_allows_for_the_preparation(void **state)
 {
     struct world w;
 
-    world_init(&w);
     three_replicas(&w, FIRST);
     user_applies(&w, WEB, SECOND PREPARES "PrepareTimeoutSec=30min\n");
     advance(&w, UINT64_C(31) * 60 * 1000);
@@ -109,7 +105,6 @@ static void a_new_leader_asks_again(void **state)
 {
     struct world w;
 
-    world_init(&w);
     three_replicas(&w, FIRST);
     user_applies(&w, WEB, SECOND PREPARES);
     leads(&w);
@@ -126,7 +121,6 @@ static void only_the_asked_machine_is_believed(void **state)
 {
     struct world w;
 
-    world_init(&w);
     three_replicas(&w, FIRST);
     user_applies(&w, WEB, SECOND PREPARES);
     prepares(&w, "b", "web@1.service", FAILED, "a lie");
@@ -137,7 +131,6 @@ static void only_the_asked_machine_is_believed(void **state)
 /* The unit runs on "a", which is drained, and is placed on "b". */
 static void begin_move(struct world *w)
 {
-    world_init(w);
     three_machines(w);
     raise_level(w);
     user_submits(w, UNIT, PLAIN ALONE PREPARES, LAUNCHED);
@@ -190,7 +183,6 @@ static void units_that_move_together_wait_for_each_other(void **state)
 {
     struct world w;
 
-    world_init(&w);
     three_machines(&w);
     raise_level(&w);
     user_submits(&w, UNIT, PLAIN ALONE, LAUNCHED);
