@@ -81,7 +81,7 @@ def test_a_terminal_does_not_show_a_credential(b: Bench) -> None:
 def test_list_and_remove_credentials(b: Bench) -> None:
     listed: dict[str, object] = {"name": "db", "state": "set", "version": 2, "changed": 0, "unitCount": 0, "outdatedCount": 0}
     b.fake.on("GET", "/credentials", json={"credentials": [listed, {**listed, "name": "token"}]})
-    assert json.loads(b.expect(["list-credentials", "d*", "-o", "json"], 0, None, "")[1]) == \
-        [{**listed, "user": "", "onlyOn": [], "units": [], "outdated": []}]
+    defaults: dict[str, object] = {"user": "", "onlyOn": [], "units": [], "outdated": []}
+    assert json.loads(b.expect(["list-credentials", "d*", "-o", "json"], 0, None, "")[1]) == [listed | defaults]
     b.fake.on("DELETE", "/credentials/db", status=409, message="it is used by web.service")
     b.expect(["remove-credential", "db"], 1, "", "Error removing credential db: it is used by web.service\n")
