@@ -105,7 +105,7 @@ static int follow(struct ctl *ctl, const json_t *answer)
                                            : CTL_EXIT_DONE;
 }
 
-/* The name may be a value in the wrong place, so it is neither printed nor sent. */
+/* An invalid name is neither printed nor sent: the user may have typed the secret instead. */
 static bool check_name(const char *verb, const char *name)
 {
     struct err err = {0};

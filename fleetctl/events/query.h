@@ -5,8 +5,8 @@
 #include "fleetctl/ctl.h"
 
 struct events_query {
-    struct strbuf filter; /* "&kind=..." for every request. */
-    int last;             /* Without a cursor, begin with the last so many events; OPTIONS_LINES_ALL: all. */
+    struct strbuf filter;   /* "&kind=..." for every request. */
+    int last;               /* The number of past events to show without a cursor, or OPTIONS_LINES_ALL. */
     uint64_t since_wall_ms; /* 0: not given. */
 };
 

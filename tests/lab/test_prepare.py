@@ -73,7 +73,7 @@ def test_a_failed_preparation_stops_nothing(cluster: Cluster) -> None:
 
 @lab_test(long=True, deadline_s=90)
 def test_the_old_revision_lives_on_during_the_preparation(cluster: Cluster) -> None:
-    """With --all-at-once the machine has the new assignment, so it is the agent that holds it back."""
+    """With --all-at-once the leader assigns the revision at once. The agent delays it until it is prepared."""
     one, two = cluster.hosts
     here = f"MachineID={two.name}"
     path = write(one, "slow.service", *service(1, "true", here))

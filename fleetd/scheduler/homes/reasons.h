@@ -15,6 +15,6 @@ char *scheduler_home_unfit_text(const struct scheduler *scheduler, const struct 
 /* The unit does not leave its machine, which is being drained or shut down. NULL: it is bound to no home. */
 char *scheduler_home_stays_text(const struct scheduler *scheduler, const struct registry_unit *unit);
 
-/* "fleetctl explain db.service". Users paste advice, so it is not the move that gives up the state. The unit
- * is bound to a home. */
+/* The advice for a unit that has a home: "fleetctl explain db.service". It is never "move --empty", because
+ * users paste the advice, and would lose their state. */
 char *scheduler_home_advice(const struct scheduler *scheduler, const struct registry_unit *unit);

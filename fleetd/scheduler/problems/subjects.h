@@ -20,7 +20,7 @@ enum subject_type {
     SUBJECT_TYPE_COUNT,
 };
 
-/* Each queue has one delay, so it is always sorted by time. */
+/* All subjects in a queue have the same delay, so appending keeps the queue sorted by due time. */
 enum subject_queue {
     QUEUE_NOW,
     QUEUE_SOON,
