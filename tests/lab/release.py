@@ -73,8 +73,8 @@ def installed(release: str) -> Path:
     """The folder with the release's files, which stays as long as this process, and what it becomes, lives."""
     if not re.fullmatch(r"[a-z]+", release):
         raise LabError(f"a release has a name like trixie, not {release!r}")
-    packages = subprocess.run([TOP / "tools/setup", "--list", "long"], check=True, text=True,
-                              capture_output=True).stdout.split()
+    packages = sorted({package for purpose in ("long", "containers") for package in subprocess.run(
+        [TOP / "tools/setup", "--list", purpose], check=True, text=True, capture_output=True).stdout.split()})
     root = CACHE / f"{release}-{hashlib.sha256(' '.join(packages).encode()).hexdigest()[:12]}"
     CACHE.mkdir(mode=0o700, parents=True, exist_ok=True)  # There are setuid programs in it.
     with open(CACHE / "lock", "w") as lock:
