@@ -30,6 +30,7 @@ static const struct feature_level levels[] = {
                     "and updates that restart nothing or let a run finish"},
     [9] = {"2.9.0",
            "events, files (%Y/), credentials, ExecPrepare=, Sticky=, DynamicPort= and health checks"},
+    [10] = {"2.10.0", "containers (Quadlet files) and rolling reboots"},
 };
 
 _Static_assert(ARRAY_SIZE(levels) == FEATURE_LEVEL + 1, "each level has its row");

@@ -17,7 +17,7 @@
  * - Let level_of_command() return N for the commands that need it.
  * - Give new fields of SnapshotHeader (protocol/fleet.proto) higher numbers than all existing ones. An older
  *   version computes the snapshot's checksum with unknown fields last. */
-#define FEATURE_LEVEL 9u /* Of this version. */
+#define FEATURE_LEVEL 10u /* Of this version. */
 /* A secure cluster begins with this level, because older hosts cannot be in one. */
 #define FEATURE_LEVEL_SECURE 1u
 #define FEATURE_LEVEL_TRUST  2u /* Each machine is trusted with the data separately. */
@@ -48,6 +48,10 @@
 #define FEATURE_LEVEL_EVENTS 9u
 /* Units have files, credentials, a prepare phase, a home, dynamic ports and health checks. */
 #define FEATURE_LEVEL_APPLICATIONS 9u
+/* Units can be Quadlet files, and their revisions have the digests of images. */
+#define FEATURE_LEVEL_CONTAINERS 10u
+/* The registry has the queue of rolling reboots. */
+#define FEATURE_LEVEL_REBOOTS 10u
 #define FEATURE_LEVEL_MORE_UNITS   9u /* See level_units_max(). */
 
 struct feature_level {
