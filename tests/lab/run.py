@@ -403,6 +403,7 @@ def main() -> int:
         if arguments.jobs > 1:
             with tempfile.TemporaryDirectory(prefix="fleet-pycache.") as cache:  # Each host's boot starts Python.
                 os.environ["PYTHONPYCACHEPREFIX"] = cache
+                os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # Or each start would compile the standard library.
                 passed, failed = run_jobs(arguments, [file_of(module, tests) for module, tests in plan])
         else:
             passed, failed = run_here(arguments, plan)

@@ -22,10 +22,11 @@ T = TypeVar("T")
 T_co = TypeVar("T_co", covariant=True)
 
 REMOVE_DEADLINE_S = 30.0  # For processes to end and devices to be let go.
+# Starts a script of the lab, which needs only the standard library. It writes no bytecode into the checkout, which may belong
+# to another user than root.
+PYTHON = [sys.executable, "-S"] if sys.pycache_prefix else [sys.executable, "-S", "-B"]
 # A probe starts processes, and several tests share the processors. So wait_until() pauses for a fifth of the time that it
 # has waited, within these bounds.
-# Starts a script of the lab. It writes no bytecode into the checkout, which may belong to another user than root.
-PYTHON = [sys.executable] if sys.pycache_prefix else [sys.executable, "-B"]
 POLL_INTERVAL_MIN_S = 0.02
 POLL_INTERVAL_MAX_S = 0.25
 
