@@ -10,6 +10,7 @@ base_libbase_a_SOURCES = \
 	base/hex.c base/hex.h \
 	base/hostname.c base/hostname.h \
 	base/ini_limits.c base/ini_limits.h \
+	base/listen.c base/listen.h \
 	base/log.c base/log.h \
 	base/name_set.c base/name_set.h \
 	base/network.c base/network.h \

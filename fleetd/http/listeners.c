@@ -295,7 +295,7 @@ int listeners_set_socket(struct listeners *l, const char *path, gid_t group, boo
 static int place_open(struct listeners *l, const struct tcp_place *place, const char *address,
                       struct err *err)
 {
-    int r, fd = http_listen_tcp(address, err);
+    int r, fd = listen_tcp(address, err);
 
     if (fd < 0)
         return fd;

@@ -81,7 +81,7 @@ void http_server_set_timeout(struct http_server *server, unsigned seconds);
  * false. */
 void http_server_set_others(struct http_server *server, bool read);
 
-/* Serves a listening stream socket from http_listen_unix(), http_listen_tcp() or systemd. Owns 'fd' from
+/* Serves a listening stream socket from http_listen_unix(), listen_tcp() or systemd. Owns 'fd' from
  * now on, even on failure. */
 int http_server_add(struct http_server *server, int fd, struct err *err);
 

@@ -7,13 +7,11 @@
 #include <sys/types.h>
 
 #include "base/err.h"
+#include "base/listen.h"
 
 #define HTTP_NO_GROUP ((gid_t)-1)
 
-/* Binds a Unix socket at 'path' with mode 0660, or 0666 if 'others' may connect too, and gives it to
- * 'group' (HTTP_NO_GROUP: fleetd's own). A stale socket file is replaced. Fails with -EADDRINUSE if a
- * process serves the path, and with -EEXIST if it is another kind of file. The file stays when the
- * descriptor is closed: the next start replaces it. */
+/* Like listen_unix(), and gives the socket to 'group' (HTTP_NO_GROUP: fleetd's own). */
 int http_listen_unix(const char *path, gid_t group, bool others, struct err *err);
 
 /* Sets the group and mode of a socket file. Returns 0 or a negative errno. */
@@ -22,7 +20,3 @@ int http_unix_set_access(const char *path, gid_t group, bool others, struct err 
 /* Returns HTTP_NO_GROUP if 'name' is "" or no group: then only root may connect. Reads the system's
  * databases, and so may block. */
 gid_t http_find_group(const char *name);
-
-/* 'address' is "a.b.c.d:port" or "[v6]:port"; "[::]" serves IPv4 as well. Callers tell -EADDRINUSE and
- * -EADDRNOTAVAIL apart. */
-int http_listen_tcp(const char *address, struct err *err);

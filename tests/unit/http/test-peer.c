@@ -179,7 +179,7 @@ static void test_pair(void **state)
 
 static void test_tcp(void **state)
 {
-    int fd = http_listen_tcp("127.0.0.1:0", NULL), client = socket(AF_INET, SOCK_STREAM, 0), accepted;
+    int fd = listen_tcp("127.0.0.1:0", NULL), client = socket(AF_INET, SOCK_STREAM, 0), accepted;
     struct sockaddr_storage addr;
     socklen_t size = sizeof addr;
     struct peer peer;

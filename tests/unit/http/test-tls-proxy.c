@@ -187,7 +187,7 @@ static int setup_without(void **state)
     w->server = http_server_new(&w->loop, NULL, &callbacks, w);
     http_server_set_timeout(w->server, patient_ms(2000) / 1000);
     w->tls_proxy = tls_proxy_new(&w->loop, on_arrival, w);
-    fd = http_listen_tcp("127.0.0.1:0", NULL);
+    fd = listen_tcp("127.0.0.1:0", NULL);
     assert_true(fd >= 0);
     assert_int_equal(getsockname(fd, (struct sockaddr *)&addr, &size), 0);
     w->port = ntohs(addr.sin_port);
