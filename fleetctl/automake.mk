@@ -5,6 +5,15 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/credentials/set.c \
 	fleetctl/credentials/value.c fleetctl/credentials/value.h \
 	fleetctl/ctl.c fleetctl/ctl.h \
+	fleetctl/dashboard/dashboard.c \
+	fleetctl/dashboard/files.h \
+	fleetctl/dashboard/login.c fleetctl/dashboard/login.h \
+	fleetctl/dashboard/proxy.c fleetctl/dashboard/proxy.h \
+	fleetctl/dashboard/reply.c fleetctl/dashboard/reply.h \
+	fleetctl/dashboard/routes.c fleetctl/dashboard/routes.h \
+	fleetctl/dashboard/server.c fleetctl/dashboard/server.h \
+	fleetctl/dashboard/site.c fleetctl/dashboard/site.h \
+	fleetctl/dashboard/upstream.c fleetctl/dashboard/upstream.h \
 	fleetctl/events/cursor_file.c fleetctl/events/cursor_file.h \
 	fleetctl/events/events.c \
 	fleetctl/events/output.c fleetctl/events/output.h \
@@ -121,8 +130,17 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/wait/unit_report.c fleetctl/wait/unit_report.h \
 	fleetctl/wait/wait.c fleetctl/wait/wait.h
 
+# The dashboard's page, as C arrays. The directories are prerequisites, too, because a removed file changes only them.
+DASHBOARD_PAGE = $(srcdir)/fleetctl/dashboard/page
+DASHBOARD_FILES = $(sort $(foreach type,css html js svg,$(wildcard $(DASHBOARD_PAGE)/*.$(type) $(DASHBOARD_PAGE)/*/*.$(type))))
+nodist_fleetctl_libfleetctl_a_SOURCES = fleetctl/dashboard/files.c
+fleetctl/dashboard/files.c: fleetctl/dashboard/embed.sh $(DASHBOARD_FILES) $(wildcard $(DASHBOARD_PAGE) $(DASHBOARD_PAGE)/*/)
+	$(AM_V_GEN)$(MKDIR_P) $(@D) && $(SHELL) $(srcdir)/fleetctl/dashboard/embed.sh $(DASHBOARD_PAGE) $(DASHBOARD_FILES) >$@.new && mv $@.new $@
+CLEANFILES += fleetctl/dashboard/files.c
+EXTRA_DIST += fleetctl/dashboard/embed.sh $(DASHBOARD_FILES)
+
 FLEETCTL_LIBS = fleetctl/libfleetctl.a dns/client/libdnsclient.a protocol/libprotocol.a units/libunits.a pki/libpki.a base/libbase.a \
-	$(GNUTLS_LIBS) $(NETTLE_LIBS) $(CURL_LIBS) $(JANSSON_LIBS) -lresolv
+	$(GNUTLS_LIBS) $(NETTLE_LIBS) $(CURL_LIBS) $(JANSSON_LIBS) $(MICROHTTPD_LIBS) -lresolv -lpthread
 
 bin_PROGRAMS += fleetctl/fleetctl
 fleetctl_fleetctl_SOURCES = fleetctl/main.c

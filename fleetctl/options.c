@@ -120,6 +120,13 @@ static const struct row {
     {"once", 0, BOOL, OPTION_TOP, FIELD(once), NULL, "print one table and exit"},
     {"iterations", 'n', INT, OPTION_TOP, FIELD(iterations), "COUNT", "exit after COUNT tables"},
     {"delay", 'd', SECONDS, OPTION_TOP, FIELD(delay_ms), "TIME", "refresh at this interval (default 3s)"},
+    {"listen", 0, TEXT, OPTION_DASHBOARD, FIELD(dashboard.listen), "PORT|unix:PATH",
+     "listen on this port of 127.0.0.1 (default: a free one), or on a socket"},
+    {"lis", 0, BOOL, OPTION_JOIN_TOKEN, FIELD(list), NULL, NULL}, /* An abbreviation from before --listen. */
+    {"origin", 0, TEXT, OPTION_DASHBOARD, FIELD(dashboard.origin), "URL",
+     "the address of your proxy in front of the socket"},
+    {"allow-changes", 0, BOOL, OPTION_DASHBOARD, FIELD(dashboard.allow_changes), NULL,
+     "allow restart, scale, pause, resume, rollback and drain"},
     {"sign", 0, IGNORED_BOOL, OPTION_SIGN, 0, NULL, NULL},
     {"machine", 0, TEXT, OPTION_MACHINE, FIELD(machine), "MACHINE", "select this machine (ID or host name)"},
     {"unit", 0, LIST, OPTION_UNIT, FIELD(units), "UNIT", "select the machine that has this unit"},
@@ -144,7 +151,8 @@ static const struct row {
     {"on", 0, BOOL, OPTION_TOP, FIELD(once), NULL, NULL},
     {"w", 0, BOOL, OPTION_RUN, FIELD(run.wait), NULL, NULL},
     {"ttl", 0, TEXT, OPTION_TTL, FIELD(ttl), "TIME",
-     "expire after this time (default 1h for a join token, 365d for a client certificate)"},
+     "expire after this time (default 1h for a join token, 365d for a client certificate, 2min for a "
+     "dashboard's link)"},
     {"uses", 0, INT, OPTION_JOIN_TOKEN, FIELD(uses), "N", "admit at most N hosts (default: no limit)"},
     {"use", 0, INT, OPTION_JOIN_TOKEN, FIELD(uses), "N", NULL}, /* An abbreviation from before --user. */
     {"list", 0, BOOL, OPTION_JOIN_TOKEN, FIELD(list), NULL, "list join tokens"},
@@ -671,6 +679,8 @@ void ctl_options_done(struct ctl_options *o)
                            o->events.after_cursor,
                            o->events.exec,
                            o->what,
+                           o->dashboard.listen,
+                           o->dashboard.origin,
                            o->run.description,
                            o->run.slice,
                            o->run.uid,

@@ -71,6 +71,7 @@ enum option_bit {
     OPTION_WAIT_RUNNING = 1ull << 49, /* Only is-system-running. */
     OPTION_REVISION = 1ull << 50,
     OPTION_GENERATED = 1ull << 51,        /* Only cat. */
+    OPTION_DASHBOARD = 1ull << 55,        /* Only dashboard. */
     OPTION_CREDENTIAL = 1ull << 57,       /* Only set-credential. */
     OPTION_WITH_CREDENTIALS = 1ull << 58, /* Only backup. */
     OPTION_EVENTS = 1ull << 60,           /* Only events. */
@@ -107,6 +108,12 @@ struct run_options {
 struct events_options {
     struct strlist kinds, users;
     char *cursor_file, *after_cursor, *exec;
+};
+
+/* Of "dashboard"; the texts are NULL if they are not given. */
+struct dashboard_options {
+    char *listen, *origin;
+    bool allow_changes;
 };
 
 struct ctl_options {
@@ -155,6 +162,7 @@ struct ctl_options {
     bool no_restart, with_credentials;
     struct run_options run;
     struct events_options events;
+    struct dashboard_options dashboard;
     bool empty, copied; /* For move. */
     char *what;         /* For clean; NULL: not given. */
     uint64_t request_timeout_ms;

@@ -57,6 +57,10 @@ const struct verb verbs[] = {
      1, ANY, "No machines given", OPTION_FULL, false, verb_confirm_lost},
     {"cordon", VERBS_MACHINES, "MACHINE...", "Stop placing new units on machines", NULL, 1, ANY,
      "No machines given", OPTION_FULL, false, verb_cordon},
+    {"dashboard", VERBS_CLUSTER, "", "Serve a live web page of the cluster",
+     "Listens on 127.0.0.1, and prints a link that works once. The page uses your own access to the cluster: "
+     "the socket, a certificate or --tunnel. It only reads, unless --allow-changes is given.",
+     0, 0, NULL, OPTION_DASHBOARD | OPTION_TTL, false, verb_dashboard},
     {"demote", VERBS_MACHINES, "MACHINE...", "Make machines non-voters",
      "Other machines become voters first, and one of them takes over the leadership if necessary. The "
      "command is refused if too few voters would remain.",
@@ -329,6 +333,7 @@ static bool came_later(const char *name)
     static const char *const names[] = {
         "apply",
         "clean",
+        "dashboard",
         "diff",
         "events",
         "history",

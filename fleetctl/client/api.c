@@ -157,8 +157,8 @@ void ctl_api_set_interrupt(struct ctl_api *api, int fd)
 static bool is_write(const char *method, const char *path, const json_t *body)
 {
     static const char *const reads[] = {
-        "wait", "statuses",   "journals", "output",
-        "pipe", "file-store", "uploads",  "properties"}; /* They read, although they have a body. */
+        "wait",       "statuses", "journals",   "output", "pipe",
+        "file-store", "uploads",  "properties", "plan"}; /* They read, although they have a body. */
 
     return STR_INDEX(reads, path) < 0 && !streq(method, "GET") &&
            !json_is_true(json_object_get(body, "dryRun"));
@@ -315,6 +315,16 @@ static void keep_reason(struct ctl_api *api, long status, const json_t *error)
         reason = old_texts_error_reason(status, ctl_api_text(error, "message"), &detail);
     api->reason = xstrdup(reason);
     api->detail = xstrdup(detail);
+}
+
+const char *ctl_api_where(const struct ctl_api *api)
+{
+    return api->endpoint.where;
+}
+
+unsigned ctl_api_status(const struct ctl_api *api)
+{
+    return (unsigned)api->status;
 }
 
 const char *ctl_api_reason(const struct ctl_api *api)

@@ -68,6 +68,12 @@ int ctl_api_exchange(struct ctl_api *api, const char *path, const json_t *body,
 /* Reads "RESOURCE/NAME" by ctl_api_call(). */
 int ctl_api_get(struct ctl_api *api, const char *resource, const char *name, json_t **ret, struct err *err);
 
+/* Names the endpoint and the tunnel, for people. Borrowed. */
+const char *ctl_api_where(const struct ctl_api *api);
+
+/* The HTTP status of the last response; 0: the last request has got none. */
+unsigned ctl_api_status(const struct ctl_api *api);
+
 /* The "reason" (protocol/api_reasons.h) and the "detail" of the last call's error, or "". Borrowed until the
  * next call. */
 const char *ctl_api_reason(const struct ctl_api *api);

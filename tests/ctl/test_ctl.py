@@ -24,6 +24,7 @@ import fake_fleetd
 import test_access
 import test_completions
 import test_credentials
+import test_dashboard
 import test_directories
 import test_events
 import test_habits
@@ -1367,7 +1368,7 @@ def main() -> int:
     passed, failed = 0, 0
     modules = (test_access, test_completions, test_directories, test_events, test_habits, test_hostile, test_labels, test_lists,
                test_membership, test_rebalance, test_remote, test_retry, test_rollouts, test_rules, test_run, test_runs, test_top,
-               test_credentials, test_homes, test_problems, test_unit_files)
+               test_credentials, test_dashboard, test_homes, test_problems, test_unit_files)
     tests = {**globals(), **{name: value for module in modules for name, value in vars(module).items()}}
     for name, test in sorted(tests.items()):
         if not name.startswith("test_") or not callable(test) or (sys.argv[2:] and not any(part in name for part in sys.argv[2:])):
