@@ -301,7 +301,7 @@ void cluster_set_unit(struct cluster *c, uint32_t id, const struct plan_unit *fa
         unit->job || unit->reserves || placement_relates(&r->placement) || r->placement.preferred.count > 0;
     unit->port_bits = 0;
     for (size_t i = 0; i < service_taken_count(&r->service); i++)
-        unit->port_bits |= UINT64_C(1) << r->service.ports[i].port % 61;
+        unit->port_bits |= UINT64_C(1) << service_taken(&r->service, i)->port % 61;
     if (unit->active && unit->global)
         cluster_list_add(c, &c->globals, id);
     else

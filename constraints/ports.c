@@ -86,7 +86,7 @@ uint32_t ports_rival(const struct planner *p, uint32_t unit, uint32_t machine)
     uint32_t rival = NONE;
 
     for (size_t i = 0; i < service_taken_count(service) && rival == NONE; i++)
-        rival = find_use(p, unit, machine, &service->ports[i]).unit;
+        rival = find_use(p, unit, machine, service_taken(service, i)).unit;
     return rival;
 }
 
@@ -96,7 +96,7 @@ bool ports_explain(const struct planner *p, uint32_t unit, uint32_t machine,
     const struct service_rules *service = &p->cluster.units[unit].facts->requirements->service;
 
     for (size_t i = 0; i < service_taken_count(service); i++) {
-        const struct announced_port *port = &service->ports[i];
+        const struct announced_port *port = service_taken(service, i);
         const struct port_use use = find_use(p, unit, machine, port);
 
         if (use.unit == NONE || (except != NULL && service_announces(except, port)))

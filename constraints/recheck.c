@@ -24,7 +24,7 @@ struct plan_recheck plan_recheck_for(const struct requirements *before, const st
         recheck.rules = row->is_stricter != NULL && row->is_stricter(before, after);
     }
     for (size_t i = 0; i < service_taken_count(&after->service); i++)
-        if (!service_announces(&before->service, &after->service.ports[i]))
+        if (!service_announces(&before->service, service_taken(&after->service, i)))
             recheck.ports_before = before;
     return recheck;
 }

@@ -56,6 +56,7 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/feature_level.c raftstore/registry/feature_level.h \
 	raftstore/registry/file_state.h \
 	raftstore/registry/files.c raftstore/registry/files.h \
+	raftstore/registry/images/digests.c raftstore/registry/images/digests.h \
 	raftstore/registry/index.c raftstore/registry/index.h \
 	raftstore/registry/homes/home_changes.c \
 	raftstore/registry/homes/homes.c raftstore/registry/homes/homes.h \

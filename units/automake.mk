@@ -25,6 +25,10 @@ units_libunits_a_SOURCES = \
 	units/options.c units/options.h \
 	units/placement.c units/placement.h \
 	units/prepare/rules.c units/prepare/rules.h \
+	units/quadlet/names.c units/quadlet/names.h \
+	units/quadlet/quadlet.c units/quadlet/quadlet.h \
+	units/quadlet/rules.c units/quadlet/rules.h \
+	units/quadlet/values.c units/quadlet/values.h \
 	units/reading.c units/reading.h \
 	units/requirements.c units/requirements.h \
 	units/reservation.c units/reservation.h \

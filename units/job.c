@@ -44,13 +44,14 @@ static bool has_section(const struct unit_file *file, const char *name)
 void job_read_service(struct job_rules *job, const struct unit_file *file)
 {
     job->ends = streq(unit_file_last(file, "Service", "Type"), "oneshot");
+    job->remains = xfleet_is_true(unit_file_last(file, "Service", "RemainAfterExit"));
     if (!job->run_once)
         return;
     if (has_section(file, "Timer"))
         job->unfit = "RunOnce=yes belongs in the file of the service that the timer starts";
     else if (!job->ends)
         job->unfit = "RunOnce=yes is only for services that end by themselves: set Type=oneshot in [Service]";
-    else if (xfleet_is_true(unit_file_last(file, "Service", "RemainAfterExit")))
+    else if (job->remains)
         job->unfit = "RunOnce=yes cannot be used with RemainAfterExit=yes: a job that has succeeded leaves"
                      " its machine";
 }

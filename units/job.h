@@ -13,6 +13,7 @@
 struct job_rules {
     bool run_once;            /* The unit is a job: once it has succeeded, it is not started again. */
     bool ends;                /* The unit is a service with Type=oneshot: its command ends by itself. */
+    bool remains;             /* It has RemainAfterExit=yes. */
     uint64_t expire_ms;       /* The unit is destroyed this long after its first start; 0: it is not. */
     bool is_removed;          /* The unit has RemoveAfterSec=. */
     uint64_t remove_after_ms; /* The unit is destroyed this long after its last run has ended. */

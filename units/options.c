@@ -45,7 +45,7 @@ static const char *parse_machine_of(struct requirements *r, const char *value)
     return NULL;
 }
 
-static struct requirements_metadata *get_metadata(struct requirements *r, const char *key, size_t key_size)
+struct requirements_metadata *xfleet_metadata(struct requirements *r, const char *key, size_t key_size)
 {
     for (size_t i = 0; i < r->metadata_count; i++)
         if (strncmp(r->metadata[i].key, key, key_size) == 0 && r->metadata[i].key[key_size] == '\0')
@@ -63,7 +63,7 @@ static const char *parse_metadata(struct requirements *r, const char *value)
 
     if (!xfleet_read_metadata(value, &term))
         return NULL;
-    m = get_metadata(r, value, term.key_size);
+    m = xfleet_metadata(r, value, term.key_size);
     list = term.relation == METADATA_IS        ? &m->values
            : term.relation == METADATA_MATCHES ? &m->patterns
                                                : &m->excluded;

@@ -40,6 +40,9 @@ struct xfleet_row {
 
 const struct xfleet_row *xfleet_row(enum xfleet_option option);
 
+/* What 'r' requires of the metadata with this key. Adds an empty entry if there is none. */
+struct requirements_metadata *xfleet_metadata(struct requirements *r, const char *key, size_t key_size);
+
 bool xfleet_find(const char *name, enum xfleet_option *ret);
 
 /* The option that a misspelled 'name' ("Machinemetadata", "Conflict") most likely means, or NULL. Static. */

@@ -13,6 +13,7 @@
 #include "units/files/manifest.h"
 #include "units/name.h"
 #include "units/options.h"
+#include "units/quadlet/rules.h"
 #include "units/text.h"
 #include "units/timer.h"
 #include "units/xfleet.h"
@@ -179,6 +180,8 @@ static void read_stop_timeout(struct requirements *r, const struct unit_file *fi
     for (size_t i = 0; i < file->count; i++)
         if (is_stop_timeout(&file->options[i]))
             text = file->options[i].value;
+    if (text[0] == '\0' && r->quadlet != NULL)
+        r->stop_ms = quadlet_stop_ms(file);
     if (text[0] == '\0')
         return;
     /* To systemd, 0 means no limit, like "infinity". */
@@ -199,6 +202,7 @@ struct requirements *requirements_new(const struct unit_file *file, const char *
     struct reader rd = {.r = NEW0(struct requirements), .name = name};
 
     update_policy_init(&rd.r->update);
+    rd.r->quadlet = quadlet_new(file, name);
     for (size_t i = 0; i < file->count && !rd.r->too_large; i++) {
         const struct unit_option *option = &file->options[i];
 
@@ -220,6 +224,8 @@ struct requirements *requirements_new(const struct unit_file *file, const char *
         rd.r->era = REQUIREMENTS_APPLICATIONS;
         rd.r->prepare.needed = true;
     }
+    if (rd.r->quadlet != NULL)
+        quadlet_imply_rules(rd.r, file);
     if (rd.r->job.run_once)
         placement_set_job(&rd.r->placement);
     rd.r->restrictions = TAKE_PTR(rd.restrictions.text);
@@ -260,6 +266,7 @@ void requirements_free(struct requirements *r)
     strlist_done(&r->prepare.commands);
     dependencies_done(&r->dependencies);
     credential_uses_done(&r->credentials);
+    quadlet_free(r->quadlet);
     free(r->timer_starts);
     free(r);
 }
@@ -336,6 +343,9 @@ int requirements_check(const struct requirements *r, struct err *err)
          "Global cannot be used with Sticky=yes: the copies of a global unit never move"},
         {r->state.sticky == STICKY_YES && r->update.start_first,
          "Sticky=yes cannot be used with UpdateOrder=start-first: two copies cannot share the unit's state"},
+        {state_is_sticky_by_volume(r) && r->update.start_first,
+         "UpdateOrder=start-first cannot be used with a writable volume, because the new copy would start "
+         "without the data: use stop-first, or Sticky=no if the volume is a cache"},
     };
     int code;
 

@@ -26,6 +26,7 @@
 #include "units/local_state/rules.h"
 #include "units/placement.h"
 #include "units/prepare/rules.h"
+#include "units/quadlet/quadlet.h"
 #include "units/reservation.h"
 #include "units/service.h"
 #include "units/update_policy.h"
@@ -55,6 +56,7 @@ enum requirements_era {
     REQUIREMENTS_JOBS,         /* FEATURE_LEVEL_JOBS */
     REQUIREMENTS_NEEDED_JOBS,  /* FEATURE_LEVEL_NEEDED_JOBS */
     REQUIREMENTS_APPLICATIONS, /* FEATURE_LEVEL_APPLICATIONS */
+    REQUIREMENTS_CONTAINERS,   /* FEATURE_LEVEL_CONTAINERS */
 };
 
 struct requirements_error {
@@ -91,6 +93,7 @@ struct requirements {
     struct prepare_rules prepare;
     struct dependencies dependencies;
     struct credential_uses credentials;
+    struct quadlet *quadlet;   /* NULL: the unit is no Quadlet file. */
     char *timer_starts;        /* Of a timer: the unit that it starts; NULL: it is none. */
     bool timer_persists;       /* It has Persistent=yes. */
     enum requirements_era era; /* Of its newest options. */

@@ -150,7 +150,7 @@ bool service_name_is_valid(const char *name)
 bool service_announces(const struct service_rules *rules, const struct announced_port *port)
 {
     for (size_t i = 0; i < service_taken_count(rules); i++)
-        if (rules->ports[i].port == port->port && rules->ports[i].udp == port->udp)
+        if (service_taken(rules, i)->port == port->port && service_taken(rules, i)->udp == port->udp)
             return true;
     return false;
 }
@@ -158,7 +158,7 @@ bool service_announces(const struct service_rules *rules, const struct announced
 bool service_shares_port(const struct service_rules *rules, const struct service_rules *other)
 {
     for (size_t i = 0; i < service_taken_count(other); i++)
-        if (service_announces(rules, &other->ports[i]))
+        if (service_announces(rules, service_taken(other, i)))
             return true;
     return false;
 }
@@ -208,6 +208,7 @@ void service_done(struct service_rules *service)
     for (size_t i = 0; i < service->port_count; i++)
         free(service->ports[i].name);
     free(service->ports);
+    free(service->published);
     strlist_done(&service->needs);
     strlist_done(&service->jobs);
     *service = (struct service_rules){0};

@@ -32,6 +32,8 @@ struct service_rules {
     bool dynamic;   /* DynamicPort=yes: each copy serves the announced ports on free ports of its host. */
     struct announced_port *ports;
     size_t port_count, port_capacity;
+    struct announced_port *published; /* The further ports that a container takes on its host. No names. */
+    size_t published_count, published_capacity;
     struct strlist needs; /* The services in Needs=. */
     struct strlist jobs;  /* The jobs in Needs=: unit names. */
 };
@@ -41,10 +43,17 @@ const char *service_parse_announce(struct requirements *r, const char *value);
 const char *service_parse_need(struct requirements *r, const char *value);
 const char *service_parse_dynamic(struct requirements *r, const char *value);
 
-/* How many of 'ports' a copy takes on its host: all or none. */
+/* The ports that a copy takes on its host: the published ones, and the announced ones unless they are
+ * dynamic. */
 static inline size_t service_taken_count(const struct service_rules *rules)
 {
-    return rules->dynamic ? 0 : rules->port_count;
+    return rules->published_count + (rules->dynamic ? 0 : rules->port_count);
+}
+
+static inline const struct announced_port *service_taken(const struct service_rules *rules, size_t index)
+{
+    return index < rules->published_count ? &rules->published[index]
+                                          : &rules->ports[index - rules->published_count];
 }
 
 /* Whether a process gets other $PORT variables by one of the rules than by the other. */

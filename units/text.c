@@ -3,6 +3,8 @@
 
 #include "units/text.h"
 
+#include <ctype.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/cleanup.h"
@@ -101,4 +103,47 @@ bool text_number(const char *p, const char *end, unsigned max, unsigned *ret)
     for (*ret = 0; p < end && *p >= '0' && *p <= '9' && *ret <= max; p++)
         *ret = 10 * *ret + (unsigned)(*p - '0');
     return p != start && p == end && *ret <= max;
+}
+
+#define BLANKS " \t\r\n"
+
+/* Appends what the escape sequence behind a backslash stands for (systemd.syntax(7)), and returns its end. */
+static const char *add_escaped(struct strbuf *word, const char *p)
+{
+    static const char letters[] = "abfnrstv", meanings[] = "\a\b\f\n\r \t\v";
+    const bool is_hex = p[0] == 'x' && isxdigit((unsigned char)p[1]) && isxdigit((unsigned char)p[2]);
+    const char *letter = strchr(letters, *p);
+
+    if (is_hex || strspn(p, "01234567") >= 3) {
+        const char digits[] = {p[0], p[1], p[2], '\0'};
+        const char byte = (char)strtoul(digits + is_hex, NULL, is_hex ? 16 : 8);
+
+        strbuf_add_bytes(word, &byte, 1);
+        return p + 3;
+    }
+    strbuf_add_bytes(word, letter != NULL ? &meanings[letter - letters] : p, 1);
+    return p + 1;
+}
+
+void text_split_words(const char *p, bool has_variables, struct strlist *ret)
+{
+    for (p += strspn(p, BLANKS); *p != '\0'; p += strspn(p, BLANKS)) {
+        struct strbuf word = {0};
+        char quote = '\0';
+
+        while (*p != '\0' && (quote != '\0' || strchr(BLANKS, *p) == NULL)) {
+            if (*p == '\\' && p[1] != '\0') {
+                p = add_escaped(&word, p + 1);
+                continue;
+            }
+            if (quote == '\0' && (*p == '"' || *p == '\''))
+                quote = *p;
+            else if (*p == quote)
+                quote = '\0';
+            else
+                strbuf_add_bytes(&word, p, 1);
+            p += has_variables && p[0] == '$' && p[1] == '$' ? 2 : 1;
+        }
+        strlist_take(ret, strbuf_take(&word));
+    }
 }

@@ -6,6 +6,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "base/str.h"
+
 /* The size of the white-space character (unicode.IsSpace) that begins at 'p', or that ends just before
  * 'end'; 0: there is none. */
 size_t text_space(const char *p, const char *end);
@@ -22,6 +24,10 @@ bool text_number(const char *p, const char *end, unsigned max, unsigned *ret);
  * Characters outside ASCII count as printable, except controls and blanks. The caller owns the result. */
 char *text_quote(const char *s);
 char *text_quote_rune(const char *s);
+
+/* Appends the words of a value as systemd splits it, without its quotes and escapes. With 'has_variables',
+ * "$$" stands for "$". */
+void text_split_words(const char *p, bool has_variables, struct strlist *ret);
 
 /* A number from a macro as a string literal. */
 #define TEXT_OF(value)       #value

@@ -351,8 +351,8 @@ void host_assign(struct host *host, const char *unit, const struct requirements 
                             ? xcalloc(service_taken_count(service), sizeof *assignment->ports)
                             : NULL;
     for (size_t i = 0; i < service_taken_count(service); i++)
-        assignment->ports[i] =
-            (struct announced_port){.port = service->ports[i].port, .udp = service->ports[i].udp};
+        assignment->ports[i] = (struct announced_port){.port = service_taken(service, i)->port,
+                                                       .udp = service_taken(service, i)->udp};
     assignment->reservation = requirements->reservation;
 }
 

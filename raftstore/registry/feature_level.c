@@ -68,6 +68,8 @@ static unsigned level_of_changes(const Fleet__ChangeMachines *command)
 
 static unsigned level_of_unit(const Fleet__UnitChange *change)
 {
+    if (change->is_quadlet || change->digest[0] != '\0')
+        return FEATURE_LEVEL_CONTAINERS;
     if (change->is_application)
         return FEATURE_LEVEL_APPLICATIONS;
     if (change->keep_run)
@@ -166,6 +168,7 @@ unsigned level_of_command(const Fleet__Command *command)
     case FLEET__COMMAND__BODY_COMPACT_LOG: return FEATURE_LEVEL_APPLICATIONS;
     case FLEET__COMMAND__BODY_NOTE_EVENTS: return FEATURE_LEVEL_EVENTS;
     case FLEET__COMMAND__BODY_CHANGE_HOMES: return FEATURE_LEVEL_APPLICATIONS;
+    case FLEET__COMMAND__BODY_PIN_IMAGES: return FEATURE_LEVEL_CONTAINERS;
     case FLEET__COMMAND__BODY__NOT_SET:
     case _FLEET__COMMAND__BODY__CASE_IS_INT_SIZE: break;
     }
@@ -185,6 +188,7 @@ static const char *feature_of_units(unsigned level)
     case FEATURE_LEVEL_JOBS:
         return "a job (fleetctl run, RunOnce=), a unit that expires (ExpireSec=) or service discovery "
                "(Announce=, Needs=)";
+    case FEATURE_LEVEL_CONTAINERS: return "a container or pod (a Quadlet file)";
     default: return NULL;
     }
 }

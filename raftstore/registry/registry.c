@@ -12,6 +12,7 @@
 #include "protocol/decode.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/file_state.h"
+#include "raftstore/registry/images/digests.h"
 #include "raftstore/registry/state.h"
 
 /* ---- commands ---- */
@@ -133,6 +134,7 @@ static int apply_body(struct registry *registry, const Fleet__Command *command)
         return registry_apply_revoke_client(registry, command->revoke_client);
     case FLEET__COMMAND__BODY_CHANGE_HOMES:
         return registry_apply_change_homes(registry, command->change_homes);
+    case FLEET__COMMAND__BODY_PIN_IMAGES: return registry_apply_pin_images(registry, command->pin_images);
     case FLEET__COMMAND__BODY_NOTE_EVENTS: return registry_apply_note_events(registry, command->note_events);
     default:
         /* A leader proposes only commands that every host knows. So this host should not be in this

@@ -49,8 +49,9 @@ struct registry_content {
     const char *text; /* The serialised unit file, NUL-terminated. */
     size_t text_size;
     unsigned references;
-    unsigned pins;                  /* By snapshots that are being written. They keep only the memory. */
-    struct registry_file *manifest; /* files.h; NULL: the unit has no files. */
+    unsigned pins;                    /* By snapshots that are being written. They keep only the memory. */
+    struct registry_file *manifest;   /* files.h; NULL: the unit has no files. */
+    char digest[QUADLET_DIGEST_SIZE]; /* Of its image (images/digests.h); "": none. It is set only once. */
     uint8_t *record; /* The content as a snapshot record, with the record's length before it. */
     size_t record_size;
     UT_hash_handle hh;

@@ -10,6 +10,7 @@
 #include "protocol/decode.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/file_state.h"
+#include "raftstore/registry/images/digests.h"
 #include "raftstore/registry/registry.h"
 #include "raftstore/registry/replicas.h"
 #include "raftstore/registry/state.h"
@@ -346,6 +347,7 @@ static int restore_record(struct registry *registry, const Fleet__SnapshotRecord
     case FLEET__SNAPSHOT_RECORD__RECORD_CLIENT: return registry_restore_client(registry, record->client, err);
     case FLEET__SNAPSHOT_RECORD__RECORD_EVENT: return registry_restore_event(registry, record->event, err);
     case FLEET__SNAPSHOT_RECORD__RECORD_HOME: return registry_restore_home(registry, record->home, err);
+    case FLEET__SNAPSHOT_RECORD__RECORD_DIGEST: return registry_restore_digest(registry, record->digest, err);
     case FLEET__SNAPSHOT_RECORD__RECORD_PROBLEM:
         return registry_restore_problem(registry, record->problem, err);
     case FLEET__SNAPSHOT_RECORD__RECORD_FILE: return registry_restore_file(registry, record->file, err);
@@ -439,6 +441,8 @@ static int restore_all(struct registry *registry, Fleet__SnapshotHeader *header,
         r = restore_records(registry, reader, header->problems, FLEET__SNAPSHOT_RECORD__RECORD_PROBLEM);
     if (r >= 0)
         r = restore_records(registry, reader, header->homes, FLEET__SNAPSHOT_RECORD__RECORD_HOME);
+    if (r >= 0)
+        r = restore_records(registry, reader, header->digests, FLEET__SNAPSHOT_RECORD__RECORD_DIGEST);
     if (r >= 0)
         r = restore_records(registry, reader, header->addresses, FLEET__SNAPSHOT_RECORD__RECORD_ADDRESS);
     return r;

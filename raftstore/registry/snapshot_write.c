@@ -427,6 +427,21 @@ static void add_homes(struct strbuf *to, const struct registry *registry)
     }
 }
 
+static void add_digests(struct strbuf *to, const struct registry *registry)
+{
+    Fleet__ImageDigest message = FLEET__IMAGE_DIGEST__INIT;
+    Fleet__SnapshotRecord record = FLEET__SNAPSHOT_RECORD__INIT;
+
+    record.record_case = FLEET__SNAPSHOT_RECORD__RECORD_DIGEST;
+    record.digest = &message;
+    for (struct registry_content *content = registry->contents; content != NULL; content = content->hh.next) {
+        message.hash = content->hash;
+        message.digest = content->digest;
+        if (content->digest[0] != '\0')
+            add_record(to, &record);
+    }
+}
+
 static void add_client(struct strbuf *to, const struct registry_client *client)
 {
     Fleet__ClientCertificate message;
@@ -581,6 +596,9 @@ static uint8_t *make_header(const struct registry *registry, bool for_backup, co
     registry_event_queue_messages(registry, &event_queues, &message);
     message.problems = HASH_COUNT(registry->problems);
     message.homes = HASH_COUNT(registry->homes) + HASH_COUNT(registry->orphan_homes);
+    for (const struct registry_content *content = registry->contents; content != NULL;
+         content = content->hh.next)
+        message.digests += content->digest[0] != '\0';
     message.addresses = HASH_COUNT(registry->addresses);
     authorities.issuing = &issuing;
     authorities.next = known->next.certificate != NULL ? &next : NULL;
@@ -643,6 +661,7 @@ static struct registry_snapshot *snapshot_take(struct registry *registry, bool f
     add_events(&tail, registry);
     add_problems(&tail, registry);
     add_homes(&tail, registry);
+    add_digests(&tail, registry);
     for (const struct registry_address *address = registry->addresses; address != NULL;
          address = address->hh.next)
         add_address(&tail, address);

@@ -11,6 +11,7 @@
 #include "protocol/limits.h"
 #include "raftstore/registry/feature_level.h"
 #include "raftstore/registry/file_state.h"
+#include "raftstore/registry/images/digests.h"
 #include "raftstore/registry/job_state.h"
 #include "raftstore/registry/replicas.h"
 #include "raftstore/registry/state.h"
@@ -323,6 +324,7 @@ int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUn
             registry_change_content(registry, change, &about, wall_ms);
         else
             change_any(registry, &now);
+        registry_pin_change(registry, change);
         /* A request that stops a unit is two changes (fleetd/api/units/batch.c), but one event. */
         if (i + 1 == command->n_changes || !streq(command->changes[i + 1]->name, change->name))
             note_event(registry, change, before, &about);

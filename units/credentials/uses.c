@@ -219,6 +219,19 @@ void credential_uses_read(struct credential_uses *uses, const struct unit_file *
     read_defaults(uses, file, name);
 }
 
+void credential_uses_add_secret(struct credential_uses *uses, const char *name)
+{
+    const size_t count = uses->count;
+
+    for (size_t i = 0; i < count; i++)
+        if (uses->items[i].is_secret && streq(uses->items[i].name, name))
+            return;
+    uses->section = "Service";
+    add_use(uses, name, name, false);
+    if (uses->count > count)
+        uses->items[count].is_secret = true;
+}
+
 void credential_uses_done(struct credential_uses *uses)
 {
     while (uses->count > 0)

@@ -21,9 +21,11 @@
 #define CREDENTIAL_USES_MAX  256u           /* Lines of a unit file. */
 
 struct credential_use {
-    char *name;       /* In the cluster or the host's store. That of an import may end in '*'. */
-    char *id;         /* The file name that the unit sees. With a '*': what replaces the text before it. */
-    bool is_import;   /* ImportCredential= */
+    char *name;     /* In the cluster or the host's store. That of an import may end in '*'. */
+    char *id;       /* The file name that the unit sees. With a '*': what replaces the text before it. */
+    bool is_import; /* ImportCredential= */
+    bool is_secret; /* Secret= of a container. Without such a credential, it is a secret of the host's Podman.
+                     */
     bool has_default; /* SetCredential= has a value for the case that there is no such credential. */
 };
 
@@ -39,6 +41,8 @@ struct credential_uses {
 /* Replaces specifiers for the unit 'name'. For a template, or if 'name' is NULL, names that depend on the
  * instance are left out. 'uses' must be all zero. */
 void credential_uses_read(struct credential_uses *uses, const struct unit_file *file, const char *name);
+/* Adds the use of a container's Secret=. */
+void credential_uses_add_secret(struct credential_uses *uses, const char *name);
 void credential_uses_done(struct credential_uses *uses);
 
 bool credential_is_pattern(const char *name); /* It ends in '*'. */

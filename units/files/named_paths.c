@@ -3,13 +3,13 @@
 
 #include "units/files/named_paths.h"
 
-#include <ctype.h>
 #include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "units/text.h"
 #include "units/xfleet.h"
 
 #define BLANKS        " \t\r\n"
@@ -88,49 +88,6 @@ static const char *instead_of_writing(const struct unit_option *option)
     if (streq(option->name, "BindPaths"))
         return "use BindReadOnlyPaths=, or StateDirectory= for data";
     return STR_INDEX(names, option->name) >= 0 ? "use StateDirectory= or RuntimeDirectory=" : NULL;
-}
-
-/* ---- words ---- */
-
-/* Appends what the escape sequence behind a backslash stands for (systemd.syntax(7)), and returns its end. */
-static const char *add_escaped(struct strbuf *word, const char *p)
-{
-    static const char letters[] = "abfnrstv", meanings[] = "\a\b\f\n\r \t\v";
-    const bool is_hex = p[0] == 'x' && isxdigit((unsigned char)p[1]) && isxdigit((unsigned char)p[2]);
-    const char *letter = strchr(letters, *p);
-
-    if (is_hex || strspn(p, "01234567") >= 3) {
-        const char digits[] = {p[0], p[1], p[2], '\0'};
-        const char byte = (char)strtoul(digits + is_hex, NULL, is_hex ? 16 : 8);
-
-        strbuf_add_bytes(word, &byte, 1);
-        return p + 3;
-    }
-    strbuf_add_bytes(word, letter != NULL ? &meanings[letter - letters] : p, 1);
-    return p + 1;
-}
-
-static void split_words(const char *p, bool has_variables, struct strlist *ret)
-{
-    for (p += strspn(p, BLANKS); *p != '\0'; p += strspn(p, BLANKS)) {
-        struct strbuf word = {0};
-        char quote = '\0';
-
-        while (*p != '\0' && (quote != '\0' || strchr(BLANKS, *p) == NULL)) {
-            if (*p == '\\' && p[1] != '\0') {
-                p = add_escaped(&word, p + 1);
-                continue;
-            }
-            if (quote == '\0' && (*p == '"' || *p == '\''))
-                quote = *p;
-            else if (*p == quote)
-                quote = '\0';
-            else
-                strbuf_add_bytes(&word, p, 1);
-            p += has_variables && p[0] == '$' && p[1] == '$' ? 2 : 1;
-        }
-        strlist_take(ret, strbuf_take(&word));
-    }
 }
 
 /* ---- one path ---- */
@@ -281,7 +238,7 @@ static int search_option(struct search *search, const struct unit_option *option
     value = xfleet_join_lines(option->value);
     if (takes_one_path(option))
         return search_word(search, &(struct word){.option = option, .text = value, .is_whole = true}, false);
-    split_words(value, is_command(option), &words);
+    text_split_words(value, is_command(option), &words);
     for (size_t i = 0; i < words.count && r == 0; i++) {
         const char *before = i > 0 ? words.items[i - 1] : "";
         const bool follows_c = i > 1 && before[0] == '-' && str_has_suffix(before, "c");

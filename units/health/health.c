@@ -96,7 +96,7 @@ void health_read_service(struct health_rules *health, const struct unit_file *fi
 {
     if (!health_is_checked(health))
         return;
-    if (unit_file_get(file, "Service", "ExecStart") == NULL ||
+    if ((unit_file_get(file, "Service", "ExecStart") == NULL && quadlet_stored_name(file) == NULL) ||
         streq(unit_file_last(file, "Service", "Type"), "oneshot"))
         health->unfit = "health checks are only for services that keep running: remove HealthCheck= and "
                         "ExecHealthCheck=, or move them to the service";

@@ -39,6 +39,15 @@ bool state_directory_is_valid(const char *name)
     }
 }
 
+void state_take_directory(struct state_rules *rules, char *directory)
+{
+    if (!state_directory_is_valid(directory) || rules->directories.count == STATE_DIRECTORIES_MAX)
+        rules->has_others = true;
+    else if (!strlist_has(&rules->directories, directory))
+        strlist_take(&rules->directories, TAKE_PTR(directory));
+    free(directory);
+}
+
 /* A word is "DIRECTORY" or "DIRECTORY:LINK". */
 static void add_directory(struct state_rules *rules, const char *word, const char *name)
 {
@@ -50,10 +59,7 @@ static void add_directory(struct state_rules *rules, const char *word, const cha
     text = xstrndup(word, size < STATE_DIRECTORY_SIZE_MAX ? size : STATE_DIRECTORY_SIZE_MAX + 1);
     directory = name != NULL ? unit_name_expand(name, text) : xstrdup(text);
     rules->is_shared = rules->is_shared || (!unit_name_text_varies(text) && strstr(text, "%I") == NULL);
-    if (!state_directory_is_valid(directory) || rules->directories.count == STATE_DIRECTORIES_MAX)
-        rules->has_others = true;
-    else if (!strlist_has(&rules->directories, directory))
-        strlist_take(&rules->directories, TAKE_PTR(directory));
+    state_take_directory(rules, TAKE_PTR(directory));
 }
 
 /* Splits as systemd does: at ASCII blanks only, and with both kinds of quotes. A word that was cut out
@@ -96,6 +102,17 @@ static void read_directories(struct state_rules *rules, const char *value, const
         add_directory(rules, words.items[i], name);
 }
 
+/* Whether the unit is a lasting service on one machine, and has no Sticky=. */
+static bool may_stick(const struct requirements *r)
+{
+    return r->state.sticky == STICKY_UNSET && !r->global && (!r->job.ends || r->job.remains);
+}
+
+bool state_is_sticky_by_volume(const struct requirements *r)
+{
+    return r->state.has_volume && may_stick(r);
+}
+
 void state_read_service(struct requirements *r, const struct unit_file *file, const char *name)
 {
     struct state_rules *rules = &r->state;
@@ -103,9 +120,7 @@ void state_read_service(struct requirements *r, const struct unit_file *file, co
     for (size_t i = 0; i < file->count; i++)
         if (streq(file->options[i].name, "StateDirectory") && streq(file->options[i].section, "Service"))
             read_directories(rules, file->options[i].value, name);
-    rules->follows_setting =
-        (rules->directories.count > 0 || rules->has_others) && rules->sticky == STICKY_UNSET && !r->global &&
-        (!r->job.ends || xfleet_is_true(unit_file_last(file, "Service", "RemainAfterExit")));
+    rules->follows_setting = (rules->directories.count > 0 || rules->has_others) && may_stick(r);
 }
 
 void state_rules_done(struct state_rules *rules)

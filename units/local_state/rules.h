@@ -26,7 +26,8 @@ struct state_rules {
     /* The unit is a lasting service on one machine, has a StateDirectory=, and no Sticky=. The cluster's
      * setting sticky_state decides. */
     bool follows_setting;
-    struct strlist directories; /* Below STATE_ROOT. */
+    bool has_volume;            /* It is a container or pod with a writable volume. */
+    struct strlist directories; /* Below STATE_ROOT; also named volumes, with QUADLET_VOLUME_PREFIX. */
     bool has_others;            /* There are further directories, whose names only systemd can tell. */
     bool is_shared;             /* Some directory is the same for all instances of a template. */
 };
@@ -37,6 +38,12 @@ const char *state_parse_sticky(struct requirements *r, const char *value);
 /* Reads StateDirectory=, for the unit 'name', which may be NULL. Called after all of [X-Fleet]. */
 void state_read_service(struct requirements *r, const struct unit_file *file, const char *name);
 void state_rules_done(struct state_rules *rules);
+
+/* Adds to 'directories', or sets 'has_others'. */
+void state_take_directory(struct state_rules *rules, char *directory);
+
+/* Whether a writable volume makes the unit sticky, although it has no Sticky=. */
+bool state_is_sticky_by_volume(const struct requirements *r);
 
 /* Whether the name can be one of 'directories': a plain relative path that stays below STATE_ROOT. */
 bool state_directory_is_valid(const char *name);

@@ -115,6 +115,7 @@ void api_change_describe_options(const struct requirements *requirements, Fleet_
     change->runs = era >= REQUIREMENTS_JOBS;
     change->needs_jobs = era >= REQUIREMENTS_NEEDED_JOBS;
     change->is_application = era >= REQUIREMENTS_APPLICATIONS;
+    change->is_quadlet = era >= REQUIREMENTS_CONTAINERS;
 }
 
 void api_change_describe(const struct registry *registry, const struct requirements *requirements,

@@ -16,7 +16,7 @@ bool registry_is_sticky(const struct registry *registry, const struct requiremen
     if (registry->level < FEATURE_LEVEL_APPLICATIONS || requirements->global ||
         requirements->update.start_first)
         return false;
-    return requirements->state.sticky == STICKY_YES ||
+    return requirements->state.sticky == STICKY_YES || state_is_sticky_by_volume(requirements) ||
            (requirements->state.follows_setting &&
             registry_setting_number(registry, SETTING_STICKY_STATE) != 0);
 }

@@ -1,0 +1,239 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "units/quadlet/quadlet.h"
+
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "units/files/manifest.h"
+#include "units/name.h"
+
+struct reader {
+    struct quadlet *quadlet;
+    const struct unit_file *file;
+    const char *name; /* Of the unit; may be NULL. */
+};
+
+static char *expand(const struct reader *rd, const char *value)
+{
+    if (rd->name == NULL)
+        return xstrdup(value);
+    return unit_name_is_template(rd->name) ? unit_name_expand_template(rd->name, value)
+                                           : unit_name_expand(rd->name, value);
+}
+
+static void read_list(const struct reader *rd, const char *option, struct strlist *ret)
+{
+    _cleanup_(strlist_done) struct strlist values = {0};
+
+    quadlet_list(rd->file, quadlet_section(rd->quadlet->kind), option, &values);
+    for (size_t i = 0; i < values.count; i++) {
+        if (i >= QUADLET_VALUES_MAX || unit_name_expanded_max(values.items[i]) > QUADLET_VALUE_MAX)
+            rd->quadlet->too_large = true;
+        else
+            strlist_take(ret, expand(rd, values.items[i]));
+    }
+}
+
+/* The caller owns the value; "": there is none. */
+static char *read_last(const struct reader *rd, const char *option)
+{
+    _cleanup_(strlist_done) struct strlist values = {0};
+
+    read_list(rd, option, &values);
+    return xstrdup(values.count > 0 ? values.items[values.count - 1] : "");
+}
+
+/* ---- the image ---- */
+
+static enum quadlet_image_kind image_kind_of(const struct reader *rd, const char *image)
+{
+    static const char *const transports[] = {"oci-archive:", "docker-archive:", "oci:/", "dir:/"};
+    _cleanup_(freep) char *pull = read_last(rd, "Pull");
+    const char *at = strchr(image, '@');
+
+    if (image[0] == '\0')
+        return QUADLET_IMAGE_NONE;
+    for (size_t i = 0; i < ARRAY_SIZE(transports); i++)
+        if (str_has_prefix(image, transports[i]))
+            return QUADLET_IMAGE_ARCHIVE;
+    if (streq(pull, "never") || str_has_prefix(image, "localhost/") ||
+        str_has_prefix(image, "containers-storage:") || quadlet_digest_is_valid(image) ||
+        file_hash_is_valid(image))
+        return QUADLET_IMAGE_LOCAL;
+    if (at != NULL && quadlet_digest_is_valid(at + 1))
+        return QUADLET_IMAGE_DIGEST;
+    return strchr(unit_file_last(rd->file, "Container", "Image"), '%') != NULL ? QUADLET_IMAGE_VARYING
+                                                                               : QUADLET_IMAGE_TAG;
+}
+
+static void read_image(const struct reader *rd)
+{
+    struct quadlet *quadlet = rd->quadlet;
+    const char *digest = unit_file_last(rd->file, QUADLET_SECTION, QUADLET_DIGEST_OPTION);
+
+    quadlet->image = quadlet->kind == QUADLET_CONTAINER ? read_last(rd, "Image") : xstrdup("");
+    quadlet->image_kind = image_kind_of(rd, quadlet->image);
+    if (quadlet_has_tag(quadlet) && quadlet_digest_is_valid(digest))
+        memcpy(quadlet->digest, digest, sizeof quadlet->digest);
+}
+
+/* ---- other files ---- */
+
+/* The instance of the unit; "%i" as long as it is unknown. The caller owns it. */
+static char *own_instance(const struct reader *rd)
+{
+    return expand(rd, "%i");
+}
+
+/* Returns the companion if 'value' names a file of this kind, or else NULL. */
+static const struct quadlet_companion *add_companion(const struct reader *rd, enum quadlet_kind kind,
+                                                     const char *value)
+{
+    struct quadlet *quadlet = rd->quadlet;
+    struct quadlet_companion companion = {.kind = kind};
+    struct unit_name_parts parts;
+
+    if (quadlet_kind_of(value) != kind)
+        return NULL;
+    unit_name_split(value, &parts);
+    companion.file = unit_name_template(value) ?: xstrdup(value);
+    if (parts.has_at)
+        companion.instance =
+            parts.instance_size > 0 ? xstrndup(parts.instance, parts.instance_size) : own_instance(rd);
+    GROW(quadlet->companions, quadlet->companion_capacity, quadlet->companion_count + 1);
+    quadlet->companions[quadlet->companion_count] = companion;
+    return &quadlet->companions[quadlet->companion_count++];
+}
+
+/* The name of the volume that a .volume file creates. The caller owns it. */
+static char *volume_of(const struct reader *rd, const struct quadlet_companion *companion)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+    _cleanup_(freep) char *key = xasprintf("%s ", companion->file);
+    const int stem = (int)(strlen(companion->file) - strlen(".volume")) - (companion->instance != NULL);
+    _cleanup_(freep) char *service =
+        xasprintf("%.*s-volume%s%s.service", stem, companion->file, companion->instance != NULL ? "@" : "",
+                  companion->instance ?: "");
+
+    quadlet_list(rd->file, QUADLET_SECTION, QUADLET_VOLUME_OPTION, &names);
+    for (size_t i = 0; i < names.count; i++)
+        if (str_has_prefix(names.items[i], key) &&
+            unit_name_expanded_max(names.items[i]) <= QUADLET_VALUE_MAX)
+            return unit_name_expand(service, names.items[i] + strlen(key));
+    return xasprintf("systemd-%.*s%s%s", stem, companion->file, companion->instance != NULL ? "-" : "",
+                     companion->instance ?: "");
+}
+
+static void read_mounts(const struct reader *rd, const char *option)
+{
+    _cleanup_(strlist_done) struct strlist values = {0};
+    struct quadlet *quadlet = rd->quadlet;
+
+    read_list(rd, option, &values);
+    for (size_t i = 0; i < values.count; i++) {
+        struct quadlet_mount mount = quadlet_mount_read(option, values.items[i]);
+        const struct quadlet_companion *companion =
+            mount.is_volume ? add_companion(rd, QUADLET_VOLUME, mount.source) : NULL;
+
+        if (mount.is_volume)
+            mount.volume = companion != NULL ? volume_of(rd, companion) : xstrdup(mount.source);
+        GROW(quadlet->mounts, quadlet->mount_capacity, quadlet->mount_count + 1);
+        quadlet->mounts[quadlet->mount_count++] = mount;
+    }
+}
+
+/* Reads the beginning of each value, up to 'separator'. */
+static void read_names(const struct reader *rd, const char *option, char separator, struct strlist *ret)
+{
+    read_list(rd, option, ret);
+    for (size_t i = 0; i < ret->count; i++)
+        *strchrnul(ret->items[i], separator) = '\0';
+}
+
+static void read_ports(const struct reader *rd)
+{
+    _cleanup_(strlist_done) struct strlist values = {0};
+    struct quadlet *quadlet = rd->quadlet;
+
+    read_list(rd, "PublishPort", &values);
+    for (size_t i = 0; i < values.count; i++) {
+        GROW(quadlet->ports, quadlet->port_capacity, quadlet->port_count + 1);
+        quadlet->port_count += quadlet_port_read(values.items[i], &quadlet->ports[quadlet->port_count]);
+    }
+}
+
+static char *file_name_of(const char *stored, const char *name)
+{
+    struct unit_name_parts file, unit;
+
+    if (name == NULL || !unit_name_is_template(stored) || unit_name_split(name, &unit) < 0)
+        return xstrdup(stored);
+    unit_name_split(stored, &file);
+    return xasprintf("%.*s%.*s%s", (int)file.name_size, stored, (int)unit.instance_size, unit.instance,
+                     file.suffix);
+}
+
+struct quadlet *quadlet_new(const struct unit_file *file, const char *name)
+{
+    const char *stored = quadlet_stored_name(file);
+    struct reader rd = {.file = file, .name = name};
+    _cleanup_(freep) char *pod = NULL;
+
+    if (stored == NULL || !quadlet_is_scheduled(quadlet_kind_of(stored)))
+        return NULL;
+    rd.quadlet = NEW0(struct quadlet);
+    rd.quadlet->kind = quadlet_kind_of(stored);
+    rd.quadlet->file_name = file_name_of(stored, name);
+    read_image(&rd);
+    if (rd.quadlet->kind == QUADLET_CONTAINER) {
+        pod = read_last(&rd, "Pod");
+        add_companion(&rd, QUADLET_POD, pod);
+        read_names(&rd, "Secret", ',', &rd.quadlet->secrets);
+        read_mounts(&rd, "Mount");
+    }
+    read_mounts(&rd, "Volume");
+    read_ports(&rd);
+    read_names(&rd, "Network", ':', &rd.quadlet->networks);
+    for (size_t i = 0; i < rd.quadlet->networks.count; i++)
+        add_companion(&rd, QUADLET_NETWORK, rd.quadlet->networks.items[i]);
+    return rd.quadlet;
+}
+
+void quadlet_free(struct quadlet *quadlet)
+{
+    if (quadlet == NULL)
+        return;
+    free(quadlet->file_name);
+    free(quadlet->image);
+    for (size_t i = 0; i < quadlet->companion_count; i++) {
+        free(quadlet->companions[i].file);
+        free(quadlet->companions[i].instance);
+    }
+    free(quadlet->companions);
+    for (size_t i = 0; i < quadlet->mount_count; i++)
+        quadlet_mount_done(&quadlet->mounts[i]);
+    free(quadlet->mounts);
+    free(quadlet->ports);
+    strlist_done(&quadlet->secrets);
+    strlist_done(&quadlet->networks);
+    free(quadlet);
+}
+
+const struct quadlet_companion *quadlet_pod(const struct quadlet *quadlet)
+{
+    return quadlet->companion_count > 0 && quadlet->companions[0].kind == QUADLET_POD ? quadlet->companions
+                                                                                      : NULL;
+}
+
+bool quadlet_has_tag(const struct quadlet *quadlet)
+{
+    return quadlet != NULL && quadlet->image_kind == QUADLET_IMAGE_TAG;
+}
+
+bool quadlet_pulls(const struct quadlet *quadlet)
+{
+    return quadlet_has_tag(quadlet) || (quadlet != NULL && (quadlet->image_kind == QUADLET_IMAGE_DIGEST ||
+                                                            quadlet->image_kind == QUADLET_IMAGE_VARYING));
+}

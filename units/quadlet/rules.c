@@ -1,0 +1,146 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "units/quadlet/rules.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "units/name.h"
+#include "units/options.h"
+#include "units/text.h"
+
+#define STOP_TIMEOUT_DEFAULT_S 10u /* Podman's. */
+#define STOP_MARGIN_MS         5000u
+
+static bool is_below(const char *path, const char *directory)
+{
+    return str_has_prefix(path, directory) && strchr("/", path[strlen(directory)]) != NULL;
+}
+
+bool quadlet_mount_has_state(const struct quadlet_mount *mount)
+{
+    static const char *const stateless[] = {
+        "/run", "/var/run", "/dev", "/sys", "/proc",          "%t",
+        "%d",   "%Y",       ".",    "..",   "/etc/localtime", "/etc/timezone"};
+
+    for (size_t i = 0; i < ARRAY_SIZE(stateless); i++)
+        if (is_below(mount->source, stateless[i]))
+            return false;
+    return mount->is_writable && mount->source[0] != '\0' && !str_has_suffix(mount->source, ".sock") &&
+           !str_has_suffix(mount->source, ".socket");
+}
+
+/* Whether all instances of a template have some volume in common. */
+static bool shares_volume(const struct unit_file *file)
+{
+    _cleanup_(quadlet_freep) struct quadlet *open = quadlet_new(file, NULL);
+
+    for (size_t i = 0; i < open->mount_count; i++) {
+        const char *name = open->mounts[i].volume ?: open->mounts[i].source;
+
+        if (quadlet_mount_has_state(&open->mounts[i]) && !unit_name_text_varies(name) &&
+            strstr(name, "%I") == NULL)
+            return true;
+    }
+    return false;
+}
+
+static void imply_state(struct requirements *r, const struct unit_file *file)
+{
+    struct state_rules *state = &r->state;
+
+    for (size_t i = 0; i < r->quadlet->mount_count; i++) {
+        const struct quadlet_mount *mount = &r->quadlet->mounts[i];
+
+        if (!quadlet_mount_has_state(mount))
+            continue;
+        state->has_volume = true;
+        if (mount->volume != NULL)
+            state_take_directory(state, xasprintf(QUADLET_VOLUME_PREFIX "%s", mount->volume));
+        else if (!is_below(mount->source, "%S") || state->directories.count == 0)
+            state->has_others = true;
+    }
+    if (!state->has_volume)
+        return;
+    state->is_shared = state->is_shared || shares_volume(file);
+    state->follows_setting = false;
+}
+
+static void imply_ports(struct service_rules *service, const struct quadlet *quadlet)
+{
+    for (size_t i = 0; i < quadlet->port_count; i++)
+        for (unsigned number = quadlet->ports[i].first;
+             number <= quadlet->ports[i].last && service->published_count < QUADLET_PORTS_MAX; number++) {
+            const struct announced_port port = {.name = "", .port = number, .udp = quadlet->ports[i].udp};
+
+            if (service_announces(service, &port))
+                continue;
+            GROW(service->published, service->published_capacity, service->published_count + 1);
+            service->published[service->published_count++] = port;
+        }
+}
+
+/* Memory=, or else Podman's --memory in PodmanArgs=. The caller owns it; "": there is none. */
+static char *memory_limit(const struct unit_file *file, const char *section)
+{
+    _cleanup_(strlist_done) struct strlist words = {0};
+    _cleanup_(freep) char *own = quadlet_last(file, section, "Memory");
+    const char *found = own;
+
+    quadlet_list(file, section, "PodmanArgs", &words);
+    for (size_t i = 0; i < words.count; i++) {
+        if (str_has_prefix(words.items[i], "--memory="))
+            found = words.items[i] + strlen("--memory=");
+        else if ((streq(words.items[i], "--memory") || streq(words.items[i], "-m")) && i + 1 < words.count)
+            found = words.items[i + 1];
+    }
+    return xstrdup(found);
+}
+
+/* Podman also accepts "512m" and "512mb". */
+static void imply_reservation(struct requirements *r, const struct unit_file *file)
+{
+    _cleanup_(freep) char *limit = memory_limit(file, quadlet_section(r->quadlet->kind));
+    char *suffix = limit + strspn(limit, "0123456789.");
+
+    if (suffix[0] != '\0') {
+        suffix[0] = (char)toupper((unsigned char)suffix[0]);
+        suffix[1] = '\0';
+    }
+    if (r->reservation.memory_option == NULL &&
+        reservation_parse_size(limit, &r->reservation.memory[0].bytes))
+        r->reservation.memory_option = "Memory";
+}
+
+void quadlet_imply_rules(struct requirements *r, const struct unit_file *file)
+{
+    struct requirements_metadata *podman =
+        xfleet_metadata(r, QUADLET_MACHINE_KEY, strlen(QUADLET_MACHINE_KEY));
+
+    if (podman->values.count + podman->patterns.count == 0)
+        strlist_add(&podman->patterns, "*");
+    imply_state(r, file);
+    imply_ports(&r->service, r->quadlet);
+    imply_reservation(r, file);
+    for (size_t i = 0; i < r->quadlet->secrets.count; i++)
+        credential_uses_add_secret(&r->credentials, r->quadlet->secrets.items[i]);
+    for (size_t i = 0; i < file->count; i++)
+        if (streq(file->options[i].name, "Secret") && unit_name_text_varies(file->options[i].value))
+            r->credentials.vary = true;
+    r->era = REQUIREMENTS_CONTAINERS;
+    r->prepare.needed = true;
+}
+
+uint64_t quadlet_stop_ms(const struct unit_file *file)
+{
+    _cleanup_(freep) char *text = quadlet_last(file, "Container", "StopTimeout");
+    unsigned seconds;
+    uint64_t ms;
+
+    if (!text_number(text, text + strlen(text), UINT16_MAX, &seconds))
+        seconds = STOP_TIMEOUT_DEFAULT_S;
+    ms = (uint64_t)seconds * 1000 + STOP_MARGIN_MS;
+    return ms < REQUIREMENTS_STOP_MAX_MS ? ms : REQUIREMENTS_STOP_MAX_MS;
+}
