@@ -60,6 +60,8 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/index.c raftstore/registry/index.h \
 	raftstore/registry/homes/home_changes.c \
 	raftstore/registry/homes/homes.c raftstore/registry/homes/homes.h \
+	raftstore/registry/reboots/reboot_changes.c \
+	raftstore/registry/reboots/reboots.c raftstore/registry/reboots/reboots.h \
 	raftstore/registry/job_state.c raftstore/registry/job_state.h \
 	raftstore/registry/machines.c \
 	raftstore/registry/new_history.c \

@@ -174,6 +174,7 @@ int registry_apply_register_machine(struct registry *registry, const Fleet__Regi
     }
     machine->awaited = false;
     registry_machine_set(machine, command);
+    registry_reboot_note_boot(registry, machine);
     registry_machine_changed(registry, machine->id);
     return 0;
 }
@@ -204,6 +205,7 @@ int registry_apply_remove_machine(struct registry *registry, const Fleet__Remove
     /* Older versions do not remember removed machines, and let them register again. */
     if (registry->level >= 1)
         remember_removed(registry, machine, wall_ms);
+    registry_reboot_note_removal(registry, machine);
     registry_machine_remove(registry, machine);
     registry_machine_changed(registry, command->machine_id);
     return 0;
@@ -300,6 +302,8 @@ static void note_changes(struct registry *registry, const struct registry_machin
                       "fleetd was stopped; its units keep running");
     if (after->lost_confirmed && !before->lost_confirmed)
         registry_note(registry, EVENT_MACHINE_LOST, "", after->id, "confirmed: nothing runs there any more");
+    else if (after->lost && !before->lost && machine_is_down_as_planned(before))
+        return; /* The events of its reboot say so. */
     else if (after->lost && !before->lost)
         registry_note(registry, EVENT_MACHINE_LOST, "", after->id, "it does not answer");
     else if (!after->lost && (before->lost || (before->daemon_stopped && !after->daemon_stopped)))

@@ -62,6 +62,7 @@ void registry_renew(struct registry *registry, const struct registry_renewal *re
     else
         registry_note(registry, EVENT_CLUSTER_RECOVERED, "", renewal->machine_id,
                       "from the data of this machine");
+    registry_reboots_abandon(registry);
     registry->changes.machines = true;
     registry->changes.everything = true;
 }

@@ -135,6 +135,8 @@ static int apply_body(struct registry *registry, const Fleet__Command *command)
     case FLEET__COMMAND__BODY_CHANGE_HOMES:
         return registry_apply_change_homes(registry, command->change_homes);
     case FLEET__COMMAND__BODY_PIN_IMAGES: return registry_apply_pin_images(registry, command->pin_images);
+    case FLEET__COMMAND__BODY_CHANGE_REBOOTS:
+        return registry_apply_change_reboots(registry, command->change_reboots);
     case FLEET__COMMAND__BODY_NOTE_EVENTS: return registry_apply_note_events(registry, command->note_events);
     default:
         /* A leader proposes only commands that every host knows. So this host should not be in this
@@ -264,6 +266,7 @@ void registry_clear(struct registry *registry)
 {
     while (registry->units != NULL)
         registry_unit_remove(registry, registry->units);
+    registry_reboots_clear(registry);
     while (registry->machines != NULL)
         registry_machine_remove(registry, registry->machines);
     while (registry->destroyed != NULL)

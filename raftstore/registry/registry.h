@@ -160,6 +160,7 @@ struct registry_machine {
     /* The cluster was restored from a backup, and this machine of the old cluster has not joined the new one
      * yet. It may still run its old units. */
     bool awaited;
+    const struct registry_reboot *reboot; /* Its open entry in the queue (reboots/reboots.h); NULL: none. */
     /* The labels in effect, by key: configured_labels with override_labels applied. */
     struct registry_label *labels;
     size_t label_count;

@@ -348,6 +348,7 @@ static int restore_record(struct registry *registry, const Fleet__SnapshotRecord
     case FLEET__SNAPSHOT_RECORD__RECORD_EVENT: return registry_restore_event(registry, record->event, err);
     case FLEET__SNAPSHOT_RECORD__RECORD_HOME: return registry_restore_home(registry, record->home, err);
     case FLEET__SNAPSHOT_RECORD__RECORD_DIGEST: return registry_restore_digest(registry, record->digest, err);
+    case FLEET__SNAPSHOT_RECORD__RECORD_REBOOT: return registry_restore_reboot(registry, record->reboot, err);
     case FLEET__SNAPSHOT_RECORD__RECORD_PROBLEM:
         return registry_restore_problem(registry, record->problem, err);
     case FLEET__SNAPSHOT_RECORD__RECORD_FILE: return registry_restore_file(registry, record->file, err);
@@ -441,6 +442,8 @@ static int restore_all(struct registry *registry, Fleet__SnapshotHeader *header,
         r = restore_records(registry, reader, header->problems, FLEET__SNAPSHOT_RECORD__RECORD_PROBLEM);
     if (r >= 0)
         r = restore_records(registry, reader, header->homes, FLEET__SNAPSHOT_RECORD__RECORD_HOME);
+    if (r >= 0)
+        r = restore_records(registry, reader, header->reboots, FLEET__SNAPSHOT_RECORD__RECORD_REBOOT);
     if (r >= 0)
         r = restore_records(registry, reader, header->digests, FLEET__SNAPSHOT_RECORD__RECORD_DIGEST);
     if (r >= 0)

@@ -442,6 +442,19 @@ static void add_digests(struct strbuf *to, const struct registry *registry)
     }
 }
 
+static void add_reboots(struct strbuf *to, const struct registry *registry)
+{
+    Fleet__SnapshotReboot message;
+    Fleet__SnapshotRecord record = FLEET__SNAPSHOT_RECORD__INIT;
+
+    record.record_case = FLEET__SNAPSHOT_RECORD__RECORD_REBOOT;
+    record.reboot = &message;
+    REBOOT_FOREACH (reboot, registry) {
+        registry_reboot_message(reboot, &message);
+        add_record(to, &record);
+    }
+}
+
 static void add_client(struct strbuf *to, const struct registry_client *client)
 {
     Fleet__ClientCertificate message;
@@ -599,6 +612,7 @@ static uint8_t *make_header(const struct registry *registry, bool for_backup, co
     for (const struct registry_content *content = registry->contents; content != NULL;
          content = content->hh.next)
         message.digests += content->digest[0] != '\0';
+    message.reboots = HASH_COUNT(registry->reboots.entries);
     message.addresses = HASH_COUNT(registry->addresses);
     authorities.issuing = &issuing;
     authorities.next = known->next.certificate != NULL ? &next : NULL;
@@ -661,6 +675,7 @@ static struct registry_snapshot *snapshot_take(struct registry *registry, bool f
     add_events(&tail, registry);
     add_problems(&tail, registry);
     add_homes(&tail, registry);
+    add_reboots(&tail, registry);
     add_digests(&tail, registry);
     for (const struct registry_address *address = registry->addresses; address != NULL;
          address = address->hh.next)

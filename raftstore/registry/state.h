@@ -10,6 +10,7 @@
 #include "raftstore/registry/addresses.h"
 #include "raftstore/registry/clients.h"
 #include "raftstore/registry/credentials.h"
+#include "raftstore/registry/reboots/reboots.h"
 #include "raftstore/registry/registry.h"
 #include "raftstore/registry/security.h"
 
@@ -51,6 +52,11 @@ struct registry_credentials {
     unsigned compactions_due;
 };
 
+struct registry_reboots {
+    struct registry_reboot *entries; /* In the order of the queue. */
+    size_t open_count, active_count, halting_count;
+};
+
 struct registry {
     uint8_t cluster_id[CLUSTER_ID_SIZE];
     struct cluster_history history;
@@ -85,6 +91,7 @@ struct registry {
     struct registry_removed *removed;        /* Oldest first. */
     struct registry_client *clients;         /* Oldest first. */
     struct registry_credentials credentials;
+    struct registry_reboots reboots;
     struct registry_address *addresses, *addresses_by_text;
     struct registry_result last;
     struct registry_changes changes;
@@ -274,6 +281,28 @@ void registry_homes_clear(struct registry *registry);
 /* ---- home_changes.c ---- */
 
 int registry_apply_change_homes(struct registry *registry, const Fleet__ChangeHomes *command);
+
+/* ---- reboots.c ---- */
+
+void registry_reboot_add(struct registry *registry, const struct registry_reboot *what); /* Appends a copy. */
+void registry_reboot_remove(struct registry *registry, struct registry_reboot *reboot);
+void registry_reboots_clear(struct registry *registry);
+/* The only way into another state. reboot_may_move() must allow it. */
+void registry_reboot_move(struct registry *registry, struct registry_reboot *reboot, enum reboot_state to,
+                          enum reboot_cause cause, const char *reason);
+/* The entry stays FAILED, and does not halt the queue any more. */
+void registry_reboot_accept_failure(struct registry *registry, struct registry_reboot *reboot);
+void registry_reboot_message(const struct registry_reboot *reboot, Fleet__SnapshotReboot *ret);
+int registry_restore_reboot(struct registry *registry, const Fleet__SnapshotReboot *message, struct err *err);
+
+/* ---- reboot_changes.c ---- */
+
+int registry_apply_change_reboots(struct registry *registry, const Fleet__ChangeReboots *command);
+/* Called after a machine has registered, and before it is removed. */
+void registry_reboot_note_boot(struct registry *registry, const struct registry_machine *machine);
+void registry_reboot_note_removal(struct registry *registry, const struct registry_machine *machine);
+/* A new history begins. The queue may be long outdated, so it must not reboot anything. */
+void registry_reboots_abandon(struct registry *registry);
 
 /* ---- runs.c ---- */
 

@@ -67,6 +67,14 @@ static const struct {
     [EVENT_PROBLEM_BEGAN] = {"problem.began", SEVERITY_INFO}, /* The event has the severity of its problem. */
     [EVENT_PROBLEM_ENDED] = {"problem.ended", SEVERITY_INFO},
     [EVENT_OMITTED] = {"events.omitted", SEVERITY_WARNING},
+    [EVENT_REBOOT_QUEUED] = {"reboot.queued", SEVERITY_INFO},
+    [EVENT_REBOOT_DRAINING] = {"reboot.draining", SEVERITY_INFO},
+    [EVENT_REBOOT_REBOOTING] = {"reboot.rebooting", SEVERITY_INFO},
+    [EVENT_REBOOT_SETTLING] = {"reboot.settling", SEVERITY_INFO},
+    [EVENT_REBOOT_DONE] = {"reboot.done", SEVERITY_INFO},
+    [EVENT_REBOOT_FAILED] = {"reboot.failed", SEVERITY_ERROR},
+    [EVENT_REBOOT_CANCELLED] = {"reboot.cancelled", SEVERITY_INFO},
+    [EVENT_REBOOT_RESUMED] = {"reboot.resumed", SEVERITY_INFO},
 };
 
 const char *severity_to_string(enum severity severity)
