@@ -5,6 +5,9 @@
 The release is installed once, into CACHE, from the mirror that this machine's own apt uses. The command sees it as "/",
 read-only, and in it this source tree and the folder of the lab's disks, at their usual places. Kernel, processes and
 network stay the machine's. So all that the lab does on the machine's own files, it does there on the release's.
+
+With --arch=arm64 before the release, the files have Debian's cross compiler, the libraries of that architecture and
+qemu-user instead of the lab's programs. So this machine needs no packages of a second architecture.
 """
 
 from __future__ import annotations
@@ -30,24 +33,40 @@ CACHE = Path("/var/cache/fleet-lab")
 VOLATILE = ("run", "tmp", "root")
 
 
+def own_release() -> str:
+    own = re.search(r"^VERSION_CODENAME=(\S+)", Path("/etc/os-release").read_text(), re.MULTILINE)
+    return own[1] if own else ""
+
+
 def mirror() -> str:
     """Where this machine's apt gets Debian itself from, not its updates or what others offer."""
     if shutil.which("apt-get") is None:
         raise LabError("there is no apt-get, whose mirror is needed")
     targets = subprocess.run(["apt-get", "indextargets", "--format", "$(CODENAME) $(RELEASE) $(COMPONENT) $(REPO_URI)",
                               "Created-By: Packages"], text=True, capture_output=True).stdout
-    own = re.search(r"^VERSION_CODENAME=(\S+)", Path("/etc/os-release").read_text(), re.MULTILINE)
     for line in targets.splitlines():
         *names, component, uri = line.split()
-        if own and own[1] in names and component == "main":
+        if own_release() in names and component == "main":
             return uri
     raise LabError("this machine's apt knows no mirror of Debian")
+
+
+def packages_for(*purposes: str) -> list[str]:
+    return sorted({package for purpose in purposes for package in subprocess.run(
+        [TOP / "tools/setup", "--list", purpose], check=True, text=True, capture_output=True).stdout.split()})
+
+
+def cross_packages(arch: str) -> list[str]:
+    return [f"crossbuild-essential-{arch}", f"pkgconf:{arch}", "qemu-user",
+            *(f"{name}:{arch}" if re.fullmatch(r"(lib.*|nettle)-dev", name) else name for name in packages_for("package"))]
 
 
 def install(release: str, packages: list[str], root: Path) -> None:
     if shutil.which("mmdebstrap") is None:
         raise LabError("mmdebstrap is missing: apt-get install mmdebstrap")
     source = mirror()
+    native = subprocess.run(["dpkg", "--print-architecture"], check=True, text=True, capture_output=True).stdout.strip()
+    architectures = dict.fromkeys([native, *(name.partition(":")[2] for name in packages if ":" in name)])
     print(f"Installing Debian {release} into {root}, once ...", file=sys.stderr, flush=True)
     with tempfile.NamedTemporaryFile("w", suffix=".conf") as options:
         # How the mirror is reached: proxies, certificates, how old its lists may be.
@@ -59,6 +78,7 @@ def install(release: str, packages: list[str], root: Path) -> None:
         shutil.rmtree(fresh, ignore_errors=True)
         # In a mount namespace of its own: nothing is left mounted in the folder if this is cut short.
         result = subprocess.run(["unshare", "--mount", "mmdebstrap", "--variant=minbase", f"--aptopt={options.name}",
+                                 f"--architectures={','.join(architectures)}",
                                  f"--include={','.join(packages)}", release, fresh, f"deb {source} {release} main"],
                                 text=True, capture_output=True, stdin=subprocess.DEVNULL)
     if result.returncode != 0:
@@ -69,19 +89,21 @@ def install(release: str, packages: list[str], root: Path) -> None:
     fresh.rename(root)
 
 
-def installed(release: str) -> Path:
+def installed(release: str, arch: str = "") -> Path:
     """The folder with the release's files, which stays as long as this process, and what it becomes, lives."""
     if not re.fullmatch(r"[a-z]+", release):
         raise LabError(f"a release has a name like trixie, not {release!r}")
-    packages = sorted({package for purpose in ("long", "containers") for package in subprocess.run(
-        [TOP / "tools/setup", "--list", purpose], check=True, text=True, capture_output=True).stdout.split()})
-    root = CACHE / f"{release}-{hashlib.sha256(' '.join(packages).encode()).hexdigest()[:12]}"
+    if not re.fullmatch(r"[a-z0-9]*", arch):
+        raise LabError(f"an architecture has a name like arm64, not {arch!r}")
+    packages = cross_packages(arch) if arch else packages_for("long", "containers")
+    name = f"{arch}-{release}" if arch else release
+    root = CACHE / f"{name}-{hashlib.sha256(' '.join(packages).encode()).hexdigest()[:12]}"
     CACHE.mkdir(mode=0o700, parents=True, exist_ok=True)  # There are setuid programs in it.
-    with open(CACHE / "lock", "w") as lock:
+    with open(CACHE / f"{arch}lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not root.exists():
             install(release, packages, root)
-            for old in CACHE.glob(f"{release}-*"):
+            for old in CACHE.glob(f"{name}-*"):
                 if old != root:
                     remove_unused(old)
         user = os.open(root, os.O_RDONLY | os.O_DIRECTORY)
@@ -101,11 +123,11 @@ def remove_unused(root: Path) -> None:
         os.close(user)
 
 
-def enter(release: str) -> None:
+def enter(release: str, arch: str = "") -> None:
     """Makes the release's files this process' own root."""
     if os.geteuid() != 0:
-        raise LabError("another release needs root")
-    root = installed(release)
+        raise LabError("another release or architecture needs root")
+    root = installed(release, arch)
     here = Path.cwd()
     git = subprocess.run(["git", "-c", f"safe.directory={TOP}", "rev-parse", "--path-format=absolute", "--git-common-dir"],
                          cwd=TOP, text=True, capture_output=True).stdout.strip()
@@ -137,13 +159,15 @@ def build(folder: Path) -> None:
 
 
 def main() -> None:
-    if len(sys.argv) < 2 or sys.argv[1].startswith("-"):
-        sys.exit("usage: release.py RELEASE [COMMAND...]")
+    arguments = sys.argv[1:]
+    arch = arguments.pop(0).removeprefix("--arch=") if arguments and arguments[0].startswith("--arch=") else ""
+    if not arguments or arguments[0].startswith("-"):
+        sys.exit("usage: release.py [--arch=ARCH] RELEASE|own [COMMAND...]")
     try:
-        enter(sys.argv[1])
+        enter(own_release() if arguments[0] == "own" else arguments[0], arch)
     except LabError as error:
         sys.exit(f"release.py: {error}")
-    command = sys.argv[2:] or ["/bin/bash"]
+    command = arguments[1:] or ["/bin/bash"]
     os.execvp(command[0], command)
 
 
