@@ -65,3 +65,9 @@ dist_fishcompletion_DATA = data/completions/fleetctl.fish
 monitoringdir = $(datadir)/fleet/monitoring
 dist_monitoring_DATA = data/monitoring/fleet.rules.yml data/monitoring/fleet.rules.test.yml \
 	data/monitoring/grafana-dashboard.json data/monitoring/prometheus.yml
+
+# The description of the API, and its bytes as numbers for fleetd/api/openapi.c.
+dist_pkgdata_DATA = data/openapi.json
+CLEANFILES += data/openapi.inc
+data/openapi.inc: data/openapi.json
+	$(AM_V_GEN)$(MKDIR_P) data && od -An -v -tu1 $< | sed 's/[0-9][0-9]*/&,/g' >$@.new && mv $@.new $@

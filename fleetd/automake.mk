@@ -109,6 +109,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/labels.c fleetd/api/labels.h \
 	fleetd/api/metrics.c fleetd/api/metrics.h \
 	fleetd/api/older_leader.c fleetd/api/older_leader.h \
+	fleetd/api/openapi.c fleetd/api/openapi.h \
 	fleetd/api/pages.c fleetd/api/pages.h \
 	fleetd/api/read_queue.c fleetd/api/read_queue.h \
 	fleetd/api/request.c fleetd/api/request.h \
@@ -171,6 +172,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/units/timers.c \
 	fleetd/api/units/units.c \
 	fleetd/api/units/wait.c fleetd/api/units/wait.h
+fleetd/api/openapi.$(OBJEXT): data/openapi.inc
 
 # The file store: catalog/ decides, and the other files move the bytes.
 noinst_LIBRARIES += fleetd/filestore/libfilestore.a

@@ -24,12 +24,13 @@ struct route {
     } refusal;
 };
 
-/* All resources (tests/COMPATIBILITY.md §4.3, fleet-api(7)), under both prefixes, and the role that each
+/* All resources (tests/COMPATIBILITY.md §4.3, docs/api), under both prefixes, and the role that each
  * method needs. A viewer reads. An operator decides about units and where they run. An administrator also
  * decides about members, permissions and settings. A scheduler has only the routes that are marked for it. */
 static const struct route routes[] = {
     {"discovery", COLLECTION, .methods = {{"GET", PKI_ROLE_VIEWER, API_LOCAL, api_discovery_get, NULL}},
      .refusal = {400, "only HTTP GET supported against this resource"}},
+    {"openapi.json", COLLECTION, .methods = {{"GET", PKI_ROLE_VIEWER, API_LOCAL, api_openapi_get, NULL}}},
     {"machines", COLLECTION,
      .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_machines_get},
                  {"PATCH", PKI_ROLE_OPERATOR, API_CHANGE, api_machines_patch, NULL}}},

@@ -54,6 +54,9 @@ void api_cluster_get(struct api_request *request);
 /* discovery_document.c */
 void api_discovery_get(struct api_request *request, const Fleet__ApiRequest *message);
 
+/* openapi.c */
+void api_openapi_get(struct api_request *request, const Fleet__ApiRequest *message);
+
 /* feature_level.c */
 void api_level_get(struct api_request *request);
 

@@ -60,6 +60,7 @@ LDADD = $(WORLDS) tests/fuzz/libfuzz.a forward/libforward.a dns/libdns.a $(FLEET
 # The API with a fake scheduler.
 API_WORLD = tests/unit/libapiworld.a
 tests_unit_libapiworld_a_SOURCES = \
+	tests/unit/support/api-description.c tests/unit/support/api-description.h \
 	tests/unit/support/api-world.c tests/unit/support/api-world.h \
 	tests/unit/support/fake-scheduler.c tests/unit/support/fake-scheduler.h \
 	tests/unit/support/wire-world.c tests/unit/support/wire-world.h

@@ -158,6 +158,7 @@ static const struct {
     enum pki_role needs;
 } paths[] = {
     {"GET", "discovery", false, VIEWER},
+    {"GET", "openapi.json", false, VIEWER},
     {"GET", "machines", false, VIEWER},
     {"GET", "usage", false, VIEWER},
     {"PATCH", "machines", false, OPERATE},

@@ -141,6 +141,7 @@ static void test_answers_that_make_no_sense(void **state)
     struct world *world = *state;
 
     populate(world);
+    world->hosts_lie = true;
     for (size_t i = 0; i < ARRAY_SIZE(answers); i++) {
         assert_true(get(world, V1 "/status/a.service", "") != 0);
         unit_answers(world, answers[i], NULL);

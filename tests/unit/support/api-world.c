@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/log.h"
+#include "tests/unit/support/api-description.h"
 
 static const struct registry *world_registry(void *data)
 {
@@ -240,10 +241,22 @@ void world_resume(struct world *world)
     }
 }
 
+/* What is needed to judge the answer to a request. It lives as long as the world. */
+struct sent_request {
+    struct world *world;
+    json_t *operation; /* NULL: the API has no such path or method. */
+    struct sent_request *next;
+};
+
 static void on_answer(const struct api_answer *answer, void *data)
 {
-    struct world *world = data;
+    const struct sent_request *sent = data;
+    struct world *world = sent->world;
+    struct err err = {0};
 
+    if (sent->operation != NULL && !world->hosts_lie && description_check(sent->operation, answer, &err) < 0)
+        fail_msg("the response %u of %s contradicts docs/api (see its README.md): %s", answer->status,
+                 json_string_value(json_object_get(sent->operation, "operationId")), err_text(&err, -EINVAL));
     world->answers++;
     world->status = answer->status;
     snprintf(world->content_type, sizeof world->content_type, "%s",
@@ -311,6 +324,10 @@ int world_teardown(void **state)
         world->kept[i].done(STORE_UNKNOWN, NULL, "closed", world->kept[i].data);
         free(world->kept[i].bytes);
     }
+    for (struct sent_request *next; world->sent != NULL; world->sent = next) {
+        next = world->sent->next;
+        free(world->sent);
+    }
     registry_free(world->registry);
     free(world->body);
     free(world->wish);
@@ -327,7 +344,10 @@ uint64_t ask_raw(struct world *world, const struct ask *ask)
     Fleet__Caller caller;
     _cleanup_(freep) char *query = xstrdup(ask->query != NULL ? ask->query : "");
     char *at = query, *pair;
+    struct sent_request *sent = NEW0(struct sent_request);
 
+    *sent = (struct sent_request){world, description_operation(ask->method, ask->path), world->sent};
+    world->sent = sent;
     message.method = (char *)ask->method;
     message.path = (char *)ask->path;
     message.peer = (char *)"test";
@@ -358,7 +378,7 @@ uint64_t ask_raw(struct world *world, const struct ask *ask)
         access_to_wire(ask->caller, &caller);
         message.caller = &caller;
     }
-    return api_handle(world->api, &message, ask->via, on_answer, world);
+    return api_handle(world->api, &message, ask->via, on_answer, sent);
 }
 
 void ask(struct world *world, const char *method, const char *path, const char *body)

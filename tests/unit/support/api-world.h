@@ -74,6 +74,8 @@ struct world {
     struct voters_machine voters[8];
     uint64_t heirs[8]; /* The servers that leadership was last offered to. */
     size_t heir_count;
+    struct sent_request *sent;
+    bool hosts_lie; /* The API passes on what hosts say, so its answers need not match their description. */
     /* The last answer. */
     unsigned answers, status;
     char content_type[64];
@@ -106,7 +108,8 @@ void world_resume(struct world *world);
 int world_setup(void **state);
 int world_setup_newest(void **state); /* The cluster has the newest feature level. */
 int world_teardown(void **state);
-/* Calls api_handle(). The answer, if there is one, is in the world. */
+/* Calls api_handle(). The answer, if there is one, is in the world, and must match the OpenAPI description.
+ */
 uint64_t ask_raw(struct world *world, const struct ask *ask);
 /* Sends a request that must be answered at once. */
 void ask(struct world *world, const char *method, const char *path, const char *body);

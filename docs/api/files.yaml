@@ -1,0 +1,239 @@
+# The files and the credentials of units; see FILES OF UNITS in fleet-api(7). They need feature level 9.
+paths:
+  /fleet/v1/missing-files:
+    post:
+      operationId: findMissingFiles
+      summary: Ask which of up to 1000 small files or manifests must be stored
+      x-role: viewer
+      requestBody:
+        required: true
+        schema:
+          type: object
+          required: [hashes]
+          properties:
+            hashes: {type: array, items: {$ref: Sha256}}
+      responses:
+        200:
+          description: The hashes that the cluster lacks.
+          schema:
+            type: object
+            required: [missing]
+            properties:
+              missing: {type: array, items: {$ref: Sha256}}
+
+  /fleet/v1/files:
+    post:
+      operationId: storeSmallFiles
+      summary: Store up to 1000 small files or manifests, of 768 KiB together
+      description: A file is kept while a revision uses it, and for an hour before its first use.
+      x-role: operator
+      x-retries: true
+      requestBody:
+        required: true
+        schema:
+          type: object
+          required: [files]
+          properties:
+            files: {type: array, items: {$ref: Base64}}
+      responses:
+        204: {$ref: Done}
+        507: {$ref: Failure, description: "The cluster's small files would exceed 256 MiB."}
+
+  /fleet/v1/files/{sha256}:
+    get:
+      operationId: getSmallFile
+      summary: Read a small file or a manifest
+      x-role: viewer
+      parameters:
+        - {name: sha256, in: path, required: true, schema: {$ref: Sha256}}
+        - $ref: stale
+      responses:
+        200:
+          description: The file.
+          schema:
+            type: object
+            required: [data]
+            properties:
+              data: {$ref: Base64}
+
+  /fleet/v1/file-store:
+    get:
+      operationId: getFileStore
+      summary: List the large files
+      x-role: viewer
+      responses:
+        200:
+          description: The totals, and the first 4096 files.
+          schema:
+            type: object
+            required: [count, size, neededSize, limit, voters, files]
+            properties:
+              count: {$ref: Count}
+              size: {$ref: Count}
+              neededSize: {$ref: Count, description: "The size of the files that cannot be dropped."}
+              limit: {$ref: Count, description: "The setting file_store_size."}
+              voters: {$ref: Count}
+              files: {type: array, items: {$ref: LargeFile}}
+    post:
+      operationId: reserveLargeFiles
+      summary: Reserve space for up to 16384 large files, for 30 s
+      description: Repeat the request until the unit is stored.
+      x-role: operator
+      requestBody:
+        required: true
+        schema:
+          type: object
+          required: [files]
+          properties:
+            files:
+              type: array
+              items:
+                type: object
+                required: [sha256, size]
+                properties:
+                  sha256: {$ref: Sha256}
+                  size: {$ref: Count}
+            dryRun: {type: boolean, description: "Reserves nothing."}
+      responses:
+        200:
+          description: The space is reserved.
+          schema:
+            type: object
+            required: [pending, voters]
+            properties:
+              pending: {type: array, items: {$ref: LargeFile}, description: "The files that are on no majority of the voters."}
+              voters: {$ref: Count}
+              copyError: {type: string, description: "Why too few voters can get a copy at the moment."}
+        507: {$ref: Failure, description: "The files do not fit into file_store_size."}
+
+  /fleet/v1/uploads:
+    post:
+      operationId: uploadPiece
+      summary: Send a piece of a reserved file to the contacted host
+      description: A piece at an offset other than the next is ignored, so the request may be repeated. A partial file is kept for two minutes.
+      x-role: operator
+      requestBody:
+        required: true
+        description: One line of JSON (x-first-line), followed by the bytes, if any.
+        content:
+          application/octet-stream:
+            x-first-line:
+              type: object
+              required: [sha256, size]
+              properties:
+                sha256: {$ref: Sha256}
+                size: {$ref: Count}
+                offset: {$ref: Count}
+      responses:
+        200:
+          description: The progress.
+          schema:
+            type: object
+            required: [offset, complete]
+            properties:
+              offset: {$ref: Count, description: "How many bytes the host has."}
+              complete: {type: boolean, description: "The host has verified the whole file."}
+        409: {$ref: Failure, description: "The reason is not-reserved or wrong-hash."}
+        507: {$ref: Failure, description: "The host's disk is too full."}
+
+  /fleet/v1/credentials:
+    get:
+      operationId: listCredentials
+      summary: List the credentials
+      description: No response has the value of a credential, its hash or its size.
+      x-role: viewer
+      parameters: [$ref: pageSize, $ref: nextPageToken, $ref: stale]
+      responses:
+        200:
+          description: A page of credentials.
+          schema:
+            type: object
+            properties:
+              credentials: {type: array, items: {$ref: Credential}}
+              nextPageToken: {$ref: PageToken}
+
+  /fleet/v1/credentials/{name}:
+    parameters:
+      - {name: name, in: path, required: true, schema: {type: string}}
+    put:
+      operationId: setCredential
+      summary: Set a credential, and restart the units that use it
+      description: A retry is recognized by its key alone, not by its body.
+      x-role: operator
+      x-retries: true
+      requestBody:
+        required: true
+        schema:
+          type: object
+          properties:
+            value: {$ref: Base64}
+            noRestart: {type: boolean}
+            message: {type: string, description: "A message for the history."}
+            onlyOn:
+              $ref: Strings
+              description: >-
+                The machines that may get the value. An empty array allows all machines, and without this member the limit stays.
+                Changing the limit needs the role admin.
+      responses:
+        200:
+          description: The credential is set.
+          schema:
+            type: object
+            required: [name]
+            properties:
+              name: {type: string}
+              version: {$ref: Count}
+              valueChanged: {type: boolean}
+              machinesChanged: {type: boolean}
+              warnings: {$ref: Strings}
+              units:
+                type: array
+                description: The units that use the credential.
+                items:
+                  type: object
+                  required: [name]
+                  properties:
+                    name: {type: string}
+                    revision: {$ref: Count, description: "The revision of the unit's rolling restart."}
+                    outdated: {type: boolean, description: "The unit keeps running with the old value."}
+        400: {$ref: Failure, description: "Also over plain HTTP, and in an insecure cluster."}
+        409: {$ref: Failure, description: "The restart would continue a paused rollout, or a retry has another value."}
+    delete:
+      operationId: removeCredential
+      summary: Remove a credential
+      x-role: operator
+      x-retries: true
+      parameters:
+        - {name: force, in: query, schema: {type: string, enum: ["yes"]}, description: "Even if a unit uses the credential."}
+      responses:
+        204: {$ref: Done}
+        409: {$ref: Failure, description: "A loaded or launched unit uses the credential."}
+
+components:
+  schemas:
+    Sha256: {type: string, description: "A SHA-256 in lower-case hex."}
+
+    LargeFile:
+      type: object
+      required: [sha256, size, state, copies]
+      properties:
+        sha256: {$ref: Sha256}
+        size: {$ref: Count}
+        state: {type: string, enum: [missing, copying, stored], description: "Upload a file that is missing."}
+        copies: {$ref: Count, description: "The number of voters that have the file."}
+        needed: {type: boolean, description: "In the list: the file cannot be dropped."}
+
+    Credential:
+      type: object
+      required: [name, state]
+      properties:
+        name: {type: string}
+        state: {type: string, enum: [set, missing, removed]}
+        version: {$ref: Count}
+        changed: {$ref: Time}
+        user: {type: string}
+        onlyOn: {$ref: Strings, description: "The IDs of the only machines that may get the value."}
+        units: {$ref: Strings, description: "The first 1000 units that use the credential."}
+        unitCount: {$ref: Count}
+        outdated: {$ref: Strings, description: "The first 1000 instances that run with an older value."}
+        outdatedCount: {$ref: Count}

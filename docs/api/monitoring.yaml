@@ -1,0 +1,227 @@
+# Problems, events, metrics, the state of one host, and descriptions of the API.
+paths:
+  /fleet/v1/problems:
+    get:
+      operationId: listProblems
+      summary: List what is wrong now, errors first
+      description: >-
+        If the host reaches no leader within 5 seconds, the status is 200, with the one problem no-leader. So an empty list always
+        means that all is well.
+      x-role: viewer
+      responses:
+        200: {description: "The problems.", schema: {$ref: Problems}}
+
+  /fleet/v1/events:
+    get:
+      operationId: listEvents
+      summary: Read or follow the cluster's events, oldest first
+      description: Each of unit, kind, machineID and user may be given up to 64 times, and an event must match one of the values.
+      x-role: viewer
+      parameters:
+        - {name: cursor, in: query, schema: {type: string}, description: "Begins after this position, instead of with the oldest event."}
+        - {name: last, in: query, schema: {$ref: Count}, description: "Without cursor: begins with the last so many events that match."}
+        - name: waitMs
+          in: query
+          schema: {type: integer, default: 0}
+          description: If no event matches, waits this long for one; at most 60000. With stale, the request does not wait.
+        - {name: since, in: query, schema: {$ref: Time}}
+        - {name: until, in: query, schema: {$ref: Time}}
+        - {name: severity, in: query, schema: {type: string}, description: "This severity or a higher one, or a range such as info..warning."}
+        - {name: unit, in: query, schema: {$ref: Strings}, description: "A name, a template or a pattern."}
+        - {name: kind, in: query, schema: {$ref: Strings}, description: "A name, a pattern, or the part before the dot."}
+        - {name: machineID, in: query, schema: {$ref: Strings}}
+        - {name: user, in: query, schema: {$ref: Strings}, description: "A pattern, or whole words of the member user."}
+        - {$ref: label, description: "Only events of units that have these labels now."}
+        - $ref: stale
+      responses:
+        200:
+          description: At most 1000 events.
+          schema:
+            type: object
+            required: [events, more, cursor, keptSince]
+            properties:
+              events: {type: array, items: {$ref: Event}}
+              more: {type: boolean, description: "Further events match."}
+              cursor: {type: string, description: "Pass it to the next request, even if this response has no events."}
+              keptSince: {$ref: Time, description: "Events up to this time may be missing. With 0, none is."}
+        409: {$ref: Failure, description: "The cluster's feature level is below 9."}
+        410:
+          $ref: Failure
+          description: >-
+            The reason is events-missed. Events after the cursor were dropped, or the cursor is from another cluster or from before
+            a restore or a recovery. detail is the cursor with which the reader can continue.
+
+  /fleet/v1/status:
+    get:
+      operationId: getHostStatus
+      summary: Read the state of the contacted machine
+      description: The machine responds at once, even without a cluster.
+      x-role: viewer
+      responses:
+        200: {description: "The state.", schema: {$ref: HostStatus}}
+
+  /fleet/v1/targets:
+    get:
+      operationId: listTargets
+      summary: List targets for the HTTP service discovery of Prometheus
+      description: The path /targets is the same. There are no pages.
+      x-role: viewer
+      parameters:
+        - {name: port, in: query, schema: {type: integer, default: 7391}, description: "The port of the machines. Lost machines are listed, too."}
+        - {name: service, in: query, schema: {type: string}, description: "Lists each TCP port of each active instance of this service instead."}
+      responses:
+        200:
+          description: The targets.
+          schema:
+            type: array
+            items:
+              type: object
+              required: [targets, labels]
+              properties:
+                targets: {$ref: Strings}
+                labels:
+                  type: object
+                  additionalProperties: {type: string}
+                  description: >-
+                    The names begin with __meta_fleet_, followed by machine, machine_id or metadata_KEY. An instance also has unit,
+                    port_name and label_KEY.
+        503:
+          $ref: Failure
+          description: >-
+            The list would be incomplete, because there is no leader or a new one has not heard from all machines. Prometheus keeps
+            its targets.
+
+  /metrics:
+    get:
+      operationId: getHostMetrics
+      summary: Read the metrics of the contacted machine, even without a cluster
+      x-role: viewer
+      responses:
+        200: {$ref: Metrics}
+
+  /metrics/units:
+    get:
+      operationId: getUnitMetrics
+      summary: Read the metrics of the contacted machine's units, except jobs, even without a leader
+      x-role: viewer
+      responses:
+        200: {$ref: Metrics}
+
+  /fleet/v1/cluster-metrics:
+    get:
+      operationId: getClusterMetrics
+      summary: Read the metrics of the cluster
+      description: The path /metrics/cluster is the same. The leader responds, through any host, with a text that is at most 5 seconds old.
+      x-role: viewer
+      responses:
+        200: {$ref: Metrics}
+        503: {$ref: Failure, description: "There is no leader."}
+
+  /healthz:
+    get:
+      operationId: checkHealth
+      summary: Check that fleetd responds
+      description: HEAD works, too.
+      x-role: viewer
+      responses:
+        200: {$ref: Text}
+
+  /readyz:
+    get:
+      operationId: checkReadiness
+      summary: Check that the host is a member, has a session to the leader, and is connected to systemd
+      description: "HEAD works, too. Do not restart fleetd because of this check: without a leader, it fails on all hosts together."
+      x-role: viewer
+      responses:
+        200: {$ref: Text}
+        503: {$ref: Text, description: "The reason why the host is not ready."}
+
+  /fleet/v1/openapi.json:
+    get:
+      operationId: getOpenAPI
+      summary: Read this description, in the version of the contacted machine
+      x-role: viewer
+      responses:
+        200: {description: "The description.", schema: {type: object, additionalProperties: true}}
+
+  /fleet/v1/discovery:
+    get:
+      operationId: getDiscoveryDocument
+      summary: Read the discovery document of the first fleet's API
+      x-role: viewer
+      responses:
+        200: {description: "The document, for generated clients.", schema: {type: object, additionalProperties: true}}
+
+components:
+  responses:
+    Metrics:
+      description: The Prometheus text format 0.0.4. METRICS in fleet-api(7) lists the series.
+      content: {text/plain: {schema: {type: string}}}
+    Text:
+      description: A line for people.
+      content: {text/plain: {schema: {type: string}}}
+
+  schemas:
+    Problems:
+      type: object
+      required: [state, settled, errors, warnings, leftOut, problems]
+      properties:
+        state: {type: string, enum: [running, degraded], description: "running if there is no error."}
+        settled: {type: boolean, description: "false while a unit starts, stops or waits without being a problem yet, or a rollout runs."}
+        errors: {$ref: Count}
+        warnings: {$ref: Count}
+        leftOut: {$ref: Count, description: "The problems beyond the first 1000."}
+        problems: {type: array, items: {$ref: Problem}}
+
+    Problem:
+      type: object
+      description: kind, unit and machineID identify a problem.
+      required: [kind, severity, unit, machineID, hostname, since, summary, reason, advice, affectedCount, affectedUnits]
+      properties:
+        kind: {type: string, description: "docs/guide/monitoring.md lists the kinds."}
+        severity: {type: string, enum: [error, warning]}
+        unit: {type: string}
+        machineID: {type: string}
+        hostname: {type: string}
+        since: {$ref: Time}
+        summary: {type: string}
+        reason: {type: string}
+        advice: {type: string, description: "A command."}
+        affectedCount: {$ref: Count}
+        affectedUnits: {$ref: Strings, description: "Up to ten units that suffer only from the absence of this machine."}
+
+    Event:
+      type: object
+      required: [number, at, kind, severity, cursor]
+      properties:
+        number: {$ref: Count, description: "Gives the order."}
+        at: {$ref: Time, description: "The leader's time."}
+        kind: {type: string, description: "docs/guide/events.md lists the kinds."}
+        severity: {type: string, enum: [info, warning, error]}
+        unit: {type: string}
+        machineID: {type: string}
+        hostname: {type: string}
+        user: {type: string, description: "Who has asked for the change."}
+        reason: {type: string}
+        problem: {type: string, description: "The kind of a problem that has begun or ended."}
+        cursor: {type: string, description: "Continues after this event."}
+
+    HostStatus:
+      type: object
+      required: [version, featureLevel, machineID, hostname, cluster, role, leader, term, applied, units, machines, session, systemd, trouble]
+      properties:
+        version: {type: string}
+        featureLevel: {$ref: Count, description: "The cluster's, as far as this machine knows."}
+        machineID: {type: string}
+        hostname: {type: string}
+        cluster: {type: string, description: "The ID of the cluster; empty if the host belongs to none."}
+        role: {type: string, enum: [leader, follower, candidate, none]}
+        leader: {type: string, description: "The leader's address."}
+        term: {$ref: Count}
+        applied: {$ref: Count, description: "The version of the data on this machine."}
+        retrySince: {$ref: Count, description: "See RETRIES in fleet-api(7)."}
+        units: {$ref: Count}
+        machines: {$ref: Count}
+        session: {type: boolean, description: "The machine is connected to the leader."}
+        trouble: {type: string, description: "Why it is not."}
+        systemd: {type: boolean, description: "systemd is reachable."}

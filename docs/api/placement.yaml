@@ -1,0 +1,269 @@
+# Where units run and why: explanations, rebalancing, homes of sticky units, and external schedulers.
+paths:
+  /fleet/v1/explain/{name}:
+    get:
+      operationId: explainPlacement
+      summary: Explain the placement of a unit
+      x-role: viewer
+      x-scheduler: true
+      parameters: [$ref: unitInPath, $ref: stale]
+      responses:
+        200: {description: "The explanation.", schema: {$ref: Explanation}}
+
+  /fleet/v1/rebalance:
+    get:
+      operationId: planRebalance
+      summary: List the moves that would balance the cluster
+      x-role: viewer
+      parameters:
+        - {name: max, in: query, schema: {type: integer, default: 1000, maximum: 1000}}
+        - $ref: stale
+      responses:
+        200:
+          description: The moves in order. Each is planned as if the earlier ones had been made.
+          schema:
+            type: object
+            required: [moves, more, obstacle]
+            properties:
+              moves:
+                type: array
+                items:
+                  type: object
+                  required: [unit, from, to, handover]
+                  properties:
+                    unit: {type: string}
+                    from: {type: string, description: "A machine ID."}
+                    to: {type: string, description: "A machine ID."}
+                    reason: {type: string}
+                    handover: {type: boolean, description: "false if the unit must stop on its old machine before it starts on the new one."}
+              more: {type: boolean, description: "There may be further moves. In a large cluster, the leader plans only a few at a time."}
+              obstacle: {type: string, description: "Why no move can begin now; otherwise empty."}
+    post:
+      operationId: makeRebalanceMove
+      summary: Make the first move of GET /rebalance
+      description: Use POST /wait to wait until the unit is active on the new machine and stopped on the old one.
+      x-role: operator
+      x-retries: true
+      requestBody:
+        required: true
+        schema:
+          type: object
+          required: [unit, to]
+          properties:
+            unit: {type: string}
+            to: {type: string, description: "A machine ID."}
+      responses:
+        204: {description: "The move is committed, or the unit is already placed there."}
+        409: {$ref: Failure, description: "The plan has changed, or there is an obstacle. Get the moves again."}
+
+  /fleet/v1/homes:
+    get:
+      operationId: listHomes
+      summary: List the homes of sticky units
+      description: See LOCAL STATE in fleet.unit(5).
+      x-role: viewer
+      parameters:
+        - {name: unit, in: query, schema: {type: string}, description: "Only this unit."}
+        - $ref: onlyMachine
+        - $ref: stale
+      responses:
+        200:
+          description: At most 1000 homes.
+          schema:
+            type: object
+            required: [homes]
+            properties:
+              homes:
+                type: array
+                items:
+                  type: object
+                  required: [unit, machineID, destroyed]
+                  properties:
+                    unit: {type: string}
+                    machineID: {type: string}
+                    hostname: {type: string}
+                    destroyed: {type: boolean}
+                    directories: {$ref: Strings, description: "The directories below /var/lib that must exist."}
+              leftOut: {$ref: Count}
+    post:
+      operationId: moveHome
+      summary: Give a sticky unit a new home, like fleetctl move
+      description: Needs feature level 9.
+      x-role: operator
+      x-retries: true
+      requestBody:
+        required: true
+        schema:
+          type: object
+          required: [unit, state]
+          properties:
+            unit: {type: string}
+            state: {type: string, enum: [empty, copied]}
+            machineID: {type: string, description: "Optional with the state empty."}
+      responses:
+        200:
+          description: The new home.
+          schema:
+            type: object
+            properties:
+              machineID: {type: string}
+              version: {$ref: Count}
+              desiredState: {$ref: UnitStage}
+              generation: {$ref: Count}
+              stranded: {$ref: Strings, description: "Sticky units that name this one in MachineOf= and have another home."}
+        409: {$ref: Failure, description: "The unit has no home or does not fit, or the machine's directories contradict state."}
+
+  /fleet/v1/clean:
+    post:
+      operationId: cleanHome
+      summary: Delete the state directories of a unit on its home, and forget the home
+      description: Needs feature level 9.
+      x-role: operator
+      requestBody:
+        required: true
+        schema:
+          type: object
+          required: [unit]
+          properties:
+            unit: {type: string}
+      responses:
+        200:
+          description: What was deleted.
+          schema:
+            type: object
+            properties:
+              machineID: {type: string}
+              directories: {$ref: Strings}
+        409: {$ref: Failure, description: "The unit is started, or the machine does not respond."}
+        504: {$ref: Failure, description: "The outcome is unknown."}
+
+  /fleet/v1/cluster:
+    get:
+      operationId: readCluster
+      summary: Read all machines and units, for an external scheduler
+      x-role: viewer
+      x-scheduler: true
+      parameters:
+        - {name: after, in: query, schema: {$ref: Count}, description: "Blocks until the index is greater than this, or for waitMs."}
+        - {name: waitMs, in: query, schema: {type: integer, default: 30000}, description: "At most 60000."}
+        - {name: scheduler, in: query, schema: {type: string}, description: "Excludes the units of all other schedulers."}
+        - $ref: nextPageToken
+      responses:
+        200:
+          description: A response of more than 1 MiB has pages. They come from one snapshot, which the leader keeps for 30 s.
+          schema: {$ref: Cluster}
+        404: {$ref: Failure, description: "The snapshot is gone. Start again from the first page."}
+
+  /fleet/v1/placements:
+    post:
+      operationId: placeUnits
+      summary: Place up to 2000 units, as an external scheduler
+      description: A unit that is already on another machine is moved, as in a drain.
+      x-role: operator
+      x-scheduler: true
+      x-retries: true
+      requestBody:
+        required: true
+        schema:
+          type: object
+          required: [index, scheduler, placements]
+          properties:
+            index: {$ref: Count, description: "The index of the response of GET /cluster on which the decision is based."}
+            scheduler: {type: string, description: "The Scheduler= of the units."}
+            placements:
+              type: array
+              items:
+                type: object
+                required: [unit, machine]
+                properties:
+                  unit: {type: string}
+                  machine: {type: string, description: "An ID or a host name. An empty text removes the unit from its machine."}
+      responses:
+        200:
+          description: >-
+            Each unit is placed, or refused with a reason: it has changed since that index, belongs to another scheduler, or does
+            not fit.
+          schema:
+            type: object
+            required: [index]
+            properties:
+              index: {$ref: Count}
+              placements:
+                type: array
+                items:
+                  type: object
+                  required: [unit, placed]
+                  properties:
+                    unit: {type: string}
+                    placed: {type: boolean}
+                    machineID: {type: string}
+                    reason: {type: string}
+
+components:
+  schemas:
+    Explanation:
+      type: object
+      required: [name]
+      properties:
+        name: {type: string}
+        target: {type: string, description: "The machine on which the unit is placed."}
+        reason: {type: string}
+        rollout: {type: string, description: "For people: which revision the unit has, and what its rollout waits for."}
+        machines:
+          type: array
+          items:
+            type: object
+            required: [machineID, units, reason]
+            properties:
+              machineID: {type: string}
+              hostname: {type: string}
+              units: {$ref: Count}
+              instances: {$ref: Count, description: "For a unit with placement options: the other instances of its template here."}
+              reservedPercent: {$ref: Count, description: "For a unit with a reservation: the reserved part of the machine, with this unit."}
+              reason: {type: string, description: "Why the unit does not fit, or that it has recently failed here too often. Empty if it fits."}
+              wanted: {type: boolean, description: "true if the unit should be on this machine; otherwise left out."}
+              allowed: {type: boolean, description: "false if MachineID= or MachineMetadata= excludes the machine; otherwise left out."}
+
+    Cluster:
+      type: object
+      required: [index, machines, units]
+      properties:
+        index:
+          $ref: Count
+          description: >-
+            Increases with every change of units and machines. It does not increase with new measurements, or when a unit has finished
+            stopping and released its memory.
+        machines:
+          type: array
+          items:
+            type: object
+            required: [id, state]
+            properties:
+              id: {type: string}
+              hostname: {type: string}
+              metadata: {$ref: Metadata}
+              state: {$ref: MachineState}
+              availability: {$ref: Availability}
+              installedMemory: {$ref: Count}
+              reservedMemory: {$ref: Count}
+              reservedCpuPercent: {$ref: Count}
+              freeMemory: {$ref: Count, description: "What can still be reserved; left out if the machine does not report its capacity."}
+              freeCpuPercent: {$ref: Count}
+        units:
+          type: array
+          items:
+            type: object
+            required: [name, desiredState, generation, hash]
+            properties:
+              name: {type: string}
+              desiredState: {$ref: UnitStage}
+              machineID: {type: string}
+              generation: {$ref: Count}
+              hash: {type: string}
+              scheduler: {type: string}
+              waits: {type: boolean, description: "The unit should run, but is not placed."}
+              options: {type: array, items: {$ref: UnitOption}, description: "The options of [X-Fleet], without the section."}
+              reservedMemory: {$ref: Count}
+              reservedMemoryPercent: {type: number, description: "Relative to installedMemory."}
+              reservedCpuPercent: {$ref: Count}
+        nextPageToken: {$ref: PageToken}

@@ -1,0 +1,160 @@
+# Rolling updates, and the history of units.
+paths:
+  /fleet/v1/rollouts:
+    get:
+      operationId: listRollouts
+      summary: List the latest rollout of every unit that has had one
+      x-role: viewer
+      parameters: [$ref: label, $ref: pageSize, $ref: nextPageToken, $ref: stale]
+      responses:
+        200:
+          description: A page of rollouts.
+          schema:
+            type: object
+            properties:
+              rollouts: {type: array, items: {$ref: Rollout}}
+              nextPageToken: {$ref: PageToken}
+    post:
+      operationId: controlRollouts
+      summary: Pause, resume or roll back
+      x-role: operator
+      x-retries: true
+      requestBody:
+        required: true
+        schema:
+          type: object
+          required: [units, action]
+          properties:
+            units: {$ref: Strings}
+            action: {type: string, enum: [pause, resume, rollback]}
+            toRevision: {$ref: Count, description: "For a rollback. The default is the last healthy revision."}
+            message: {type: string, description: "A message for the history."}
+            warnings: {type: boolean, description: "Asks for status 200 if a rollback overfills machines."}
+      responses:
+        200:
+          description: The rollback has begun, and overfills machines.
+          schema:
+            type: object
+            required: [warnings]
+            properties:
+              warnings: {$ref: Strings}
+        204: {$ref: Done}
+        400: {$ref: Failure, description: "One of the units has no such rollout or revision."}
+
+  /fleet/v1/rollouts/{name}:
+    get:
+      operationId: getRollout
+      summary: Read the latest rollout of a unit, with its instances
+      x-role: viewer
+      parameters: [$ref: unitInPath, $ref: stale]
+      responses:
+        200: {description: "The rollout.", schema: {$ref: Rollout}}
+        404: {$ref: UnitGone}
+
+  /fleet/v1/history/{name}:
+    get:
+      operationId: getHistory
+      summary: Read the revisions and the events of a unit
+      x-role: viewer
+      parameters:
+        - $ref: unitInPath
+        - {name: revision, in: query, schema: {$ref: Count}, description: "Only this revision, with its unit file. 0 is the newest."}
+        - $ref: stale
+      responses:
+        200:
+          description: The history or, with the parameter revision, that revision.
+          schema: {anyOf: [$ref: History, $ref: Revision]}
+        404: {$ref: UnitGone}
+
+components:
+  responses:
+    UnitGone:
+      description: >-
+        The reason is not-found, unit-destroyed, or unit-expired (destroyed by ExpireSec=). With the last two, detail says when, by
+        whom and why the unit was destroyed.
+      schema: {$ref: Error}
+
+  schemas:
+    Revision:
+      type: object
+      required: [revision, hash, state, reason, healthy, user, message, created, changed]
+      properties:
+        <<: &revision
+          name: {type: string}
+          revision: {$ref: Count}
+          hash: {type: string}
+          state:
+            type: string
+            enum: [running, paused, done, failed, replaced, stored]
+            description: >-
+              A failed rollout was rolled back. A newer rollout has taken the place of a replaced one. With stored, all instances
+              were updated at once, without a rollout.
+          reason: {type: string, description: "Why the rollout has ended, or why and by whom it was paused."}
+          failed:
+            type: array
+            description: >-
+              Up to five instances that had failed with the new revision at that point. The list is empty below feature level 5, and
+              absent in versions before 2.5.0.
+            items:
+              type: object
+              required: [name, machineID]
+              properties:
+                name: {type: string}
+                machineID: {type: string, description: "Empty unless the unit is global."}
+          healthy: {type: boolean, description: "All instances were healthy with this revision."}
+          user: {type: string}
+          message: {type: string}
+          created: {$ref: TimeOrNull}
+          changed: {$ref: TimeOrNull}
+        unitFile: {type: string, description: "Only if this revision was asked for."}
+
+    Rollout:
+      type: object
+      description: The leader reports the numbers of instances and waitsFor while the rollout is running or paused.
+      required: [name, revision, hash, state, reason, healthy, user, message, created, changed, canRollBack, instances, updated,
+                 healthyInstances, waitsFor]
+      properties:
+        <<: *revision
+        canRollBack: {type: boolean, description: "Another revision was healthy before."}
+        instances: {$ref: CountOrNull}
+        updated: {$ref: CountOrNull, description: "The instances with the new revision."}
+        healthyInstances: {$ref: CountOrNull, description: "The healthy ones among those."}
+        waitsFor: {type: string}
+        need: {$ref: Need}
+        labels: {$ref: Labels}
+        units:
+          type: array
+          description: The instances. Only the response for one unit has them.
+          items:
+            type: object
+            required: [name, machineID, updated, state, reason]
+            properties:
+              name: {type: string}
+              machineID: {type: string}
+              updated: {type: boolean}
+              state: {type: string, description: "healthy, starting, failed, or unheard if its machine is unreachable."}
+              reason: {type: string}
+
+    History:
+      type: object
+      description: The oldest entries come first. A unit that was stored below feature level 4 has no history until its file changes.
+      required: [name]
+      properties:
+        name: {type: string}
+        revisions:
+          type: array
+          items: {$ref: Revision}
+          description: The last ten revisions, older ones that still run, and the last ten rolling restarts.
+        events:
+          type: array
+          description: The last 100 events of the unit and, for a template, of its instances. The cluster keeps 10,000 events in total.
+          items:
+            type: object
+            required: [name, event, at]
+            properties:
+              name: {type: string}
+              event: {type: string, enum: [started, stopped, unloaded, restarted, scaled, placed, unplaced, destroyed]}
+              at: {$ref: Time}
+              machineID: {type: string}
+              user: {type: string}
+              reason: {type: string}
