@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import os
 import re
+import stat
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -19,13 +20,14 @@ if TYPE_CHECKING:
 # What of systemd's own start-up a host keeps; everything else is masked. Targets and slices only group things.
 KEEP_UNITS = re.compile(r"(systemd-journald(-dev-log)?\.(service|socket)|dbus\.(service|socket)|.*\.(target|slice))$")
 UNIT_DIRS = ("/usr/local/lib/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system")
+QUADLET = "/usr/libexec/podman/quadlet"
 GENERATOR_DIRS = ("/usr/local/lib/systemd/system-generators", "/usr/lib/systemd/system-generators",
                   "/lib/systemd/system-generators")
 
 
 def make_disks(lab: Lab, host: Host) -> None:
-    """Lays out a host's folders: its root disk (what differs from this machine), its data disk, its journal."""
-    for name in ("upper", "root", "data", "journal"):
+    """Lays out a host's folders: its root disk (what differs from this machine), its data disks, its journal."""
+    for name in ("upper", "root", "data", "containers", "journal"):
         (host.dir / name).mkdir(parents=True)
     upper = host.dir / "upper"
     if host.number in lab.disk_mb:
@@ -54,11 +56,15 @@ def make_disks(lab: Lab, host: Host) -> None:
         "etc/systemd/journald.conf": "[Journal]\nStorage=volatile\nRuntimeMaxUse=256M\nAudit=no\n",
         # Mounted by the lab, so a soft reboot must leave them: systemd could not mount them again.
         "etc/systemd/system/var-lib-fleet.mount.d/lab.conf": "[Unit]\nDefaultDependencies=no\n",
+        "etc/systemd/system/var-lib-containers.mount.d/lab.conf": "[Unit]\nDefaultDependencies=no\n",
         "etc/systemd/system/run-log-journal.mount.d/lab.conf": "[Unit]\nDefaultDependencies=no\n",
     }
     for path, text in files.items():
         (upper / path).parent.mkdir(parents=True, exist_ok=True)
         (upper / path).write_text(text)
+    if Path(QUADLET).exists():  # A whiteout: a host has Podman only if a test sets it up (containers.py).
+        (upper / QUADLET.lstrip("/")).parent.mkdir(parents=True)
+        os.mknod(upper / QUADLET.lstrip("/"), stat.S_IFCHR, os.makedev(0, 0))
     for folder, names_to_mask in (("system", set(units_to_mask())), ("system-generators", set(generators()))):
         (upper / "etc/systemd" / folder).mkdir(exist_ok=True)
         for name in names_to_mask:

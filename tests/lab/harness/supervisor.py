@@ -127,7 +127,8 @@ def host_mounts(host: Host) -> None:
         (root / path).mkdir(parents=True, exist_ok=True)
         mount("tmpfs", root / path, "tmpfs", MS_NOSUID | MS_NODEV, f"mode={mode}")
     # The journal is no part of what is tested, and after a power cut it is what one wants to read.
-    for source, path in (("journal", "run/log/journal"), ("data", "var/lib/fleet")):
+    # Podman's overlay driver refuses a directory that is on an overlay itself.
+    for source, path in (("journal", "run/log/journal"), ("data", "var/lib/fleet"), ("containers", "var/lib/containers")):
         (root / path).mkdir(parents=True, exist_ok=True)
         bind(host.own_dir / source, root / path)
     pivot_to(root)

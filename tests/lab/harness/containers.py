@@ -1,0 +1,197 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Real Podman on the hosts of a lab, Debian's registry on one of them, and small images made of busybox.
+
+    registry = give_podman(cluster)
+    image = registry.push("web:1", Image("one"))
+"""
+
+from __future__ import annotations
+
+import gzip
+import hashlib
+import io
+import json
+import platform
+import subprocess
+import tarfile
+from collections.abc import Mapping, Sequence
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+from disks import QUADLET
+from fleet import Cluster
+from lab import Host, wait_until
+from testing import NotHere
+
+GENERATOR = Path(QUADLET)
+BUSYBOX = Path("/usr/bin/busybox")
+REGISTRY = Path("/usr/bin/docker-registry")
+REGISTRY_PORT = 5000
+
+USER, PASSWORD = "shop", "open-sesame"
+HTPASSWD = "shop:$2b$04$pJZ/VeBrjkF312Ep5Ih2e.lCm6LLDieWmbvPAxxjBWyEkRosqmwua"  # bcrypt of PASSWORD.
+
+SHARE_MOUNTS = """[Unit]
+DefaultDependencies=no
+Before=sysinit.target
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=/bin/mount --make-rshared /
+[Install]
+WantedBy=sysinit.target
+"""
+
+# The default command of an image. It serves /www on port 8080, and lets requests finish after SIGTERM.
+SERVE = """#!/bin/sh
+httpd -f -p 8080 -h /www &
+trap 'kill $!; while pidof httpd >/dev/null; do usleep 20000; done; exit 0' TERM
+wait
+"""
+
+
+def need_podman() -> None:
+    if not GENERATOR.exists():
+        raise NotHere("this release has no Quadlet generator (Podman 4.4 or later): use --release trixie")
+    if not REGISTRY.exists() or not BUSYBOX.exists():
+        raise NotHere("docker-registry or busybox-static is missing: tools/setup containers")
+
+
+def set_up_podman(hosts: Sequence[Host], registry: Registry | None = None) -> None:
+    need_podman()
+    for host in hosts:
+        # Without cgroup v2 controllers, crun refuses Podman's default limit.
+        host.write("/etc/containers/containers.conf.d/lab.conf", "[containers]\npids_limit = 0\n")
+        if registry is not None:
+            host.write("/etc/containers/registries.conf.d/lab.conf",
+                       f'[[registry]]\nlocation = "{registry.address}"\ninsecure = true\n')
+        host.write("/etc/systemd/system/share-mounts.service", SHARE_MOUNTS)
+        host.systemctl("enable", "--quiet", "--now", "share-mounts.service")
+        host.install(GENERATOR, QUADLET)
+
+
+def give_podman(cluster: Cluster, private: bool = False, hosts: Sequence[Host] | None = None) -> Registry:
+    """Starts a registry on the first host, and waits until the cluster knows that the hosts have Podman."""
+    hosts = cluster.hosts if hosts is None else hosts
+    registry = Registry(cluster.hosts[0], private)
+    set_up_podman(hosts, registry)
+    wait_until(lambda: cluster.machines(cluster.hosts[0]), 30, "the machines to report Podman",
+               accept=lambda machines: sum("podman=" in machine.metadata for machine in machines) == len(hosts))
+    return registry
+
+
+def podman(host: Host, *arguments: str, check: bool = True) -> str:
+    return host.run(["podman", *arguments], check=check, timeout=60).stdout.strip()
+
+
+def digest_of(data: bytes) -> str:
+    return "sha256:" + hashlib.sha256(data).hexdigest()
+
+
+def make_tar(files: Mapping[str, bytes], links: Mapping[str, str] = {}, directories: Sequence[str] = ()) -> bytes:
+    buffer = io.BytesIO()
+    with tarfile.open(fileobj=buffer, mode="w") as tar:
+        for name in directories:
+            entry = tarfile.TarInfo(name)
+            entry.type, entry.mode = tarfile.DIRTYPE, 0o1777
+            tar.addfile(entry)
+        for name, data in files.items():
+            entry = tarfile.TarInfo(name)
+            entry.size, entry.mode = len(data), 0o755
+            tar.addfile(entry, io.BytesIO(data))
+        for name, target in links.items():
+            entry = tarfile.TarInfo(name)
+            entry.type, entry.linkname = tarfile.SYMTYPE, target
+            tar.addfile(entry)
+    return buffer.getvalue()
+
+
+@cache
+def base_layer() -> bytes:
+    applets = subprocess.run([BUSYBOX, "--list"], check=True, text=True, capture_output=True).stdout.split()
+    return make_tar({"bin/busybox": BUSYBOX.read_bytes(), "bin/serve": SERVE.encode()},
+                    {f"bin/{name}": "busybox" for name in applets if name != "busybox"}, ["tmp"])
+
+
+class Image:
+    """An OCI image whose web server answers "/" with 'page'. 'config' has keys such as "Volumes" or "Cmd"."""
+
+    def __init__(self, page: str, files: Mapping[str, str] = {}, config: Mapping[str, Any] = {}) -> None:
+        own = {"www/index.html": page + "\n", **files}
+        layers = [base_layer(), make_tar({name: text.encode() for name, text in own.items()})]
+        architecture = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
+        self.blobs: dict[str, bytes] = {}
+        described = self._add("config.v1+json", json.dumps({
+            "architecture": architecture, "os": "linux", "config": {"Cmd": ["/bin/serve"], "Env": ["PATH=/bin"], **config},
+            "rootfs": {"type": "layers", "diff_ids": [digest_of(layer) for layer in layers]}}).encode())
+        self.id = described["digest"].removeprefix("sha256:")
+        self.manifest = json.dumps({
+            "schemaVersion": 2, "mediaType": "application/vnd.oci.image.manifest.v1+json", "config": described,
+            "layers": [self._add("layer.v1.tar+gzip", gzip.compress(layer, 1, mtime=0)) for layer in layers]}).encode()
+        self.digest = digest_of(self.manifest)
+
+    def _add(self, kind: str, data: bytes) -> dict[str, Any]:
+        self.blobs[digest_of(data)] = data
+        return {"mediaType": f"application/vnd.oci.image.{kind}", "digest": digest_of(data), "size": len(data)}
+
+    def write_archive(self, host: Host, path: str) -> None:
+        """As "podman save --format=oci-archive" writes it."""
+        index = {"schemaVersion": 2, "manifests": [{"mediaType": "application/vnd.oci.image.manifest.v1+json",
+                                                    "digest": self.digest, "size": len(self.manifest)}]}
+        blobs = {f"blobs/{digest.replace(':', '/')}": data for digest, data in {**self.blobs, self.digest: self.manifest}.items()}
+        write_bytes(host, path, make_tar({"oci-layout": b'{"imageLayoutVersion":"1.0.0"}',
+                                          "index.json": json.dumps(index).encode(), **blobs}))
+
+
+def write_bytes(host: Host, path: str, data: bytes) -> None:
+    target = host.root / path.lstrip("/")
+    target.parent.mkdir(parents=True, exist_ok=True)
+    target.write_bytes(data)
+
+
+class Registry:
+    """Debian's docker-registry on a host, over plain HTTP. A private one wants USER and PASSWORD."""
+
+    UNIT = "lab-registry.service"
+    STORE = "/var/lib/lab-registry"
+
+    def __init__(self, host: Host, private: bool = False) -> None:
+        need_podman()
+        self.host = host
+        self.address = f"{host.ip}:{REGISTRY_PORT}"
+        host.write("/etc/lab-registry.htpasswd", HTPASSWD + "\n")
+        host.write("/etc/lab-registry.yml",
+                   f"version: 0.1\nstorage: {{filesystem: {{rootdirectory: {self.STORE}}}}}\nhttp: {{addr: '{self.address}'}}\n"
+                   + ("auth: {htpasswd: {realm: lab, path: /etc/lab-registry.htpasswd}}\n" if private else ""))
+        host.write(f"/etc/systemd/system/{self.UNIT}", f"[Service]\nExecStart={REGISTRY} serve /etc/lab-registry.yml\n")
+        self.start()
+
+    def start(self) -> None:
+        self.host.systemctl("start", self.UNIT)
+        wait_until(lambda: self.host.run(["curl", "-s", f"http://{self.address}/v2/"], check=False).returncode == 0, 30,
+                   "the registry to listen")
+
+    def stop(self) -> None:
+        self.host.systemctl("stop", self.UNIT)
+
+    def _put(self, path: str, data: bytes, kind: str) -> None:
+        write_bytes(self.host, "/tmp/upload", data)
+        self._curl("-T", "/tmp/upload", "-H", f"Content-Type: {kind}", path)
+
+    def _curl(self, *arguments: str) -> str:
+        return self.host.run(["curl", "-sSf", "-u", f"{USER}:{PASSWORD}", *arguments]).stdout
+
+    def push(self, name: str, image: Image) -> str:
+        """Stores the image as 'name', such as "web:1", and returns the value for Image=."""
+        repository, tag = name.split(":")
+        base = f"http://{self.address}/v2/{repository}"
+        for digest, data in image.blobs.items():
+            location = self._curl("-X", "POST", "-w", "%header{location}", f"{base}/blobs/uploads/")
+            self._put(f"{location}&digest={digest}", data, "application/octet-stream")
+        self._put(f"{base}/manifests/{tag}", image.manifest, "application/vnd.oci.image.manifest.v1+json")
+        return f"{self.address}/{name}"
+
+    def requests(self) -> list[str]:
+        """Its access log, without the uploads."""
+        return [line for line in self.host.journal(self.UNIT, 10000).splitlines() if '"GET /v2/' in line and "curl" not in line]
