@@ -1,3 +1,8 @@
+# fleetctl itself, against a fake fleetd. It takes longest, so it starts first.
+CTL_TESTS = tests/ctl/test-ctl.sh
+TESTS += $(CTL_TESTS)
+EXTRA_DIST += tests/ctl/test-ctl.sh $(srcdir)/tests/ctl/*.py
+
 include tests/unit/automake.mk
 
 # Fuzz targets (tests/fuzz/README.md). With --enable-fuzz their main() is libFuzzer's. Otherwise it is replay.c's, which
@@ -118,11 +123,6 @@ check_PROGRAMS += tests/lab/harness/agent-probe tests/lab/harness/forger
 
 EXTRA_DIST += tests/valgrind.supp tests/valgrind-store.supp
 EXTRA_DIST += tests/sim/README.md tests/data
-
-# fleetctl itself, against a pretended fleetd.
-CTL_TESTS = tests/ctl/test-ctl.sh
-TESTS += $(CTL_TESTS)
-EXTRA_DIST += tests/ctl/test-ctl.sh $(srcdir)/tests/ctl/*.py
 
 # The lab: hosts with real systemd on one machine, and the scenarios that run there (tests/lab/README.md).
 EXTRA_DIST += tests/lab/README.md $(srcdir)/tests/lab/*.py $(srcdir)/tests/lab/harness/*.py tests/lab/harness/clock.c \
