@@ -36,6 +36,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/revisions.c fleetctl/revisions.h \
 	fleetctl/verbs.c fleetctl/verbs.h \
 	fleetctl/changes/apply_files.c fleetctl/changes/apply_files.h \
+	fleetctl/changes/apply_report.c fleetctl/changes/apply_report.h \
 	fleetctl/changes/apply_request.c fleetctl/changes/apply_request.h \
 	fleetctl/changes/change.c fleetctl/changes/change.h \
 	fleetctl/changes/cluster_units.c fleetctl/changes/cluster_units.h \
@@ -124,6 +125,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/wait/interrupt.c fleetctl/wait/interrupt.h \
 	fleetctl/wait/pause.c fleetctl/wait/pause.h \
 	fleetctl/wait/remaining.c fleetctl/wait/remaining.h \
+	fleetctl/wait/results.c fleetctl/wait/results.h \
 	fleetctl/wait/retry.c fleetctl/wait/retry.h \
 	fleetctl/wait/rollout.c fleetctl/wait/rollout.h \
 	fleetctl/wait/unit_outcome.c fleetctl/wait/unit_outcome.h \

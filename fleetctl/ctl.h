@@ -30,6 +30,7 @@ struct ctl {
     json_t *hostnames;        /* Host name -> how many of 'machines' have it. */
     json_t *machines;         /* Machine id -> machine; NULL: not read yet. */
     json_t *file_hashes;      /* Real path -> SHA-256 of the local files that were read; NULL: none. */
+    json_t *results;          /* See wait/results.h; NULL: the verb has no use for them. */
     struct strlist uploaded;  /* The SHA-256 of each large file that the file store has lacked. */
 };
 

@@ -30,7 +30,7 @@ const struct verb verbs[] = {
      "\"stop\". Exits with 1 if a new revision does not become healthy on all its machines.",
      1, ANY, "No files given",
      OPTION_DRY_RUN | OPTION_APPLY | OPTION_AT_ONCE | OPTION_MESSAGE | OPTION_NO_BLOCK | OPTION_DEADLINE |
-         OPTION_FULL,
+         OPTION_FULL | OPTION_OUTPUT,
      false, verb_apply},
     {"backup", VERBS_CLUSTER, "FILE|-", "Save the cluster's data to a file",
      "The backup has all acknowledged changes: units, their desired states and placements, machines and "

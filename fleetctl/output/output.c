@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <stdarg.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -145,6 +146,41 @@ void print_json(const json_t *value, size_t flags)
     putchar('\n');
 }
 
+static struct {
+    int saved_stdout; /* -1: stdout is not diverted. */
+    struct strlist errors;
+} diversion = {.saved_stdout = -1};
+
+void output_divert_begin(void)
+{
+    fflush(stdout);
+    diversion.saved_stdout = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+    if (diversion.saved_stdout >= 0)
+        dup2(STDERR_FILENO, STDOUT_FILENO);
+}
+
+void output_divert_end(struct strlist *ret_errors)
+{
+    if (diversion.saved_stdout < 0)
+        return;
+    fflush(stdout);
+    clearerr(stdout); /* A closed stderr is no failure. */
+    dup2(diversion.saved_stdout, STDOUT_FILENO);
+    close(diversion.saved_stdout);
+    *ret_errors = diversion.errors;
+    diversion.errors = (struct strlist){0};
+    diversion.saved_stdout = -1;
+}
+
+static void remember_error(struct strlist *errors, const char *text)
+{
+    if (errors->count == OUTPUT_ERRORS_MAX) {
+        free(errors->items[0]);
+        memmove(errors->items, errors->items + 1, --errors->count * sizeof *errors->items);
+    }
+    strlist_add(errors, text);
+}
+
 void print_error(const char *format, ...)
 {
     _cleanup_(freep) char *text = NULL;
@@ -156,6 +192,8 @@ void print_error(const char *format, ...)
     utf8_make_plain(text);
     fflush(stdout); /* Earlier messages must appear first if both go to one place. */
     fprintf(stderr, "%s\n", text);
+    if (diversion.saved_stdout >= 0)
+        remember_error(&diversion.errors, text);
 }
 
 bool output_is_seen_together(void)

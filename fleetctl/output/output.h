@@ -51,6 +51,12 @@ void print_json(const json_t *value, size_t flags);
 /* Prints one line of plain text on stderr. */
 void print_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
+/* Between these two calls, whatever is written to stdout goes to stderr, so that stdout stays free for JSON.
+ * 'ret_errors' gets the last OUTPUT_ERRORS_MAX lines of print_error(). */
+#define OUTPUT_ERRORS_MAX 1000
+void output_divert_begin(void);
+void output_divert_end(struct strlist *ret_errors);
+
 /* Whether stdout and stderr are the same terminal, where a message on both would appear twice. */
 bool output_is_seen_together(void);
 

@@ -6,12 +6,14 @@
 #include <stdlib.h>
 
 #include "base/cleanup.h"
+#include "fleetctl/changes/apply_report.h"
 #include "fleetctl/changes/apply_request.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/client/ssh.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/wait/remaining.h"
+#include "fleetctl/wait/results.h"
 #include "fleetctl/wait/rollout.h"
 #include "fleetctl/wait/wait.h"
 #include "units/name.h"
@@ -79,15 +81,19 @@ static void print_additions(const struct apply_files *files, const json_t *unit)
 
 /* Prints why an unchanged unit does not run. Returns false if it has failed: a repeated command must not
  * succeed where the first one did not. */
-static bool print_trouble(const json_t *unit)
+static bool print_trouble(const struct ctl *ctl, const json_t *unit)
 {
-    const char *failure = ctl_api_text(unit, "failure");
+    const char *name = ctl_api_text(unit, "name"), *failure = ctl_api_text(unit, "failure"),
+               *waiting = ctl_api_text(unit, "waiting");
 
     fflush(stdout);
-    if (failure[0] != '\0')
-        print_error("Unit %s (to retry: fleetctl start %s)", failure, ctl_api_text(unit, "name"));
-    else if (ctl_api_text(unit, "waiting")[0] != '\0')
-        print_error("Unit %s", ctl_api_text(unit, "waiting"));
+    if (failure[0] != '\0') {
+        print_error("Unit %s (to retry: fleetctl start %s)", failure, name);
+        results_note(ctl, name, RESULT_FAILED, failure);
+    } else if (waiting[0] != '\0') {
+        print_error("Unit %s", waiting);
+        results_note(ctl, name, RESULT_PENDING, waiting);
+    }
     return failure[0] == '\0';
 }
 
@@ -109,10 +115,13 @@ static int print_plan(const struct ctl *ctl, const struct apply_request *request
         apply_request_print_effect(unit);
         print_additions(&request->files, unit);
         print_replicas(unit);
-        if (apply_request_print_unplaced(request, unit) && !streq(state, "loaded") && !ctl->options.no_block)
+        if (apply_request_print_unplaced(request, unit) && !streq(state, "loaded") &&
+            !ctl->options.no_block) {
+            results_note(ctl, ctl_api_text(unit, "name"), RESULT_FAILED, ctl_api_text(unit, "unplaced"));
             good = false;
+        }
         if (json_object_get(unit, "revision") == NULL && !streq(state, "loaded"))
-            good = print_trouble(unit) && good;
+            good = print_trouble(ctl, unit) && good;
     }
     return good ? CTL_EXIT_DONE : CTL_EXIT_FAILED;
 }
@@ -151,10 +160,10 @@ static void print_loaded(const struct apply_files *files, const char *name, bool
                              : "stored but not started");
 }
 
-static bool print_unchanged(const json_t *unit)
+static bool print_unchanged(const struct ctl *ctl, const json_t *unit)
 {
     print_line("Unit %s is unchanged", ctl_api_text(unit, "name"));
-    return print_trouble(unit);
+    return print_trouble(ctl, unit);
 }
 
 /* The response to a repeated request has no action, and the present state: a job may have ended since. */
@@ -207,7 +216,7 @@ static int sort_replies(const struct ctl *ctl, const struct apply_files *files, 
             print_loaded(files, name, streq(action, "unchanged"));
         else if (streq(action, "unchanged") && json_object_get(unit, "waitsForNeeds") == NULL &&
                  !(streq(state, "launched") && got_its_files(ctl, files, name)))
-            good = print_unchanged(unit) && good;
+            good = print_unchanged(ctl, unit) && good;
         else if (streq(state, "launched") || is_repeated_job(files, unit))
             strlist_add(started, name);
         else
@@ -239,7 +248,8 @@ static int expand_templates(struct ctl *ctl, struct strlist *names, struct err *
 }
 
 /* Takes the jobs from 'started' that were removed before a repeated request got its response. */
-static int report_removed(const struct apply_files *files, const json_t *replies, struct strlist *started)
+static int report_removed(const struct ctl *ctl, const struct apply_files *files, const json_t *replies,
+                          struct strlist *started)
 {
     int code = CTL_EXIT_DONE;
     const json_t *unit;
@@ -251,6 +261,7 @@ static int report_removed(const struct apply_files *files, const json_t *replies
         if (json_object_get(unit, "generation") != NULL || !is_repeated_job(files, unit))
             continue;
         print_error("Unit %s was stored, but has been removed since: its result is unknown", name);
+        results_note(ctl, name, RESULT_UNKNOWN, "removed since it was stored");
         strlist_remove(started, name);
         code = CTL_EXIT_UNKNOWN;
     }
@@ -289,15 +300,22 @@ static int follow(struct ctl *ctl, const struct apply_files *files, const json_t
     _cleanup_(strlist_done) struct strlist started = {0}, destroyed = {0};
     int code = sort_replies(ctl, files, replies, revisions, &started, &destroyed), r;
     struct err err = {0};
+    const char *name;
+    json_t *revision;
 
+    json_object_foreach (revisions, name, revision)
+        results_note(ctl, name, RESULT_PENDING, "");
+    results_note_pending(ctl, &destroyed);
     if (ctl->options.no_block) {
+        results_note_pending(ctl, &started);
         print_revisions(revisions);
         return code;
     }
-    code = rollout_worse_status(code, report_removed(files, replies, &started));
+    code = rollout_worse_status(code, report_removed(ctl, files, replies, &started));
     r = started.count > 0 ? expand_templates(ctl, &started, &err) : 0;
     if (r < 0) {
         code = ctl_fail(&err, r, "Error waiting for units");
+        results_note_pending(ctl, &started);
         strlist_done(&started);
     }
     code = rollout_worse_status(code, rollout_wait_with_units(ctl, revisions, &started, &destroyed));
@@ -313,36 +331,51 @@ static int submit(struct ctl *ctl, struct apply_request *request, json_t *pruned
     return r == 0 ? apply_request_send(request, ctl, dry_run, err) : r;
 }
 
-int verb_apply(struct ctl *ctl, const struct strlist *args)
+/* Reads the files, and sends the request-> Returns CTL_EXIT_DONE if the cluster has accepted it. */
+static int send_files(struct ctl *ctl, const struct strlist *args, struct apply_request *request)
 {
-    _cleanup_(apply_request_done) struct apply_request request = {0};
     _cleanup_(json_decrefp) json_t *pruned = json_array();
     const bool dry_run = ctl->options.dry_run;
     struct err err = {0};
     json_int_t level = 0;
-    int r, code = apply_request_read(&request, ctl, args);
+    int r, code = apply_request_read(request, ctl, args);
 
     if (code != CTL_EXIT_DONE)
         return code;
     r = apply_request_read_level(ctl, &level, &err);
     if (r == 0)
-        r = apply_request_prepare(&request, ctl, level, &err);
+        r = apply_request_prepare(request, ctl, level, &err);
     if (r == 0)
-        r = submit(ctl, &request, pruned, &err);
+        r = submit(ctl, request, pruned, &err);
     if (r < 0 && !dry_run && remaining_are_down(ctl)) {
-        code = remaining_start(ctl, &request.change);
+        code = remaining_start(ctl, &request->change);
         if (code != CTL_EXIT_DONE)
             return code;
-        r = submit(ctl, &request, pruned, &err);
+        r = submit(ctl, request, pruned, &err);
     }
     if (r < 0)
         return ctl_fail(&err, r, "Error applying units");
     /* A new leader that answers for the lost one does not know what the request has pruned. */
-    if (json_array_size(request.change.replies) == json_array_size(request.units))
-        json_array_extend(request.change.replies, pruned);
-    if (!dry_run)
-        return follow(ctl, &request.files, request.change.replies);
-    code = print_plan(ctl, &request);
-    print_command(ctl, args, request.change.version);
+    if (json_array_size(request->change.replies) == json_array_size(request->units))
+        json_array_extend(request->change.replies, pruned);
+    return CTL_EXIT_DONE;
+}
+
+int verb_apply(struct ctl *ctl, const struct strlist *args)
+{
+    _cleanup_(apply_request_done) struct apply_request request = {0};
+    bool is_accepted;
+    int code;
+
+    apply_report_begin(ctl);
+    code = send_files(ctl, args, &request);
+    is_accepted = code == CTL_EXIT_DONE;
+    if (is_accepted && ctl->options.dry_run) {
+        code = print_plan(ctl, &request);
+        print_command(ctl, args, request.change.version);
+    } else if (is_accepted) {
+        code = follow(ctl, &request.files, request.change.replies);
+    }
+    apply_report_end(ctl, is_accepted ? &request.change : NULL, code);
     return code;
 }

@@ -15,6 +15,7 @@
 #include "fleetctl/wait/failure_log.h"
 #include "fleetctl/wait/interrupt.h"
 #include "fleetctl/wait/pause.h"
+#include "fleetctl/wait/results.h"
 #include "fleetctl/wait/retry.h"
 #include "fleetctl/wait/unit_outcome.h"
 #include "units/name.h"
@@ -47,8 +48,9 @@ int rollout_worse_status(int a, int b)
 }
 
 /* The unit's goal is reached, or will not be. Frees 'name', which is a key of 'goals'. */
-static void finish(struct follower *f, const char *name, int code)
+static void finish(struct follower *f, const char *name, int code, const char *reason)
 {
+    results_note(f->ctl, name, result_of_exit(code), reason);
     json_object_del(f->goals, name);
     f->code = rollout_worse_status(f->code, code);
 }
@@ -311,20 +313,20 @@ static void say_ended(struct follower *f, const char *name, const json_t *rollou
 
 static void end_rollout(struct follower *f, const char *name, const json_t *rollout)
 {
-    const bool healthy =
-        ctl_api_text(rollout, "reason")[0] == '\0' || json_is_true(json_object_get(rollout, "healthy"));
+    const char *reason = ctl_api_text(rollout, "reason");
+    const bool healthy = reason[0] == '\0' || json_is_true(json_object_get(rollout, "healthy"));
 
     if (streq(ctl_api_text(rollout, "state"), "paused")) {
         end_paused(f, name, rollout);
-        finish(f, name, CTL_EXIT_FAILED);
+        finish(f, name, CTL_EXIT_FAILED, reason);
         return;
     }
     tell_failed(f, rollout);
     say_ended(f, name, rollout);
     if (healthy)
-        finish(f, name, CTL_EXIT_DONE);
+        finish(f, name, CTL_EXIT_DONE, reason);
     else
-        finish(f, name, say_unreachable(rollout) ? CTL_EXIT_UNKNOWN : CTL_EXIT_FAILED);
+        finish(f, name, say_unreachable(rollout) ? CTL_EXIT_UNKNOWN : CTL_EXIT_FAILED, reason);
 }
 
 /* Follows the automatic rollback, which is the revision 'newest'. */
@@ -339,6 +341,7 @@ static void follow_back(struct follower *f, const char *name, const json_t *hist
     print_error("Unit %s: revision %" JSON_INTEGER_FORMAT " failed; rolling back to %s: %s", name, goal,
                 restored, reason);
     tell_failed(f, failed);
+    results_note(f->ctl, name, RESULT_ROLLED_BACK, reason);
     json_object_set_new(
         f->taken_back, name,
         json_sprintf("revision %" JSON_INTEGER_FORMAT " failed; rolled back to %s", goal, restored));
@@ -366,7 +369,7 @@ static int explain_newer(struct follower *f, const char *name, const json_t *new
     print_error("Unit %s was changed by another request (revision %" JSON_INTEGER_FORMAT "%s%s)", name,
                 number(newest, "revision"), ctl_api_text(newest, "user")[0] != '\0' ? ", by " : "",
                 ctl_api_text(newest, "user"));
-    finish(f, name, CTL_EXIT_FAILED);
+    finish(f, name, CTL_EXIT_FAILED, "changed by another request");
     return 0;
 }
 
@@ -382,7 +385,7 @@ static void end_without_need(struct follower *f, const char *name, const json_t 
     print_error(
         "It continues by itself when that is fixed%s.",
         json_is_true(json_object_get(rollout, "canRollBack")) ? "; the previous revision keeps running" : "");
-    finish(f, name, CTL_EXIT_FAILED);
+    finish(f, name, CTL_EXIT_FAILED, ctl_api_text(need, "reason"));
 }
 
 static void check_rollout(struct follower *f, const char *name, const json_t *rollout)
@@ -401,6 +404,7 @@ static void check_rollout(struct follower *f, const char *name, const json_t *ro
         end_without_need(f, name, rollout);
     } else {
         tell_failing(f, name, rollout);
+        results_note(f->ctl, name, RESULT_PENDING, ctl_api_text(rollout, "waitsFor"));
         if (!f->is_interrupted)
             say_progress(f, name, rollout);
     }
@@ -413,7 +417,7 @@ static int check_unit(struct follower *f, const char *name, struct err *err)
 
     if (r == -ENOENT) {
         print_error("Unit %s was destroyed during the rollout", name);
-        finish(f, name, CTL_EXIT_FAILED);
+        finish(f, name, CTL_EXIT_FAILED, "destroyed during the rollout");
         return 0;
     }
     if (r < 0)

@@ -12,6 +12,7 @@
 #include "fleetctl/output/output.h"
 #include "fleetctl/wait/interrupt.h"
 #include "fleetctl/wait/pause.h"
+#include "fleetctl/wait/results.h"
 #include "fleetctl/wait/retry.h"
 #include "fleetctl/wait/unit_outcome.h"
 
@@ -64,8 +65,10 @@ static void worsen(struct waiter *w, int code)
 static void take_settled(struct waiter *w, size_t i, const json_t *unit)
 {
     bool arrived;
+    const int code = outcome_report(&w->aim, unit, &arrived);
 
-    worsen(w, outcome_report(&w->aim, unit, &arrived));
+    worsen(w, code);
+    results_note(w->aim.ctl, w->left.items[i], result_of_exit(code), ctl_api_text(unit, "reason"));
     w->has_failure = w->has_failure || !arrived;
     if (w->companion != NULL)
         failure_log_add(w->companion->log, unit);
@@ -88,6 +91,7 @@ static bool give_up(struct waiter *w, size_t i, const json_t *unit)
     print_error("Unit %s has not started: %s. It starts by itself when that is fixed.", w->left.items[i],
                 ctl_api_text(need, "reason"));
     worsen(w, CTL_EXIT_FAILED);
+    results_note(w->aim.ctl, w->left.items[i], RESULT_FAILED, ctl_api_text(need, "reason"));
     free(TAKE_PTR(w->left.items[i]));
     return true;
 }
@@ -198,6 +202,7 @@ static size_t take_answer(struct waiter *w, const json_t *reply)
         if (unit == NULL)
             continue;
         if (w->until_prepared && is_prepared(unit)) {
+            results_note(w->aim.ctl, name, RESULT_OK, "");
             free(TAKE_PTR(w->left.items[i]));
             settled++;
             continue;
@@ -214,6 +219,7 @@ static size_t take_answer(struct waiter *w, const json_t *reply)
             continue;
         w->is_early = w->is_early || is_settled;
         json_object_set(w->last, name, unit);
+        results_note(w->aim.ctl, name, RESULT_PENDING, ctl_api_text(unit, "reason"));
         json_object_set_new(reasons, name, json_string(ctl_api_text(unit, "reason")));
     }
     compact(&w->left);
@@ -370,6 +376,7 @@ static int wait_for(struct waiter w, const struct strlist *names)
     w.scheduler_ms = now + (w.aim.what == WAIT_STOP ? SCHEDULER_STOP_MS : SCHEDULER_MS);
     for (size_t i = 0; i < names->count; i++)
         strlist_add(&w.left, names->items[i]);
+    results_note_pending(ctl, names);
     interrupt_begin(&w.interrupt, ctl->api);
     code = wait_all(&w);
     interrupt_end(&w.interrupt, ctl->api);

@@ -22,6 +22,7 @@ from typing import Any
 
 import fake_fleetd
 import test_access
+import test_apply_json
 import test_completions
 import test_credentials
 import test_dashboard
@@ -1366,7 +1367,8 @@ def main() -> int:
     signal.signal(signal.SIGINT, signal.default_int_handler)
     bench = Bench(sys.argv[1])
     passed, failed = 0, 0
-    modules = (test_access, test_completions, test_directories, test_events, test_habits, test_hostile, test_labels, test_lists,
+    modules = (test_access, test_apply_json,
+               test_completions, test_directories, test_events, test_habits, test_hostile, test_labels, test_lists,
                test_membership, test_rebalance, test_remote, test_retry, test_rollouts, test_rules, test_run, test_runs, test_top,
                test_credentials, test_dashboard, test_homes, test_problems, test_unit_files)
     tests = {**globals(), **{name: value for module in modules for name, value in vars(module).items()}}
