@@ -133,6 +133,11 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/monitoring/instances.c fleetd/api/monitoring/instances.h \
 	fleetd/api/monitoring/problems.c fleetd/api/monitoring/problems.h \
 	fleetd/api/monitoring/targets.c \
+	fleetd/api/overview/machines.c \
+	fleetd/api/overview/overview.c fleetd/api/overview/overview.h \
+	fleetd/api/overview/survey.c fleetd/api/overview/survey.h \
+	fleetd/api/overview/units.c \
+	fleetd/api/overview/view.c fleetd/api/overview/view.h \
 	fleetd/api/placement/cluster.c fleetd/api/placement/cluster.h \
 	fleetd/api/placement/cluster_view.c fleetd/api/placement/cluster_view.h \
 	fleetd/api/placement/placements.c \
@@ -164,7 +169,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/units/needs_cycle.c \
 	fleetd/api/units/overfill.c fleetd/api/units/overfill.h \
 	fleetd/api/units/restart_compat.c fleetd/api/units/restart_compat.h \
-	fleetd/api/units/rollouts.c \
+	fleetd/api/units/rollouts.c fleetd/api/units/rollouts.h \
 	fleetd/api/units/rules.c fleetd/api/units/rules.h \
 	fleetd/api/units/runs.c fleetd/api/units/runs.h \
 	fleetd/api/units/services.c \
@@ -384,6 +389,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/prepare/old_copy.c fleetd/scheduler/prepare/old_copy.h \
 	fleetd/scheduler/prepare/requests.c fleetd/scheduler/prepare/requests.h \
 	fleetd/scheduler/prepare/successor.c fleetd/scheduler/prepare/successor.h \
+	fleetd/scheduler/problems/conditions.c fleetd/scheduler/problems/conditions.h \
 	fleetd/scheduler/problems/findings.c fleetd/scheduler/problems/findings.h \
 	fleetd/scheduler/problems/kinds.c fleetd/scheduler/problems/kinds.h \
 	fleetd/scheduler/problems/machines.c fleetd/scheduler/problems/machines.h \

@@ -13,6 +13,7 @@
 #include "fleetd/api/admin/backup.h"
 #include "fleetd/api/authorize.h"
 #include "fleetd/api/events/events.h"
+#include "fleetd/api/overview/overview.h"
 #include "fleetd/api/placement/cluster.h"
 #include "fleetd/api/queries/fan_out.h"
 #include "fleetd/api/queries/output.h"
@@ -198,6 +199,7 @@ void api_unit_changed(struct api *api, const char *unit)
     api_output_check(api, unit);
     api_pipe_check(api, unit);
     api_hosts_check(api, unit);
+    api_overview_note_change(api);
 }
 
 /* Answers a request that this host cannot finish. A change that was proposed, or an order that was sent,
@@ -222,6 +224,7 @@ void api_yield(struct api *api)
     free(TAKE_PTR(api->cluster_metrics));
     while (api->requests != NULL && api->requests->handle <= last)
         give_up(api->requests, "leadership was lost");
+    api_overview_forget(api);
 }
 
 void api_tick(struct api *api, uint64_t now_ms)
@@ -233,15 +236,16 @@ void api_tick(struct api *api, uint64_t now_ms)
     api_backup_tick(api, now_ms);
     api_cluster_tick(api, now_ms);
     api_events_tick(api, now_ms);
+    api_overview_tick(api, now_ms);
     api_reads_tick(api);
 }
 
 uint64_t api_deadline_ms(const struct api *api)
 {
-    const uint64_t deadlines[] = {api_wait_deadline_ms(api),          api_hosts_deadline_ms(api),
-                                  api_pipe_deadline_ms(api),          api_backup_deadline_ms(api),
-                                  api_cluster_deadline_ms(api),       api_events_deadline_ms(api),
-                                  read_queue_deadline_ms(&api->reads)};
+    const uint64_t deadlines[] = {api_wait_deadline_ms(api),     api_hosts_deadline_ms(api),
+                                  api_pipe_deadline_ms(api),     api_backup_deadline_ms(api),
+                                  api_cluster_deadline_ms(api),  api_events_deadline_ms(api),
+                                  api_overview_deadline_ms(api), read_queue_deadline_ms(&api->reads)};
     uint64_t first = UINT64_MAX;
 
     if (api_turn_is_due(api))
@@ -287,6 +291,7 @@ void api_free(struct api *api)
     api_tickets_orphan(api);
     api_backup_end_all(api);
     api_cluster_forget(api);
+    api_overview_forget(api);
     api_restart_free(api);
     catalog_free(api->catalog);
     free(api->cluster_metrics);

@@ -48,6 +48,7 @@ struct api_cluster_pages;
 struct api_cluster_wait;
 struct api_events_read;
 struct api_hosts;
+struct api_overview;
 struct api_pipe;
 struct api_wait;
 struct api_wait_name;
@@ -137,7 +138,8 @@ struct api {
     struct api_cluster_wait *cluster_waits;
     struct api_events_read *event_reads; /* Those that wait. */
     struct api_cluster_pages *cluster_pages;
-    char *cluster_metrics; /* The latest text of /metrics/cluster; NULL: none. */
+    struct api_overview *overview; /* NULL: it has had no reader lately. */
+    char *cluster_metrics;         /* The latest text of /metrics/cluster; NULL: none. */
     uint64_t cluster_metrics_ms;
     uint64_t cluster_pause_ms; /* Until then, no request gets a newer state that it has waited for. */
 };

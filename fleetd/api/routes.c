@@ -98,6 +98,8 @@ static const struct route routes[] = {
                  {"DELETE", PKI_ROLE_OPERATOR, API_CHANGE, api_credential_delete, NULL}}},
     {"problems", COLLECTION,
      .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, api_monitoring_begin, api_problems_get}}},
+    {"overview", COLLECTION,
+     .methods = {{"GET", PKI_ROLE_VIEWER, API_WAIT, api_monitoring_begin, api_overview_get}}},
     {"targets", COLLECTION,
      .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, api_monitoring_begin, api_targets_get}}},
     {"cluster-metrics", COLLECTION,

@@ -176,3 +176,6 @@ void api_monitoring_begin(struct api_request *request, const Fleet__ApiRequest *
 void api_problems_get(struct api_request *request);
 void api_cluster_metrics_get(struct api_request *request);
 void api_targets_get(struct api_request *request);
+
+/* overview/ */
+void api_overview_get(struct api_request *request);

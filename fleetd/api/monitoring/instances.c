@@ -40,16 +40,43 @@ static bool is_active_on(const struct scheduler *scheduler, const struct registr
             streq(report->result, "done"));
 }
 
-/* During a move or an update, the old copy may be the active one. */
-static bool is_active(const struct scheduler *scheduler, const struct registry_unit *unit)
+bool instance_is_wanted(const struct scheduler *scheduler, const struct registry_unit *unit,
+                        const char *machine_id)
 {
-    if (is_active_on(scheduler, unit, unit->target))
+    const struct scheduler_report *report;
+
+    if (unit->requirements->job.run_once || unit->desired != UNIT_STATE_LAUNCHED)
+        return false;
+    if (!unit->requirements->global)
         return true;
+    report = scheduler_report(scheduler, machine_id, unit->name);
+    return machine_id[0] != '\0' && scheduler_machine_state(scheduler, machine_id) != MACHINE_LOST &&
+           (report == NULL || report->skipped[0] == '\0') &&
+           scheduler_machine_wants(scheduler, machine_id, unit);
+}
+
+/* During a move or an update, the old copy may be the active one. */
+bool instance_is_active(const struct scheduler *scheduler, const struct registry_unit *unit,
+                        const char *machine_id)
+{
+    if (is_active_on(scheduler, unit, machine_id))
+        return true;
+    if (unit->requirements->global)
+        return false;
     for (const struct registry_copy *copy = registry_first_previous(unit); copy != NULL;
          copy = registry_next_copy(copy))
         if (is_active_on(scheduler, unit, copy->machine_id))
             return true;
     return false;
+}
+
+static void count_on(const struct scheduler *scheduler, const struct registry_unit *unit,
+                     const char *machine_id, struct instance_count *row)
+{
+    if (!instance_is_wanted(scheduler, unit, machine_id))
+        return;
+    row->wanted++;
+    row->active += instance_is_active(scheduler, unit, machine_id);
 }
 
 static void count_global(const struct registry *registry, const struct scheduler *scheduler,
@@ -58,16 +85,8 @@ static void count_global(const struct registry *registry, const struct scheduler
     size_t count;
     const struct registry_machine *const *machines = registry_machines(registry, &count);
 
-    for (size_t i = 0; i < count; i++) {
-        const struct scheduler_report *report = scheduler_report(scheduler, machines[i]->id, unit->name);
-
-        if (scheduler_machine_state(scheduler, machines[i]->id) == MACHINE_LOST ||
-            (report != NULL && report->skipped[0] != '\0') ||
-            !scheduler_machine_wants(scheduler, machines[i]->id, unit))
-            continue;
-        row->wanted++;
-        row->active += is_active_on(scheduler, unit, machines[i]->id);
-    }
+    for (size_t i = 0; i < count; i++)
+        count_on(scheduler, unit, machines[i]->id, row);
 }
 
 void instance_counts_make(const struct registry *registry, const struct scheduler *scheduler,
@@ -82,12 +101,10 @@ void instance_counts_make(const struct registry *registry, const struct schedule
 
         if (row == NULL || units[i]->desired != UNIT_STATE_LAUNCHED)
             continue;
-        if (units[i]->requirements->global) {
+        if (units[i]->requirements->global)
             count_global(registry, scheduler, units[i], row);
-        } else {
-            row->wanted++;
-            row->active += is_active(scheduler, units[i]);
-        }
+        else
+            count_on(scheduler, units[i], units[i]->target, row);
     }
 }
 

@@ -16,6 +16,12 @@ struct instance_counts {
     size_t count, capacity;
 };
 
+/* 'machine_id' is the unit's target, or any machine for a global unit. */
+bool instance_is_wanted(const struct scheduler *scheduler, const struct registry_unit *unit,
+                        const char *machine_id);
+bool instance_is_active(const struct scheduler *scheduler, const struct registry_unit *unit,
+                        const char *machine_id);
+
 /* 'ret' is empty. */
 void instance_counts_make(const struct registry *registry, const struct scheduler *scheduler,
                           struct instance_counts *ret);

@@ -90,6 +90,22 @@ json_t *api_problems_without_leader(const char *why, uint64_t since_wall_ms)
     return list_json(&list);
 }
 
+json_t *api_problems_json(const struct api_request *request, size_t max, size_t bytes_max)
+{
+    const struct scheduler *scheduler = api_scheduler(request);
+    struct problem_list list = {.items = json_array(), .settled = scheduler_is_settled(scheduler)};
+
+    for (enum problem_kind kind = 0; kind < PROBLEM_KIND_COUNT; kind++) {
+        *(problem_kind_row(kind)->severity == SEVERITY_ERROR ? &list.errors : &list.warnings) +=
+            scheduler_problem_count(scheduler, kind);
+        for (const struct problem *problem = scheduler_problems(scheduler, kind);
+             problem != NULL && json_array_size(list.items) < max && list.bytes < bytes_max;
+             problem = problem->next)
+            add_problem(request, problem, &list);
+    }
+    return list_json(&list);
+}
+
 /* Reads no body. With a begin(), stale=yes does not apply: only the leader knows the problems. */
 void api_monitoring_begin(struct api_request *request, const Fleet__ApiRequest *message)
 {
@@ -99,7 +115,6 @@ void api_problems_get(struct api_request *request)
 {
     const struct scheduler *scheduler = api_scheduler(request);
     const struct api *api = request->api;
-    struct problem_list list = {0};
 
     /* Below this level, a new leader knows only what the machines have told it. The asked host retries. */
     if (registry_level(api_registry(request)) < FEATURE_LEVEL_EVENTS &&
@@ -107,15 +122,5 @@ void api_problems_get(struct api_request *request)
         api_answer_no_leader(request, "the new leader has not heard from all machines yet");
         return;
     }
-    list.items = json_array();
-    list.settled = scheduler_is_settled(scheduler);
-    for (enum problem_kind kind = 0; kind < PROBLEM_KIND_COUNT; kind++) {
-        *(problem_kind_row(kind)->severity == SEVERITY_ERROR ? &list.errors : &list.warnings) +=
-            scheduler_problem_count(scheduler, kind);
-        for (const struct problem *problem = scheduler_problems(scheduler, kind);
-             problem != NULL && json_array_size(list.items) < API_PROBLEMS_MAX && list.bytes < LIST_BYTES_MAX;
-             problem = problem->next)
-            add_problem(request, problem, &list);
-    }
-    api_answer_json(request, list_json(&list));
+    api_answer_json(request, api_problems_json(request, API_PROBLEMS_MAX, LIST_BYTES_MAX));
 }

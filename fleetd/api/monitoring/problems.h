@@ -8,5 +8,10 @@
 
 #define API_PROBLEMS_MAX 1000u /* Further problems are only counted. */
 
+struct api_request;
+
+/* The leader's response, whose list ends after 'max' problems or 'bytes_max' bytes. The caller owns it. */
+json_t *api_problems_json(const struct api_request *request, size_t max, size_t bytes_max);
+
 /* The response of a host that reaches no leader. The caller owns it. */
 json_t *api_problems_without_leader(const char *why, uint64_t since_wall_ms);

@@ -2,6 +2,8 @@
 /* GET and POST /rollouts, GET /rollouts/NAME; GET /history/NAME. */
 #include <config.h>
 
+#include "fleetd/api/units/rollouts.h"
+
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -79,8 +81,15 @@ static json_t *revision_json(const struct registry_unit *unit, const struct regi
     return json;
 }
 
+bool api_rollout_is_open(const struct registry_unit *unit)
+{
+    const struct registry_revision *rollout = registry_rollout(unit);
+
+    return rollout != NULL && rollout->state != ROLLOUT_DONE;
+}
+
 /* Only the leader knows how far a rollout is. */
-static json_t *rollout_json(const struct api_request *request, const struct registry_unit *unit)
+json_t *api_rollout_json(const struct api_request *request, const struct registry_unit *unit)
 {
     json_t *json = revision_json(unit, registry_newest_revision(unit));
     const bool runs = registry_newest_revision(unit)->state == ROLLOUT_RUNNING;
@@ -112,7 +121,7 @@ void api_rollouts_get(struct api_request *request)
 
         if (newest != NULL && newest->state != ROLLOUT_NONE && api_labels_fit(&selector, unit) &&
             api_page_wants(&page, unit->name))
-            api_page_add(&page, rollout_json(request, unit));
+            api_page_add(&page, api_rollout_json(request, unit));
     }
     api_answer_json(request, api_page_end(&page, "rollouts"));
 }
@@ -219,7 +228,7 @@ void api_rollout_get(struct api_request *request)
         api_answer_error(request, 404, "%s", why);
         return;
     }
-    json = rollout_json(request, unit);
+    json = api_rollout_json(request, unit);
     api_need_set_of_rollout(json, api_scheduler(request), unit);
     instances = json_array();
     if (unit->requirements->global)

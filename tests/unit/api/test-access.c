@@ -204,6 +204,7 @@ static const struct {
     {"PUT", "credentials", true, OPERATE},
     {"DELETE", "credentials", true, OPERATE},
     {"GET", "problems", false, VIEWER},
+    {"GET", "overview", false, VIEWER},
     {"GET", "targets", false, VIEWER},
     {"GET", "cluster-metrics", false, VIEWER},
     {"GET", "level", false, VIEWER},

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* GET /problems, /metrics/cluster and /targets. */
+/* GET /problems, /metrics/cluster, /targets and /overview. */
 #include <config.h>
 
 #include <stdio.h>
@@ -9,6 +9,9 @@
 #include "fleetd/api/monitoring/cluster_metrics.h"
 #include "fleetd/api/monitoring/exposition.h"
 #include "fleetd/api/monitoring/problems.h"
+#include "fleetd/api/overview/overview.h"
+#include "fleetd/api/overview/view.h"
+#include "fleetd/http/json.h"
 #include "tests/unit/support/api-world.h"
 
 #define STARTED "{\"desiredState\":\"launched\"," PLAIN "}"
@@ -230,6 +233,192 @@ static void test_incomplete_targets_are_an_error(void **state)
     assert_int_equal(w->status, 503);
 }
 
+/* ---- the overview ---- */
+
+static void pass(struct world *w, uint64_t ms)
+{
+    w->now_ms += ms;
+    while (api_deadline_ms(w->api) <= w->now_ms)
+        api_tick(w->api, w->now_ms);
+}
+
+static uint64_t ask_overview(struct world *w, const char *query)
+{
+    w->status = 0;
+    return ask_raw(w, &(struct ask){"GET", V1 "/overview", .query = query});
+}
+
+static void look(struct world *w, const char *query)
+{
+    pass(w, OVERVIEW_REFRESH_MS);
+    ask_overview(w, query);
+    pass(w, 0);
+    assert_int_equal(w->status, 200);
+}
+
+/* Asks for what comes after the last response. */
+static uint64_t ask_for_news(struct world *w, unsigned wait_ms)
+{
+    _cleanup_(http_json_decrefp) json_t *json = json_loads(w->body, 0, NULL);
+    _cleanup_(freep) char *query =
+        xasprintf("after=%s&waitMs=%u", json_string_value(json_object_get(json, "version")), wait_ms);
+
+    return ask_overview(w, query);
+}
+
+/* "a.service failed 0/1, b@.service active 2/2" */
+static void assert_rows(struct world *w, const char *query, const char *wanted)
+{
+    _cleanup_(strbuf_done) struct strbuf text = {0};
+    _cleanup_(http_json_decrefp) json_t *json = NULL;
+    json_t *row;
+    size_t i;
+
+    look(w, query);
+    json = json_loads(w->body, 0, NULL);
+    strbuf_add(&text, "");
+    json_array_foreach (json_object_get(json, "units"), i, row)
+        strbuf_addf(&text, "%s%s %s %lld/%lld", i > 0 ? ", " : "",
+                    json_string_value(json_object_get(row, "name")),
+                    json_string_value(json_object_get(row, "state")),
+                    json_integer_value(json_object_get(row, "active")),
+                    json_integer_value(json_object_get(row, "wanted")));
+    assert_string_equal(text.text, wanted);
+    assert_int_equal(json_integer_value(json_object_get(json, "matching")), i);
+}
+
+static void start_many(struct world *w, const char *before, unsigned count, const char *after)
+{
+    _cleanup_(strbuf_done) struct strbuf body = {0};
+
+    strbuf_add(&body, "{\"units\":[");
+    for (unsigned i = 0; i < count; i++)
+        strbuf_addf(&body, "%s{\"name\":\"%s%u%s\",\"desiredState\":\"launched\"," PLAIN "}",
+                    i > 0 ? "," : "", before, i, after);
+    strbuf_add(&body, "]}");
+    ask(w, "POST", V1 "/units", body.text);
+    assert_int_equal(w->status, 200);
+}
+
+static void test_overview_has_a_row_for_each_template_worst_first(void **state)
+{
+    struct world *w = *state;
+
+    two_machines(w);
+    put(w, "agent.service",
+        "{\"desiredState\":\"launched\",\"options\":[" OPTION("Unit", "Description", "<b>%p</b>") "," OPTION(
+            "X-Fleet", "Global", "yes") "," OPTION("X-Fleet", "Labels", "app=ops") "]}",
+        201);
+    put(w, "spare@.service", "{" PLAIN "}", 201);
+    start_many(w, "web@", 2, ".service");
+    place(w, "web@0.service", ID_A);
+    place(w, "web@1.service", ID_B);
+    fake_scheduler_report(&w->scheduler, "agent.service", ID_B, "active", true);
+    fake_scheduler_report(&w->scheduler, "web@0.service", ID_A, "active", true);
+    fake_scheduler_status(&w->scheduler, "web@1.service", OUTCOME_FAILED, ID_B, "exit status 3");
+
+    assert_rows(w, NULL, "web@.service failed 1/2, agent.service active 1/2, spare@.service inactive 0/0");
+    assert_has(w, "\"reason\":\"exit status 3\"");
+    assert_has(w, "\"description\":\"\\u003cb\\u003eagent\\u003c/b\\u003e\"");
+    assert_rows(w, "state=active", "agent.service active 1/2");
+    assert_has(w, "\"unitStates\":[{\"count\":1,\"state\":\"failed\"},{\"count\":1,\"state\":\"active\"},");
+    assert_rows(w, "pattern=WEB", "web@.service failed 1/2");
+    assert_rows(w, "pattern=*@0.*", "web@.service active 1/1");
+    assert_rows(w, "label=app=ops", "agent.service active 1/2");
+    assert_rows(w, "machineID=" ID_A, "agent.service active 0/1, web@.service active 1/1");
+    assert_lacks(w, "beta");
+    assert_rows(w, "unit=web@0.service", "web@0.service active 1/1");
+    assert_has(w, "\"template\":\"web@.service\"");
+    assert_rows(w, "unit=web@.service", "web@.service failed 1/2");
+    assert_true(strstr(w->body, "\"name\":\"web@1.service") < strstr(w->body, "\"name\":\"web@0.service"));
+    assert_rows(w, "unit=none.service", "");
+}
+
+static void test_overview_refuses_bad_queries(void **state)
+{
+    static const char *const queries[] = {"state=broken", "pattern=[", "offset=-1",
+                                          "waitMs=1s",    "list=all",  "label=="};
+    struct world *w = *state;
+
+    for (size_t i = 0; i < ARRAY_SIZE(queries); i++) {
+        ask_overview(w, queries[i]);
+        assert_int_equal(w->status, 400);
+    }
+    w->scheduler.expected = ID_B;
+    ask_overview(w, NULL);
+    assert_int_equal(w->status, 503);
+}
+
+static void test_overview_follows_reports_at_most_once_a_second(void **state)
+{
+    struct world *w = *state;
+
+    put(w, "x.service", STARTED, 201);
+    look(w, NULL);
+    ask_for_news(w, 20000);
+    fake_scheduler_status(&w->scheduler, "x.service", OUTCOME_FAILED, "", "exit status 3");
+    api_unit_changed(w->api, "x.service");
+    pass(w, OVERVIEW_PAUSE_MS - 1);
+    assert_int_equal(w->status, 0);
+    pass(w, 1);
+    assert_has(w, "exit status 3");
+
+    /* A report that changes nothing ends no wait. */
+    ask_for_news(w, 3000);
+    api_unit_changed(w->api, "x.service");
+    pass(w, 2999);
+    assert_int_equal(w->status, 0);
+    pass(w, 1);
+    assert_has(w, "\"unchanged\":true");
+
+    /* After a pause, a reader that does not wait gets the present state, and not that of the last survey. */
+    fake_scheduler_status(&w->scheduler, "x.service", OUTCOME_FAILED, "", "signal KILL");
+    api_unit_changed(w->api, "x.service");
+    pass(w, OVERVIEW_PAUSE_MS);
+    ask_for_news(w, 0);
+    pass(w, 0);
+    assert_has(w, "signal KILL");
+
+    ask_for_news(w, 20000);
+    api_yield(w->api);
+    assert_int_equal(w->status, 503);
+    assert_int_equal(api_deadline_ms(w->api), UINT64_MAX);
+}
+
+static void test_overview_is_bounded_and_shared(void **state)
+{
+    enum { BATCH = 1100 };
+    struct world *w = *state;
+    uint64_t handle;
+
+    start_many(w, "a", BATCH, ".service");
+    start_many(w, "b", BATCH, ".service");
+    api_unit_changed(w->api, "");
+    assert_int_equal(api_deadline_ms(w->api), UINT64_MAX);
+
+    w->scheduler.questions = 0;
+    ask_overview(w, NULL);
+    ask_overview(w, "list=machines");
+    api_tick(w->api, w->now_ms);
+    assert_in_range(w->scheduler.questions, 1, SURVEY_SLICE);
+    assert_int_equal(w->status, 0);
+    pass(w, 0);
+    assert_int_equal(ask_overview(w, NULL), 0);
+    assert_int_equal(w->scheduler.questions, 2 * BATCH);
+    assert_int_equal(count_in(w->body, "\"instanceCount\""), OVERVIEW_ROWS_MAX);
+    assert_has(w, "\"matching\":2200");
+    ask_overview(w, "offset=2197");
+    assert_int_equal(count_in(w->body, "\"instanceCount\""), 3);
+
+    /* The last reader leaves. */
+    handle = ask_for_news(w, 20000);
+    api_cancel(w->api, handle);
+    api_unit_changed(w->api, "");
+    pass(w, OVERVIEW_PAUSE_MS + OVERVIEW_REFRESH_MS);
+    assert_int_equal(w->scheduler.questions, 2 * BATCH);
+    assert_int_equal(api_deadline_ms(w->api), UINT64_MAX);
+}
+
 #define NEWEST(name) cmocka_unit_test_setup_teardown(name, world_setup_newest, world_teardown)
 
 int main(void)
@@ -244,6 +433,10 @@ int main(void)
         NEWEST(test_any_text_is_a_valid_label),
         NEWEST(test_targets),
         NEWEST(test_incomplete_targets_are_an_error),
+        NEWEST(test_overview_has_a_row_for_each_template_worst_first),
+        NEWEST(test_overview_refuses_bad_queries),
+        NEWEST(test_overview_follows_reports_at_most_once_a_second),
+        NEWEST(test_overview_is_bounded_and_shared),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/problems/conditions.h"
 #include "fleetd/scheduler/problems/machines.h"
 #include "fleetd/scheduler/problems/subjects.h"
 #include "fleetd/scheduler/problems/units.h"
@@ -117,6 +118,34 @@ static void test_failed_unit(void **state)
     assert_problems(&w, "unit-failed x.service a");
     user_destroys(&w, X);
     assert_problems(&w, "");
+    world_done(&w);
+}
+
+static void assert_condition(const struct world *w, const char *machine_id, enum condition wanted,
+                             const char *reason)
+{
+    _cleanup_(freep) char *why = NULL;
+
+    assert_int_equal(scheduler_condition(w->scheduler, registry_unit(w->registry, X), machine_id, &why),
+                     wanted);
+    assert_string_equal(why != NULL ? why : "", reason);
+}
+
+static void test_condition_agrees_with_the_problems(void **state)
+{
+    struct world w;
+
+    runs_on_a(&w, RESTARTS);
+    assert_condition(&w, "", CONDITION_ACTIVE, "");
+    for (unsigned i = 0; i < FLAPPING_RESTARTS; i++)
+        crashes(&w, "a", X);
+    advance(&w, QUEUE_SOON_MS);
+    assert_condition(&w, "", CONDITION_FLAPPING, first(&w, PROBLEM_UNIT_FLAPPING)->reason);
+    world_done(&w);
+
+    runs_on_a(&w, PLAIN);
+    reports(&w, "a", X, "inactive"); /* Its status is "finished". */
+    assert_condition(&w, "", CONDITION_FAILED, first(&w, PROBLEM_UNIT_FAILED)->reason);
     world_done(&w);
 }
 
@@ -635,6 +664,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_failed_unit),
+        cmocka_unit_test(test_condition_agrees_with_the_problems),
         cmocka_unit_test(test_service_that_has_exited_is_down),
         cmocka_unit_test(test_socket_that_was_stopped_on_its_host),
         cmocka_unit_test(test_loaded_service_that_fails),

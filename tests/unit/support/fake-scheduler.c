@@ -11,6 +11,7 @@
 #include "base/str.h"
 #include "fleetd/scheduler/placement/facts.h"
 #include "fleetd/scheduler/placement/machine_facts.h"
+#include "fleetd/scheduler/problems/conditions.h"
 #include "fleetd/scheduler/rollouts/needs_gate.h"
 
 void fake_scheduler_report(struct scheduler *scheduler, const char *unit, const char *machine_id,
@@ -436,6 +437,19 @@ size_t scheduler_affected_units(const struct scheduler *scheduler, const struct 
     if (scheduler->affected != NULL && problem->unit[0] == '\0')
         strlist_add(names, scheduler->affected);
     return names->count;
+}
+
+enum condition scheduler_condition(const struct scheduler *scheduler, const struct registry_unit *unit,
+                                   const char *machine_id, char **ret_reason)
+{
+    const struct fake_status *fake = find_status(scheduler, unit->name);
+    const bool has_failed = fake != NULL && fake->outcome == OUTCOME_FAILED;
+
+    ((struct scheduler *)scheduler)->questions++;
+    *ret_reason = has_failed ? xstrdup(fake->reason) : NULL;
+    if (has_failed)
+        return CONDITION_FAILED;
+    return unit->desired == UNIT_STATE_LAUNCHED ? CONDITION_ACTIVE : CONDITION_INACTIVE;
 }
 
 bool scheduler_is_settled(const struct scheduler *scheduler)

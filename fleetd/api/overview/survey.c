@@ -1,0 +1,170 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/api/overview/survey.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/api/monitoring/instances.h"
+#include "units/name.h"
+
+static const char *const words[CONDITION_COUNT] = {
+    [CONDITION_FAILED] = "failed",   [CONDITION_FLAPPING] = "flapping", [CONDITION_UNPLACED] = "unplaced",
+    [CONDITION_STUCK] = "stuck",     [CONDITION_UNKNOWN] = "unknown",   [CONDITION_WAITING] = "waiting",
+    [CONDITION_RUNNING] = "running", [CONDITION_ACTIVE] = "active",     [CONDITION_FINISHED] = "finished",
+    [CONDITION_LOADED] = "loaded",   [CONDITION_INACTIVE] = "inactive",
+};
+
+const char *condition_to_string(enum condition condition)
+{
+    return words[condition];
+}
+
+int condition_from_string(const char *word)
+{
+    return STR_INDEX(words, word);
+}
+
+static struct survey_row *row_of(struct unit_survey *survey, const char *unit)
+{
+    _cleanup_(freep) char *name = unit_name_is_instance(unit) ? unit_name_template(unit) : xstrdup(unit);
+    struct survey_row *row;
+
+    HASH_FIND_STR(survey->rows, name, row);
+    if (row == NULL) {
+        row = NEW0(struct survey_row);
+        row->name = TAKE_PTR(name);
+        row->condition = CONDITION_INACTIVE;
+        HASH_ADD_KEYPTR(hh, survey->rows, row->name, strlen(row->name), row);
+    }
+    return row;
+}
+
+static struct survey_machine *find_machine(const struct unit_survey *survey, const char *machine_id)
+{
+    struct survey_machine *machine;
+
+    HASH_FIND_STR(survey->machines, machine_id, machine);
+    return machine;
+}
+
+const size_t *unit_survey_counts_on(const struct unit_survey *survey, const char *machine_id)
+{
+    static const size_t none[CONDITION_COUNT];
+    const struct survey_machine *machine = find_machine(survey, machine_id);
+
+    return machine != NULL ? machine->counts : none;
+}
+
+static void count_on_machine(struct unit_survey *survey, const struct survey_instance *instance)
+{
+    struct survey_machine *machine = find_machine(survey, instance->machine_id);
+
+    if (machine == NULL) {
+        machine = NEW0(struct survey_machine);
+        memcpy(machine->id, instance->machine_id, sizeof machine->id);
+        HASH_ADD_STR(survey->machines, id, machine);
+    }
+    machine->counts[instance->condition]++;
+}
+
+/* 'machine_id': as for scheduler_condition(). */
+static void add_instance(struct survey_row *row, const struct scheduler *scheduler,
+                         const struct registry_unit *unit, const char *machine_id)
+{
+    const char *where = machine_id[0] != '\0' ? machine_id : unit->target;
+    const struct scheduler_report *report = scheduler_report(scheduler, where, unit->name);
+    struct survey_instance instance = {.name = xstrdup(unit->name)};
+
+    snprintf(instance.machine_id, sizeof instance.machine_id, "%s", where);
+    instance.condition = scheduler_condition(scheduler, unit, machine_id, &instance.reason);
+    instance.is_wanted = instance_is_wanted(scheduler, unit, where);
+    instance.is_active = instance.is_wanted && instance_is_active(scheduler, unit, where);
+    instance.restarts = report != NULL ? report->restarts : 0;
+    GROW(row->instances, row->capacity, row->count + 1);
+    row->instances[row->count++] = instance;
+}
+
+/* Returns its cost, in instances. */
+static size_t add_unit(struct unit_survey *survey, const struct registry *registry,
+                       const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    struct survey_row *row = row_of(survey, unit->name);
+    const size_t before = row->count;
+    size_t count = 0;
+    const struct registry_machine *const *machines =
+        unit->requirements->global ? registry_machines(registry, &count) : NULL;
+
+    if (unit_name_is_template(unit->name)) {
+        row->condition = scheduler_condition(scheduler, unit, "", &row->reason);
+        return 1;
+    }
+    for (size_t i = 0; i < count; i++)
+        if (scheduler_machine_state(scheduler, machines[i]->id) != MACHINE_LOST &&
+            scheduler_machine_wants(scheduler, machines[i]->id, unit))
+            add_instance(row, scheduler, unit, machines[i]->id);
+    if (row->count == before)
+        add_instance(row, scheduler, unit, "");
+    for (size_t i = before; i < row->count; i++)
+        count_on_machine(survey, &row->instances[i]);
+    /* The status of a unit without a machine may look at every machine. */
+    return unit->target[0] == '\0' && unit->desired != UNIT_STATE_INACTIVE
+               ? 1 + registry_machine_count(registry)
+               : 1;
+}
+
+bool unit_survey_step(struct unit_survey *survey, const struct registry *registry,
+                      const struct scheduler *scheduler)
+{
+    struct ordered_cursor at = registry_index_seek(registry, INDEX_ALL, "", survey->next);
+    const struct registry_unit *unit;
+
+    for (size_t cost = 0; (unit = ordered_next_pointer(&at)) != NULL && cost < SURVEY_SLICE;)
+        cost += add_unit(survey, registry, scheduler, unit);
+    free(survey->next);
+    survey->next = unit != NULL ? xstrdup(unit->name) : NULL;
+    return unit == NULL;
+}
+
+struct unit_survey *unit_survey_new(void)
+{
+    struct unit_survey *survey = NEW0(struct unit_survey);
+
+    survey->next = xstrdup("");
+    return survey;
+}
+
+static void row_free(struct survey_row *row)
+{
+    for (size_t i = 0; i < row->count; i++) {
+        free(row->instances[i].name);
+        free(row->instances[i].reason);
+    }
+    free(row->instances);
+    free(row->name);
+    free(row->reason);
+    free(row);
+}
+
+void unit_survey_free(struct unit_survey *survey)
+{
+    struct survey_machine *machine, *next_machine;
+    struct survey_row *row, *next_row;
+
+    if (survey == NULL)
+        return;
+    HASH_ITER (hh, survey->rows, row, next_row) {
+        HASH_DEL(survey->rows, row);
+        row_free(row);
+    }
+    HASH_ITER (hh, survey->machines, machine, next_machine) {
+        HASH_DEL(survey->machines, machine);
+        free(machine);
+    }
+    free(survey->next);
+    free(survey);
+}
