@@ -3,6 +3,7 @@ noinst_LIBRARIES += forward/libforward.a
 forward_libforward_a_SOURCES = \
 	forward/flows.c forward/flows.h \
 	forward/forwarder.c forward/forwarder.h \
+	forward/hairpin.c forward/hairpin.h \
 	forward/kernel.c forward/kernel.h \
 	forward/nft.c forward/nft.h \
 	forward/packet.c forward/packet.h \

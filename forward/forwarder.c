@@ -16,6 +16,7 @@
 #include "base/log.h"
 #include "base/str.h"
 #include "forward/flows.h"
+#include "forward/hairpin.h"
 #include "forward/kernel.h"
 #include "forward/nft.h"
 #include "forward/rules.h"
@@ -49,6 +50,7 @@ struct forwarder {
     struct fleetd_link *link;
     struct kernel *kernel;
     struct table_watch *table_watch;
+    struct hairpin *hairpin;
     struct nft *nft;
     char machine_id[SD_ID128_STRING_MAX];
     struct network network; /* Without a family: there is none to serve. */
@@ -418,6 +420,8 @@ int forwarder_new(uv_loop_t *loop, const char *socket, struct err *err)
         r = kernel_new(loop, on_asked, self, &self->kernel, err);
     if (r >= 0)
         r = table_watch_new(loop, on_damage, self, &self->table_watch, err);
+    if (r >= 0)
+        r = hairpin_new(loop, &self->hairpin, err);
     if (r < 0)
         return r;
     self->link = fleetd_link_new(loop, socket, &link_callbacks, self);
