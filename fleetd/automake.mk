@@ -65,6 +65,7 @@ fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/queries/journal_streams.c fleetd/worker/queries/journal_streams.h \
 	fleetd/worker/queries/journal_sync.c fleetd/worker/queries/journal_sync.h \
 	fleetd/worker/queries/output_origin.c fleetd/worker/queries/output_origin.h \
+	fleetd/worker/queries/podman_state.c fleetd/worker/queries/podman_state.h \
 	fleetd/worker/queries/run_streams.c fleetd/worker/queries/run_streams.h \
 	fleetd/worker/queries/unit_actions.c fleetd/worker/queries/unit_actions.h \
 	fleetd/worker/queries/unit_answers.c fleetd/worker/queries/unit_answers.h \
@@ -232,6 +233,25 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/reconcile.c fleetd/agent/reconcile.h \
 	fleetd/agent/state.c fleetd/agent/state.h \
 	fleetd/agent/state_file.c fleetd/agent/state_file.h \
+	fleetd/agent/containers/commands.c fleetd/agent/containers/commands.h \
+	fleetd/agent/containers/disk.c fleetd/agent/containers/disk.h \
+	fleetd/agent/containers/generator.c fleetd/agent/containers/generator.h \
+	fleetd/agent/containers/host.h \
+	fleetd/agent/containers/image.c fleetd/agent/containers/image.h \
+	fleetd/agent/containers/input.c fleetd/agent/containers/input.h \
+	fleetd/agent/containers/last_words.c fleetd/agent/containers/last_words.h \
+	fleetd/agent/containers/notes.c fleetd/agent/containers/notes.h \
+	fleetd/agent/containers/owned.c fleetd/agent/containers/owned.h \
+	fleetd/agent/containers/pull.c fleetd/agent/containers/pull.h \
+	fleetd/agent/containers/queries.c fleetd/agent/containers/queries.h \
+	fleetd/agent/containers/resources.c fleetd/agent/containers/resources.h \
+	fleetd/agent/containers/secrets.c fleetd/agent/containers/secrets.h \
+	fleetd/agent/containers/service.c fleetd/agent/containers/service.h \
+	fleetd/agent/containers/state.c fleetd/agent/containers/state.h \
+	fleetd/agent/containers/step.c fleetd/agent/containers/step.h \
+	fleetd/agent/containers/sweep.c fleetd/agent/containers/sweep.h \
+	fleetd/agent/containers/task.c fleetd/agent/containers/task.h \
+	fleetd/agent/containers/unit_image.c fleetd/agent/containers/unit_image.h \
 	fleetd/agent/credentials/credstore.c fleetd/agent/credentials/credstore.h \
 	fleetd/agent/credentials/grant.c fleetd/agent/credentials/grant.h \
 	fleetd/agent/credentials/step.c fleetd/agent/credentials/step.h \
@@ -307,6 +327,7 @@ fleetd_machine_libmachine_a_SOURCES = \
 	fleetd/machine/learn_members.c \
 	fleetd/machine/local_machine.c fleetd/machine/local_machine.h \
 	fleetd/machine/member_file.c fleetd/machine/member_file.h \
+	fleetd/machine/podman_version.c fleetd/machine/podman_version.h \
 	fleetd/machine/registration.c \
 	fleetd/machine/state.h
 

@@ -126,6 +126,8 @@ static void on_chores(uv_timer_t *timer)
     if (!daemon->stopping) {
         if (daemon->turn % IDENTITY_TURNS == 0)
             refresh_identity(daemon);
+        if (local_machine_refresh_podman(parts->machine))
+            worker_announce(parts->worker);
         cluster_tick(parts->cluster);
         membership_tick(parts->membership);
         moved_address_tick(parts->membership, leader_store(parts->leader));
@@ -398,6 +400,7 @@ static int make_parts(struct daemon *daemon, struct err *err)
         r = local_machine_new(config, &identity, &parts->machine, err);
     if (r < 0)
         return r;
+    local_machine_refresh_podman(parts->machine);
     parts->file_store = file_store_new(parts->loop, config->data_dir, parts->machine);
     parts->worker =
         worker_new(parts->loop, config, parts->machine, parts->file_store, &worker_callbacks, daemon);

@@ -26,6 +26,7 @@ units_libunits_a_SOURCES = \
 	units/placement.c units/placement.h \
 	units/prepare/rules.c units/prepare/rules.h \
 	units/quadlet/names.c units/quadlet/names.h \
+	units/quadlet/pull_arguments.c units/quadlet/pull_arguments.h \
 	units/quadlet/quadlet.c units/quadlet/quadlet.h \
 	units/quadlet/rules.c units/quadlet/rules.h \
 	units/quadlet/values.c units/quadlet/values.h \

@@ -14,6 +14,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"
+#include "fleetd/agent/containers/step.h"
 #include "fleetd/agent/jobs/clock_watch.h"
 #include "fleetd/agent/jobs/placeholder.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
@@ -535,6 +536,7 @@ int agent_new(uv_loop_t *loop, const struct agent_config *config, const struct a
     agent->idle.data = agent->retry.data = agent;
     agent->reconcile = on_reconcile;
     agent_runs_start(agent);
+    containers_start(agent, config);
     prepare_start(agent);
     agent->bus =
         bus_new(loop, config->user_bus ? BUS_SYSTEMD_USER : BUS_SYSTEMD, &agent_bus_callbacks, agent);

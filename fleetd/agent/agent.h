@@ -59,6 +59,12 @@ struct agent_ports {
     size_t count;
 };
 
+/* What the tag of a revision's image stands for. */
+struct agent_digest {
+    const char *hash;
+    const char *digest; /* NULL or "": there is nothing to report. */
+};
+
 /* The state of one unit on this host. Valid during the callback. */
 struct agent_report {
     const char *name;
@@ -87,6 +93,8 @@ struct agent_report {
      * cluster nor the host had (may be NULL). */
     uint64_t credentials_since;
     const char *absent_credentials;
+    const char *warning; /* About its container; may be NULL. */
+    struct agent_digest resolved;
     const char
         *present_run; /* Of a service that has runs: the InvocationID of the one that goes on, or "". */
     uint64_t present_run_planned_ms, present_run_begin_ms;
@@ -106,6 +114,7 @@ struct agent_preparation {
     uint64_t request;
     bool done, failed;
     const char *text; /* The progress, or the reason of the failure. */
+    struct agent_digest resolved;
 };
 
 struct agent_callbacks {
@@ -116,6 +125,9 @@ struct agent_callbacks {
     void (*on_bus)(bool connected, const char *why, void *data);
     /* The state of a request of agent_prepare() has changed. Called from the loop. May be NULL. */
     void (*on_preparation)(const struct agent_preparation *preparation, void *data);
+    /* Answers agent_resolve_tag(). If 'digest' and 'error' are NULL, the pull goes on. May be NULL if that
+     * function is never called. */
+    void (*on_tag)(uint64_t id, const char *digest, const char *error, void *data);
 };
 
 struct agent_config {
@@ -128,6 +140,11 @@ struct agent_config {
     const char *lease_file;       /* LEASE_PAGE_FILE; NULL: this host runs no units with OnDisconnect=stop. */
     const char *dropin_directory; /* AGENT_DROPIN_DIRECTORY; NULL: where systemd_user has its links. */
     const char *credentials_directory; /* "/run/fleet/credentials"; NULL: units get no credentials. */
+    /* Of the Quadlet generator; "": there is none at present. Borrowed, and read again at each use. NULL:
+     * this host runs no containers. */
+    const char *podman_version;
+    const char *podman_directory;       /* "/run/fleet/podman" */
+    const char *podman_owned_directory; /* "/var/lib/fleet/podman" */
     bool user_bus; /* systemd_user of the first fleet: the user's manager instead of the system's. */
 };
 
@@ -155,6 +172,11 @@ void agent_set_ports(struct agent *agent, unsigned first, unsigned last);
  * request, which replaces an earlier one for the unit. Fails like agent_want(). */
 int agent_prepare(struct agent *agent, const struct agent_unit *wanted, struct err *err);
 void agent_cancel_preparation(struct agent *agent, const char *name);
+
+/* Pulls the image of a request HOST_QUESTION_PULL. on_tag() is called once, perhaps inside this call. */
+void agent_resolve_tag(struct agent *agent, const Fleet__HostRequest *request);
+/* The session has ended: on_tag() is not called for its requests. */
+void agent_forget_tag_requests(struct agent *agent);
 
 /* A template that units of the share may need (templates.h). Called before agent_want() names these units.
  * Fails with -EINVAL or -E2BIG, for the reasons given at agent_want(). */

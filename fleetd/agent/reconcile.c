@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/str.h"
+#include "fleetd/agent/containers/notes.h"
 #include "fleetd/agent/credentials/grant.h"
 #include "fleetd/agent/files/claim.h"
 #include "fleetd/agent/files/edited_files.h"
@@ -257,12 +258,14 @@ void agent_report_unit(const struct agent *agent, const struct local_unit *unit,
         .timer_held_ms = unit->timer.held_ms,
     };
     _cleanup_(strlist_done) struct strlist granted = {0};
-    _cleanup_(freep) char *absent = NULL;
+    _cleanup_(freep) char *absent = NULL, *warning = NULL;
 
     if (unit->file_hash[0] != '\0')
         grant_read(unit->file_text, unit->file_text_size, &granted);
     report.credentials_since = grant_newest(&granted);
     report.absent_credentials = absent = grant_absent_names(&granted);
+    if (unit->file_hash[0] != '\0')
+        report.warning = warning = container_warning(unit->file_text, unit->file_text_size);
     agent_runs_fill_report(agent, &report);
     systemd_runs_fill_report(agent, unit, &report);
     surge_fill_report(unit, &report);

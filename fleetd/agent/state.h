@@ -18,6 +18,7 @@
 #include <uv.h>
 
 #include "fleetd/agent/agent.h"
+#include "fleetd/agent/containers/host.h"
 #include "fleetd/agent/files/dropin.h"
 #include "fleetd/agent/files/environment.h"
 #include "fleetd/agent/files/templates.h"
@@ -169,9 +170,10 @@ struct local_unit {
     uint64_t ending_generation;                    /* The generation for which a stop of a loaded unit was. */
     char ending_invocation[AGENT_INVOCATION_SIZE]; /* The run that this stop ends; "": none. */
     enum agent_unload unload;
-    bool is_alone;  /* While the unit is examined (systemd/unload.c): all answers so far are good. */
-    size_t answers; /* Their number. */
-    bool signalled; /* systemd has signalled a state since the last start. */
+    bool is_alone;      /* While the unit is examined (systemd/unload.c): all answers so far are good. */
+    size_t answers;     /* Their number. */
+    bool ran_exec_stop; /* Since it was started last. */
+    bool signalled;     /* systemd has signalled a state since the last start. */
 
     /* Work. */
     bool busy;      /* A call for the unit is under way. */
@@ -215,6 +217,7 @@ struct agent {
     struct agent_runs runs;
     struct agent_prepare prepare;
     struct agent_helpers helpers;
+    struct agent_podman podman;
     unsigned first_port, last_port; /* dynamic_ports */
     struct port_pool port_pool;
     struct surge *surges;

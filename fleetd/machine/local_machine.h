@@ -47,6 +47,10 @@ void local_machine_describe(struct local_machine *machine);
 /* Takes over what the host is now (and empties it). Returns whether its host name or public address has
  * changed. The machine id stays what it was at the start: this host's membership depends on it. */
 bool local_machine_refresh(struct local_machine *machine, struct identity *fresh);
+/* Looks for Podman's Quadlet generator. Returns whether the registration has changed. */
+bool local_machine_refresh_podman(struct local_machine *machine);
+/* "": there is no generator. The pointer stays valid, and shows later changes. */
+const char *local_machine_podman_version(const struct local_machine *machine);
 
 /* ---- credentials ---- */
 

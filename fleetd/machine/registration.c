@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "fleetd/journal/message_ids.h"
 #include "fleetd/machine/state.h"
+#include "units/quadlet/quadlet.h"
 
 const Fleet__RegisterMachine *local_machine_registration(const struct local_machine *machine)
 {
@@ -33,6 +34,31 @@ static void describe_credentials(struct local_machine *machine)
         (ProtobufCBinaryData){.len = sizeof credentials->info.issuer, .data = credentials->info.issuer};
 }
 
+static void add_label(Fleet__RegisterMachine *registration, char *key, char *value)
+{
+    Fleet__Label *label = NEW0(Fleet__Label);
+
+    fleet__label__init(label);
+    label->key = key;
+    label->value = value;
+    registration->metadata[registration->n_metadata++] = label;
+}
+
+/* The configuration's own key "podman" wins. */
+static void describe_metadata(struct local_machine *machine)
+{
+    const struct config *config = machine->config;
+    bool adds_podman = machine->podman.text[0] != '\0' && config->metadata_count < LABELS_PER_MACHINE_MAX;
+
+    machine->registration.metadata = xcalloc(config->metadata_count + 1, sizeof(Fleet__Label *));
+    for (size_t i = 0; i < config->metadata_count; i++) {
+        add_label(&machine->registration, config->metadata[i].key, config->metadata[i].value);
+        adds_podman = adds_podman && !streq(config->metadata[i].key, QUADLET_MACHINE_KEY);
+    }
+    if (adds_podman)
+        add_label(&machine->registration, QUADLET_MACHINE_KEY, machine->podman.text);
+}
+
 void local_machine_describe(struct local_machine *machine)
 {
     Fleet__RegisterMachine *registration = &machine->registration;
@@ -53,14 +79,7 @@ void local_machine_describe(struct local_machine *machine)
     registration->disable_engine = config->disable_engine;
     registration->level = config_feature_level(config);
     registration->no_store = machine->no_store;
-    registration->n_metadata = config->metadata_count;
-    registration->metadata = xcalloc(registration->n_metadata, sizeof *registration->metadata);
-    for (size_t i = 0; i < registration->n_metadata; i++) {
-        registration->metadata[i] = NEW0(Fleet__Label);
-        fleet__label__init(registration->metadata[i]);
-        registration->metadata[i]->key = config->metadata[i].key;
-        registration->metadata[i]->value = config->metadata[i].value;
-    }
+    describe_metadata(machine);
     describe_credentials(machine);
 }
 
@@ -102,4 +121,18 @@ bool local_machine_refresh(struct local_machine *machine, struct identity *fresh
     }
     identity_done(fresh);
     return changed;
+}
+
+/* Containers run in the system's manager only. */
+bool local_machine_refresh_podman(struct local_machine *machine)
+{
+    if (machine->config->systemd_user || !podman_version_refresh(&machine->podman))
+        return false;
+    local_machine_describe(machine);
+    return true;
+}
+
+const char *local_machine_podman_version(const struct local_machine *machine)
+{
+    return machine->podman.text;
 }

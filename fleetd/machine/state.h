@@ -3,11 +3,13 @@
 #pragma once
 
 #include "fleetd/machine/local_machine.h"
+#include "fleetd/machine/podman_version.h"
 #include "protocol/limits.h"
 
 struct local_machine {
     const struct config *config;
     struct identity identity;
+    struct podman_version podman;
     char *address;
     struct member member;
     struct credentials credentials;

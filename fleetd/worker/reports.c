@@ -85,6 +85,19 @@ static Fleet__SurgeReport *surge_message(const struct agent_report *report)
     return message;
 }
 
+Fleet__ImageDigest *reports_digest_message(const struct agent_digest *resolved)
+{
+    Fleet__ImageDigest *message;
+
+    if (resolved->digest == NULL || resolved->digest[0] == '\0')
+        return NULL;
+    message = NEW0(Fleet__ImageDigest);
+    fleet__image_digest__init(message);
+    message->hash = xstrdup(resolved->hash);
+    message->digest = xstrdup(resolved->digest);
+    return message;
+}
+
 static Fleet__UnitReport *report_message(const struct agent_report *report)
 {
     Fleet__UnitReport *message = NEW0(Fleet__UnitReport);
@@ -103,6 +116,9 @@ static Fleet__UnitReport *report_message(const struct agent_report *report)
     message->credentials_since = report->credentials_since;
     if (report->absent_credentials != NULL)
         message->absent_credentials = xstrdup(report->absent_credentials);
+    if (report->warning != NULL)
+        message->warning = xstrdup(report->warning);
+    message->resolved = reports_digest_message(&report->resolved);
     message->launched = report->launched;
     message->asked = report->asked;
     message->deferred = report->deferred;

@@ -9,3 +9,6 @@ void reports_clear(struct report_list *list);
 void reports_done(struct report_list *list);
 /* Sends what has changed. Without a session the reports are dropped: the next one begins with all of them. */
 void reports_send(struct worker *worker);
+
+/* NULL: there is nothing to report. The caller frees it with fleet__image_digest__free_unpacked(). */
+Fleet__ImageDigest *reports_digest_message(const struct agent_digest *resolved);

@@ -90,8 +90,11 @@ static void on_preparation(const struct agent_preparation *preparation, void *da
     report.text = (char *)preparation->text;
     message.message_case = FLEET__SESSION_UP__MESSAGE_PREPARATION;
     message.preparation = &report;
-    if (worker->uplink != NULL && uplink_is_open(worker->uplink))
-        uplink_send(worker->uplink, &message);
+    if (worker->uplink == NULL || !uplink_is_open(worker->uplink))
+        return;
+    report.resolved = reports_digest_message(&preparation->resolved);
+    uplink_send(worker->uplink, &message);
+    fleet__image_digest__free_unpacked(report.resolved, NULL);
 }
 
 static void on_bus(bool connected, const char *why, void *data)
@@ -185,6 +188,10 @@ static void on_host_request(const Fleet__HostRequest *request, void *data)
         usage_ask(worker->usage, request);
         return;
     }
+    if (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_PULL) {
+        agent_resolve_tag(worker->agent, request);
+        return;
+    }
     if (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_ORDER) {
         /* The leader's order applies only to the cluster's units, not to the host's own units with the same
          * name. */
@@ -214,6 +221,20 @@ static void on_host_reply(const Fleet__HostReply *reply, void *data)
     message.host_reply = (Fleet__HostReply *)reply;
     if (worker->uplink != NULL)
         uplink_send(worker->uplink, &message);
+}
+
+static void on_tag(uint64_t id, const char *digest, const char *error, void *data)
+{
+    _cleanup_(freep) char *json =
+        digest != NULL ? xasprintf("{\"digest\":\"%s\"}", digest) : xstrdup("{\"pending\":true}");
+    Fleet__HostReply reply = FLEET__HOST_REPLY__INIT;
+
+    reply.id = id;
+    if (error != NULL)
+        reply.error = (char *)error;
+    else
+        reply.json = (ProtobufCBinaryData){.len = strlen(json), .data = (uint8_t *)json};
+    on_host_reply(&reply, data);
 }
 
 static bool on_heartbeat(uint64_t sequence, void *data)
@@ -254,6 +275,7 @@ static void on_lost(const char *why, void *data)
     unit_queries_cancel_all(worker->queries);
     usage_session_lost(worker->usage);
     agent_lease_session_lost(worker->agent);
+    agent_forget_tag_requests(worker->agent);
     worker->callbacks->on_disconnected(worker->data);
     stop_notice_answered(worker);
     shutdown_delay_session_lost(worker->shutdown_delay);
@@ -406,21 +428,22 @@ struct worker *worker_new(uv_loop_t *loop, const struct config *config, struct l
     return worker;
 }
 
-/* The agent removes all unknown files there, so it must not be another program's, such as /run/credentials.
- */
-static char *credentials_directory(const struct worker *worker)
+/* The agent removes unknown files there, so it must not be another program's, such as /run/credentials. */
+static char *private_directory(const struct worker *worker, const char *name)
 {
-    return xasprintf("%s/%scredentials", worker->directory,
-                     str_has_suffix(worker->directory, "/fleet") ? "" : "fleet-");
+    return xasprintf("%s/%s%s", worker->directory,
+                     str_has_suffix(worker->directory, "/fleet") ? "" : "fleet-", name);
 }
 
 int worker_start(struct worker *worker, struct err *err)
 {
     static const struct agent_callbacks callbacks = {
-        .on_report = on_report, .on_bus = on_bus, .on_preparation = on_preparation};
+        .on_report = on_report, .on_bus = on_bus, .on_preparation = on_preparation, .on_tag = on_tag};
     const struct config *config = worker->config;
     _cleanup_(freep) char *state_file = xasprintf("%s/" AGENT_STATE_NAME, worker->directory),
-                          *credentials = credentials_directory(worker),
+                          *credentials = private_directory(worker, "credentials"),
+                          *podman = private_directory(worker, "podman"),
+                          *owned = xasprintf("%s/podman", config->data_dir),
                           *runs_directory = xasprintf("%s/runs", config->data_dir);
     struct agent_config agent_config = {
         .units_directory = config->units_directory,
@@ -430,6 +453,9 @@ int worker_start(struct worker *worker, struct err *err)
         .runs_directory = runs_directory,
         .lease_file = config->systemd_user ? NULL : LEASE_PAGE_FILE,
         .dropin_directory = config->systemd_user ? NULL : AGENT_DROPIN_DIRECTORY,
+        .podman_version = local_machine_podman_version(worker->machine),
+        .podman_directory = podman,
+        .podman_owned_directory = owned,
         .user_bus = config->systemd_user,
     };
     int r = agent_new(worker->loop, &agent_config, &callbacks, worker, &worker->agent, err);

@@ -24,6 +24,7 @@
 #include "fleetd/http/sockets.h"
 #include "fleetd/machine/credentials.h"
 #include "fleetd/machine/identity.h"
+#include "fleetd/machine/podman_version.h"
 #include "fleetd/startup_timeout.h"
 #include "fleetd/worker/shutdown/logind.h"
 #include "tests/sim/sim-liar.h"
@@ -471,6 +472,11 @@ int identity_read(const char *public_ip, struct identity *ret, struct err *err)
     snprintf(ret->machine_id, sizeof ret->machine_id, "%s", host->machine_id);
     memcpy(ret->boot_id, host->boot_id, sizeof ret->boot_id);
     return 0;
+}
+
+bool podman_version_refresh(struct podman_version *version)
+{
+    return false;
 }
 
 void identity_done(struct identity *identity)

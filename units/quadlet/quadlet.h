@@ -11,6 +11,8 @@
 #include "units/quadlet/names.h"
 #include "units/quadlet/values.h"
 
+#define QUADLET_GENERATOR "/usr/libexec/podman/quadlet"
+
 /* The metadata of a machine with Podman's generator. The value is Podman's version. */
 #define QUADLET_MACHINE_KEY "podman"
 /* The cluster's credential for private registries, in the format of containers-auth.json(5). */

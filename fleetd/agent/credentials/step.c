@@ -58,8 +58,8 @@ static void add_absent(const struct offer *offer, struct strlist *tokens)
         const struct credential_use *use = &offer->uses->items[i];
         _cleanup_(freep) char *token = grant_absent(use->name), *field = xasprintf("UNIT=%s", offer->unit);
 
-        if (use->has_default || is_offered(offer, use->name) || strlist_has(tokens, token) ||
-            credstore_may_have(use->name))
+        if (use->has_default || use->is_secret || is_offered(offer, use->name) ||
+            strlist_has(tokens, token) || credstore_may_have(use->name))
             continue;
         if (!strlist_has(&offer->present, token))
             log_message(LOG_WARNING, log_fields(field),

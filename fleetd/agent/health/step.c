@@ -47,8 +47,8 @@ static void write_unit(const struct preparation *p, const void *state, struct wr
                      spares_checker ? " --end-with-main" : "", arguments);
     written_unit_add(unit, "Service", "NotifyAccess", "all");
     /* Usually the checker gets SIGTERM as the first step of a stop. */
-    if (spares_checker || streq(mode, "mixed") || is_set(file, "ExecStop") || is_set(file, "KillSignal") ||
-        is_set(file, "RestartKillSignal"))
+    if (spares_checker || p->revision.requirements->quadlet != NULL || streq(mode, "mixed") ||
+        is_set(file, "ExecStop") || is_set(file, "KillSignal") || is_set(file, "RestartKillSignal"))
         written_unit_add_default(unit, "Service", "ExecStop", "-%s --stop", checker);
     if (!is_set(file, "WatchdogSec"))
         written_unit_add_default(unit, "Service", "WatchdogSignal", "%s",

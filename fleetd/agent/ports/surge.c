@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/log.h"
+#include "fleetd/agent/containers/service.h"
 #include "fleetd/agent/lease/lease.h"
 #include "fleetd/agent/ports/port_map.h"
 #include "fleetd/agent/ports/port_probe.h"
@@ -200,6 +201,9 @@ static bool applies(const struct revision *revision)
 {
     const struct requirements *r = revision->requirements;
 
+    /* A copy of a pod would have no containers. */
+    if (r->quadlet != NULL && r->quadlet->kind == QUADLET_POD)
+        return false;
     return prepare_ports_step.applies(revision) && r->update.start_first && !r->job.ends &&
            !placement_keeps_apart(&r->placement) && !requirements_glob_any(&r->conflicts, revision->name);
 }
@@ -236,7 +240,7 @@ static int render(const struct preparation *p, struct unit_file **ret, struct er
 }
 
 /* The ports are the helper's tokens, not the unit's. */
-static enum prepare_result start(struct preparation *p, const struct unit_file *written, void **state)
+static enum prepare_result start(struct preparation *p, struct unit_file *written, void **state)
 {
     _cleanup_(written_unit_done) struct written_unit variables = {0};
     _cleanup_(strlist_done) struct strlist tokens = {0};
@@ -251,6 +255,8 @@ static enum prepare_result start(struct preparation *p, const struct unit_file *
     while (p->tokens.count > own_count)
         free(p->tokens.items[--p->tokens.count]);
     port_map_write(&ports, &p->revision.requirements->service, &variables);
+    if (p->revision.requirements->quadlet != NULL)
+        container_rename_surge(written);
     text = helper_unit_for_surge(p->name, written, p->assignment.environment, variables.added);
     *state = surge_new(p->agent, p->unit, p->revision.hash, text, &tokens);
     p->unit->surge->preparation = p;

@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/agent/containers/step.h"
 #include "fleetd/agent/jobs/placeholder.h"
 #include "fleetd/agent/ports/surge.h"
 #include "fleetd/agent/prepare/attempt.h"
@@ -104,6 +105,7 @@ static void report_ahead(struct preparation *p)
     const struct agent_preparation report = {
         .name = p->name,
         .request = p->request,
+        .resolved = {p->revision.hash, p->digest},
         .done = p->result == PREPARE_DONE,
         .failed = p->failure != NULL,
         .text = p->failure != NULL    ? p->failure
@@ -306,7 +308,7 @@ static void on_timer(uv_timer_t *timer)
 static uint64_t advance_all(struct agent *agent)
 {
     const uint64_t now_ms = uv_now(agent->loop);
-    uint64_t next_ms = UINT64_MAX, surges_ms;
+    uint64_t next_ms = UINT64_MAX, other_ms;
     struct preparation *p, *next;
 
     if (agent->prepare.leftovers_due_ms > now_ms)
@@ -329,8 +331,10 @@ static uint64_t advance_all(struct agent *agent)
         next_ms = due_ms < next_ms ? due_ms : next_ms;
         report_ahead(p);
     }
-    surges_ms = surges_advance(agent);
-    return surges_ms < next_ms ? surges_ms : next_ms;
+    other_ms = surges_advance(agent);
+    next_ms = other_ms < next_ms ? other_ms : next_ms;
+    other_ms = containers_advance(agent);
+    return other_ms < next_ms ? other_ms : next_ms;
 }
 
 bool prepare_advance(struct agent *agent, prepare_apply *apply)
@@ -405,6 +409,7 @@ int prepare_close(struct agent *agent)
         preparation_free(p);
     }
     surges_close(agent);
+    containers_close(agent);
     uv_close((uv_handle_t *)&agent->prepare.timer, on_timer_closed);
     return 1 + helpers_close(agent);
 }

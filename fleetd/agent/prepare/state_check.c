@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "units/quadlet/quadlet.h"
 
 static bool applies(const struct revision *revision)
 {
@@ -30,6 +31,8 @@ static enum prepare_result check(struct preparation *p, void **state)
     for (size_t i = 0; i < share->n_state_directories && !p->agent->user; i++) {
         const char *directory = share->state_directories[i];
 
+        if (str_has_prefix(directory, QUADLET_VOLUME_PREFIX)) /* The step "container" asks Podman. */
+            continue;
         if (is_missing(STATE_ROOT, directory) && is_missing(STATE_PRIVATE_ROOT, directory))
             return prepare_fail(p,
                                 "its state is missing: " STATE_ROOT

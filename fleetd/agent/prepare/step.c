@@ -82,6 +82,17 @@ void prepare_use(struct preparation *p, const char *token)
         strlist_add(&p->tokens, word);
 }
 
+void prepare_set_digest(struct preparation *p, const char *digest)
+{
+    if (streq(p->digest, digest))
+        return;
+    snprintf(p->digest, sizeof p->digest, "%s", digest);
+    if (digest[0] != '\0' && p->unit != NULL) /* Also if the assignment does not wait. */
+        agent_unit_mark_unreported(p->agent, p->unit);
+    if (digest[0] != '\0')
+        prepare_mark_unreported(p);
+}
+
 int prepare_render(const struct preparation *p, char **ret, struct err *err)
 {
     return written_unit_render(&p->written, p->revision.text, p->revision.text_size, &p->tokens, ret, err);
@@ -103,6 +114,7 @@ void prepare_fill_report(const struct local_unit *unit, struct agent_report *rep
     if (report->gone) /* The unit's file is a placeholder. */
         report->hash = "";
     report->gone = false;
+    report->resolved = (struct agent_digest){p->revision.hash, p->digest};
     if (p->is_carried_out && report->hash[0] == '\0') { /* It is to be stopped, and has never run. */
         report->generation = p->assignment.generation;
         report->result = "done";

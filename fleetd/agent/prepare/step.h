@@ -8,9 +8,10 @@
 
 #include "fleetd/agent/prepare/written_unit.h"
 #include "fleetd/agent/state.h"
+#include "units/quadlet/values.h"
 #include "units/requirements.h"
 
-#define PREPARE_STEPS_MAX 8
+#define PREPARE_STEPS_MAX 10
 
 /* One revision of one unit, as the leader has sent it. */
 struct revision {
@@ -49,11 +50,12 @@ struct preparation {
     size_t step;                /* The index of the next step. */
     void *states[PREPARE_STEPS_MAX];
     const char *step_name;
-    struct strlist tokens;         /* "STEP:TOKEN" */
-    struct strlist earlier_tokens; /* Of earlier runs of the steps: their things are kept, too. */
-    char *progress;                /* NULL: it does not wait. */
-    char *failure;                 /* Of the last attempt, until one succeeds; NULL: none. */
-    char *text;                    /* The written unit, when all steps are done. */
+    struct strlist tokens;            /* "STEP:TOKEN" */
+    struct strlist earlier_tokens;    /* Of earlier runs of the steps: their things are kept, too. */
+    char *progress;                   /* NULL: it does not wait. */
+    char *failure;                    /* Of the last attempt, until one succeeds; NULL: none. */
+    char *text;                       /* The written unit, when all steps are done. */
+    char digest[QUADLET_DIGEST_SIZE]; /* Of the image's tag, while the leader is to record it; or "". */
     bool woken;
     bool unlimited;       /* The deadline does not count at present. */
     uint64_t deadline_ms; /* Of the attempt; after a failure, when the next one begins. */
@@ -100,6 +102,9 @@ void prepare_wake_in(struct preparation *p, uint64_t ms);
  * is created, and again in each later call: a repeated assignment begins without tokens. The token is
  * recorded in the written unit, so it outlives fleetd. */
 void prepare_use(struct preparation *p, const char *token);
+
+/* Reports this digest for the revision's image; "": none. */
+void prepare_set_digest(struct preparation *p, const char *digest);
 
 /* The unit file with the additions of the steps so far. The caller owns *ret. */
 int prepare_render(const struct preparation *p, char **ret, struct err *err);

@@ -4,6 +4,7 @@
 #include "fleetd/agent/prepare/steps.h"
 
 #include "base/cleanup.h"
+#include "fleetd/agent/containers/step.h"
 #include "fleetd/agent/credentials/step.h"
 #include "fleetd/agent/health/step.h"
 #include "fleetd/agent/ports/ports.h"
@@ -12,11 +13,11 @@
 #include "fleetd/agent/prepare/files.h"
 #include "fleetd/agent/prepare/state_check.h"
 
-/* ExecPrepare= comes after the steps whose results it may use. The surge copy runs the finished
- * revision. */
+/* ExecPrepare= comes after the steps whose results it may use, and before the pull, for which it may log
+ * in or build the image. The surge copy runs the finished revision. */
 static const struct prepare_step *const steps[] = {
     &state_check_step, &prepare_files_step,   &prepare_credentials_step, &prepare_ports_step,
-    &health_step,      &prepare_command_step, &prepare_surge_step,
+    &health_step,      &prepare_command_step, &prepare_container_step,   &prepare_surge_step,
 };
 
 _Static_assert(ARRAY_SIZE(steps) <= PREPARE_STEPS_MAX, "a preparation has a state for each step");

@@ -21,10 +21,17 @@
 
 void written_unit_done(struct written_unit *unit)
 {
+    free(unit->text);
     free(unit->directory);
     unit_file_free(unit->defaults);
     unit_file_free(unit->added);
     *unit = (struct written_unit){0};
+}
+
+void written_unit_set_text(struct written_unit *unit, const char *text)
+{
+    free(unit->text);
+    unit->text = xstrdup(text);
 }
 
 void written_unit_set_directory(struct written_unit *unit, const char *directory)
@@ -116,12 +123,16 @@ int written_unit_render(const struct written_unit *unit, const char *text, size_
     char hash[UNIT_HASH_SIZE];
     int r;
 
-    if (unit->directory == NULL && unit->defaults == NULL && unit->added == NULL && tokens->count == 0) {
+    if (unit->text == NULL && unit->directory == NULL && unit->defaults == NULL && unit->added == NULL &&
+        tokens->count == 0) {
         *ret = xstrndup(text, size);
         return 0;
     }
     r = add_options(&body, unit->defaults, err);
-    strbuf_add_bytes(&body, text, size);
+    if (unit->text != NULL)
+        strbuf_add(&body, unit->text);
+    else
+        strbuf_add_bytes(&body, text, size);
     if (r >= 0)
         r = add_options(&body, unit->added, err);
     if (r < 0)

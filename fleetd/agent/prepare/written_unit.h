@@ -14,6 +14,7 @@
 
 /* All zero: nothing is added. */
 struct written_unit {
+    char *text;                 /* Replaces the stored text; NULL: nothing does. */
     char *directory;            /* Replaces %Y; NULL: nothing does. */
     struct unit_file *defaults; /* Before the unit's own options; NULL: none. */
     struct unit_file *added;    /* After them; NULL: none. */
@@ -21,6 +22,7 @@ struct written_unit {
 
 void written_unit_done(struct written_unit *unit);
 
+void written_unit_set_text(struct written_unit *unit, const char *text);
 void written_unit_set_directory(struct written_unit *unit, const char *directory);
 
 /* Adds an option after the unit's own ones, so that it wins. The value is in systemd's syntax. */

@@ -14,6 +14,8 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "base/utf8.h"
+#include "fleetd/agent/containers/last_words.h"
+#include "fleetd/agent/containers/notes.h"
 
 /* journald has read systemd's messages after this time at the latest. */
 #define WAIT_US UINT64_C(300000)
@@ -23,7 +25,9 @@
 struct question {
     char *unit, *error; /* The error whose reason is searched. */
     uint64_t since_us;  /* CLOCK_MONOTONIC: older messages have other causes. */
-    char *reason;       /* The answer; NULL: none was found. */
+    bool is_container;
+    uint64_t start_us; /* When the agent has started the unit; 0: unknown. */
+    char *reason;      /* The answer; NULL: none was found. */
 };
 
 struct failure_reason {
@@ -158,6 +162,17 @@ static void answer(sd_journal *journal, struct question *q, uint64_t deadline_us
     }
 }
 
+static void add_last_words(sd_journal *journal, struct question *q)
+{
+    _cleanup_(freep) char *words = container_last_words(journal, q->unit, q->since_us, q->start_us);
+    _cleanup_(freep) char *reason = words != NULL ? TAKE_PTR(q->reason) : NULL;
+
+    if (reason != NULL)
+        q->reason = xasprintf("%.*s; %s", (int)(strlen(reason) - str_has_suffix(reason, ".")), reason, words);
+    else if (words != NULL)
+        q->reason = TAKE_PTR(words);
+}
+
 static void on_work(uv_work_t *work)
 {
     struct failure_reason *why = work->data;
@@ -166,8 +181,11 @@ static void on_work(uv_work_t *work)
 
     if (sd_journal_open(&journal, SD_JOURNAL_LOCAL_ONLY | SD_JOURNAL_SYSTEM) < 0)
         return; /* The errors stay without a reason. */
-    for (size_t i = 0; i < why->count; i++)
+    for (size_t i = 0; i < why->count; i++) {
         answer(journal, &why->questions[i], deadline_us);
+        if (why->questions[i].is_container)
+            add_last_words(journal, &why->questions[i]);
+    }
     sd_journal_close(journal);
 }
 
@@ -243,7 +261,11 @@ void failure_reason_ask(struct agent *agent, struct local_unit *unit, uint64_t s
     }
     GROW(why->questions, why->capacity, why->count + 1);
     why->questions[why->count++] =
-        (struct question){.unit = xstrdup(unit->name), .error = xstrdup(unit->error), .since_us = since_us};
+        (struct question){.unit = xstrdup(unit->name),
+                          .error = xstrdup(unit->error),
+                          .since_us = since_us,
+                          .is_container = container_is_unit(unit->file_text, unit->file_text_size),
+                          .start_us = unit->asked_us};
     unit->reason_pending = true;
     if (!agent->why_works)
         start(agent);

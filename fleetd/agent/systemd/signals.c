@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/str.h"
 #include "base/times.h"
+#include "fleetd/agent/containers/notes.h"
 #include "fleetd/agent/files/edited_files.h"
 #include "fleetd/agent/jobs/recorder.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
@@ -178,6 +179,25 @@ static void note_conditions(struct agent *agent, struct local_unit *unit, const 
     agent_unit_save_record(agent, unit);
 }
 
+/* Podman ends a container with signals, and systemd sees an exit status of 137 or 143. SuccessExitStatus=
+ * cannot excuse those: the same ones follow a failed health check. But only a stop runs ExecStop= first. */
+static void excuse_container_stop(struct agent *agent, struct local_unit *unit, struct changes *c)
+{
+    if (c->active == NULL || c->sub == NULL)
+        return;
+    if (streq(c->sub, "stop"))
+        unit->ran_exec_stop = true;
+    else if (!streq(c->active, "deactivating") && !streq(c->active, "failed"))
+        unit->ran_exec_stop = false;
+    if (!streq(c->active, "failed") || !unit->ran_exec_stop ||
+        (!streq(unit->last_exit, "exit status 137") && !streq(unit->last_exit, "exit status 143")) ||
+        !container_is_unit(unit->file_text, unit->file_text_size))
+        return;
+    systemd_reset_failed(agent, unit->name);
+    c->active = "inactive";
+    c->sub = "dead";
+}
+
 static int on_properties(sd_bus_message *m, void *data, sd_bus_error *ret_error)
 {
     _cleanup_(freep) char *name = NULL;
@@ -201,6 +221,7 @@ static int on_properties(sd_bus_message *m, void *data, sd_bus_error *ret_error)
             agent_lease_set_keeper_state(agent, c.active);
         return 0;
     }
+    excuse_container_stop(agent, unit, &c);
     if (c.active != NULL) {
         agent_edit_note_start(agent, unit, c.active);
         agent_unit_set_state(agent, unit, unit->active_state, c.active);

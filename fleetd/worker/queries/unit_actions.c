@@ -147,8 +147,10 @@ static int start_command(const struct unit_order *order, sd_bus *bus, const char
     if (r >= 0)
         r = sd_bus_message_open_container(m, 'a', "(sv)");
     if (r >= 0)
-        r = sd_bus_message_append(m, "(sv)(sv)(sv)", "Type", "s", "oneshot", "CollectMode", "s",
-                                  "inactive-or-failed", "Before", "as", 1, order->before);
+        r = sd_bus_message_append(m, "(sv)(sv)", "Type", "s", "oneshot", "CollectMode", "s",
+                                  "inactive-or-failed");
+    if (r >= 0 && order->before != NULL)
+        r = sd_bus_message_append(m, "(sv)", "Before", "as", 1, order->before);
     if (r >= 0)
         r = append_command(m, argv);
     if (r >= 0)

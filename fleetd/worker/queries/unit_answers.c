@@ -15,6 +15,7 @@
 #include "fleetd/agent/credentials/credstore.h"
 #include "fleetd/http/json.h"
 #include "fleetd/worker/queries/journal_sync.h"
+#include "fleetd/worker/queries/podman_state.h"
 #include "fleetd/worker/queries/run_streams.h"
 #include "fleetd/worker/queries/unit_actions.h"
 #include "fleetd/worker/queries/unit_journal.h"
@@ -24,6 +25,7 @@
 #include "protocol/limits.h"
 #include "raftstore/registry/runs.h"
 #include "units/name.h"
+#include "units/quadlet/quadlet.h"
 
 /* The least size of an answer that the leader asks for. */
 #define ANSWER_MIN 8192u
@@ -194,7 +196,7 @@ static int read_one_status(const struct asked *asked, json_t **ret, struct err *
     if (r >= 0)
         r = read_status(asked, bus, &journal, asked->units[0], asked->max, ret, err);
     if (r >= 0 && asked->request->n_state_directories > 0 && !asked->user)
-        json_object_set_new(*ret, "stateDirectories", unit_state_find(asked->request));
+        json_object_set_new(*ret, "stateDirectories", unit_state_find(bus, asked->request, asked->cancel_fd));
     return r;
 }
 
@@ -280,12 +282,25 @@ static int ask_systemd(const struct asked *asked, json_t **ret, struct err *err)
     return r;
 }
 
-static int read_credstore(const Fleet__HostRequest *request, json_t **ret)
+/* A host that cannot tell may have the credential or secret. */
+static int read_credstore(const Fleet__HostRequest *request, int cancel_fd, json_t **ret)
 {
+    _cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = NULL;
+    struct podman_asker asker = {
+        .cancel_fd = cancel_fd, .request = request->id, .until_ms = now_ms() + PODMAN_ASK_MS};
+
     *ret = json_object();
-    for (size_t i = 0; i < request->n_credentials; i++)
-        json_object_set_new(*ret, request->credentials[i],
-                            json_boolean(credstore_may_have(request->credentials[i])));
+    for (size_t i = 0; i < request->n_credentials; i++) {
+        const char *name = request->credentials[i];
+        const bool is_secret = str_has_prefix(name, QUADLET_SECRET_PREFIX);
+        bool may_have = is_secret || credstore_may_have(name);
+
+        if (is_secret && (bus != NULL || unit_status_connect(false, &bus, NULL) >= 0)) {
+            asker.bus = bus;
+            may_have = !podman_lacks_secret(&asker, name + strlen(QUADLET_SECRET_PREFIX));
+        }
+        json_object_set_new(*ret, name, json_boolean(may_have));
+    }
     return 0;
 }
 
@@ -322,7 +337,7 @@ int unit_answer(const Fleet__HostRequest *request, bool user, int cancel_fd, jso
     /* The outcome of an order is always returned in full. */
     *ret_max = request->question == FLEET__HOST_QUESTION__HOST_QUESTION_ORDER ? UNIT_ANSWER_MAX : asked.max;
     if (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_CREDSTORE)
-        return read_credstore(request, ret);
+        return read_credstore(request, cancel_fd, ret);
     if (asked.unit_count > API_UNITS_ASKED_MAX)
         return err_set(err, -E2BIG, "the query names %zu units, the limit is %u", asked.unit_count,
                        API_UNITS_ASKED_MAX);

@@ -11,9 +11,11 @@
 #include "base/cleanup.h"
 #include "base/times.h"
 #include "fleetd/http/json.h"
+#include "fleetd/worker/queries/podman_state.h"
 #include "fleetd/worker/queries/unit_actions.h"
 #include "protocol/limits.h"
 #include "units/local_state/rules.h"
+#include "units/quadlet/quadlet.h"
 
 #define SYSTEMD "org.freedesktop.systemd1"
 
@@ -35,22 +37,47 @@ static enum presence look_at(const char *path)
     return any ? PRESENCE_DATA : PRESENCE_EMPTY;
 }
 
-json_t *unit_state_find(const Fleet__HostRequest *request)
+/* NULL: the state directory is no volume. */
+static const char *volume_of(const char *name)
 {
-    json_t *paths = json_object();
+    return str_has_prefix(name, QUADLET_VOLUME_PREFIX) ? name + strlen(QUADLET_VOLUME_PREFIX) : NULL;
+}
+
+static void find_volume(struct podman_asker *asker, const char *name, json_t *found)
+{
+    _cleanup_(freep) char *words = xasprintf("the volume %s", name);
+
+    if (podman_name_is_valid(name) && !podman_lacks_volume(asker, name))
+        json_object_set_new(found, words, json_boolean(!podman_volume_is_empty(asker, name)));
+}
+
+static void find_directory(const char *name, json_t *found)
+{
+    _cleanup_(freep) char *path = xasprintf(STATE_ROOT "%s", name),
+                          *private = xasprintf(STATE_PRIVATE_ROOT "%s", name);
+    enum presence presence = look_at(private);
+
+    if (presence == PRESENCE_NONE)
+        presence = look_at(path);
+    if (presence != PRESENCE_NONE)
+        json_object_set_new(found, path, json_boolean(presence == PRESENCE_DATA));
+}
+
+json_t *unit_state_find(sd_bus *bus, const Fleet__HostRequest *request, int cancel_fd)
+{
+    struct podman_asker asker = {
+        .bus = bus, .cancel_fd = cancel_fd, .request = request->id, .until_ms = now_ms() + PODMAN_ASK_MS};
+    json_t *found = json_object();
 
     for (size_t i = 0; i < request->n_state_directories && i < STATE_DIRECTORIES_MAX; i++) {
         const char *name = request->state_directories[i];
-        _cleanup_(freep) char *path = xasprintf(STATE_ROOT "%s", name),
-                              *private = xasprintf(STATE_PRIVATE_ROOT "%s", name);
-        enum presence presence = state_directory_is_valid(name) ? look_at(private) : PRESENCE_NONE;
 
-        if (presence == PRESENCE_NONE && state_directory_is_valid(name))
-            presence = look_at(path);
-        if (presence != PRESENCE_NONE)
-            json_object_set_new(paths, path, json_boolean(presence == PRESENCE_DATA));
+        if (volume_of(name) != NULL)
+            find_volume(&asker, volume_of(name), found);
+        else if (state_directory_is_valid(name))
+            find_directory(name, found);
     }
-    return paths;
+    return found;
 }
 
 /* The unit's user owns the outer directory, and could replace a part of the inner one's path by a link. */
@@ -71,7 +98,7 @@ static int make_command(const Fleet__HostRequest *request, struct strlist *argv,
 
         if (!state_directory_is_valid(name))
             return err_set(err, -EINVAL, "\"%.64s\" is not a state directory", name);
-        if (is_inside_another(request, name))
+        if (is_inside_another(request, name) || volume_of(name) != NULL)
             continue;
         strlist_take(argv, xasprintf(STATE_ROOT "%s", name));
         strlist_take(argv, xasprintf(STATE_PRIVATE_ROOT "%s", name));
@@ -93,27 +120,54 @@ static int check_stopped(sd_bus *bus, const char *unit, struct err *err)
                : err_set(err, -EBUSY, "the unit is still %s there", state);
 }
 
-int unit_state_delete(sd_bus *bus, const Fleet__HostRequest *request, int cancel_fd, struct err *err)
+/* Runs a command in a temporary service, before which the unit does not start. */
+static int run_command(sd_bus *bus, const Fleet__HostRequest *request, const struct strlist *argv,
+                       size_t number, int cancel_fd, struct err *err)
 {
-    _cleanup_(strlist_done) struct strlist argv = {0};
     _cleanup_(freep) char *name =
-        xasprintf("fleetd-clean-%" PRIu64 "-%" PRIu64 ".service", now_ms(), request->id);
+        xasprintf("fleetd-clean-%" PRIu64 "-%" PRIu64 "-%zu.service", now_ms(), request->id, number);
     _cleanup_(http_json_decrefp) json_t *answers = NULL;
     const struct unit_order order = {.units = &name,
                                      .unit_count = 1,
-                                     .command = &argv,
+                                     .command = argv,
                                      .before = request->unit,
                                      .until_ms = now_ms() + API_ORDER_WAIT_MS_MAX,
                                      .cancel_fd = cancel_fd};
     const char *error;
-    int r = make_command(request, &argv, err);
+    int r = check_stopped(bus, request->unit, err);
 
-    if (r >= 0)
-        r = check_stopped(bus, request->unit, err);
     if (r >= 0)
         r = unit_order_run(bus, &order, &answers, err);
     if (r < 0)
         return r;
     error = json_string_value(json_object_get(json_object_get(answers, name), "error"));
     return error != NULL ? err_set(err, -EIO, "%s (see journalctl -u %s there)", error, name) : 0;
+}
+
+/* Without --force, Podman refuses a volume that another container uses. */
+static int delete_volume(sd_bus *bus, const Fleet__HostRequest *request, size_t index, int cancel_fd,
+                         struct err *err)
+{
+    const char *name = volume_of(request->state_directories[index]);
+    _cleanup_(strlist_done) struct strlist argv = {0};
+    int r;
+
+    if (!podman_name_is_valid(name))
+        return err_set(err, -EINVAL, "\"%.64s\" is not the name of a volume", name);
+    strlist_add_split(&argv, "/bin/sh -c", ' ');
+    strlist_add(&argv, "podman volume exists \"$0\"; test $? = 1 || exec podman volume rm \"$0\"");
+    strlist_add(&argv, name);
+    r = run_command(bus, request, &argv, 1 + index, cancel_fd, err);
+    return r < 0 ? err_prefix(err, r, "cannot remove the volume %s", name) : 0;
+}
+
+int unit_state_delete(sd_bus *bus, const Fleet__HostRequest *request, int cancel_fd, struct err *err)
+{
+    _cleanup_(strlist_done) struct strlist argv = {0};
+    int r = make_command(request, &argv, err);
+
+    for (size_t i = 0; i < request->n_state_directories && r >= 0; i++)
+        if (volume_of(request->state_directories[i]) != NULL)
+            r = delete_volume(bus, request, i, cancel_fd, err);
+    return r < 0 ? r : run_command(bus, request, &argv, 0, cancel_fd, err);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Finds and deletes the state directories of a unit on this host. Blocks: call it in a thread of its own
- * (unit_queries.h). */
+/* Finds and deletes the state directories and Podman volumes of a unit on this host. Blocks: call it in a
+ * thread of its own (unit_queries.h). */
 #pragma once
 
 #include <jansson.h>
@@ -10,8 +10,8 @@
 #include "protocol/fleet.pb-c.h"
 
 /* An object that maps the path of each of the request's directories that exists to whether it may have data.
- */
-json_t *unit_state_find(const Fleet__HostRequest *request);
+ * The key of a volume is "the volume NAME". */
+json_t *unit_state_find(sd_bus *bus, const Fleet__HostRequest *request, int cancel_fd);
 
 /* Deletes the request's directories, unless its unit runs here. fleetd's sandbox cannot, so a temporary
  * service does it. That also works for a unit that systemd no longer has. */

@@ -1,0 +1,133 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/containers/commands.h"
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/agent/prepare/written_unit.h"
+#include "units/exec_line.h"
+#include "units/name.h"
+#include "units/quadlet/names.h"
+#include "units/quadlet/pull_arguments.h"
+#include "units/text.h"
+#include "units/xfleet.h"
+
+/* ---- the options of a unit ---- */
+
+/* The commands run in a service of another name. */
+static char *resolve(const char *value, const char *unit, const char *directory)
+{
+    _cleanup_(freep) char *line = xfleet_join_lines(value), *named = unit_name_expand(unit, line);
+
+    return written_unit_expand(named, directory != NULL ? "Y" : "", &directory);
+}
+
+void podman_options_read(struct podman_options *options, const struct unit_file *file, const char *unit,
+                         const char *directory)
+{
+    const char *section = quadlet_section(quadlet_kind_of(quadlet_stored_name(file)));
+
+    quadlet_pull_arguments(file, &options->pull_arguments);
+    for (size_t i = 0; i < options->pull_arguments.count; i++) {
+        _cleanup_(freep) char *written = options->pull_arguments.items[i];
+
+        options->pull_arguments.items[i] = resolve(written, unit, directory);
+    }
+    for (size_t i = 0; i < file->count; i++) {
+        const struct unit_option *option = &file->options[i];
+        const bool is_service = streq(option->section, "Service"), is_own = streq(option->section, section);
+        _cleanup_(freep) char *value = is_service || is_own ? resolve(option->value, unit, directory) : NULL;
+
+        if (is_service && streq(option->name, "Environment"))
+            strlist_add(&options->environment, value);
+        else if (is_service && streq(option->name, "EnvironmentFile")) /* The unit may create the file. */
+            strlist_take(&options->environment_files,
+                         xasprintf("%s%s", value[0] == '-' || value[0] == '\0' ? "" : "-", value));
+        else if (is_own && streq(option->name, "GlobalArgs"))
+            text_split_words(value, false, &options->global_arguments);
+        else if (is_own && streq(option->name, "ContainersConfModule") && value[0] != '\0')
+            strlist_take(&options->global_arguments, xasprintf("--module=%s", value));
+    }
+}
+
+void podman_options_copy(struct podman_options *to, const struct podman_options *from)
+{
+    strlist_copy(&to->environment, &from->environment);
+    strlist_copy(&to->environment_files, &from->environment_files);
+    strlist_copy(&to->global_arguments, &from->global_arguments);
+    strlist_copy(&to->pull_arguments, &from->pull_arguments);
+}
+
+void podman_options_done(struct podman_options *options)
+{
+    strlist_done(&options->environment);
+    strlist_done(&options->environment_files);
+    strlist_done(&options->global_arguments);
+    strlist_done(&options->pull_arguments);
+}
+
+/* ---- commands ---- */
+
+struct unit_file *podman_service_new(const struct podman_options *options)
+{
+    struct unit_file *service = unit_file_new();
+
+    for (size_t i = 0; i < options->environment.count; i++)
+        unit_file_add(service, "Service", "Environment", options->environment.items[i]);
+    for (size_t i = 0; i < options->environment_files.count; i++)
+        unit_file_add(service, "Service", "EnvironmentFile", options->environment_files.items[i]);
+    return service;
+}
+
+/* exec_line_quote() doubles each '%', and leaves each '$'. */
+static void add_word(struct strbuf *line, const char *word, bool is_literal)
+{
+    _cleanup_(freep) char *quoted = exec_line_quote(word, false);
+
+    strbuf_add(line, " ");
+    for (const char *c = quoted; *c != '\0'; c++) {
+        strbuf_add_bytes(line, c, 1);
+        if (*c == '$' && is_literal)
+            strbuf_add(line, "$");
+        else if (*c == '%' && !is_literal)
+            c++;
+    }
+}
+
+static void add_words(struct strbuf *line, const struct strlist *words)
+{
+    for (size_t i = 0; i < words->count; i++)
+        add_word(line, words->items[i], false);
+}
+
+void podman_add_command(struct unit_file *service, const struct podman_options *options, const char *verb,
+                        const char *format, const char *const *arguments)
+{
+    _cleanup_(strbuf_done) struct strbuf line = {0};
+    const bool may_fail = verb[0] == '-';
+
+    strbuf_add(&line, may_fail ? "-" PODMAN_PROGRAM : PODMAN_PROGRAM);
+    add_words(&line, &options->global_arguments);
+    strbuf_addf(&line, " %s", verb + may_fail);
+    if (str_has_prefix(verb + may_fail, "pull"))
+        add_words(&line, &options->pull_arguments);
+    if (format != NULL) {
+        strbuf_add(&line, " --format");
+        add_word(&line, format, true);
+    }
+    for (size_t i = 0; arguments != NULL && arguments[i] != NULL; i++)
+        add_word(&line, arguments[i], false);
+    unit_file_add(service, "Service", "ExecStart", line.text);
+}
+
+void podman_output_values(const char *output, const char *key, struct strlist *ret)
+{
+    _cleanup_(strlist_done) struct strlist lines = {0};
+    const size_t size = strlen(key);
+
+    strlist_add_split(&lines, output, '\n');
+    for (size_t i = 0; i < lines.count; i++)
+        if (str_has_prefix(lines.items[i], key) && lines.items[i][size] == ' ')
+            strlist_add(ret, lines.items[i] + size + 1);
+}

@@ -1,0 +1,161 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/containers/generator.h"
+
+#include <errno.h>
+
+#include "base/alloc.h"
+#include "fleetd/agent/containers/disk.h"
+#include "fleetd/agent/containers/notes.h"
+#include "fleetd/agent/containers/service.h"
+#include "units/exec_line.h"
+
+#define DONE_FILE "done" /* The generator has succeeded in this directory. */
+
+static char *directory_of(const struct preparation *p, const struct container_state *state)
+{
+    return xasprintf("%s/%s", p->agent->podman.directory, state->input.key);
+}
+
+static int read_unit_file(const char *directory, const char *name, struct unit_file **ret, struct err *err)
+{
+    _cleanup_(freep) char *text = podman_file_read(directory, name);
+    int r;
+
+    if (text == NULL)
+        return err_set(err, -errno, "cannot read %s/%s: %m", directory, name);
+    r = unit_file_parse(text, strlen(text), ret, err);
+    return r < 0 ? err_prefix(err, r, "%s", name) : 0;
+}
+
+int container_read_generated(const struct preparation *p, const struct container_state *state,
+                             const char *service, struct unit_file **ret, struct err *err)
+{
+    _cleanup_(freep) char *directory = directory_of(p, state);
+
+    return read_unit_file(directory, service, ret, err);
+}
+
+static int make_input(const struct preparation *p, const struct container_state *state,
+                      struct generator_input *ret, struct err *err)
+{
+    const struct quadlet *quadlet = p->revision.requirements->quadlet;
+    _cleanup_(freep) struct unit_file **companions =
+        xcalloc(quadlet->companion_count, sizeof(struct unit_file *));
+    _cleanup_(strlist_done) struct strlist hosts = {0};
+    const struct input_request request = {
+        .unit = p->name,
+        .file = p->revision.file,
+        .requirements = p->revision.requirements,
+        .companions = companions,
+        .podman_version = p->agent->podman.version,
+        .image = state->image_name,
+        .variables = p->assignment.environment,
+        .hosts = &hosts,
+        .secrets = &state->secrets,
+    };
+    int r = 0;
+
+    for (size_t i = 0; i < p->revision.share->n_needed_hosts; i++)
+        strlist_add(&hosts, p->revision.share->needed_hosts[i]);
+    for (size_t i = 0; i < quadlet->companion_count && r >= 0; i++) {
+        const char *name = quadlet->companions[i].file;
+
+        r = p->written.directory != NULL && strchr(name, '/') == NULL
+                ? read_unit_file(p->written.directory, name, &companions[i], err)
+                : err_set(err, -ENOENT, "%s has not come with the unit", name);
+    }
+    if (r >= 0)
+        r = generator_input_make(&request, ret, err);
+    for (size_t i = 0; i < quadlet->companion_count; i++)
+        unit_file_free(companions[i]);
+    return r;
+}
+
+/* A later assignment of the revision can have other variables, addresses or credentials. */
+static int update_input(struct preparation *p, struct container_state *state, struct err *err)
+{
+    struct generator_input input = {0};
+    const int r = make_input(p, state, &input, err);
+
+    if (r < 0)
+        return r;
+    if (!streq(input.key, state->input.key)) {
+        podman_task_free(TAKE_PTR(state->task));
+        free(TAKE_PTR(state->service));
+        strlist_done(&state->differing);
+        state->next_resource = 0;
+        state->has_secrets = false;
+    }
+    generator_input_done(&state->input);
+    state->input = input;
+    return 0;
+}
+
+static enum prepare_result run_generator(struct preparation *p, struct container_state *state,
+                                         const char *directory)
+{
+    _cleanup_(unit_file_freep) struct unit_file *service = unit_file_new();
+    _cleanup_(freep) char *search = xasprintf("QUADLET_UNIT_DIRS=%s", directory),
+                          *variable = exec_line_quote(search, false),
+                          *path = exec_line_quote(directory, false),
+                          *command = xasprintf(":" QUADLET_GENERATOR " -no-kmsg-log %s", path),
+                          *what = xasprintf("translate %s with Podman %s",
+                                            p->revision.requirements->quadlet->file_name,
+                                            p->agent->podman.version);
+    enum prepare_result result;
+    struct err err = {0};
+
+    for (size_t i = 0; i < state->input.count && state->task == NULL; i++) {
+        const struct input_file *file = &state->input.files[i];
+
+        if (podman_file_write(directory, file->name, file->text, strlen(file->text), &err) < 0)
+            return prepare_fail(p, "%s", err.text);
+    }
+    unit_file_add(service, "Service", "Environment", variable);
+    unit_file_add(service, "Service", "ExecStart", command);
+    result = container_run(p, state, service, "running the Quadlet generator", what);
+    if (result == PREPARE_DONE && podman_file_write(directory, DONE_FILE, "", 0, &err) < 0)
+        return prepare_fail(p, "%s", err.text);
+    return result;
+}
+
+enum prepare_result container_generate(struct preparation *p, struct container_state *state)
+{
+    _cleanup_(unit_file_freep) struct unit_file *generated = NULL;
+    _cleanup_(freep) char *directory = NULL, *done = NULL;
+    enum prepare_result result = PREPARE_DONE;
+    struct err err = {0};
+
+    if (update_input(p, state, &err) < 0)
+        return prepare_fail(p, "%s", err.text);
+    container_use(p, NOTE_GENERATED, state->input.key);
+    if (state->service != NULL)
+        return PREPARE_DONE;
+    directory = directory_of(p, state);
+    done = podman_file_read(directory, DONE_FILE);
+    if (done == NULL || state->task != NULL)
+        result = run_generator(p, state, directory);
+    if (result != PREPARE_DONE)
+        return result;
+    if (read_unit_file(directory, p->name, &generated, &err) < 0) {
+        podman_file_remove(directory, DONE_FILE);
+        return prepare_fail(p, "Podman %s has generated no service: %s", p->agent->podman.version, err.text);
+    }
+    state->service = container_service(generated, p->revision.file, &state->input);
+    return PREPARE_DONE;
+}
+
+void container_collect_generated(struct agent *agent, const struct strlist *used)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    podman_directory_list(agent->podman.directory, &names);
+    for (size_t i = 0; i < names.count; i++) {
+        _cleanup_(freep) char *token = xasprintf(NOTE_GENERATED "%s", names.items[i]);
+
+        if (strspn(names.items[i], "0123456789abcdef") == UNIT_HASH_SIZE - 1 && !strlist_has(used, token))
+            podman_file_remove(agent->podman.directory, names.items[i]);
+    }
+}

@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the agent knows of Podman on its host (docs/design/containers.md). A part of struct agent. */
+#pragma once
+
+#include <stdbool.h>
+
+struct podman_task;
+struct image_pull;
+struct seen_image;
+struct owned_thing;
+struct tag_query;
+
+struct agent_podman {
+    const char *version;   /* Of the generator; "": there is none. Borrowed. */
+    char *directory;       /* In /run, for tasks and generated units; NULL: this host runs no containers. */
+    char *owned_directory; /* On disk (owned.h). */
+    struct podman_task *tasks;
+    struct image_pull *pulls;
+    struct seen_image *seen;
+    struct owned_thing *owned;
+    struct tag_query *queries;
+    struct podman_task *sweep; /* The present task of sweep.c; NULL: none. */
+    bool sweep_removes;        /* Otherwise it lists the images. */
+};

@@ -1,0 +1,399 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/containers/input.h"
+
+#include <errno.h>
+
+#include "base/alloc.h"
+#include "fleetd/agent/ports/port_map.h"
+#include "units/name.h"
+#include "units/xfleet.h"
+
+/* The variables that fleet passes into a container. The unit's own Environment= and EnvironmentFile= win. */
+#define VARIABLES_FILE "fleet.env"
+
+bool generator_reads_section(const char *section)
+{
+    static const char *const names[] = {"Container", "Network", "Pod", "Quadlet", "Service", "Volume"};
+
+    return STR_INDEX(names, section) >= 0;
+}
+
+static void __attribute__((format(printf, 4, 5)))
+add(struct unit_file *file, const char *section, const char *name, const char *format, ...)
+{
+    _cleanup_(freep) char *value = NULL;
+    va_list ap;
+
+    va_start(ap, format);
+    value = xvasprintf(format, ap);
+    va_end(ap);
+    unit_file_add(file, section, name, value);
+}
+
+static struct input_file *add_file(struct generator_input *input, const char *name, char *text)
+{
+    GROW(input->files, input->capacity, input->count + 1);
+    input->files[input->count] = (struct input_file){.name = xstrdup(name), .text = text};
+    return &input->files[input->count++];
+}
+
+static int serialize(const struct unit_file *file, char **ret, struct err *err)
+{
+    const int r = unit_file_check(file, err);
+
+    if (r >= 0)
+        *ret = unit_file_serialize(file, NULL);
+    return r;
+}
+
+/* ---- the names of files ---- */
+
+/* "data@.volume" becomes "data", 'infix', the instance and ".volume". The caller owns the name. */
+static char *companion_name(const struct quadlet_companion *companion, const char *infix,
+                            const char *instance)
+{
+    if (companion->instance == NULL)
+        return xstrdup(companion->file);
+    return xasprintf("%.*s%s%s%s", (int)strcspn(companion->file, "@"), companion->file, infix, instance,
+                     quadlet_suffix(companion->kind));
+}
+
+/* Versions of the generator differ in what they make of an instance, so its file gets a plain name. */
+static char *plain_name(const struct quadlet_companion *companion)
+{
+    return companion_name(companion, "-", companion->instance);
+}
+
+static char *stem_of(const char *name)
+{
+    return xstrndup(name, (size_t)(strrchr(name, '.') - name));
+}
+
+static void replace(char **text, const char *old, const char *new)
+{
+    struct strbuf result = {0};
+    const char *rest = *text, *found;
+
+    for (; (found = strstr(rest, old)) != NULL; rest = found + strlen(old))
+        strbuf_addf(&result, "%.*s%s", (int)(found - rest), rest, new);
+    strbuf_add(&result, rest);
+    free(*text);
+    *text = strbuf_take(&result);
+}
+
+static char *with_plain_names(const struct input_request *request, const char *value)
+{
+    const struct quadlet *quadlet = request->requirements->quadlet;
+    _cleanup_(freep) char *own_instance = unit_name_expand(request->unit, "%i");
+    char *line = strchr(value, '@') != NULL ? unit_name_expand(request->unit, value) : xstrdup(value);
+
+    for (size_t i = 0; i < quadlet->companion_count; i++) {
+        const struct quadlet_companion *companion = &quadlet->companions[i];
+        _cleanup_(freep) char *plain = plain_name(companion),
+                              *named = companion_name(companion, "@", companion->instance);
+
+        replace(&line, named, plain);
+        if (companion->instance != NULL && streq(companion->instance, own_instance))
+            replace(&line, companion->file, plain);
+    }
+    return line;
+}
+
+/* ---- networks, volumes and the pod ---- */
+
+/* 'file_name' is "shop.pod" or "shop@1.pod". Podman refuses a pod name with an "@". */
+static void name_pod(struct unit_file *to, const struct unit_file *from, const char *file_name,
+                     const char *service)
+{
+    _cleanup_(freep) char *own = quadlet_last(from, "Pod", "PodName"), *name = stem_of(file_name),
+                          *expanded = unit_name_expand(service, own), *service_stem = stem_of(service);
+
+    replace(&name, "@", "-");
+    if (own[0] != '\0')
+        add(to, "Pod", "PodName", "%s", expanded);
+    else
+        add(to, "Pod", "PodName", "%s%s", strchr(file_name, '@') != NULL ? "" : "systemd-", name);
+    add(to, "Pod", "ServiceName", "%s", service_stem);
+}
+
+/* A container needs only the names of its pod. */
+static int add_pod(struct generator_input *input, const struct input_request *request, size_t index,
+                   struct err *err)
+{
+    const struct quadlet_companion *companion = &request->requirements->quadlet->companions[index];
+    _cleanup_(freep) char *named = companion_name(companion, "@", companion->instance),
+                          *service = quadlet_service_name(named, request->companions[index]),
+                          *name = plain_name(companion),
+                          *starts = quadlet_last(request->file, "Container", "StartWithPod");
+    _cleanup_(unit_file_freep) struct unit_file *file = unit_file_new();
+
+    name_pod(file, request->companions[index], named, service);
+    if (starts[0] == '\0' || !xfleet_is_false(starts))
+        input->pod_service = TAKE_PTR(service);
+    return serialize(file, &add_file(input, name, NULL)->text, err);
+}
+
+static int add_resource(struct generator_input *input, const struct quadlet_companion *companion,
+                        const struct unit_file *from, struct err *err)
+{
+    const char *section = quadlet_section(companion->kind);
+    _cleanup_(freep) char *named = companion_name(companion, "@", companion->instance),
+                          *name = plain_name(companion), *stem = stem_of(name),
+                          *name_option = xasprintf("%sName", section),
+                          *own = quadlet_last(from, section, name_option), *properties = NULL;
+    _cleanup_(unit_file_freep) struct unit_file *file = unit_file_new();
+    struct input_file *added = add_file(input, name, NULL);
+
+    added->kind = companion->kind;
+    added->source = xstrdup(companion->file);
+    added->service = quadlet_service_name(name, NULL);
+    added->own_service = quadlet_service_name(named, from);
+    added->resource =
+        own[0] != '\0' ? unit_name_expand(added->own_service, own) : xasprintf("systemd-%s", stem);
+    for (size_t i = 0; i < from->count; i++) {
+        const struct unit_option *option = &from->options[i];
+        _cleanup_(freep) char *value = xfleet_join_lines(option->value);
+
+        if (streq(option->section, section) && !streq(option->name, "ServiceName"))
+            unit_file_add(file, section, option->name, value);
+    }
+    properties = unit_file_serialize(file, NULL);
+    unit_hash(properties, strlen(properties), added->checksum);
+    add(file, section, name_option, "%s", added->resource);
+    add(file, section, "Label", INPUT_CHECKSUM_LABEL "=%s", added->checksum);
+    for (size_t i = 0; i < from->count; i++)
+        if (streq(from->options[i].section, "Service"))
+            unit_file_add(file, "Service", from->options[i].name, from->options[i].value);
+    return serialize(file, &added->text, err);
+}
+
+static int add_companions(struct generator_input *input, const struct input_request *request, struct err *err)
+{
+    const struct quadlet *quadlet = request->requirements->quadlet;
+    _cleanup_(strlist_done) struct strlist names = {0};
+    int r = 0;
+
+    for (size_t i = 0; i < quadlet->companion_count && r >= 0; i++) {
+        const struct quadlet_companion *companion = &quadlet->companions[i];
+        _cleanup_(freep) char *name = plain_name(companion);
+
+        if (strlist_has(&names, name))
+            continue;
+        r = companion->kind == QUADLET_POD ? add_pod(input, request, i, err)
+                                           : add_resource(input, companion, request->companions[i], err);
+        strlist_take(&names, TAKE_PTR(name));
+    }
+    return r;
+}
+
+/* ---- the unit's own file ---- */
+
+/* The container still sees the name that the user has written. */
+static void add_secret(struct unit_file *to, const struct input_request *request, const char *written)
+{
+    _cleanup_(freep) char *value = unit_name_expand(request->unit, written);
+    const int size = (int)strcspn(value, ",");
+    _cleanup_(freep) char *key = xasprintf("%.*s=", size, value);
+
+    for (size_t i = 0; i < request->secrets->count; i++) {
+        const char *secret = request->secrets->items[i];
+
+        if (!str_has_prefix(secret, key))
+            continue;
+        if (strstr(value, ",target=") != NULL)
+            add(to, "Container", "Secret", "\"%s%s\"", secret + strlen(key), value + size);
+        else
+            add(to, "Container", "Secret", "\"%s,target=%s\"", secret + strlen(key), value);
+        return;
+    }
+    add(to, "Container", "Secret", "\"%s\"", written);
+}
+
+static void copy_option(struct unit_file *to, const struct input_request *request,
+                        const struct unit_option *option)
+{
+    static const char *const dropped[] = {"AutoUpdate", "PodName", "ServiceName"};
+    static const char *const references[] = {"Mount", "Network", "Pod", "Volume"};
+    const bool is_own = streq(option->section, quadlet_section(request->requirements->quadlet->kind));
+    _cleanup_(freep) char *line = quadlet_anchor_paths(option), *renamed = NULL;
+    _cleanup_(strlist_done) struct strlist values = {0};
+
+    if (is_own && (STR_INDEX(dropped, option->name) >= 0 ||
+                   (streq(option->name, "Image") && request->image != NULL) || streq(option->name, "Pull")))
+        return;
+    if (is_own && streq(option->name, "Secret") && option->value[0] != '\0') {
+        quadlet_split(option, &values);
+        for (size_t i = 0; i < values.count; i++)
+            add_secret(to, request, values.items[i]);
+        return;
+    }
+    if (line == NULL)
+        line = xfleet_join_lines(option->value);
+    if (is_own && STR_INDEX(references, option->name) >= 0)
+        renamed = with_plain_names(request, line);
+    unit_file_add(to, option->section, option->name, renamed != NULL ? renamed : line);
+}
+
+static bool has_own_network(const struct quadlet *quadlet)
+{
+    for (size_t i = 0; i < quadlet->networks.count; i++)
+        if (streq(quadlet->networks.items[i], "container") ||
+            quadlet_kind_of(quadlet->networks.items[i]) == QUADLET_CONTAINER)
+            return false;
+    return quadlet_pod(quadlet) == NULL;
+}
+
+static bool can_publish(const struct quadlet *quadlet)
+{
+    return has_own_network(quadlet) && !strlist_has(&quadlet->networks, "host") &&
+           !strlist_has(&quadlet->networks, "none");
+}
+
+static bool is_published(const struct quadlet *quadlet, const struct announced_port *port)
+{
+    for (size_t i = 0; i < quadlet->port_count; i++)
+        if (quadlet->ports[i].udp == port->udp && quadlet->ports[i].first <= port->port &&
+            port->port <= quadlet->ports[i].last)
+            return true;
+    return false;
+}
+
+/* Dynamic ports are variables of the service, so that a surge copy can have others. */
+static void publish_announced_ports(struct unit_file *file, const struct input_request *request,
+                                    const char *section)
+{
+    const struct service_rules *rules = &request->requirements->service;
+    _cleanup_(strlist_done) struct strlist published = {0};
+
+    quadlet_list(request->file, section, "PublishPort", &published);
+    for (size_t i = 0; i < rules->port_count; i++) {
+        const struct announced_port *port = &rules->ports[i];
+        _cleanup_(freep) char *variable = port_map_variable(port),
+                              *inner = xasprintf("%u%s", port->port, port->udp ? "/udp" : ""),
+                              *first = xasprintf("${PORT}:%s", inner),
+                              *value = rules->dynamic ? xasprintf("${%s}:%s", variable, inner)
+                                                      : xasprintf("%u:%s", port->port, inner);
+        const bool is_there = rules->dynamic ? i == 0 && strlist_has(&published, first)
+                                             : is_published(request->requirements->quadlet, port);
+
+        if (!is_there && !strlist_has(&published, value))
+            add(file, section, "PublishPort", "%s", value);
+        strlist_add(&published, value);
+    }
+}
+
+/* For a name without a value, Podman takes the service's variable if there is one. */
+static char *variables_text(const struct input_request *request)
+{
+    const struct service_rules *rules = &request->requirements->service;
+    _cleanup_(strlist_done) struct strlist lines = {0};
+    struct strbuf text = {0};
+
+    strbuf_add(&text, "FLEET_TOKEN\nFLEET_MACHINE_ID\n");
+    strlist_add_split(&lines, request->variables != NULL ? request->variables : "", '\n');
+    for (size_t i = 0; i < lines.count; i++)
+        strbuf_addf(&text, "%.*s\n", (int)strcspn(lines.items[i], "="), lines.items[i]);
+    for (size_t i = 0; i < rules->port_count && rules->dynamic; i++) {
+        _cleanup_(freep) char *variable = port_map_variable(&rules->ports[i]),
+                              *value = can_publish(request->requirements->quadlet)
+                                           ? xasprintf("=%u", rules->ports[i].port)
+                                           : xstrdup("");
+
+        if (i == 0 && !streq(variable, "PORT"))
+            strbuf_addf(&text, "PORT%s\n", value);
+        strbuf_addf(&text, "%s%s\n", variable, value);
+    }
+    return strbuf_take(&text);
+}
+
+static bool has_option(const struct unit_file *file, const char *section, const char *name)
+{
+    return unit_file_last(file, section, name)[0] != '\0';
+}
+
+static void complete_container(struct unit_file *file, const struct input_request *request)
+{
+    const struct requirements *r = request->requirements;
+
+    if (request->image != NULL)
+        add(file, "Container", "Image", "%s", request->image);
+    /* A timer starts its service without a preparation, perhaps after "podman image prune". */
+    if (r->quadlet->image_kind != QUADLET_IMAGE_NONE)
+        add(file, "Container", "Pull", quadlet_pulls(r->quadlet) && r->job.ends ? "missing" : "never");
+    /* The container is gone when its failure is explained, but its events are in the journal. */
+    if (has_option(file, "Container", "HealthCmd") &&
+        !has_option(file, "Container", "HealthLogDestination") &&
+        strverscmp(request->podman_version, "5.3") >= 0)
+        add(file, "Container", "HealthLogDestination", "events_logger");
+}
+
+static int add_unit(struct generator_input *input, const struct input_request *request, struct err *err)
+{
+    const struct quadlet *quadlet = request->requirements->quadlet;
+    const char *section = quadlet_section(quadlet->kind);
+    _cleanup_(unit_file_freep) struct unit_file *file = unit_file_new();
+    _cleanup_(freep) char *stem = stem_of(request->unit),
+                          *name = xasprintf("%s%s", stem, quadlet_suffix(quadlet->kind));
+    struct input_file *added;
+
+    if (quadlet->kind == QUADLET_CONTAINER)
+        add(file, section, "EnvironmentFile", VARIABLES_FILE);
+    for (size_t i = 0; i < request->file->count; i++)
+        if (generator_reads_section(request->file->options[i].section))
+            copy_option(file, request, &request->file->options[i]);
+    if (quadlet->kind == QUADLET_CONTAINER) {
+        complete_container(file, request);
+    } else {
+        name_pod(file, request->file, quadlet->file_name, request->unit);
+        /* Otherwise the restart of its only container would stop the pod. */
+        add(file, section, "PodmanArgs", "--exit-policy=continue");
+    }
+    for (size_t i = 0; i < request->hosts->count && has_own_network(quadlet); i++)
+        add(file, section, "PodmanArgs", "--add-host=%s", request->hosts->items[i]);
+    if (can_publish(quadlet))
+        publish_announced_ports(file, request, section);
+    added = add_file(input, name, NULL);
+    added->service = xstrdup(request->unit);
+    return serialize(file, &added->text, err);
+}
+
+int generator_input_make(const struct input_request *request, struct generator_input *ret, struct err *err)
+{
+    _cleanup_(generator_input_done) struct generator_input input = {0};
+    _cleanup_(strbuf_done) struct strbuf all = {0};
+    int r = add_unit(&input, request, err);
+
+    if (r >= 0)
+        r = add_companions(&input, request, err);
+    if (r < 0)
+        return r;
+    if (request->requirements->quadlet->kind == QUADLET_CONTAINER)
+        add_file(&input, VARIABLES_FILE, variables_text(request));
+    for (size_t i = 0; i < input.count; i++) {
+        if (strchr(input.files[i].name, '/') != NULL)
+            return err_set(err, -EINVAL, "\"%s\" is no file name", input.files[i].name);
+        strbuf_addf(&all, "%s %zu\n%s", input.files[i].name, strlen(input.files[i].text),
+                    input.files[i].text);
+    }
+    unit_hash(all.text, all.size, input.key);
+    *ret = input;
+    input = (struct generator_input){0};
+    return 0;
+}
+
+void generator_input_done(struct generator_input *input)
+{
+    for (size_t i = 0; i < input->count; i++) {
+        free(input->files[i].name);
+        free(input->files[i].text);
+        free(input->files[i].service);
+        free(input->files[i].source);
+        free(input->files[i].own_service);
+        free(input->files[i].resource);
+    }
+    free(input->files);
+    free(input->pod_service);
+    *input = (struct generator_input){0};
+}

@@ -1,0 +1,120 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/containers/last_words.h"
+
+#include <jansson.h>
+#include <systemd/sd-id128.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/str.h"
+#include "base/utf8.h"
+
+#define WORDS_MAX   300u  /* Bytes. */
+#define ENTRIES_MAX 4096u /* The search ends after so many entries. */
+
+/* Podman stops an unhealthy container, which may take StopTimeout=, before the unit fails. */
+#define CHECK_AGE_US UINT64_C(30000000)
+
+static char *plain(const char *text)
+{
+    char *line = xstrdup(text);
+    size_t size = strlen(line);
+
+    while (size > 0 && (line[size - 1] == '\n' || line[size - 1] == ' '))
+        line[--size] = '\0';
+    for (char *c = strchr(line, '\n'); c != NULL; c = strchr(c, '\n'))
+        *c = ' ';
+    if (size > WORDS_MAX)
+        utf8_cut(line, WORDS_MAX);
+    utf8_make_plain(line);
+    return line;
+}
+
+char *container_describe_check(const char *json)
+{
+    json_t *check = json_loads(json, JSON_ALLOW_NUL, NULL);
+    const json_int_t status = json_integer_value(json_object_get(check, "ExitCode"));
+    const char *output = json_string_value(json_object_get(check, "Output"));
+    _cleanup_(freep) char *words = plain(output != NULL ? output : "");
+
+    json_decref(check);
+    if (status == 0)
+        return NULL;
+    return xasprintf("its last health check ended with status %lld%s%s", (long long)status,
+                     words[0] != '\0' ? ": " : "", words);
+}
+
+/* "": the entry has no such field. The caller owns the text. */
+static char *read_value(sd_journal *journal, const char *field)
+{
+    const size_t skipped = strlen(field) + 1;
+    const void *data;
+    size_t size;
+
+    if (sd_journal_get_data(journal, field, &data, &size) < 0 || size < skipped)
+        return xstrdup("");
+    return xstrndup((const char *)data + skipped, size - skipped);
+}
+
+/* Moves to the previous entry, if that is of this boot and not older than 'since_us'. */
+static bool step_back(sd_journal *journal, uint64_t since_us)
+{
+    sd_id128_t boot, entry_boot;
+    uint64_t time_us;
+
+    return sd_journal_previous(journal) > 0 && sd_id128_get_boot(&boot) >= 0 &&
+           sd_journal_get_monotonic_usec(journal, &time_us, &entry_boot) >= 0 &&
+           sd_id128_equal(boot, entry_boot) && time_us >= since_us;
+}
+
+/* Only root's entries count: any user can send these fields. */
+static bool seek_last(sd_journal *journal, const char *first_match, const char *second_match)
+{
+    sd_journal_flush_matches(journal);
+    return sd_journal_add_match(journal, first_match, 0) >= 0 &&
+           sd_journal_add_match(journal, second_match, 0) >= 0 &&
+           sd_journal_add_match(journal, "_UID=0", 0) >= 0 && sd_journal_seek_tail(journal) >= 0;
+}
+
+/* Podman runs each check in a service of its own, so the event names the unit only in a label. */
+static char *find_check(sd_journal *journal, const char *unit, uint64_t since_us)
+{
+    _cleanup_(freep) char *label = xasprintf("\"PODMAN_SYSTEMD_UNIT\":\"%s\"", unit);
+
+    if (!seek_last(journal, "SYSLOG_IDENTIFIER=podman", "PODMAN_EVENT=health_status"))
+        return NULL;
+    for (unsigned i = 0; i < ENTRIES_MAX && step_back(journal, since_us); i++) {
+        _cleanup_(freep) char *labels = read_value(journal, "PODMAN_LABELS"),
+                              *log = read_value(journal, "PODMAN_HEALTH_LOG");
+
+        if (strstr(labels, label) != NULL)
+            return container_describe_check(log);
+    }
+    return NULL;
+}
+
+/* The container's own output comes by another transport. */
+static char *find_error(sd_journal *journal, const char *unit, uint64_t since_us)
+{
+    _cleanup_(freep) char *by = xasprintf("_SYSTEMD_UNIT=%s", unit);
+
+    if (!seek_last(journal, by, "_TRANSPORT=stdout"))
+        return NULL;
+    for (unsigned i = 0; i < ENTRIES_MAX && step_back(journal, since_us); i++) {
+        _cleanup_(freep) char *message = read_value(journal, "MESSAGE");
+
+        if (str_has_prefix(message, "Error: "))
+            return plain(message + strlen("Error: "));
+    }
+    return NULL;
+}
+
+char *container_last_words(sd_journal *journal, const char *unit, uint64_t since_us, uint64_t start_us)
+{
+    const uint64_t checks_us = since_us > start_us + CHECK_AGE_US ? since_us - CHECK_AGE_US : start_us;
+    char *check = find_check(journal, unit, checks_us);
+
+    return check != NULL ? check : find_error(journal, unit, since_us);
+}

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the tokens in a container's written unit tell the rest of the agent. Pure. */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#define CONTAINER_STEP "container" /* The name of the step, and of its tokens. */
+
+#define NOTE_GENERATED "generated=" /* The directory of the generator's files. Each Quadlet unit has it. */
+#define NOTE_UNCOVERED "uncovered=" /* A VOLUME of the image that has no Volume=. */
+#define NOTE_DIFFERS   "differs="   /* A .network or .volume file that differs from what the host has. */
+
+#define NOTES_MAX 4u /* Of one kind of warning. */
+
+/* A token with 'value', which may be any text. The caller owns it. */
+char *container_note(const char *kind, const char *value);
+
+/* The functions below take a written unit, which may be NULL. The caller owns the texts. */
+
+/* The value of the first token of this kind; NULL: there is none. */
+char *container_find_note(const char *text, size_t size, const char *kind);
+
+/* For people; "": there is nothing to say. */
+char *container_warning(const char *text, size_t size);
+
+/* Whether it was made of a Quadlet file. */
+bool container_is_unit(const char *text, size_t size);

@@ -1,0 +1,129 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/containers/owned.h"
+
+#include "base/alloc.h"
+#include "base/log.h"
+#include "fleetd/agent/containers/disk.h"
+
+static struct owned_thing *find(const struct agent *agent, const char *kind, const char *name)
+{
+    struct owned_thing *thing;
+
+    DL_FOREACH (agent->podman.owned, thing)
+        if (str_has_prefix(thing->token, kind) && streq(thing->token + strlen(kind), name))
+            break;
+    return thing;
+}
+
+static struct owned_thing *add(struct agent *agent, const char *kind, const char *name)
+{
+    struct owned_thing *thing = NEW0(struct owned_thing);
+
+    thing->token = xasprintf("%s%s", kind, name);
+    DL_APPEND(agent->podman.owned, thing);
+    agent->prepare.collect_due = true;
+    return thing;
+}
+
+static void thing_free(struct agent *agent, struct owned_thing *thing)
+{
+    DL_DELETE(agent->podman.owned, thing);
+    strlist_done(&thing->names);
+    free(thing->token);
+    free(thing);
+}
+
+static int save(const struct agent *agent, const struct owned_thing *thing, struct err *err)
+{
+    _cleanup_(freep) char *text = strlist_join(&thing->names, "\n");
+
+    return podman_file_write(agent->podman.owned_directory, thing->token, text, strlen(text), err);
+}
+
+void owned_load(struct agent *agent)
+{
+    _cleanup_(strlist_done) struct strlist tokens = {0};
+
+    podman_directory_list(agent->podman.owned_directory, &tokens);
+    for (size_t i = 0; i < tokens.count; i++) {
+        const char *token = tokens.items[i];
+        _cleanup_(freep) char *text = podman_file_read(agent->podman.owned_directory, token);
+
+        if (text != NULL && (str_has_prefix(token, OWNED_IMAGE) || str_has_prefix(token, OWNED_SECRET)))
+            strlist_add_split(&add(agent, "", token)->names, text, '\n');
+    }
+}
+
+void owned_done(struct agent *agent)
+{
+    while (agent->podman.owned != NULL)
+        thing_free(agent, agent->podman.owned);
+}
+
+int owned_add_secret(struct agent *agent, const char *name, struct err *err)
+{
+    struct owned_thing *thing = find(agent, OWNED_SECRET, name);
+
+    if (thing == NULL)
+        thing = add(agent, OWNED_SECRET, name);
+    thing->is_leaving = false; /* It is made again after the removal. */
+    return save(agent, thing, err);
+}
+
+static void add_name(struct owned_thing *thing, const char *name)
+{
+    if (!strlist_has(&thing->names, name))
+        strlist_add(&thing->names, name);
+}
+
+/* Whether somebody else has used the tag on this host before the pull. */
+static bool is_foreign_tag(const struct agent *agent, const char *tag, const char *listing)
+{
+    const struct owned_thing *holder;
+    char id[IMAGE_ID_SIZE];
+
+    if (!image_find_tag(listing, tag, id))
+        return false;
+    holder = find(agent, OWNED_IMAGE, id);
+    return holder == NULL || !strlist_has(&holder->names, tag);
+}
+
+void owned_note_pull(struct agent *agent, const struct image *image, const char *listing)
+{
+    struct owned_thing *thing = find(agent, OWNED_IMAGE, image->id);
+    struct err err = {0};
+
+    if (thing == NULL && image_is_listed(listing, image->id, NULL))
+        return;
+    if (thing == NULL)
+        thing = add(agent, OWNED_IMAGE, image->id);
+    thing->due_ms = 0;
+    agent->prepare.collect_due = true;
+    for (size_t i = 0; i < image->tags.count; i++)
+        if (!is_foreign_tag(agent, image->tags.items[i], listing))
+            add_name(thing, image->tags.items[i]);
+    for (size_t i = 0; i < image->digests.count; i++)
+        add_name(thing, image->digests.items[i]);
+    if (save(agent, thing, &err) < 0)
+        log_warn("%s: the image may stay on this host when no unit needs it any more", err.text);
+}
+
+void owned_forget(struct agent *agent, struct owned_thing *thing)
+{
+    podman_file_remove(agent->podman.owned_directory, thing->token);
+    thing_free(agent, thing);
+}
+
+bool owned_is_used(const struct owned_thing *thing, const struct strlist *used)
+{
+    for (size_t i = 0; i < used->count; i++) {
+        const char *token = used->items[i];
+
+        if (streq(token, thing->token) ||
+            (str_has_prefix(token, KEPT_DIGEST) && strlist_has(&thing->names, token + strlen(KEPT_DIGEST))))
+            return true;
+    }
+    return false;
+}

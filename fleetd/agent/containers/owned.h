@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The images that fleet has pulled to this host, and the Podman secrets that it has made. Nothing else is
+ * ever removed (sweep.h). The list is on disk, so it outlives fleetd and a reboot: each thing has a file with
+ * the name of its token, "image=ID" or "secret=NAME". An image's file has its tags and digests. */
+#pragma once
+
+#include "fleetd/agent/containers/image.h"
+#include "fleetd/agent/state.h"
+
+#define OWNED_IMAGE  "image="
+#define OWNED_SECRET "secret="
+#define KEPT_DIGEST  "digest=" /* The token of an image that a rollback would need. */
+
+struct owned_thing {
+    char *token;
+    struct strlist names; /* Of an image: the tags that fleet's pulls have given it, and its digests. */
+    uint64_t due_ms;      /* When to remove it; 0: it is in use. */
+    bool is_leaving;      /* The present task of sweep.c removes it. */
+    struct owned_thing *prev, *next;
+};
+
+void owned_load(struct agent *agent);
+void owned_done(struct agent *agent);
+
+/* Call it before the secret is made. */
+int owned_add_secret(struct agent *agent, const char *name, struct err *err);
+
+/* After a pull. 'listing' is from before it. An image that the host had from somebody else stays theirs. */
+void owned_note_pull(struct agent *agent, const struct image *image, const char *listing);
+
+void owned_forget(struct agent *agent, struct owned_thing *thing);
+
+/* 'used' has the tokens of the step. */
+bool owned_is_used(const struct owned_thing *thing, const struct strlist *used);

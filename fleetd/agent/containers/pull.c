@@ -1,0 +1,250 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/containers/pull.h"
+
+#include "base/alloc.h"
+#include "fleetd/agent/containers/owned.h"
+
+#define SEEN_MAX 1024u
+
+enum pull_state {
+    PULL_LOOKING,
+    PULL_PULLING,
+    PULL_INSPECTING,
+    PULL_VERIFYING,
+};
+
+struct image_pull {
+    struct agent *agent;
+    char *local, *source;
+    bool resolves;
+    struct podman_options options;
+    ProtobufCBinaryData registry_auth;
+    void (*wake)(void *data);
+    void *data;
+
+    enum prepare_result result;
+    enum pull_state state;
+    struct podman_task *task;
+    char *text;
+    char *listing; /* The host's images before the pull. */
+    struct image image;
+    size_t digest; /* The index of the image's digest that is tried, or was found. */
+    struct image_pull *prev, *next;
+};
+
+struct seen_image {
+    char *name;
+    struct image image;
+    UT_hash_handle hh;
+};
+
+/* ---- images that were seen ---- */
+
+static void seen_free(struct agent *agent, struct seen_image *seen)
+{
+    HASH_DEL(agent->podman.seen, seen);
+    image_done(&seen->image);
+    free(seen->name);
+    free(seen);
+}
+
+static void note_seen(struct agent *agent, const char *name, const struct image *image)
+{
+    struct seen_image *seen;
+
+    HASH_FIND_STR(agent->podman.seen, name, seen);
+    if (seen != NULL || HASH_COUNT(agent->podman.seen) == SEEN_MAX)
+        seen_free(agent, seen != NULL ? seen : agent->podman.seen);
+    seen = NEW0(struct seen_image);
+    seen->name = xstrdup(name);
+    image_copy(&seen->image, image);
+    HASH_ADD_KEYPTR(hh, agent->podman.seen, seen->name, strlen(seen->name), seen);
+}
+
+const struct image *image_seen(struct agent *agent, const char *local)
+{
+    const struct seen_image *seen;
+
+    HASH_FIND_STR(agent->podman.seen, local, seen);
+    return seen != NULL && seen->image.layer != NULL && access(seen->image.layer, F_OK) == 0 ? &seen->image
+                                                                                             : NULL;
+}
+
+void image_forget_seen(struct agent *agent, const char *id)
+{
+    struct seen_image *seen, *next;
+
+    HASH_ITER (hh, agent->podman.seen, seen, next)
+        if (id == NULL || streq(seen->image.id, id))
+            seen_free(agent, seen);
+}
+
+/* ---- tasks ---- */
+
+static void __attribute__((format(printf, 3, 4)))
+set_result(struct image_pull *pull, enum prepare_result result, const char *format, ...)
+{
+    va_list ap;
+
+    free(pull->text);
+    va_start(ap, format);
+    pull->text = xvasprintf(format, ap);
+    va_end(ap);
+    pull->result = result;
+}
+
+static void enter(struct image_pull *pull, enum pull_state state, const char *name)
+{
+    _cleanup_(unit_file_freep) struct unit_file *service = podman_service_new(&pull->options);
+    const bool pulls = state == PULL_PULLING || state == PULL_VERIFYING;
+    _cleanup_(freep) char *description = xasprintf("%s the image %s", pulls ? "Pull" : "Inspect", name);
+    const bool may_be_missing = state == PULL_LOOKING && pull->source != NULL;
+    struct podman_order order = {
+        .description = description, .service = service, .on_end = pull->wake, .data = pull->data};
+
+    if (state == PULL_PULLING)
+        podman_add_command(service, &pull->options, IMAGE_LIST_VERB, IMAGE_LIST_FORMAT, NULL);
+    if (pulls) {
+        podman_add_command(service, &pull->options, "pull --quiet", NULL, PODMAN_ARGUMENTS("--", name));
+        order.registry_auth = pull->registry_auth;
+    } else {
+        podman_add_command(service, &pull->options, may_be_missing ? "-image inspect" : "image inspect",
+                           IMAGE_INSPECT_FORMAT, PODMAN_ARGUMENTS("--", name));
+    }
+    if (state == PULL_LOOKING || state == PULL_PULLING)
+        set_result(pull, PREPARE_WAITING, "%s %s", pulls ? "pulling" : "looking for the image", name);
+    pull->state = state;
+    pull->task = podman_task_start(pull->agent, &order);
+}
+
+static void verify(struct image_pull *pull)
+{
+    _cleanup_(freep) char *repository = quadlet_repository(pull->source),
+                          *name = xasprintf("%s@%s", repository, image_pull_digest(pull));
+
+    enter(pull, PULL_VERIFYING, name);
+}
+
+static void finish(struct image_pull *pull)
+{
+    if (pull->local != NULL)
+        note_seen(pull->agent, pull->local, &pull->image);
+    pull->result = PREPARE_DONE;
+}
+
+static void on_inspected(struct image_pull *pull)
+{
+    owned_note_pull(pull->agent, &pull->image, pull->listing);
+    if (pull->resolves && pull->image.digests.count == 0)
+        set_result(pull, PREPARE_FAILED, "Podman names no digest of %s", pull->source);
+    else if (pull->resolves && pull->image.digests.count > 1 &&
+             image_is_listed(pull->listing, pull->image.id, NULL))
+        verify(pull);
+    else
+        finish(pull);
+}
+
+static void on_done(struct image_pull *pull, const char *output)
+{
+    char id[IMAGE_ID_SIZE];
+
+    if (pull->state == PULL_PULLING && image_read_pulled(output, id)) {
+        pull->listing = xstrdup(output);
+        enter(pull, PULL_INSPECTING, id);
+    } else if (pull->state == PULL_INSPECTING && image_read(output, &pull->image)) {
+        on_inspected(pull);
+    } else if (pull->state == PULL_VERIFYING ||
+               (pull->state == PULL_LOOKING && image_read(output, &pull->image))) {
+        finish(pull);
+    } else if (pull->state == PULL_LOOKING && pull->source != NULL) {
+        enter(pull, PULL_PULLING, pull->source);
+    } else {
+        set_result(pull, PREPARE_FAILED, "Podman has printed no id of the image %s",
+                   pull->source != NULL ? pull->source : pull->local);
+    }
+}
+
+static void on_failed(struct image_pull *pull, const char *why)
+{
+    if (pull->state == PULL_VERIFYING && ++pull->digest < pull->image.digests.count)
+        verify(pull);
+    else if (pull->source != NULL)
+        set_result(pull, PREPARE_FAILED, "cannot pull %s: %s", pull->source, why);
+    else
+        set_result(pull, PREPARE_FAILED, "cannot find the image %s, which fleet does not pull: %s",
+                   pull->local, why);
+}
+
+enum prepare_result image_pull_advance(struct image_pull *pull, const char **ret_text)
+{
+    while (pull->result == PREPARE_WAITING) {
+        _cleanup_(freep) char *copy = NULL;
+        const char *text;
+        const enum prepare_result result = podman_task_result(pull->task, &text);
+
+        if (result == PREPARE_WAITING)
+            break;
+        copy = xstrdup(text);
+        podman_task_free(TAKE_PTR(pull->task));
+        if (result == PREPARE_DONE)
+            on_done(pull, copy);
+        else
+            on_failed(pull, copy);
+    }
+    *ret_text = pull->text;
+    return pull->result;
+}
+
+/* ---- begin and end ---- */
+
+struct image_pull *image_pull_new(struct agent *agent, const struct image_request *request)
+{
+    struct image_pull *pull = NEW0(struct image_pull);
+
+    *pull = (struct image_pull){
+        .agent = agent,
+        .local = xstrdup(request->local),
+        .source = xstrdup(request->source),
+        .resolves = request->resolves,
+        .wake = request->wake,
+        .data = request->data,
+    };
+    podman_options_copy(&pull->options, request->options);
+    if (request->registry_auth.len > 0)
+        pull->registry_auth = (ProtobufCBinaryData){
+            request->registry_auth.len, xmemdup(request->registry_auth.data, request->registry_auth.len)};
+    DL_APPEND(agent->podman.pulls, pull);
+    if (pull->local != NULL)
+        enter(pull, PULL_LOOKING, pull->local);
+    else
+        enter(pull, PULL_PULLING, pull->source);
+    return pull;
+}
+
+void image_pull_free(struct image_pull *pull)
+{
+    if (pull == NULL)
+        return;
+    DL_DELETE(pull->agent->podman.pulls, pull);
+    podman_task_free(pull->task);
+    podman_options_done(&pull->options);
+    image_done(&pull->image);
+    free(pull->registry_auth.data);
+    free(pull->local);
+    free(pull->source);
+    free(pull->text);
+    free(pull->listing);
+    free(pull);
+}
+
+const struct image *image_pull_image(const struct image_pull *pull)
+{
+    return &pull->image;
+}
+
+const char *image_pull_digest(const struct image_pull *pull)
+{
+    return pull->image.digests.items[pull->digest];
+}

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Brings an image to this host. Each state is one task (task.h):
+ *
+ *      LOOKING --it is missing--> PULLING --> INSPECTING --> VERIFYING
+ *
+ * VERIFYING finds the digest of a tag if the host knows the image by several. One that the host has built and
+ * pushed, for example, also has a digest that no registry knows. */
+#pragma once
+
+#include "fleetd/agent/containers/commands.h"
+#include "fleetd/agent/containers/image.h"
+#include "fleetd/agent/containers/task.h"
+
+struct image_request {
+    const char *local;  /* The name under which the host may have the image; NULL: pull it in any case. */
+    const char *source; /* What to pull if it is missing; NULL: fail then. */
+    bool resolves;      /* 'source' has a tag, whose digest is wanted. */
+    const struct podman_options *options;
+    ProtobufCBinaryData registry_auth;
+    void (*wake)(void *data); /* image_pull_advance() is due. */
+    void *data;
+};
+
+/* Copies the request. */
+struct image_pull *image_pull_new(struct agent *agent, const struct image_request *request);
+void image_pull_free(struct image_pull *pull); /* Accepts NULL. */
+
+/* *ret_text is the progress, or the reason of the failure. It belongs to the pull. */
+enum prepare_result image_pull_advance(struct image_pull *pull, const char **ret_text);
+
+/* When it is done: the image, and the digest if the request resolves. Borrowed. */
+const struct image *image_pull_image(const struct image_pull *pull);
+const char *image_pull_digest(const struct image_pull *pull);
+
+/* The image that a pull has found under this local name, if its top layer is still there; otherwise NULL.
+ * That spares a start the run of Podman. Borrowed. */
+const struct image *image_seen(struct agent *agent, const char *local);
+
+/* NULL: all images. */
+void image_forget_seen(struct agent *agent, const char *id);

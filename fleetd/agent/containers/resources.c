@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/containers/resources.h"
+
+#include "base/alloc.h"
+#include "fleetd/agent/containers/generator.h"
+#include "fleetd/agent/containers/notes.h"
+#include "fleetd/agent/containers/service.h"
+
+enum prepare_result container_check_volumes(struct preparation *p, struct container_state *state)
+{
+    const Fleet__ShareUnit *share = p->revision.share;
+    _cleanup_(unit_file_freep) struct unit_file *service = podman_service_new(&state->options);
+    _cleanup_(strlist_done) struct strlist wanted = {0}, present = {0};
+    enum prepare_result result;
+
+    for (size_t i = 0; i < share->n_state_directories; i++)
+        if (str_has_prefix(share->state_directories[i], QUADLET_VOLUME_PREFIX))
+            strlist_add(&wanted, share->state_directories[i] + strlen(QUADLET_VOLUME_PREFIX));
+    /* If the leader records the volumes meanwhile, the unit is running with them. */
+    if (state->has_volumes || wanted.count == 0) {
+        state->has_volumes = true;
+        return PREPARE_DONE;
+    }
+    podman_add_command(service, &state->options, "volume ls", "volume {{.Name}}", NULL);
+    result = container_run(p, state, service, "checking its volumes", "list the volumes");
+    if (result != PREPARE_DONE)
+        return result;
+    podman_output_values(state->output, "volume", &present);
+    for (size_t i = 0; i < wanted.count; i++)
+        if (!strlist_has(&present, wanted.items[i]))
+            return prepare_fail(p,
+                                "its state is missing: the volume %s does not exist; restore it, or start "
+                                "without it: fleetctl move %s --empty",
+                                wanted.items[i], p->name);
+    state->has_volumes = true;
+    return PREPARE_DONE;
+}
+
+static enum prepare_result make_resource(struct preparation *p, struct container_state *state,
+                                         const struct input_file *file)
+{
+    const char *kind = quadlet_suffix(file->kind) + 1;
+    _cleanup_(unit_file_freep) struct unit_file *generated = NULL, *service = NULL;
+    _cleanup_(freep) char *doing = xasprintf("creating the %s %s", kind, file->resource),
+                          *what = xasprintf("create the %s of %s", kind, file->source),
+                          *verb = xasprintf("-%s inspect", kind);
+    _cleanup_(strlist_done) struct strlist checksums = {0};
+    enum prepare_result result;
+    struct err err = {0};
+
+    if (container_read_generated(p, state, file->service, &generated, &err) < 0)
+        return prepare_fail(p, "%s", err.text);
+    service = container_resource_service(generated, file, p->written.directory);
+    podman_add_command(service, &state->options, verb,
+                       "checksum {{index .Labels \"" INPUT_CHECKSUM_LABEL "\"}}",
+                       PODMAN_ARGUMENTS("--", file->resource));
+    result = container_run(p, state, service, doing, what);
+    if (result != PREPARE_DONE)
+        return result;
+    podman_output_values(state->output, "checksum", &checksums);
+    if (checksums.count > 0 && !strlist_has(&checksums, file->checksum))
+        strlist_take(&state->differing, container_note(NOTE_DIFFERS, file->source));
+    return PREPARE_DONE;
+}
+
+enum prepare_result container_make_resources(struct preparation *p, struct container_state *state)
+{
+    for (; state->next_resource < state->input.count; state->next_resource++) {
+        const struct input_file *file = &state->input.files[state->next_resource];
+        const enum prepare_result result =
+            file->kind != QUADLET_NONE ? make_resource(p, state, file) : PREPARE_DONE;
+
+        if (result != PREPARE_DONE)
+            return result;
+    }
+    for (size_t i = 0; i < state->differing.count && i < NOTES_MAX; i++)
+        prepare_use(p, state->differing.items[i]);
+    return PREPARE_DONE;
+}

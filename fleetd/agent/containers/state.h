@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The state of the step "container" in one preparation. step.c calls the parts in this order:
+ *
+ *      volumes of a sticky unit --> image --> generator --> networks and volumes --> secrets
+ *
+ * Each call begins with the first part, so a part remembers that it is done. */
+#pragma once
+
+#include "fleetd/agent/containers/input.h"
+#include "fleetd/agent/containers/pull.h"
+
+struct container_state {
+    struct podman_options options;
+    struct podman_task *task; /* Of the part that waits; NULL: none. */
+    char *output;             /* Of the last task. */
+    bool has_volumes;
+
+    struct image_pull *pull;
+    char *wanted;       /* The name for which 'pull' or 'image' is. */
+    struct image image; /* Its id is "" until the host has it. */
+    char *image_name;   /* For Image=; NULL: the unit's own. */
+
+    struct strlist secrets; /* As in struct input_request. */
+    struct generator_input input;
+    char *service;            /* NULL: the generator has not run. */
+    size_t next_resource;     /* An index in 'input'. */
+    struct strlist differing; /* The files of networks and volumes that the host has in another version. */
+    bool has_secrets;
+};
+
+/* Starts the task, unless it is under way. 'doing' is the progress, and 'what' follows "cannot" in the
+ * failure. When it is done, 'output' has its output. */
+enum prepare_result container_run(struct preparation *p, struct container_state *state,
+                                  const struct unit_file *service, const char *doing, const char *what);
+
+/* prepare_use() for the token KIND and VALUE (notes.h). */
+void container_use(struct preparation *p, const char *kind, const char *value);
+
+void container_wake(void *preparation);

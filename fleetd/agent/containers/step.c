@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/containers/step.h"
+
+#include "base/alloc.h"
+#include "fleetd/agent/containers/generator.h"
+#include "fleetd/agent/containers/notes.h"
+#include "fleetd/agent/containers/owned.h"
+#include "fleetd/agent/containers/queries.h"
+#include "fleetd/agent/containers/resources.h"
+#include "fleetd/agent/containers/secrets.h"
+#include "fleetd/agent/containers/sweep.h"
+#include "fleetd/agent/containers/unit_image.h"
+
+static bool applies(const struct revision *revision)
+{
+    return revision->requirements->quadlet != NULL;
+}
+
+static struct container_state *state_new(const struct preparation *p)
+{
+    struct container_state *state = NEW0(struct container_state);
+
+    podman_options_read(&state->options, p->revision.file, p->name, p->written.directory);
+    return state;
+}
+
+static enum prepare_result prepare(struct preparation *p, void **state)
+{
+    static enum prepare_result (*const parts[])(struct preparation * p, struct container_state * state) = {
+        container_check_volumes, container_get_image,      container_name_secrets,
+        container_generate,      container_make_resources, container_make_secrets,
+    };
+    enum prepare_result result = PREPARE_DONE;
+
+    if (p->agent->podman.version[0] == '\0' || p->revision.share == NULL)
+        return prepare_fail(p, "this host has no " QUADLET_GENERATOR ": install Podman 4.4 or later");
+    if (*state == NULL)
+        *state = state_new(p);
+    for (size_t i = 0; i < ARRAY_SIZE(parts) && result == PREPARE_DONE; i++)
+        result = parts[i](p, *state);
+    return result;
+}
+
+static void release(struct preparation *p, void *data)
+{
+    struct container_state *state = data;
+
+    prepare_set_digest(p, "");
+    podman_options_done(&state->options);
+    podman_task_free(state->task);
+    image_pull_free(state->pull);
+    image_done(&state->image);
+    generator_input_done(&state->input);
+    strlist_done(&state->secrets);
+    strlist_done(&state->differing);
+    free(state->output);
+    free(state->wanted);
+    free(state->image_name);
+    free(state->service);
+    free(state);
+}
+
+static void write_service(const struct preparation *p, const void *data, struct written_unit *unit)
+{
+    const struct container_state *state = data;
+
+    written_unit_set_text(unit, state->service);
+}
+
+static void collect(struct agent *agent, const struct strlist *used)
+{
+    if (agent->podman.directory == NULL)
+        return;
+    container_collect_generated(agent, used);
+    podman_tasks_collect(agent);
+    sweep_collect(agent, used);
+}
+
+const struct prepare_step prepare_container_step = {
+    .name = CONTAINER_STEP,
+    .applies = applies,
+    .prepare = prepare,
+    .release = release,
+    .write = write_service,
+    .collect = collect,
+};
+
+void containers_start(struct agent *agent, const struct agent_config *config)
+{
+    agent->podman.version = "";
+    if (config->podman_version == NULL)
+        return;
+    agent->podman.version = config->podman_version;
+    agent->podman.directory = xstrdup(config->podman_directory);
+    agent->podman.owned_directory = xstrdup(config->podman_owned_directory);
+    owned_load(agent);
+}
+
+uint64_t containers_advance(struct agent *agent)
+{
+    const uint64_t queries_ms = tag_queries_advance(agent), sweep_ms = sweep_advance(agent);
+
+    return queries_ms < sweep_ms ? queries_ms : sweep_ms;
+}
+
+void containers_close(struct agent *agent)
+{
+    tag_queries_close(agent);
+    podman_task_free(agent->podman.sweep);
+    image_forget_seen(agent, NULL);
+    owned_done(agent);
+    free(agent->podman.directory);
+    free(agent->podman.owned_directory);
+    agent->podman = (struct agent_podman){.version = ""};
+}

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Removes the images and secrets of fleet (owned.h) that no unit of this host needs any more. It lists the
+ * host's images first, and then removes one thing. An image stays if somebody else has given it a tag, and
+ * while a container of somebody else uses it. */
+#pragma once
+
+#include "fleetd/agent/state.h"
+
+/* An unused image stays this long, because a unit that has just left may come back. */
+#define SWEEP_IMAGE_DELAY_MS 30000u
+
+/* 'used' has the tokens of the step. */
+void sweep_collect(struct agent *agent, const struct strlist *used);
+
+/* Does what is due. Returns when more is due at the latest; UINT64_MAX: never. */
+uint64_t sweep_advance(struct agent *agent);

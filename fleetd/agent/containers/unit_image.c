@@ -1,0 +1,146 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/containers/unit_image.h"
+
+#include "base/alloc.h"
+#include "fleetd/agent/containers/notes.h"
+#include "fleetd/agent/containers/owned.h"
+
+/* The image of the unit's present file, if that has this revision; otherwise NULL. The caller owns the id. */
+static char *present_image(const struct preparation *p)
+{
+    const struct local_unit *unit = agent_find(p->agent, p->name);
+
+    if (unit == NULL || !streq(unit->file_hash, p->revision.hash))
+        return NULL;
+    return container_find_note(unit->file_text, unit->file_text_size, OWNED_IMAGE);
+}
+
+/* A start that may have failed for a missing image does not trust what was seen. Nor does an update, which
+ * stops a running container. */
+static const struct image *find_seen(const struct preparation *p, const char *local)
+{
+    const struct local_unit *unit = agent_find(p->agent, p->name);
+
+    if (local == NULL || unit == NULL || !streq(unit->file_hash, p->revision.hash) ||
+        streq(unit->active_state, "failed") || streq(unit->active_state, "activating"))
+        return NULL;
+    return image_seen(p->agent, local);
+}
+
+static enum prepare_result get(struct preparation *p, struct container_state *state,
+                               struct image_request request)
+{
+    const char *wanted = request.source != NULL ? request.source : request.local, *text;
+    const struct image *seen = find_seen(p, request.local);
+    enum prepare_result result;
+
+    if (state->wanted == NULL || !streq(state->wanted, wanted) ||
+        (state->image.layer != NULL && access(state->image.layer, F_OK) < 0)) {
+        image_pull_free(TAKE_PTR(state->pull));
+        podman_task_free(TAKE_PTR(state->task));
+        image_done(&state->image);
+        free(state->wanted);
+        state->wanted = xstrdup(wanted);
+    }
+    if (state->image.id[0] == '\0' && state->pull == NULL && seen != NULL)
+        image_copy(&state->image, seen);
+    if (state->image.id[0] != '\0')
+        return PREPARE_DONE;
+    request.options = &state->options;
+    request.registry_auth = p->revision.share->registry_auth;
+    request.wake = container_wake;
+    request.data = p;
+    if (state->pull == NULL)
+        state->pull = image_pull_new(p->agent, &request);
+    result = image_pull_advance(state->pull, &text);
+    if (result != PREPARE_DONE)
+        return result == PREPARE_FAILED ? prepare_fail(p, "%s", text) : prepare_wait(p, "%s", text);
+    image_copy(&state->image, image_pull_image(state->pull));
+    if (request.resolves)
+        prepare_set_digest(p, image_pull_digest(state->pull));
+    image_pull_free(TAKE_PTR(state->pull));
+    return PREPARE_DONE;
+}
+
+static enum prepare_result resolve_tag(struct preparation *p, struct container_state *state,
+                                       const char *image)
+{
+    const enum prepare_result result =
+        get(p, state, (struct image_request){.source = image, .resolves = true});
+
+    if (result != PREPARE_DONE)
+        return result;
+    container_use(p, OWNED_IMAGE, state->image.id);
+    return prepare_wait(p, "waiting for the leader to record the digest of %s", image);
+}
+
+static enum prepare_result get_digest(struct preparation *p, struct container_state *state, const char *image,
+                                      const char *digest)
+{
+    _cleanup_(freep) char *repository = quadlet_repository(image);
+
+    prepare_set_digest(p, "");
+    state->image_name = xasprintf("%s@%s", repository, digest);
+    return get(p, state, (struct image_request){.local = state->image_name, .source = state->image_name});
+}
+
+/* The container runs by the image's id, because the name in an archive may be anything. */
+static enum prepare_result load_archive(struct preparation *p, struct container_state *state,
+                                        const char *image)
+{
+    const struct unit_option option = {.section = "Container", .name = "Image", .value = (char *)image};
+    const char *directory = p->written.directory;
+    _cleanup_(freep) char *anchored = quadlet_anchor_paths(&option), *present = present_image(p),
+                          *source = written_unit_expand(anchored != NULL ? anchored : image,
+                                                        directory != NULL ? "Y" : "", &directory);
+    const enum prepare_result result =
+        get(p, state, (struct image_request){.local = present, .source = source});
+
+    state->image_name = xasprintf("sha256:%s", state->image.id);
+    return result;
+}
+
+static enum prepare_result get_by_kind(struct preparation *p, struct container_state *state)
+{
+    const struct quadlet *quadlet = p->revision.requirements->quadlet;
+    const char *image = quadlet->image, *digest = p->revision.share->image_digest;
+
+    switch (quadlet->image_kind) {
+    case QUADLET_IMAGE_NONE: break;
+    case QUADLET_IMAGE_TAG:
+        return quadlet_digest_is_valid(digest) ? get_digest(p, state, image, digest)
+                                               : resolve_tag(p, state, image);
+    case QUADLET_IMAGE_DIGEST: return get_digest(p, state, image, strchr(image, '@') + 1);
+    case QUADLET_IMAGE_VARYING: return get(p, state, (struct image_request){.local = image, .source = image});
+    case QUADLET_IMAGE_LOCAL: return get(p, state, (struct image_request){.local = image});
+    case QUADLET_IMAGE_ARCHIVE: return load_archive(p, state, image);
+    }
+    return PREPARE_DONE;
+}
+
+enum prepare_result container_get_image(struct preparation *p, struct container_state *state)
+{
+    const Fleet__ShareUnit *share = p->revision.share;
+    _cleanup_(strlist_done) struct strlist uncovered = {0};
+    enum prepare_result result;
+
+    for (size_t i = 0; i < share->n_kept_images; i++)
+        if (quadlet_digest_is_valid(share->kept_images[i]))
+            container_use(p, KEPT_DIGEST, share->kept_images[i]);
+    free(TAKE_PTR(state->image_name));
+    result = get_by_kind(p, state);
+    if (result != PREPARE_DONE || state->image.id[0] == '\0')
+        return result;
+    container_use(p, OWNED_IMAGE, state->image.id);
+    if (!p->revision.requirements->job.ends)
+        image_uncovered_volumes(&state->image, p->revision.requirements->quadlet, p->revision.file,
+                                &uncovered);
+    for (size_t i = 0; i < uncovered.count && i < NOTES_MAX; i++) {
+        _cleanup_(freep) char *note = container_note(NOTE_UNCOVERED, uncovered.items[i]);
+
+        prepare_use(p, note);
+    }
+    return PREPARE_DONE;
+}
