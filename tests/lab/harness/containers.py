@@ -28,6 +28,7 @@ GENERATOR = Path(QUADLET)
 BUSYBOX = Path("/usr/bin/busybox")
 REGISTRY = Path("/usr/bin/docker-registry")
 REGISTRY_PORT = 5000
+ARCHITECTURE = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
 
 USER, PASSWORD = "shop", "open-sesame"
 HTPASSWD = "shop:$2b$04$pJZ/VeBrjkF312Ep5Ih2e.lCm6LLDieWmbvPAxxjBWyEkRosqmwua"  # bcrypt of PASSWORD.
@@ -58,14 +59,13 @@ def need_podman() -> None:
         raise NotHere("docker-registry or busybox-static is missing: tools/setup containers")
 
 
-def set_up_podman(hosts: Sequence[Host], registry: Registry | None = None) -> None:
+def set_up_podman(hosts: Sequence[Host]) -> None:
     need_podman()
     for host in hosts:
         # Without cgroup v2 controllers, crun refuses Podman's default limit.
         host.write("/etc/containers/containers.conf.d/lab.conf", "[containers]\npids_limit = 0\n")
-        if registry is not None:
-            host.write("/etc/containers/registries.conf.d/lab.conf",
-                       f'[[registry]]\nlocation = "{registry.address}"\ninsecure = true\n')
+        host.write("/etc/containers/registries.conf.d/lab.conf", "".join(
+            f'[[registry]]\nlocation = "{other.ip}:{REGISTRY_PORT}"\ninsecure = true\n' for other in host.lab.hosts))
         host.write("/etc/systemd/system/share-mounts.service", SHARE_MOUNTS)
         host.systemctl("enable", "--quiet", "--now", "share-mounts.service")
         host.install(GENERATOR, QUADLET)
@@ -75,7 +75,7 @@ def give_podman(cluster: Cluster, private: bool = False, hosts: Sequence[Host] |
     """Starts a registry on the first host, and waits until the cluster knows that the hosts have Podman."""
     hosts = cluster.hosts if hosts is None else hosts
     registry = Registry(cluster.hosts[0], private)
-    set_up_podman(hosts, registry)
+    set_up_podman(hosts)
     wait_until(lambda: cluster.machines(cluster.hosts[0]), 30, "the machines to report Podman",
                accept=lambda machines: sum("podman=" in machine.metadata for machine in machines) == len(hosts))
     return registry
@@ -83,6 +83,32 @@ def give_podman(cluster: Cluster, private: bool = False, hosts: Sequence[Host] |
 
 def podman(host: Host, *arguments: str, check: bool = True) -> str:
     return host.run(["podman", *arguments], check=check, timeout=60).stdout.strip()
+
+
+def write_quadlet(host: Host, path: str, *lines: str) -> str:
+    """Writes the lines to /root/PATH, after the header of the file's own section, and returns that path."""
+    section = Path(path).suffix[1:].capitalize()
+    host.write(f"/root/{path}", "\n".join([f"[{section}]", *lines]) + "\n")
+    return f"/root/{path}"
+
+
+def container_of(unit: str) -> str:
+    """Podman's name of a unit's container."""
+    return "systemd-" + unit.removesuffix(".service").replace("@", "_")
+
+
+def inside(host: Host, unit: str, script: str) -> str:
+    """The output of a shell script in the unit's container."""
+    return podman(host, "exec", container_of(unit), "sh", "-c", script, check=False)
+
+
+def page(host: Host, address: str) -> str:
+    """What the web server of an Image answers; "" if it does not."""
+    return host.run(["curl", "-s", "-m", "5", f"http://{address}/"], check=False).stdout.strip()
+
+
+def has_image(host: Host, image: Image) -> bool:
+    return host.run(["podman", "image", "exists", image.id], check=False).returncode == 0
 
 
 def digest_of(data: bytes) -> str:
@@ -120,10 +146,9 @@ class Image:
     def __init__(self, page: str, files: Mapping[str, str] = {}, config: Mapping[str, Any] = {}) -> None:
         own = {"www/index.html": page + "\n", **files}
         layers = [base_layer(), make_tar({name: text.encode() for name, text in own.items()})]
-        architecture = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
         self.blobs: dict[str, bytes] = {}
         described = self._add("config.v1+json", json.dumps({
-            "architecture": architecture, "os": "linux", "config": {"Cmd": ["/bin/serve"], "Env": ["PATH=/bin"], **config},
+            "architecture": ARCHITECTURE, "os": "linux", "config": {"Cmd": ["/bin/serve"], "Env": ["PATH=/bin"], **config},
             "rootfs": {"type": "layers", "diff_ids": [digest_of(layer) for layer in layers]}}).encode())
         self.id = described["digest"].removeprefix("sha256:")
         self.manifest = json.dumps({
@@ -191,6 +216,16 @@ class Registry:
             self._put(f"{location}&digest={digest}", data, "application/octet-stream")
         self._put(f"{base}/manifests/{tag}", image.manifest, "application/vnd.oci.image.manifest.v1+json")
         return f"{self.address}/{name}"
+
+    def push_index(self, name: str, image: Image) -> tuple[str, str]:
+        """Stores the image within a list for several architectures. Returns the value for Image=, and the list's digest."""
+        repository, tag = name.split(":")
+        self.push(f"{repository}:{tag}-one", image)
+        index = json.dumps({"schemaVersion": 2, "mediaType": "application/vnd.oci.image.index.v1+json", "manifests": [
+            {"mediaType": "application/vnd.oci.image.manifest.v1+json", "digest": image.digest, "size": len(image.manifest),
+             "platform": {"os": "linux", "architecture": ARCHITECTURE}}]}).encode()
+        self._put(f"http://{self.address}/v2/{repository}/manifests/{tag}", index, "application/vnd.oci.image.index.v1+json")
+        return f"{self.address}/{name}", digest_of(index)
 
     def requests(self) -> list[str]:
         """Its access log, without the uploads."""
