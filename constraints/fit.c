@@ -18,6 +18,7 @@ static const char *const words[FIT_COUNT] = {
     [FIT_NOT_AVAILABLE] = "taking no new units",
     [FIT_HOME] = "not its home",
     [FIT_MACHINE_ID] = "MachineID",
+    [FIT_PODMAN] = "no Podman",
     [FIT_METADATA] = "MachineMetadata",
     [FIT_CREDENTIAL] = "credential not allowed",
     [FIT_MACHINE_OF] = "MachineOf",
@@ -169,6 +170,12 @@ enum fit fit_machine(const struct cluster *c, const struct requirements *r, uint
 
         if (fit != FIT_YES)
             return fit;
+    }
+    if (r->quadlet != NULL && fit_find_label(c->machines[machine], QUADLET_MACHINE_KEY) == NULL) {
+        if (why != NULL)
+            strbuf_add(why,
+                       "no Podman with the Quadlet generator (install the package podman, 4.4 or newer)");
+        return FIT_PODMAN;
     }
     for (size_t i = 0; i < r->metadata_count; i++) {
         const char *value = fit_find_label(c->machines[machine], r->metadata[i].key);

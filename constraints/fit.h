@@ -13,6 +13,7 @@ enum fit {
     FIT_NOT_AVAILABLE,
     FIT_HOME, /* The unit is bound to another machine. */
     FIT_MACHINE_ID,
+    FIT_PODMAN,
     FIT_METADATA,
     FIT_CREDENTIAL,
     FIT_MACHINE_OF,

@@ -307,6 +307,8 @@ static char *unmet_option(const struct cluster *c, const struct requirements *r)
         if (fit_machine(c, r, m, false, NULL) == FIT_CREDENTIAL)
             return xasprintf("both access to credential %s and what the unit requires",
                              fit_denied_credential(c->machines[m], r));
+    if (r->quadlet != NULL && !any_fits(c, &(struct requirements){.quadlet = r->quadlet}))
+        return xstrdup("Podman with the Quadlet generator");
     if (!any_fits(c, &id))
         return xasprintf("MachineID=%s", r->has_machine_id ? r->machine_id : "");
     for (size_t i = 0; i < r->metadata_count; i++) {

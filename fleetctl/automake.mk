@@ -33,6 +33,12 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/priorities.c fleetctl/priorities.h \
 	fleetctl/machine.c fleetctl/machine.h \
 	fleetctl/options.c fleetctl/options.h \
+	fleetctl/quadlet/companions.c fleetctl/quadlet/companions.h \
+	fleetctl/quadlet/local_names.c fleetctl/quadlet/local_names.h \
+	fleetctl/quadlet/neighbours.c fleetctl/quadlet/neighbours.h \
+	fleetctl/quadlet/pods.c fleetctl/quadlet/pods.h \
+	fleetctl/quadlet/pull.c fleetctl/quadlet/pull.h \
+	fleetctl/quadlet/stored_names.c fleetctl/quadlet/stored_names.h \
 	fleetctl/revisions.c fleetctl/revisions.h \
 	fleetctl/verbs.c fleetctl/verbs.h \
 	fleetctl/changes/apply_files.c fleetctl/changes/apply_files.h \

@@ -105,6 +105,8 @@ static const struct row {
      "apply only if the units are unchanged since --dry-run printed this index"},
     {"prune", 0, BOOL, OPTION_APPLY, FIELD(prune), NULL,
      "destroy units whose files were removed from these directories"},
+    {"pull", 0, BOOL, OPTION_APPLY, FIELD(pull), NULL,
+     "resolve the tags of images again, and update the containers whose image has changed"},
     {"message", 'm', TEXT, OPTION_MESSAGE, FIELD(message), "TEXT", "record this message in the history"},
     {"to", 0, INT, OPTION_TO, FIELD(to), "REVISION",
      "roll back to this revision (default: the last healthy one)"},

@@ -149,7 +149,7 @@ struct ctl_options {
     char *ttl, *revoke, *token_file, *role, *file; /* NULL: not given. */
     int uses, voters;                              /* 0: not given. */
     bool list, force, show_status, cancel;
-    bool dry_run, at_once, prune;
+    bool dry_run, at_once, prune, pull;
     char *message, *if_unchanged; /* NULL: not given. */
     int to;                       /* A revision; 0: not given. */
     struct strlist revisions;     /* --revision */

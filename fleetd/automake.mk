@@ -107,6 +107,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/homes/clean.c \
 	fleetd/api/homes/homes.c fleetd/api/homes/homes.h \
 	fleetd/api/homes/move.c \
+	fleetd/api/images/digests.c fleetd/api/images/digests.h fleetd/api/images/pull.c \
 	fleetd/api/labels.c fleetd/api/labels.h \
 	fleetd/api/metrics.c fleetd/api/metrics.h \
 	fleetd/api/older_leader.c fleetd/api/older_leader.h \
@@ -366,6 +367,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/status.c fleetd/scheduler/status.h \
 	fleetd/scheduler/templates.c fleetd/scheduler/templates.h \
 	fleetd/scheduler/turn.c fleetd/scheduler/turn.h \
+	fleetd/scheduler/containers.c fleetd/scheduler/containers.h \
 	fleetd/scheduler/copies.c fleetd/scheduler/copies.h \
 	fleetd/scheduler/credentials.c fleetd/scheduler/credentials.h \
 	fleetd/scheduler/discovery/addresses.c fleetd/scheduler/discovery/addresses.h \

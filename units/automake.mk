@@ -25,11 +25,15 @@ units_libunits_a_SOURCES = \
 	units/options.c units/options.h \
 	units/placement.c units/placement.h \
 	units/prepare/rules.c units/prepare/rules.h \
+	units/quadlet/check.c units/quadlet/check.h \
+	units/quadlet/keys.c units/quadlet/keys.h \
 	units/quadlet/names.c units/quadlet/names.h \
 	units/quadlet/pull_arguments.c units/quadlet/pull_arguments.h \
+	units/quadlet/plain_run.c units/quadlet/plain_run.h \
 	units/quadlet/quadlet.c units/quadlet/quadlet.h \
 	units/quadlet/rules.c units/quadlet/rules.h \
 	units/quadlet/values.c units/quadlet/values.h \
+	units/quadlet/warnings.c units/quadlet/warnings.h \
 	units/reading.c units/reading.h \
 	units/requirements.c units/requirements.h \
 	units/reservation.c units/reservation.h \

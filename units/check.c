@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "units/name.h"
 #include "units/options.h"
+#include "units/quadlet/check.h"
 #include "units/requirements.h"
 #include "units/schedule/schedule.h"
 
@@ -52,6 +53,8 @@ int unit_check(const char *name, const struct unit_file *file, struct err *err)
         return r;
     requirements = requirements_new(file, NULL);
     r = requirements_check(requirements, err);
+    if (r == 0)
+        r = quadlet_check(name, file, err);
     if (r == 0 && requirements->stop_ms > 0)
         r = requirements_check_leased_name(name, err);
     if (r == 0 && (requirements->service.announces || requirements->era >= REQUIREMENTS_NEEDED_JOBS))

@@ -44,6 +44,24 @@ void unit_file_add(struct unit_file *file, const char *section, const char *name
     take_option(file, xstrdup(section), xstrdup(name), xstrdup(value), 0);
 }
 
+void unit_file_remove(struct unit_file *file, const char *section, const char *name)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < file->count; i++) {
+        struct unit_option *option = &file->options[i];
+
+        if (!streq(option->section, section) || (name != NULL && !streq(option->name, name))) {
+            file->options[kept++] = *option;
+            continue;
+        }
+        free(option->section);
+        free(option->name);
+        free(option->value);
+    }
+    file->count = kept;
+}
+
 /* --- Parsing ---
  * The functions read_*() follow the steps of the first fleet's lexer, oddities included
  * (tests/COMPATIBILITY.md, row 2.3). Each moves 'p' past what it has read. 'line' stays where the faulty

@@ -49,6 +49,9 @@ bool unit_file_has_long_line(const char *text, size_t size);
 /* Appends an option, as the API receives it. Copies the strings. */
 void unit_file_add(struct unit_file *file, const char *section, const char *name, const char *value);
 
+/* Removes all lines of an option; with 'name' NULL, the whole section. */
+void unit_file_remove(struct unit_file *file, const char *section, const char *name);
+
 /* Returns the file's text (tests/COMPATIBILITY.md, row 2.6): all options of a section are under its first
  * header. Never NULL; the caller owns it. *ret_size, if not NULL, is its length. */
 char *unit_file_serialize(const struct unit_file *file, size_t *ret_size);

@@ -190,6 +190,22 @@ char *unit_name_template(const char *name)
     return xasprintf("%.*s@%s", (int)parts.prefix_size, name, parts.suffix);
 }
 
+char *unit_name_instance(const char *name, const char *instance)
+{
+    const char *dot = strrchr(name, '.');
+
+    if (!unit_name_is_template(name))
+        return xstrdup(name);
+    return xasprintf("%.*s%s%s", (int)(dot - name), name, instance, dot);
+}
+
+char *unit_name_instance_of(const char *name)
+{
+    struct unit_name_parts parts;
+
+    return unit_name_split(name, &parts) == 0 ? xstrndup(parts.instance, parts.instance_size) : xstrdup("");
+}
+
 char *unit_name_mangle_path(const char *arg)
 {
     for (size_t i = 0; i < ARRAY_SIZE(unit_types); i++)

@@ -58,6 +58,12 @@ bool unit_name_is_instance(const char *name); /* foo@bar.service */
 /* Returns foo@.service for foo@bar.service, and NULL for names that are no instance. The caller owns it. */
 char *unit_name_template(const char *name);
 
+/* The opposite: foo@bar.service for foo@.service and "bar". Other names are copied. The caller owns it. */
+char *unit_name_instance(const char *name, const char *instance);
+
+/* "bar" for foo@bar.service; "" for other names. The caller owns it. */
+char *unit_name_instance_of(const char *name);
+
 /* Turns a user's argument into a unit name: appends the default suffix if the argument ends in no known
  * type, and then takes the last component of the path. The caller owns it. */
 char *unit_name_mangle(const char *arg);

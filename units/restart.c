@@ -65,12 +65,24 @@ static bool checks_differ(const struct requirements *a, const struct requirement
     return !streq(x, y);
 }
 
+/* Its host publishes the announced ports of a container or pod. */
+static bool published_ports_differ(const struct requirements *a, const struct requirements *b)
+{
+    if (b->quadlet == NULL || quadlet_pod(b->quadlet) != NULL || strlist_has(&b->quadlet->networks, "host"))
+        return false;
+    for (size_t i = 0; i < service_taken_count(&a->service); i++)
+        if (!service_announces(&b->service, service_taken(&a->service, i)))
+            return true;
+    return service_taken_count(&a->service) != service_taken_count(&b->service);
+}
+
 bool unit_needs_restart(const char *name, const struct unit_file *before, const struct unit_file *after)
 {
     _cleanup_(requirements_freep) struct requirements *old = requirements_new(before, name),
                                                       *new = requirements_new(after, name);
 
-    return unit_name_restarts(name) && ((old->stop_ms == 0 && new->stop_ms > 0) || checks_differ(old, new) ||
-                                        service_variables_differ(&old->service, &new->service) ||
-                                        unit_difference(before, after) == UNIT_DIFFERS_INSIDE);
+    return unit_name_restarts(name) &&
+           ((old->stop_ms == 0 && new->stop_ms > 0) || checks_differ(old, new) ||
+            published_ports_differ(old, new) || service_variables_differ(&old->service, &new->service) ||
+            unit_difference(before, after) == UNIT_DIFFERS_INSIDE);
 }

@@ -12,6 +12,8 @@
 #include "units/health/warning.h"
 #include "units/name.h"
 #include "units/options.h"
+#include "units/quadlet/plain_run.h"
+#include "units/quadlet/warnings.h"
 #include "units/requirements.h"
 #include "units/selector.h"
 #include "units/systemd_option.h"
@@ -479,6 +481,12 @@ static void check_section(struct finder *f, const struct unit_option *option)
 {
     const char *meant = systemd_section_resembles(f->example, option->section);
 
+    if (streq(option->section, "Container") || streq(option->section, "Pod")) {
+        warn(f, option, xasprintf("the section [%s] is ignored", option->section),
+             xasprintf("the name of such a file ends in %s",
+                       streq(option->section, "Pod") ? ".pod" : ".container"));
+        return;
+    }
     if (meant == NULL && !systemd_option_exists(option->section, option->name) &&
         systemd_option_home(f->example, option->name) == NULL)
         return;
@@ -580,6 +588,8 @@ void unit_warnings_find(const struct unit_file *file, const char *name, struct u
     for (size_t i = 0; i < file->count; i++) {
         const struct unit_option *option = &file->options[i];
 
+        if (quadlet_owns_option(file, option))
+            continue;
         if (!streq(option->section, XFLEET_SECTION))
             check_elsewhere(&f, i);
         else if (xfleet_find(option->name, &kind))
@@ -588,7 +598,9 @@ void unit_warnings_find(const struct unit_file *file, const char *name, struct u
             check_unknown(&f, option);
         check_with(&f, option, path_warning);
         check_with(&f, option, health_warning);
+        check_with(&f, option, plain_run_warning);
     }
+    quadlet_warnings_find(file, ret);
     free(f.example);
 }
 

@@ -209,6 +209,34 @@ paths:
         204: {$ref: Done}
         409: {$ref: Failure, description: "A loaded or launched unit uses the credential."}
 
+  /fleet/v1/pull:
+    post:
+      operationId: pullImage
+      summary: Let a machine pull an image by its tag, and return the digest
+      description: >-
+        Changes no unit. To run the digest, store the container with the option Digest= in its section X-Fleet-Quadlet.
+        While the response has pending, repeat the request with its machineID.
+      x-role: operator
+      requestBody:
+        required: true
+        schema:
+          type: object
+          required: [image]
+          properties:
+            image: {type: string}
+            unit: {type: string, description: "Prefers a machine of this unit."}
+            machineID: {type: string, description: "Prefers this machine."}
+      responses:
+        200:
+          description: The digest, or that the pull goes on.
+          schema:
+            type: object
+            properties:
+              machineID: {type: string}
+              digest: {type: string}
+              pending: {type: boolean}
+        409: {$ref: Failure, description: "The pull has failed, or no machine has Podman."}
+
 components:
   schemas:
     Sha256: {type: string, description: "A SHA-256 in lower-case hex."}

@@ -164,6 +164,9 @@ components:
       properties:
         name: {type: string}
         desiredState: {$ref: UnitStage}
+        quadletFile: {type: string, description: "Of a container or pod: the name of its Quadlet file."}
+        image: {type: string, description: "Of a container: its Image=."}
+        imageDigest: {type: string, description: "The digest that this revision runs, once a machine has resolved the tag."}
         hash: {type: string}
         target: {type: string, description: "The machine on which the unit is placed."}
         global: {type: boolean}

@@ -82,6 +82,9 @@ components:
         <<: &revision
           name: {type: string}
           revision: {$ref: Count}
+          quadletFile: {type: string, description: "Of a container or pod: the name of its Quadlet file."}
+          image: {type: string, description: "Of a container: its Image=."}
+          imageDigest: {type: string, description: "The digest that this revision runs, once a machine has resolved the tag."}
           hash: {type: string}
           state:
             type: string

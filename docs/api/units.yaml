@@ -183,6 +183,9 @@ components:
         currentState: {$ref: UnitStage, description: "The state on the unit's machine."}
         machineID: {type: string, description: "The machine on which the unit is placed."}
         hash: {type: string, description: "The hash of the unit file."}
+        quadletFile: {type: string, description: "Of a container or pod: the name of its Quadlet file."}
+        image: {type: string, description: "Of a container: its Image=."}
+        imageDigest: {type: string, description: "The digest that this revision runs, once a machine has resolved the tag."}
         generation: {$ref: Count, description: "Increases with every change that is requested for the unit."}
         reason: {type: string, description: "Explains the placement, or why there is none."}
         labels: {$ref: Labels}

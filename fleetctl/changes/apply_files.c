@@ -19,6 +19,8 @@
 #include "fleetctl/changes/unit_directory.h"
 #include "fleetctl/files/attach.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/quadlet/local_names.h"
+#include "fleetctl/quadlet/pods.h"
 #include "units/directory/dropins.h"
 #include "units/name.h"
 #include "units/requirements.h"
@@ -135,6 +137,8 @@ static int read_unit(struct reader *rd, const char *path, struct apply_file *fil
         mark_used(rd, file->local->directories.items[i]);
     r = files_attach(rd->ctl, file->local, file->name, err);
     mark_files_used(rd, &file->local->tree);
+    for (size_t i = 0; i < file->local->companion_paths.count; i++)
+        mark_used(rd, file->local->companion_paths.items[i]);
     if (r == 0)
         r = local_file_check(file->local, file->name, err);
     return r < 0 ? err_prefix(err, r, "%s%s", path, file->local->parts.count > 0 ? " with its drop-ins" : "")
@@ -160,7 +164,7 @@ static int add_unit(struct reader *rd, const char *path, const char *name, int f
         local_file_warn(file.local, path, name, rd->said);
         return 0;
     }
-    file.start.is_implicit = unit_name_is_instance(name) && !str_has_suffix(path, name);
+    file.start.is_implicit = unit_name_is_instance(name) && unit_name_is_template(local_file_name(path));
     GROW(files->items, files->capacity, files->count + 1);
     files->items[files->count++] = file;
     file = (struct apply_file){0};
@@ -170,11 +174,31 @@ static int add_unit(struct reader *rd, const char *path, const char *name, int f
 /* An alias stands for its unit. */
 static int add_file(struct reader *rd, const char *path, int folder, struct err *err)
 {
-    _cleanup_(freep) char *name = unit_name_mangle(path),
+    _cleanup_(freep) char *name = local_names_unit(path),
                           *unit = unit_name_check(name, NULL) == 0 ? unit_directory_alias_of(path) : NULL,
                           *target = unit != NULL ? local_file_template_path(path, unit) : NULL;
 
     return unit != NULL ? add_unit(rd, target, unit, folder, err) : add_unit(rd, path, name, folder, err);
+}
+
+/* A pod is applied as a whole, whichever of its files is named. */
+static void add_pods(struct reader *rd)
+{
+    const size_t count = rd->files->count;
+
+    for (size_t i = 0; i < count; i++) {
+        _cleanup_(strlist_done) struct strlist paths = {0};
+
+        if (rd->files->items[i].folder < 0)
+            pods_find_files(rd->files->items[i].local, &paths, NULL);
+        for (size_t j = 0; j < paths.count; j++) {
+            _cleanup_(freep) char *name = local_names_unit(paths.items[j]);
+            struct err err = {0};
+
+            if (json_object_get(rd->paths, name) == NULL)
+                report(rd, add_file(rd, paths.items[j], -1, &err), &err);
+        }
+    }
 }
 
 /* ---- directories ---- */
@@ -229,12 +253,17 @@ static int add_instance(struct reader *rd, const char *path, int folder, struct 
     _cleanup_(freep) char *name = dropin_stem_of(strrchr(path, '/') + 1),
                           *template = name != NULL ? unit_name_template(name) : NULL,
                           *file = template != NULL ? local_file_template_path(path, template) : NULL,
-                          *own = template != NULL ? local_file_template_path(path, name) : NULL;
+                          *own = template != NULL ? local_file_template_path(path, name) : NULL, *unit = NULL,
+                          *unit_template = NULL;
 
     if (file == NULL || access(own, F_OK) == 0 || access(file, F_OK) < 0 || dropin_files_is_masked(file))
         return 0;
-    if (!is_replica(file, template, name))
-        return add_unit(rd, file, name, folder, err);
+    if (quadlet_kind_of(name) != QUADLET_NONE && !quadlet_is_scheduled(quadlet_kind_of(name)))
+        return 0;
+    unit = local_names_unit(own);
+    unit_template = local_names_unit(file);
+    if (!is_replica(file, unit_template, unit))
+        return add_unit(rd, file, unit, folder, err);
     leave_out(path, "all replicas have the unit file of their template: use %i there");
     mark_used(rd, path);
     return 0;
@@ -244,7 +273,7 @@ static int add_entry(struct reader *rd, const char *path, int folder, struct err
 {
     struct stat st;
 
-    if (!unit_directory_is_unit(strrchr(path, '/') + 1)) {
+    if (!unit_directory_is_unit(path)) {
         strlist_add(&rd->others, path);
         return add_instance(rd, path, folder, err);
     }
@@ -278,10 +307,13 @@ static int add_folder(struct reader *rd, const char *path, struct err *err)
         r = add_entry(rd, entry, folder, &why);
         report(rd, r, &why);
         failed = failed || r < 0;
-        has_units = has_units || (unit_directory_is_unit(names.items[i]) && !dropin_files_is_masked(entry));
+        has_units = has_units || (unit_directory_is_unit(entry) && !dropin_files_is_masked(entry));
     }
     if (failed)
         return err_set(err, -EINVAL, "%s: nothing was changed", path);
+    for (size_t i = 0; i < names.count && !has_units; i++)
+        if (quadlet_kind_of(names.items[i]) == QUADLET_NONE && local_names_check(names.items[i], err) < 0)
+            return err_prefix(err, -EINVAL, "%s has no unit files, only %s", path, names.items[i]);
     return has_units ? 0 : err_set(err, -EINVAL, "%s has no unit files", path);
 }
 
@@ -292,9 +324,12 @@ static bool has_unit_files(const char *directory)
     _cleanup_(strlist_done) struct strlist names = {0};
 
     dropin_files_list(directory, &names);
-    for (size_t i = 0; i < names.count; i++)
-        if (unit_directory_is_unit(names.items[i]))
+    for (size_t i = 0; i < names.count; i++) {
+        _cleanup_(freep) char *path = xasprintf("%s/%s", directory, names.items[i]);
+
+        if (unit_directory_is_unit(path))
             return true;
+    }
     return false;
 }
 
@@ -313,9 +348,15 @@ static bool is_part_of_unit(const char *directory)
 
 static int add_argument(struct reader *rd, const char *arg, struct err *err)
 {
-    _cleanup_(freep) char *path = unit_name_mangle_path(arg);
+    _cleanup_(freep) char *path = local_names_path(arg);
     struct stat st;
 
+    if (local_names_check(path, err) < 0)
+        return err_prefix(err, -EINVAL, "%s", path);
+    if (local_names_is_companion(path)) {
+        strlist_add(&rd->others, path);
+        return 0;
+    }
     if (stat(arg, &st) < 0 || !S_ISDIR(st.st_mode))
         return add_file(rd, path, -1, err);
     if (is_part_of_unit(arg)) {
@@ -380,6 +421,7 @@ int apply_files_read(struct apply_files *files, struct ctl *ctl, const struct st
         if (has_too_many(files))
             return -E2BIG;
     }
+    add_pods(&rd);
     if (files->count > 1)
         qsort(files->items, files->count, sizeof *files->items, compare_files);
     find_starters(files);

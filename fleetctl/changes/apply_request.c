@@ -12,6 +12,8 @@
 #include "fleetctl/changes/missing_needs.h"
 #include "fleetctl/files/upload.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/quadlet/neighbours.h"
+#include "fleetctl/quadlet/pull.h"
 #include "units/name.h"
 #include "units/requirements.h"
 
@@ -160,9 +162,12 @@ static int read_stored(struct apply_files *files, struct ctl *ctl, struct err *e
 
 int apply_request_prepare(struct apply_request *request, struct ctl *ctl, json_int_t level, struct err *err)
 {
-    const int r = level >= LEVEL_EVENTS ? read_stored(&request->files, ctl, err) : 0;
+    int r = level >= LEVEL_EVENTS ? read_stored(&request->files, ctl, err) : 0;
 
+    if (r == 0 && ctl->options.pull)
+        r = pull_images(&request->files, ctl, err);
     apply_files_place(&request->files, level == APPLY_LEVEL_UNKNOWN || level >= LEVEL_EVENTS);
+    neighbours_warn(&request->files);
     request->change.units = request->units = make_units(&request->files);
     request->is_whole = change_fits(request->units);
     if (r < 0)

@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "fleetctl/labels.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/quadlet/stored_names.h"
 #include "units/instances.h"
 #include "units/name.h"
 #include "units/requirements.h"
@@ -95,6 +96,12 @@ static bool matches(const char *pattern, const char *name)
     return fnmatch(pattern, name, FNM_NOESCAPE) == 0;
 }
 
+/* "*.container" means the containers, not all services. */
+static bool matches_quadlet(const char *pattern, const json_t *unit)
+{
+    return quadlet_kind_of(pattern) != QUADLET_NONE && matches(pattern, ctl_api_text(unit, "quadletFile"));
+}
+
 /* "web@" for web.service, if the cluster has web@.service. The caller owns it. NULL: it has not. */
 static char *find_template(struct ctl *ctl, const char *name)
 {
@@ -148,7 +155,8 @@ void cluster_units_say_missing(struct ctl *ctl, const char *name)
 
 int cluster_units_resolve(struct cluster_units *s, const char *arg, struct strlist *names, struct err *err)
 {
-    _cleanup_(freep) char *wanted = cluster_units_is_pattern(arg) ? xstrdup(arg) : unit_name_mangle(arg);
+    _cleanup_(freep) char *wanted =
+        cluster_units_is_pattern(arg) ? xstrdup(arg) : stored_names_unit(s->ctl, arg);
     struct strlist found = {0};
     const char *name;
     json_t *unit;
@@ -161,7 +169,8 @@ int cluster_units_resolve(struct cluster_units *s, const char *arg, struct strli
         if (r < 0)
             return r;
         json_object_foreach (s->units, name, unit)
-            if (json_is_object(unit) && matches(wanted, name) && cluster_units_has_labels(s->ctl, unit))
+            if (json_is_object(unit) && (matches(wanted, name) || matches_quadlet(wanted, unit)) &&
+                cluster_units_has_labels(s->ctl, unit))
                 strlist_add(&found, name);
         strlist_sort(&found);
     }
@@ -216,9 +225,13 @@ bool cluster_units_matches(const struct strlist *args, const char *name)
     _cleanup_(freep) char *template = unit_name_template(name);
 
     for (size_t i = 0; i < args->count; i++) {
-        _cleanup_(freep) char *mangled = unit_name_mangle(args->items[i]);
+        _cleanup_(freep) char *mangled = unit_name_mangle(args->items[i]),
+                              *service = quadlet_is_scheduled(quadlet_kind_of(args->items[i]))
+                                             ? quadlet_service_name(args->items[i], NULL)
+                                             : xstrdup(mangled);
 
-        if (template != NULL && streq(mangled, template))
+        if (streq(service, name) ||
+            (template != NULL && (streq(mangled, template) || streq(service, template))))
             return true;
         if (cluster_units_is_pattern(args->items[i]) ? matches(args->items[i], name) : streq(mangled, name))
             return true;
@@ -235,6 +248,33 @@ bool cluster_units_add_replicas(const json_t *template, struct strlist *names)
         if (json_is_string(name) && !strlist_has(names, json_string_value(name)))
             strlist_add(names, json_string_value(name));
     return json_object_get(template, "replicas") != NULL;
+}
+
+int cluster_units_add_members(struct cluster_units *s, struct strlist *names, struct err *err)
+{
+    const size_t count = names->count;
+    int r = 0;
+
+    for (size_t i = 0; i < count && r == 0; i++) {
+        _cleanup_(freep) char *instance = unit_name_instance_of(names->items[i]);
+        _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+        _cleanup_(strlist_done) struct strlist members = {0};
+        const json_t *unit = NULL;
+
+        r = cluster_units_get(s, names->items[i], &unit, err);
+        if (quadlet_kind_of(ctl_api_text(unit, "quadletFile")) != QUADLET_POD)
+            continue;
+        file = cluster_units_options(unit);
+        quadlet_list(file, QUADLET_SECTION, QUADLET_MEMBER_OPTION, &members);
+        for (size_t j = 0; j < members.count && r == 0; j++) {
+            _cleanup_(freep) char *name = unit_name_instance(members.items[j], instance);
+
+            r = cluster_units_get(s, name, &unit, err);
+            if (r == 0 && unit != NULL && !strlist_has(names, name))
+                strlist_take(names, TAKE_PTR(name));
+        }
+    }
+    return r;
 }
 
 int cluster_units_expand_templates(struct cluster_units *s, struct strlist *names, struct err *err)
@@ -296,6 +336,23 @@ void cluster_units_hash(const json_t *unit, char ret[static UNIT_HASH_SIZE])
     file = cluster_units_options(unit);
     text = unit_file_serialize(file, &size);
     unit_hash(text, size, ret);
+}
+
+bool cluster_units_has_hash(const json_t *unit, const char *hash)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    _cleanup_(freep) char *text = NULL;
+    char own[UNIT_HASH_SIZE];
+    size_t size;
+
+    cluster_units_hash(unit, own);
+    if (streq(own, hash) || ctl_api_text(unit, "imageDigest")[0] == '\0')
+        return streq(own, hash);
+    file = cluster_units_options(unit);
+    quadlet_set_digest(file, "");
+    text = unit_file_serialize(file, &size);
+    unit_hash(text, size, own);
+    return streq(own, hash);
 }
 
 bool cluster_units_is_global(const json_t *unit)

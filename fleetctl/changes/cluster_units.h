@@ -71,6 +71,9 @@ bool cluster_units_matches(const struct strlist *args, const char *name);
  * has a number of replicas. */
 bool cluster_units_add_replicas(const json_t *template, struct strlist *names);
 
+/* Appends the stored containers of the pods in 'names'. */
+int cluster_units_add_members(struct cluster_units *s, struct strlist *names, struct err *err);
+
 /* Replaces the names of templates with replicas in 'names' by those of the replicas. */
 int cluster_units_expand_templates(struct cluster_units *s, struct strlist *names, struct err *err);
 
@@ -82,6 +85,10 @@ json_t *cluster_units_write_options(const struct unit_file *file);
 
 /* Returns the unit's hash: the server's or, without it, that of the unit's options. */
 void cluster_units_hash(const json_t *unit, char ret[static UNIT_HASH_SIZE]);
+
+/* Whether a local file with this hash is the stored one. The digest that "apply --pull" has added does not
+ * count. */
+bool cluster_units_has_hash(const json_t *unit, const char *hash);
 
 bool cluster_units_is_global(const json_t *unit);
 

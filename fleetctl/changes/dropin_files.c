@@ -14,6 +14,7 @@
 #include "units/directory/dropins.h"
 #include "units/instances.h"
 #include "units/name.h"
+#include "units/quadlet/quadlet.h"
 
 int dropin_files_list(const char *directory, struct strlist *ret)
 {
@@ -150,6 +151,38 @@ static void find_aliases(struct unit_file *file, const char *name, const struct 
         }
 }
 
+int dropin_files_read_quadlet(const char *path, const char *name, struct local_file **ret, struct err *err)
+{
+    _cleanup_(local_file_freep) struct local_file *local = NULL;
+    _cleanup_(strlist_done) struct strlist stems = {0};
+    int r = local_file_read(path, &local, err);
+
+    if (r < 0)
+        return r;
+    dropin_stems(name, &(struct strlist){0}, &stems);
+    r = merge_directories(local, &stems, ".d", NULL, err);
+    if (r == 0)
+        *ret = TAKE_PTR(local);
+    return r;
+}
+
+/* Of what "fleetctl cat" has printed, only the digest stays. */
+static int read_stored_form(const char *path, const char *unit, struct local_file **ret, struct err *err)
+{
+    _cleanup_(freep) char *instance = unit_name_instance_of(unit),
+                          *name = unit_name_instance(local_file_name(path), instance), *digest = NULL;
+    const int r = dropin_files_read_quadlet(path, name, ret, err);
+
+    if (r < 0 || dropin_files_is_masked(path))
+        return r;
+    digest = quadlet_last((*ret)->file, QUADLET_SECTION, QUADLET_DIGEST_OPTION);
+    unit_file_remove((*ret)->file, QUADLET_SECTION, NULL);
+    manifest_set_in_unit((*ret)->file, NULL);
+    unit_file_add((*ret)->file, QUADLET_SECTION, QUADLET_FILE_OPTION, local_file_name(path));
+    quadlet_set_digest((*ret)->file, digest);
+    return 0;
+}
+
 int dropin_files_read_unit(const char *path, const char *name, const struct strlist *links,
                            struct local_file **ret, struct err *err)
 {
@@ -158,7 +191,8 @@ int dropin_files_read_unit(const char *path, const char *name, const struct strl
     } kinds[] = {{".d", NULL}, {".wants", "Wants"}, {".requires", "Requires"}, {".upholds", "Upholds"}};
     _cleanup_(local_file_freep) struct local_file *unit = NULL;
     _cleanup_(strlist_done) struct strlist aliases = {0}, stems = {0};
-    int r = local_file_read(path, &unit, err);
+    int r = quadlet_is_scheduled(quadlet_kind_of(path)) ? read_stored_form(path, name, &unit, err)
+                                                        : local_file_read(path, &unit, err);
 
     if (r < 0)
         return r;

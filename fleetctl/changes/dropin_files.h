@@ -10,6 +10,11 @@
 int dropin_files_read_unit(const char *path, const char *name, const struct strlist *links,
                            struct local_file **ret, struct err *err);
 
+/* Reads a Quadlet file with the drop-ins that Podman would find for the file name 'name', which may be an
+ * instance of it. dropin_files_read_unit() does this first for a .container or .pod file, and then marks it
+ * as one (units/quadlet/names.h). */
+int dropin_files_read_quadlet(const char *path, const char *name, struct local_file **ret, struct err *err);
+
 /* Appends the names in a directory, sorted, without hidden files and backups of editors. Returns a negative
  * errno. */
 int dropin_files_list(const char *directory, struct strlist *ret);

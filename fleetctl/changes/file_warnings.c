@@ -7,6 +7,7 @@
 #include "base/times.h"
 #include "fleetctl/changes/dropin_files.h"
 #include "fleetctl/output/timestamp.h"
+#include "fleetctl/quadlet/local_names.h"
 #include "units/job_warnings.h"
 #include "units/name.h"
 #include "units/timer.h"
@@ -14,8 +15,8 @@
 /* Reads the unit's file in the folder of 'path', or that of its template. NULL: there is none. */
 static struct local_file *read_neighbour(const char *path, const char *name)
 {
-    _cleanup_(freep) char *template = unit_name_template(name), *own = local_file_template_path(path, name),
-                          *general = template != NULL ? local_file_template_path(path, template) : NULL;
+    _cleanup_(freep) char *plain = local_file_template_path(path, name), *own = local_names_path(plain),
+                          *general = local_names_template_path(own);
     struct local_file *file = NULL;
 
     if (dropin_files_read_unit(own, name, NULL, &file, NULL) < 0 && general != NULL)

@@ -26,6 +26,7 @@ void local_file_free(struct local_file *s)
     unit_warnings_done(&s->notes);
     strlist_done(&s->parts);
     strlist_done(&s->directories);
+    strlist_done(&s->companion_paths);
     local_tree_done(&s->tree);
     free(s->path);
     free(s);
@@ -138,6 +139,13 @@ void local_file_warn(const struct local_file *s, const char *subject, const char
     unit_warnings_find(s->file, name, &warnings);
     local_file_print_warnings(s, &warnings, subject, said);
     unit_warnings_done(&warnings);
+}
+
+const char *local_file_name(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+
+    return slash != NULL ? slash + 1 : path;
 }
 
 char *local_file_template_path(const char *path, const char *template_name)

@@ -18,10 +18,11 @@
 struct local_file {
     char *path;
     struct unit_file *file;
-    struct unit_warnings notes; /* Of unit_file_read(). */
-    struct strlist parts;       /* The paths of its drop-ins (dropin_files.h). */
-    struct strlist directories; /* The paths of the directories that belong to it. */
-    struct local_tree tree;     /* The files that it names (fleetctl/files/attach.h). */
+    struct unit_warnings notes;     /* Of unit_file_read(). */
+    struct strlist parts;           /* The paths of its drop-ins (dropin_files.h). */
+    struct strlist directories;     /* The paths of the directories that belong to it. */
+    struct strlist companion_paths; /* Of the Quadlet files that travel with it, and of their directories. */
+    struct local_tree tree;         /* The files that it names (fleetctl/files/attach.h). */
     char hash[UNIT_HASH_SIZE];
 };
 
@@ -47,6 +48,9 @@ void local_file_print_warnings(const struct local_file *s, const struct unit_war
 
 void local_file_free(struct local_file *s);
 DEFINE_FREEP(struct local_file, local_file)
+
+/* The last component of a path. Borrowed. */
+const char *local_file_name(const char *path);
 
 /* Returns the path of the template 'template_name' in the directory of 'path'. The caller owns it. */
 char *local_file_template_path(const char *path, const char *template_name);

@@ -14,18 +14,18 @@
 #include "fleetctl/changes/unit_like.h"
 #include "units/directory/dropins.h"
 #include "units/name.h"
+#include "units/quadlet/names.h"
 
 #define LINKS_MAX 40 /* In a row, as in the kernel. */
 
-static const char *name_of(const char *path)
+/* Perl's documentation ends in .pod, too. */
+bool unit_directory_is_unit(const char *path)
 {
-    const char *slash = strrchr(path, '/');
+    const char *name = local_file_name(path);
 
-    return slash != NULL ? slash + 1 : path;
-}
-
-bool unit_directory_is_unit(const char *name)
-{
+    if (quadlet_kind_of(name) != QUADLET_NONE)
+        return quadlet_kind_of(name) == QUADLET_CONTAINER ||
+               (quadlet_kind_of(name) == QUADLET_POD && unit_like_file(path));
     return strrchr(name, '.') != NULL && unit_name_may_end_in(name);
 }
 
@@ -40,7 +40,7 @@ static bool can_be_alias(const char *alias, const char *unit)
 {
     const char *type = strrchr(alias, '.');
 
-    return type != NULL && str_has_suffix(unit, type) &&
+    return type != NULL && str_has_suffix(unit, type) && quadlet_kind_of(unit) == QUADLET_NONE &&
            unit_name_is_template(alias) == unit_name_is_template(unit) &&
            unit_name_is_instance(alias) == unit_name_is_instance(unit);
 }
@@ -57,13 +57,13 @@ char *unit_directory_alias_of(const char *path)
 
         target[size] = '\0';
         step = target[0] == '/' ? xstrdup(target) : local_file_template_path(before, target);
-        sibling = local_file_template_path(path, name_of(step));
-        if (can_be_alias(name_of(path), name_of(step)) && is_same_file(path, sibling)) {
+        sibling = local_file_template_path(path, local_file_name(step));
+        if (can_be_alias(local_file_name(path), local_file_name(step)) && is_same_file(path, sibling)) {
             free(unit);
-            unit = xstrdup(name_of(step));
+            unit = xstrdup(local_file_name(step));
         }
     }
-    return unit != NULL && !streq(unit, name_of(path)) ? TAKE_PTR(unit) : NULL;
+    return unit != NULL && !streq(unit, local_file_name(path)) ? TAKE_PTR(unit) : NULL;
 }
 
 json_t *unit_directory_aliases(const char *path, const struct strlist *names)
@@ -87,7 +87,7 @@ json_t *unit_directory_aliases(const char *path, const struct strlist *names)
 
 static char *why_directory_is_unused(const char *path)
 {
-    _cleanup_(freep) char *stem = dropin_stem_of(name_of(path));
+    _cleanup_(freep) char *stem = dropin_stem_of(local_file_name(path));
 
     if (stem != NULL)
         return xstrdup("it belongs to none of the units that are applied from this directory");
@@ -98,13 +98,16 @@ static char *why_directory_is_unused(const char *path)
 
 char *unit_directory_why_unused(const char *path)
 {
-    const char *type = unit_like_type(name_of(path));
+    const char *type = unit_like_type(local_file_name(path));
     struct stat st;
 
     if (stat(path, &st) == 0 && S_ISDIR(st.st_mode))
         return why_directory_is_unused(path);
     if (!unit_like_file(path))
         return NULL;
+    if (quadlet_kind_of(path) != QUADLET_NONE)
+        return xstrdup(quadlet_refusal(quadlet_kind_of(path))
+                           ?: "none of the containers and pods that are applied names it");
     if (type != NULL)
         return xasprintf("its name does not end in a unit type: did you mean %s?", type);
     if (str_has_suffix(path, ".conf"))

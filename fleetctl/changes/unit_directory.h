@@ -8,7 +8,7 @@
 #include "base/str.h"
 
 /* Whether an entry is meant as a unit file. Its name may still be wrong. */
-bool unit_directory_is_unit(const char *name);
+bool unit_directory_is_unit(const char *path);
 
 /* If 'path' is a link to another unit of its directory, returns that unit's name; otherwise NULL. A link
  * from an instance to a template is a unit of its own. The caller owns the result. */

@@ -23,7 +23,7 @@
 const char *unit_like_type(const char *name)
 {
     /* The short types are too near to other words: ".patch", ".swp". */
-    static const char *const types[] = {".service", ".socket", ".target", ".timer"};
+    static const char *const types[] = {".service", ".socket", ".target", ".timer", ".container"};
     const char *dot = strrchr(name, '.');
 
     for (size_t i = 0; dot != NULL && i < ARRAY_SIZE(types); i++)
@@ -54,9 +54,10 @@ static void read_head(const char *path, char text[static HEAD_SIZE])
 static bool begins_like_unit(const char *text)
 {
     /* The last ones are Podman's. */
-    static const char *const headers[] = {"[Unit]",    "[Service]", "[Socket]",    "[Timer]", "[Path]",
-                                          "[Mount]",   "[Swap]",    "[Automount]", "[Slice]", "[Install]",
-                                          "[X-Fleet]", "[Pod]",     "[Container]", "[Volume]"};
+    static const char *const headers[] = {"[Unit]",    "[Service]", "[Socket]",    "[Timer]",    "[Path]",
+                                          "[Mount]",   "[Swap]",    "[Automount]", "[Slice]",    "[Install]",
+                                          "[X-Fleet]", "[Pod]",     "[Container]", "[Volume]",   "[Network]",
+                                          "[Kube]",    "[Build]",   "[Image]",     "[Artifact]", "[Quadlet]"};
 
     for (text += strspn(text, " \t\r\n"); *text == '#' || *text == ';'; text += strspn(text, " \t\r\n"))
         text += strcspn(text, "\r\n");

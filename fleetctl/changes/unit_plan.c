@@ -15,6 +15,9 @@
 #include "fleetctl/files/attach.h"
 #include "fleetctl/files/upload.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/quadlet/local_names.h"
+#include "fleetctl/quadlet/pods.h"
+#include "fleetctl/quadlet/stored_names.h"
 #include "units/name.h"
 #include "units/requirements.h"
 
@@ -115,7 +118,8 @@ static int read_item(const struct unit_plan *c, struct unit_plan_item *item, str
     item->template_name = unit_name_template(item->name);
     if (item->template_name == NULL)
         return 0;
-    item->template_path = local_file_template_path(item->path, item->template_name);
+    item->template_path =
+        local_names_template_path(item->path) ?: local_file_template_path(item->path, item->template_name);
     /* The template is not used if the instance has its own file, so errors in it do not matter. */
     return item->local != NULL ? 0 : read_template(c->ctl, item, err);
 }
@@ -141,13 +145,29 @@ static const struct unit_plan_item *find_item(const struct unit_plan *c, const c
     return NULL;
 }
 
+/* A local Quadlet file says which unit it is. Without one, the cluster knows. */
+static char *name_of(struct ctl *ctl, const char *arg, const char *path)
+{
+    _cleanup_(freep) char *template = local_names_template_path(path);
+
+    return access(path, F_OK) == 0 || (template != NULL && access(template, F_OK) == 0)
+               ? local_names_unit(path)
+               : stored_names_unit(ctl, arg);
+}
+
 /* Adds the unit that 'arg' names, unless it is there already. */
 static int add_item(struct unit_plan *c, const char *arg, struct err *err)
 {
-    struct unit_plan_item item = {.path = unit_name_mangle_path(arg), .name = unit_name_mangle(arg)};
-    const struct unit_plan_item *same = find_item(c, item.name);
-    int r = 0;
+    struct unit_plan_item item = {.path = local_names_path(arg)};
+    const struct unit_plan_item *same;
+    int r = local_names_check(item.path, err);
 
+    if (r < 0 || local_names_is_companion(item.path)) {
+        item_done(&item);
+        return r < 0 ? err_prefix(err, r, "%s", arg) : 0;
+    }
+    item.name = name_of(c->ctl, arg, item.path);
+    same = find_item(c, item.name);
     if (same != NULL) {
         if (!streq(same->path, item.path))
             r = err_set(err, -EINVAL, "%s and %s are both unit %s", same->path, item.path, item.name);
@@ -159,9 +179,57 @@ static int add_item(struct unit_plan *c, const char *arg, struct err *err)
     return read_item(c, &c->items[c->count - 1], err);
 }
 
+/* A pod comes as a whole, whichever of its files is named. */
+static int add_local_pod(struct unit_plan *c, size_t index, struct err *err)
+{
+    const struct unit_plan_item *item = &c->items[index];
+    const struct local_file *source = item->local != NULL ? item->local : item->local_template;
+    _cleanup_(freep) char *instance = unit_name_instance_of(item->name);
+    _cleanup_(strlist_done) struct strlist paths = {0};
+    int r = source != NULL ? pods_find_files(source, &paths, err) : 0;
+
+    for (size_t i = 0; i < paths.count && r == 0; i++) {
+        _cleanup_(freep) char *file = unit_name_instance(local_file_name(paths.items[i]), instance),
+                              *path = local_file_template_path(paths.items[i], file),
+                              *name = local_names_unit(path);
+
+        if (find_item(c, name) == NULL)
+            r = add_item(c, path, err);
+    }
+    return r;
+}
+
+static int check_companion(const struct unit_plan *c, const char *arg, struct err *err)
+{
+    _cleanup_(freep) char *path = local_names_path(arg);
+
+    if (!local_names_is_companion(path))
+        return 0;
+    for (size_t i = 0; i < c->count; i++) {
+        const struct local_file *source = c->items[i].local ?: c->items[i].local_template;
+
+        if (source != NULL && json_object_get(source->tree.texts, local_file_name(path)) != NULL)
+            return 0;
+    }
+    return err_set(err, -EINVAL, "%s is no unit: it travels with the containers and pods that name it", path);
+}
+
+static int complete_quadlets(struct unit_plan *c, const struct strlist *args, struct err *err)
+{
+    const size_t count = c->count;
+    int r = 0;
+
+    for (size_t i = 0; i < count && r == 0; i++)
+        r = add_local_pod(c, i, err);
+    for (size_t i = 0; i < args->count && r == 0; i++)
+        r = check_companion(c, args->items[i], err);
+    return r;
+}
+
 int unit_plan_read(struct unit_plan *c, const struct strlist *args)
 {
     _cleanup_(json_decrefp) json_t *said = json_object();
+    struct err why = {0};
     int result = 0;
 
     for (size_t i = 0; i < args->count; i++) {
@@ -172,6 +240,10 @@ int unit_plan_read(struct unit_plan *c, const struct strlist *args)
             ctl_fail(&err, r, "Error creating units");
             result = -EINVAL;
         }
+    }
+    if (result == 0 && complete_quadlets(c, args, &why) < 0) {
+        ctl_fail(&why, -EINVAL, "Error creating units");
+        result = -EINVAL;
     }
     for (size_t i = 0; i < c->count && result == 0; i++)
         warn_of_item(&c->items[i], said);
@@ -225,7 +297,6 @@ static int plan_new(struct unit_plan *c, struct unit_plan_item *item, struct err
 {
     const struct local_file *source = item->local;
     const json_t *template = NULL;
-    char hash[UNIT_HASH_SIZE];
     int r = check_link(c, item, err);
 
     if (r < 0)
@@ -256,8 +327,7 @@ static int plan_new(struct unit_plan *c, struct unit_plan_item *item, struct err
     json_object_set_new(add_change(c, item, source != NULL ? source->file : NULL), "ifAbsent", json_true());
     if (template == NULL || item->local_template == NULL)
         return 0;
-    cluster_units_hash(template, hash);
-    if (!streq(hash, item->local_template->hash))
+    if (!cluster_units_has_hash(template, item->local_template->hash))
         say(&c->notes,
             "WARNING: Unit %s in registry differs from local template unit file %s. Add --replace to "
             "override.",
@@ -331,7 +401,7 @@ static int plan_replace(struct unit_plan *c, struct unit_plan_item *item, const 
         memcpy(hash, source->hash, sizeof hash);
     else
         cluster_units_hash(template, hash);
-    if (streq(hash, old_hash)) {
+    if (cluster_units_has_hash(unit, hash)) {
         say(&c->news, "Found same Unit(%s) in Registry, nothing to do", item->name);
         note_paused_rollout(c, item->name, unit);
         plan_same(c, item, unit);
@@ -381,12 +451,28 @@ static int plan_item(struct unit_plan *c, struct unit_plan_item *item, struct er
     cluster_units_hash(unit, hash);
     if (c->ctl->options.replace)
         return plan_replace(c, item, unit, hash, err);
-    if (source != NULL && !streq(source->hash, hash))
+    if (source != NULL && !cluster_units_has_hash(unit, source->hash))
         say(&c->notes,
             "WARNING: Unit %s in registry differs from local %sunit file %s. Add --replace to override.",
             item->name, source == item->local ? "" : "template ", source->path);
     plan_same(c, item, unit);
     return 0;
+}
+
+/* Adds the containers of the stored pods that have no local files. */
+static int add_stored_pods(struct unit_plan *c, struct err *err)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+    int r;
+
+    for (size_t i = 0; i < c->count; i++)
+        if (c->items[i].local == NULL && c->items[i].local_template == NULL)
+            strlist_add(&names, c->items[i].name);
+    r = cluster_units_add_members(&c->stored, &names, err);
+    for (size_t i = 0; i < names.count && r == 0; i++)
+        if (find_item(c, names.items[i]) == NULL)
+            r = add_item(c, names.items[i], err);
+    return r;
 }
 
 int unit_plan_compute(struct unit_plan *c, const json_t *applied, struct err *err)
@@ -399,6 +485,8 @@ int unit_plan_compute(struct unit_plan *c, const json_t *applied, struct err *er
     json_decref(c->changes);
     c->changes = json_array();
     r = cluster_units_init(&c->stored, c->ctl, c->count, err);
+    if (r == 0)
+        r = add_stored_pods(c, err);
     for (size_t i = 0; i < c->count && r == 0; i++) {
         struct unit_plan_item *item = &c->items[i];
 

@@ -15,6 +15,7 @@
 #include "fleetctl/output/output.h"
 #include "fleetctl/output/timestamp.h"
 #include "fleetctl/priorities.h"
+#include "fleetctl/quadlet/stored_names.h"
 #include "units/name.h"
 
 #define LINES_END 1000 /* For --pager-end, like journalctl. */
@@ -34,12 +35,12 @@ static void add_all(struct events_query *query, const char *key, const struct st
 }
 
 /* A unit need not exist any more. */
-static void add_units(struct events_query *query, const struct strlist *words)
+static void add_units(struct events_query *query, struct ctl *ctl, const struct strlist *words)
 {
     for (size_t i = 0; i < words->count; i++) {
         _cleanup_(freep) char *name = cluster_units_is_pattern(words->items[i])
                                           ? xstrdup(words->items[i])
-                                          : unit_name_mangle(words->items[i]);
+                                          : stored_names_unit(ctl, words->items[i]);
 
         add(query, "unit", name);
     }
@@ -162,8 +163,8 @@ int events_query_read(struct ctl *ctl, const struct strlist *args, struct events
         print_error("%s", err.text);
         return CTL_EXIT_USAGE;
     }
-    add_units(query, args);
-    add_units(query, &o->units);
+    add_units(query, ctl, args);
+    add_units(query, ctl, &o->units);
     add_kinds(query, &o->events.kinds);
     add_all(query, "user", &o->events.users);
     add_all(query, "label", &o->labels);

@@ -5,6 +5,8 @@
 
 #include "base/alloc.h"
 #include "fleetctl/changes/cluster_units.h"
+#include "fleetctl/quadlet/companions.h"
+#include "fleetctl/quadlet/local_names.h"
 #include "units/files/named_paths.h"
 #include "units/name.h"
 
@@ -35,16 +37,20 @@ static bool is_accepted_without_files(struct ctl_api *api, const char *name)
 
 int files_attach(struct ctl *ctl, struct local_file *unit, const char *name, struct err *err)
 {
+    _cleanup_(json_decrefp) json_t *texts = json_object();
     struct err why = {0};
     int r;
 
     if (ctl->file_hashes == NULL)
         ctl->file_hashes = json_object();
-    r = local_tree_read(unit->path, unit->file, ctl->file_hashes, &unit->tree, &why);
-    if (r == 0 && unit->tree.manifest.count > 0) {
+    local_names_translate(unit->file, unit->path);
+    r = companions_read(unit, name, ctl->file_hashes, texts, err);
+    if (r < 0)
+        return r;
+    r = local_tree_read(unit->path, unit->file, ctl->file_hashes, texts, &unit->tree, &why);
+    if (r == 0 && unit->tree.manifest.count > 0)
         manifest_set_in_unit(unit->file, unit->tree.hash);
-        local_file_update_hash(unit);
-    }
+    local_file_update_hash(unit);
     if (r == 0)
         return 0;
     if (ctl->api == NULL || !named_paths_predate_files(unit->file) ||

@@ -35,6 +35,7 @@ void local_tree_done(struct local_tree *tree)
 {
     free(tree->directory);
     manifest_done(&tree->manifest);
+    json_decref(tree->texts);
     *tree = (struct local_tree){0};
 }
 
@@ -46,6 +47,11 @@ static char *path_in(const struct local_tree *tree, const char *path)
 char *local_tree_path(const struct local_tree *tree, const struct manifest_entry *entry)
 {
     return path_in(tree, entry->path);
+}
+
+static const char *text_of(const struct local_tree *tree, const struct manifest_entry *entry)
+{
+    return json_string_value(json_object_get(tree->texts, entry->path));
 }
 
 static bool is_within(const char *path, const char *directory)
@@ -268,8 +274,14 @@ static int hash_entry(const struct local_tree *tree, struct manifest_entry *entr
 {
     _cleanup_(freep) char *real = NULL;
     const char *known;
-    int r = resolve(tree, entry->path, &real, err);
+    int r;
 
+    if (text_of(tree, entry) != NULL)
+        return entry->is_large
+                   ? err_set(err, -E2BIG,
+                             "the unit has too many small files besides it: send those as an archive")
+                   : 0;
+    r = resolve(tree, entry->path, &real, err);
     if (r < 0)
         return r;
     known = json_string_value(json_object_get(hashes, real));
@@ -305,8 +317,13 @@ int local_tree_load(const struct local_tree *tree, const struct manifest_entry *
 {
     _cleanup_(freep) char *real = NULL, *path = local_tree_path(tree, entry);
     char hash[FILE_HASH_SIZE];
-    int r = resolve(tree, entry->path, &real, err);
+    int r;
 
+    if (text_of(tree, entry) != NULL) {
+        strbuf_add(ret, text_of(tree, entry));
+        return 0;
+    }
+    r = resolve(tree, entry->path, &real, err);
     if (r == 0)
         r = read_file(real, entry->size, hash, ret, err);
     if (r == 0 && !streq(hash, entry->hash))
@@ -326,10 +343,25 @@ static char *directory_of(const char *path)
     return realpath(directory, NULL);
 }
 
-int local_tree_read(const char *path, const struct unit_file *file, json_t *hashes, struct local_tree *ret,
-                    struct err *err)
+static void add_texts(struct walk *walk)
 {
-    _cleanup_(local_tree_done) struct local_tree tree = {.directory = directory_of(path)};
+    const char *path;
+    json_t *text;
+
+    json_object_foreach (walk->tree->texts, path, text) {
+        struct manifest_entry entry = {.path = (char *)path, .size = json_string_length(text)};
+
+        file_hash(json_string_value(text), json_string_length(text), entry.hash);
+        manifest_add(&walk->tree->manifest, &entry);
+        json_object_set_new_nocheck(walk->seen, path, json_true());
+    }
+}
+
+int local_tree_read(const char *path, const struct unit_file *file, json_t *hashes, json_t *texts,
+                    struct local_tree *ret, struct err *err)
+{
+    _cleanup_(local_tree_done) struct local_tree tree = {.directory = directory_of(path),
+                                                         .texts = json_incref(texts)};
     _cleanup_(walk_done) struct walk walk = {.tree = &tree, .seen = json_object()};
     _cleanup_(strlist_done) struct strlist named = {0};
     int r;
@@ -338,6 +370,7 @@ int local_tree_read(const char *path, const struct unit_file *file, json_t *hash
         return err_set(err, -EINVAL, "%s", strerror(errno));
     if (manifest_of_unit(file) != NULL && !has_any_file(&walk, file))
         return 0;
+    add_texts(&walk);
     r = named_paths_find(file, is_on_disk, &walk, &named, err);
     for (size_t i = 0; i < named.count; i++)
         enqueue_named(&walk, named.items[i]);

@@ -14,15 +14,17 @@ struct local_tree {
     char *directory;          /* The real path of the unit file's directory. */
     struct manifest manifest; /* Empty: the unit names no file. */
     char hash[FILE_HASH_SIZE];
+    json_t *texts; /* Path -> text, of the files that fleetctl has made; NULL: there are none. */
 };
 
 /* Finds and hashes the files that the unit file at 'path' names. Links are followed, but not out of its
  * directory. The object 'hashes' remembers files, so that one is read once for all units of a command.
+ * 'texts' has further files, which are not read from the disk; it may be NULL.
  *
  * If the unit names a manifest and none of its files is there, the tree is empty and there is no error: that
  * is the output of "fleetctl cat". Fails with -EINVAL or -E2BIG and a text. */
-int local_tree_read(const char *path, const struct unit_file *file, json_t *hashes, struct local_tree *ret,
-                    struct err *err);
+int local_tree_read(const char *path, const struct unit_file *file, json_t *hashes, json_t *texts,
+                    struct local_tree *ret, struct err *err);
 
 void local_tree_done(struct local_tree *tree);
 

@@ -10,12 +10,14 @@
 #include "fleetctl/machine.h"
 #include "fleetctl/output/listing.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/quadlet/stored_names.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/wait/wait.h"
 #include "protocol/api_reasons.h"
 #include "protocol/limits.h"
 #include "units/local_state/rules.h"
 #include "units/name.h"
+#include "units/quadlet/quadlet.h"
 
 static int fail(const struct ctl *ctl, const struct err *err, int r, const char *action, const char *name)
 {
@@ -73,7 +75,7 @@ static int wait_for_move(struct ctl *ctl, char *name, const json_t *reply)
 int verb_move(struct ctl *ctl, const struct strlist *args)
 {
     const struct ctl_options *o = &ctl->options;
-    _cleanup_(freep) char *name = unit_name_mangle(args->items[0]);
+    _cleanup_(freep) char *name = stored_names_unit(ctl, args->items[0]);
     _cleanup_(json_decrefp) json_t *ids = json_array(), *body = NULL, *reply = NULL;
     struct err err = {0};
     int r = CTL_EXIT_DONE;
@@ -105,7 +107,7 @@ int verb_move(struct ctl *ctl, const struct strlist *args)
 
 static int clean(struct ctl *ctl, const char *word)
 {
-    _cleanup_(freep) char *name = unit_name_mangle(word), *legend = NULL;
+    _cleanup_(freep) char *name = stored_names_unit(ctl, word), *legend = NULL;
     _cleanup_(json_decrefp) json_t *body = json_pack("{s:s}", "unit", name), *reply = NULL;
     _cleanup_(strbuf_done) struct strbuf paths = {0};
     const json_t *directories;
@@ -116,10 +118,13 @@ static int clean(struct ctl *ctl, const char *word)
         return fail(ctl, &err, r, "cleaning", name);
     legend = listing_legend(ctl, ctl_api_text(reply, "machineID"));
     directories = json_object_get(reply, "directories");
-    for (size_t i = 0; i < json_array_size(directories); i++)
-        if (json_is_string(json_array_get(directories, i)))
-            strbuf_addf(&paths, "%s" STATE_ROOT "%s", i > 0 ? ", " : "",
-                        json_string_value(json_array_get(directories, i)));
+    for (size_t i = 0; i < json_array_size(directories); i++) {
+        const char *directory = json_string_value(json_array_get(directories, i));
+
+        if (directory != NULL)
+            strbuf_addf(&paths, "%s%s%s", i > 0 ? ", " : "",
+                        str_has_prefix(directory, QUADLET_VOLUME_PREFIX) ? "" : STATE_ROOT, directory);
+    }
     if (paths.size > 0)
         print_line("Unit %s cleaned on %s: deleted %s", name, legend, paths.text);
     else

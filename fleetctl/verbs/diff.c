@@ -11,6 +11,7 @@
 #include "fleetctl/output/output.h"
 #include "fleetctl/revisions.h"
 #include "fleetctl/verbs.h"
+#include "units/quadlet/quadlet.h"
 
 static int compare(struct cluster_units *stored, const struct apply_file *file)
 {
@@ -27,6 +28,8 @@ static int compare(struct cluster_units *stored, const struct apply_file *file)
     }
     if (unit != NULL) {
         options = cluster_units_options(unit);
+        if (unit_file_get(file->local->file, QUADLET_SECTION, QUADLET_DIGEST_OPTION) == NULL)
+            quadlet_set_digest(options, ""); /* "apply" keeps it. */
         old_text = unit_file_serialize(options, NULL);
     }
     label = xasprintf("%s (%s)", file->name, unit != NULL ? "stored" : "not stored");

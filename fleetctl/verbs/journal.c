@@ -16,6 +16,7 @@
 #include "fleetctl/output/output.h"
 #include "fleetctl/output/timestamp.h"
 #include "fleetctl/priorities.h"
+#include "fleetctl/quadlet/stored_names.h"
 #include "fleetctl/verbs.h"
 #include "protocol/limits.h"
 #include "units/name.h"
@@ -45,7 +46,7 @@ static void find_patterns(struct journal *j, const struct strlist *words)
     for (size_t i = 0; i < words->count && j->ctl->options.follow && j->ctl->options.past_run == 0; i++) {
         const bool is_pattern = cluster_units_is_pattern(words->items[i]);
         _cleanup_(freep) char *name =
-            is_pattern ? xstrdup(words->items[i]) : unit_name_mangle(words->items[i]);
+            is_pattern ? xstrdup(words->items[i]) : stored_names_unit(j->ctl, words->items[i]);
 
         if (is_pattern || unit_name_is_template(name))
             json_array_append_new(j->patterns, json_string(name));
@@ -57,7 +58,7 @@ static int add_templates(struct journal *j, struct cluster_units *stored, const 
                          struct err *err)
 {
     for (size_t i = 0; i < words->count && j->units.count < API_UNITS_ASKED_MAX; i++) {
-        _cleanup_(freep) char *name = unit_name_mangle(words->items[i]);
+        _cleanup_(freep) char *name = stored_names_unit(j->ctl, words->items[i]);
         const json_t *unit;
         int r;
 

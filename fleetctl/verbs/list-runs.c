@@ -12,6 +12,7 @@
 #include "fleetctl/output/amount.h"
 #include "fleetctl/output/job_run.h"
 #include "fleetctl/output/listing.h"
+#include "fleetctl/quadlet/stored_names.h"
 #include "fleetctl/verbs.h"
 #include "units/name.h"
 
@@ -163,13 +164,13 @@ static json_t *choose(const struct ctl *ctl, const struct strlist *args, const j
 }
 
 /* The runs of a single unit are few, so the server need not send all. */
-static char *make_path(const struct ctl *ctl, const struct strlist *args)
+static char *make_path(struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(freep) char *path = labels_path(ctl, "runs"), *name = NULL, *escaped = NULL;
 
     if (args->count != 1 || cluster_units_is_pattern(args->items[0]))
         return TAKE_PTR(path);
-    name = unit_name_mangle(args->items[0]);
+    name = stored_names_unit(ctl, args->items[0]);
     if (unit_name_is_template(name))
         return TAKE_PTR(path);
     escaped = ctl_api_escape(name);

@@ -15,6 +15,7 @@
 #include "fleetctl/changes/pattern_jobs.h"
 #include "fleetctl/files/attach.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/quadlet/local_names.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/wait/rollout.h"
 #include "fleetctl/wait/wait.h"
@@ -87,17 +88,15 @@ static void plan_target(struct restart *m, const char *name, const json_t *unit,
 static void compare_file(struct restart *m, const char *path, const json_t *unit)
 {
     const char *name = ctl_api_text(unit, "name");
-    _cleanup_(freep) char *template = unit_name_template(name),
-                          *template_path = template != NULL ? local_file_template_path(path, template) : NULL;
+    _cleanup_(freep) char *template_path = local_names_template_path(path);
     _cleanup_(local_file_freep) struct local_file *source = NULL;
-    char hash[UNIT_HASH_SIZE];
 
     if (dropin_files_read_unit(path, name, NULL, &source, NULL) == -ENOENT && template_path != NULL)
         dropin_files_read_unit(template_path, name, NULL, &source, NULL);
     if (source != NULL)
         files_attach(m->ctl, source, name, NULL);
-    cluster_units_hash(unit, hash);
-    if (source == NULL || streq(source->hash, hash) || strlist_has(&m->changed, source->path))
+    if (source == NULL || cluster_units_has_hash(unit, source->hash) ||
+        strlist_has(&m->changed, source->path))
         return;
     strlist_add(&m->changed, source->path);
     strlist_take(&m->notes, xasprintf("WARNING: Unit %s in registry differs from local unit file %s. The "
@@ -142,12 +141,14 @@ static int resolve(struct restart *m, const struct strlist *args, struct err *er
         if (r == 0 && found.count == 0)
             cluster_units_say_none(m->ctl, args->items[i]);
         if (r == 0)
+            r = cluster_units_add_members(&stored, &found, err);
+        if (r == 0)
             r = pattern_jobs_skip(&stored, args->items[i], PATTERN_RESTART, &found, NULL, err);
         for (size_t j = 0; j < found.count; j++) {
             if (strlist_has(&m->named, found.items[j]))
                 continue;
             strlist_add(&m->named, found.items[j]);
-            strlist_take(&m->paths, unit_name_mangle_path(choice ? found.items[j] : args->items[i]));
+            strlist_take(&m->paths, local_names_path(choice || j > 0 ? found.items[j] : args->items[i]));
             if (choice)
                 strlist_add(&m->matched, found.items[j]);
         }

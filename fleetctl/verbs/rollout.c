@@ -7,6 +7,7 @@
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/labels.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/quadlet/stored_names.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/wait/rollout.h"
 #include "units/name.h"
@@ -55,6 +56,27 @@ static void add_choice(struct ctl *ctl, char *arg, enum step step, const json_t 
     }
 }
 
+/* A pod's containers go with it. Their revisions may have other numbers, so --to is for one unit. */
+static int add_pod_members(struct ctl *ctl, struct strlist *names)
+{
+    _cleanup_(cluster_units_done) struct cluster_units stored = {0};
+    const size_t count = names->count;
+    struct err err = {0};
+    int r = cluster_units_init(&stored, ctl, count, &err);
+
+    if (r == 0)
+        r = cluster_units_add_members(&stored, names, &err);
+    if (r < 0)
+        return ctl_fail(&err, r, "Error retrieving units");
+    if (ctl->options.to == 0 || names->count == count)
+        return CTL_EXIT_DONE;
+    print_error(
+        "Error: --to would not roll back the pod's container %s: name the pod and its containers if their "
+        "revisions have the same number (fleetctl history), or apply the earlier files",
+        names->items[count]);
+    return CTL_EXIT_FAILED;
+}
+
 /* Finds the units that are named, and those with rollouts that patterns and labels mean. */
 static int find_units(struct ctl *ctl, const struct strlist *args, enum step step, struct strlist *names)
 {
@@ -64,7 +86,7 @@ static int find_units(struct ctl *ctl, const struct strlist *args, enum step ste
 
     for (size_t i = 0; i < args->count; i++) {
         if (!cluster_units_is_choice(ctl, args->items[i])) {
-            strlist_take(names, unit_name_mangle(args->items[i]));
+            strlist_take(names, stored_names_unit(ctl, args->items[i]));
             continue;
         }
         if (rollouts == NULL) {
@@ -75,7 +97,7 @@ static int find_units(struct ctl *ctl, const struct strlist *args, enum step ste
         }
         add_choice(ctl, args->items[i], step, rollouts, names);
     }
-    return CTL_EXIT_DONE;
+    return add_pod_members(ctl, names);
 }
 
 static const char *advice(enum step step)

@@ -12,6 +12,7 @@
 #include "fleetctl/changes/change.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/quadlet/stored_names.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/wait/remaining.h"
 #include "fleetctl/wait/rollout.h"
@@ -88,8 +89,28 @@ static int read_goal(struct scaling *s, const char *arg, struct err *err)
     word = xstrndup(arg, (size_t)(equals - arg));
     if (cluster_units_is_pattern(word))
         return add_matches(s, word, count, err);
-    name = unit_name_mangle(word);
+    name = stored_names_unit(s->ctl, word);
     return add_goal(s, name, count, err);
+}
+
+/* The containers of a pod get the pod's number. */
+static int add_pod_members(struct scaling *s, struct err *err)
+{
+    _cleanup_(cluster_units_done) struct cluster_units stored = {0};
+    int r = cluster_units_init(&stored, s->ctl, s->templates.count, err);
+
+    for (size_t i = 0; i < s->templates.count && r == 0; i++) {
+        const json_int_t count =
+            json_integer_value(json_object_get(json_array_get(s->changes, i), "replicas"));
+        _cleanup_(strlist_done) struct strlist names = {0};
+
+        strlist_add(&names, s->templates.items[i]);
+        r = cluster_units_add_members(&stored, &names, err);
+        for (size_t j = 1; j < names.count && r == 0; j++)
+            if (!strlist_has(&s->templates, names.items[j]))
+                r = add_goal(s, names.items[j], count, err);
+    }
+    return r;
 }
 
 /* Lists the replicas that the templates have now. 'is_done': the change was made; names the
@@ -186,7 +207,9 @@ int verb_scale(struct ctl *ctl, const struct strlist *args)
         r = read_goal(&s, args->items[i], &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error scaling units");
-    r = list_replicas(&s, &s.before, false, &err);
+    r = add_pod_members(&s, &err);
+    if (r == 0)
+        r = list_replicas(&s, &s.before, false, &err);
     if (r == 0)
         s.code = post(&s);
     if (s.code != CTL_EXIT_DONE)

@@ -18,6 +18,7 @@
 #include "fleetctl/client/ssh.h"
 #include "fleetctl/machine.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/quadlet/stored_names.h"
 #include "fleetctl/verbs.h"
 #include "units/name.h"
 
@@ -94,7 +95,7 @@ static int machine_of_unit(struct ctl *ctl, const char *name, const json_t *unit
 static int find_either(struct ctl *ctl, const char *word, json_t **ret)
 {
     _cleanup_(json_decrefp) json_t *machine = NULL, *unit = NULL;
-    _cleanup_(freep) char *name = unit_name_mangle(word);
+    _cleanup_(freep) char *name = stored_names_unit(ctl, word);
     int code = find_machine(ctl, word, &machine);
 
     if (code == CTL_EXIT_DONE)
@@ -127,7 +128,7 @@ static int find_target(struct ctl *ctl, const char *word, json_t **ret)
     }
     if (o->units.count == 0)
         return find_either(ctl, word, ret);
-    name = unit_name_mangle(o->units.items[o->units.count - 1]);
+    name = stored_names_unit(ctl, o->units.items[o->units.count - 1]);
     code = find_unit(ctl, name, &unit);
     if (code == CTL_EXIT_DONE && unit == NULL)
         return refuse(CTL_EXIT_NO_UNIT, "unit does not exist");

@@ -247,6 +247,15 @@ static void print_fleet(const json_t *answer, const json_t *machine)
     print_warnings(machine);
 }
 
+static void print_image(const json_t *answer)
+{
+    _cleanup_(freep) char *image = plain(answer, "image"), *digest = plain(answer, "imageDigest");
+
+    if (image[0] != '\0')
+        printf("      Image: %s%s%s%s\n", image, digest[0] != '\0' ? " (" : "", digest,
+               digest[0] != '\0' ? ")" : "");
+}
+
 static void print_journal(const json_t *machine)
 {
     const json_t *journal = json_object_get(machine, "journal"), *entry;
@@ -274,6 +283,7 @@ static void print_machine(struct ctl *ctl, const json_t *answer, const json_t *m
     print_list(unit, "triggeredBy", "TriggeredBy");
     print_list(unit, "triggers", "Triggers");
     print_list(unit, "documentation", "Docs");
+    print_image(answer);
     print_fleet(answer, machine);
     print_end(unit);
     if (number_of(unit, "mainPID") > 0)

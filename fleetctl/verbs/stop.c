@@ -170,7 +170,7 @@ static int resolve(struct removal *m, struct cluster_units *stored, const struct
         if (m->named.count == before && choice)
             cluster_units_say_none(m->ctl, args->items[i]);
     }
-    return 0;
+    return cluster_units_add_members(stored, &m->named, err);
 }
 
 static int plan(struct removal *m, const struct strlist *args, struct err *err)

@@ -118,6 +118,7 @@ static const struct route routes[] = {
                  {"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_homes_post, NULL}}},
     {"clean", COLLECTION,
      .methods = {{"POST", PKI_ROLE_OPERATOR, API_ORDER, api_clean_begin, api_clean_ask}}},
+    {"pull", COLLECTION, .methods = {{"POST", PKI_ROLE_OPERATOR, API_WAIT, api_pull_begin, api_pull_ask}}},
     {"rebalance", COLLECTION,
      .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_rebalance_get},
                  {"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_rebalance_post, NULL}}},

@@ -44,6 +44,10 @@ void api_homes_post(struct api_request *request, const Fleet__ApiRequest *messag
 void api_clean_begin(struct api_request *request, const Fleet__ApiRequest *message);
 void api_clean_ask(struct api_request *request);
 
+/* images/pull.c */
+void api_pull_begin(struct api_request *request, const Fleet__ApiRequest *message);
+void api_pull_ask(struct api_request *request);
+
 /* events/events.c */
 void api_events_get(struct api_request *request);
 

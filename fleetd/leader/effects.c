@@ -15,6 +15,7 @@
 #include "fleetd/leader/admission.h"
 #include "fleetd/leader/commands.h"
 #include "fleetd/leader/state.h"
+#include "fleetd/scheduler/containers.h"
 #include "fleetd/scheduler/credentials.h"
 #include "fleetd/scheduler/jobs/dependents.h"
 #include "protocol/share_values.h"
@@ -154,6 +155,7 @@ struct share_needs {
         struct strlist jobs;
         struct share_credentials credentials;
         struct strlist directories;
+        struct share_container container;
     } * items;
     size_t count;
 };
@@ -165,6 +167,7 @@ static void share_needs_done(struct share_needs *needs)
         strlist_done(&needs->items[i].jobs);
         share_credentials_done(&needs->items[i].credentials);
         strlist_done(&needs->items[i].directories);
+        share_container_done(&needs->items[i].container);
     }
     free(needs->items);
 }
@@ -229,6 +232,8 @@ static void fill_share_unit(const struct leader *leader, const char *machine_id,
         (part.content != NULL && part.requirements->prepare.needed))
         ret->text = text_of(part.content);
     fill_needs(leader, part.requirements, ret, needs);
+    share_container_fill(store_registry(leader->store), machine_id, unit, part.content, &needs->container,
+                         ret);
     if (ahead != NULL)
         share_credentials_to_prepare(store_registry(leader->store), machine_id, unit, part.requirements,
                                      &needs->credentials);

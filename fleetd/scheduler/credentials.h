@@ -24,4 +24,7 @@ void share_credentials_to_prepare(const struct registry *registry, const char *m
 /* For a template that systemd instantiates for a unit that the machine is assigned. */
 void share_credentials_of_template(const struct registry *registry, const char *machine_id,
                                    const struct registry_unit *template, struct share_credentials *ret);
+/* The credential for the machine's pulls of images; empty: there is none that it may get. Borrowed. */
+ProtobufCBinaryData share_registry_auth(const struct registry *registry, const char *machine_id);
+
 void share_credentials_done(struct share_credentials *credentials);

@@ -19,6 +19,7 @@ enum proposal_kind {
     PROPOSAL_ADDRESSES,  /* Addresses of services (discovery/addresses.h). */
     PROPOSAL_LEASE,      /* The longest lease (liveness/leases.h). */
     PROPOSAL_HOMES,      /* Sticky units that have started (homes/uses.h). */
+    PROPOSAL_DIGESTS,    /* Digests of images (prepare/digests.h). */
     PROPOSAL_NOTES,      /* Events and problems (events/notes.h). */
     /* Machines that are lost, or back. This kind is never in flight and needs no scheduler_proposal_done():
      * the failure detector repeats it for each machine until the registry agrees. */

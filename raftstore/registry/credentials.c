@@ -224,7 +224,8 @@ static struct registry_credential *find_removed(const struct registry *registry)
 /* The revisions of an open rollout may need the credential even if the unit's own does not. */
 static bool may_need(const struct registry_unit *unit, const char *name)
 {
-    return registry_rollout(unit) != NULL || credential_uses_have(&unit->requirements->credentials, name);
+    return registry_rollout(unit) != NULL || credential_uses_have(&unit->requirements->credentials, name) ||
+           (quadlet_pulls(unit->requirements->quadlet) && streq(name, QUADLET_REGISTRY_AUTH));
 }
 
 /* Called before the change. The machines of the credential's units must hear of it. */

@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "units/name.h"
 #include "units/options.h"
+#include "units/quadlet/names.h"
 
 static void take_stem(struct strlist *stems, char *stem)
 {
@@ -62,11 +63,16 @@ char *dropin_stem_of(const char *directory)
     static const char *const suffixes[] = {".d", ".wants", ".requires", ".upholds"};
     const char *dot = strrchr(directory, '.');
     _cleanup_(freep) char *stem = NULL, *dotted = NULL;
+    enum quadlet_kind kind;
 
     if (dot == NULL || STR_INDEX(suffixes, dot) < 0)
         return NULL;
     stem = xstrndup(directory, (size_t)(dot - directory));
     dotted = xasprintf(".%s", stem);
+    kind = quadlet_kind_of(dotted);
+    /* A directory "network.d" or "image.d" is most likely that of some program. */
+    if (quadlet_is_scheduled(kind) || (kind != QUADLET_NONE && strchr(stem, '.') != NULL))
+        return TAKE_PTR(stem);
     return unit_name_may_end_in(dotted) ? TAKE_PTR(stem) : NULL;
 }
 

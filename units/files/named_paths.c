@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "units/quadlet/quadlet.h"
 #include "units/text.h"
 #include "units/xfleet.h"
 
@@ -254,16 +255,41 @@ static int search_option(struct search *search, const struct unit_option *option
     return r;
 }
 
+/* In a Quadlet file, relative paths mean the same as those below %Y/. */
+static int search_relative(struct search *search, const struct unit_option *option)
+{
+    _cleanup_(strlist_done) struct strlist values = {0};
+
+    quadlet_split(option, &values);
+    for (size_t i = 0; i < values.count; i++) {
+        _cleanup_(freep) char *path = quadlet_relative_path(option, values.items[i]),
+                              *text = path != NULL ? xasprintf("%%Y/%s", path) : NULL;
+
+        if (path == NULL)
+            continue;
+        if (++search->count > NAMED_PATHS_MAX)
+            return err_set(search->err, -EINVAL, "the unit names more than %u files", NAMED_PATHS_MAX);
+        if (resolve(search, &(struct word){.option = option, .text = text, .is_whole = true}, text,
+                    strlen(text)) < 0)
+            return err_prefix(search->err, -EINVAL, "%s= names %.300s", option->name, path);
+    }
+    return 0;
+}
+
 /* ---- interface ---- */
 
 int named_paths_find(const struct unit_file *file, named_path_exists *exists, void *data, struct strlist *ret,
                      struct err *err)
 {
     struct search search = {.exists = exists, .data = data, .found = ret, .err = err};
+    const bool is_quadlet = quadlet_stored_name(file) != NULL;
     int r = 0;
 
-    for (size_t i = 0; i < file->count && r == 0; i++)
+    for (size_t i = 0; i < file->count && r == 0; i++) {
         r = search_option(&search, &file->options[i]);
+        if (r == 0 && is_quadlet)
+            r = search_relative(&search, &file->options[i]);
+    }
     return r;
 }
 
@@ -286,7 +312,8 @@ int named_paths_check(const struct unit_file *file, const struct manifest *manif
 
 bool named_paths_predate_files(const struct unit_file *file)
 {
-    return manifest_of_unit(file) == NULL && named_paths_check(file, &(struct manifest){0}, NULL) < 0;
+    return manifest_of_unit(file) == NULL && quadlet_stored_name(file) == NULL &&
+           named_paths_check(file, &(struct manifest){0}, NULL) < 0;
 }
 
 bool named_paths_has_stray(const struct unit_option *option)

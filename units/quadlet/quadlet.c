@@ -64,8 +64,8 @@ static enum quadlet_image_kind image_kind_of(const struct reader *rd, const char
         return QUADLET_IMAGE_LOCAL;
     if (at != NULL && quadlet_digest_is_valid(at + 1))
         return QUADLET_IMAGE_DIGEST;
-    return strchr(unit_file_last(rd->file, "Container", "Image"), '%') != NULL ? QUADLET_IMAGE_VARYING
-                                                                               : QUADLET_IMAGE_TAG;
+    return strpbrk(unit_file_last(rd->file, "Container", "Image"), "%$") != NULL ? QUADLET_IMAGE_VARYING
+                                                                                 : QUADLET_IMAGE_TAG;
 }
 
 static void read_image(const struct reader *rd)
@@ -164,28 +164,18 @@ static void read_ports(const struct reader *rd)
     }
 }
 
-static char *file_name_of(const char *stored, const char *name)
-{
-    struct unit_name_parts file, unit;
-
-    if (name == NULL || !unit_name_is_template(stored) || unit_name_split(name, &unit) < 0)
-        return xstrdup(stored);
-    unit_name_split(stored, &file);
-    return xasprintf("%.*s%.*s%s", (int)file.name_size, stored, (int)unit.instance_size, unit.instance,
-                     file.suffix);
-}
-
 struct quadlet *quadlet_new(const struct unit_file *file, const char *name)
 {
     const char *stored = quadlet_stored_name(file);
     struct reader rd = {.file = file, .name = name};
-    _cleanup_(freep) char *pod = NULL;
+    _cleanup_(freep) char *pod = NULL, *instance = NULL;
 
     if (stored == NULL || !quadlet_is_scheduled(quadlet_kind_of(stored)))
         return NULL;
     rd.quadlet = NEW0(struct quadlet);
     rd.quadlet->kind = quadlet_kind_of(stored);
-    rd.quadlet->file_name = file_name_of(stored, name);
+    instance = unit_name_instance_of(name ?: "");
+    rd.quadlet->file_name = unit_name_instance(stored, instance);
     read_image(&rd);
     if (rd.quadlet->kind == QUADLET_CONTAINER) {
         pod = read_last(&rd, "Pod");
@@ -219,6 +209,13 @@ void quadlet_free(struct quadlet *quadlet)
     strlist_done(&quadlet->secrets);
     strlist_done(&quadlet->networks);
     free(quadlet);
+}
+
+void quadlet_set_digest(struct unit_file *file, const char *digest)
+{
+    unit_file_remove(file, QUADLET_SECTION, QUADLET_DIGEST_OPTION);
+    if (digest[0] != '\0')
+        unit_file_add(file, QUADLET_SECTION, QUADLET_DIGEST_OPTION, digest);
 }
 
 const struct quadlet_companion *quadlet_pod(const struct quadlet *quadlet)

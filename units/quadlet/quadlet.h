@@ -25,6 +25,7 @@
 /* Further options of QUADLET_SECTION. */
 #define QUADLET_DIGEST_OPTION "Digest"     /* The tag was resolved again, to this digest. */
 #define QUADLET_VOLUME_OPTION "VolumeName" /* "FILE NAME": the VolumeName= of a .volume file. */
+#define QUADLET_MEMBER_OPTION "Member"     /* Of a pod: the service of one of its containers. */
 
 #define QUADLET_VALUES_MAX 256u  /* Values of one option. */
 #define QUADLET_VALUE_MAX  4096u /* Bytes of a value, with each '%' counted as the longest name. */
@@ -67,6 +68,9 @@ struct quadlet {
 struct quadlet *quadlet_new(const struct unit_file *file, const char *name);
 void quadlet_free(struct quadlet *quadlet);
 DEFINE_FREEP(struct quadlet, quadlet)
+
+/* Replaces QUADLET_DIGEST_OPTION of a stored file; "": it has none from now on. */
+void quadlet_set_digest(struct unit_file *file, const char *digest);
 
 /* The pod of a container; NULL: it has none. */
 const struct quadlet_companion *quadlet_pod(const struct quadlet *quadlet);

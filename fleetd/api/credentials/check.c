@@ -59,31 +59,39 @@ static bool is_supplied(const struct credential_list *supplied, const char *name
     return false;
 }
 
-static char *lacking_text(const struct registry *registry, const char *name,
+static char *lacking_text(const struct registry *registry, const struct credential_use *use,
                           const struct survey_result *result)
 {
     const struct registry_machine *machine = registry_machine(registry, result->first_lacking);
     _cleanup_(freep) char *others =
         result->lacking > 1 ? xasprintf(" and %zu more", result->lacking - 1) : xstrdup("");
 
-    return xasprintf("credential %s is neither in the cluster nor on the host of %s%s: there the unit starts "
+    return xasprintf("credential %s is neither in the cluster nor on the host of %s%s: there the unit %s "
                      "without it (to add it: fleetctl set-credential %s)",
-                     name, machine != NULL ? machine->hostname : result->first_lacking, others,
-                     credential_is_pattern(name) ? "NAME" : name);
+                     use->name, machine != NULL ? machine->hostname : result->first_lacking, others,
+                     use->is_secret ? "fails" : "starts",
+                     credential_is_pattern(use->name) ? "NAME" : use->name);
 }
 
 /* 'is_strict': the unit is refused if no host has the credential. */
 static int check_on_hosts(struct credential_check *check, const struct credential_use *use, bool is_strict,
                           struct strlist *warnings, struct err *err)
 {
+    _cleanup_(freep) char *asked = xasprintf("%s%s", use->is_secret ? QUADLET_SECRET_PREFIX : "", use->name);
     struct survey_result result;
 
     if (check->survey == NULL) {
-        if (check->unknown.count < SURVEY_NAMES_MAX && !strlist_has(&check->unknown, use->name))
-            strlist_add(&check->unknown, use->name);
+        if (check->unknown.count < SURVEY_NAMES_MAX && !strlist_has(&check->unknown, asked))
+            strlist_add(&check->unknown, asked);
         return 0;
     }
-    result = survey_result(check->survey, use->name);
+    result = survey_result(check->survey, asked);
+    if (is_strict && use->is_secret && result.having + result.unknown == 0)
+        return err_set(
+            err, -EINVAL,
+            "unknown credential %s in Secret=: neither the cluster nor Podman on any host has it; add "
+            "it with \"fleetctl set-credential %s\"",
+            use->name, use->name);
     if (is_strict && result.having + result.unknown == 0)
         return err_set(
             err, -EINVAL,
@@ -92,7 +100,7 @@ static int check_on_hosts(struct credential_check *check, const struct credentia
             "(LoadCredential=%s:/etc/credstore/%s)",
             use->name, use->name, use->id, use->name);
     if (result.lacking > 0)
-        warn(warnings, lacking_text(check->registry, use->name, &result));
+        warn(warnings, lacking_text(check->registry, use, &result));
     else if (result.having == 0)
         warn(warnings, xasprintf("credential %s is not in the cluster, and no machine has said whether its "
                                  "host has it",

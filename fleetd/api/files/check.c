@@ -8,6 +8,7 @@
 #include "raftstore/registry/files.h"
 #include "units/files/named_paths.h"
 #include "units/name.h"
+#include "units/quadlet/check.h"
 
 static bool predates_files(const struct registry *registry, const char *name)
 {
@@ -55,10 +56,14 @@ int api_files_check(const struct registry *registry, const char *name, const str
                        "[" MANIFEST_SECTION
                        "] must follow the unit's other sections, and begin with " MANIFEST_OPTION
                        "= and a SHA-256 in hex");
+    if (hash == NULL && quadlet_check_companions(file, &manifest, err) < 0)
+        return -EINVAL;
     if (hash == NULL)
         return check_without_manifest(registry, name, file, err);
     r = registry_read_manifest(registry, hash, &manifest, err);
     if (r == -ENODATA)
         return dry_run ? 0 : -EINVAL;
+    if (r >= 0)
+        r = quadlet_check_companions(file, &manifest, err);
     return r < 0 ? r : named_paths_check(file, &manifest, err);
 }

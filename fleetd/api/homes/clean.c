@@ -92,6 +92,11 @@ static int check_unit(struct home_request *work, struct err *err)
     if (home == NULL && unit->target[0] == '\0')
         return err_set(err, -EBUSY, "%s has no home and is not on one machine, so fleet knows of no state",
                        work->unit);
+    if (unit != NULL && unit->requirements->state.has_others && unit->requirements->state.has_volume)
+        return err_set(err, -EBUSY,
+                       "%s writes to a directory of its host: delete the data there by hand, and then run: "
+                       "fleetctl move %s --empty",
+                       work->unit, work->unit);
     if (unit != NULL && unit->requirements->state.has_others)
         return err_set(err, -EBUSY,
                        "only systemd can tell the names in the StateDirectory= of %s: use systemctl clean on "

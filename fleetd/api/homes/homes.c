@@ -174,6 +174,9 @@ void api_home_warn(json_t *json, const struct registry *registry, const char *na
     if (unit_name_is_template(name) && requirements->state.is_shared &&
         requirements->state.sticky != STICKY_NO && !requirements->job.ends &&
         !keeps_instances_apart(name, requirements))
-        warn(json, "instances on one machine share its StateDirectory=: add %i to the name, or "
-                   "MaxPer=machine=1 to [X-Fleet]");
+        warn(json, requirements->state.has_volume
+                       ? "instances on one machine share a writable volume: add %i to its name, or "
+                         "MaxPer=machine=1 to [X-Fleet]"
+                       : "instances on one machine share its StateDirectory=: add %i to the name, or "
+                         "MaxPer=machine=1 to [X-Fleet]");
 }

@@ -156,11 +156,19 @@ static int check_found(const struct home_request *work, const json_t *found, str
     const struct registry_machine *machine = registry_machine(api_registry(work->request), work->to);
     const char *name = machine != NULL ? machine->hostname : work->to, *path = NULL, *key;
     const json_t *has_data;
+    bool lacks_copy;
 
     json_object_foreach ((json_t *)found, key, has_data)
         path = json_is_true(has_data) ? key : path;
-    if (work->step == FLEET__HOME_STEP__HOME_STEP_MOVE_COPIED &&
-        json_object_size(found) < work->directories.count && found != NULL)
+    lacks_copy = work->step == FLEET__HOME_STEP__HOME_STEP_MOVE_COPIED &&
+                 json_object_size(found) < work->directories.count && found != NULL;
+    if (lacks_copy && str_has_prefix(work->directories.items[0], QUADLET_VOLUME_PREFIX))
+        return err_set(err, -EBUSY,
+                       "%s lacks the state of %s: copy the volume %s%s there first (podman volume export, "
+                       "create and import)",
+                       name, work->unit, work->directories.items[0] + strlen(QUADLET_VOLUME_PREFIX),
+                       work->directories.count > 1 ? " and its other volumes" : "");
+    if (lacks_copy)
         return err_set(err, -EBUSY, "%s lacks the state of %s: copy " STATE_ROOT "%s%s there first", name,
                        work->unit, work->directories.items[0],
                        work->directories.count > 1 ? " and its other directories" : "");

@@ -155,6 +155,7 @@ static void fill_change(const struct batch *batch, const struct item *item, Flee
     change->scale = item->replicas != UINT64_MAX;
     change->replicas = change->scale ? (uint32_t)item->replicas : 0;
     change->has_text = item->text.text != NULL;
+    change->digest = (char *)item->text.digest;
     if (change->has_text)
         change->text = (ProtobufCBinaryData){.len = item->text.size, .data = (uint8_t *)item->text.text};
     if (!item->destroy)

@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "fleetd/api/files/check.h"
 #include "fleetd/api/homes/homes.h"
+#include "fleetd/api/images/digests.h"
 #include "fleetd/api/units/launch.h"
 #include "fleetd/api/units/needs.h"
 #include "fleetd/http/json.h"
@@ -267,7 +268,7 @@ static int check_options(const struct batch *batch, struct item *item, struct er
     r = api_change_read_options(item->options, &file, err);
     if (r < 0)
         return r;
-    api_text_set(&item->text, file);
+    api_image_set_text(batch->registry, item->name, file, &item->text);
     r = api_change_check_text(item->name, file, &item->text, err);
     if (r >= 0)
         r = api_files_check(batch->registry, item->name, file, batch->dry_run, err);

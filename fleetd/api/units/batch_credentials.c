@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "fleetd/api/credentials/check.h"
 #include "fleetd/api/units/batch.h"
+#include "raftstore/registry/contents.h"
 #include "units/name.h"
 
 /* The unit as it is stored, or else its template; or NULL. */
@@ -21,16 +22,15 @@ static int check_as(const struct batch *batch, struct item *item, const char *na
 {
     const struct registry_unit *stored = find_stored(batch, item);
     const struct registry_content *content = stored != NULL ? registry_wanted_content(stored) : NULL;
-    _cleanup_(credential_uses_done) struct credential_uses uses = {0}, before = {0};
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL, *old = NULL;
+    _cleanup_(requirements_freep) struct requirements *after = NULL, *before = NULL;
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
     const int r = unit_file_parse(item->text.text, item->text.size, &file, err);
 
     if (r < 0)
         return r;
-    credential_uses_read(&uses, file, name);
-    if (content != NULL && unit_file_parse(content->text, content->text_size, &old, NULL) >= 0)
-        credential_uses_read(&before, old, name);
-    return credential_check_unit(check, &uses, &before,
+    after = requirements_new(file, name);
+    before = content != NULL ? registry_content_requirements(content, name) : NULL;
+    return credential_check_unit(check, &after->credentials, before != NULL ? &before->credentials : NULL,
                                  item->before == NULL || content == NULL ||
                                      !streq(content->hash, item->text.hash),
                                  &item->credential_warnings, err);

@@ -174,6 +174,12 @@ void api_ports_warn(json_t *json, const struct registry *registry, const struct 
         add_warning(json, xstrdup("DynamicPort=yes: the cluster has no service network, so clients find the "
                                   "ports only in SRV records (to get an address with the announced ports: "
                                   "fleetctl set service_network=10.96.0.0/16)"));
+    if (requirements != NULL && requirements->quadlet != NULL && requirements->service.needs.count > 0 &&
+        !strlist_has(&requirements->quadlet->networks, "host") && (network == NULL || network[0] == '\0'))
+        add_warning(
+            json,
+            xstrdup("Needs=: the cluster has no service network, so the names of services may not resolve "
+                    "in the container (to get one: fleetctl set service_network=10.96.0.0/16)"));
 }
 
 static json_t *cause_json(const struct need_cause *cause)

@@ -11,6 +11,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/times.h"
+#include "fleetd/api/images/digests.h"
 #include "fleetd/api/labels.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/api/units/needs.h"
@@ -69,6 +70,7 @@ static json_t *revision_json(const struct registry_unit *unit, const struct regi
 
     http_json_set_count(json, "revision", revision->number);
     set_text(json, "hash", revision->content->hash);
+    api_image_describe(json, unit, revision->content);
     set_text(json, "state", state_word(revision));
     set_text(json, "reason", revision->reason);
     json_object_set_new(json, "failed", failed_json(unit->name, &revision->failed));

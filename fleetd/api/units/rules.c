@@ -62,6 +62,11 @@ void api_text_done(struct api_text *text)
 
 int api_change_check_name(const struct registry *registry, const char *name, struct err *err)
 {
+    if (quadlet_is_scheduled(quadlet_kind_of(name)))
+        return err_set(err, -EINVAL,
+                       "a Quadlet file is stored under the name of its service, with the option "
+                       "[" QUADLET_SECTION "] " QUADLET_FILE_OPTION "=%.256s",
+                       name);
     return registry_unit(registry, name) != NULL ? unit_name_check_stored(name, err)
                                                  : unit_name_check(name, err);
 }

@@ -24,6 +24,7 @@ struct api_text {
     char *text;
     size_t size;
     char hash[UNIT_HASH_SIZE];
+    char digest[QUADLET_DIGEST_SIZE]; /* Of its image, from the unit's present file; "": unknown. */
 };
 void api_text_set(struct api_text *text, const struct unit_file *file);
 void api_text_done(struct api_text *text);

@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "fleetd/api/files/check.h"
 #include "fleetd/api/homes/homes.h"
+#include "fleetd/api/images/digests.h"
 #include "fleetd/api/labels.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/api/units/needs.h"
@@ -102,6 +103,7 @@ static json_t *unit_json(const struct api_request *request, const struct registr
     http_json_set_count(json, "generation", unit->generation);
     http_json_set_array(json, "options", options_json(unit));
     api_labels_set(json, unit);
+    api_image_describe(json, unit, unit->content);
     if (unit_name_is_template(unit->name) && (unit->requirements->has_replicas || unit->replicas.scaled))
         set_replicas(json, unit);
     if (template != NULL)
@@ -283,8 +285,6 @@ static int put_decode(struct put *put, const Fleet__ApiRequest *message, const c
         r = http_json_get_array(put->body, "options", &options, err);
     if (r >= 0)
         r = api_change_read_options(options, &put->file, err);
-    if (r >= 0)
-        api_text_set(&put->text, put->file);
     return r < 0 ? err_prefix(err, r, "unable to decode body") : 0;
 }
 
@@ -302,6 +302,8 @@ static bool put_read(struct put *put, struct api_request *request, const Fleet__
         r = api_change_check_name(api_registry(request), request->name, &err);
     if (r < 0)
         api_answer_failure(request, r, &err);
+    else
+        api_image_set_text(api_registry(request), request->name, put->file, &put->text);
     return r >= 0;
 }
 
@@ -343,6 +345,7 @@ static int put_check_peers(const struct api_request *request, const struct requi
 static void set_text(Fleet__UnitChange *change, const struct put *put)
 {
     change->has_text = put->file->count > 0;
+    change->digest = (char *)put->text.digest;
     change->text = (ProtobufCBinaryData){.len = put->text.size, .data = (uint8_t *)put->text.text};
 }
 

@@ -167,10 +167,24 @@ void scheduler_note_machines(struct scheduler *scheduler)
             read_machine(scheduler, known->id);
 }
 
+/* A container has the addresses of the services that it needs in its /etc/hosts. */
+static void mark_needing_containers(struct scheduler *scheduler, const struct service *service)
+{
+    for (const struct service_link *need = service != NULL ? service->needers : NULL; need != NULL;
+         need = need->next) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, need->unit->name);
+
+        if (unit != NULL && unit->requirements->quadlet != NULL)
+            scheduler_mark(scheduler, unit->name)->environment = true;
+    }
+}
+
 void scheduler_note_addresses(struct scheduler *scheduler, const struct strlist *names)
 {
-    for (size_t i = 0; i < names->count; i++)
+    for (size_t i = 0; i < names->count; i++) {
         mark_name(scheduler, names->items[i]);
+        mark_needing_containers(scheduler, service_find(scheduler, names->items[i]));
+    }
     if (names->count > 0 && scheduler->services->used_up) {
         scheduler->services->used_up = false;
         scheduler_check_addresses(scheduler);

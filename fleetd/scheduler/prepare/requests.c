@@ -112,14 +112,22 @@ struct prepare_request *prepare_request_make(struct scheduler *scheduler, const 
     return request;
 }
 
+void prepare_request_repeat(struct scheduler *scheduler, const struct host *host, const char *unit)
+{
+    const struct prepare_request *request = find_on(scheduler, unit, host->id);
+
+    if (request != NULL && request->state == REQUEST_RUNNING && host->session_id == request->session_id)
+        queue(scheduler, request, request->number);
+}
+
 void prepare_requests_repeat(struct scheduler *scheduler)
 {
     for (const struct prepare_request *request = scheduler->requests->items; request != NULL;
          request = request->hh.next) {
         const struct host *host = host_find(scheduler->hosts, request->machine_id);
 
-        if (request->state == REQUEST_RUNNING && host != NULL && host->session_id == request->session_id)
-            queue(scheduler, request, request->number);
+        if (host != NULL)
+            prepare_request_repeat(scheduler, host, request->unit);
     }
 }
 

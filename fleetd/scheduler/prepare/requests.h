@@ -48,7 +48,8 @@ struct prepare_request *prepare_request_make(struct scheduler *scheduler, const 
 /* 'request' may be NULL. */
 void prepare_request_end(struct scheduler *scheduler, struct prepare_request *request);
 
-/* Sends the unfinished requests again, because their machines may be waiting for a credential. */
+/* Sends the unfinished requests again, because their machines may be waiting for a credential or a digest. */
+void prepare_request_repeat(struct scheduler *scheduler, const struct host *host, const char *unit);
 void prepare_requests_repeat(struct scheduler *scheduler);
 
 /* Stores a host's report. Returns whether it has changed a request. */

@@ -218,6 +218,7 @@ static const struct {
     {"GET", "homes", false, VIEWER},
     {"POST", "homes", false, OPERATE},
     {"POST", "clean", false, OPERATE},
+    {"POST", "pull", false, OPERATE},
     {"GET", "runs", false, VIEWER},
     {"GET", "timers", false, VIEWER},
     {"GET", "cluster", false, VIEWER},

@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/quadlet/neighbours.h"
+
+#include "base/alloc.h"
+#include "fleetctl/output/output.h"
+#include "units/name.h"
+#include "units/requirements.h"
+
+#define CHAIN_MAX 64 /* Of MachineOf=. */
+
+/* The file of a unit or of its template, or NULL. */
+static const struct apply_file *find_file(const struct apply_files *files, const char *name)
+{
+    _cleanup_(freep) char *template = unit_name_template(name);
+
+    return apply_files_find(files, name) ?: template != NULL ? apply_files_find(files, template) : NULL;
+}
+
+/* What decides the unit's machine: a MachineID=, or the unit at the end of its MachineOf=. NULL: it is on all
+ * machines. The caller owns it. */
+static char *anchor_of(const struct apply_files *files, const struct apply_file *file)
+{
+    for (size_t i = 0; i < CHAIN_MAX; i++) {
+        _cleanup_(requirements_freep) struct requirements *r =
+            requirements_new(file->local->file, file->name);
+        const char *peer = r->machine_of.count > 0 ? r->machine_of.items[0] : NULL;
+
+        if (r->global)
+            return NULL;
+        if (peer == NULL)
+            return xstrdup(r->has_machine_id ? r->machine_id : file->name);
+        if (find_file(files, peer) == NULL)
+            return xstrdup(peer);
+        file = find_file(files, peer);
+    }
+    return xstrdup(file->name);
+}
+
+static bool may_be_apart(const struct apply_files *files, const struct apply_file *a,
+                         const struct apply_file *b)
+{
+    _cleanup_(freep) char *x = anchor_of(files, a), *y = anchor_of(files, b);
+
+    return x != NULL && y != NULL && !streq(x, y);
+}
+
+/* 'firsts' has the first user of each thing, and null for the things that were reported. */
+static void check_shared(const struct apply_files *files, const struct apply_file *file, const char *thing,
+                         const char *remedy, json_t *firsts)
+{
+    const json_t *first = json_object_get(firsts, thing);
+    const struct apply_file *other =
+        json_is_string(first) ? apply_files_find(files, json_string_value(first)) : NULL;
+
+    if (first == NULL)
+        json_object_set_new_nocheck(firsts, thing, json_string(file->name));
+    if (other == NULL || !may_be_apart(files, file, other))
+        return;
+    print_error("WARNING: %s: it shares %s with %s, but each machine has its own: add MachineOf=%s to "
+                "[X-Fleet]%s",
+                file->local->path, thing, local_file_name(other->local->path), other->name, remedy);
+    json_object_set_new_nocheck(firsts, thing, json_null());
+}
+
+static void check_required(const struct apply_files *files, const struct apply_file *file)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+    const struct unit_file *text = file->local->file;
+
+    for (size_t i = 0; i < text->count; i++)
+        if (streq(text->options[i].section, "Unit") &&
+            (streq(text->options[i].name, "Requires") || streq(text->options[i].name, "BindsTo")))
+            xfleet_split_words(text->options[i].value, &names);
+    for (size_t i = 0; i < names.count; i++) {
+        const struct apply_file *other = apply_files_find(files, names.items[i]);
+        _cleanup_(requirements_freep) struct requirements *r =
+            other != NULL ? requirements_new(other->local->file, other->name) : NULL;
+
+        if (other != NULL && !r->job.run_once && may_be_apart(files, file, other))
+            print_error("WARNING: %s: it requires %s, and does not start on a machine without it: add "
+                        "MachineOf=%s to [X-Fleet], or use Announce= and Needs= instead",
+                        file->local->path, other->name, other->name);
+    }
+}
+
+void neighbours_warn(const struct apply_files *files)
+{
+    _cleanup_(json_decrefp) json_t *firsts = json_object();
+
+    for (size_t i = 0; i < files->count; i++) {
+        const struct apply_file *file = &files->items[i];
+        _cleanup_(quadlet_freep) struct quadlet *quadlet = quadlet_new(file->local->file, file->name);
+
+        if (quadlet == NULL)
+            continue;
+        for (size_t j = 0; j < quadlet->networks.count; j++)
+            if (quadlet_kind_of(quadlet->networks.items[j]) == QUADLET_NETWORK &&
+                unit_file_get(file->local->file, XFLEET_SECTION, "Announce") == NULL &&
+                unit_file_get(file->local->file, XFLEET_SECTION, "Needs") == NULL)
+                check_shared(files, file, quadlet->networks.items[j],
+                             ", or use Announce= and Needs=", firsts);
+        for (size_t j = 0; j < quadlet->mount_count; j++) {
+            _cleanup_(freep) char *thing =
+                quadlet->mounts[j].is_volume ? xasprintf("the volume %s", quadlet->mounts[j].source) : NULL;
+
+            if (thing != NULL)
+                check_shared(files, file, thing, "", firsts);
+        }
+        check_required(files, file);
+    }
+}

@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/quadlet/pods.h"
+
+#include <errno.h>
+
+#include "base/alloc.h"
+#include "fleetctl/changes/dropin_files.h"
+#include "units/name.h"
+#include "units/requirements.h"
+
+static bool is_member(const char *path, const char *pod)
+{
+    _cleanup_(local_file_freep) struct local_file *local = NULL;
+    _cleanup_(freep) char *named = NULL, *template = NULL;
+
+    if (quadlet_kind_of(path) != QUADLET_CONTAINER ||
+        dropin_files_read_quadlet(path, local_file_name(path), &local, NULL) < 0)
+        return false;
+    named = quadlet_last(local->file, "Container", "Pod");
+    template = unit_name_template(named);
+    return streq(template ?: named, pod);
+}
+
+/* The name of the pod's file; NULL: the unit has nothing to do with a pod. Borrowed from either. */
+static const char *pod_of(const struct local_file *unit, const struct quadlet *quadlet)
+{
+    if (quadlet != NULL && quadlet->kind == QUADLET_POD)
+        return local_file_name(unit->path);
+    return quadlet != NULL && quadlet_pod(quadlet) != NULL ? quadlet_pod(quadlet)->file : NULL;
+}
+
+int pods_find_files(const struct local_file *unit, struct strlist *ret, struct err *err)
+{
+    _cleanup_(quadlet_freep) struct quadlet *quadlet = quadlet_new(unit->file, NULL);
+    _cleanup_(freep) char *directory = local_file_template_path(unit->path, ".");
+    _cleanup_(strlist_done) struct strlist names = {0};
+    const char *pod = quadlet_is_scheduled(quadlet_kind_of(unit->path)) ? pod_of(unit, quadlet) : NULL;
+
+    if (pod == NULL)
+        return 0;
+    strlist_take(ret, local_file_template_path(unit->path, pod));
+    dropin_files_list(directory, &names);
+    for (size_t i = 0; i < names.count; i++) {
+        _cleanup_(freep) char *path = local_file_template_path(unit->path, names.items[i]);
+
+        if (is_member(path, pod))
+            strlist_take(ret, TAKE_PTR(path));
+        if (ret->count > POD_MEMBERS_MAX + 1)
+            return err_set(err, -E2BIG, "%s has more than %u containers", pod, POD_MEMBERS_MAX);
+    }
+    return 0;
+}
+
+/* Adds the line unless the file has it, as the output of "fleetctl cat" does. */
+static void add_line(struct unit_file *file, const char *name, const char *value)
+{
+    _cleanup_(strlist_done) struct strlist values = {0};
+
+    quadlet_list(file, XFLEET_SECTION, name, &values);
+    if (!strlist_has(&values, value))
+        unit_file_add(file, XFLEET_SECTION, name, value);
+}
+
+static bool publishes(const struct quadlet *pod, const struct announced_port *port)
+{
+    for (size_t i = 0; i < pod->port_count; i++)
+        if (pod->ports[i].udp == port->udp && pod->ports[i].first <= port->port &&
+            port->port <= pod->ports[i].last)
+            return true;
+    return strlist_has(&pod->networks, "host");
+}
+
+/* The ports of templates are compared for their first instance. */
+static int check_ports(const struct unit_file *member, const struct local_file *pod, struct err *err)
+{
+    _cleanup_(requirements_freep) struct requirements *own = requirements_new(member, "any@1.service");
+    _cleanup_(quadlet_freep) struct quadlet *quadlet = quadlet_new(pod->file, "any@1.service");
+
+    for (size_t i = 0; i < own->service.port_count && !own->service.dynamic; i++) {
+        const struct announced_port *port = &own->service.ports[i];
+
+        if (!publishes(quadlet, port))
+            return err_set(err, -EINVAL,
+                           "it announces port %u, which its pod does not publish: add PublishPort=%u:%u%s to "
+                           "%s, or move Announce= there",
+                           port->port, port->port, port->port, port->udp ? "/udp" : "",
+                           local_file_name(pod->path));
+    }
+    return 0;
+}
+
+/* Reads the file as that of its first instance, and adds the services that it announces. */
+static struct requirements *read_services(const struct unit_file *file, struct strlist *announced)
+{
+    _cleanup_(freep) char *service = quadlet_service_name(quadlet_stored_name(file), file),
+                          *name = unit_name_instance(service, "1");
+    struct requirements *r = requirements_new(file, name);
+
+    service_add_names(&r->service, name, announced);
+    return r;
+}
+
+void pods_add_needs(struct unit_file *pod, struct local_file *const *members, size_t count)
+{
+    _cleanup_(strlist_done) struct strlist known = {0}, needs = {0};
+    _cleanup_(requirements_freep) struct requirements *own = read_services(pod, &known);
+
+    for (size_t i = 0; i < count; i++) {
+        _cleanup_(requirements_freep) struct requirements *r = read_services(members[i]->file, &known),
+                                                          *open = requirements_new(members[i]->file, NULL);
+
+        for (size_t j = 0; j < open->service.needs.count; j++)
+            strlist_add(&needs, open->service.needs.items[j]);
+    }
+    for (size_t i = 0; i < needs.count; i++)
+        if (!strlist_has(&known, needs.items[i]) && !strlist_has(&own->service.needs, needs.items[i]))
+            add_line(pod, "Needs", needs.items[i]);
+}
+
+int pods_join(struct unit_file *member, const struct local_file *pod, struct err *err)
+{
+    const char *file_name = local_file_name(pod->path);
+    _cleanup_(requirements_freep) struct requirements *own = requirements_new(member, NULL),
+                                                      *its = requirements_new(pod->file, NULL);
+    _cleanup_(freep) char *service = quadlet_service_name(file_name, pod->file),
+                          *peer = unit_name_instance(service, "%i"),
+                          *replicas = xasprintf("%u", its->replicas);
+
+    if ((own->has_replicas && (!its->has_replicas || own->replicas != its->replicas)) ||
+        (own->global && !its->global))
+        return err_set(err, -EINVAL, "a container runs wherever its pod does: move %s= to %s",
+                       own->global ? "Global" : "Replicas", file_name);
+    if (its->global)
+        add_line(member, "Global", "yes");
+    else
+        add_line(member, "MachineOf", peer);
+    if (its->has_replicas)
+        add_line(member, "Replicas", replicas);
+    return check_ports(member, pod, err);
+}

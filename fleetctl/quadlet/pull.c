@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/quadlet/pull.h"
+
+#include <errno.h>
+
+#include "base/times.h"
+#include "fleetctl/output/output.h"
+#include "units/requirements.h"
+
+/* Each request waits for a moment. The next one names the machine, which goes on with the same pull. */
+static int resolve(struct ctl *ctl, const char *unit, const struct requirements *requirements,
+                   json_t *digests, struct err *err)
+{
+    const char *image = requirements->quadlet->image;
+    const uint64_t end_ms = now_ms() + prepare_timeout_ms(&requirements->prepare);
+    _cleanup_(json_decrefp) json_t *body = json_pack("{s:s, s:s}", "image", image, "unit", unit);
+
+    for (bool is_first = true; now_ms() < end_ms; is_first = false) {
+        _cleanup_(json_decrefp) json_t *reply = NULL;
+        const int r = ctl_api_call(ctl->api, "POST", "pull", body, 0, &reply, err);
+
+        if (r == -ENOENT)
+            return err_set(err, -EPROTO, "--pull requires fleet 2.10.0 or newer on all machines");
+        if (r < 0)
+            return err_prefix(err, r == -EEXIST ? -EINVAL : r, "image %s of unit %s", image, unit);
+        if (quadlet_digest_is_valid(ctl_api_text(reply, "digest")))
+            return json_object_set(digests, image, json_object_get(reply, "digest"));
+        if (!json_is_true(json_object_get(reply, "pending")))
+            return err_set(err, -EPROTO, "image %s of unit %s: the response has no digest", image, unit);
+        if (is_first)
+            print_error("Pulling %s ...", image);
+        json_object_set(body, "machineID", json_object_get(reply, "machineID"));
+    }
+    return err_set(err, -EINVAL, "image %s of unit %s: the pull takes longer than PrepareTimeoutSec=", image,
+                   unit);
+}
+
+int pull_images(struct apply_files *files, struct ctl *ctl, struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *digests = json_object(); /* By image. */
+
+    for (size_t i = 0; i < files->count; i++) {
+        struct apply_file *file = &files->items[i];
+        _cleanup_(requirements_freep) struct requirements *r =
+            requirements_new(file->local->file, file->name);
+        const char *image = quadlet_has_tag(r->quadlet) ? r->quadlet->image : NULL;
+
+        if (image == NULL) {
+            if (r->quadlet != NULL && (r->quadlet->image_kind == QUADLET_IMAGE_VARYING ||
+                                       r->quadlet->image_kind == QUADLET_IMAGE_LOCAL))
+                print_error("WARNING: %s: --pull has no effect: the cluster keeps no digest for %s",
+                            file->name, r->quadlet->image);
+            continue;
+        }
+        if (json_object_get(digests, image) == NULL) {
+            const int code = resolve(ctl, file->name, r, digests, err);
+
+            if (code < 0)
+                return code;
+        }
+        quadlet_set_digest(file->local->file, ctl_api_text(digests, image));
+    }
+    return 0;
+}

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The digests of images in requests and responses (docs/design/containers.md). */
+#pragma once
+
+#include <jansson.h>
+
+#include "fleetd/api/units/rules.h"
+
+/* Serialises the new unit file of 'name' into 'text'. If its Image= has the same tag as the unit's present
+ * file, it keeps that file's digest: as text->digest, or as a line in 'file' where the hash must differ. */
+void api_image_set_text(const struct registry *registry, const char *name, struct unit_file *file,
+                        struct api_text *text);
+
+/* Adds "quadletFile", "image" and "imageDigest" of a revision of the unit, as far as it has them. */
+void api_image_describe(json_t *json, const struct registry_unit *unit,
+                        const struct registry_content *content);

@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/containers.h"
+
+#include "base/alloc.h"
+#include "fleetd/scheduler/credentials.h"
+#include "raftstore/registry/addresses.h"
+#include "raftstore/registry/images/digests.h"
+
+/* A rollback to any revision of the history finds its image on the machine. */
+static void add_kept_images(const struct registry_unit *owner, struct strlist *ret)
+{
+    for (size_t i = 0; i < owner->revision_count; i++) {
+        const struct registry_content *content = owner->revisions[i].content;
+        const struct requirements *r = registry_requirements(owner, content);
+        const char *digest = r->quadlet != NULL && r->quadlet->image_kind == QUADLET_IMAGE_DIGEST
+                                 ? strchr(r->quadlet->image, '@') + 1
+                                 : registry_digest_of(content, r);
+
+        if (digest[0] != '\0' && !strlist_has(ret, digest))
+            strlist_add(ret, digest);
+    }
+}
+
+static void add_needed_hosts(const struct registry *registry, const struct strlist *needs,
+                             struct strlist *ret)
+{
+    _cleanup_(freep) char *domain = registry_setting_text(registry, SETTING_DNS_DOMAIN);
+
+    for (size_t i = 0; i < needs->count; i++) {
+        const char *address = registry_service_address(registry, needs->items[i]);
+
+        if (address != NULL)
+            strlist_take(ret, xasprintf("%s.%s:%s", needs->items[i], domain, address));
+    }
+}
+
+void share_container_fill(const struct registry *registry, const char *machine_id,
+                          const struct registry_unit *unit, const struct registry_content *content,
+                          struct share_container *lists, Fleet__ShareUnit *ret)
+{
+    const struct requirements *requirements = content != NULL ? registry_requirements(unit, content) : NULL;
+
+    if (requirements == NULL || requirements->quadlet == NULL)
+        return;
+    ret->image_digest = (char *)registry_digest_of(content, requirements);
+    if (quadlet_pulls(requirements->quadlet))
+        ret->registry_auth = share_registry_auth(registry, machine_id);
+    add_needed_hosts(registry, &requirements->service.needs, &lists->needed_hosts);
+    ret->needed_hosts = lists->needed_hosts.items;
+    ret->n_needed_hosts = lists->needed_hosts.count;
+    add_kept_images(registry_history_owner(registry, unit), &lists->kept_images);
+    ret->kept_images = lists->kept_images.items;
+    ret->n_kept_images = lists->kept_images.count;
+}
+
+void share_container_done(struct share_container *lists)
+{
+    strlist_done(&lists->kept_images);
+    strlist_done(&lists->needed_hosts);
+}

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What a share says of a container or pod besides its unit file (docs/design/containers.md). */
+#pragma once
+
+#include "raftstore/registry/registry.h"
+
+/* The lists that a ShareUnit borrows. */
+struct share_container {
+    struct strlist kept_images, needed_hosts;
+};
+
+/* Fills the members of 'ret' for the revision 'content' of the unit, if that is a Quadlet file. */
+void share_container_fill(const struct registry *registry, const char *machine_id,
+                          const struct registry_unit *unit, const struct registry_content *content,
+                          struct share_container *lists, Fleet__ShareUnit *ret);
+void share_container_done(struct share_container *lists);

@@ -1,0 +1,109 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "units/quadlet/plain_run.h"
+
+#include "base/alloc.h"
+#include "units/text.h"
+#include "units/xfleet.h"
+
+/* The words of a command line, also those of a script for a shell. */
+static void split_command(const char *value, struct strlist *ret)
+{
+    _cleanup_(freep) char *line = xfleet_join_lines(value);
+    _cleanup_(strlist_done) struct strlist words = {0};
+
+    text_split_words(line, true, &words);
+    for (size_t i = 0; i < words.count; i++) {
+        if (i > 0 && streq(words.items[i - 1], "-c"))
+            strlist_add_split(ret, words.items[i], ' ');
+        else
+            strlist_add(ret, words.items[i]);
+    }
+}
+
+static bool is_program(const char *word, const char *name)
+{
+    const char *slash = strrchr(word, '/');
+
+    return streq(slash != NULL ? slash + 1 : word + strspn(word, "-@:+!|"), name);
+}
+
+/* The index of the word after "ENGINE [OPTIONS] [container]"; words->count: there is none. */
+static size_t find_verb(const struct strlist *words, const char *engine)
+{
+    size_t i = 0;
+
+    while (i < words->count && !is_program(words->items[i], engine))
+        i++;
+    if (i < words->count)
+        i++;
+    while (i < words->count && (words->items[i][0] == '-' || streq(words->items[i], "container")))
+        i++;
+    return i;
+}
+
+static bool has_verb(const struct strlist *words, const char *engine, const char *verb)
+{
+    const size_t index = find_verb(words, engine);
+
+    return index < words->count && streq(words->items[index], verb);
+}
+
+static bool stays_in_unit(const struct strlist *words)
+{
+    for (size_t i = 0; i < words->count; i++) {
+        const char *word = words->items[i];
+        const char *mode = str_has_prefix(word, "--cgroups=")                 ? word + strlen("--cgroups=")
+                           : streq(word, "--cgroups") && i + 1 < words->count ? words->items[i + 1]
+                                                                              : "";
+
+        if (streq(mode, "split") || streq(mode, "disabled"))
+            return true;
+    }
+    return false;
+}
+
+static bool has_stop_command(const struct unit_file *file, const char *engine)
+{
+    for (size_t i = 0; i < file->count; i++) {
+        _cleanup_(strlist_done) struct strlist words = {0};
+
+        if (str_has_prefix(file->options[i].name, "ExecStop"))
+            split_command(file->options[i].value, &words);
+        if (has_verb(&words, engine, "stop") || has_verb(&words, engine, "kill") ||
+            has_verb(&words, engine, "rm"))
+            return true;
+    }
+    return false;
+}
+
+char *plain_run_warning(const struct unit_file *file, const struct unit_option *option,
+                        const char **ret_suggestion)
+{
+    _cleanup_(strlist_done) struct strlist words = {0};
+    const char *engine;
+
+    if (!streq(option->section, "Service") || !streq(option->name, "ExecStart"))
+        return NULL;
+    split_command(option->value, &words);
+    engine = has_verb(&words, "podman", "run")   ? "podman"
+             : has_verb(&words, "docker", "run") ? "docker"
+                                                 : NULL;
+    if (engine == NULL || (streq(engine, "podman") && stays_in_unit(&words)))
+        return NULL;
+    *ret_suggestion =
+        streq(engine, "podman")
+            ? "write a .container file, or add --cgroups=split and Delegate=yes (see fleet.unit(5))"
+            : "write a .container file for Podman (see fleet.unit(5))";
+    if (streq(unit_file_last(file, XFLEET_SECTION, "OnDisconnect"), "stop"))
+        return xasprintf("the container of \"%s run\" can outlive the unit, so OnDisconnect=stop cannot "
+                         "prevent a second copy",
+                         engine);
+    if (has_stop_command(file, engine))
+        return NULL;
+    if (streq(engine, "docker"))
+        *ret_suggestion =
+            "name the container, and add ExecStopPost=-docker rm -f NAME; or write a .container file";
+    return xasprintf("the container of \"%s run\" outlives the unit if the unit is killed", engine);
+}

@@ -1,0 +1,237 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "units/quadlet/warnings.h"
+
+#include "base/alloc.h"
+#include "units/name.h"
+#include "units/options.h"
+#include "units/quadlet/keys.h"
+#include "units/quadlet/rules.h"
+#include "units/systemd_option.h"
+
+struct finder {
+    const struct unit_file *file;
+    const struct requirements *requirements;
+    const struct unit_option *option; /* The one that is being checked. */
+    bool has_said_home;
+    struct unit_warnings *warnings;
+};
+
+/* Takes 'what'. */
+static void warn(const struct finder *f, char *what, const char *suggestion)
+{
+    unit_warnings_add(f->warnings, f->option->line, what, xstrdup(suggestion));
+}
+
+bool quadlet_owns_option(const struct unit_file *file, const struct unit_option *option)
+{
+    const bool is_section = streq(option->section, "Container") || streq(option->section, "Pod") ||
+                            streq(option->section, "Quadlet");
+
+    return is_section && quadlet_stored_name(file) != NULL;
+}
+
+/* ---- names ---- */
+
+static char *suggest_key(enum quadlet_kind kind, const char *name)
+{
+    _cleanup_(freep) char *similar = quadlet_key_resembles(kind, name);
+    const char *section = systemd_option_home("any.service", name);
+    enum xfleet_option ours;
+
+    if (xfleet_find(name, &ours))
+        return xstrdup("it belongs in [" XFLEET_SECTION "]");
+    if (section != NULL)
+        return xasprintf("it belongs in [%s]", section);
+    return similar != NULL ? xasprintf("did you mean %s=?", similar) : xstrdup("see podman-systemd.unit(5)");
+}
+
+static void check_key(const struct finder *f)
+{
+    const enum quadlet_kind kind = f->requirements->quadlet->kind;
+    const char *name = f->option->name;
+    const enum quadlet_key_age age = quadlet_key_age(kind, name);
+    _cleanup_(freep) char *suggestion = age == QUADLET_KEY_UNKNOWN ? suggest_key(kind, name) : NULL;
+
+    if (age == QUADLET_KEY_UNKNOWN)
+        warn(f, xasprintf("Podman refuses the file: [%s] has no option %s=", f->option->section, name),
+             suggestion);
+    else if (age == QUADLET_KEY_NEWER)
+        warn(
+            f,
+            xasprintf("%s= needs a newer Podman than " QUADLET_KEYS_VERSION ", which refuses the file", name),
+            streq(name, "Memory")
+                ? "write MemoryMax= in [Service]"
+                : "use PodmanArgs=, or choose machines with MachineMetadata=podman~=PATTERN");
+}
+
+/* ---- single options ---- */
+
+static void check_image(const struct finder *f, const char *value)
+{
+    const struct quadlet *quadlet = f->requirements->quadlet;
+    const size_t host_size = strcspn(value, "/");
+    const bool names_registry = value[host_size] == '/' && strcspn(value, ".:") < host_size;
+
+    if (quadlet->image_kind == QUADLET_IMAGE_VARYING)
+        warn(f,
+             xasprintf("Image=%s has a specifier or variable, so machines may run different images", value),
+             "write the whole name, and the cluster keeps one digest");
+    else if (quadlet->image_kind == QUADLET_IMAGE_LOCAL && f->requirements->prepare.commands.count == 0)
+        warn(f, xasprintf("Image=%s is not pulled, so each machine must have it", value),
+             "push it to a registry, or ship it by Image=oci-archive:./FILE");
+    else if (quadlet_pulls(quadlet) && !names_registry)
+        warn(f, xasprintf("Image=%s names no registry, so each host's registries.conf decides", value),
+             value[host_size] == '/' ? "write docker.io/ before it for Docker Hub"
+                                     : "write docker.io/library/ before it for Docker Hub");
+}
+
+static void check_auto_update(const struct finder *f, const char *value)
+{
+    warn(f, xstrdup("AutoUpdate= is ignored, because it would restart containers outside of rollouts"),
+         "run fleetctl apply --pull, for example from a timer");
+}
+
+static void check_pull(const struct finder *f, const char *value)
+{
+    if (quadlet_has_tag(f->requirements->quadlet) && (streq(value, "always") || streq(value, "newer")))
+        warn(f, xasprintf("Pull=%s is ignored, because all replicas run one digest", value),
+             "run fleetctl apply --pull");
+}
+
+static void check_health(const struct finder *f, const char *value)
+{
+    _cleanup_(freep) char *notify = quadlet_last(f->file, "Container", "Notify"),
+                          *action = quadlet_last(f->file, "Container", "HealthOnFailure"), *lines = NULL;
+    const char *restart = unit_file_last(f->file, "Service", "Restart");
+    _cleanup_(strlist_done) struct strlist missing = {0};
+    const bool gates = streq(notify, "healthy") || xfleet_is_true(notify);
+
+    if (streq(value, "none") || f->requirements->job.ends)
+        return;
+    if (!gates)
+        strlist_add(&missing, "Notify=healthy");
+    if (action[0] == '\0' || streq(action, "none"))
+        strlist_add(&missing, "HealthOnFailure=kill");
+    if (restart[0] == '\0' || streq(restart, "no"))
+        strlist_add(&missing, "Restart=on-failure (in [Service])");
+    if (missing.count == 0)
+        return;
+    lines = strlist_join(&missing, " and ");
+    unit_warnings_add(f->warnings, f->option->line,
+                      xstrdup(gates ? "a container that fails its HealthCmd= is not restarted"
+                                    : "rollouts and clients do not wait for HealthCmd="),
+                      xasprintf("add %s", lines));
+}
+
+static void check_mount(const struct finder *f, const char *value)
+{
+    _cleanup_(quadlet_mount_done) struct quadlet_mount mount = quadlet_mount_read(f->option->name, value);
+    const bool is_made = str_has_prefix(mount.source, "%S/") &&
+                         f->requirements->state.directories.count > 0 &&
+                         unit_file_get(f->file, "Service", "StateDirectory") != NULL;
+
+    if (streq(mount.source, "/run/fleet.sock") || streq(mount.source, "/run/fleet") ||
+        str_has_prefix(mount.source, "/run/fleet/") || str_has_prefix(mount.source, "%t/fleet.sock"))
+        warn(f,
+             xasprintf("%s lets root of the container control the cluster, or read its credentials",
+                       mount.source),
+             "give it a client certificate with the role that it needs (fleetctl client-cert)");
+    else if (!mount.is_volume && quadlet_mount_has_state(&mount) && !is_made &&
+             !str_has_prefix(mount.source, "%h"))
+        warn(f, xasprintf("the container does not start on a machine without the directory %s", mount.source),
+             "use a named volume, or StateDirectory=NAME in [Service] with Volume=%S/NAME:PATH");
+}
+
+static void check_environment_file(const struct finder *f, const char *value)
+{
+    if (str_has_prefix(value, "%d/"))
+        warn(f, xasprintf("podman inspect shows the values of EnvironmentFile=%s", value),
+             "write Secret=NAME,type=env,target=VARIABLE");
+}
+
+static void check_port(const struct finder *f, const char *value)
+{
+    struct quadlet_port port;
+
+    if (!quadlet_port_read(value, &port))
+        return;
+    if (port.last - port.first >= QUADLET_PORTS_MAX)
+        warn(f,
+             xasprintf("placement considers only the first %u ports of PublishPort=%s", QUADLET_PORTS_MAX,
+                       value),
+             "keep other users of these ports away with Conflicts=");
+    for (size_t i = 0; i < f->requirements->service.port_count && port.is_loopback; i++)
+        if (f->requirements->service.ports[i].port == port.first)
+            warn(f, xasprintf("other machines cannot reach the announced port of PublishPort=%s", value),
+                 "remove the loopback address");
+}
+
+static void check_address(const struct finder *f, const char *value)
+{
+    if (unit_name_is_template(f->requirements->quadlet->file_name) && !unit_name_text_varies(value))
+        warn(f, xasprintf("instances on one machine cannot all have %s=%s", f->option->name, value),
+             "remove the line, or add MaxPer=machine=1 to [" XFLEET_SECTION "]");
+}
+
+/* ---- the file ---- */
+
+static void check_values(const struct finder *f)
+{
+    static const struct {
+        const char *name;
+        void (*check)(const struct finder *f, const char *value);
+        bool is_list;
+    } checks[] = {
+        {"AutoUpdate", check_auto_update, false},
+        {"EnvironmentFile", check_environment_file, true},
+        {"HealthCmd", check_health, false},
+        {"IP", check_address, false},
+        {"IP6", check_address, false},
+        {"Image", check_image, false},
+        {"Mount", check_mount, true},
+        {"PublishPort", check_port, true},
+        {"Pull", check_pull, false},
+        {"Volume", check_mount, true},
+    };
+    _cleanup_(strlist_done) struct strlist values = {0};
+    const struct unit_option *option = f->option;
+
+    quadlet_split(option, &values);
+    for (size_t i = 0; i < ARRAY_SIZE(checks); i++) {
+        if (!streq(checks[i].name, option->name) ||
+            (!checks[i].is_list && option->value != unit_file_last(f->file, option->section, option->name)))
+            continue;
+        for (size_t j = 0; j < values.count; j++)
+            checks[i].check(f, values.items[j]);
+    }
+}
+
+/* Files for rootless Podman have it in many lines, so it is said once. */
+static void check_home(struct finder *f)
+{
+    if (f->has_said_home || strstr(f->option->value, "%h/") == NULL)
+        return;
+    f->has_said_home = true;
+    warn(f,
+         xstrdup("%h is /root, because fleet runs containers with the system's Podman, and files there must "
+                 "be on each machine"),
+         "use named volumes for data, and relative paths for files beside the unit");
+}
+
+void quadlet_warnings_find(const struct unit_file *file, struct unit_warnings *ret)
+{
+    _cleanup_(requirements_freep) struct requirements *r =
+        quadlet_stored_name(file) != NULL ? requirements_new(file, NULL) : NULL;
+    struct finder f = {.file = file, .requirements = r, .warnings = ret};
+
+    for (size_t i = 0; r != NULL && r->quadlet != NULL && i < file->count; i++) {
+        f.option = &file->options[i];
+        check_home(&f);
+        if (!streq(f.option->section, quadlet_section(r->quadlet->kind)))
+            continue;
+        check_key(&f);
+        check_values(&f);
+    }
+}
