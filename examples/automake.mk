@@ -10,3 +10,12 @@ dist_shop_DATA = \
 	examples/shop/web@.service examples/shop/web.env
 shopprogramsdir = $(shopdir)/bin
 dist_shopprograms_SCRIPTS = examples/shop/bin/backup examples/shop/bin/db examples/shop/bin/web
+
+guestbookdir = $(docdir)/examples/guestbook
+dist_guestbook_DATA = \
+	examples/guestbook/README.md examples/guestbook/guestbook@.container \
+	examples/guestbook/entries.container examples/guestbook/entries.volume
+guestbookwebdir = $(guestbookdir)/web/cgi-bin
+dist_guestbookweb_SCRIPTS = examples/guestbook/web/cgi-bin/index.cgi
+guestbookstoredir = $(guestbookdir)/store/cgi-bin
+dist_guestbookstore_SCRIPTS = examples/guestbook/store/cgi-bin/index.cgi

@@ -409,6 +409,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/placement/plan.c fleetd/scheduler/placement/plan.h \
 	fleetd/scheduler/placement/recheck.c fleetd/scheduler/placement/recheck.h \
 	fleetd/scheduler/placement/trial_plan.c \
+	fleetd/scheduler/prepare/digests.c fleetd/scheduler/prepare/digests.h \
 	fleetd/scheduler/prepare/old_copy.c fleetd/scheduler/prepare/old_copy.h \
 	fleetd/scheduler/prepare/requests.c fleetd/scheduler/prepare/requests.h \
 	fleetd/scheduler/prepare/successor.c fleetd/scheduler/prepare/successor.h \

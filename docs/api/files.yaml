@@ -226,6 +226,7 @@ paths:
             image: {type: string}
             unit: {type: string, description: "Prefers a machine of this unit."}
             machineID: {type: string, description: "Prefers this machine."}
+            options: {type: array, items: {$ref: UnitOption}, description: "Of the container. Flags such as --tls-verify in PodmanArgs= apply."}
       responses:
         200:
           description: The digest, or that the pull goes on.

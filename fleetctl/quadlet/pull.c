@@ -6,16 +6,19 @@
 #include <errno.h>
 
 #include "base/times.h"
+#include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/output/output.h"
 #include "units/requirements.h"
 
 /* Each request waits for a moment. The next one names the machine, which goes on with the same pull. */
-static int resolve(struct ctl *ctl, const char *unit, const struct requirements *requirements,
+static int resolve(struct ctl *ctl, const struct apply_file *file, const struct requirements *requirements,
                    json_t *digests, struct err *err)
 {
-    const char *image = requirements->quadlet->image;
+    const char *image = requirements->quadlet->image, *unit = file->name;
     const uint64_t end_ms = now_ms() + prepare_timeout_ms(&requirements->prepare);
-    _cleanup_(json_decrefp) json_t *body = json_pack("{s:s, s:s}", "image", image, "unit", unit);
+    _cleanup_(json_decrefp) json_t *body =
+        json_pack("{s:s, s:s, s:o}", "image", image, "unit", unit, "options",
+                  cluster_units_write_options(file->local->file));
 
     for (bool is_first = true; now_ms() < end_ms; is_first = false) {
         _cleanup_(json_decrefp) json_t *reply = NULL;
@@ -55,7 +58,7 @@ int pull_images(struct apply_files *files, struct ctl *ctl, struct err *err)
             continue;
         }
         if (json_object_get(digests, image) == NULL) {
-            const int code = resolve(ctl, file->name, r, digests, err);
+            const int code = resolve(ctl, file, r, digests, err);
 
             if (code < 0)
                 return code;

@@ -92,6 +92,7 @@ void report_done(struct scheduler_report *report)
     free(report->surge_ports.items);
     free(report->last_exit);
     free(report->absent_credentials);
+    free(report->warning);
 }
 
 static bool text_equals(const char *kept, const char *reported, size_t max)
@@ -178,6 +179,7 @@ bool report_equals(const struct scheduler_report *report, const Fleet__UnitRepor
            text_equals(report->preparing, message->preparing, REPORT_ERROR_MAX) &&
            report->credentials_since == message->credentials_since &&
            text_equals(report->absent_credentials, message->absent_credentials, REPORT_ERROR_MAX) &&
+           text_equals(report->warning, message->warning, REPORT_ERROR_MAX) &&
            report->deferred == message->deferred &&
            ports_equal(&report->ports, message->ports, message->n_ports) &&
            surge_equals(report, message->surge) && report->launched == message->launched &&
@@ -212,6 +214,7 @@ void report_set(struct scheduler_report *report, const Fleet__UnitReport *messag
         .last_exit = text_keep(message->last_exit, REPORT_WORD_MAX),
         .credentials_since = message->credentials_since,
         .absent_credentials = text_keep(message->absent_credentials, REPORT_ERROR_MAX),
+        .warning = text_keep(message->warning, REPORT_ERROR_MAX),
         .present_run = run_of(message),
         .ports = ports_keep(message->ports, message->n_ports),
     };

@@ -46,6 +46,7 @@ struct scheduler_report {
     char *last_exit;            /* How its main process has last ended: "exit status 1"; "": unknown. */
     uint64_t credentials_since; /* The newest "since" among the credentials that the unit has; 0: none. */
     char *absent_credentials;   /* Names that neither the cluster nor the host had at its start, or "". */
+    char *warning;              /* About its container, for people; or "". */
     struct reported_ports ports;
     char *surge_hash; /* The revision of the surge copy, which serves the unit's clients; NULL: none does. */
     struct reported_ports surge_ports;

@@ -29,6 +29,7 @@
 #include "fleetd/scheduler/placement/decide.h"
 #include "fleetd/scheduler/placement/external.h"
 #include "fleetd/scheduler/placement/plan.h"
+#include "fleetd/scheduler/prepare/digests.h"
 #include "fleetd/scheduler/prepare/requests.h"
 #include "fleetd/scheduler/problems/subjects.h"
 #include "fleetd/scheduler/problems/tracker.h"
@@ -85,6 +86,7 @@ void scheduler_step_down(struct scheduler *scheduler)
     scheduler_forget_notes(scheduler);
     scheduler_forget_crashes(scheduler);
     scheduler_forget_home_uses(scheduler);
+    scheduler_forget_digests(scheduler);
     scheduler_clear_marks(scheduler);
     free(TAKE_PTR(scheduler->mark_from));
     name_set_done(&scheduler->blocked);

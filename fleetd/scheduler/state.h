@@ -112,15 +112,16 @@ struct scheduler {
     struct strlist own_moves;  /* The units that it has moved so, the last one at the end. */
     uint64_t own_moves_due_ms; /* When this list is forgotten. */
 
-    struct prepare_requests *requests; /* prepare/requests.h */
-    struct rollouts *rollouts;         /* rollouts/state.h */
-    struct jobs *jobs;                 /* jobs/state.h */
-    struct problems *problems;         /* problems/subjects.h */
-    struct leases *leases;             /* liveness/leases.h */
-    struct services *services;         /* discovery/index.h */
-    struct notes *notes;               /* events/notes.h */
-    struct crashes *crashes;           /* events/crashes.h */
-    struct home_use *home_uses;        /* homes/uses.h */
+    struct prepare_requests *requests;  /* prepare/requests.h */
+    struct rollouts *rollouts;          /* rollouts/state.h */
+    struct jobs *jobs;                  /* jobs/state.h */
+    struct problems *problems;          /* problems/subjects.h */
+    struct leases *leases;              /* liveness/leases.h */
+    struct services *services;          /* discovery/index.h */
+    struct notes *notes;                /* events/notes.h */
+    struct crashes *crashes;            /* events/crashes.h */
+    struct home_use *home_uses;         /* homes/uses.h */
+    struct digest_offer *digest_offers; /* prepare/digests.h */
 };
 
 /* What this host's clock counts at most while another host's clock counts 'ms': the clocks of two hosts

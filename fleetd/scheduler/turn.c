@@ -25,6 +25,7 @@
 #include "fleetd/scheduler/placement/decide.h"
 #include "fleetd/scheduler/placement/external.h"
 #include "fleetd/scheduler/placement/plan.h"
+#include "fleetd/scheduler/prepare/digests.h"
 #include "fleetd/scheduler/prepare/successor.h"
 #include "fleetd/scheduler/problems/tracker.h"
 #include "fleetd/scheduler/rollouts/rollouts.h"
@@ -177,6 +178,7 @@ void scheduler_end_turn(struct scheduler *scheduler, uint64_t now_ms, struct eff
     scheduler_mark_dependents(scheduler);
     scheduler_note_services(scheduler);
     scheduler_mark_regrouped(scheduler);
+    scheduler_review_digests(scheduler, out);
     scheduler_send_held_shares(scheduler, out);
     scheduler_update_shares(scheduler, out);
     scheduler_shutdown_release(scheduler, out);
@@ -228,6 +230,7 @@ uint64_t scheduler_deadline_ms(const struct scheduler *scheduler)
     deadline_ms = earlier_ms(deadline_ms, scheduler_problems_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_notes_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_home_uses_deadline_ms(scheduler));
+    deadline_ms = earlier_ms(deadline_ms, scheduler_digests_deadline_ms(scheduler));
     if (!scheduler->plan_wanted)
         deadline_ms = earlier_ms(deadline_ms, scheduler->own_move_ms);
     deadline_ms = earlier_ms(deadline_ms, scheduler_lease_deadline_ms(scheduler));

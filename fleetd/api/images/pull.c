@@ -7,9 +7,11 @@
 #include "base/alloc.h"
 #include "fleetd/api/queries/ask.h"
 #include "fleetd/api/routes.h"
+#include "fleetd/api/units/rules.h"
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/credentials.h"
 #include "units/quadlet/check.h"
+#include "units/quadlet/pull_arguments.h"
 
 #define WAIT_MS  1500u /* For the pull. Then the client asks again, so no request has to wait long. */
 #define REPLY_MS 5000u
@@ -18,6 +20,7 @@ struct pull {
     struct api_request *request;
     json_t *body;
     const char *image, *unit, *machine_id; /* Borrowed from 'body'. */
+    struct strlist arguments;
     char asked[MACHINE_ID_SIZE];
     struct api_ask *ask;
 };
@@ -28,7 +31,28 @@ static void pull_free(void *data)
 
     api_ask_cancel(pull->ask);
     json_decref(pull->body);
+    strlist_done(&pull->arguments);
     free(pull);
+}
+
+/* The container's options say how to get its image. */
+static int read_arguments(struct pull *pull, struct err *err)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    const json_t *options;
+    int r = http_json_get_array(pull->body, "options", &options, err);
+
+    if (r >= 0)
+        r = api_change_read_options(options, &file, err);
+    if (r >= 0)
+        r = unit_file_check(file, err);
+    if (r < 0)
+        return r;
+    quadlet_pull_arguments(file, &pull->arguments);
+    if (pull->arguments.count > QUADLET_VALUES_MAX)
+        return err_set(err, -E2BIG, "PodmanArgs= has more than %u arguments for the pull",
+                       QUADLET_VALUES_MAX);
+    return 0;
 }
 
 void api_pull_begin(struct api_request *request, const Fleet__ApiRequest *message)
@@ -46,6 +70,8 @@ void api_pull_begin(struct api_request *request, const Fleet__ApiRequest *messag
         r = http_json_get_string(pull->body, "unit", &pull->unit, &err);
     if (r >= 0)
         r = http_json_get_string(pull->body, "machineID", &pull->machine_id, &err);
+    if (r >= 0)
+        r = read_arguments(pull, &err);
     if (r >= 0)
         r = quadlet_check_reference(pull->image, &err);
     if (r < 0)
@@ -125,6 +151,8 @@ void api_pull_ask(struct api_request *request)
     query.question = FLEET__HOST_QUESTION__HOST_QUESTION_PULL;
     query.image = (char *)pull->image;
     query.registry_auth = share_registry_auth(api_registry(request), machine->id);
+    query.pull_arguments = pull->arguments.items;
+    query.n_pull_arguments = pull->arguments.count;
     query.wait_ms = WAIT_MS;
     query.max_bytes = UNIT_ANSWER_MAX;
     r = api_ask(request, machine->id, &query, WAIT_MS + REPLY_MS, on_reply, pull, &pull->ask, &err);

@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/api/credentials/users.h"
+#include "fleetd/api/images/digests.h"
 #include "fleetd/api/machines/machines.h"
 #include "fleetd/api/queries/run_journals.h"
 #include "fleetd/api/routes.h"
@@ -75,6 +76,16 @@ json_t *api_hosts_machine_json(const struct api_hosts *hosts, const struct asked
     return json;
 }
 
+static json_t *warnings_json(const struct api_request *request, const char *unit, const char *machine_id,
+                             const struct scheduler_report *report)
+{
+    json_t *warnings = credential_warnings(request, unit, machine_id);
+
+    if (report != NULL && report->warning[0] != '\0')
+        json_array_append_new(warnings, http_json_text(report->warning));
+    return warnings;
+}
+
 json_t *api_hosts_status_json(const struct api_hosts *hosts, const struct asked_host *asked, const char *unit,
                               const json_t *answer)
 {
@@ -85,7 +96,7 @@ json_t *api_hosts_status_json(const struct api_hosts *hosts, const struct asked_
     json_object_set_new(json, "unit", unit_json(answer, report));
     if (report != NULL)
         json_object_set_new(json, "fleet", report_json(report));
-    http_json_set_array(json, "warnings", credential_warnings(hosts->request, unit, asked->machine_id));
+    http_json_set_array(json, "warnings", warnings_json(hosts->request, unit, asked->machine_id, report));
     copy_member(json, answer, "processes");
     copy_member(json, answer, "processesLeftOut");
     copy_member(json, answer, "journal");
@@ -103,6 +114,7 @@ json_t *api_hosts_unit_json(const struct api_request *request, const struct regi
     http_json_set_text(json, "name", unit->name);
     http_json_set_text(json, "desiredState", unit_state_to_string(unit->desired));
     http_json_set_text(json, "hash", unit->content->hash);
+    api_image_describe(json, unit, unit->content);
     http_json_set_text(json, "target", unit->target);
     json_object_set_new(json, "global", json_boolean(unit->requirements->global));
     if (status != NULL)

@@ -23,6 +23,7 @@
 #include "fleetd/scheduler/moves/shutdown.h"
 #include "fleetd/scheduler/placement/decide.h"
 #include "fleetd/scheduler/placement/plan.h"
+#include "fleetd/scheduler/prepare/digests.h"
 #include "fleetd/scheduler/prepare/requests.h"
 #include "fleetd/scheduler/problems/restarts.h"
 #include "fleetd/scheduler/state.h"
@@ -38,6 +39,8 @@ static bool take_report(struct scheduler *scheduler, struct host *host, const st
 
     scheduler_take_runs(scheduler, host, report, out);
     scheduler_take_timer(scheduler, report);
+    if (checked_report_state(report) != NULL && !checked_report_is_stray(report))
+        scheduler_take_digest(scheduler, host, unit, checked_report_state(report)->resolved);
     if (!host_set_report(host, report, registry_unit(scheduler->registry, unit) != NULL))
         return false;
     restarts_count(scheduler, host, unit, restarts);
@@ -191,11 +194,15 @@ void scheduler_session_preparation(struct scheduler *scheduler, const char *mach
                                    const Fleet__PreparationReport *report, uint64_t now_ms,
                                    struct effects *out)
 {
-    const struct host *host = host_of_session(scheduler, machine_id, session_id);
+    struct host *host = host_of_session(scheduler, machine_id, session_id);
+    const char *hash = host != NULL ? scheduler_prepared_hash(scheduler, machine_id, report->unit) : NULL;
+    const bool resolves = hash != NULL && report->resolved != NULL && streq(report->resolved->hash, hash);
 
-    if (host == NULL || !prepare_request_update(scheduler, host, report))
+    if (host == NULL || !(prepare_request_update(scheduler, host, report) || resolves))
         return;
     scheduler_begin_turn(scheduler, now_ms, 0);
+    if (resolves)
+        scheduler_take_digest(scheduler, host, report->unit, report->resolved);
     scheduler_mark(scheduler, report->unit);
     scheduler_end_turn(scheduler, now_ms, out);
 }

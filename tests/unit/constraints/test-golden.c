@@ -8,6 +8,7 @@
  *      unit NAME inactive|loaded|launched TARGET|- [pinned|held=ID|launch=NUMBER]
  *        Option=Value                                         of [X-Fleet], indented; Unit= is of [Timer]
  *
+ * File= makes the unit a Quadlet file, which may then have PublishPort=.
  * held: runs there until it is active elsewhere. launch: jobs wait in this order.
  *
  * A machine's labels are sorted by key.
@@ -133,6 +134,15 @@ static bool read_unit(struct scenario *s, const struct strlist *words)
     return unit_state_from_string(words->items[2], &unit->desired, NULL) == 0;
 }
 
+static const char *section_of(const struct unit_file *file, const char *option)
+{
+    if (streq(option, "File"))
+        return QUADLET_SECTION;
+    if (streq(option, "PublishPort"))
+        return quadlet_section(quadlet_kind_of(quadlet_stored_name(file)));
+    return streq(option, "Unit") ? "Timer" : "X-Fleet";
+}
+
 static bool read_option(struct scenario *s, char *line)
 {
     char *name = line + strspn(line, " "), *equals = strchr(name, '=');
@@ -140,7 +150,7 @@ static bool read_option(struct scenario *s, char *line)
     if (equals == NULL)
         return false;
     *equals = '\0';
-    unit_file_add(s->file, streq(name, "Unit") ? "Timer" : "X-Fleet", name, equals + 1);
+    unit_file_add(s->file, section_of(s->file, name), name, equals + 1);
     return true;
 }
 

@@ -13,6 +13,7 @@ UNIT_TESTS += \
 	tests/unit/scheduler/test-external \
 	tests/unit/scheduler/test-failing \
 	tests/unit/scheduler/test-gate \
+	tests/unit/scheduler/test-digests \
 	tests/unit/scheduler/test-homes \
 	tests/unit/scheduler/test-hung \
 	tests/unit/scheduler/test-jobs \

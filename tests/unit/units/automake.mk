@@ -8,6 +8,7 @@ UNIT_TESTS += \
 	tests/unit/units/test-named-files \
 	tests/unit/units/test-options \
 	tests/unit/units/test-placement \
+	tests/unit/units/test-quadlet \
 	tests/unit/units/test-reading \
 	tests/unit/units/test-requirements \
 	tests/unit/units/test-restart \

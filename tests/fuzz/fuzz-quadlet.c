@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Any bytes as a Quadlet file. A refusal has a text, and no path of an accepted file leaves its directory. */
+#include <config.h>
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "tests/fuzz/fuzz.h"
+#include "units/check.h"
+#include "units/files/named_paths.h"
+#include "units/requirements.h"
+#include "units/warnings.h"
+
+static bool exists(const char *path, bool is_pattern, void *data)
+{
+    assert(manifest_check_path(path, NULL) == 0);
+    return true;
+}
+
+static void check_as(struct unit_file *file, const char *file_name, const char *name)
+{
+    _cleanup_(requirements_freep) struct requirements *r = NULL;
+    _cleanup_(strlist_done) struct strlist paths = {0};
+    struct unit_warnings warnings = {0};
+    struct err err = {0};
+
+    unit_file_add(file, QUADLET_SECTION, QUADLET_FILE_OPTION, file_name);
+    r = requirements_new(file, name);
+    assert(r->state.directories.count <= STATE_DIRECTORIES_MAX);
+    if (unit_check(name, file, &err) < 0) {
+        assert(err.text[0] != '\0');
+    } else {
+        for (size_t i = 0; i < r->quadlet->companion_count; i++)
+            assert(strchr(r->quadlet->companions[i].file, '/') == NULL);
+    }
+    named_paths_find(file, exists, NULL, &paths, NULL);
+    unit_warnings_find(file, name, &warnings);
+    unit_warnings_done(&warnings);
+    unit_file_remove(file, QUADLET_SECTION, QUADLET_FILE_OPTION);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+
+    if (unit_file_parse((const char *)data, size, &file, NULL) < 0)
+        return 0;
+    check_as(file, "web@.container", "web@1.service");
+    check_as(file, "shop.pod", "shop-pod.service");
+    for (size_t i = 0; i < file->count; i++) {
+        free(quadlet_anchor_paths(&file->options[i]));
+        free(quadlet_repository(file->options[i].value));
+    }
+    return 0;
+}

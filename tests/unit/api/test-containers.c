@@ -1,0 +1,163 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Quadlet files in the API: which changes keep the digest of an image, and POST /pull. */
+#include <config.h>
+
+#include "base/alloc.h"
+#include "fleetd/api/units/rules.h"
+#include "tests/unit/support/api-world.h"
+
+#define WEB                       "web.service"
+#define DIGEST(c)                 "sha256:" c "123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+#define AND(section, name, value) "," OPTION(section, name, value)
+#define PULLED(c)                 AND("X-Fleet-Quadlet", "Digest", DIGEST(c))
+#define OPTIONS(tag, more)                                               \
+    "\"options\":[" OPTION("Container", "Image", "example.org/web:" tag) \
+        AND("X-Fleet-Quadlet", "File", "web.container") more "]"
+#define APPLY(tag, more) \
+    "{\"units\":[{\"name\":\"" WEB "\",\"apply\":true,\"desiredState\":\"loaded\"," OPTIONS(tag, more) "}]}"
+
+static void resolves(struct world *world, const char *digest)
+{
+    Fleet__ImageDigest image = FLEET__IMAGE_DIGEST__INIT, *list[] = {&image};
+    Fleet__PinImages body = FLEET__PIN_IMAGES__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    image.hash = (char *)registry_unit(world->registry, WEB)->content->hash;
+    image.digest = (char *)digest;
+    body.images = list;
+    body.n_images = 1;
+    command.body_case = FLEET__COMMAND__BODY_PIN_IMAGES;
+    command.pin_images = &body;
+    world_apply(world, &command);
+}
+
+/* 'digest' "": the unit has none afterwards. */
+static void applies(struct world *world, const char *body, const char *action, const char *digest)
+{
+    _cleanup_(freep) char *piece = xasprintf("\"action\":\"%s\"", action);
+
+    ask(world, "POST", V1 "/units", body);
+    assert_has(world, piece);
+    ask(world, "GET", V1 "/units/" WEB, NULL);
+    if (digest[0] != '\0')
+        assert_has(world, digest);
+    else
+        assert_lacks(world, "imageDigest");
+}
+
+static void test_the_digest_stays_until_the_tag_is_changed_or_pulled(void **state)
+{
+    struct world *world = *state;
+
+    applies(world, APPLY("1", ""), "created", "");
+    resolves(world, DIGEST("a"));
+    resolves(world, DIGEST("f"));
+    applies(world, APPLY("1", ""), "unchanged", DIGEST("a"));
+    applies(world, APPLY("1", PULLED("a")), "unchanged", DIGEST("a"));
+    applies(world, APPLY("1", AND("X-Fleet", "Labels", "a=b")), "changed", DIGEST("a"));
+    assert_lacks(world, "\"Digest\""); /* The line would restart the unit. */
+
+    applies(world, APPLY("1", PULLED("b")), "changed", DIGEST("b"));
+    applies(world, APPLY("1", ""), "unchanged", DIGEST("b"));
+    applies(world, APPLY("1", PULLED("b")), "unchanged", DIGEST("b"));
+    applies(world, APPLY("1", AND("X-Fleet", "Labels", "a=b")), "changed", DIGEST("b"));
+    applies(world, APPLY("2", ""), "changed", "");
+}
+
+static void test_an_earlier_file_does_not_bring_its_old_digest_back(void **state)
+{
+    struct world *world = *state;
+
+    applies(world, APPLY("1", ""), "created", "");
+    resolves(world, DIGEST("a"));
+    applies(world, APPLY("2", ""), "changed", "");
+    applies(world, APPLY("1", AND("Container", "User", "1")), "changed", "");
+    resolves(world, DIGEST("b"));
+    applies(world, APPLY("1", ""), "changed", DIGEST("b"));
+}
+
+static void test_refusals(void **state)
+{
+    struct world *world = *state;
+
+    put(world, "web.container", "{\"desiredState\":\"loaded\"," OPTIONS("1", "") "}", 400);
+    assert_has(world, "under the name of its service");
+    ask(world, "POST", V1 "/units", APPLY("1", AND("Container", "Network", "app.network")));
+    assert_error(world, 400, "unit web.service: it names app.network, which is not among its files");
+}
+
+static void test_older_clusters_refuse_containers(void **state)
+{
+    Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT, *list[] = {&change};
+    Fleet__ChangeUnits body = FLEET__CHANGE_UNITS__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    change.has_text = true;
+    api_change_describe_options(&(struct requirements){.era = REQUIREMENTS_CONTAINERS}, &change);
+    body.changes = list;
+    body.n_changes = 1;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_UNITS;
+    command.change_units = &body;
+    assert_int_equal(level_of_command(&command), FEATURE_LEVEL_CONTAINERS);
+}
+
+static void has_podman(struct world *world, const char *id)
+{
+    Fleet__MetadataChange change = FLEET__METADATA_CHANGE__INIT, *list[] = {&change};
+    Fleet__ChangeMetadata body = FLEET__CHANGE_METADATA__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    change.machine_id = (char *)id;
+    change.key = "podman";
+    change.value = "5.4.2";
+    body.changes = list;
+    body.n_changes = 1;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_METADATA;
+    command.change_metadata = &body;
+    world_apply(world, &command);
+}
+
+static void pulls(struct world *world, const char *reply)
+{
+    ask_raw(world, &(struct ask){"POST", V1 "/pull", .body = "{\"image\":\"example.org/web:1\"}",
+                                 .content_type = "application/json", .content_type_count = 1});
+    assert_int_equal(world->asked_count, 1);
+    assert_string_equal(world->asked[0].machine_id, ID_B);
+    unit_answers(world, reply, "the session has ended");
+}
+
+static void test_a_machine_with_podman_pulls(void **state)
+{
+    struct world *world = *state;
+
+    add_machine(world, ID_A, "alpha", "10.0.0.1", 1);
+    add_machine(world, ID_B, "beta", "10.0.0.2", 2);
+    ask(world, "POST", V1 "/pull", "{\"image\":\"example.org/web:1\"}");
+    assert_error(world, 409, "no machine that responds has Podman");
+    has_podman(world, ID_B);
+    ask(world, "POST", V1 "/pull", "{\"image\":\"--help\"}");
+    assert_int_equal(world->status, 400);
+    pulls(world, "{\"pending\":true}");
+    assert_has(world, "\"pending\":true");
+    pulls(world, "{\"digest\":\"" DIGEST("a") "\"}");
+    assert_has(world, DIGEST("a"));
+    pulls(world, "{\"digest\":\"latest\"}");
+    assert_error(world, 409, "the pull has failed on beta");
+    pulls(world, NULL);
+    assert_error(world, 504, "the session has ended");
+}
+
+#define NEWEST(name) cmocka_unit_test_setup_teardown(name, world_setup_newest, world_teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        NEWEST(test_the_digest_stays_until_the_tag_is_changed_or_pulled),
+        NEWEST(test_an_earlier_file_does_not_bring_its_old_digest_back),
+        NEWEST(test_refusals),
+        cmocka_unit_test(test_older_clusters_refuse_containers),
+        NEWEST(test_a_machine_with_podman_pulls),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
