@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+// Numbers, times and command lines as text.
+
+let clockOffsetMs = 0;
+
+/**
+ * Ages count from the leader's time, because the browser's clock may differ.
+ * @param {number} ms
+ */
+export function setClusterTime(ms) {
+  clockOffsetMs = ms - Date.now();
+}
+
+export function clusterTime() {
+  return Date.now() + clockOffsetMs;
+}
+
+/**
+ * @param {number} number
+ * @param {string} noun
+ */
+export function count(number, noun) {
+  return `${number} ${noun}${number === 1 ? "" : "s"}`;
+}
+
+/** @param {number} ms */
+export function duration(ms) {
+  const seconds = Math.max(0, Math.floor(ms / 1000));
+  if (seconds < 60) return `${seconds} s`;
+  if (seconds < 3600) return `${Math.floor(seconds / 60)} min`;
+  if (seconds < 2 * 86400) return `${Math.floor(seconds / 3600)} h`;
+  return `${Math.floor(seconds / 86400)} days`;
+}
+
+/** @param {number} ms  Since 1970. */
+export function relativeTime(ms) {
+  const ahead = ms - clusterTime();
+  return ahead >= 1000 ? `in ${duration(ahead)}` : `${duration(-ahead)} ago`;
+}
+
+/**
+ * "2026-12-24 18:30:00", in the browser's time zone.
+ * @param {number} ms  Since 1970.
+ */
+export function dateTime(ms) {
+  const local = new Date(ms - new Date(ms).getTimezoneOffset() * 60000);
+  return Number.isNaN(local.getTime()) ? "" : local.toISOString().slice(0, 19).replace("T", " ");
+}
+
+const STAMP = new Intl.DateTimeFormat("en-US", {
+  month: "short", day: "2-digit", hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23",
+});
+
+/**
+ * "Dec 24 18:30:00", as in journalctl.
+ * @param {number} ms  Since 1970.
+ */
+export function stamp(ms) {
+  return dateTime(ms) && STAMP.format(ms).replace(",", "");
+}
+
+/** @param {number} size */
+export function bytes(size) {
+  const units = ["B", "KiB", "MiB", "GiB", "TiB"];
+  const power = Math.min(Math.floor(Math.log2(Math.max(size, 1)) / 10), units.length - 1);
+  const value = size / 1024 ** power;
+  return `${Number(value.toFixed(value < 100 ? 1 : 0))} ${units[power]}`;
+}
+
+/** @param {number} percent  Of one CPU. */
+export function cpus(percent) {
+  return count(percent / 100, "CPU");
+}
+
+/** @param {string} text */
+export function sentence(text) {
+  return /[.!?]$/.test(text) ? text : `${text}.`;
+}
+
+/**
+ * The command line for a shell.
+ * @param {...string} words
+ */
+export function fleetctl(...words) {
+  const quote = (/** @type {string} */ word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
+  return ["fleetctl", ...words.map(quote)].join(" ");
+}
+
+/** @param {string} name */
+export function isTemplate(name) {
+  return /^[^@]*@\.\w+$/.test(name);
+}

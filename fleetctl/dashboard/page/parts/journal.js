@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reads and shows the journals of units, merged over their machines.
+
+/** @import { JournalPage, JournalValue } from "../types.js" */
+import { post, queryString } from "../core/api.js";
+import { h } from "../core/dom.js";
+import { count, isTemplate, stamp } from "../core/format.js";
+import { waitMs } from "../core/live.js";
+import { empty, note } from "./basics.js";
+
+export const WARNINGS_AND_WORSE = 0b11111;
+
+// eslint-disable-next-line no-control-regex -- A terminal would act on these; the page drops them.
+const CONTROLS = /\u001b\[[0-?]*[ -/]*[@-~]|[\u0000-\u0008\u000b-\u001f\u007f\u202a-\u202e\u2066-\u2069]/g;
+
+/** @typedef {{number: number, time: string, source: string, isOwn: boolean, priority: number, text: string}} Line */
+
+/**
+ * @param {JournalValue} value
+ * @returns {string}
+ */
+function fieldText(value) {
+  if (!Array.isArray(value)) return value ?? "";
+  if (value.every((item) => typeof item === "number")) return new TextDecoder().decode(new Uint8Array(value));
+  return value.map(fieldText).join("\n");
+}
+
+export class Journal {
+  /** @type {Line[]} */
+  lines = [];
+  /** @type {string[]} What the lines may lack, and why. */
+  gaps = [];
+
+  #name;
+  #size;
+  #search;
+  #units;
+  #count = 0;
+  /** @type {JournalPage} */
+  #position = {};
+
+  /**
+   * @param {string} name  A template stands for its instances.
+   * @param {number} size  Older lines are dropped.
+   * @param {{lines: number, priorities?: number, pattern?: string, run?: number}} search  As in POST /journals.
+   */
+  constructor(name, size, search) {
+    this.#name = name;
+    this.#size = size;
+    this.#search = search;
+    this.#units = [name];
+  }
+
+  /**
+   * Reads the last lines or, after the first call, the new ones.
+   * @param {AbortSignal} signal
+   */
+  async read(signal) {
+    const { cursor, askedUsec } = this.#position;
+    const follow = isTemplate(this.#name) ? [this.#name.replace("@.", "@*.")] : [];
+    /** @type {JournalPage} */
+    const page = await post(`journals${queryString({ past: "yes", followSinceUsec: askedUsec })}`,
+      { ...this.#search, units: this.#units, follow, cursor, waitMs: cursor ? waitMs() : 0 }, signal);
+    this.#position = { cursor: page.cursor ?? cursor, askedUsec: askedUsec ?? page.askedUsec };
+    this.#units = page.followed?.length ? page.followed : this.#units;
+    this.lines = [...this.lines, ...(page.entries ?? []).map((entry) => this.#line(entry, page))].slice(-this.#size);
+    this.gaps = [...(page.machines ?? []), ...(page.notAsked ?? [])]
+      .flatMap(({ hostname, error }) => (error ? [`${hostname}: ${error}`] : []));
+    if (page.machinesLeftOut) this.gaps.push(`${count(page.machinesLeftOut, "more machine")}: choose one instance`);
+    if (page.unitsLeftOut) this.gaps.push("further instances: choose one instance");
+    return this;
+  }
+
+  /**
+   * @param {Record<string, JournalValue>} entry
+   * @param {JournalPage} page
+   * @returns {Line}
+   */
+  #line(entry, page) {
+    const machine = page.machines?.find(({ machineID }) => machineID === entry._MACHINE_ID);
+    const unit = fieldText(entry._SYSTEMD_UNIT);
+    const isOwn = unit !== "init.scope";
+    const program = isOwn && isTemplate(this.#name) ? unit.replace(/\.\w+$/, "") : fieldText(entry.SYSLOG_IDENTIFIER);
+    return {
+      number: this.#count++,
+      time: stamp(Number(entry.__REALTIME_TIMESTAMP) / 1000),
+      source: `${machine?.hostname ?? fieldText(entry._HOSTNAME)} ${program}`.replace(CONTROLS, ""),
+      isOwn,
+      priority: Number(entry.PRIORITY ?? 6),
+      text: fieldText(entry.MESSAGE).replace(CONTROLS, ""),
+    };
+  }
+}
+
+/** @param {Line} line */
+function lineView({ number, time, source, isOwn, priority, text }) {
+  return h("p", { key: number, "data-tone": priority <= 3 ? "bad" : priority === 4 && "warn" },
+    h("span.stamp", {}, time, " "),
+    h("span.source", { title: source }, source, " "),
+    h("span.text", { "data-systemd": !isOwn }, text));
+}
+
+/**
+ * @param {Journal} journal
+ * @param {string} nothing  The text for an empty journal.
+ */
+export function journalView({ lines, gaps }, nothing) {
+  return [
+    [...new Set(gaps)].map((gap) => note(`Without ${gap}`)),
+    lines.length === 0 ? empty(nothing) :
+      h("div.journal", { tabindex: 0, role: "group", "aria-label": "Journal lines" }, h("div", {}, lines.map(lineView))),
+  ];
+}

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+// Rollouts and reboots that are under way.
+
+/** @import { Reboots, Rollout } from "../types.js" */
+import { h } from "../core/dom.js";
+import { detail, machineLink, time, unitLink } from "./basics.js";
+import { badge, stateBar } from "./states.js";
+
+/** @param {Rollout} rollout */
+function rolloutItem(rollout) {
+  const [all, updated, healthy] = [rollout.instances ?? 0, rollout.updated ?? 0, rollout.healthyInstances ?? 0];
+  const parts = [
+    { state: "done", count: healthy },
+    { state: "waiting", count: updated - healthy },
+    { state: "not updated", count: all - updated },
+  ];
+  return h("li", { key: rollout.name },
+    h("div", {},
+      h("span.strong", {}, unitLink(rollout.name)),
+      h("span.muted", {}, ` to revision ${rollout.revision}`, rollout.message && ` · ${rollout.message}`),
+      stateBar(parts.filter(({ count }) => count > 0)),
+      detail(`${updated} of ${all} updated, ${healthy} healthy`),
+      detail(rollout.reason || rollout.waitsFor)),
+    badge(rollout.state));
+}
+
+/** @param {Rollout[]} rollouts */
+export function rolloutList(rollouts) {
+  return h("ul.items", {}, rollouts.map(rolloutItem));
+}
+
+/** @param {Reboots} queue */
+export function rebootList({ reboots }) {
+  return h("ol.items", {}, reboots.map((reboot) =>
+    h("li", { key: reboot.machineID },
+      h("div", {},
+        h("span.strong", {}, machineLink(reboot)),
+        h("span.muted", {}, " · ", time(reboot.since)),
+        detail(reboot.reason)),
+      badge(reboot.state))));
+}

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+/** @import { Unit } from "../types.js" */
+import { h } from "../core/dom.js";
+import { href } from "../core/route.js";
+import { detail, machineLink, table, unitLink } from "./basics.js";
+import { badge, squares, toneOf } from "./states.js";
+
+/**
+ * Each label links to all units that have it.
+ * @param {Unit} unit
+ */
+export function labelTags({ labels = {} }) {
+  return Object.entries(labels).map(([key, value]) =>
+    h("a.tag", { key, href: href("units", "", { label: value.includes("%") ? key : `${key}=${value}` }) }, `${key}=${value}`));
+}
+
+/** @param {Unit} unit */
+export function instanceSummary({ instances, wanted, active }) {
+  return h("span.instances", {}, wanted > 0 && h("span.figure", {}, `${active} of ${wanted}`), squares(instances));
+}
+
+/** @param {Unit} unit */
+function nameCell(unit) {
+  const { rollout, reason } = unit;
+  return [
+    h("span.strong", {}, unitLink(unit.name)),
+    unit.global && h("span.tag", {}, "global"),
+    unit.job && h("span.tag", {}, "job"),
+    rollout && h("span.tag", { key: "rollout", "data-tone": toneOf(rollout.state) }, `rollout ${rollout.state}`),
+    reason ? h("span.detail.reason", { "data-tone": toneOf(unit.state) }, reason) : detail(unit.description),
+  ];
+}
+
+/** @param {Unit} unit  It has no single machine. */
+function whereElse({ instanceCount }) {
+  return instanceCount > 1 ? "various" : "–";
+}
+
+/** @param {Unit[]} units */
+export function unitTable(units) {
+  return table(units, (unit) => unit.name, [
+    { title: "State", class: "tight", cell: (unit) => badge(unit.state) },
+    { title: "Unit", cell: nameCell },
+    { title: "Active", class: "tight", cell: instanceSummary },
+    { title: "Machine", class: "wide tight", cell: (unit) => machineLink(unit) || h("span.muted", {}, whereElse(unit)) },
+    { title: "Restarts", class: "wide tight number", cell: (unit) => unit.restarts || h("span.muted", {}, "–") },
+    { title: "Labels", class: "wide labels", cell: labelTags },
+  ]);
+}

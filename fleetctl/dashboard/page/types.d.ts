@@ -1,0 +1,257 @@
+// SPDX-License-Identifier: Apache-2.0
+// The responses that the page reads (fleet-api(7)), and the page's own interfaces. Only tsc reads this file.
+
+import type { Child } from "./core/dom.js";
+import type { Resource } from "./core/resource.js";
+
+export type Params = Record<string, string | number | string[] | undefined>;
+export type Tone = "bad" | "warn" | "busy" | "good" | "idle";
+
+export interface Route {
+  section: string;
+  name: string;
+  params: URLSearchParams;
+}
+
+export interface Session {
+  allowChanges: boolean;
+  version: string;
+  endpoint: string;
+}
+
+export interface Context {
+  route: Route;
+  session: Session;
+  redraw(): void;
+}
+
+export interface Screen {
+  title: string;
+  /** The parameters of GET /overview. */
+  query: Params;
+  /** What the screen shows besides the overview. */
+  resources?(overview: Overview): Resource<unknown>[];
+  view(overview: Overview): Child;
+}
+
+/** A part of a unit's screen. */
+export interface Tab {
+  resources(unit: Unit): Resource<unknown>[];
+  view(unit: Unit, instances: Instance[]): Child;
+}
+
+/** Something that has a machine. */
+export interface Placed {
+  machineID?: string;
+  hostname?: string;
+}
+
+export interface StateCount {
+  state: string;
+  count: number;
+}
+
+export interface Overview {
+  version: string;
+  unchanged?: boolean;
+  now: number;
+  index: number;
+  settled: boolean;
+  errors: number;
+  warnings: number;
+  leftOut: number;
+  leader?: Placed;
+  voters: number;
+  votersAway: number;
+  machineCount: number;
+  machinesReady: number;
+  unitCount: number;
+  unitStates: StateCount[];
+  matching: number;
+  wanted: number;
+  active: number;
+  problems: Problem[];
+  rollouts?: Rollout[];
+  machines?: Machine[];
+  units?: Unit[];
+  instances?: Instance[];
+}
+
+export interface Problem extends Placed {
+  kind: string;
+  severity: string;
+  unit: string;
+  since: number;
+  summary: string;
+  reason: string;
+  advice: string;
+  affectedCount: number;
+  affectedUnits: string[];
+}
+
+export interface Machine {
+  id: string;
+  hostname: string;
+  primaryIP?: string;
+  version?: string;
+  state: string;
+  availability: string;
+  role: string;
+  rebootRequired: boolean;
+  metadata?: Record<string, string>;
+  memory?: number;
+  reservedMemory?: number;
+  cpuPercent?: number;
+  reservedCpuPercent?: number;
+  instances: StateCount[];
+}
+
+export interface Unit extends Placed {
+  name: string;
+  template?: string;
+  description?: string;
+  labels?: Record<string, string>;
+  state: string;
+  reason?: string;
+  instances: StateCount[];
+  instanceCount: number;
+  wanted: number;
+  active: number;
+  restarts: number;
+  global?: boolean;
+  job?: boolean;
+  replicas?: number;
+  revision?: number;
+  canRollBack?: boolean;
+  rollout?: Rollout;
+}
+
+export interface Instance extends Placed {
+  name: string;
+  state: string;
+  reason?: string;
+  copies: Copy[];
+}
+
+export interface Copy extends Placed {
+  copy?: string;
+  systemdActiveState: string;
+  systemdSubState: string;
+  revision?: number;
+  restarts?: number;
+}
+
+export interface Revision {
+  revision: number;
+  state: string;
+  reason: string;
+  user: string;
+  message: string;
+  created: number | null;
+}
+
+export interface Rollout extends Revision {
+  name: string;
+  instances: number | null;
+  updated: number | null;
+  healthyInstances: number | null;
+  waitsFor: string;
+  canRollBack: boolean;
+}
+
+export interface Explanation {
+  name: string;
+  reason?: string;
+  rollout?: string;
+  machines?: (Placed & { reason: string; wanted?: boolean; units: number; reservedPercent?: number })[];
+}
+
+export interface Usage {
+  machineID: string;
+  error?: string;
+  usedMemory?: number;
+  usedCpuPercent?: number;
+  units?: { name: string; reservedMemory?: number; usedMemory?: number; usedCpuPercent?: number }[];
+}
+
+export interface ClusterEvent extends Placed {
+  number: number;
+  at: number;
+  kind: string;
+  severity: string;
+  problem?: string;
+  unit?: string;
+  user?: string;
+  reason?: string;
+}
+
+export interface Reboots {
+  state: string;
+  reboots: (Placed & { state: string; reason: string; since: number })[];
+}
+
+export interface Run extends Placed {
+  name: string;
+  run: number | null;
+  result: string;
+  reason: string;
+  begin: number | null;
+  end: number | null;
+}
+
+export interface Timer extends Placed {
+  name: string;
+  activates: string;
+  next: number | null;
+  last: number | null;
+  result: string;
+  reason: string;
+}
+
+export interface Port {
+  name: string;
+  port: number;
+  protocol: string;
+}
+
+export interface Service {
+  name: string;
+  dnsName: string;
+  address: string;
+  ports: Port[];
+  units: string[];
+  instances: (Placed & { unit: string; addresses: string[]; ports: Port[]; leaving: boolean })[];
+}
+
+/** A text, bytes that are no printable text, a repeated field, or a value that was too long. */
+export type JournalValue = string | number[] | (string | number[])[] | null | undefined;
+
+export interface JournalPage {
+  entries?: Record<string, JournalValue>[];
+  machines?: (Placed & { error?: string })[];
+  notAsked?: (Placed & { error?: string })[];
+  machinesLeftOut?: number;
+  unitsLeftOut?: unknown;
+  followed?: string[];
+  cursor?: string;
+  askedUsec?: number;
+}
+
+export interface PlanEntry {
+  unit: string;
+  to: string;
+  reason: string;
+}
+
+export interface Plan {
+  ok: boolean;
+  brake: boolean;
+  moves: PlanEntry[];
+  unplaced: PlanEntry[];
+  down: PlanEntry[];
+  counts: { moves: number; unplaced: number; waiting: number; unknown: number };
+  voters: { count: number; remaining: number; majority: boolean };
+  unreserved: { overfilled: Placed[] };
+  /** From the overview, for their host names. */
+  machines: Machine[];
+}
