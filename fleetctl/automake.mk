@@ -145,7 +145,7 @@ nodist_fleetctl_libfleetctl_a_SOURCES = fleetctl/dashboard/files.c
 fleetctl/dashboard/files.c: fleetctl/dashboard/embed.sh $(DASHBOARD_FILES) $(wildcard $(DASHBOARD_PAGE) $(DASHBOARD_PAGE)/*/)
 	$(AM_V_GEN)$(MKDIR_P) $(@D) && $(SHELL) $(srcdir)/fleetctl/dashboard/embed.sh $(DASHBOARD_PAGE) $(DASHBOARD_FILES) >$@.new && mv $@.new $@
 CLEANFILES += fleetctl/dashboard/files.c
-EXTRA_DIST += fleetctl/dashboard/embed.sh $(DASHBOARD_FILES)
+EXTRA_DIST += fleetctl/dashboard/embed.sh $(DASHBOARD_FILES) fleetctl/dashboard/page/types.d.ts
 
 FLEETCTL_LIBS = fleetctl/libfleetctl.a dns/client/libdnsclient.a protocol/libprotocol.a units/libunits.a pki/libpki.a base/libbase.a \
 	$(GNUTLS_LIBS) $(NETTLE_LIBS) $(CURL_LIBS) $(JANSSON_LIBS) $(MICROHTTPD_LIBS) -lresolv -lpthread

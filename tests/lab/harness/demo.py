@@ -5,16 +5,21 @@
 from __future__ import annotations
 
 import argparse
+import os
 import sys
 import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from fleet import Cluster, install_names, write_service  # noqa: E402
+import showcase  # noqa: E402
+from browser import Browser, Dashboard  # noqa: E402
+from fleet import TOP, Cluster, install_names, write_service  # noqa: E402
 from lab import HOLD_DIR, Host, Lab, exit_on_signals, remove_lab, wait_until  # noqa: E402
 
 CITIES = {1: "region=eu,disk=ssd", 2: "region=eu", 3: "region=us,disk=ssd"}
+
+SCREENSHOT = TOP / "docs/images/dashboard.png"
 
 GREETER = """[Service]
 DynamicUser=yes
@@ -201,10 +206,42 @@ def run(build: Path, keep: bool) -> None:
         say("The cluster is still there. Try:")
         print("  ./tools/lab-host node1                        a shell on a host (also node2 and node3)\n"
               "  ./tools/lab-host node1 fleetctl list-units    or one command\n"
+              "  ./tools/demo dashboard                        prints a link to the dashboard, for this machine's browser\n"
               "  ./tests/lab/lab.py power-cut node2            and: boot, cut, mend, freeze, thaw\n"
               "  ./tools/demo down                             ends it")
     else:
         say("Done. The hosts are removed; use --keep to leave them running.")
+
+
+def kept_cluster() -> Cluster:
+    if not HOLD_DIR.exists():
+        sys.exit("There is no demo running. Start one: ./tools/demo --keep")
+    return Cluster(Lab.attach(HOLD_DIR))
+
+
+def socket_of(cluster: Cluster) -> Path:
+    """The hosts have networks of their own, but this machine reaches their sockets through /proc."""
+    for host in cluster.hosts:
+        if host.is_up:
+            return host.root / "run/fleet.sock"
+    sys.exit("No host is running. Boot one: ./tests/lab/lab.py boot node1")
+
+
+def serve_dashboard(options: list[str]) -> None:
+    cluster = kept_cluster()
+    fleetctl = cluster.build / "fleetctl/fleetctl"
+    os.execv(fleetctl, ["fleetctl", f"--endpoint=unix://{socket_of(cluster)}", "dashboard", *options])
+
+
+def take_screenshot() -> None:
+    cluster = kept_cluster()
+    showcase.stage(cluster)
+    with Browser() as browser, Dashboard(cluster.build, socket_of(cluster)) as dashboard:
+        tab = browser.open(dashboard.link)
+        tab.wait_loaded()
+        SCREENSHOT.parent.mkdir(exist_ok=True)
+        tab.screenshot(SCREENSHOT)
+    print(f"Wrote {SCREENSHOT.relative_to(TOP)}")
 
 
 def main() -> None:
@@ -213,11 +250,16 @@ def main() -> None:
     running = verbs.add_parser("run")
     running.add_argument("--build", type=Path, required=True)
     running.add_argument("--keep", action="store_true")
-    verbs.add_parser("down")
-    arguments = parser.parse_args()
+    for verb in ("dashboard", "screenshot", "down"):
+        verbs.add_parser(verb)
+    arguments, options = parser.parse_known_args()
+    if arguments.verb == "dashboard":
+        serve_dashboard(options)
     exit_on_signals()
     if arguments.verb == "run":
         run(arguments.build.resolve(), arguments.keep)
+    elif arguments.verb == "screenshot":
+        take_screenshot()
     elif HOLD_DIR.exists():
         remove_lab(HOLD_DIR)
         print("The demo's hosts are gone.")

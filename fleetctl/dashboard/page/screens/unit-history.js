@@ -32,7 +32,7 @@ export function revisionsTab({ route }) {
     view: () => card("Revisions", loaded(history, (revisions) => revisions.length === 0 ? empty("No revisions are recorded.") :
       table(revisions, ({ revision }) => revision, [
         { title: "Rollout", class: "tight", cell: ({ state }) => badge(state) },
-        { title: "Revision", cell: (one) => [fileLink(one), one.message && ` · ${one.message}`, detail(one.reason)] },
+        { title: "Revision", cell: (one) => [fileLink(one), detail(one.message), detail(one.reason)] },
         { title: "By", class: "wide", cell: ({ user }) => user },
         { title: "Created", class: "tight number", cell: ({ created }) => time(created) },
       ]))),

@@ -1,0 +1,54 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Units in every state that the dashboard shows, for its tests and its screenshot. Their commands only pretend to work."""
+
+from __future__ import annotations
+
+from fleet import Cluster
+from lab import wait_until
+
+DIRECTORY = "/root/showcase"
+SLEEP = "/bin/sleep infinity"
+SERVE = "/bin/sh -c 'echo Listening on port 8080; exec sleep infinity'"
+CRASH = "/bin/sh -c 'echo Reading /etc/mailer.conf; echo cannot connect to smtp.example.org: connection refused >&2; exit 1'"
+
+
+def service(description: str, command: str, *xfleet: str, more: str = "") -> str:
+    lines = ["[Unit]", f"Description={description}", "[Service]", f"ExecStart={command}", more, "[X-Fleet]", *xfleet]
+    return "\n".join(lines) + "\n"
+
+
+def web(revision: int) -> str:
+    return service("The shop's web server", SERVE, "Replicas=6", "Labels=app=shop tier=web", "Announce=http:8080",
+                   "DynamicPort=yes", "ReserveMemory=5%", "ReserveCPU=15%", "UpdateCanary=2", "UpdateParallel=2",
+                   "UpdateWatchSec=1s", more=f"Environment=VERSION={revision}")
+
+
+GOOD = {
+    "web@.service": web(1),
+    "db.service": service("The shop's database", SLEEP, "Labels=app=shop", "Announce=sql:5432", "ReserveMemory=30%",
+                          "ReserveCPU=50%", "MachineMetadata=disk=ssd"),
+    "worker@.service": service("Processes orders", SLEEP, "Replicas=4", "Labels=app=shop", "ReserveMemory=8%"),
+    "proxy.service": service("The proxy on every machine", SLEEP, "Global=yes", "Labels=tier=edge"),
+    "migrate.service": service("Updates the schema", "/bin/echo Applied 3 migrations", "RunOnce=yes", more="Type=oneshot"),
+    "backup.service": service("Dumps the database", "/bin/echo Dumped", "RunOnce=yes", more="Type=oneshot"),
+    "backup.timer": "[Unit]\nDescription=The nightly backup\n[Timer]\nOnCalendar=03:00 UTC\n",
+}
+BAD = {
+    "mailer.service": service("Sends order confirmations", CRASH, "Labels=app=shop"),
+    "search.service": service("The product search", SLEEP, "MachineMetadata=region=asia"),
+}
+
+
+def stage(cluster: Cluster) -> None:
+    """Leaves a paused rollout, a failed unit and one without a machine. Some host needs the metadata disk=ssd."""
+    host = cluster.hosts[0]
+    for name, text in GOOD.items():
+        host.write(f"{DIRECTORY}/shop/{name}", text)
+    cluster.ctl(host, "apply", f"{DIRECTORY}/shop", timeout=240)
+    host.write(f"{DIRECTORY}/shop/web@.service", web(2))
+    cluster.ctl(host, "apply", "-m", "faster checkout", f"{DIRECTORY}/shop", check=False, timeout=240)
+    for name, text in BAD.items():
+        host.write(f"{DIRECTORY}/{name}", text)
+        cluster.ctl(host, "start", f"{DIRECTORY}/{name}", check=False)
+    wait_until(lambda: cluster.ctl(host, "events", "--kind=problem.began").stdout, 30, "both problems",
+               accept=lambda text: all(name in text for name in BAD))
