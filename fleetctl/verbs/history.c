@@ -3,6 +3,7 @@
 #include <config.h>
 
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -43,6 +44,13 @@ static char *cell_created(struct ctl *ctl, const json_t *entity)
 static char *cell_changed(struct ctl *ctl, const json_t *entity)
 {
     return listing_moment(entity, "changed");
+}
+
+static char *cell_digest(struct ctl *ctl, const json_t *entity)
+{
+    const char *digest = ctl_api_text(entity, "imageDigest");
+
+    return xasprintf("%.*s", ctl->options.full ? INT_MAX : (int)strlen("sha256:") + 12, digest);
 }
 
 static char *cell_hash(struct ctl *ctl, const json_t *entity)
@@ -93,7 +101,7 @@ static const struct listing rollouts = {rollout_fields, ARRAY_SIZE(rollout_field
 
 static const struct listing_field history_fields[] = {
     {"revision", cell_revision}, {"state", cell_state},   {"created", cell_created}, {"user", cell_user},
-    {"message", cell_message},   {"reason", cell_reason}, {"hash", cell_hash},
+    {"message", cell_message},   {"reason", cell_reason}, {"hash", cell_hash},       {"digest", cell_digest},
 };
 
 static const struct listing revisions = {history_fields, ARRAY_SIZE(history_fields),

@@ -191,7 +191,7 @@ static void test_only_a_newly_published_port_restarts(void **state)
 
 static bool is_there(const char *path, bool is_pattern, void *data)
 {
-    return !streq(path, "missing");
+    return !streq(path, "missing") && strchr(path, ':') == NULL;
 }
 
 static void test_relative_paths_are_files_of_the_unit(void **state)
