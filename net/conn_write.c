@@ -11,6 +11,7 @@
 
 #define BLOCK_SIZE       (16u * 1024) /* Small frames share a block. A full block fills a TLS record. */
 #define BLOCKS_PER_WRITE 64u
+#define SMALL_SIZE       1024u
 #define TLS_FLUSH_SIZE   (256u * 1024)
 #define TLS_PENDING_MAX  (64u * 1024)
 
@@ -128,6 +129,18 @@ static unsigned take_output(struct conn *conn, uv_buf_t bufs[BLOCKS_PER_WRITE], 
     return conn->tls == NULL && conn->queue != NULL ? take_blocks(conn, bufs) : 0;
 }
 
+/* uv_write() costs an epoll_ctl() and another turn of the loop, even if the kernel takes everything at once.
+ * For a heartbeat that is a fifth of all work. Returns false if bytes remain in 'buf'; uv_write() finds any
+ * error. */
+static bool write_small(struct conn *conn, uv_buf_t *buf)
+{
+    const int written = uv_try_write((uv_stream_t *)&conn->tcp, buf, 1);
+
+    if (written > 0)
+        *buf = uv_buf_init(buf->base + written, (unsigned)(buf->len - (size_t)written));
+    return buf->len == 0;
+}
+
 static void conn_flush(struct conn *conn)
 {
     uv_buf_t bufs[BLOCKS_PER_WRITE];
@@ -146,6 +159,13 @@ static void conn_flush(struct conn *conn)
     if (n == 0) {
         if (conn->state == CONN_LINGERING)
             conn_end_output(conn);
+        return;
+    }
+    if (conn->state == CONN_OPEN && conn->queue == NULL && n == 1 && bufs[0].len <= SMALL_SIZE &&
+        write_small(conn, &bufs[0])) {
+        conn_written(conn);
+        if (conn->callbacks->on_drain != NULL)
+            conn->callbacks->on_drain(conn, conn->data);
         return;
     }
     conn->write.data = conn;
