@@ -48,11 +48,14 @@ bool utf8_is_plain(uint32_t rune)
 
 void utf8_replace(char *text, char instead)
 {
-    const char *p = text, *end = text + strlen(text);
+    const char *end = text + strlen(text);
     char *to = text;
     uint32_t rune;
+    size_t size;
 
-    for (size_t size; p < end; p += size) {
+    while (*to >= ' ' && *to <= '~') /* Mostly that is all. */
+        to++;
+    for (const char *p = to; p < end; p += size) {
         size = utf8_rune(p, end, &rune);
         if (rune == UTF8_ERROR && size == 1) {
             *to++ = '?';

@@ -159,9 +159,12 @@ const json_t *ctl_machine(struct ctl *ctl, const char *machine_id)
 
 char *ctl_legend(struct ctl *ctl, const char *machine_id, const char *ip)
 {
+    static int is_terminal = -1; /* Asked once: a list may have 200,000 rows. */
     const char *hostname;
 
-    if (ctl->options.full || !isatty(STDOUT_FILENO))
+    if (is_terminal < 0)
+        is_terminal = isatty(STDOUT_FILENO);
+    if (ctl->options.full || !is_terminal)
         return ctl_id_legend(ctl, machine_id, ip);
     hostname = ctl_api_text(ctl_machine(ctl, machine_id), "hostname");
     if (hostname[0] == '\0' || json_integer_value(json_object_get(ctl->hostnames, hostname)) > 1)

@@ -82,7 +82,17 @@ paths:
       operationId: listUnitStates
       summary: List what the machines report about units, sorted by name and machine
       x-role: viewer
-      parameters: [$ref: onlyUnit, $ref: onlyMachine, $ref: label, $ref: pageSize, $ref: nextPageToken, $ref: stale]
+      parameters:
+        - $ref: onlyUnit
+        - $ref: onlyMachine
+        - $ref: label
+        - name: fields
+          in: query
+          schema: {type: string}
+          description: Only these members of each state, separated by commas; at most 32. Versions before 2.10.0 ignore it.
+        - $ref: pageSize
+        - $ref: nextPageToken
+        - $ref: stale
       responses:
         200:
           description: A page of states.

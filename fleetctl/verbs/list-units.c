@@ -69,12 +69,11 @@ static bool is_wanted(const struct ctl *ctl, const struct strlist *args, const j
            cluster_units_has_labels(ctl, entity);
 }
 
-/* Prints the items of 'resource' that the arguments and options choose. */
-static int list(struct ctl *ctl, const struct listing *l, const struct strlist *args, const char *resource,
+/* Prints the items at 'path' that the arguments and options choose. */
+static int list(struct ctl *ctl, const struct listing *l, const struct strlist *args, const char *path,
                 const char *key)
 {
     _cleanup_(json_decrefp) json_t *all = NULL, *wanted = json_array();
-    _cleanup_(freep) char *path = labels_path(ctl, resource);
     struct err err = {0};
     json_t *entity;
     size_t i;
@@ -156,9 +155,26 @@ static const struct listing_field state_fields[] = {
 static const struct listing states = {state_fields, ARRAY_SIZE(state_fields), "unit,machine,active,sub",
                                       state_to_json, NULL};
 
+/* Asks only for the members that the default columns and the options need. In a large cluster, the others
+ * would take most of the time. Versions before 2.10.0 ignore the parameter. */
+static char *states_path(const struct ctl *ctl)
+{
+    const struct ctl_options *o = &ctl->options;
+    _cleanup_(freep) char *path = labels_path(ctl, "state");
+
+    if (o->output != OUTPUT_TEXT || o->fields != NULL)
+        return TAKE_PTR(path);
+    return xasprintf("%s%sfields=name,machineID,systemdActiveState,systemdSubState%s", path,
+                     o->labels.count > 0 ? "&" : "?",
+                     o->state != NULL || o->failed || o->labels.count > 0 ? ",systemdLoadState,result,labels"
+                                                                          : "");
+}
+
 int verb_list_units(struct ctl *ctl, const struct strlist *args)
 {
-    return list(ctl, &states, args, "state", "states");
+    _cleanup_(freep) char *path = states_path(ctl);
+
+    return list(ctl, &states, args, path, "states");
 }
 
 /* ---- list-unit-files ---- */
@@ -237,7 +253,9 @@ static const struct listing files = {file_fields, ARRAY_SIZE(file_fields), "unit
 
 int verb_list_unit_files(struct ctl *ctl, const struct strlist *args)
 {
+    _cleanup_(freep) char *path = labels_path(ctl, "units");
+
     if (ctl->options.fields != NULL && strstr(ctl->options.fields, "tmachine") != NULL)
         print_error("WARNING: The \"tmachine\" field is deprecated. Use \"target\" instead");
-    return list(ctl, &files, args, "units", "units");
+    return list(ctl, &files, args, path, "units");
 }

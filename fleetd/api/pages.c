@@ -172,16 +172,8 @@ static void write_token(json_t *object, const struct api_page *page)
 
 int api_page_begin(struct api_page *page, const char *token, unsigned limit, struct err *err)
 {
-    int r;
-
     *page = (struct api_page){.limit = limit, .capacity = limit};
-    if (token != NULL) {
-        r = read_token(page, token, err);
-        if (r < 0)
-            return r;
-    }
-    page->items = json_array();
-    return 0;
+    return token != NULL ? read_token(page, token, err) : 0;
 }
 
 char *api_page_skip(struct api_page *page)
@@ -199,7 +191,7 @@ bool api_page_wants(struct api_page *page, const char *key)
 
     if (page->full || (page->after[0] != '\0' ? strcmp(key, page->after) <= 0 : position < page->first))
         return false;
-    if (page->count == page->capacity || (page->size >= API_PAGE_SIZE_MAX && page->count > 0)) {
+    if (page->count == page->capacity || page->items.size >= API_PAGE_SIZE_MAX) {
         page->full = true;
         return false;
     }
@@ -210,17 +202,19 @@ bool api_page_wants(struct api_page *page, const char *key)
 
 void api_page_add(struct api_page *page, json_t *item)
 {
-    page->size += http_json_size(item);
-    page->count++;
-    json_array_append_new(page->items, item);
+    if (page->count++ > 0)
+        strbuf_add(&page->items, ",");
+    http_json_append(&page->items, item);
+    json_decref(item);
 }
 
 json_t *api_page_end(struct api_page *page, const char *name)
 {
     json_t *object = json_object();
 
-    http_json_set_array(object, name, page->items);
-    page->items = NULL;
+    if (page->count > 0)
+        json_object_set_new(object, name, http_json_printed_array(&page->items));
+    strbuf_done(&page->items);
     if (page->full || page->count == page->capacity) /* The last page may be empty. */
         write_token(object, page);
     return object;

@@ -19,6 +19,7 @@
 #include <jansson.h>
 
 #include "base/err.h"
+#include "base/str.h"
 
 #define PAGE_LIMIT_MAX     65535u
 #define PAGE_LIMIT_DEFAULT 100u
@@ -32,12 +33,11 @@ struct api_page {
     uint64_t limit;              /* token_limit, which tokens repeat. */
     uint64_t capacity;           /* The greatest number of items on the page; at first the limit. */
     uint64_t seen, count;        /* Items of the list so far, and on the page. */
-    size_t size;                 /* Their size in bytes. */
     char last[PAGE_KEY_MAX + 1]; /* The key and position of the page's last item. */
     uint64_t last_position;
-    bool skips; /* api_page_skip() */
-    bool full;  /* More items follow on the next page. */
-    json_t *items;
+    bool skips;          /* api_page_skip() */
+    bool full;           /* More items follow on the next page. */
+    struct strbuf items; /* Printed at once, while the processor has them in its cache. */
 };
 
 /* Begins the page for 'token'; NULL: the first page. Fails with -EINVAL and the text of §4.2. */
@@ -54,5 +54,6 @@ char *api_page_skip(struct api_page *page);
 /* Takes over 'item'. */
 void api_page_add(struct api_page *page, json_t *item);
 
-/* Returns the page as an object: its items as 'name', and the next page's token. */
+/* Returns the page as an object: its items as 'name', and the next page's token. The items can only be
+ * printed. */
 json_t *api_page_end(struct api_page *page, const char *name);

@@ -205,6 +205,9 @@ struct printer {
     size_t size;
 };
 
+/* A string that begins with this byte, which UTF-8 does not have, holds the values of a printed array. */
+#define PRINTED_ARRAY "\xff"
+
 struct member {
     const char *key;
     const json_t *value;
@@ -288,11 +291,20 @@ static void print_array(struct printer *p, const json_t *array)
     print_bytes(p, "]", 1);
 }
 
+static void print_printed_array(struct printer *p, const json_t *json)
+{
+    print_bytes(p, "[", 1);
+    print_bytes(p, json_string_value(json) + 1, json_string_length(json) - 1);
+    print_bytes(p, "]", 1);
+}
+
 static void print_value(struct printer *p, const json_t *json)
 {
     char scalar[64]; /* A number has at most 24 characters. */
 
-    if (json_is_string(json))
+    if (json_is_string(json) && json_string_value(json)[0] == PRINTED_ARRAY[0])
+        print_printed_array(p, json);
+    else if (json_is_string(json))
         print_string(p, json_string_value(json), json_string_length(json));
     else if (json_is_object(json))
         print_object(p, json);
@@ -310,11 +322,25 @@ size_t http_json_size(const json_t *json)
     return p.size;
 }
 
+void http_json_append(struct strbuf *to, const json_t *json)
+{
+    print_value(&(struct printer){.text = to}, json);
+}
+
+json_t *http_json_printed_array(const struct strbuf *values)
+{
+    _cleanup_(strbuf_done) struct strbuf text = {0};
+
+    strbuf_add(&text, PRINTED_ARRAY);
+    strbuf_add_bytes(&text, values->text, values->size);
+    return json_stringn_nocheck(text.text, text.size);
+}
+
 char *http_json_print(const json_t *json, size_t *ret_size)
 {
     struct strbuf text = {0};
 
-    print_value(&(struct printer){.text = &text}, json);
+    http_json_append(&text, json);
     *ret_size = text.size;
     return strbuf_take(&text);
 }

@@ -11,6 +11,7 @@
 #include <jansson.h>
 
 #include "base/err.h"
+#include "base/str.h"
 
 static inline void http_json_decrefp(json_t **json)
 {
@@ -45,6 +46,12 @@ json_t *http_json_text(const char *text);
 void http_json_set_text(json_t *object, const char *key, const char *text);
 void http_json_set_array(json_t *object, const char *key, json_t *array);
 void http_json_set_count(json_t *object, const char *key, uint64_t count); /* Even if it is 0. */
+
+/* Appends the value's text, as http_json_print() makes it. */
+void http_json_append(struct strbuf *to, const json_t *json);
+/* An array of values that are printed already, with commas between them. Only this file can read the result.
+ */
+json_t *http_json_printed_array(const struct strbuf *values);
 
 /* The size of the printed text, without the escapes for "<", ">" and "&". */
 size_t http_json_size(const json_t *json);

@@ -5,8 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include <uthash.h>
-
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/api/authorize.h"
@@ -14,70 +12,18 @@
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
 
-/* ---- the number of units on each machine ---- */
-
-struct load_machine {
-    char id[MACHINE_ID_SIZE];
-    size_t count;
-    UT_hash_handle hh;
-};
-
-struct load {
-    struct load_machine *machines; /* One for each machine. */
-    struct load_machine *by_id;    /* A hash of the same. */
-};
-
-static void count_global(struct load *load, size_t machine_count, const struct scheduler *scheduler,
-                         const struct registry_unit *unit)
+static size_t count_units_on(const struct api_request *request, const char *machine_id)
 {
-    for (size_t i = 0; i < machine_count; i++)
-        load->machines[i].count += scheduler_machine_wants(scheduler, load->machines[i].id, unit);
+    const struct registry_unit *unit;
+    size_t count = 0;
+
+    REGISTRY_FOREACH (unit, api_registry(request), INDEX_GLOBAL, "")
+        count +=
+            unit->requirements->global && scheduler_machine_wants(api_scheduler(request), machine_id, unit);
+    REGISTRY_FOREACH (unit, api_registry(request), INDEX_ON_MACHINE, machine_id)
+        count += streq(unit->target, machine_id) && !unit->requirements->global;
+    return count;
 }
-
-static struct load *load_new(const struct registry *registry, const struct scheduler *scheduler)
-{
-    struct load *load = NEW0(struct load);
-    size_t machine_count, unit_count;
-    const struct registry_machine *const *machines = registry_machines(registry, &machine_count);
-    const struct registry_unit *const *units = registry_units(registry, &unit_count);
-    struct load_machine *machine;
-
-    load->machines = xcalloc(machine_count, sizeof *load->machines);
-    for (size_t i = 0; i < machine_count; i++) {
-        machine = &load->machines[i];
-        memcpy(machine->id, machines[i]->id, sizeof machine->id);
-        HASH_ADD_STR(load->by_id, id, machine);
-    }
-    for (size_t i = 0; i < unit_count; i++) {
-        if (units[i]->requirements->global) {
-            count_global(load, machine_count, scheduler, units[i]);
-            continue;
-        }
-        HASH_FIND_STR(load->by_id, units[i]->target, machine);
-        if (machine != NULL)
-            machine->count++;
-    }
-    return load;
-}
-
-static size_t load_of(const struct load *load, const char *machine_id)
-{
-    struct load_machine *machine;
-
-    HASH_FIND_STR(load->by_id, machine_id, machine);
-    return machine != NULL ? machine->count : 0;
-}
-
-static void load_free(struct load *load)
-{
-    if (load == NULL)
-        return;
-    HASH_CLEAR(hh, load->by_id);
-    free(load->machines);
-    free(load);
-}
-
-DEFINE_FREEP(struct load, load)
 
 /* ---- the list ---- */
 
@@ -152,9 +98,9 @@ void api_machine_set_metadata(json_t *json, const struct registry_machine *machi
         json_decref(metadata);
 }
 
-static json_t *machine_json(const struct scheduler *scheduler, const struct load *load,
-                            const struct registry_machine *machine)
+static json_t *machine_json(const struct api_request *request, const struct registry_machine *machine)
 {
+    const struct scheduler *scheduler = api_scheduler(request);
     const struct machine_capacity capacity = scheduler_capacity(scheduler, machine->id);
     json_t *json = json_object();
 
@@ -169,7 +115,7 @@ static json_t *machine_json(const struct scheduler *scheduler, const struct load
     http_json_set_text(json, "state", api_machine_state(scheduler, machine));
     if (machine->availability != MACHINE_ACTIVE)
         http_json_set_text(json, "availability", api_machine_availability(machine));
-    http_json_set_count(json, "units", load_of(load, machine->id));
+    http_json_set_count(json, "units", count_units_on(request, machine->id));
     api_machine_add_capacity(json, &capacity);
     return json;
 }
@@ -192,26 +138,24 @@ static const struct registry_machine **listed_machines(const struct api_request 
 
 void api_machines_get(struct api_request *request)
 {
-    _cleanup_(load_freep) struct load *load = NULL;
     _cleanup_(freep) const struct registry_machine **machines = NULL;
     struct api_page page;
     size_t count;
 
     if (api_request_page(request, &page) < 0)
         return;
-    load = load_new(api_registry(request), api_scheduler(request));
     machines = listed_machines(request, &count);
     for (size_t i = 0; i < count && !page.full; i++)
         if (api_page_wants(&page, machines[i]->id))
-            api_page_add(&page, machine_json(api_scheduler(request), load, machines[i]));
+            api_page_add(&page, machine_json(request, machines[i]));
     api_answer_json(request, api_page_end(&page, "machines"));
 }
 
 /* ---- explaining ---- */
 
-static json_t *explanation_json(const struct scheduler *scheduler, const struct load *load,
-                                const struct registry_unit *unit)
+static json_t *explanation_json(const struct api_request *request, const struct registry_unit *unit)
 {
+    const struct scheduler *scheduler = api_scheduler(request);
     json_t *list = json_array();
     size_t count;
     struct machine_reason *machines = scheduler_explain(scheduler, unit, &count);
@@ -225,7 +169,7 @@ static json_t *explanation_json(const struct scheduler *scheduler, const struct 
 
         http_json_set_text(json, "machineID", id);
         http_json_set_text(json, "hostname", machines[i].hostname);
-        http_json_set_count(json, "units", load_of(load, id));
+        http_json_set_count(json, "units", count_units_on(request, id));
         if (machines[i].weighed)
             http_json_set_count(json, "instances", machines[i].instances);
         if (machines[i].weighed && machines[i].reserved >= 0)
@@ -245,7 +189,6 @@ static json_t *explanation_json(const struct scheduler *scheduler, const struct 
 void api_explain_get(struct api_request *request)
 {
     const struct registry_unit *unit = registry_unit(api_registry(request), request->name);
-    _cleanup_(load_freep) struct load *load = NULL;
     _cleanup_(scheduler_status_freep) struct scheduler_status *status = NULL;
     _cleanup_(freep) char *rollout = NULL;
     const struct scheduler *scheduler = api_scheduler(request);
@@ -260,7 +203,6 @@ void api_explain_get(struct api_request *request)
         api_answer_failure(request, -EACCES, &err);
         return;
     }
-    load = load_new(api_registry(request), scheduler);
     if (scheduler_leads(scheduler))
         status = scheduler_status_brief(scheduler, unit->name);
     json = json_object();
@@ -270,6 +212,6 @@ void api_explain_get(struct api_request *request)
                        status != NULL && status->reason[0] != '\0' ? status->reason : unit->reason);
     rollout = api_rollout_text(api_registry(request), scheduler, unit);
     http_json_set_text(json, "rollout", rollout != NULL ? rollout : "");
-    http_json_set_array(json, "machines", explanation_json(scheduler, load, unit));
+    http_json_set_array(json, "machines", explanation_json(request, unit));
     api_answer_json(request, json);
 }

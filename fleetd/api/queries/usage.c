@@ -56,7 +56,7 @@ static void usage_free(void *data)
         free(usage->asked[i].error);
     }
     free(usage->asked);
-    json_decref(usage->page.items);
+    strbuf_done(&usage->page.items);
     selector_done(&usage->selector);
     free(usage);
 }
@@ -227,7 +227,6 @@ static void usage_answer(struct usage *usage)
     }
     usage->page.full = usage->page.full || usage->more;
     json = api_page_end(&usage->page, "machines");
-    usage->page.items = NULL;
     if (http_json_size(json) > ANSWER_MAX) {
         json_decref(json);
         api_answer_error(request, 413, "a machine has too many units for one response");

@@ -11,45 +11,68 @@
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
 
+#define FIELDS_MAX 32u
+
+/* 'fields' has the members that the client wants; all if it is empty. */
+static bool wants(const struct strlist *fields, const char *key)
+{
+    return fields->count == 0 || strlist_has(fields, key);
+}
+
+static void set_text(json_t *json, const struct strlist *fields, const char *key, const char *text)
+{
+    if (wants(fields, key))
+        http_json_set_text(json, key, text);
+}
+
+static void set_count(json_t *json, const struct strlist *fields, const char *key, uint64_t count)
+{
+    if (wants(fields, key))
+        http_json_set_count(json, key, count);
+}
+
 /* Why the machine has the unit, and which revision it reports. */
-static void set_copy(json_t *json, const struct registry *registry, const struct registry_unit *unit,
-                     const char *machine_id, const struct scheduler_report *report)
+static void set_copy(json_t *json, const struct strlist *fields, const struct registry *registry,
+                     const struct registry_unit *unit, const char *machine_id,
+                     const struct scheduler_report *report)
 {
     const struct registry_copy *copy = registry_copy_on(unit, machine_id);
     const struct registry_revision *revision =
         registry_revision_with(registry, unit, registry_find_content(registry, unit, report->hash));
 
-    http_json_set_text(json, "copy", copy_role_to_string(copy != NULL ? copy->role : COPY_STOPPING));
+    set_text(json, fields, "copy", copy_role_to_string(copy != NULL ? copy->role : COPY_STOPPING));
     if (revision != NULL)
-        http_json_set_count(json, "revision", revision->number);
+        set_count(json, fields, "revision", revision->number);
 }
 
-static json_t *state_json(const struct registry *registry, const char *unit, const char *machine_id,
-                          const struct scheduler_report *report)
+static json_t *state_json(const struct registry *registry, const struct strlist *fields, const char *unit,
+                          const char *machine_id, const struct scheduler_report *report)
 {
-    const struct registry_unit *known = registry_unit(registry, unit);
+    const bool needs_unit = wants(fields, "copy") || wants(fields, "revision") || wants(fields, "labels");
+    const struct registry_unit *known = needs_unit ? registry_unit(registry, unit) : NULL;
     json_t *json = json_object();
 
-    http_json_set_text(json, "name", unit);
-    http_json_set_text(json, "machineID", machine_id);
-    http_json_set_text(json, "hash", report->hash);
-    http_json_set_text(json, "systemdLoadState", report->load_state);
-    http_json_set_text(json, "systemdActiveState", report->active_state);
-    http_json_set_text(json, "systemdSubState", report->sub_state);
-    http_json_set_count(json, "generation", report->generation);
-    http_json_set_text(json, "result", report->result);
-    http_json_set_text(json, "error", report->error);
-    http_json_set_text(json, "skipped", report->skipped);
+    set_text(json, fields, "name", unit);
+    set_text(json, fields, "machineID", machine_id);
+    set_text(json, fields, "hash", report->hash);
+    set_text(json, fields, "systemdLoadState", report->load_state);
+    set_text(json, fields, "systemdActiveState", report->active_state);
+    set_text(json, fields, "systemdSubState", report->sub_state);
+    set_count(json, fields, "generation", report->generation);
+    set_text(json, fields, "result", report->result);
+    set_text(json, fields, "error", report->error);
+    set_text(json, fields, "skipped", report->skipped);
     if (report->restarts > 0) {
         const int64_t ago_ms = (int64_t)wall_ms() - (int64_t)(report->restarted_wall_ms & INT64_MAX);
 
-        http_json_set_count(json, "restarts", report->restarts);
+        set_count(json, fields, "restarts", report->restarts);
         if (report->restarted_wall_ms != 0)
-            http_json_set_count(json, "restartedSecondsAgo", ago_ms > 0 ? (uint64_t)ago_ms / 1000 : 0);
+            set_count(json, fields, "restartedSecondsAgo", ago_ms > 0 ? (uint64_t)ago_ms / 1000 : 0);
     }
     if (known != NULL)
-        set_copy(json, registry, known, machine_id, report);
-    api_labels_set(json, known);
+        set_copy(json, fields, registry, known, machine_id, report);
+    if (wants(fields, "labels"))
+        api_labels_set(json, known);
     return json;
 }
 
@@ -58,6 +81,7 @@ struct listing {
     const struct registry *registry;
     const char *machine_id, *unit; /* Filters; "": none. */
     const struct selector *selector;
+    const struct strlist *fields;
 };
 
 /* Returns whether a later report may be listed. */
@@ -78,7 +102,8 @@ static bool list_report(const char *unit, const char *machine_id, const struct s
     /* In unit names no character sorts before the space, so the list has the order of these keys. */
     snprintf(key, sizeof key, "%s %s", unit, machine_id);
     if (api_page_wants(&listing->page, key))
-        api_page_add(&listing->page, state_json(listing->registry, unit, machine_id, report));
+        api_page_add(&listing->page,
+                     state_json(listing->registry, listing->fields, unit, machine_id, report));
     return !listing->page.full;
 }
 
@@ -157,14 +182,22 @@ static void list_incomplete(const struct api_request *request, const char *from,
 void api_state_list(struct api_request *request)
 {
     _cleanup_(selector_done) struct selector selector = {0};
+    _cleanup_(strlist_done) struct strlist fields = {0};
     _cleanup_(freep) char *from = NULL;
     struct listing listing = {
         .registry = api_registry(request),
         .machine_id = api_query(request, "machineID"),
         .unit = api_query(request, "unitName"),
         .selector = &selector,
+        .fields = &fields,
     };
 
+    if (api_query(request, "fields")[0] != '\0')
+        strlist_add_split(&fields, api_query(request, "fields"), ',');
+    if (fields.count > FIELDS_MAX) {
+        api_answer_error(request, 400, "\"fields\" has %zu names, the limit is %u", fields.count, FIELDS_MAX);
+        return;
+    }
     if (api_labels_read(request, &selector) < 0 || api_request_page(request, &listing.page) < 0)
         return;
     from = listing.unit[0] != '\0' ? xstrdup(listing.unit) : api_page_skip(&listing.page);
@@ -199,7 +232,7 @@ void api_state_get(struct api_request *request)
         report = report_of(scheduler, machine_id, request->name);
     }
     /* Without a report the answer is not 404: the first fleet's client crashes on it (§0.7). */
-    api_answer_json(request, report != NULL
-                                 ? state_json(api_registry(request), request->name, machine_id, report)
-                                 : json_object());
+    api_answer_json(request, report != NULL ? state_json(api_registry(request), &(struct strlist){0},
+                                                         request->name, machine_id, report)
+                                            : json_object());
 }

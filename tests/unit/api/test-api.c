@@ -576,6 +576,9 @@ static void test_state(void **state)
     assert_has(world, "\"systemdActiveState\":\"\xef\xbf\xbd\xc3\xa4\"");
     assert_lacks(world, "a.service");
     assert_get(world, V1 "/state", "unitName=b.service&machineID=" ID_A, "{}");
+    assert_get(world, V1 "/state", "unitName=a.service&fields=systemdActiveState,unknown,generation",
+               "{\"states\":[{\"generation\":7,\"systemdActiveState\":\"active\"},"
+               "{\"generation\":7,\"systemdActiveState\":\"failed\"}]}");
     ask(world, "GET", V1 "/state/a.service", NULL);
     assert_has(world, ID_A);
     put(world, "a.service", "{\"desiredState\":\"launched\"," PLAIN "}", 201);
