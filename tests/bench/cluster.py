@@ -158,6 +158,16 @@ class Bench:
                 raise Failure(f"list-units printed {lines} of {self.unit_count} units: {done.stderr.strip()}")
             print(f"list-units: {took_s:.2f} s")
 
+    def start_globals(self) -> None:
+        options = [*OPTIONS, {"section": "X-Fleet", "name": "Global", "value": "true"}]
+        units = [{"name": f"global{number}.service", "options": options, "desiredState": "launched"}
+                 for number in range(self.options.globals)]
+        with self.phase("globals"):
+            begin = time.monotonic()
+            self.cluster.leader.api().call("POST", "/units", {"units": units})
+            self.hosts.wait("units", self.unit_count + len(units) * self.options.hosts, self.deadline_s)
+            print(f"{len(units)} global units: sent after {time.monotonic() - begin:.1f} s")
+
     def write(self, voter: Voter) -> bool:
         try:
             voter.api().call("POST", "/units", {"units": [{"name": "written.service", "options": OPTIONS}]})
@@ -192,8 +202,9 @@ class Bench:
     def lose(self) -> None:
         with self.phase("lose"):
             begin = time.monotonic()
-            lost = self.unit_count - self.hosts.command(f"lose {self.options.lose}")["units"]
-            self.hosts.wait("units", self.unit_count, self.deadline_s)
+            wanted = self.unit_count + self.options.globals * (self.options.hosts - self.options.lose)
+            lost = wanted - self.hosts.command(f"lose {self.options.lose}")["units"]
+            self.hosts.wait("units", wanted, self.deadline_s)
             print(f"{self.options.lose} hosts lost: their {lost} units are on other hosts "
                   f"{time.monotonic() - begin - self.options.ttl:.1f} s after agent_ttl ({self.options.ttl} s)")
 
@@ -202,6 +213,8 @@ class Bench:
         self.join()
         self.fill()
         for name, measure in zip(PHASES, (self.start, self.idle, self.list_units, self.kill, self.lose)):
+            if name == "kill" and self.options.globals > 0:
+                self.start_globals()
             if name in self.options.phases:
                 measure()
         print(f"the present leader's memory: at most {self.cluster.leader.memory_mb('VmHWM'):.0f} MB")
@@ -221,6 +234,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--hosts", type=int, default=5000, help="simulated hosts")
     parser.add_argument("--units", type=int, help="units (30 for each host)")
     parser.add_argument("--instances", type=int, default=100, help="units of each template")
+    parser.add_argument("--globals", type=int, default=0, help="global units, started before the leader is killed")
     parser.add_argument("--lose", type=int, help="hosts to lose (a tenth)")
     parser.add_argument("--starts", type=int, default=300, help="single starts in each cluster")
     parser.add_argument("--idle", type=float, default=10, help="seconds to idle")
