@@ -60,7 +60,7 @@ static void describe_status(const struct parts *parts, char *to, size_t size)
                  units_here, worker_is_connected(parts->worker) ? "" : ", no session to a leader");
         return;
     }
-    registry_units(store_registry(store), &units);
+    units = registry_unit_count(store_registry(store));
     registry_machines(store_registry(store), &machines);
     if (store_leads(store))
         snprintf(to, size, "leader, term %llu, %zu machines, %zu units, %zu here%s",

@@ -184,6 +184,7 @@ void leader_start(struct leader *leader, uint64_t term)
         leader_found_cluster(leader);
     scheduler_set_wall_clock(leader->scheduler, wall_ms(), now_ms());
     scheduler_lead(leader->scheduler, term, now_ms(), &effects);
+    leader->throttle.paused = scheduler_is_loading(leader->scheduler);
     leader_carry_out(leader, &effects);
     note_leadership(leader, term);
     removals_begin(leader->removals);
@@ -195,6 +196,7 @@ void leader_stop(struct leader *leader)
     log_message(LOG_NOTICE, log_fields(MESSAGE_YIELDS), "This host is no longer the leader");
     leader->engine.leader_since_ms = 0;
     scheduler_step_down(leader->scheduler);
+    throttle_drop_deferred(&leader->throttle);
     lease_grants_yield(leader->lease_grants);
     if (leader->api != NULL)
         api_yield(leader->api);
@@ -212,6 +214,7 @@ void leader_registry_changed(struct leader *leader)
 
 void leader_turn(struct leader *leader)
 {
+    leader->throttle.paused = leader->scheduler != NULL && scheduler_is_loading(leader->scheduler);
     if (leader->scheduler != NULL && scheduler_leads(leader->scheduler))
         throttle_step(&leader->throttle);
     port_set_backlog(leader->port, throttle_waiting_openings(&leader->throttle));
@@ -342,6 +345,7 @@ void leader_free(struct leader *leader)
         api_free(TAKE_PTR(leader->api)); /* No client can ask it any more, and the store owes it nothing. */
     if (leader->downlink != NULL)
         downlink_free(leader->downlink);
+    throttle_drop_deferred(&leader->throttle);
     lease_grants_free(leader->lease_grants);
     host_clocks_free(leader->host_clocks);
     voting_free(leader->voting);

@@ -4,8 +4,10 @@
 #include "fleetd/leader/sessions.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 
+#include "base/alloc.h"
 #include "base/log.h"
 #include "base/times.h"
 #include "fleetd/journal/message_ids.h"
@@ -278,16 +280,34 @@ static void on_certificate_request(const char *machine_id, const Fleet__Certific
     certifier_requested(leader->certifier, machine_id, request);
 }
 
+struct closed_session {
+    struct leader *leader;
+    char machine_id[MACHINE_ID_SIZE];
+    uint64_t id;
+};
+
+static void end_session(void *data)
+{
+    const struct closed_session *session = data;
+    struct effects effects = {0};
+
+    scheduler_session_closed(session->leader->scheduler, session->machine_id, session->id, now_ms(),
+                             &effects);
+    leader_carry_out(session->leader, &effects);
+}
+
+/* Hundreds of sessions may end in one turn of the loop, and each end concerns all units of its machine. */
 static void on_closed(const char *machine_id, uint64_t session_id, void *data)
 {
     struct leader *leader = data;
-    struct effects effects = {0};
+    struct closed_session session = {.leader = leader, .id = session_id};
 
     /* Otherwise the machine has a newer session. */
     if (downlink_peer_info(leader->downlink, machine_id) == NULL)
         certifier_closed(leader->certifier, machine_id);
-    scheduler_session_closed(leader->scheduler, machine_id, session_id, now_ms(), &effects);
-    leader_carry_out(leader, &effects);
+    snprintf(session.machine_id, sizeof session.machine_id, "%s", machine_id);
+    if (scheduler_leads(leader->scheduler))
+        throttle_defer(&leader->throttle, end_session, xmemdup(&session, sizeof session));
 }
 
 static uint64_t on_api_request(const Fleet__ApiRequest *request, const char *machine_id, api_done *done,

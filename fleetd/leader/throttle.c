@@ -22,6 +22,12 @@ struct throttled {
     struct throttled *prev, *next;
 };
 
+struct throttle_work {
+    void (*run)(void *data);
+    void *data;
+    struct throttle_work *prev, *next;
+};
+
 static uint64_t ready_ms(const struct throttled *link)
 {
     return link->throttle->callbacks->ready_ms(link->machine_id, link->throttle->data);
@@ -29,7 +35,7 @@ static uint64_t ready_ms(const struct throttled *link)
 
 static bool is_slice_used(const struct throttle *throttle)
 {
-    return throttle->slice_ms > 0 && throttle->spent_ms >= throttle->slice_ms;
+    return throttle->paused || (throttle->slice_ms > 0 && throttle->spent_ms >= throttle->slice_ms);
 }
 
 static void pass_on(const Fleet__SessionUp *message, void *data)
@@ -90,11 +96,46 @@ void throttled_free(struct throttled *link)
     free(link);
 }
 
+static void end_first_work(struct throttle *throttle, bool runs)
+{
+    struct throttle_work *work = throttle->work;
+    const uint64_t begin_ms = now_ms();
+
+    DL_DELETE(throttle->work, work);
+    if (runs)
+        work->run(work->data);
+    throttle->spent_ms += now_ms() - begin_ms;
+    free(work->data);
+    free(work);
+}
+
+static void run_work(struct throttle *throttle)
+{
+    while (throttle->work != NULL && !is_slice_used(throttle))
+        end_first_work(throttle, true);
+}
+
+void throttle_defer(struct throttle *throttle, void (*run)(void *data), void *data)
+{
+    struct throttle_work *work = NEW0(struct throttle_work);
+
+    *work = (struct throttle_work){.run = run, .data = data};
+    DL_APPEND(throttle->work, work);
+    run_work(throttle);
+}
+
+void throttle_drop_deferred(struct throttle *throttle)
+{
+    while (throttle->work != NULL)
+        end_first_work(throttle, false);
+}
+
 void throttle_step(struct throttle *throttle)
 {
     struct throttled *link, *next;
 
     throttle->spent_ms = 0;
+    run_work(throttle);
     DL_FOREACH_SAFE (throttle->waiting, link, next) {
         if (is_slice_used(throttle))
             return;
@@ -109,6 +150,8 @@ uint64_t throttle_deadline_ms(const struct throttle *throttle)
 {
     uint64_t deadline_ms = UINT64_MAX;
 
+    if (throttle->work != NULL)
+        return now_ms();
     if (throttle->waiting != NULL && is_slice_used(throttle))
         return now_ms();
     for (const struct throttled *link = throttle->waiting; link != NULL; link = link->next)

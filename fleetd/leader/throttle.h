@@ -7,12 +7,13 @@
  * Raft's heartbeats and the hosts' heartbeats are handled between two slices. */
 #pragma once
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
 #include "protocol/fleet.pb-c.h"
 
-#define THROTTLE_SLICE_MS 20u
+#define THROTTLE_SLICE_MS 10u
 
 struct throttle_callbacks {
     /* From when on the machine's messages are passed on. */
@@ -27,9 +28,11 @@ struct throttle_callbacks {
 struct throttle {
     const struct throttle_callbacks *callbacks;
     void *data;
-    struct throttled *waiting; /* The connections with messages in their inbox. */
-    uint64_t slice_ms;         /* 0: a turn has no limit. */
-    uint64_t spent_ms;         /* Since throttle_step() began last. */
+    struct throttled *waiting;  /* The connections with messages in their inbox. */
+    uint64_t slice_ms;          /* 0: a turn has no limit. */
+    uint64_t spent_ms;          /* Since throttle_step() began last. */
+    bool paused;                /* Set by the owner: the turns have no slice. */
+    struct throttle_work *work; /* throttle_defer() */
 };
 
 typedef void throttle_deliver(const Fleet__SessionUp *message, void *data);
@@ -42,6 +45,10 @@ void throttled_receive(struct throttled *link, const Fleet__SessionUp *message, 
                        size_t size);
 /* Drops the messages that wait. The host reports all its units again in its next session. */
 void throttled_free(struct throttled *link);
+
+/* Calls 'run' now, or in a later turn if the slice is used up. Then frees 'data'. */
+void throttle_defer(struct throttle *throttle, void (*run)(void *data), void *data);
+void throttle_drop_deferred(struct throttle *throttle);
 
 /* Once in each turn of the loop: passes on the messages whose wait is over; and when to call that next
  * (UINT64_MAX: never). */

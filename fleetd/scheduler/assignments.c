@@ -87,7 +87,9 @@ const char *scheduler_awaited_follower(const struct scheduler *scheduler, const 
 {
     unsigned left = FOLLOWERS_MAX;
 
-    if (unit->requirements->global || host_report(host, unit->name) != NULL ||
+    if (unit->requirements->global ||
+        registry_index_count(scheduler->registry, INDEX_NAMING, unit->name) == 0 ||
+        host_report(host, unit->name) != NULL ||
         plan_leads_into_circle(scheduler_plan(scheduler), unit->name))
         return NULL;
     return awaited_below(scheduler, host, unit->name, ret_holder, &left);

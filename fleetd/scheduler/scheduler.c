@@ -90,6 +90,8 @@ void scheduler_step_down(struct scheduler *scheduler)
     scheduler_clear_marks(scheduler);
     free(TAKE_PTR(scheduler->mark_from));
     name_set_done(&scheduler->blocked);
+    name_set_done(&scheduler->moved);
+    scheduler->loading_since_ms = scheduler->detector_next_ms = 0;
     scheduler->blocked_due = scheduler->unplaced_due = false;
     scheduler->blocked_next_ms = 0;
 }
@@ -180,16 +182,11 @@ static void read_machines(struct scheduler *scheduler)
  * machine. */
 static void expect_targets(struct scheduler *scheduler, uint64_t now_ms)
 {
-    size_t count;
-    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
+    _cleanup_(strlist_done) struct strlist ids = {0};
 
-    for (size_t i = 0; i < count; i++)
-        if (units[i]->target[0] != '\0')
-            host_get(&scheduler->hosts, &scheduler->index, units[i]->target, now_ms);
-    for (size_t i = 0; i < count; i++)
-        for (const struct registry_copy *copy = registry_first_previous(units[i]); copy != NULL;
-             copy = registry_next_copy(copy))
-            host_get(&scheduler->hosts, &scheduler->index, copy->machine_id, now_ms);
+    registry_index_add_keys(scheduler->registry, INDEX_ON_MACHINE, &ids);
+    for (size_t i = 0; i < ids.count; i++)
+        host_get(&scheduler->hosts, &scheduler->index, ids.items[i], now_ms);
 }
 
 /* Adds removed machines that may not have stopped units that were destroyed since: a new unit with such a
@@ -246,7 +243,11 @@ void scheduler_tick(struct scheduler *scheduler, uint64_t now_ms, struct effects
 {
     if (!scheduler->leads)
         return;
-    if (now_ms >= scheduler->detector_due_ms || scheduler->braking) {
+    scheduler->may_mark_more = true;
+    if (scheduler_is_loading(scheduler)) {
+        scheduler_begin_turn(scheduler, now_ms, 0);
+        scheduler_load_plan(scheduler);
+    } else if (now_ms >= scheduler_detection_ms(scheduler) || scheduler->braking) {
         scheduler_begin_turn(scheduler, now_ms, scheduler_detector_late_ms(scheduler, now_ms));
         scheduler_detect_failures(scheduler, out);
     } else {

@@ -159,6 +159,10 @@ uint64_t scheduler_lease_grant(struct scheduler *scheduler, const char *machine_
 /* ---- time ---- */
 
 void scheduler_tick(struct scheduler *scheduler, uint64_t now_ms, struct effects *out);
+/* Whether the plan lacks many units yet, as that of a new leader of a large cluster. Each tick reads some,
+ * and the scheduler decides nothing until it has all. Openings of sessions and reports should wait meanwhile:
+ * they may need the plan, and then the rest is read at once. */
+bool scheduler_is_loading(const struct scheduler *scheduler);
 /* When to call scheduler_tick() next; UINT64_MAX: never. */
 uint64_t scheduler_deadline_ms(const struct scheduler *scheduler);
 

@@ -11,7 +11,7 @@
 #include "fleetd/scheduler/rollouts/state.h"
 #include "raftstore/registry/security.h"
 
-#define MARKS_AT_ONCE 2000u /* Of scheduler_mark_all(), in one turn. */
+#define MARKS_AT_ONCE 1000u /* Of scheduler_mark_all(), in one turn. */
 
 /* Each session of a new leader concerns all units that wait for a lease. If there are more than BLOCKED_FEW,
  * a pause follows each time that they are marked. */
@@ -104,6 +104,7 @@ void scheduler_mark_all(struct scheduler *scheduler)
 {
     free(scheduler->mark_from);
     scheduler->mark_from = xstrdup("");
+    scheduler->may_mark_more = true;
     /* No instance may change before its rollout watches it. */
     for (const struct registry_unit *unit = registry_first_rollout(scheduler->registry); unit != NULL;
          unit = registry_next_rollout(unit))
@@ -128,10 +129,11 @@ static void mark_blocked(struct scheduler *scheduler)
 
 void scheduler_mark_more(struct scheduler *scheduler)
 {
-    _cleanup_(freep) char *from = TAKE_PTR(scheduler->mark_from);
+    _cleanup_(freep) char *from = scheduler->may_mark_more ? TAKE_PTR(scheduler->mark_from) : NULL;
     const struct registry_unit *unit;
     struct ordered_cursor at;
 
+    scheduler->may_mark_more = false;
     if (scheduler->blocked_due && scheduler->now_ms >= scheduler->blocked_next_ms)
         mark_blocked(scheduler);
     if (from == NULL)

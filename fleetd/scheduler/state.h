@@ -71,9 +71,11 @@ struct scheduler {
 
     struct host *hosts; /* Sorted by id. */
     struct host_index index;
-    uint64_t detector_due_ms; /* No host changes its state by silence before. */
+    uint64_t detector_due_ms;  /* No host changes its state by silence before. */
+    uint64_t detector_next_ms; /* The failure detector pauses until then, and is not late before. */
     struct mark *marks;
     char *mark_from;          /* The units from this name on are yet to be marked; NULL: none is. */
+    bool may_mark_more;       /* This turn marks some of them. */
     struct name_set blocked;  /* Units with OnDisconnect=stop that wait for another machine. */
     bool blocked_due;         /* They are to be marked, */
     uint64_t blocked_next_ms; /* but not before this time. */
@@ -87,6 +89,7 @@ struct scheduler {
 
     struct kept_plan *kept;           /* NULL: made when it is needed. */
     char *read_from;                  /* It lacks units from this name on; NULL: it has all. */
+    uint64_t loading_since_ms;        /* Since when it is being loaded; 0: it is not. */
     const struct plan *plan;          /* Its result; NULL: the facts are read again when it is needed. */
     unsigned plan_level;              /* The feature level that it was begun with. */
     size_t seen_units, seen_machines; /* The plan knows of that many of the registry's present changes. */
@@ -97,6 +100,9 @@ struct scheduler {
     bool plan_wanted;         /* Something that placement depends on has changed. */
     uint64_t gather_until_ms; /* Until then, units are placed only if every machine has called. */
     uint64_t updates_due_ms;  /* When the registry gets the collected updates; UINT64_MAX: there are none. */
+    /* The moved units whose previous machines the registry may be able to forget. Those that wait for a lost
+     * machine are left out until they are marked again. */
+    struct name_set moved;
     struct external_request *external; /* What other schedulers ask for, the oldest first. */
     uint64_t handovers_due_ms;         /* When the handovers must be reviewed. */
 
@@ -153,7 +159,7 @@ void scheduler_mark_needing_lease(struct scheduler *scheduler);
 void scheduler_mark_held(struct scheduler *scheduler, struct host *host);
 /* Marks every unit that the host has, may have or is to have, and wants a new plan. */
 void scheduler_mark_host(struct scheduler *scheduler, struct host *host);
-/* In a large cluster this takes several turns, each of which calls scheduler_mark_more(). */
+/* In a large cluster, scheduler_mark_more() goes on with this in the following ticks. */
 void scheduler_mark_all(struct scheduler *scheduler);
 void scheduler_mark_more(struct scheduler *scheduler);
 void scheduler_clear_marks(struct scheduler *scheduler);

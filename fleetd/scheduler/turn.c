@@ -120,7 +120,7 @@ static bool may_move(const struct scheduler *scheduler, const char *unit)
 
 static bool may_decide(const struct scheduler *scheduler)
 {
-    return scheduler->plan_wanted && !scheduler->placing_off && !scheduler_plan_is_loading(scheduler) &&
+    return scheduler->plan_wanted && !scheduler->placing_off &&
            !scheduler->proposals[PROPOSAL_SCHEDULE].in_flight &&
            !scheduler_move_awaits_run(scheduler, may_move);
 }
@@ -143,12 +143,32 @@ static void announce_all_called(struct scheduler *scheduler, struct effects *out
     scheduler->silence_ended = scheduler->unplaced_due = false;
 }
 
+/* Much of a turn may ask the plan, which would then be read at once. So the turn lasts until the plan is
+ * loaded, and keeps its marks. No session opens meanwhile, so that time is no silence of the machines. */
+static bool awaits_plan(struct scheduler *scheduler, uint64_t now_ms)
+{
+    if (scheduler_is_loading(scheduler)) {
+        if (scheduler->loading_since_ms == 0)
+            scheduler->loading_since_ms = now_ms;
+        return true;
+    }
+    if (scheduler->loading_since_ms == 0)
+        return false;
+    scheduler_excuse_silence(scheduler, now_ms - scheduler->loading_since_ms);
+    if (scheduler->gather_until_ms > scheduler->loading_since_ms)
+        scheduler->gather_until_ms += now_ms - scheduler->loading_since_ms;
+    scheduler->loading_since_ms = 0;
+    return false;
+}
+
 void scheduler_end_turn(struct scheduler *scheduler, uint64_t now_ms, struct effects *out)
 {
     if (!scheduler->leads) {
         scheduler_clear_marks(scheduler);
         return;
     }
+    if (awaits_plan(scheduler, now_ms))
+        return;
     if (scheduler->braking || scheduler->unjoined > 0) /* A machine that has just called may have ended it. */
         scheduler_detect_given_up(scheduler, out);
     gate_review_strays(scheduler, out);
@@ -207,8 +227,7 @@ uint64_t scheduler_deadline_ms(const struct scheduler *scheduler)
 
     if (!scheduler->leads)
         return UINT64_MAX;
-    if (scheduler->rollouts->has_proven || scheduler->mark_from != NULL ||
-        scheduler_plan_is_loading(scheduler) ||
+    if (scheduler->rollouts->has_proven || scheduler->mark_from != NULL || scheduler_is_loading(scheduler) ||
         (scheduler->blocked_due && scheduler->now_ms >= scheduler->blocked_next_ms))
         return scheduler->now_ms;
     deadline_ms = scheduler_detector_deadline_ms(scheduler);

@@ -57,6 +57,12 @@ size_t registry_index_count(const struct registry *registry, enum registry_index
     return list != NULL ? list->units.count : 0;
 }
 
+void registry_index_add_keys(const struct registry *registry, enum registry_index index, struct strlist *to)
+{
+    for (const struct registry_list *list = registry->indexes[index]; list != NULL; list = list->hh.next)
+        strlist_add(to, list->key);
+}
+
 static void add_key(struct indexing *to, enum registry_index index, const char *key)
 {
     struct registry_list *list = find_list(to->registry, index, key);
@@ -93,6 +99,27 @@ void registry_set_key(uint64_t set, char ret[REGISTRY_SET_KEY_SIZE])
     snprintf(ret, REGISTRY_SET_KEY_SIZE, "%" PRIx64, set);
 }
 
+static bool has_other_revision(const struct registry_unit *unit)
+{
+    for (const struct registry_copy *copy = registry_first_copy(unit); copy != NULL;
+         copy = registry_next_copy(copy))
+        if (copy->content != NULL && copy->content != unit->content)
+            return true;
+    return false;
+}
+
+static bool has_files(const struct registry_unit *unit)
+{
+    for (const struct registry_copy *copy = registry_first_copy(unit); copy != NULL;
+         copy = registry_next_copy(copy))
+        if (copy->content != NULL && copy->content->manifest != NULL)
+            return true;
+    for (size_t i = 0; i < unit->revision_count; i++)
+        if (unit->revisions[i].content->manifest != NULL)
+            return true;
+    return unit->content->manifest != NULL;
+}
+
 static void find_service_keys(struct indexing *to, const struct registry_unit *unit)
 {
     const struct service_rules *service = &unit->requirements->service;
@@ -100,6 +127,7 @@ static void find_service_keys(struct indexing *to, const struct registry_unit *u
 
     service_add_names(service, unit->name, &names);
     add_keys(to, INDEX_ANNOUNCING, &names);
+    add_if(to, INDEX_SERVICES, service->port_count + service->needs.count > 0 || has_other_revision(unit));
     add_if(to, INDEX_NEEDING,
            service->needs.count + service->jobs.count > 0 &&
                (service->port_count > 0 || unit->requirements->job.run_once));
@@ -139,6 +167,8 @@ static void find_keys(struct indexing *to, const struct registry_unit *unit)
 
         add_key(to, INDEX_WITH_INSTANCES, template);
     }
+    add_if(to, INDEX_EXPIRING, r->job.expire_ms > 0 || r->job.is_removed);
+    add_if(to, INDEX_WITH_FILES, has_files(unit));
     add_if(to, INDEX_LEASED, r->stop_ms > 0);
     add_if(to, INDEX_LEASED_ACTIVE, r->stop_ms > 0 && active);
     add_if(to, INDEX_LEASED_OPEN, r->stop_ms > 0 && active && placed && (moved || !unit->leased));

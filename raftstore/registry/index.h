@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/ordered.h"
+#include "base/str.h"
 
 struct registry;
 struct registry_unit;
@@ -26,6 +27,9 @@ enum registry_index {
     INDEX_LEASED,         /* It has OnDisconnect=stop, */
     INDEX_LEASED_ACTIVE,  /* and is active, */
     INDEX_LEASED_OPEN,    /* and has a machine, and previous copies or one without a lease. */
+    INDEX_SERVICES,       /* It announces or needs a service, or has a copy of another revision. */
+    INDEX_EXPIRING,       /* It has ExpireSec= or RemoveAfterSec=. */
+    INDEX_WITH_FILES,     /* Its unit file has a manifest, or one of its revisions or copies has. */
     INDEX_COUNT,
 };
 
@@ -36,6 +40,8 @@ void registry_set_key(uint64_t set, char ret[REGISTRY_SET_KEY_SIZE]);
 struct ordered_cursor registry_index_seek(const struct registry *registry, enum registry_index index,
                                           const char *key, const char *from);
 size_t registry_index_count(const struct registry *registry, enum registry_index index, const char *key);
+/* Adds the keys that have units, in no defined order. */
+void registry_index_add_keys(const struct registry *registry, enum registry_index index, struct strlist *to);
 
 /* 'unit' is a variable of the caller, of type const struct registry_unit *. */
 #define REGISTRY_FOREACH(unit, registry, index, key)                                      \

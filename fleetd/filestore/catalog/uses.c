@@ -58,12 +58,11 @@ static void note_unit(struct used_manifest **all, const struct registry_unit *un
 void file_uses_visit(const struct registry *registry, void (*visit)(const struct file_use *use, void *data),
                      void *data)
 {
-    size_t count;
-    const struct registry_unit *const *units = registry_units(registry, &count);
+    const struct registry_unit *unit;
     struct used_manifest *all = NULL, *used;
 
-    for (size_t i = 0; i < count; i++)
-        note_unit(&all, units[i]);
+    REGISTRY_FOREACH (unit, registry, INDEX_WITH_FILES, "")
+        note_unit(&all, unit);
     used = all;
     HASH_CLEAR(hh, all);
     while (used != NULL) {

@@ -292,13 +292,12 @@ void service_index_mark(struct scheduler *scheduler, const struct mark *mark)
 void service_index_all(struct scheduler *scheduler)
 {
     struct service_unit *unit, *next;
-    size_t count;
-    const struct registry_unit *const *units = registry_units(scheduler->registry, &count);
+    const struct registry_unit *known;
 
     HASH_ITER (hh, scheduler->services->units, unit, next)
         service_index_unit(scheduler, unit->name); /* It may have been destroyed. */
-    for (size_t i = 0; i < count; i++)
-        service_index_unit(scheduler, units[i]->name);
+    REGISTRY_FOREACH (known, scheduler->registry, INDEX_SERVICES, "")
+        service_index_unit(scheduler, known->name);
 }
 
 /* ---- watchers ---- */

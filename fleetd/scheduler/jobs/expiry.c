@@ -265,13 +265,11 @@ void expiry_free(struct expiry *expiry)
 
 static void update_all_deadlines(struct expiry *expiry)
 {
-    size_t count;
-    const struct registry_unit *const *units = registry_units(expiry->registry, &count);
+    const struct registry_unit *unit;
 
     clear(expiry);
-    for (size_t i = 0; i < count; i++)
-        if (may_go(units[i]))
-            update_deadline(expiry, units[i]->name);
+    REGISTRY_FOREACH (unit, expiry->registry, INDEX_EXPIRING, "")
+        update_deadline(expiry, unit->name);
 }
 
 void expiry_begin(struct expiry *expiry, uint64_t wall_ms, uint64_t now_ms)

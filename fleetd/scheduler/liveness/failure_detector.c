@@ -31,6 +31,11 @@
 /* How long to wait for a proposed state to be in the registry before it is proposed again. */
 #define PROPOSAL_RETRY_MS 5000u
 
+/* A zone may fall silent at once. A pass over the hosts ends when it has marked this many units, and the next
+ * tick goes on. After a whole pass, the detector pauses for 1 ms for each HOSTS_IN_ONE_MS. */
+#define PASS_MARKS_MAX  500u
+#define HOSTS_IN_ONE_MS 250u
+
 static const struct registry_machine *member(const struct scheduler *scheduler, const struct host *host)
 {
     const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
@@ -259,9 +264,9 @@ static bool may_still_call(const struct scheduler *scheduler, struct host *host)
 
 static void update_state(struct scheduler *scheduler, struct host *host, bool braking, struct effects *out)
 {
-    bool given_up = is_given_up(scheduler, host);
-
     if (silent_ms(scheduler, host) >= scheduler->ttl_ms) {
+        const bool given_up = is_given_up(scheduler, host);
+
         if (!given_up && still_answers(scheduler, host))
             set_hung(scheduler, host, out);
         else if (!given_up && may_answer_soon(scheduler, host))
@@ -303,6 +308,7 @@ void scheduler_detect_given_up(struct scheduler *scheduler, struct effects *out)
 
 void scheduler_detect_failures(struct scheduler *scheduler, struct effects *out)
 {
+    struct host *next = scheduler->hosts;
     bool braking;
 
     HOST_FOREACH (host, &scheduler->index.silent)
@@ -310,9 +316,15 @@ void scheduler_detect_failures(struct scheduler *scheduler, struct effects *out)
             host->long_lost = true;
     braking = brake_holds(scheduler); /* Checked once, before any state changes: machines that fall silent
                                          together get the same state. */
-    for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
-        if (host->state != MACHINE_LOST)
-            update_state(scheduler, host, braking, out);
+    for (; next != NULL && HASH_COUNT(scheduler->marks) < PASS_MARKS_MAX; next = next->hh.next)
+        if (next->state != MACHINE_LOST)
+            update_state(scheduler, next, braking, out);
+    scheduler->detector_next_ms = scheduler->now_ms;
+    if (next != NULL) {
+        scheduler->detector_due_ms = scheduler->now_ms;
+        return;
+    }
+    scheduler->detector_next_ms += HASH_COUNT(scheduler->hosts) / HOSTS_IN_ONE_MS;
     log_brake(scheduler, out);
     scheduler_plan_detection(scheduler);
 }
@@ -478,14 +490,19 @@ uint64_t scheduler_detector_late_ms(const struct scheduler *scheduler, uint64_t 
 {
     uint64_t first_ms = now_ms;
 
-    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
-        bool counts =
-            host->state != MACHINE_LOST && host->state != MACHINE_MISSING && !is_given_up(scheduler, host);
-
-        if (counts && state_ends_ms(scheduler, host) < first_ms)
+    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+        if (host->state != MACHINE_LOST && host->state != MACHINE_MISSING &&
+            state_ends_ms(scheduler, host) < first_ms && !is_given_up(scheduler, host))
             first_ms = state_ends_ms(scheduler, host);
-    }
-    return now_ms - first_ms;
+    if (first_ms < scheduler->detector_next_ms)
+        first_ms = scheduler->detector_next_ms;
+    return now_ms > first_ms ? now_ms - first_ms : 0;
+}
+
+uint64_t scheduler_detection_ms(const struct scheduler *scheduler)
+{
+    return scheduler->detector_due_ms > scheduler->detector_next_ms ? scheduler->detector_due_ms
+                                                                    : scheduler->detector_next_ms;
 }
 
 void scheduler_watch_silence(struct scheduler *scheduler, const struct host *host)
@@ -502,7 +519,7 @@ void scheduler_plan_detection(struct scheduler *scheduler)
 
 uint64_t scheduler_detector_deadline_ms(const struct scheduler *scheduler)
 {
-    uint64_t deadline_ms = scheduler->detector_due_ms;
+    uint64_t deadline_ms = scheduler_detection_ms(scheduler);
 
     HOST_FOREACH (host, &scheduler->index.busy)
         if (scheduler_lacks_verdict(scheduler, host))

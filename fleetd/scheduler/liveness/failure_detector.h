@@ -17,6 +17,8 @@ void scheduler_watch_silence(struct scheduler *scheduler, const struct host *hos
 void scheduler_plan_detection(struct scheduler *scheduler); /* The same for all hosts. */
 /* Whether the registry does not have the host's present state yet. */
 bool scheduler_lacks_verdict(const struct scheduler *scheduler, const struct host *host);
+/* When to call scheduler_detect_failures() next. */
+uint64_t scheduler_detection_ms(const struct scheduler *scheduler);
 /* How long ago the earliest state should have been updated. */
 uint64_t scheduler_detector_late_ms(const struct scheduler *scheduler, uint64_t now_ms);
 

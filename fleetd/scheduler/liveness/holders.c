@@ -144,17 +144,22 @@ bool scheduler_previous_are_done(const struct scheduler *scheduler, const struct
     return true;
 }
 
-bool scheduler_previous_are_forgettable(const struct scheduler *scheduler, const struct registry_unit *unit)
+bool scheduler_previous_is_lost(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
     _cleanup_(host_list_done) struct host_list hosts = {0};
 
     if (registry_first_previous(unit) == NULL && !unit->was_global)
-        return true;
+        return false;
     hosts = scheduler_hosts_of(scheduler, unit->name);
     HOST_FOREACH (host, &hosts)
         if (scheduler_is_previous(unit, host) && may_run_without_lease(scheduler, host, unit))
-            return false;
-    return scheduler_previous_are_done(scheduler, unit);
+            return true;
+    return false;
+}
+
+bool scheduler_previous_are_forgettable(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    return !scheduler_previous_is_lost(scheduler, unit) && scheduler_previous_are_done(scheduler, unit);
 }
 
 /* Whether no other machine has anything of the unit. Machines that can be heard count even if they are not

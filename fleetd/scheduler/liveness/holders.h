@@ -21,8 +21,9 @@ const struct host *scheduler_holder(const struct scheduler *scheduler, const str
 /* Whether none of the unit's previous machines may have anything of it. Lost machines count only while a
  * lease of theirs may hold. */
 bool scheduler_previous_are_done(const struct scheduler *scheduler, const struct registry_unit *unit);
-/* The same, and no lost one may run a copy without a lease either: the registry may forget the previous
- * machines. */
+/* Whether one of them is lost, and may run a copy without a lease. */
+bool scheduler_previous_is_lost(const struct scheduler *scheduler, const struct registry_unit *unit);
+/* Whether they are done, and none is lost in this way: the registry may forget the previous machines. */
 bool scheduler_previous_are_forgettable(const struct scheduler *scheduler, const struct registry_unit *unit);
 
 /* A lost host, other than 'except' (may be NULL), that may run a copy without a lease of a unit with

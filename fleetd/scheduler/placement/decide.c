@@ -3,6 +3,7 @@
 
 #include "fleetd/scheduler/placement/decide.h"
 
+#include <assert.h>
 #include <string.h>
 #include <syslog.h>
 
@@ -194,11 +195,20 @@ bool scheduler_needs_update(const struct scheduler *scheduler, const struct regi
             may_forget_previous(scheduler, unit));
 }
 
+/* 'unit' may be NULL. */
+static bool has_moved(const struct registry_unit *unit)
+{
+    return unit != NULL && unit->target[0] != '\0' &&
+           (registry_first_previous(unit) != NULL || unit->was_global);
+}
+
 void scheduler_review_kept_copies(struct scheduler *scheduler)
 {
     for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, mark->unit);
 
+        if (has_moved(unit))
+            name_set_add(&scheduler->moved, unit->name);
         if (unit != NULL && (scheduler_must_fall_back(scheduler, unit) ||
                              (unit->target[0] != '\0' && scheduler_kept_copy_has_changed(scheduler, unit))))
             scheduler->plan_wanted = true;
@@ -255,9 +265,28 @@ static bool add_update(struct scheduler *scheduler, struct schedule *schedule, s
     return placement != NULL;
 }
 
+/* After the loss of a rack, thousands of units wait for their previous machines, perhaps for days. */
+static void review_moved(struct scheduler *scheduler)
+{
+    _cleanup_(name_set_done) struct name_set names = name_set_take(&scheduler->moved);
+    const struct registry_unit *unit;
+
+    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
+        name_set_add(&names, mark->unit);
+    NAME_SET_FOREACH (entry, &names) {
+        unit = registry_unit(scheduler->registry, entry->name);
+        if (has_moved(unit) && !scheduler_previous_is_lost(scheduler, unit))
+            name_set_add(&scheduler->moved, unit->name);
+    }
+    if (!scheduler_checks_plans() || scheduler->mark_from != NULL)
+        return;
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_MOVED, "")
+        assert(name_set_has(&scheduler->moved, unit->name) || scheduler_previous_is_lost(scheduler, unit));
+}
+
 static void add_updates(struct scheduler *scheduler, struct schedule *schedule)
 {
-    static const enum registry_index indexes[] = {INDEX_HANDOVER, INDEX_MOVED, INDEX_LEASED_OPEN};
+    static const enum registry_index indexes[] = {INDEX_HANDOVER, INDEX_LEASED_OPEN};
     _cleanup_(name_set_done) struct name_set seen = {0};
     const struct registry_unit *unit;
 
@@ -272,6 +301,10 @@ static void add_updates(struct scheduler *scheduler, struct schedule *schedule)
         REGISTRY_FOREACH (unit, scheduler->registry, indexes[i], "")
             if (!add_update(scheduler, schedule, &seen, unit))
                 return;
+    review_moved(scheduler);
+    NAME_SET_FOREACH (entry, &scheduler->moved)
+        if (!add_update(scheduler, schedule, &seen, registry_unit(scheduler->registry, entry->name)))
+            return;
 }
 
 /* Keeps a line for the journal until the placement is stored. */

@@ -11,7 +11,8 @@
 /* Whether the registry needs such an update for the unit. */
 bool scheduler_needs_update(const struct scheduler *scheduler, const struct registry_unit *unit);
 
-/* Wants a decision at once if the kept copy of a marked unit must stop, or become the current one. */
+/* Wants a decision at once if the kept copy of a marked unit must stop, or become the current one.
+ * Notes the marked units that have moved, for the next decision. */
 void scheduler_review_kept_copies(struct scheduler *scheduler);
 
 /* Proposes a command if there is anything to change. Sets plan_wanted if one command could not hold all

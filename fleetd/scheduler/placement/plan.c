@@ -12,14 +12,19 @@
 #include "raftstore/registry/job_state.h"
 #include "units/name.h"
 
-#define STALE_MAX 2000u /* Outdated units that may wait for the next plan. */
-#define READ_MAX  2000u /* Units that a turn adds to a new plan, unless the plan is needed at once. */
+#define STALE_MAX 1000u /* Outdated units that may wait for the next plan. */
+#define READ_MAX  2000u /* Units that a tick adds to a new plan, unless the plan is needed at once. */
 
 static bool checks_plans;
 
 void scheduler_check_plans(bool checks)
 {
     checks_plans = checks;
+}
+
+bool scheduler_checks_plans(void)
+{
+    return checks_plans;
 }
 
 /* ---- what is outdated ---- */
@@ -228,19 +233,22 @@ void scheduler_refresh_plan(const struct scheduler *borrowed)
     scheduler_plan(borrowed);
 }
 
-bool scheduler_plan_is_loading(const struct scheduler *scheduler)
+bool scheduler_is_loading(const struct scheduler *scheduler)
 {
+    if (!scheduler->leads)
+        return false;
     return scheduler->kept != NULL ? scheduler->read_from != NULL
                                    : registry_index_count(scheduler->registry, INDEX_ALL, "") > READ_MAX;
 }
 
+void scheduler_load_plan(struct scheduler *scheduler)
+{
+    read_facts(scheduler, READ_MAX);
+    kept_plan_prepare(scheduler->kept);
+}
+
 void scheduler_catch_up(struct scheduler *scheduler)
 {
-    if (scheduler_plan_is_loading(scheduler)) {
-        read_facts(scheduler, READ_MAX);
-        kept_plan_prepare(scheduler->kept);
-        return;
-    }
     if (name_set_count(&scheduler->index.stale_units) <= STALE_MAX)
         return;
     scheduler_forget_plan(scheduler);

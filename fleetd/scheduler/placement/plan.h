@@ -12,10 +12,10 @@ void scheduler_refresh_plan(const struct scheduler *scheduler);
 
 /* Notes which facts the registry's changes outdate. Those that an earlier call has seen are skipped. */
 void scheduler_note_changes(struct scheduler *scheduler, const struct registry_changes *changes);
-/* Whether the plan lacks many units yet, as that of a new leader. scheduler_plan() would read them all. */
-bool scheduler_plan_is_loading(const struct scheduler *scheduler);
-/* Reads some of those units, or updates the plan if many facts are outdated, so that no later update is long.
- * Called at the end of a turn. */
+/* While scheduler_is_loading(): reads some more units. scheduler_plan() would read them all. */
+void scheduler_load_plan(struct scheduler *scheduler);
+/* Updates the plan if many facts are outdated, so that no later update is long. Called at the end of a turn.
+ */
 void scheduler_catch_up(struct scheduler *scheduler);
 /* Marks the global units on the machines where the plan has changed which of them apply. */
 void scheduler_mark_regrouped(struct scheduler *scheduler);
@@ -28,6 +28,8 @@ struct plan *scheduler_try_plan(const struct scheduler *scheduler, const struct 
 struct machine_reason *scheduler_explain_first(const struct scheduler *scheduler,
                                                const struct registry_unit *unit, size_t max,
                                                size_t *ret_count);
+
+bool scheduler_checks_plans(void); /* scheduler_check_plans() */
 
 /* Why the plan has no place for the unit; "" if it has. */
 const char *scheduler_pending_reason(const struct plan *plan, const char *unit);

@@ -12,10 +12,10 @@
 #include "fleetd/scheduler/problems/restarts.h"
 #include "fleetd/scheduler/problems/units.h"
 
-/* A token is the work of looking at one machine for one unit, about 0.2 microseconds. So examinations hold
+/* A token is the work of looking at one machine for one unit, about 0.5 microseconds. So examinations hold
  * the loop for about 10 ms at a time, and take about 4 % of the leader's time at most. Others wait in their
  * queues. */
-static const struct budget_rate examination_rate = {.burst = 50000, .refill_ms = 250};
+static const struct budget_rate examination_rate = {.burst = 20000, .refill_ms = 250};
 #define EXAMINATION_COST 20u
 #define BATCH_COST       10000u /* After a pause, examinations continue when this much is available. */
 
@@ -194,14 +194,24 @@ static bool awaits_plan(const struct scheduler *scheduler, const char *name)
            (scheduler->plan_wanted || scheduler->proposals[PROPOSAL_SCHEDULE].in_flight);
 }
 
+/* Whether the unit was just sent to its machine. Mostly the next report shows that it is well. */
+static bool awaits_report(const struct scheduler *scheduler, const char *name)
+{
+    const struct registry_unit *unit = registry_unit(scheduler->registry, name);
+    const struct host *host = unit != NULL ? host_find(scheduler->hosts, unit->target) : NULL;
+
+    return host != NULL && host->state == MACHINE_READY && host_is_assigned(host, name, unit->generation) &&
+           host_report(host, name) == NULL;
+}
+
 static void note_unit(struct scheduler *scheduler, const char *name)
 {
     struct problems *problems = scheduler->problems;
     struct subject *subject = subject_find(problems, SUBJECT_UNIT, name);
+    const bool was_well = subject == NULL || (subject->tracked == NULL && subject->restarts == NULL &&
+                                              subject->absent_machine == NULL);
 
-    if ((subject == NULL ||
-         (subject->tracked == NULL && subject->restarts == NULL && subject->absent_machine == NULL)) &&
-        problems_unit_is_plainly_well(scheduler, name)) {
+    if (was_well && problems_unit_is_plainly_well(scheduler, name)) {
         if (subject != NULL) {
             subject_dequeue(problems, subject);
             subject_release(problems, subject);
@@ -209,7 +219,9 @@ static void note_unit(struct scheduler *scheduler, const char *name)
         return;
     }
     subject_enqueue(problems, subject_get(problems, SUBJECT_UNIT, name),
-                    awaits_plan(scheduler, name) ? QUEUE_SOON : QUEUE_NOW, scheduler->now_ms);
+                    awaits_plan(scheduler, name) || (was_well && awaits_report(scheduler, name)) ? QUEUE_SOON
+                                                                                                 : QUEUE_NOW,
+                    scheduler->now_ms);
 }
 
 /* The registry stores problems only from FEATURE_LEVEL_EVENTS on. */

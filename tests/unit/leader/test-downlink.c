@@ -497,6 +497,30 @@ static void test_only_heartbeats_pass_when_the_slice_is_used(void **state)
     leader_done(&leader, ends, ARRAY_SIZE(ends));
 }
 
+static void count_call(void *data)
+{
+    (**(unsigned **)data)++;
+}
+
+static void test_deferred_work_waits_for_a_slice(void **state)
+{
+    struct throttle throttle = {.slice_ms = DEADLINE_MS};
+    unsigned calls = 0, *counter = &calls;
+
+    throttle_defer(&throttle, count_call, xmemdup(&counter, sizeof counter));
+    assert_int_equal(calls, 1);
+    throttle.spent_ms = throttle.slice_ms;
+    throttle_defer(&throttle, count_call, xmemdup(&counter, sizeof counter));
+    assert_int_not_equal(throttle_deadline_ms(&throttle), UINT64_MAX);
+    throttle.paused = true;
+    throttle_step(&throttle);
+    assert_int_equal(calls, 1);
+    throttle.paused = false;
+    throttle_step(&throttle);
+    assert_int_equal(calls, 2);
+    assert_int_equal(throttle_deadline_ms(&throttle), UINT64_MAX);
+}
+
 static void be_refused(struct leader *leader)
 {
     struct end end = {0};
@@ -543,6 +567,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_reports_before_the_opening_belong_to_it, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_share_may_exceed_what_a_connection_holds, setup, teardown),
         cmocka_unit_test_setup_teardown(test_watched_names_have_a_budget_of_their_own, setup, teardown),
+        cmocka_unit_test(test_deferred_work_waits_for_a_slice),
         cmocka_unit_test_setup_teardown(test_only_heartbeats_pass_when_the_slice_is_used, setup, teardown),
         cmocka_unit_test_setup_teardown(test_refused_openings_have_a_budget, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_flood_ends_no_session, setup, teardown),

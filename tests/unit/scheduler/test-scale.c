@@ -35,6 +35,7 @@ struct cluster {
     size_t placements;
     double longest_ms; /* Processor time of one call. */
     double call_ms;
+    uint64_t most_steps, call_steps; /* The same in steps. */
 };
 
 static double processor_ms(void)
@@ -52,6 +53,8 @@ static void end_call(struct cluster *c)
 
     c->longest_ms = now_ms - c->call_ms > c->longest_ms ? now_ms - c->call_ms : c->longest_ms;
     c->call_ms = now_ms;
+    c->most_steps = steps - c->call_steps > c->most_steps ? steps - c->call_steps : c->most_steps;
+    c->call_steps = steps;
 }
 
 static const char *id_of(size_t machine)
@@ -473,6 +476,62 @@ static void test_a_session_costs_the_same_in_a_large_cluster(void **state)
     }
 }
 
+/* The units of lost machines keep their previous copies for as long as the machines stay lost. */
+static uint64_t start_cost_after_loss(size_t machines)
+{
+    struct cluster c;
+    uint64_t begin, cost;
+
+    begin_cluster(&c, machines);
+    change_units(&c, "a", 0, 10 * machines, SERVICE);
+    c.silent_count = machines / 5;
+    advance(&c, 14);
+    assert_int_equal(c.placements, 10 * (machines + c.silent_count));
+    change_units(&c, "b", 0, 1, SERVICE); /* The first one may look at each machine. */
+    begin = steps;
+    change_units(&c, "b", 1, 1, SERVICE);
+    cost = steps - begin;
+    end_cluster(&c);
+    return cost;
+}
+
+static void test_a_start_costs_the_same_after_a_large_loss(void **state)
+{
+    assert_in_range(start_cost_after_loss(200), 1, 2 * start_cost_after_loss(10));
+}
+
+/* The most steps of one call of a new leader, until it has moved the units of the machines that do not call.
+ */
+static uint64_t longest_call_of_new_leader(size_t machines)
+{
+    struct cluster c;
+
+    begin_cluster(&c, machines);
+    change_units(&c, "global", 0, 1, SERVICE "Global=true\n");
+    change_units(&c, "waiting", 0, 1, SERVICE "MachineMetadata=zone=none\n");
+    change_units(&c, "a", 0, 100 * machines, SERVICE);
+    c.silent_count = machines / 4;
+    end_call(&c);
+    c.most_steps = c.placements = 0;
+    scheduler_lead(c.scheduler, 1, c.now_ms, &c.effects);
+    settle(&c);
+    for (size_t m = c.silent_count; m < c.machine_count; m++)
+        open_session(&c, m);
+    advance(&c, 12);
+    assert_in_range(c.placements, 100 * c.silent_count, SIZE_MAX);
+    end_cluster(&c);
+    return c.most_steps;
+}
+
+/* A leader that stands still for long is deposed, and then its successor does the same. */
+static void test_no_call_of_a_new_leader_grows_with_the_cluster(void **state)
+{
+    const uint64_t small = longest_call_of_new_leader(24), large = longest_call_of_new_leader(80);
+
+    print_message("%ju and %ju steps\n", (uintmax_t)small, (uintmax_t)large);
+    assert_in_range(large, 1, 2 * small);
+}
+
 /* A plan is made in slices, and the last one is made, too: also behind many units that fit nowhere. */
 static void test_a_large_plan_is_finished(void **state)
 {
@@ -508,9 +567,9 @@ static void test_a_new_leader_reads_its_plan_in_slices(void **state)
     before = c.placements;
     scheduler_check_plans(true);
     scheduler_lead(c.scheduler, 2, c.now_ms, &c.effects);
-    assert_true(scheduler_plan_is_loading(c.scheduler));
+    assert_true(scheduler_is_loading(c.scheduler));
     change_units(&c, "a", 50, 1, SERVICE);
-    assert_false(scheduler_plan_is_loading(c.scheduler));
+    assert_false(scheduler_is_loading(c.scheduler));
     scheduler_lead(c.scheduler, 3, c.now_ms, &c.effects);
     change_units(&c, "m", 999, 1, NULL);
     for (size_t m = 0; m < c.machine_count; m++)
@@ -611,6 +670,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_change_costs_the_same_in_a_large_cluster),
         cmocka_unit_test(test_a_session_costs_the_same_in_a_large_cluster),
+        cmocka_unit_test(test_a_start_costs_the_same_after_a_large_loss),
+        cmocka_unit_test(test_no_call_of_a_new_leader_grows_with_the_cluster),
         cmocka_unit_test(test_waiting_units_wake_up),
         cmocka_unit_test(test_a_new_leader_reads_its_plan_in_slices),
         cmocka_unit_test(test_a_large_plan_is_finished),

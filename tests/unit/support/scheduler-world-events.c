@@ -33,6 +33,8 @@ void leads(struct world *w)
         lose_mail(&w->machines[i]);
     }
     scheduler_lead(w->scheduler, ++w->term, w->now_ms, &effects);
+    while (scheduler_is_loading(w->scheduler))
+        scheduler_tick(w->scheduler, w->now_ms, &effects);
     carry_out(w, &effects);
     check_status(w, ""); /* Everybody who waits has asked the new leader. */
 }
