@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/agent/prepare/helper.h"
 #include "fleetd/agent/prepare/written_unit.h"
 #include "units/exec_line.h"
 #include "units/name.h"
@@ -130,4 +131,20 @@ void podman_output_values(const char *output, const char *key, struct strlist *r
     for (size_t i = 0; i < lines.count; i++)
         if (str_has_prefix(lines.items[i], key) && lines.items[i][size] == ' ')
             strlist_add(ret, lines.items[i] + size + 1);
+}
+
+char *podman_shorten_failure(const char *failure)
+{
+    static const char *const marks[] = {HELPER_LINE_SEPARATOR "Error: ", "exit status 125: Error: "};
+
+    for (size_t i = 0; i < ARRAY_SIZE(marks); i++) {
+        const char *start = strstr(failure, marks[i]), *end;
+
+        if (start == NULL)
+            continue;
+        start += strlen(marks[i]);
+        end = strstr(start, HELPER_LINE_SEPARATOR);
+        return end != NULL ? xstrndup(start, (size_t)(end - start)) : xstrdup(start);
+    }
+    return xstrdup(failure);
 }

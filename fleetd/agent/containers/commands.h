@@ -36,3 +36,7 @@ void podman_add_command(struct unit_file *service, const struct podman_options *
 
 /* Appends the rest of each line of a command's output that begins with 'key' and a blank. */
 void podman_output_values(const char *output, const char *key, struct strlist *ret);
+
+/* Podman repeats its error in warnings and events. Returns only the error from a helper's failure, if there
+ * is one. The caller owns the text. */
+char *podman_shorten_failure(const char *failure);

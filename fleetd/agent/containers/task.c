@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/agent/containers/commands.h"
 #include "fleetd/agent/containers/disk.h"
 #include "units/exec_line.h"
 
@@ -131,7 +132,7 @@ enum prepare_result podman_task_result(struct podman_task *task, const char **re
     const enum helper_state state = task->helper != NULL ? task->helper->state : HELPER_QUEUED;
 
     if (task->output == NULL && task->failure == NULL && state == HELPER_FAILED)
-        task->failure = xstrdup(task->helper->failure);
+        task->failure = podman_shorten_failure(task->helper->failure);
     if (task->output == NULL && task->failure == NULL && state == HELPER_UP) {
         task->output = podman_file_read(task->directory, OUTPUT_FILE);
         if (task->output == NULL)

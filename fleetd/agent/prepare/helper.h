@@ -15,6 +15,8 @@
 
 #include "base/str.h"
 
+#define HELPER_LINE_SEPARATOR " | " /* Between the lines of output in a failure. */
+
 struct agent;
 
 enum helper_state {

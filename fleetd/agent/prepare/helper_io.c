@@ -19,6 +19,7 @@
 #include "base/cleanup.h"
 #include "base/utf8.h"
 #include "fleetd/agent/files/unit_files.h"
+#include "fleetd/agent/prepare/helper.h"
 #include "units/prepare/rules.h"
 
 #define HEADER "# A temporary service of fleetd."
@@ -198,7 +199,7 @@ static void on_searched(uv_work_t *work, int status)
         if (search->lines[i] == NULL)
             continue;
         strbuf_addf(&text, "%s%s", separator, search->lines[i]);
-        separator = " | ";
+        separator = HELPER_LINE_SEPARATOR;
         free(search->lines[i]);
     }
     search->done(search->name, text.text != NULL ? text.text : "", search->data);
