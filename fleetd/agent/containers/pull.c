@@ -129,6 +129,8 @@ static void verify(struct image_pull *pull)
 
 static void finish(struct image_pull *pull)
 {
+    if (pull->image.layer != NULL && access(pull->image.layer, F_OK) < 0) /* fleetd may not look there. */
+        free(TAKE_PTR(pull->image.layer));
     if (pull->local != NULL)
         note_seen(pull->agent, pull->local, &pull->image);
     pull->result = PREPARE_DONE;

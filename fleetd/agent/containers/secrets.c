@@ -72,6 +72,8 @@ enum prepare_result container_make_secrets(struct preparation *p, struct contain
         _cleanup_(freep) char *key = key_of(p, names->items[i]),
                               *secret = key != NULL ? secret_of(key) : NULL;
 
+        if (key != NULL && grant_since(key) == 0) /* The value comes with the assignment, or is revoked. */
+            continue;
         if (secret != NULL && state->task == NULL && owned_add_secret(p->agent, secret, &err) < 0)
             return prepare_fail(p, "%s", err.text);
         if (secret != NULL)
@@ -79,6 +81,8 @@ enum prepare_result container_make_secrets(struct preparation *p, struct contain
         podman_add_command(service, &state->options, "secret inspect", "{{.ID}}",
                            PODMAN_ARGUMENTS("--", secret != NULL ? secret : names->items[i]));
     }
+    if (unit_file_get(service, "Service", "ExecStart") == NULL)
+        return PREPARE_DONE;
     result = container_run(p, state, service, "creating its secrets",
                            "provide its secrets, which must be credentials of the cluster (fleetctl "
                            "set-credential) or secrets of the host's Podman");
