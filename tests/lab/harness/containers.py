@@ -26,6 +26,7 @@ from testing import NotHere
 
 GENERATOR = Path(QUADLET)
 BUSYBOX = Path("/usr/bin/busybox")
+CURL = Path("/usr/bin/curl")
 REGISTRY = Path("/usr/bin/docker-registry")
 REGISTRY_PORT = 5000
 ARCHITECTURE = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
@@ -55,8 +56,8 @@ wait
 def need_podman() -> None:
     if not GENERATOR.exists():
         raise NotHere("this release has no Quadlet generator (Podman 4.4 or later): use --release trixie")
-    if not REGISTRY.exists() or not BUSYBOX.exists():
-        raise NotHere("docker-registry or busybox-static is missing: tools/setup containers")
+    if not (REGISTRY.exists() and BUSYBOX.exists() and CURL.exists()):
+        raise NotHere("docker-registry, busybox-static or curl is missing: tools/setup check")
 
 
 def set_up_podman(hosts: Sequence[Host]) -> None:
@@ -226,7 +227,3 @@ class Registry:
              "platform": {"os": "linux", "architecture": ARCHITECTURE}}]}).encode()
         self._put(f"http://{self.address}/v2/{repository}/manifests/{tag}", index, "application/vnd.oci.image.index.v1+json")
         return f"{self.address}/{name}", digest_of(index)
-
-    def requests(self) -> list[str]:
-        """Its access log, without the uploads."""
-        return [line for line in self.host.journal(self.UNIT, 10000).splitlines() if '"GET /v2/' in line and "curl" not in line]
