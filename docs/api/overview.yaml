@@ -117,6 +117,9 @@ components:
         restarts: {$ref: Count}
         machineID: {type: string, description: "If the row has one instance."}
         hostname: {type: string}
+        quadletFile: {type: string, description: "This and the next two members are as in Unit."}
+        image: {type: string}
+        imageDigest: {type: string}
         global: {type: boolean}
         job: {type: boolean}
         replicas: {$ref: Count}

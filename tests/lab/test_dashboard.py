@@ -210,9 +210,10 @@ def test_focus_scroll_and_selection_survive_updates(cluster: Cluster) -> None:
         before = tab.evaluate(state)
         assert before == ["row1.service", "row1.service", True], before
         # The row moves to the end of the list, and back.
-        for verb, rank in (("unload", -1), ("start", 6)):
+        for verb, above in (("unload", "backup.service"), ("start", "row0.service")):
             ctl(cluster, verb, "row1.service")
-            wait_until(lambda: tab.texts("tbody .strong"), 30, "the move", accept=lambda rows: rows[rank] == "row1.service")
+            wait_until(lambda: tab.texts("tbody .strong"), 30, "the move",
+                       accept=lambda rows: rows[rows.index("row1.service") - 1] == above)
             assert tab.evaluate(state)[:2] == before[:2] and tab.evaluate("scrollY") > 100, (verb, tab.evaluate(state))
 
         tab.click("[name=label]")
@@ -273,8 +274,7 @@ def test_ten_tabs_and_ten_windows(cluster: Cluster) -> None:
             begun = [tab.wait("requests", lambda requests: requests["open"] == 0)["begun"] for tab in hidden]
 
             start(cluster, "news.service", showcase.service("News", showcase.SLEEP))
-            for tab in tabs[len(hidden):]:
-                before = tab.evaluate("requests.begun")
+            for tab, before in [(tab, tab.evaluate("requests.begun")) for tab in tabs[len(hidden):]]:
                 tab.wait("requests.begun", lambda count: count > before + 2)
                 assert tab.evaluate("requests.most") <= 2 and tab.texts(".banner, .failure") == [], tab.texts("main")
             assert [tab.evaluate("requests.begun") for tab in hidden] == begun
@@ -331,10 +331,10 @@ def test_changes_do_what_their_command_lines_say(cluster: Cluster) -> None:
     with visit(cluster, "#/units/web@.service", "--allow-changes") as tab:
         confirm(tab, "Restart", "fleetctl restart web@.service", outcome="paused")
         confirm(tab, "Resume", "fleetctl resume web@.service")
-        wait_until(lambda: version_of("web@6.service"), 60, "the update", accept=lambda text: text == "VERSION=2")
+        wait_until(lambda: version_of("web@6.service"), 60, "the update", accept=lambda text: "VERSION=2" in text)
         tab.wait("!document.querySelector('main').innerText.includes('of 6 updated')")
         confirm(tab, "Roll back", "fleetctl rollback web@.service")
-        wait_until(lambda: version_of("web@6.service"), 60, "the rollback", accept=lambda text: text == "VERSION=1")
+        wait_until(lambda: version_of("web@6.service"), 60, "the rollback", accept=lambda text: "VERSION=1" in text)
 
         tab.visit("#/units/worker@.service")
         confirm(tab, "Scale", "fleetctl scale worker@.service=5", "5")
@@ -352,6 +352,38 @@ def test_changes_do_what_their_command_lines_say(cluster: Cluster) -> None:
         tab.wait_text("draining", ".heading")
         confirm(tab, "Undrain", f"fleetctl undrain {host.name}")
         tab.wait_text("Cordon", ".heading")
+
+
+@lab_test(deadline_s=300, long=True)
+def test_what_if_a_machine_is_lost(cluster: Cluster) -> None:
+    [host] = cluster.wait_active("db.service")
+    with visit(cluster, f"#/machines/{host.machine_id}") as tab:
+        plan = json.loads(ctl(cluster, "plan", f"--lose={host.name}", "-o", "json", check=False))
+        [goal] = (cluster.host_of(move["to"]) for move in plan["moves"] if move["unit"] == "db.service")
+        tab.wait_text("would move to other machines", ".callout")
+        assert any(re.fullmatch(rf"db.service\s*down meanwhile\s+{goal.name}", row) for row in tab.texts("tbody tr"))
+
+        start(cluster, "pinned.service", showcase.service("Pinned", showcase.SLEEP, f"MachineID={host.machine_id}"))
+        tab.wait_text("1 unit would have no machine", ".callout")
+        ctl(cluster, "destroy", "pinned.service")
+
+
+@lab_test(deadline_s=300, long=True)
+def test_a_reboot_is_shown(cluster: Cluster) -> None:
+    host = cluster.hosts[2]
+    ctl(cluster, "destroy", *showcase.BAD)
+    with visit(cluster, "#/") as tab:
+        host.write("/run/reboot-required", "")
+        tab.wait_text("needs a reboot", ".roster li")
+        # The queue waits for this job, and so stays visible.
+        ctl(cluster, "start", "--no-block", write_service(
+            cluster.hosts[0], "long.service", {"RunOnce": "yes", "MachineID": host.machine_id}, service={"Type": "oneshot"}))
+        tab.wait_text("1 running", ".tile")
+        ctl(cluster, "reboot", "--required", "--no-block", "--allow-downtime")
+        tab.wait_text("long.service", "[aria-label=Reboots] li")
+        ctl(cluster, "reboot", "--cancel")
+        tab.wait("!document.querySelector('[aria-label=Reboots]')")
+    ctl(cluster, "destroy", "long.service")
 
 
 def assert_banner_comes(tab: Tab, title: str) -> None:

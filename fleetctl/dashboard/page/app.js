@@ -48,10 +48,9 @@ function draw() {
     live.stop();
     patch(root, gate(session));
   } else if (session && screen) {
-    const errors = live.overview?.errors;
-    document.title = `${errors ? `(${errors}) ` : ""}${screen.title} · fleet`;
     patch(root, frame(route, session, live, live.overview && screen.view(live.overview)));
   }
+  document.title = [root.querySelector("h1")?.textContent, "fleet"].filter(Boolean).join(" · ");
 }
 
 function redraw() {
@@ -92,6 +91,7 @@ function onKey(event) {
 }
 
 addEventListener("hashchange", navigate);
+addEventListener("storage", () => screen || navigate()); // Another tab has logged in.
 addEventListener("keydown", onKey);
 document.addEventListener("visibilitychange", followIfVisible);
 setInterval(redraw, AGES_MS);

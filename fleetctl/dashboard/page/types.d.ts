@@ -26,7 +26,6 @@ export interface Context {
 }
 
 export interface Screen {
-  title: string;
   /** The parameters of GET /overview. */
   query: Params;
   /** What the screen shows besides the overview. */
@@ -118,6 +117,8 @@ export interface Unit extends Placed {
   wanted: number;
   active: number;
   restarts: number;
+  image?: string;
+  imageDigest?: string;
   global?: boolean;
   job?: boolean;
   replicas?: number;
@@ -148,6 +149,8 @@ export interface Revision {
   user: string;
   message: string;
   created: number | null;
+  image?: string;
+  imageDigest?: string;
 }
 
 export interface Rollout extends Revision {

@@ -112,7 +112,7 @@ static size_t add_unit(struct unit_survey *survey, const struct registry *regist
     for (size_t i = before; i < row->count; i++)
         count_on_machine(survey, &row->instances[i]);
     /* The status of a unit without a machine may look at every machine. */
-    return unit->target[0] == '\0' && unit->desired != UNIT_STATE_INACTIVE
+    return count > 0 || (unit->target[0] == '\0' && unit->desired != UNIT_STATE_INACTIVE)
                ? 1 + registry_machine_count(registry)
                : 1;
 }

@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/utf8.h"
+#include "fleetd/api/images/digests.h"
 #include "fleetd/api/labels.h"
 #include "fleetd/api/overview/view.h"
 #include "fleetd/api/units/rollouts.h"
@@ -95,6 +96,7 @@ static void set_definition(const struct overview_view *view, json_t *json, const
     const struct registry_revision *newest = registry_newest_revision(unit);
 
     set_description(json, unit);
+    api_image_describe(json, unit, unit->content);
     api_labels_set(json, unit);
     json_object_set_new(json, "global", json_boolean(unit->requirements->global));
     json_object_set_new(json, "job", json_boolean(unit->requirements->job.run_once));
@@ -207,9 +209,10 @@ static void list_instances(const struct overview_view *view, const struct survey
 
 /* ---- the lists ---- */
 
-/* 'conditions' has one for each row of the survey. With unit=, the offset is that of the instances. */
+/* 'conditions' has one for each row of the survey, and 'counts' says how often each occurs. With unit=, the
+ * offset is that of the instances. */
 static void list_rows(const struct overview_view *view, const struct unit_survey *survey,
-                      const enum condition *conditions, json_t *json)
+                      const enum condition *conditions, const size_t *counts, json_t *json)
 {
     struct overview_list rows = {.items = json_array(), .max = OVERVIEW_ROWS_MAX};
     struct overview_list instances = {.items = json_array(), .max = OVERVIEW_ROWS_MAX};
@@ -218,7 +221,7 @@ static void list_rows(const struct overview_view *view, const struct unit_survey
     for (int condition = 0; condition < CONDITION_COUNT; condition++) {
         const enum condition *of_row = conditions;
 
-        if (view->condition >= 0 && view->condition != condition)
+        if (counts[condition] == 0 || (view->condition >= 0 && view->condition != condition))
             continue;
         for (const struct survey_row *row = survey->rows; row != NULL && overview_list_has_room(&rows);
              row = row->hh.next) {
@@ -253,5 +256,5 @@ void overview_add_units(const struct overview_view *view, const struct unit_surv
     http_json_set_count(json, "wanted", wanted);
     http_json_set_count(json, "active", active);
     if (view->lists_units)
-        list_rows(view, survey, conditions, json);
+        list_rows(view, survey, conditions, counts, json);
 }

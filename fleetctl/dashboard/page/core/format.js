@@ -72,6 +72,14 @@ export function cpus(percent) {
   return count(percent / 100, "CPU");
 }
 
+/**
+ * "registry.example/web:2 (3f9a1c07be52)"
+ * @param {{image?: string, imageDigest?: string}} container
+ */
+export function imageName({ image, imageDigest }) {
+  return image && imageDigest && !image.includes("@") ? `${image} (${imageDigest.replace("sha256:", "").slice(0, 12)})` : image;
+}
+
 /** @param {string} text */
 export function sentence(text) {
   return /[.!?]$/.test(text) ? text : `${text}.`;

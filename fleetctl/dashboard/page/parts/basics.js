@@ -30,7 +30,7 @@ export function heading(title, { above, beside, below, actions } = {}) {
  * @param {Child} [aside]  It stands beside the title.
  */
 export function card(title, content, aside) {
-  return h("section.card", { key: title }, h("header", {}, h("h2", {}, title), aside), content);
+  return h("section.card", { key: title, "aria-label": title }, h("header", {}, h("h2", {}, title), aside), content);
 }
 
 /** @param {...Child} text */

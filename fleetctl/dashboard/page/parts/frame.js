@@ -59,7 +59,7 @@ function banner(route, { failure, overview, confirmedAt }) {
     h("div", {},
       h("strong", { role: "alert" }, failureTitle(failure)),
       overview && ` The data below is ${duration(Date.now() - confirmedAt)} old.`,
-      h("span.detail", {}, sentence(failure.message), failure.status !== 400 && " The page keeps trying.")),
+      h("span.detail", {}, "Reason: ", sentence(failure.message), failure.status !== 400 && " The page keeps trying.")),
     failure.reason === "no-leader" && command("fleetctl list-members"),
     failure.status === 400 && h("a.button", { href: href(route.section, route.name) }, "Clear the filters"));
 }

@@ -25,9 +25,10 @@ function nameCell(unit) {
   return [
     h("span.strong", {}, unitLink(unit.name)),
     unit.global && h("span.tag", {}, "global"),
+    unit.image && h("span.tag", {}, "container"),
     unit.job && h("span.tag", {}, "job"),
     rollout && h("span.tag", { key: "rollout", "data-tone": toneOf(rollout.state) }, `rollout ${rollout.state}`),
-    reason ? h("span.detail.reason", { "data-tone": toneOf(unit.state) }, reason) : detail(unit.description),
+    reason ? h("span.detail.reason", { "data-tone": toneOf(unit.state) }, reason) : detail(unit.description ?? unit.image),
   ];
 }
 

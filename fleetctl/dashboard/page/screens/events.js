@@ -34,7 +34,6 @@ export function eventsScreen({ route }) {
   /** @type {[string, string][]} */
   const kinds = KINDS.map((kind) => [kind, `${kind}.*`]);
   return {
-    title: "Events",
     query: { list: "machines" },
     resources: () => [events],
     view({ machines = [] }) {

@@ -77,7 +77,6 @@ export function jobsScreen() {
     return list;
   }, { maxAgeMs: 3000 });
   return {
-    title: "Jobs",
     query: { list: "machines" },
     resources: () => [timers, runs],
     view: (overview) => [

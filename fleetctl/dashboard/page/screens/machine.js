@@ -46,7 +46,6 @@ export function machineScreen({ route, session }) {
   const events = eventsResource({ machineID, last: 8 });
   const above = h("a", { href: href("machines") }, "Machines");
   return {
-    title: "Machine",
     query: { machineID, list: ["machines", "units"], offset: route.params.get("offset") ?? "" },
     resources: ({ machines: [machine] = [] }) => [events, usage, ...(machine && machine.state !== "lost" ? [loss] : [])],
     view({ machines: [machine] = [], units = [], matching }) {

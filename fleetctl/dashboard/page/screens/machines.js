@@ -50,7 +50,6 @@ export function machinesScreen({ route }) {
   const { pattern, group = "" } = pickParams(route, "pattern", "group");
   const usage = usageResource(WITHOUT_UNITS);
   return {
-    title: "Machines",
     query: { pattern, list: "machines" },
     resources: () => [usage],
     view({ machines = [], machineCount, machinesReady }) {

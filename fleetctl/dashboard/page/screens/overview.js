@@ -96,7 +96,6 @@ export function overviewScreen() {
   /** @type {Resource<Reboots>} */
   const reboots = new Resource((signal) => get("reboots", {}, signal), { maxAgeMs: 3000 });
   return {
-    title: "Overview",
     query: { list: ["problems", "machines"] },
     resources: () => [events, reboots],
     view(overview) {

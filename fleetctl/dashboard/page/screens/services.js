@@ -46,7 +46,6 @@ function serviceTable(services) {
 export function servicesScreen() {
   const services = new Resource((signal) => getList("services", "services", {}, signal), { cause: ({ version }) => version });
   return {
-    title: "Services",
     query: { list: [""] },
     resources: () => [services],
     view: () => [

@@ -4,6 +4,7 @@
 /** @import { Context, Overview, Revision, Tab } from "../types.js" */
 import { get } from "../core/api.js";
 import { h } from "../core/dom.js";
+import { imageName } from "../core/format.js";
 import { Resource } from "../core/resource.js";
 import { href } from "../core/route.js";
 import { card, detail, empty, loaded, table, time } from "../parts/basics.js";
@@ -32,7 +33,7 @@ export function revisionsTab({ route }) {
     view: () => card("Revisions", loaded(history, (revisions) => revisions.length === 0 ? empty("No revisions are recorded.") :
       table(revisions, ({ revision }) => revision, [
         { title: "Rollout", class: "tight", cell: ({ state }) => badge(state) },
-        { title: "Revision", cell: (one) => [fileLink(one), detail(one.message), detail(one.reason)] },
+        { title: "Revision", cell: (one) => [fileLink(one), [imageName(one), one.message, one.reason].map(detail)] },
         { title: "By", class: "wide", cell: ({ user }) => user },
         { title: "Created", class: "tight number", cell: ({ created }) => time(created) },
       ]))),

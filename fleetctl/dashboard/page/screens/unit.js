@@ -3,6 +3,7 @@
 
 /** @import { Context, Screen, Unit } from "../types.js" */
 import { h } from "../core/dom.js";
+import { imageName } from "../core/format.js";
 import { href } from "../core/route.js";
 import { card, emptyCard, facts, heading, machineLink, unitLink } from "../parts/basics.js";
 import { unitChanges } from "../parts/changes.js";
@@ -27,6 +28,7 @@ function unitFacts(unit) {
   return facts([
     [unit.wanted > 0 ? "Active" : "Instances", unit.instanceCount > 0 && instanceSummary(unit)],
     ["Machine", unit.global ? "every matching one" : machineLink(unit)],
+    ["Image", imageName(unit)],
     ["Revision", unit.revision],
     ["Restarts", unit.restarts > 0 && unit.restarts],
     ["Labels", unit.labels && labelTags(unit)],
@@ -44,7 +46,6 @@ export function unitScreen(context) {
   const tab = open(context);
   const above = h("a", { href: href("units") }, "Units");
   return {
-    title: name,
     query: { unit: name, list: "units", offset: params.get("offset") ?? "" },
     resources({ units: [unit] = [] }) {
       return [...(unit ? tab.resources(unit) : []), ...(unit && chosen ? [] : [events])];

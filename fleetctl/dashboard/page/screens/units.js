@@ -29,7 +29,6 @@ function stateChips(chosen, { unitStates, unitCount }) {
 export function unitsScreen({ route }) {
   const query = pickParams(route, "pattern", "label", "state", "offset");
   return {
-    title: "Units",
     query: { ...query, list: "units" },
     view(overview) {
       const { units = [], matching, active, wanted } = overview;
