@@ -69,7 +69,7 @@ paths:
         All machines of a page are queried in parallel, with a timeout of one second. The parameter label filters the units of each
         machine, but not its totals.
       x-role: viewer
-      parameters: [$ref: label, $ref: pageSize, $ref: nextPageToken, $ref: stale]
+      parameters: [$ref: label, $ref: onlyMachine, $ref: pageSize, $ref: nextPageToken, $ref: stale]
       responses:
         200:
           description: A page of machines.

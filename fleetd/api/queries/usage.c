@@ -275,11 +275,12 @@ static void choose(struct usage *usage)
 {
     size_t count;
     const struct registry_machine *const *machines = registry_machines(api_registry(usage->request), &count);
+    const char *only = api_query(usage->request, "machineID");
     struct api_page page = usage->page;
 
     usage->asked = xcalloc(count, sizeof *usage->asked);
     for (size_t i = 0; i < count; i++) {
-        if (!api_page_wants(&page, machines[i]->id))
+        if ((only[0] != '\0' && !streq(only, machines[i]->id)) || !api_page_wants(&page, machines[i]->id))
             continue;
         page.count++;
         usage->asked[usage->count].usage = usage;
