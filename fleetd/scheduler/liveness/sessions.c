@@ -140,7 +140,7 @@ static void handle_report(struct scheduler *scheduler, struct host *host, const 
         scheduler_forget_plan(scheduler);
         scheduler->plan_wanted = true;
     }
-    if ((report == NULL || report_is_down(report)) && somebody_waits(scheduler)) {
+    if ((report == NULL || report_is_down(report)) && capacity_is_awaited(scheduler)) {
         scheduler_forget_plan(scheduler); /* Perhaps for what the unit has used. */
         scheduler->plan_wanted = true;
     }

@@ -24,12 +24,8 @@ struct machine_capacity scheduler_capacity(const struct scheduler *scheduler, co
     return host != NULL ? host->capacity : (struct machine_capacity){0};
 }
 
-bool capacity_helps(const struct scheduler *scheduler, const struct plan_capacity *before,
-                    const struct plan_capacity *now)
+bool capacity_is_awaited(const struct scheduler *scheduler)
 {
-    if (before->known == now->known && now->memory <= before->memory && now->cpu <= before->cpu &&
-        now->cpus <= before->cpus)
-        return false;
     if (registry_index_count(scheduler->registry, INDEX_UNPLACED, "") > 0 || scheduler->avoided_count > 0)
         return true;
     HOST_FOREACH (host, &scheduler->index.busy) {
@@ -40,4 +36,12 @@ bool capacity_helps(const struct scheduler *scheduler, const struct plan_capacit
             return true;
     }
     return false;
+}
+
+bool capacity_helps(const struct scheduler *scheduler, const struct plan_capacity *before,
+                    const struct plan_capacity *now)
+{
+    return (before->known != now->known || now->memory > before->memory || now->cpu > before->cpu ||
+            now->cpus > before->cpus) &&
+           capacity_is_awaited(scheduler);
 }

@@ -24,7 +24,9 @@ struct machine_capacity scheduler_capacity(const struct scheduler *scheduler, co
 /* What is left for the units that fleet places. */
 struct plan_capacity capacity_for_units(const struct machine_capacity *capacity);
 
-/* Whether a machine has more for units 'now' than 'before', while some unit waits for a place, or is to leave
- * its machine. */
+/* Whether some unit waits for a place, or is to leave its machine. */
+bool capacity_is_awaited(const struct scheduler *scheduler);
+
+/* Whether a machine has more for units 'now' than 'before', while capacity is awaited. */
 bool capacity_helps(const struct scheduler *scheduler, const struct plan_capacity *before,
                     const struct plan_capacity *now);

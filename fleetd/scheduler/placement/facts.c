@@ -316,7 +316,7 @@ const struct plan_facts *scheduler_facts(const struct scheduler *borrowed)
 {
     struct scheduler *scheduler = (struct scheduler *)borrowed; /* Only a cache changes. */
 
-    if (scheduler->all_facts == NULL)
-        scheduler->all_facts = scheduler_gather_facts(scheduler);
+    scheduler_free_decision(scheduler->all_facts);
+    scheduler->all_facts = scheduler_gather_facts(scheduler);
     return &scheduler->all_facts->facts;
 }

@@ -9,7 +9,8 @@ struct registry_machine;
 struct registry_unit;
 struct scheduler;
 
-/* All facts, for those who plan with changes (constraints/forecast.h). Borrowed until anything changes. */
+/* All facts, for those who plan with changes (constraints/forecast.h). They are read anew, because freed
+ * memory outdates no plan while no unit waits. Borrowed until the next call or change. */
 const struct plan_facts *scheduler_facts(const struct scheduler *scheduler);
 
 /* All facts, in the registry's order. The caller frees them with scheduler_free_decision(). */
