@@ -19,19 +19,24 @@ void forecast_add(struct forecast *forecast, const char *name, const struct unit
     };
 }
 
-static void change_unit(struct plan_unit *unit, const struct forecast_unit *change, bool rechecks)
+struct plan_unit forecast_facts(const struct forecast_unit *change, const struct plan_unit *now,
+                                bool rechecks)
 {
-    unit->desired = change->desired;
+    struct plan_unit unit =
+        now != NULL ? *now : (struct plan_unit){.name = change->name, .launch = UINT64_MAX};
+
+    unit.desired = change->desired;
     if (change->requirements == NULL)
-        return;
-    if (rechecks)
-        unit->recheck = plan_recheck_for(unit->requirements, change->requirements);
+        return unit;
+    if (rechecks && now != NULL)
+        unit.recheck = plan_recheck_for(now->requirements, change->requirements);
     if (change->requirements->global)
-        unit->target = NULL;
-    unit->requirements = change->requirements;
-    unit->copy_count = 0;
-    unit->keeps_copy = false;
-    unit->awaits = NULL;
+        unit.target = NULL;
+    unit.requirements = change->requirements;
+    unit.copy_count = 0;
+    unit.keeps_copy = false;
+    unit.awaits = NULL;
+    return unit;
 }
 
 static int compare_units(const void *a, const void *b)
@@ -49,16 +54,13 @@ void forecast_run(struct forecast *forecast, const struct plan_facts *now, bool 
     qsort(units, count, sizeof *units, compare_units);
     for (size_t i = 0; i < forecast->count; i++) {
         const struct forecast_unit *change = &forecast->units[i];
-        const struct plan_unit added = {.name = change->name,
-                                        .requirements = change->requirements,
-                                        .desired = change->desired,
-                                        .launch = UINT64_MAX};
-        struct plan_unit *unit = bsearch(&added, units, now->unit_count, sizeof *units, compare_units);
+        struct plan_unit *unit = bsearch(&(struct plan_unit){.name = change->name}, units, now->unit_count,
+                                         sizeof *units, compare_units);
 
         if (unit != NULL)
-            change_unit(unit, change, rechecks);
+            *unit = forecast_facts(change, unit, rechecks);
         else if (change->requirements != NULL)
-            units[count++] = added;
+            units[count++] = forecast_facts(change, NULL, rechecks);
     }
     forecast->facts = *now;
     forecast->facts.units = forecast->all_units = units;

@@ -22,6 +22,10 @@ struct forecast { /* {0} is an empty one. */
 void forecast_add(struct forecast *forecast, const char *name, const struct unit_file *file,
                   enum unit_state desired);
 
+/* The unit's facts after the change. 'now' NULL: the unit is new. 'rechecks' is that of forecast_run(). */
+struct plan_unit forecast_facts(const struct forecast_unit *change, const struct plan_unit *now,
+                                bool rechecks);
+
 /* Makes the plan, once, after all units are added. What 'now' points to is borrowed until forecast_done().
  * With 'rechecks', a unit with stricter rules must fit its machine again, as in a rollout. */
 void forecast_run(struct forecast *forecast, const struct plan_facts *now, bool rechecks);

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "constraints/changes.h"
+#include "constraints/placing.h"
 #include "constraints/planner.h"
 #include "constraints/ports.h"
 #include "constraints/reasons.h"
@@ -105,6 +106,23 @@ bool plan_global_wanted(const struct plan *plan, const char *unit, const char *m
         return true;
     if (ret_reason != NULL)
         *ret_reason = why_not_wanted(p, u, m);
+    return false;
+}
+
+bool plan_lacks_room(const struct plan *plan, const char *unit)
+{
+    struct planner *p = plan->planner; /* Only its notes change. */
+    const uint32_t id = cluster_find_unit(&p->cluster, unit);
+
+    if (id == NONE || p->places[id].wait == WAIT_NONE || !p->cluster.units[id].reserves)
+        return false;
+    planner_mark(p, id);
+    for (uint32_t m = 0; m < p->cluster.machine_count; m++) {
+        const enum fit fit = planner_fit(p, id, m);
+
+        if (fit == FIT_MEMORY || fit == FIT_CPU)
+            return true;
+    }
     return false;
 }
 

@@ -140,6 +140,9 @@ struct plan *plan_list_pending(struct plan *plan);
 /* NULL: the unit is not pending. The reason is made at the first call, and borrowed as long as the plan. */
 const struct plan_pending *plan_find_pending(const struct plan *plan, const char *unit);
 
+/* Whether the unit waits, and a machine would take it with more memory or CPU. */
+bool plan_lacks_room(const struct plan *plan, const char *unit);
+
 /* Whether the global unit is to run on the machine when the plan has been carried out. If not, *ret_reason
  * (may be NULL) says why; the caller owns it. False, too, for units and machines that are not in the facts,
  * and for units that are not global. */

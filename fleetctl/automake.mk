@@ -77,6 +77,8 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/overview/older_leader.c fleetctl/overview/older_leader.h \
 	fleetctl/overview/overview.c fleetctl/overview/overview.h \
 	fleetctl/overview/problems.c fleetctl/overview/problems.h \
+	fleetctl/plan/plan.c fleetctl/plan/plan.h \
+	fleetctl/plan/print.c fleetctl/plan/print.h \
 	fleetctl/run/check.c fleetctl/run/check.h \
 	fleetctl/run/follow.c fleetctl/run/follow.h \
 	fleetctl/run/machines.c fleetctl/run/machines.h \

@@ -24,7 +24,8 @@
 enum kind {
     BOOL, /* A value needs a '='. */
     TEXT,
-    LIST, /* struct strlist: the option may be repeated. */
+    OPTIONAL_TEXT, /* A value needs a '='. Without one it is "". */
+    LIST,          /* struct strlist: the option may be repeated. */
     INT,
     LINES, /* A number, or "all". */
     SECONDS,
@@ -122,6 +123,11 @@ static const struct row {
     {"once", 0, BOOL, OPTION_TOP, FIELD(once), NULL, "print one table and exit"},
     {"iterations", 'n', INT, OPTION_TOP, FIELD(iterations), "COUNT", "exit after COUNT tables"},
     {"delay", 'd', SECONDS, OPTION_TOP, FIELD(delay_ms), "TIME", "refresh at this interval (default 3s)"},
+    {"lose", 0, LIST, OPTION_PLAN, FIELD(plan.lose), "MACHINE|KEY=VALUE",
+     "assume that these machines are lost"},
+    {"lose-any", 0, OPTIONAL_TEXT, OPTION_PLAN, FIELD(plan.lose_any), "KEY",
+     "try the loss of each machine, or of each value of a metadata key"},
+    {"drain", 0, LIST, OPTION_PLAN, FIELD(plan.drain), "MACHINE", "assume that this machine is drained"},
     {"listen", 0, TEXT, OPTION_DASHBOARD, FIELD(dashboard.listen), "PORT|unix:PATH",
      "listen on this port of 127.0.0.1 (default: a free one), or on a socket"},
     {"lis", 0, BOOL, OPTION_JOIN_TOKEN, FIELD(list), NULL, NULL}, /* An abbreviation from before --listen. */
@@ -225,7 +231,8 @@ static const struct row {
 
 static bool takes_value(const struct row *row)
 {
-    return row->kind != BOOL && row->kind != TRISTATE && row->kind != IGNORED_BOOL;
+    return row->kind != BOOL && row->kind != TRISTATE && row->kind != IGNORED_BOOL &&
+           row->kind != OPTIONAL_TEXT;
 }
 
 static int parse_bool(const char *text, bool *ret, struct err *err)
@@ -349,8 +356,9 @@ static int set_value(struct ctl_options *o, const struct row *row, const char *v
     case DEADLINE: return parse_deadline(value, field, err);
     case MODE: return parse_mode(value, field, err);
     case TEXT:
+    case OPTIONAL_TEXT:
         free(*(char **)field);
-        *(char **)field = xstrdup(value);
+        *(char **)field = xstrdup(value != NULL ? value : "");
         return 0;
     case LIST: strlist_add(field, value); return 0;
     }
@@ -681,6 +689,7 @@ void ctl_options_done(struct ctl_options *o)
                            o->events.after_cursor,
                            o->events.exec,
                            o->what,
+                           o->plan.lose_any,
                            o->dashboard.listen,
                            o->dashboard.origin,
                            o->run.description,
@@ -702,6 +711,8 @@ void ctl_options_done(struct ctl_options *o)
     strlist_done(&o->run.environment);
     strlist_done(&o->events.kinds);
     strlist_done(&o->events.users);
+    strlist_done(&o->plan.lose);
+    strlist_done(&o->plan.drain);
     strlist_done(&o->shared);
     *o = (struct ctl_options){0};
 }
@@ -724,8 +735,10 @@ void ctl_options_print_help(uint64_t bits)
 
         if ((row->bit & bits) == 0 || row->help == NULL || is_said_later(i, bits))
             continue;
-        name = xasprintf("%s--%s%s%s", row->letter != 0 ? letter : "", row->name,
-                         row->value != NULL ? "=" : "", row->value != NULL ? row->value : "");
+        name = row->kind == OPTIONAL_TEXT
+                   ? xasprintf("--%s[=%s]", row->name, row->value)
+                   : xasprintf("%s--%s%s%s", row->letter != 0 ? letter : "", row->name,
+                               row->value != NULL ? "=" : "", row->value != NULL ? row->value : "");
         printf("\t%-26s ", name);
         print_wrapped(row->help, HELP_COLUMN, HELP_COLUMN);
     }

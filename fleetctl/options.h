@@ -72,6 +72,7 @@ enum option_bit {
     OPTION_REVISION = 1ull << 50,
     OPTION_GENERATED = 1ull << 51,        /* Only cat. */
     OPTION_DASHBOARD = 1ull << 55,        /* Only dashboard. */
+    OPTION_PLAN = 1ull << 56,             /* Only plan. */
     OPTION_CREDENTIAL = 1ull << 57,       /* Only set-credential. */
     OPTION_WITH_CREDENTIALS = 1ull << 58, /* Only backup. */
     OPTION_EVENTS = 1ull << 60,           /* Only events. */
@@ -114,6 +115,11 @@ struct events_options {
 struct dashboard_options {
     char *listen, *origin;
     bool allow_changes;
+};
+
+struct plan_options {
+    struct strlist lose, drain;
+    char *lose_any; /* A metadata key; "": each machine; NULL: not given. */
 };
 
 struct ctl_options {
@@ -163,6 +169,7 @@ struct ctl_options {
     struct run_options run;
     struct events_options events;
     struct dashboard_options dashboard;
+    struct plan_options plan;
     bool empty, copied; /* For move. */
     char *what;         /* For clean; NULL: not given. */
     uint64_t request_timeout_ms;

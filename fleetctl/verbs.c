@@ -78,7 +78,8 @@ const struct verb verbs[] = {
      "Each unit starts on its new machine before it stops on the old one. Global units stay. A unit that "
      "fits on no other machine also stays, and is listed with the reason. A running service with "
      "Type=oneshot may finish until the --deadline (default 1h). \"undrain\" returns the machine to service.",
-     1, ANY, "No machines given", OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_FULL, false, verb_drain},
+     1, ANY, "No machines given", OPTION_DRY_RUN | OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_FULL, false,
+     verb_drain},
     {"events", VERBS_CLUSTER, "[UNIT|PATTERN...]", "Show what has happened in the cluster",
      "Lists events of units, rollouts, machines, settings and problems, oldest first, with the user who "
      "caused "
@@ -191,6 +192,13 @@ const struct verb verbs[] = {
     {"pause", VERBS_UPDATES, "UNIT|PATTERN...", "Pause rolling updates",
      "Instances that are already updated keep the new revision. \"resume\" continues the update.", 1, ANY,
      "No units given", OPTION_MESSAGE | OPTION_LABEL, false, verb_pause},
+    {"plan", VERBS_MACHINES, "[FILE|DIR...]", "Show what a loss, a drain or new files would do",
+     "Asks the leader's planner, and changes nothing. Lists the moves, the units that would be down "
+     "meanwhile, and those that would have no machine. Exit status: 0 if every unit gets a machine, also if "
+     "much changes; 1 if not.",
+     0, ANY, NULL,
+     OPTION_PLAN | OPTION_APPLY | OPTION_AT_ONCE | OPTION_OUTPUT | OPTION_NO_LEGEND | OPTION_FULL, false,
+     verb_plan},
     {"promote", VERBS_MACHINES, "MACHINE...", "Make machines voters",
      "The machines are preferred as voters while they are reachable. The setting \"voters\" still determines "
      "the number of voters.",
@@ -345,6 +353,7 @@ static bool came_later(const char *name)
         "list-timers",
         "move",
         "pause",
+        "plan",
         "rebalance",
         "reload",
         "reset-failed",

@@ -86,6 +86,7 @@ verb_run verb_list_units;
 verb_run verb_load;
 verb_run verb_move;
 verb_run verb_pause;
+verb_run verb_plan;
 verb_run verb_promote;
 verb_run verb_rebalance;
 verb_run verb_reload;

@@ -144,6 +144,10 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/placement/cluster_view.c fleetd/api/placement/cluster_view.h \
 	fleetd/api/placement/placements.c \
 	fleetd/api/placement/rebalance.c \
+	fleetd/api/plan/measure.c fleetd/api/plan/measure.h \
+	fleetd/api/plan/plan.c fleetd/api/plan/plan.h \
+	fleetd/api/plan/question.c fleetd/api/plan/question.h \
+	fleetd/api/plan/report.c fleetd/api/plan/report.h \
 	fleetd/api/queries/ask.c fleetd/api/queries/ask.h \
 	fleetd/api/queries/fan_out.c fleetd/api/queries/fan_out.h \
 	fleetd/api/queries/followed_units.c fleetd/api/queries/followed_units.h \
@@ -413,6 +417,11 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/prepare/old_copy.c fleetd/scheduler/prepare/old_copy.h \
 	fleetd/scheduler/prepare/requests.c fleetd/scheduler/prepare/requests.h \
 	fleetd/scheduler/prepare/successor.c fleetd/scheduler/prepare/successor.h \
+	fleetd/scheduler/scenarios/outages.c fleetd/scheduler/scenarios/outages.h \
+	fleetd/scheduler/scenarios/outcome.c fleetd/scheduler/scenarios/outcome.h \
+	fleetd/scheduler/scenarios/prospects.c fleetd/scheduler/scenarios/prospects.h \
+	fleetd/scheduler/scenarios/scenario.c fleetd/scheduler/scenarios/scenario.h \
+	fleetd/scheduler/scenarios/spare_room.c fleetd/scheduler/scenarios/spare_room.h \
 	fleetd/scheduler/problems/conditions.c fleetd/scheduler/problems/conditions.h \
 	fleetd/scheduler/problems/findings.c fleetd/scheduler/problems/findings.h \
 	fleetd/scheduler/problems/kinds.c fleetd/scheduler/problems/kinds.h \

@@ -56,10 +56,11 @@
 #define API_ORDER_WAIT_MS_MAX        30000u             /* The longest wait for the result of an order. */
 #define API_JOURNAL_LINES_MAX        10000u
 #define API_JOURNAL_WAIT_MS_MAX      30000u
-#define API_WAIT_MACHINES_MAX        4096u /* Machines in one answer to a wait. */
-#define AUTHORITY_MAX                8192u /* Bytes of an authority's certificate, or of its key. */
-#define ROOTS_MAX                    4u    /* Authorities that a machine trusts at the same time. */
-#define JOIN_TOKENS_MAX              256u  /* Join tokens that the registry remembers, used ones included. */
-#define CLIENTS_MAX                  1024u /* Clients' certificates that the registry remembers. */
-#define CLIENT_CERTIFICATE_MAX       8192u /* Bytes of one client's certificate. */
-#define REMOVED_REMEMBERED_MAX       4096u /* Removed machines that the registry remembers. */
+#define API_PLAN_MS_MAX              10000u /* The time for all plans of one request. */
+#define API_WAIT_MACHINES_MAX        4096u  /* Machines in one answer to a wait. */
+#define AUTHORITY_MAX                8192u  /* Bytes of an authority's certificate, or of its key. */
+#define ROOTS_MAX                    4u     /* Authorities that a machine trusts at the same time. */
+#define JOIN_TOKENS_MAX              256u   /* Join tokens that the registry remembers, used ones included. */
+#define CLIENTS_MAX                  1024u  /* Clients' certificates that the registry remembers. */
+#define CLIENT_CERTIFICATE_MAX       8192u  /* Bytes of one client's certificate. */
+#define REMOVED_REMEMBERED_MAX       4096u  /* Removed machines that the registry remembers. */

@@ -183,7 +183,7 @@ int apply_request_prepare(struct apply_request *request, struct ctl *ctl, json_i
 
 /* ---- sending ---- */
 
-static void print_warnings(struct apply_request *request, const json_t *replies)
+void apply_request_print_warnings(struct apply_request *request, const json_t *replies)
 {
     const json_t *unit, *warning;
     size_t i, j;
@@ -209,7 +209,7 @@ static int warn_of_needs(struct apply_request *request, struct ctl *ctl, struct 
         .units = request->units, .more = request->change.more, .dry_run = true, .replies = replies};
     const int r = missing_needs_exist(&request->files) ? change_send(ctl->api, &dry, err) : 0;
 
-    print_warnings(request, replies);
+    apply_request_print_warnings(request, replies);
     return r;
 }
 
@@ -251,7 +251,7 @@ int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_
         return r;
     request->change.dry_run = dry_run;
     r = change_send(ctl->api, &request->change, err);
-    print_warnings(request, request->change.replies);
+    apply_request_print_warnings(request, request->change.replies);
     return r;
 }
 

@@ -11,6 +11,7 @@
 #include "fleetctl/homes/stranded.h"
 #include "fleetctl/machine.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/plan/plan.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/verbs/rebalance_hint.h"
 #include "fleetctl/wait/wait.h"
@@ -102,6 +103,8 @@ int verb_drain(struct ctl *ctl, const struct strlist *args)
     int code = machine_read_ids(ctl, args, ids);
     bool jobs_run = false;
 
+    if (code == CTL_EXIT_DONE && ctl->options.dry_run)
+        return plan_try_drain(ctl, ids);
     if (code == CTL_EXIT_DONE)
         code = set_availability(ctl, ids, "draining", &units, &jobs_run);
     if (code != CTL_EXIT_DONE)

@@ -15,6 +15,7 @@
 #include "fleetd/api/events/events.h"
 #include "fleetd/api/overview/overview.h"
 #include "fleetd/api/placement/cluster.h"
+#include "fleetd/api/plan/plan.h"
 #include "fleetd/api/queries/fan_out.h"
 #include "fleetd/api/queries/output.h"
 #include "fleetd/api/queries/pipe.h"
@@ -238,14 +239,15 @@ void api_tick(struct api *api, uint64_t now_ms)
     api_events_tick(api, now_ms);
     api_overview_tick(api, now_ms);
     api_reads_tick(api);
+    api_plan_tick(api, now_ms);
 }
 
 uint64_t api_deadline_ms(const struct api *api)
 {
-    const uint64_t deadlines[] = {api_wait_deadline_ms(api),     api_hosts_deadline_ms(api),
-                                  api_pipe_deadline_ms(api),     api_backup_deadline_ms(api),
-                                  api_cluster_deadline_ms(api),  api_events_deadline_ms(api),
-                                  api_overview_deadline_ms(api), read_queue_deadline_ms(&api->reads)};
+    const uint64_t deadlines[] = {
+        api_wait_deadline_ms(api),     api_hosts_deadline_ms(api),   api_pipe_deadline_ms(api),
+        api_backup_deadline_ms(api),   api_cluster_deadline_ms(api), api_events_deadline_ms(api),
+        api_overview_deadline_ms(api), api_plan_deadline_ms(api),    read_queue_deadline_ms(&api->reads)};
     uint64_t first = UINT64_MAX;
 
     if (api_turn_is_due(api))

@@ -50,6 +50,7 @@ struct api_events_read;
 struct api_hosts;
 struct api_overview;
 struct api_pipe;
+struct api_plan;
 struct api_wait;
 struct api_wait_name;
 
@@ -135,6 +136,7 @@ struct api {
     struct api_backup *backups;  /* API_BACKUPS_MAX of them, or NULL. */
     struct api_hosts *following; /* Requests that follow a journal. */
     struct api_pipe *pipes;      /* Open exchanges with the pipes of jobs. */
+    struct api_plan *plans;      /* Those that have a next step. */
     struct api_cluster_wait *cluster_waits;
     struct api_events_read *event_reads; /* Those that wait. */
     struct api_cluster_pages *cluster_pages;

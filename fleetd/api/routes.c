@@ -122,6 +122,7 @@ static const struct route routes[] = {
     {"rebalance", COLLECTION,
      .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_rebalance_get},
                  {"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_rebalance_post, NULL}}},
+    {"plan", COLLECTION, .methods = {{"POST", PKI_ROLE_VIEWER, API_WAIT, api_plan_begin, api_plan_start}}},
     {"usage", COLLECTION, .methods = {{"GET", PKI_ROLE_VIEWER, API_WAIT, NULL, api_usage_get}}},
     {"cluster", COLLECTION,
      .methods = {{"GET", PKI_ROLE_VIEWER, API_WAIT, api_cluster_begin, api_cluster_get}}, .schedulers = true},

@@ -112,6 +112,10 @@ void api_leadership_post(struct api_request *request, const Fleet__ApiRequest *m
 /* placements.c */
 void api_placements_post(struct api_request *request, const Fleet__ApiRequest *message);
 
+/* plan/plan.c */
+void api_plan_begin(struct api_request *request, const Fleet__ApiRequest *message);
+void api_plan_start(struct api_request *request);
+
 /* rebalance.c */
 void api_rebalance_get(struct api_request *request);
 void api_rebalance_post(struct api_request *request, const Fleet__ApiRequest *message);

@@ -34,6 +34,7 @@ import test_hostile
 import test_labels
 import test_lists
 import test_membership
+import test_plan
 import test_problems
 import test_quadlets
 import test_rebalance
@@ -1371,7 +1372,7 @@ def main() -> int:
     modules = (test_access, test_apply_json,
                test_completions, test_directories, test_events, test_habits, test_hostile, test_labels, test_lists,
                test_membership, test_rebalance, test_remote, test_retry, test_rollouts, test_rules, test_run, test_runs, test_top,
-               test_credentials, test_dashboard, test_homes, test_problems, test_quadlets, test_unit_files)
+               test_credentials, test_dashboard, test_homes, test_plan, test_problems, test_quadlets, test_unit_files)
     tests = {**globals(), **{name: value for module in modules for name, value in vars(module).items()}}
     for name, test in sorted(tests.items()):
         if not name.startswith("test_") or not callable(test) or (sys.argv[2:] and not any(part in name for part in sys.argv[2:])):

@@ -178,7 +178,9 @@ static void handle(struct world *world, struct api *api, const Fleet__ApiRequest
         assert(world->answers == 0);
         unit_answers(world, message);
         api_unit_changed(api, "");
-        api_tick(api, UINT64_MAX);
+        do /* A plan takes a tick for each loss. */
+            api_tick(api, UINT64_MAX);
+        while (world->answers == 0 && api_deadline_ms(api) != UINT64_MAX);
     }
     assert(world->answers == 1);
     assert(api_deadline_ms(api) == UINT64_MAX);

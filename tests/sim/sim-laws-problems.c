@@ -101,7 +101,7 @@ static const char *check_unit(const struct scheduler *scheduler, const struct re
     return NULL;
 }
 
-/* Each problem is about a unit that exists, and the registry has exactly these. */
+/* Each problem is about a unit that exists, or about spare room, and the registry has exactly these. */
 static const char *check_list(const struct scheduler *scheduler)
 {
     size_t stored = 0, listed = 0;
@@ -111,7 +111,8 @@ static const char *check_list(const struct scheduler *scheduler)
              problem = problem->next) {
             const char *name = problem_kind_row(kind)->name;
 
-            if (registry_unit(laws.truth, problem->unit) == NULL || problem->reason[0] == '\0')
+            if ((registry_unit(laws.truth, problem->unit) == NULL && kind != PROBLEM_NO_SPARE_ROOM) ||
+                problem->reason[0] == '\0')
                 return UNLIKE("there is the problem %s (%s%.8s): %s", name, problem->unit,
                               problem->machine_id, problem->reason);
             listed += registry_problem(laws.truth, name, problem->unit, problem->machine_id) != NULL;

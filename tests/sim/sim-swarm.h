@@ -10,6 +10,15 @@ char *sim_swarm_describe(size_t deed);
 void sim_swarm_done(void);
 bool sim_swarm_run(uint64_t seed, const uint8_t *mask);
 
+/* The same run, but each round ends with a loss that was planned (law 30). */
+bool sim_swarm_run_with_plans(uint64_t seed, const uint8_t *mask);
+
+/* What those runs have compared so far. */
+extern struct sim_plan_counts {
+    unsigned losses, moves, unplaced;
+    unsigned outdated; /* Further losses: a unit changed by itself after the plan, and before the loss. */
+} sim_plan_counts;
+
 /* What fleet has and the swarm cannot draw, with the place to add it; NULL: nothing. The caller owns the
  * text. */
 char *sim_swarm_missing_option(void);

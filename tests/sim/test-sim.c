@@ -9,6 +9,7 @@
  * Before the seeds:
  *
  *      -w        swarm testing instead (swarm/)
+ *      -p        the same, and each round ends with the loss of a machine that was planned
  *      -l        runs with a lying machine instead (sim-liar-run.c)
  *      -h HOURS  spreads the same faults over that many hours
  *      -k        goes on after a seed that fails
@@ -38,6 +39,7 @@
 #include "tests/unit/support/effort.h"
 
 #define SEEDS_IN_CHECK 200u
+#define PLAN_SEEDS     10u
 #define SWARM_SEEDS    150u
 #define LIAR_SEEDS     10u
 #define HUNDRED_HOSTS  875u /* A seed with a hundred hosts. */
@@ -86,6 +88,7 @@ static bool run_liar(uint64_t seed, const uint8_t *mask)
 
 static const struct mode menu_mode = {"", sim_menu_plan, sim_menu_describe, sim_menu_run},
                          swarm_mode = {"-w ", sim_swarm_plan, sim_swarm_describe, sim_swarm_run},
+                         plan_mode = {"-p ", sim_swarm_plan, sim_swarm_describe, sim_swarm_run_with_plans},
                          liar_mode = {"-l ", NULL, NULL, run_liar};
 static const struct mode *mode = &menu_mode;
 
@@ -293,6 +296,12 @@ static void test_swarm(void **state)
     run_seeds(&swarm_mode, effort_part(SWARM_SEEDS));
 }
 
+static void test_plans_come_true(void **state)
+{
+    run_seeds(&plan_mode, PLAN_SEEDS);
+    assert_true(sim_plan_counts.moves > 0 && sim_plan_counts.unplaced > 0);
+}
+
 static void test_same_seed_same_run(void **state)
 {
     static const uint64_t seeds[] = {7, 50};
@@ -320,6 +329,7 @@ static int run_as_test(void)
         cmocka_unit_test(test_a_machine_that_lies),
         cmocka_unit_test(test_the_swarm_draws_everything),
         cmocka_unit_test(test_swarm),
+        cmocka_unit_test(test_plans_come_true),
     };
     const int r = cmocka_run_group_tests(tests, NULL, NULL);
 
@@ -360,6 +370,11 @@ static int run_range(const struct arguments *arguments)
     time_text = describe_time();
     printf("%llu seeds hold: %s\n", (unsigned long long)(arguments->last - arguments->first + 1 - failed),
            time_text);
+    if (mode == &plan_mode)
+        printf("%u losses came as planned, with %u moves and %u units without a machine; %u plans were "
+               "outdated\n",
+               sim_plan_counts.losses, sim_plan_counts.moves, sim_plan_counts.unplaced,
+               sim_plan_counts.outdated);
     return failed > 0;
 }
 
@@ -369,9 +384,10 @@ int main(int argc, char **argv)
     int option, r;
 
     scheduler_check_plans(true);
-    while ((option = getopt(argc, argv, "wlh:kvs")) != -1)
+    while ((option = getopt(argc, argv, "wplh:kvs")) != -1)
         switch (option) {
         case 'w': mode = &swarm_mode; break;
+        case 'p': mode = &plan_mode; break;
         case 'l': mode = &liar_mode; break;
         case 'h': sim_menu_stretch(strtoull(optarg, NULL, 10) * HOUR_MS); break;
         case 'k': arguments.goes_on = true; break;

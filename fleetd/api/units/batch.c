@@ -101,10 +101,9 @@ static json_t *item_json(const struct batch *batch, const struct item *item, uin
     return json;
 }
 
-static void answer_units(struct api_request *request, const struct batch *batch, uint64_t version,
-                         bool repeated)
+static json_t *units_json(const struct batch *batch, uint64_t version, bool repeated)
 {
-    json_t *json = json_object(), *units = json_array();
+    json_t *units = json_array();
 
     for (size_t i = 0; i < batch->count; i++)
         json_array_append_new(units, item_json(batch, &batch->items[i], version, repeated));
@@ -112,8 +111,21 @@ static void answer_units(struct api_request *request, const struct batch *batch,
         json_array_append_new(units, json_pack("{s:s, s:b}", "name", batch->pruned.items[i], "destroyed", 1));
     if (batch->dry_run && !repeated)
         batch_preview(batch, units);
+    return units;
+}
+
+json_t *batch_describe_dry_run(const struct batch *batch)
+{
+    return units_json(batch, registry_version(batch->registry), false);
+}
+
+static void answer_units(struct api_request *request, const struct batch *batch, uint64_t version,
+                         bool repeated)
+{
+    json_t *json = json_object();
+
     http_json_set_count(json, "version", version);
-    http_json_set_array(json, "units", units);
+    http_json_set_array(json, "units", units_json(batch, version, repeated));
     api_answer_json(request, json);
 }
 

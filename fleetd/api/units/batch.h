@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The changes of one POST /units, from the body to the command. Internal to batch.c, which sends them,
- * batch_check.c, which reads and checks them, batch_folders.c, batch_places.c and batch_timers.c. */
+ * batch_check.c, which reads and checks them, batch_folders.c, batch_places.c and batch_timers.c. POST /plan
+ * reads and checks its units in the same way. */
 #pragma once
 
 #include <jansson.h>
 #include <uthash.h>
 
+#include "constraints/forecast.h"
 #include "fleetd/api/credentials/survey.h"
 #include "fleetd/api/request.h"
 #include "fleetd/api/units/apply.h"
@@ -81,6 +83,12 @@ int batch_check_instances(const struct batch *batch, const struct item *item, st
 /* Refuses new unit files with credentials that are not available, and sets 'credential_warnings'. Without a
  * survey, it lists the names that need one in 'ret_unknown'. -EINVAL or -E2BIG. */
 int batch_check_credentials(struct batch *batch, struct strlist *ret_unknown, struct err *err);
+
+/* The member "units" of the response to a dry run. The caller owns it. */
+json_t *batch_describe_dry_run(const struct batch *batch);
+
+/* Adds the instances that the items with "apply" or "destroy" change, and those that are pruned. */
+void batch_add_to_forecast(const struct batch *batch, struct forecast *forecast);
 
 /* Completes 'units', the response to a dry run, which has an object for each item. */
 void batch_preview(const struct batch *batch, json_t *units);

@@ -113,20 +113,34 @@ static void describe(const struct batch *batch, const struct forecast *forecast,
         http_json_set_text(json, "unplaced", unplaced);
 }
 
-/* Plans the cluster as it will be after the request, unless that changes nothing. Returns where the instances
- * of each item begin in the forecast, and where the last ones end. The caller owns the array. */
-static size_t *run_forecast(const struct batch *batch, struct forecast *forecast)
+/* Returns where the instances of each item begin in the forecast, and where the last ones end. The caller
+ * owns the array. */
+static size_t *fill_forecast(const struct batch *batch, struct forecast *forecast)
 {
     size_t *bounds = xcalloc(batch->count + 1, sizeof *bounds);
-    bool any = false;
 
     for (size_t i = 0; i < batch->count; i++) {
         add_item(forecast, batch, &batch->items[i]);
         bounds[i + 1] = forecast->count;
-        any = any || changes(&batch->items[i]);
     }
     for (size_t i = 0; i < batch->pruned.count; i++)
         add_removed(forecast, batch, registry_unit(batch->registry, batch->pruned.items[i]), 0);
+    return bounds;
+}
+
+void batch_add_to_forecast(const struct batch *batch, struct forecast *forecast)
+{
+    free(fill_forecast(batch, forecast));
+}
+
+/* Plans the cluster as it will be after the request, unless that changes nothing. Returns the same. */
+static size_t *run_forecast(const struct batch *batch, struct forecast *forecast)
+{
+    size_t *bounds = fill_forecast(batch, forecast);
+    bool any = false;
+
+    for (size_t i = 0; i < batch->count; i++)
+        any = any || changes(&batch->items[i]);
     if (any)
         forecast_run(forecast, scheduler_facts(batch->scheduler), !batch->at_once);
     return bounds;

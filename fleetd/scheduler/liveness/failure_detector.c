@@ -105,8 +105,10 @@ static bool lost_lately(const struct host *host)
 }
 
 /* Counts the silent machines among those that take part in the present situation. Machines that were lost
- * earlier, and those that have not joined a restored cluster yet, take no part. */
-static void count_silent(const struct scheduler *scheduler, size_t *ret_silent, size_t *ret_of)
+ * earlier, and those that have not joined a restored cluster yet, take no part. The machines in 'assumed'
+ * count as silent. */
+static void count_silent(const struct scheduler *scheduler, const struct name_set *assumed,
+                         size_t *ret_silent, size_t *ret_of)
 {
     *ret_silent = *ret_of = 0;
     for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
@@ -117,17 +119,25 @@ static void count_silent(const struct scheduler *scheduler, size_t *ret_silent, 
             ((machine->lost || host->state == MACHINE_LOST) && !lately))
             continue;
         (*ret_of)++;
-        *ret_silent += lately || (silent_ms(scheduler, host) >= scheduler->ttl_ms / 2 &&
-                                  !still_answers(scheduler, host));
+        *ret_silent +=
+            lately || name_set_has(assumed, host->id) ||
+            (silent_ms(scheduler, host) >= scheduler->ttl_ms / 2 && !still_answers(scheduler, host));
     }
+}
+
+bool scheduler_would_brake(const struct scheduler *scheduler, const struct name_set *ids)
+{
+    size_t silent, of;
+
+    if (name_set_count(ids) == 1 && scheduler->index.silent.count == 0)
+        return false; /* The usual question needs no look at each machine. */
+    count_silent(scheduler, ids, &silent, &of);
+    return silent > 1 && 3 * silent > of;
 }
 
 static bool brake_holds(const struct scheduler *scheduler)
 {
-    size_t silent, of;
-
-    count_silent(scheduler, &silent, &of);
-    return silent > 1 && 3 * silent > of;
+    return scheduler_would_brake(scheduler, &(struct name_set){0});
 }
 
 size_t scheduler_count_missing(const struct scheduler *scheduler, size_t *ret_of)
@@ -137,7 +147,7 @@ size_t scheduler_count_missing(const struct scheduler *scheduler, size_t *ret_of
     HOST_FOREACH (host, &scheduler->index.silent)
         missing += host->state == MACHINE_MISSING;
     if (ret_of != NULL)
-        count_silent(scheduler, &silent, ret_of);
+        count_silent(scheduler, &(struct name_set){0}, &silent, ret_of);
     return missing;
 }
 

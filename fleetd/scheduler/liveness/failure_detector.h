@@ -9,6 +9,9 @@
  * is not given up. It may be switched off for good, or run all the units that it had. */
 bool scheduler_is_unjoined(const struct scheduler *scheduler, const struct host *host);
 
+/* Whether the mass-failure brake would hold if the machines with these ids fell silent now. */
+bool scheduler_would_brake(const struct scheduler *scheduler, const struct name_set *ids);
+
 /* Updates the state of all machines, when their time to call is over. */
 void scheduler_detect_failures(struct scheduler *scheduler, struct effects *out);
 uint64_t scheduler_detector_deadline_ms(const struct scheduler *scheduler); /* When to call it again. */

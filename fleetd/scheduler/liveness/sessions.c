@@ -26,6 +26,7 @@
 #include "fleetd/scheduler/prepare/digests.h"
 #include "fleetd/scheduler/prepare/requests.h"
 #include "fleetd/scheduler/problems/restarts.h"
+#include "fleetd/scheduler/scenarios/spare_room.h"
 #include "fleetd/scheduler/state.h"
 #include "fleetd/scheduler/turn.h"
 
@@ -144,6 +145,8 @@ static void handle_report(struct scheduler *scheduler, struct host *host, const 
         scheduler_forget_plan(scheduler); /* Perhaps for what the unit has used. */
         scheduler->plan_wanted = true;
     }
+    if (report == NULL)
+        spare_room_note_change(scheduler);
     if (unit != NULL && report != NULL && !was_failing && report_is_failing(report))
         scheduler_count_failure(scheduler, host, unit, out);
     if (unit == NULL || !scheduler_needs_update(scheduler, unit))
@@ -279,6 +282,7 @@ void scheduler_set_capacity(struct scheduler *scheduler, const char *machine_id,
     before = capacity_for_units(&told);
     host->capacity = read_capacity(message);
     host_outdate(host);
+    spare_room_note_change(scheduler);
     if (told.memory != host->capacity.memory || told.cpu != host->capacity.cpu)
         scheduler_forget_plan(scheduler); /* Somebody has changed fleet.conf, and may ask for the effect. */
     now = capacity_for_units(&host->capacity);

@@ -157,6 +157,13 @@ bool move_budget_allows(struct move_budget *budget, const struct registry_unit *
     return account == NULL || account->away - (fate_of(budget, unit) != FATE_GOOD) < account->limit;
 }
 
+const char *move_budget_failed_replica(struct move_budget *budget, const struct registry_unit *unit)
+{
+    const struct account *account = account_of(budget, unit);
+
+    return account != NULL && account->failed >= account->limit ? account->example : NULL;
+}
+
 /* ---- drains and shutdowns ---- */
 
 static size_t root_of(size_t *parents, size_t i)

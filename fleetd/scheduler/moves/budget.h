@@ -18,6 +18,8 @@ void move_budget_free(struct move_budget *budget);
 DEFINE_FREEP(struct move_budget, move_budget)
 
 bool move_budget_allows(struct move_budget *budget, const struct registry_unit *unit);
+/* A failed replica that keeps the unit from moving until a user acts, or until the deadline; NULL: none. */
+const char *move_budget_failed_replica(struct move_budget *budget, const struct registry_unit *unit);
 
 /* A unit that is to leave a drained machine, and waits for the budget. */
 struct move_wait {

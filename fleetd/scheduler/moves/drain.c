@@ -69,8 +69,7 @@ static bool takes_all_along(const struct scheduler *scheduler, const struct drai
     return service == NULL || find_leaving(drain, service->name) != NULL;
 }
 
-/* Cancels moves that would separate units that belong together, until none does. */
-static void keep_together(const struct scheduler *scheduler, struct drain *drain)
+void drain_keep_together(const struct scheduler *scheduler, struct drain *drain)
 {
     const struct plan *plan = drain->plan;
     bool changed = true;
@@ -179,7 +178,7 @@ static struct drain *plan_moves(const struct scheduler *scheduler, const struct 
         drain->leaves = xcalloc(drain->plan->change_count, sizeof *drain->leaves);
         for (size_t i = 0; i < drain->plan->change_count; i++)
             drain->leaves[i] = can_leave(scheduler, &drain->plan->changes[i]);
-        keep_together(scheduler, drain);
+        drain_keep_together(scheduler, drain);
     }
     scheduler_free_decision(changed);
     return drain;

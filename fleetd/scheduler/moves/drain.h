@@ -13,6 +13,9 @@
 /* All planned moves; NULL: none is needed. Borrowed until anything changes. */
 const struct drain *scheduler_drain(const struct scheduler *scheduler);
 
+/* Cancels moves that would separate units that belong together, until none does. */
+void drain_keep_together(const struct scheduler *scheduler, struct drain *drain);
+
 /* The unit's planned move; NULL: the unit stays. Borrowed until anything changes. */
 const struct plan_change *scheduler_drain_move(const struct scheduler *scheduler, const char *unit);
 

@@ -26,6 +26,8 @@ static const struct problem_kind_row rows[PROBLEM_KIND_COUNT] = {
                                "fleetctl rollback %s"},
     [PROBLEM_VOTER_AWAY] = {"voter-away", SEVERITY_WARNING, "the voter %s is unreachable",
                             "fleetctl list-members"},
+    [PROBLEM_NO_SPARE_ROOM] = {"no-spare-room", SEVERITY_WARNING, "no room for the loss of a machine",
+                               "fleetctl plan --lose-any"},
     [PROBLEM_DISK_LOW] = {"disk-low", SEVERITY_WARNING, "%s is low on disk space", "fleetctl ssh %s df -h"},
     [PROBLEM_CERTIFICATE_ENDING] = {"certificate-ending", SEVERITY_WARNING, "a certificate expires soon",
                                     "fleetctl ssh %s journalctl -e -u fleetd"},

@@ -206,4 +206,5 @@ void problems_find_in_cluster(const struct scheduler *scheduler, struct findings
 {
     find_in_voters(scheduler, &scheduler->problems->cluster_health, out);
     find_in_certificates(scheduler, &scheduler->problems->cluster_health, out);
+    spare_room_find(scheduler, out);
 }

@@ -14,7 +14,7 @@
 void problems_find_in_machine(const struct scheduler *scheduler, const char *machine_id,
                               struct findings *out);
 
-/* Voters, the CA, and the certificates of clients. */
+/* Voters, spare room, the CA, and the certificates of clients. */
 void problems_find_in_cluster(const struct scheduler *scheduler, struct findings *out);
 
 /* Whether a machine should have renewed a certificate that ends at this time. */

@@ -7,6 +7,7 @@
 
 #include "base/budget.h"
 #include "fleetd/scheduler/problems/problems.h"
+#include "fleetd/scheduler/scenarios/spare_room.h"
 #include "raftstore/registry/registry.h"
 
 /* A unit is flapping if systemd has restarted it this often within this time. */
@@ -81,6 +82,7 @@ struct problems {
     unsigned level;   /* The cluster's feature level when the problems were last stored. */
     uint64_t lead_ms; /* When this leader began. */
     struct cluster_health cluster_health;
+    struct spare_room spare_room;
 };
 
 struct subject *subject_find(const struct problems *problems, enum subject_type type, const char *name);

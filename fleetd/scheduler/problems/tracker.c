@@ -241,6 +241,7 @@ void scheduler_review_problems(struct scheduler *scheduler)
 
     if (problems->level != registry_level(scheduler->registry))
         store_all(scheduler);
+    spare_room_review(scheduler);
     for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
         note_unit(scheduler, mark->unit);
     while ((subject = subject_next_due(problems)) != NULL && subject->due_ms <= scheduler->now_ms &&
@@ -255,8 +256,9 @@ uint64_t scheduler_problems_deadline_ms(const struct scheduler *scheduler)
     const uint64_t ready_ms = budget_ready_ms(&scheduler->problems->budget, examination_rate, BATCH_COST);
 
     if (subject == NULL)
-        return UINT64_MAX;
-    return subject->due_ms > ready_ms ? subject->due_ms : ready_ms;
+        return spare_room_deadline_ms(scheduler);
+    return earlier_ms(subject->due_ms > ready_ms ? subject->due_ms : ready_ms,
+                      spare_room_deadline_ms(scheduler));
 }
 
 void scheduler_set_cluster_health(struct scheduler *scheduler, const struct cluster_health *health)

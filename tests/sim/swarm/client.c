@@ -106,19 +106,26 @@ static void on_got(const json_t *reply, void *data)
     *(struct getting *)data = (struct getting){json_incref((json_t *)reply), true};
 }
 
-json_t *swarm_get(const char *path)
+json_t *swarm_ask(const char *method, const char *path, json_t *body)
 {
     const uint64_t until_ms = sim.now_ms + GET_MS;
     struct getting getting = {0};
 
-    if (sim_leader() == NULL)
+    if (sim_leader() == NULL) {
+        json_decref(body);
         return NULL;
-    swarm_read(sim_leader(), "GET", path, NULL, on_got, &getting);
+    }
+    swarm_read(sim_leader(), method, path, body, on_got, &getting);
     while (!getting.is_done && sim.now_ms < until_ms)
         sim_run_until(sim.now_ms + STEP_MS);
     if (!getting.is_done)
-        sim_fail("GET %s is not answered", path);
+        sim_fail("%s %s is not answered", method, path);
     return getting.reply;
+}
+
+json_t *swarm_get(const char *path)
+{
+    return swarm_ask("GET", path, NULL);
 }
 
 /* ---- the log ---- */

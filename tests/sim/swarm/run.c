@@ -446,9 +446,10 @@ static void on_committed(void)
 {
     swarm_copies_committed();
     swarm_homes_committed();
+    swarm_plan_committed();
 }
 
-bool sim_swarm_run(uint64_t seed, const uint8_t *mask)
+static bool run_seed(uint64_t seed, const uint8_t *mask, bool checks_plans)
 {
     static const struct sim_observer observer = {swarm_copies_changed, on_began, swarm_runs_succeeded,
                                                  on_committed};
@@ -471,12 +472,28 @@ bool sim_swarm_run(uint64_t seed, const uint8_t *mask)
         sim.hosts[i].role = roles[i];
         sim_after(i == 0 ? 0 : sim_random(2000), SIM_NOBODY, NULL, on_first_power, &sim.hosts[i]);
     }
-    for (unsigned round = 0; round < run.rounds; round++)
+    for (unsigned round = 0; round < run.rounds; round++) {
         play_round(round, mask);
+        if (!checks_plans || run.off != NULL)
+            continue;
+        swarm_check_plan();
+        end_faults();
+        wait_for_rest();
+    }
     check_end();
     swarm_events_end();
     sim_end();
     swarm_copies_end();
     swarm_runs_end();
     return true;
+}
+
+bool sim_swarm_run(uint64_t seed, const uint8_t *mask)
+{
+    return run_seed(seed, mask, false);
+}
+
+bool sim_swarm_run_with_plans(uint64_t seed, const uint8_t *mask)
+{
+    return run_seed(seed, mask, true);
 }

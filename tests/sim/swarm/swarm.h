@@ -10,7 +10,8 @@
  * 26. A reader of /events gets each event once, in order (law-events.c).
  * 27. A sticky unit leaves its home only when a user moves it (law-homes.c).
  * 28. A failed preparation takes no instance down (law-prepare.c).
- * 29. No machine gets a credential for a unit that it is not assigned (credentials.c). */
+ * 29. No machine gets a credential for a unit that it is not assigned (credentials.c).
+ * 30. A plan predicts the placements that follow the loss of a machine (law-plan.c). */
 #pragma once
 
 #include <jansson.h>
@@ -154,8 +155,9 @@ void swarm_read(struct sim_host *at, const char *method, const char *path, json_
                 swarm_answered *answered, void *data);
 /* Asks the leader, and waits for the response. NULL: there is none. The caller owns it. Not for an event. */
 json_t *swarm_get(const char *path);
-const char *swarm_text(const json_t *object, const char *key); /* "": there is none. */
-bool swarm_begins_rollout(const json_t *reply);                /* Of POST /units. */
+json_t *swarm_ask(const char *method, const char *path, json_t *body); /* The same. Takes over 'body'. */
+const char *swarm_text(const json_t *object, const char *key);         /* "": there is none. */
+bool swarm_begins_rollout(const json_t *reply);                        /* Of POST /units. */
 /* The cluster is at rest, so each change with an unknown outcome has been applied, or never will be. */
 void swarm_close_changes(void);
 /* Whether a command may still stop, or start again, a process that was started for this generation. */
@@ -220,6 +222,12 @@ void swarm_events_end(void); /* Waits until the reader has all events. */
 void swarm_homes_begin(void);
 void swarm_homes_committed(void);
 void swarm_homes_began(const struct sim_host *host, const struct sim_unit *unit);
+
+/* ---- law-plan.c ---- */
+
+void swarm_plan_committed(void);
+/* Called at rest. Cuts the power of a host, and leaves it off. Not for an event. */
+void swarm_check_plan(void);
 
 /* ---- law-leader.c ---- */
 

@@ -208,6 +208,7 @@ static const struct {
     {"GET", "targets", false, VIEWER},
     {"GET", "cluster-metrics", false, VIEWER},
     {"GET", "level", false, VIEWER},
+    {"POST", "plan", false, VIEWER},
     {"GET", "rebalance", false, VIEWER},
     {"POST", "rebalance", false, OPERATE},
     {"GET", "rollouts", false, VIEWER},

@@ -30,6 +30,7 @@ UNIT_TESTS += \
 	tests/unit/scheduler/test-rollout-step \
 	tests/unit/scheduler/test-rollouts \
 	tests/unit/scheduler/test-scale \
+	tests/unit/scheduler/test-scenarios \
 	tests/unit/scheduler/test-services \
 	tests/unit/scheduler/test-sessions \
 	tests/unit/scheduler/test-shutdown \

@@ -16,6 +16,7 @@
 
 #include "base/alloc.h"
 #include "fleetd/scheduler/placement/plan.h"
+#include "fleetd/scheduler/scenarios/scenario.h"
 #include "fleetd/scheduler/scheduler.h"
 #include "fleetd/scheduler/status.h"
 #include "tests/unit/support/steps.h"
@@ -620,6 +621,16 @@ static void print_time(struct cluster *c, const char *what, unsigned count)
     c->longest_ms = 0;
 }
 
+static void plan_loss(struct cluster *c, size_t machine)
+{
+    struct scenario scenario = {0};
+
+    name_set_add(&scenario.lost, id_of(machine));
+    scenario_outcome_free(scheduler_try_scenario(c->scheduler, &scenario));
+    name_set_done(&scenario.lost);
+    end_call(c);
+}
+
 static void print_times(size_t machines)
 {
     struct cluster c;
@@ -641,6 +652,9 @@ static void print_times(size_t machines)
     print_time(&c, "replicas", 1);
     advance(&c, 10);
     print_time(&c, "an idle second", 10);
+    for (size_t m = 0; m < 100; m++)
+        plan_loss(&c, m);
+    print_time(&c, "plan of a loss", 100);
     for (size_t change = 0; change < CHANGES; change++) {
         for (unsigned i = 0; i < 100; i++)
             make_change(&c, change, i);

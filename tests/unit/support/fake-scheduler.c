@@ -13,6 +13,7 @@
 #include "fleetd/scheduler/placement/machine_facts.h"
 #include "fleetd/scheduler/problems/conditions.h"
 #include "fleetd/scheduler/rollouts/needs_gate.h"
+#include "fleetd/scheduler/scenarios/scenario.h"
 
 void fake_scheduler_report(struct scheduler *scheduler, const char *unit, const char *machine_id,
                            const char *active, bool launched)
@@ -279,6 +280,43 @@ const struct plan_facts *scheduler_facts(const struct scheduler *scheduler)
                                       .desired = stored[i]->desired,
                                       .target = stored[i]->target[0] != '\0' ? stored[i]->target : NULL};
     return &facts;
+}
+
+/* The units of a lost or drained machine move to the last other one, which has 1G of memory, unless they
+ * reserve some. */
+static void add_prospect(const struct scheduler *scheduler, const struct scenario *scenario,
+                         const struct registry_unit *unit, struct scenario_outcome *outcome)
+{
+    const bool reserves = unit->requirements->reservation.memory_option != NULL;
+    struct prospect *prospect =
+        scenario_outcome_add(outcome, reserves ? PROSPECT_UNPLACED : PROSPECT_MOVES, unit->name, unit->target,
+                             xstrdup(reserves ? "too large" : "it fits"));
+    size_t count;
+    const struct registry_machine *const *machines = registry_machines(scheduler->registry, &count);
+
+    prospect->is_on_lost = name_set_has(&scenario->lost, unit->target);
+    prospect->obstacle = reserves ? OBSTACLE_ROOM : OBSTACLE_NONE;
+    prospect->room.capacity = (struct plan_capacity){.known = true, .memory = 1 << 30};
+    for (size_t i = 0; i < count && !reserves; i++)
+        if (!streq(machines[i]->id, unit->target))
+            memcpy(prospect->to, machines[i]->id, sizeof prospect->to);
+}
+
+struct scenario_outcome *scheduler_try_scenario(const struct scheduler *scheduler,
+                                                const struct scenario *scenario)
+{
+    struct scenario_outcome *outcome;
+    const struct registry_unit *unit;
+
+    ((struct scheduler *)scheduler)->questions++;
+    if (scheduler->expected != NULL)
+        return NULL;
+    outcome = NEW0(struct scenario_outcome);
+    outcome->brakes = name_set_count(&scenario->lost) > 1;
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ALL, "")
+        if (name_set_has(&scenario->lost, unit->target) || name_set_has(&scenario->drained, unit->target))
+            add_prospect(scheduler, scenario, unit, outcome);
+    return outcome;
 }
 
 bool scheduler_room(const struct scheduler *scheduler, const char *machine_id, struct plan_room *ret)

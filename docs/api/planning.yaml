@@ -1,0 +1,138 @@
+# What would happen if machines were lost or drained, or if units changed.
+paths:
+  /fleet/v1/plan:
+    post:
+      operationId: planScenario
+      summary: Plan a loss, a drain or a change of units, without changing anything
+      description: >-
+        All parts of the request are assumed to happen at once. An empty object plans the present state. The leader first asks the
+        machines, for one second at most, how much memory their units use. It plans for 10 seconds at most.
+      x-role: viewer
+      requestBody:
+        required: true
+        schema:
+          type: object
+          properties:
+            lose: {$ref: Strings, description: "Machine IDs, or KEY=VALUE for all machines with this metadata."}
+            drain: {$ref: Strings, description: "The same."}
+            loseAny: {type: boolean, description: "Also tries the loss of each machine, one at a time."}
+            loseAnyBy: {type: string, description: "The same for each value of this metadata key."}
+            units: {type: array, items: {$ref: UnitChange}, description: "As in POST /units. Each needs apply or destroy."}
+            folders: {$ref: Strings, description: "As in POST /units."}
+            origins: {$ref: Strings, description: "As in POST /units."}
+            prune: {type: boolean, description: "As in POST /units."}
+            allAtOnce: {type: boolean, description: "As in POST /units."}
+      responses:
+        200: {description: "The plan, also if units would get no machine.", schema: {$ref: Plan}}
+        400: {$ref: Failure, description: "POST /units would refuse the units."}
+        404: {$ref: Failure, description: "There is no such machine, or no machine has the metadata."}
+
+components:
+  schemas:
+    Plan:
+      type: object
+      required: [version, ok, lost, drained, units, moves, unplaced, waiting, queued, finishing, unknown, down, counts, fullest, voters,
+                 brake, unreserved, losses, untried]
+      properties:
+        version: {$ref: Count, description: "Of the cluster's data."}
+        ok:
+          type: boolean
+          description: >-
+            No unit is unplaced or waiting, the voters keep their majority, the brake holds no unit, each of the losses is ok, and none
+            is untried.
+        lost: {$ref: Strings, description: "Machine IDs."}
+        drained: {$ref: Strings, description: "Machine IDs."}
+        units: {type: array, items: {$ref: ChangedUnit}, description: "As in a dry run of POST /units."}
+        moves: {$ref: PlannedUnits, description: "Units that would get another machine, or their first one."}
+        unplaced: {$ref: PlannedUnits, description: "Units that would have no machine, or would stay on a drained one."}
+        waiting: {$ref: PlannedUnits, description: "Other units that have no machine at present."}
+        queued: {$ref: PlannedUnits, description: "Jobs that would get a machine when other jobs have ended."}
+        finishing: {$ref: PlannedUnits, description: "Running jobs that a drain would let end."}
+        unknown: {$ref: PlannedUnits, description: "Units with Scheduler= that would need a machine."}
+        down: {$ref: PlannedUnits, description: "Active units that would stop while no other instance is active."}
+        counts:
+          type: object
+          description: The full size of each of these lists.
+          required: [moves, unplaced, waiting, queued, finishing, unknown, down]
+          properties:
+            moves: {$ref: Count}
+            unplaced: {$ref: Count}
+            waiting: {$ref: Count}
+            queued: {$ref: Count}
+            finishing: {$ref: Count}
+            unknown: {$ref: Count}
+            down: {$ref: Count}
+        fullest:
+          type: [object, "null"]
+          description: The machine with the largest reserved share of its memory or CPU afterwards; null if nothing is reserved.
+          required: [machineID, percent, memory, reservedMemory, cpuPercent, reservedCpuPercent]
+          properties:
+            machineID: {type: string}
+            percent: {$ref: Count}
+            memory: {$ref: Count, description: "The bytes that it has for units."}
+            reservedMemory: {$ref: Count}
+            cpuPercent: {$ref: Count, description: "What it has for units, in percent of one CPU."}
+            reservedCpuPercent: {$ref: Count}
+        voters:
+          type: object
+          required: [count, remaining, majority]
+          properties:
+            count: {$ref: Count}
+            remaining: {$ref: Count, description: "Those that respond now, and are not lost in the plan."}
+            majority: {type: boolean}
+        brake: {type: boolean, description: "The mass-failure brake would hold the units of the lost machines."}
+        unreserved:
+          type: object
+          required: [count, unmeasured, overfilled]
+          properties:
+            count: {$ref: Count, description: "The moves of units that reserve no memory, and so always fit."}
+            unmeasured: {$ref: Count, description: "Those among them whose present use is not known."}
+            overfilled:
+              type: array
+              description: Machines that would get units, and would need more memory than they have.
+              items:
+                type: object
+                required: [machineID, memory, neededMemory]
+                properties:
+                  machineID: {type: string}
+                  memory: {$ref: Count}
+                  neededMemory: {$ref: Count, description: "The reservations, and the present use of the units without one."}
+        losses: {type: array, items: {$ref: PlannedLoss}, description: "For loseAny and loseAnyBy, sorted by name."}
+        untried: {$ref: Strings, description: "The names of the losses for which the time, or the size of a response, was not enough."}
+
+    PlannedUnits:
+      type: array
+      description: At most 1000 units.
+      items:
+        type: object
+        required: [unit, from, to, cause, reason]
+        properties:
+          unit: {type: string}
+          from: {type: string, description: "The ID of its present machine, or empty."}
+          to: {type: string, description: "The ID of its new machine, or empty."}
+          cause:
+            type: string
+            enum: ["", room, rules, sticky, lease, unreachable, budget]
+            description: >-
+              Why a unit is unplaced or waiting. room: a machine would take it with more memory or CPU. rules: none would. sticky: it
+              stays with its state. lease: OnDisconnect=stop has not taken effect on its machine. unreachable: its machine does not
+              respond, so a drain cannot stop it. budget: a drain does not stop it while other replicas have failed.
+          reason: {type: string}
+
+    PlannedLoss:
+      type: object
+      description: The plan with one more loss. Units that have no machine at present do not count.
+      required: [name, machineID, machines, ok, moves, unplaced, unknown, down, majority, brake, overfilled, reason]
+      properties:
+        name: {type: string, description: "A host name, or KEY=VALUE."}
+        machineID: {type: string, description: "Empty for loseAnyBy."}
+        machines: {$ref: Count}
+        ok: {type: boolean}
+        moves: {$ref: Count}
+        unplaced: {$ref: Count}
+        unknown: {$ref: Count}
+        down: {$ref: Count}
+        majority: {type: boolean}
+        brake: {type: boolean}
+        overfilled: {$ref: Count, description: "The number of machines."}
+        reason: {type: string, description: "The first unplaced unit and its reason, or empty."}

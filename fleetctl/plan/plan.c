@@ -1,0 +1,125 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/plan/plan.h"
+
+#include "fleetctl/changes/apply_request.h"
+#include "fleetctl/machine.h"
+#include "fleetctl/output/listing.h"
+#include "fleetctl/plan/print.h"
+#include "fleetctl/verbs.h"
+#include "protocol/api_reasons.h"
+#include "protocol/limits.h"
+
+/* Returns an enum ctl_exit. The caller owns *ret. */
+static int ask(struct ctl *ctl, const json_t *body, json_t **ret)
+{
+    struct err err = {0};
+    int r = ctl_api_call(ctl->api, "POST", "plan", body, API_PLAN_MS_MAX, ret, &err);
+
+    if (r == 0 && !json_is_object(json_object_get(*ret, "counts")))
+        r = err_set(&err, -EBADMSG, "fleetd's response to POST /fleet/v1/plan is not a plan");
+    if (r == 0)
+        return CTL_EXIT_DONE;
+    ctl_fail(&err, r, "Error planning");
+    return streq(ctl_api_reason(ctl->api), API_REASON_NOT_FOUND) ? CTL_EXIT_NO_UNIT : CTL_EXIT_FAILED;
+}
+
+int plan_try_drain(struct ctl *ctl, json_t *ids)
+{
+    _cleanup_(json_decrefp) json_t *body = json_pack("{s:O}", "drain", ids), *plan = NULL;
+    const int code = ask(ctl, body, &plan);
+
+    if (code != CTL_EXIT_DONE)
+        return code;
+    plan_print(ctl, plan, false);
+    return plan_count(plan, "unplaced") == 0 || ctl->options.no_block ? CTL_EXIT_DONE : CTL_EXIT_FAILED;
+}
+
+/* Sets 'key' to the ids of the named machines. The leader resolves "KEY=VALUE". Returns an enum ctl_exit. */
+static int add_machines(struct ctl *ctl, const struct strlist *values, json_t *body, const char *key)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+    json_t *list = json_array();
+
+    json_object_set_new(body, key, list);
+    for (size_t i = 0; i < values->count; i++) {
+        const size_t before = names.count;
+
+        if (strchr(values->items[i], '=') == NULL)
+            strlist_add_split(&names, values->items[i], ',');
+        else if (json_array_append_new(list, json_string(values->items[i])) == 0)
+            continue;
+        if (names.count == before) {
+            print_error("fleetctl plan: --%s: \"%s\" is neither a machine nor KEY=VALUE", key,
+                        values->items[i]);
+            return CTL_EXIT_USAGE;
+        }
+    }
+    return names.count > 0 ? machine_read_ids(ctl, &names, list) : CTL_EXIT_DONE;
+}
+
+static int add_losses(const char *key, json_t *body)
+{
+    if (key == NULL)
+        return CTL_EXIT_DONE;
+    json_object_set_new(body, "loseAny", json_true());
+    if (strchr(key, '=') == NULL && json_object_set_new(body, "loseAnyBy", json_string(key)) == 0)
+        return CTL_EXIT_DONE;
+    print_error("fleetctl plan: --lose-any: \"%s\" is not a metadata key (for one value, use --lose)", key);
+    return CTL_EXIT_USAGE;
+}
+
+/* Adds the request that "apply" would send. */
+static int add_files(struct ctl *ctl, const struct strlist *args, struct apply_request *request, json_t *body)
+{
+    struct err err = {0};
+    json_int_t level = 0;
+    const int code = apply_request_read(request, ctl, args);
+    int r;
+
+    if (code != CTL_EXIT_DONE)
+        return code;
+    r = apply_request_read_level(ctl, &level, &err);
+    if (r == 0)
+        r = apply_request_prepare(request, ctl, level, &err);
+    if (r == 0 && !request->is_whole)
+        r = err_set(&err, -E2BIG, "a plan takes at most %d unit files with a total of %d KB",
+                    CHANGE_UNITS_MAX, CHANGE_BYTES_MAX / 1024);
+    if (r < 0)
+        return ctl_fail(&err, r, "Error planning");
+    json_object_update(body, request->change.more);
+    json_object_set(body, "units", request->units);
+    return CTL_EXIT_DONE;
+}
+
+int verb_plan(struct ctl *ctl, const struct strlist *args)
+{
+    const struct plan_options *options = &ctl->options.plan;
+    _cleanup_(apply_request_done) struct apply_request request = {0};
+    _cleanup_(json_decrefp) json_t *body = json_object(), *plan = NULL;
+    int code = add_losses(options->lose_any, body);
+
+    if (code == CTL_EXIT_DONE && args->count == 0 &&
+        (ctl->options.used & (OPTION_APPLY | OPTION_AT_ONCE)) != 0) {
+        print_error("fleetctl plan: --%s needs files",
+                    ctl_options_wrong(&ctl->options, ~(uint64_t)(OPTION_APPLY | OPTION_AT_ONCE)));
+        return CTL_EXIT_USAGE;
+    }
+    if (code == CTL_EXIT_DONE)
+        code = add_machines(ctl, &options->lose, body, "lose");
+    if (code == CTL_EXIT_DONE)
+        code = add_machines(ctl, &options->drain, body, "drain");
+    if (code == CTL_EXIT_DONE && args->count > 0)
+        code = add_files(ctl, args, &request, body);
+    if (code == CTL_EXIT_DONE)
+        code = ask(ctl, body, &plan);
+    if (code != CTL_EXIT_DONE)
+        return code;
+    apply_request_print_warnings(&request, json_object_get(plan, "units"));
+    if (ctl->options.output != OUTPUT_TEXT)
+        listing_print_json(ctl, plan);
+    else
+        plan_print(ctl, plan, true);
+    return json_is_true(json_object_get(plan, "ok")) ? CTL_EXIT_DONE : CTL_EXIT_FAILED;
+}

@@ -1,0 +1,219 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/api/plan/plan.h"
+
+#include <utlist.h>
+
+#include "base/alloc.h"
+#include "fleetd/api/plan/question.h"
+#include "fleetd/api/plan/report.h"
+#include "fleetd/api/routes.h"
+#include "fleetd/http/json.h"
+#include "protocol/api_reasons.h"
+#include "protocol/limits.h"
+
+#define RETRY_MS   100u            /* While the scheduler cannot tell. */
+#define LOSSES_MAX (FRAME_MAX / 3) /* Bytes of the entries of "losses". */
+
+struct api_plan {
+    struct api_request *request;
+    struct plan_question question;
+    struct plan_voters voters;
+    struct measurement *measurement; /* NULL: the question names no machine. */
+    json_t *units;                   /* The dry run of the changed units. */
+
+    json_t *response; /* NULL: the scenario itself is yet to be planned. */
+    json_t *losses;   /* The entries of the losses that were tried. */
+    size_t losses_size;
+    uint64_t end_ms;
+
+    bool is_listed; /* It is in the API's list, and takes its next step at 'due_ms'. */
+    uint64_t due_ms;
+    struct api_plan *prev, *next;
+};
+
+static uint64_t time_of(const struct api_request *request)
+{
+    return request->api->backend.now_ms(request->api->data);
+}
+
+static void unlist(struct api_plan *plan)
+{
+    if (plan->is_listed)
+        DL_DELETE(plan->request->api->plans, plan);
+    plan->is_listed = false;
+}
+
+static void continue_after(struct api_plan *plan, uint64_t ms)
+{
+    plan->is_listed = true;
+    plan->due_ms = time_of(plan->request) + ms;
+    DL_APPEND(plan->request->api->plans, plan);
+}
+
+static void api_plan_free(void *data)
+{
+    struct api_plan *plan = data;
+
+    unlist(plan);
+    measurement_free(plan->measurement);
+    plan_question_done(&plan->question);
+    json_decref(plan->units);
+    json_decref(plan->response);
+    json_decref(plan->losses);
+    free(plan);
+}
+
+/* ---- steps ---- */
+
+/* Returns NULL if the scheduler cannot tell yet. */
+static json_t *try_scenario(const struct api_plan *plan, const struct scenario *scenario,
+                            json_t *(*write)(const struct plan_report *report))
+{
+    _cleanup_(scenario_outcome_freep) struct scenario_outcome *outcome =
+        scheduler_try_scenario(api_scheduler(plan->request), scenario);
+
+    return outcome != NULL ? write(&(struct plan_report){scenario, outcome, &plan->voters, plan->measurement})
+                           : NULL;
+}
+
+static bool try_question(struct api_plan *plan)
+{
+    struct scenario scenario = plan->question.scenario;
+
+    scenario.lists_waiting = true;
+    plan_voters_read(plan->request, &plan->voters);
+    plan->response = try_scenario(plan, &scenario, plan_report_full);
+    if (plan->response != NULL)
+        http_json_set_count(plan->response, "version", registry_version(api_registry(plan->request)));
+    return plan->response != NULL;
+}
+
+static bool try_next_loss(struct api_plan *plan)
+{
+    const struct plan_loss *loss = &plan->question.losses[json_array_size(plan->losses)];
+    struct scenario scenario = plan->question.scenario;
+    json_t *entry;
+
+    scenario.lost = (struct name_set){0};
+    NAME_SET_FOREACH (machine, &plan->question.scenario.lost)
+        name_set_add(&scenario.lost, machine->name);
+    for (size_t i = 0; i < loss->machines.count; i++)
+        name_set_add(&scenario.lost, loss->machines.items[i]);
+    entry = try_scenario(plan, &scenario, plan_report_brief);
+    name_set_done(&scenario.lost);
+    if (entry == NULL)
+        return false;
+    json_object_set_new(entry, "name", http_json_text(loss->name));
+    json_object_set_new(entry, "machineID",
+                        json_string(plan->question.by_key ? "" : loss->machines.items[0]));
+    http_json_set_count(entry, "machines", loss->machines.count);
+    plan->losses_size += http_json_size(entry);
+    json_array_append_new(plan->losses, entry);
+    return true;
+}
+
+static void finish(struct api_plan *plan)
+{
+    json_t *response = TAKE_PTR(plan->response), *untried = json_array(), *entry;
+    bool is_ok = json_is_true(json_object_get(response, "ok"));
+    size_t i;
+
+    json_array_foreach (plan->losses, i, entry)
+        is_ok = is_ok && json_is_true(json_object_get(entry, "ok"));
+    for (i = json_array_size(plan->losses); i < plan->question.loss_count; i++)
+        json_array_append_new(untried, http_json_text(plan->question.losses[i].name));
+    json_object_set_new(response, "ok", json_boolean(is_ok && json_array_size(untried) == 0));
+    json_object_set(response, "units", plan->units);
+    json_object_set(response, "losses", plan->losses);
+    json_object_set_new(response, "untried", untried);
+    api_answer_json(plan->request, response);
+}
+
+static void step(struct api_request *request)
+{
+    struct api_plan *plan = request->work;
+    const bool has_planned = plan->response == NULL ? try_question(plan) : try_next_loss(plan);
+    const bool is_over = time_of(request) >= plan->end_ms || plan->losses_size >= LOSSES_MAX;
+
+    if (plan->response != NULL && (is_over || json_array_size(plan->losses) == plan->question.loss_count))
+        finish(plan);
+    else if (is_over)
+        api_answer_error(request, 503, "the leader is still placing units, and cannot plan yet; retry later");
+    else
+        continue_after(plan, has_planned ? 0 : RETRY_MS);
+}
+
+void api_plan_tick(struct api *api, uint64_t now_ms)
+{
+    struct api_plan *plan;
+
+    DL_FOREACH (api->plans, plan)
+        if (plan->due_ms <= now_ms) {
+            unlist(plan);
+            api_request_queue(plan->request, step);
+            return;
+        }
+}
+
+uint64_t api_plan_deadline_ms(const struct api *api)
+{
+    uint64_t first_ms = UINT64_MAX;
+    const struct api_plan *plan;
+
+    DL_FOREACH (api->plans, plan)
+        first_ms = plan->due_ms < first_ms ? plan->due_ms : first_ms;
+    return first_ms;
+}
+
+/* ---- the request ---- */
+
+void api_plan_begin(struct api_request *request, const Fleet__ApiRequest *message)
+{
+    struct api_plan *plan = NEW0(struct api_plan);
+    struct err err = {0};
+    int r;
+
+    plan->request = request;
+    request->work = plan;
+    request->work_free = api_plan_free;
+    r = plan_question_read(&plan->question, message, &err);
+    if (r < 0)
+        api_answer_failure(request, r, &err);
+}
+
+static void on_measured(struct api_request *request)
+{
+    continue_after(request->work, 0);
+}
+
+static bool names_machines(const struct plan_question *question)
+{
+    return name_set_count(&question->scenario.lost) + name_set_count(&question->scenario.drained) +
+               question->loss_count >
+           0;
+}
+
+void api_plan_start(struct api_request *request)
+{
+    struct api_plan *plan = request->work;
+    struct err err = {0};
+    const int r = plan_question_resolve(&plan->question, request, &err);
+
+    if (r == -ENOENT) {
+        api_answer_reason(request, 404, API_REASON_NOT_FOUND, "", err.text);
+        return;
+    }
+    if (r < 0) {
+        api_answer_failure(request, r, &err);
+        return;
+    }
+    plan->units = plan->question.batch != NULL ? batch_describe_dry_run(plan->question.batch) : json_array();
+    plan->losses = json_array();
+    plan->end_ms = time_of(request) + api_time_left_ms(request, API_PLAN_MS_MAX);
+    if (names_machines(&plan->question))
+        plan->measurement = measurement_begin(request, &plan->question.scenario, on_measured);
+    if (plan->measurement == NULL || !measurement_is_pending(plan->measurement))
+        continue_after(plan, 0);
+}

@@ -1,0 +1,208 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/scenarios/prospects.h"
+
+#include "base/alloc.h"
+#include "fleetd/scheduler/jobs/jobs.h"
+#include "fleetd/scheduler/moves/budget.h"
+#include "fleetd/scheduler/moves/drain.h"
+
+void scenario_find_held(const struct scheduler *scheduler, const struct scenario *scenario,
+                        struct scenario_outcome *outcome)
+{
+    _cleanup_(move_budget_freep) struct move_budget *budget = move_budget_new(scheduler, true);
+    const struct registry_unit *unit;
+
+    NAME_SET_FOREACH (machine, &scenario->drained)
+        REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, machine->name) {
+            const bool leaves =
+                streq(unit->target, machine->name) && !name_set_has(&scenario->lost, machine->name);
+            const char *failed = leaves ? move_budget_failed_replica(budget, unit) : NULL;
+
+            if (failed != NULL)
+                scenario_outcome_add(
+                    outcome, PROSPECT_UNPLACED, unit->name, unit->target,
+                    xasprintf("it must stop to move, and %s has failed (UpdateParallel=)", failed))
+                    ->obstacle = OBSTACLE_BUDGET;
+        }
+}
+
+/* During the trial, kept_plan_unit() and kept_plan_machine() return the changed facts. */
+struct search {
+    const struct scheduler *scheduler;
+    const struct scenario *scenario;
+    struct drain drain; /* The trial, and which of its moves a drain would make. */
+    struct name_set seen;
+    struct scenario_outcome *outcome;
+};
+
+static bool is_drained(const struct search *search, const char *machine_id)
+{
+    const struct plan_machine *machine =
+        machine_id != NULL ? kept_plan_machine(search->scheduler->kept, machine_id) : NULL;
+
+    return machine != NULL && machine->drain_cause != NULL;
+}
+
+static void find_leaving(struct search *search)
+{
+    const struct plan *trial = search->drain.plan;
+
+    search->drain.leaves = xcalloc(trial->change_count, sizeof *search->drain.leaves);
+    for (size_t i = 0; i < trial->change_count; i++)
+        search->drain.leaves[i] = trial->changes[i].to != NULL &&
+                                  is_drained(search, trial->changes[i].from) &&
+                                  !name_set_has(&search->seen, trial->changes[i].unit);
+    drain_keep_together(search->scheduler, &search->drain);
+}
+
+static struct prospect *add(struct search *search, const struct plan_unit *unit, enum prospect_kind kind,
+                            enum obstacle obstacle, char *reason)
+{
+    struct prospect *added = scenario_outcome_add(search->outcome, kind, unit->name, unit->target, reason);
+
+    added->obstacle = obstacle;
+    added->is_on_lost = name_set_has(&search->scenario->lost, added->from);
+    added->reserves_memory = unit->requirements->reservation.memory_option != NULL;
+    return added;
+}
+
+static void add_move(struct search *search, const struct plan_unit *unit, const struct plan_change *change)
+{
+    struct prospect *move = add(search, unit, PROSPECT_MOVES, OBSTACLE_NONE, xstrdup(change->reason));
+
+    snprintf(move->to, sizeof move->to, "%s", change->to);
+    plan_room(search->drain.plan, change->to, &move->room);
+}
+
+static char *sticky_text(const struct scheduler *scheduler, const struct plan_unit *unit)
+{
+    const struct registry_home *home =
+        registry_binding(scheduler->registry, registry_unit(scheduler->registry, unit->name));
+    const char *name = registry_home_name(scheduler->registry, home);
+
+    return streq(home->unit, unit->name)
+               ? xasprintf("it is sticky, and stays with its state on %s", name)
+               : xasprintf("it stays on %s, the home of %s (MachineOf=)", name, home->unit);
+}
+
+static bool has_lost_home(const struct search *search, const struct plan_unit *unit)
+{
+    const struct plan_machine *home =
+        unit->bound_to != NULL ? kept_plan_machine(search->scheduler->kept, unit->bound_to) : NULL;
+
+    return unit->bound_to != NULL && (home == NULL || home->lost);
+}
+
+/* The trial gives the unit no machine, or leaves it on a lost one. 'kind' is that of a unit that needs one.
+ */
+static void add_without_machine(struct search *search, const struct plan_unit *unit, enum prospect_kind kind)
+{
+    const struct plan_pending *pending = plan_find_pending(search->drain.plan, unit->name);
+    const char *other = unit->requirements->placement.scheduler;
+
+    if (has_lost_home(search, unit))
+        add(search, unit, kind, OBSTACLE_STICKY, sticky_text(search->scheduler, unit));
+    else if (pending == NULL)
+        add(search, unit, kind, OBSTACLE_LEASE,
+            xstrdup("OnDisconnect=stop has not taken effect on its machine, so it waits for confirm-lost"));
+    else if (other != NULL)
+        add(search, unit, PROSPECT_UNKNOWN, OBSTACLE_NONE, xasprintf("its scheduler, %s, decides", other));
+    else if (pending->comes && !is_drained(search, unit->target))
+        add(search, unit, PROSPECT_QUEUED, OBSTACLE_NONE, xstrdup(pending->reason));
+    else
+        add(search, unit, kind,
+            plan_lacks_room(search->drain.plan, unit->name) ? OBSTACLE_ROOM : OBSTACLE_RULES,
+            xstrdup(pending->reason));
+}
+
+/* Returns false if the drain does what the trial says. */
+static bool add_kept_by_drain(struct search *search, const struct plan_unit *unit,
+                              const struct plan_change *change)
+{
+    const struct scheduler *scheduler = search->scheduler;
+    const enum machine_state state = scheduler_machine_state(scheduler, unit->target);
+    const bool moves = change != NULL && change->to != NULL;
+
+    if (state != MACHINE_READY)
+        add(search, unit, PROSPECT_UNPLACED, OBSTACLE_UNREACHABLE,
+            xasprintf("%s is %s, and keeps its units until it responds or is lost",
+                      scheduler_hostname(scheduler, unit->target), machine_state_to_string(state)));
+    else if (scheduler_is_job_running(scheduler, registry_unit(scheduler->registry, unit->name)))
+        add(search, unit, PROSPECT_FINISHING, OBSTACLE_NONE,
+            xstrdup("a running job may end before the deadline"));
+    else if (moves && !search->drain.leaves[change - search->drain.plan->changes])
+        add(search, unit, PROSPECT_UNPLACED, OBSTACLE_RULES,
+            xstrdup("a unit that belongs on the same machine cannot move with it"));
+    else
+        return false;
+    return true;
+}
+
+static bool is_on_machine(const struct search *search, const struct plan_unit *unit)
+{
+    const struct plan_machine *machine =
+        unit->target != NULL ? kept_plan_machine(search->scheduler->kept, unit->target) : NULL;
+
+    return machine != NULL && !machine->lost && plan_find_pending(search->drain.plan, unit->name) == NULL;
+}
+
+static void examine(struct search *search, const char *name, enum prospect_kind without_machine)
+{
+    const struct plan_unit *unit = kept_plan_unit(search->scheduler->kept, name);
+    const struct plan_change *change = plan_find_change(search->drain.plan, name);
+
+    if (unit == NULL || unit->desired == UNIT_STATE_INACTIVE || unit->requirements->global ||
+        !name_set_add(&search->seen, name))
+        return;
+    if (is_drained(search, unit->target) && add_kept_by_drain(search, unit, change))
+        return;
+    if (change != NULL && change->to != NULL)
+        add_move(search, unit, change);
+    else if (!is_on_machine(search, unit))
+        add_without_machine(search, unit, without_machine);
+}
+
+static void examine_machine(struct search *search, const char *id, enum prospect_kind without_machine)
+{
+    const struct registry_unit *unit;
+
+    REGISTRY_FOREACH (unit, search->scheduler->registry, INDEX_ON_MACHINE, id)
+        if (streq(unit->target, id))
+            examine(search, unit->name, without_machine);
+}
+
+static void examine_waiting(struct search *search)
+{
+    const struct registry_unit *unit;
+
+    REGISTRY_FOREACH (unit, search->scheduler->registry, INDEX_UNPLACED, "")
+        examine(search, unit->name, PROSPECT_WAITING);
+    HOST_FOREACH (host, &search->scheduler->index.silent)
+        if (host->state == MACHINE_LOST)
+            examine_machine(search, host->id, PROSPECT_WAITING);
+}
+
+void scenario_find_prospects(const struct scheduler *scheduler, const struct scenario *scenario,
+                             struct plan *trial, struct scenario_outcome *outcome)
+{
+    struct search search = {
+        .scheduler = scheduler, .scenario = scenario, .drain.plan = trial, .outcome = outcome};
+
+    for (size_t i = 0; i < outcome->prospect_count; i++)
+        name_set_add(&search.seen, outcome->prospects[i].unit);
+    find_leaving(&search);
+    NAME_SET_FOREACH (machine, &scenario->lost)
+        examine_machine(&search, machine->name, PROSPECT_UNPLACED);
+    NAME_SET_FOREACH (machine, &scenario->drained)
+        examine_machine(&search, machine->name, PROSPECT_UNPLACED);
+    for (size_t i = 0; scenario->units != NULL && i < scenario->units->count; i++)
+        examine(&search, scenario->units->units[i].name, PROSPECT_UNPLACED);
+    for (size_t i = 0; i < trial->change_count; i++)
+        examine(&search, trial->changes[i].unit, PROSPECT_UNPLACED);
+    if (scenario->lists_waiting)
+        examine_waiting(&search);
+    name_set_done(&search.seen);
+    free(search.drain.leaves);
+}
