@@ -19,3 +19,14 @@ guestbookwebdir = $(guestbookdir)/web/cgi-bin
 dist_guestbookweb_SCRIPTS = examples/guestbook/web/cgi-bin/index.cgi
 guestbookstoredir = $(guestbookdir)/store/cgi-bin
 dist_guestbookstore_SCRIPTS = examples/guestbook/store/cgi-bin/index.cgi
+
+# The files of docs/guide/automation.md. They keep their directories.
+automationdir = $(docdir)
+nobase_dist_automation_DATA = \
+	examples/ansible/hosts.ini examples/ansible/site.yml \
+	examples/ansible/roles/fleet/defaults/main.yml \
+	examples/ansible/roles/fleet/tasks/cluster.yml examples/ansible/roles/fleet/tasks/main.yml \
+	examples/ansible/roles/fleet/templates/ansible.conf.j2 \
+	examples/cloud-init/user-data.yaml \
+	examples/git/fleet-git@.service examples/git/fleet-git@.timer
+nobase_dist_automation_SCRIPTS = examples/ansible/inventory.py examples/git/fleet-git-apply

@@ -25,17 +25,19 @@ def results(found: Json) -> dict[str, tuple[str, str, str]]:
 
 
 def test_json_of_a_rollout(b: Bench) -> None:
-    silent = [{"name": "web@1.service", "updated": False, "state": "unheard"}]
+    silent = rollout(WEB, 2, "done", healthy=False, reason="later",
+                     units=[{"name": "web@1.service", "updated": False, "state": "unheard"}])
     for code, result, reason, end in ((0, "ok", "", rollout(WEB, 2, "done")),
                                       (1, "failed", "canary", rollout(WEB, 2, "paused", reason="canary")),
-                                      (5, "unknown", "later", rollout(WEB, 2, "done", healthy=False, reason="later", units=silent)),
+                                      (5, "unknown", "later", silent),
                                       (1, "pending", "web@2", rollout(WEB, 2, "running", waitsFor="web@2"))):
         b.fake.reset()
         applies(b, WEB, 2, replicas=3, fileReplicas=3)
         b.fake.on("GET", f"/rollouts/{WEB}", json=end)
         found = report(b, code, "--deadline=1ms", WEB)
         assert results(found) == {WEB: ("changed", result, reason)}, found
-        assert (found["changed"], found["version"], found["units"][0]["revision"], found["units"][0]["replicas"]) == (True, 9, 2, 3)
+        [unit] = found["units"]
+        assert (found["changed"], found["version"], unit["revision"], unit["replicas"]) == (True, 9, 2, 3)
     assert results(report(b, 0, "--no-block", WEB)) == {WEB: ("changed", "pending", "")}
 
 

@@ -13,6 +13,7 @@ from pathlib import Path
 import patience
 from fleet import TOP, Cluster, write_service
 from lab import Host, Lab, wait_until
+from packages import like_a_server
 from pages import Reader
 from test_ledger import start_clients, stop_clients
 from test_versions import LEVEL_1, VERSION, check_alike, check_ledger, unpack, waits_for
@@ -37,9 +38,8 @@ def build_packages(folder: Path, top: Path = TOP) -> None:
 
 
 def bring_packages(host: Host, folder: Path) -> None:
-    # Machines that build forbid services to start: a host does not. And a host has a default route.
-    run(host, "rm -f /usr/sbin/policy-rc.d /root/*.deb; ip route show default | grep -q . || "
-              "ip route add default dev $(ip -o -4 route | sed -n 's/.* dev \\([^ ]*\\).*/\\1/p' | head -n 1)")
+    like_a_server(host)
+    run(host, "rm -f /root/*.deb")
     for package in folder.glob("fleet*_*.deb"):
         host.install(package, f"/root/{package.name}", 0o644)
 

@@ -1,0 +1,9 @@
+# The package from tools/package, on the computer that runs Ansible. It has no default.
+# fleet_package: fleetd_amd64.deb
+
+# The inventory group that has all hosts of the cluster.
+fleet_group: fleet
+
+# The metadata of the host, and other keys of fleet.conf(5). Do not set "bootstrap": a rebuilt host would create a second cluster.
+fleet_metadata: {}
+fleet_conf: {}

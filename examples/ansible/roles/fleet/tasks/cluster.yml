@@ -1,0 +1,85 @@
+# No host is special. The role creates a cluster only if every host of the group says that it belongs to none. It also asks the
+# hosts that --limit leaves out. So a rebuilt host joins the cluster that exists.
+- name: Ask every host for its cluster
+  ansible.builtin.uri: &status
+    url: http://fleet/fleet/v1/status
+    unix_socket: /run/fleet.sock
+    use_proxy: false
+  delegate_to: "{{ item }}"
+  loop: "{{ groups[fleet_group] }}"
+  run_once: true
+  register: fleet_survey
+  failed_when: false
+  ignore_unreachable: true
+
+- name: Sort the answers
+  vars:
+    answers: "{{ fleet_survey.results | selectattr('json.cluster', 'defined') | list }}"
+    members: "{{ answers | selectattr('json.cluster', 'ne', '') | list }}"
+  ansible.builtin.set_fact:
+    fleet_silent: "{{ groups[fleet_group] | difference(answers | map(attribute='item') | list) }}"
+    fleet_clusters: "{{ members | map(attribute='json.cluster') | unique | list }}"
+    # The leader comes first, because it may make tokens whatever the setting host_role is.
+    fleet_members: "{{ (members | selectattr('json.role', 'eq', 'leader') | list + members) | map(attribute='item') | list }}"
+
+- name: Refuse a group that has several clusters
+  ansible.builtin.fail:
+    msg: "The hosts belong to different clusters: {{ fleet_clusters | join(', ') }}. Give each cluster its own group."
+  when: fleet_clusters | length > 1
+
+- name: Refuse to create a cluster while one may exist
+  ansible.builtin.fail:
+    msg: "No cluster is created, because fleetd does not respond on: {{ fleet_silent | join(', ') }}. Run the play for these hosts, too."
+  when: fleet_members | length == 0 and fleet_silent | length > 0
+
+- name: Create the cluster
+  when: fleet_members | length == 0
+  block:
+    - name: Run fleetctl init
+      ansible.builtin.command: fleetctl init
+      when: inventory_hostname == ansible_play_batch[0]
+      changed_when: true
+
+    - name: Note the first member
+      ansible.builtin.set_fact:
+        fleet_members: ["{{ ansible_play_batch[0] }}"]
+
+- name: Join the cluster
+  when: inventory_hostname not in fleet_members
+  block:
+    - name: Find the leader
+      ansible.builtin.uri: *status
+      delegate_to: "{{ fleet_members[0] }}"
+      register: fleet_member
+      until: fleet_member.json.leader | default('') != ''
+      retries: 30
+      delay: 1
+
+    - name: Create a token for this host
+      ansible.builtin.command: fleetctl join-token --uses=1 --ttl=10min
+      delegate_to: "{{ fleet_members[0] }}"
+      register: fleet_token
+      changed_when: true
+      no_log: true
+
+    - name: Run fleetctl join
+      ansible.builtin.command:
+        argv: [fleetctl, join, "{{ fleet_member.json.leader }}", --token-file=-]
+        stdin: "{{ fleet_token.stdout }}"
+      changed_when: true
+      no_log: true
+  rescue:
+    # no_log has also hidden the reason.
+    - name: Say why the host has not joined
+      ansible.builtin.fail:
+        msg: "{{ ansible_failed_result.stderr | default('The cluster has no leader, or does not respond.') }}"
+
+- name: Wait until the host is ready
+  ansible.builtin.uri:
+    <<: *status
+    url: http://fleet/readyz
+    return_content: true
+  register: fleet_ready
+  until: fleet_ready.status == 200
+  retries: 30
+  delay: 1

@@ -1,0 +1,27 @@
+#cloud-config
+# Installs fleet on a new host, and joins a cluster. Replace MEMBER, TOKEN and PACKAGE_URL.
+#
+# User data stays readable on the host and at the provider. So make a token for each host, shortly before it boots:
+#     fleetctl join-token --uses=1 --ttl=15min
+package_update: true
+packages: [curl]
+
+write_files:
+  - path: /etc/fleet/fleet.conf.d/50-join.conf
+    content: |
+      join = MEMBER:7390
+      join_token_file = /etc/fleet/join-token
+  - path: /etc/fleet/join-token
+    permissions: "0600"
+    content: |
+      TOKEN
+
+# These lines are one shell script. If one fails, "cloud-init status" reports an error.
+runcmd:
+  - set -e
+  - curl --fail --silent --show-error --location --retry 5 --output /var/cache/fleetd.deb "PACKAGE_URL"
+  - DEBIAN_FRONTEND=noninteractive apt-get install --yes /var/cache/fleetd.deb
+  - rm /var/cache/fleetd.deb
+  # fleetd tries to join until it succeeds. "systemctl status fleetd" shows the last error.
+  - curl --fail --silent --show-error --retry 120 --retry-delay 1 --retry-all-errors --unix-socket /run/fleet.sock http://fleet/readyz
+  - rm /etc/fleet/join-token

@@ -1,0 +1,32 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The Debian package for tests that install fleet with other tools."""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import subprocess
+from pathlib import Path
+
+from fleet import TOP
+from lab import Host
+
+DEFAULT_ROUTE = "ip route add default dev $(ip -o -4 route | sed -n 's/.* dev \\([^ ]*\\).*/\\1/p' | head -n 1)"
+
+
+def package_of(build: Path) -> Path:
+    """Builds it without optimization, and keeps it until the programs in 'build' change."""
+    folder = build / "package"
+    folder.mkdir(exist_ok=True)
+    with open(folder / "lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        built = max((build / program).stat().st_mtime for program in ("fleetd/fleetd", "fleetctl/fleetctl"))
+        if not any(package.stat().st_mtime >= built for package in folder.glob("fleetd_*.deb")):
+            subprocess.run([TOP / "tools" / "package", folder], check=True, stdout=subprocess.DEVNULL,
+                           env={**os.environ, "DEB_BUILD_OPTIONS": "noopt noautodbgsym"})
+    return max(folder.glob("fleetd_*.deb"), key=os.path.getmtime)
+
+
+def like_a_server(host: Host) -> None:
+    """A machine that builds forbids packages to start services; a server does not. And a server has a default route."""
+    host.run(["sh", "-c", f"rm -f /usr/sbin/policy-rc.d; ip route show default | grep -q . || {DEFAULT_ROUTE}"])

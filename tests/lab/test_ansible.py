@@ -1,0 +1,126 @@
+# SPDX-License-Identifier: Apache-2.0
+"""examples/ansible, run by Debian's ansible-core over ssh, with the real package. The last host is the administrator's."""
+
+from __future__ import annotations
+
+import json
+import re
+import shutil
+import subprocess
+import uuid
+from pathlib import Path
+
+from fleet import TOP, Cluster, write_service
+from lab import Host, Lab
+from packages import like_a_server, package_of
+from test_remote import FOLDER, serve_ssh, start_sshd
+from testing import NotHere, lab_test
+from witness import fleetd_pid
+
+EXAMPLE = TOP / "examples" / "ansible"
+HERE = "/root/ansible"
+TOKEN = re.compile(r"fleet1\.\w")
+
+
+def prepare(lab: Lab) -> tuple[Host, list[Host]]:
+    if not Path("/usr/bin/ansible-playbook").exists():
+        raise NotHere("ansible-core is missing: tools/setup automation")
+    assert lab.build is not None
+    *hosts, control = lab.hosts
+    shutil.copytree(EXAMPLE, control.root / HERE.lstrip("/"))
+    control.install(package_of(lab.build), f"{HERE}/fleetd.deb", 0o644)
+    control.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", f"{HERE}/key"])
+    control.write(f"{HERE}/known", "".join(f"{host.name},{host.ip} {serve_ssh(host)}\n" for host in hosts))
+    control.write("/root/.ssh/config", f"IdentityFile {HERE}/key\nIdentitiesOnly yes\nUserKnownHostsFile {HERE}/known\n"
+                  "ConnectTimeout 10\n", 0o600)
+    for host in hosts:
+        like_a_server(host)
+        host.run(["sh", "-c", "rm -rf /var/lib/apt/lists/*_*"])  # Reading them takes most of a play's time.
+        host.write(f"{FOLDER}/authorized", control.read(f"{HERE}/key.pub"))
+    return control, hosts
+
+
+def ansible(control: Host, *argv: str, check: bool = True) -> subprocess.CompletedProcess[str]:
+    return control.run(["env", "-C", HERE, "LC_ALL=C.UTF-8", "ANSIBLE_PIPELINING=1", f"ANSIBLE_LOG_PATH={HERE}/log",
+                        "ANSIBLE_PYTHON_INTERPRETER=/usr/bin/python3", *argv], timeout=600, check=check, input="")
+
+
+def play(control: Host, *arguments: str, check: bool = True) -> subprocess.CompletedProcess[str]:
+    return ansible(control, "ansible-playbook", "-vvv", "-i", "hosts.ini", "site.yml", *arguments, check=check)
+
+
+def changes(result: subprocess.CompletedProcess[str]) -> dict[str, int]:
+    return {name: int(count) for name, count in re.findall(r"^(\S+) +: ok=\d+ +changed=(\d+)", result.stdout, re.MULTILINE)}
+
+
+def cluster_of(host: Host) -> str:
+    status = host.run(["curl", "-sf", "--unix-socket", "/run/fleet.sock", "http://fleet/fleet/v1/status"]).stdout
+    return str(json.loads(status)["cluster"])
+
+
+def rebuild(host: Host) -> None:
+    host.run(["apt-get", "-y", "purge", "fleetd"], timeout=120)
+    host.run(["rm", "-r", "/var/cache/fleet-package"])
+    host.power_cut()
+    host.write("/etc/machine-id", f"{uuid.uuid4().hex}\n")
+    host.boot()
+    like_a_server(host)
+    host.run(["mkdir", "-p", "/run/sshd"])
+    start_sshd(host)
+
+
+def check_inventory(cluster: Cluster, control: Host) -> None:
+    one, two, three = cluster.hosts
+    three.write("/etc/fleet/fleet.conf.d/90-note.conf", "metadata = zone=b,note={{ 6 * 7 }}\n")
+    three.systemctl("restart", "fleetd")
+    cluster.wait_ready(3)
+    control.install(cluster.build / "fleetctl/fleetctl", "/usr/bin/fleetctl")
+    remote = (f"FLEETCTL_TUNNEL={one.name}", "ANSIBLE_INVENTORY_UNPARSED_FAILED=1", "ansible", "-i", "inventory.py", "--one-line")
+    reached = ansible(control, *remote, "fleet_zone_a", "-a", "hostname").stdout
+    assert sorted(re.findall(r"^(\S+) .*\(stdout\) (\S+)", reached, re.MULTILINE)) == [(one.name,) * 2, (two.name,) * 2], reached
+    shown = ansible(control, *remote, three.name, "-m", "debug", "-a", "var=fleet_machine_metadata.note").stdout
+    assert "{{ 6 * 7 }}" in shown, shown
+    assert ansible(control, *remote[1:], "fleet", "-m", "ping", check=False).returncode != 0  # No cluster is no empty list.
+    three.run(["rm", "/etc/fleet/fleet.conf.d/90-note.conf"])
+
+
+@lab_test(hosts=4, deadline_s=2400, long=True)
+def test_ansible_installs_and_repairs_a_cluster(lab: Lab) -> None:
+    control, hosts = prepare(lab)
+    one, two, three = hosts
+    cluster = Cluster(lab, hosts=hosts)
+
+    play(control)
+    [founded] = {cluster_of(host) for host in hosts}
+    assert founded != "" and [machine.state for machine in cluster.machines(two)] == ["ready"] * 3
+    cluster.wait_voters(3)
+    cluster.ctl(one, "start", write_service(one, "b.service", {"MachineMetadata": "zone=b"}))
+    before = (three.main_pid("b.service"), [fleetd_pid(host) for host in hosts])
+    assert before[0] != 0
+
+    for arguments in ((), ("--check",)):
+        assert changes(play(control, *arguments)) == {host.name: 0 for host in hosts}
+    assert (three.main_pid("b.service"), [fleetd_pid(host) for host in hosts]) == before
+    check_inventory(cluster, control)
+
+    # While the members are out of reach, the rebuilt first host creates no cluster. Afterwards it joins theirs.
+    old_journal = one.journal(lines=100000)
+    rebuild(one)
+    for host in (two, three):
+        host.systemctl("stop", "remote-sshd")
+    control.run(["sh", "-c", "rm -f /root/.ansible/cp/*"])
+    refused = play(control, check=False)
+    assert "No cluster is created, because" in refused.stdout and cluster_of(one) == "", refused.stdout
+    for host in (two, three):
+        start_sshd(host)
+    cluster.ctl(two, "remove-machine", "--force", one.machine_id)
+    play(control, "--limit", one.name)
+    assert cluster_of(one) == founded
+    cluster.wait_ready(3)
+    assert three.main_pid("b.service") == before[0]
+
+    assert TOKEN.match(cluster.ctl(two, "join-token").stdout)
+    assert len(json.loads(cluster.ctl(two, "join-token", "--list", "-o", "json").stdout)) == 4
+    logs = [control.read(f"{HERE}/log"), old_journal, *(host.journal(lines=100000) for host in lab.hosts)]
+    assert "Create a token for this host" in logs[0] and "ansible-ansible.legacy.command" in logs[1]
+    assert [line for log in logs for line in log.splitlines() if TOKEN.search(line)] == []

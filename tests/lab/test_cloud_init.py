@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: Apache-2.0
+"""examples/cloud-init: cloud-init checks the user data, and the test does on a host what it says. cloud-init is only unpacked on
+that host, and none of its boot stages runs."""
+
+from __future__ import annotations
+
+import json
+import re
+import subprocess
+import tempfile
+from pathlib import Path
+
+from fleet import TOP, Cluster
+from lab import Host, wait_until
+from packages import like_a_server, package_of
+from testing import NotHere, lab_test
+
+USER_DATA = (TOP / "examples/cloud-init/user-data.yaml").read_text()
+UNPACKED = "/root/cloud-init"
+PYTHON = ["env", f"PYTHONPATH={UNPACKED}/usr/lib/python3/dist-packages", "/usr/bin/python3"]
+
+
+def unpack_cloud_init(host: Host) -> None:
+    plan = subprocess.run(["apt-get", "--simulate", "--no-install-recommends", "install", "cloud-init"],
+                          capture_output=True, text=True)
+    packages = ["cloud-init", *re.findall(r"^Inst (python3-\S+)", plan.stdout, re.MULTILINE)]
+    with tempfile.TemporaryDirectory() as folder:
+        result = subprocess.run(["apt-get", "-qq", "download", *packages], cwd=folder, capture_output=True, text=True,
+                                timeout=300)
+        if result.returncode != 0:
+            raise NotHere(f"apt cannot get cloud-init: {result.stderr.strip()}")
+        for package in Path(folder).iterdir():
+            host.install(package, "/root/unpack.deb", 0o644)
+            host.run(["dpkg-deb", "-x", "/root/unpack.deb", UNPACKED])
+
+
+def is_valid(host: Host, text: str) -> bool:
+    host.write("/root/user-data", text)
+    result = host.run([*PYTHON, f"{UNPACKED}/usr/bin/cloud-init", "schema", "--config-file", "/root/user-data"],
+                      check=False, timeout=120)
+    assert "Traceback" not in result.stderr, result.stderr
+    return result.returncode == 0
+
+
+def carry_out(host: Host, text: str) -> subprocess.CompletedProcess[str]:
+    """What the modules write_files and runcmd do. The packages are on the host already."""
+    data = json.loads(host.run([*PYTHON, "-c", "import json, sys, yaml; json.dump(yaml.safe_load(sys.stdin), sys.stdout)"],
+                               input=text).stdout)
+    assert set(data) == {"package_update", "packages", "write_files", "runcmd"}
+    host.run(["dpkg", "--status", *data["packages"]])
+    for file in data["write_files"]:
+        host.write(file["path"], file["content"], int(file.get("permissions", "0644"), 8))
+    return host.run(["sh", "-c", "\n".join(data["runcmd"])], check=False, timeout=300)
+
+
+@lab_test(hosts=2, spare=1, deadline_s=1800, long=True)
+def test_user_data_joins_a_new_host(cluster: Cluster) -> None:
+    member, new = cluster.lab.hosts
+    unpack_cloud_init(new)
+    assert is_valid(new, USER_DATA)
+    assert not is_valid(new, USER_DATA.replace("permissions:", "mode:"))
+
+    member.install(package_of(cluster.build), "/srv/packages/fleetd.deb", 0o644)
+    member.run(["systemd-run", "--quiet", "/usr/bin/python3", "-m", "http.server", "--bind", member.ip,
+                "-d", "/srv/packages", "8000"])
+    wait_until(lambda: member.run(["ss", "-Hltn", "sport = :8000"]).stdout, 30, "the server of the package")
+    [command] = re.findall(r"^# +fleetctl (join-token .*)$", USER_DATA, re.MULTILINE)
+    token = cluster.ctl(member, *command.split()).stdout.strip()
+    text = USER_DATA.replace("MEMBER", member.name).replace("TOKEN", token)
+    like_a_server(new)
+
+    assert carry_out(new, text.replace("PACKAGE_URL", f"http://{member.ip}:8000/absent.deb")).returncode != 0
+    result = carry_out(new, text.replace("PACKAGE_URL", f"http://{member.ip}:8000/fleetd.deb"))
+    assert result.returncode == 0, f"{result.stderr[-500:]}{new.journal(lines=30)}"
+    assert [machine.state for machine in cluster.machines(new)] == ["ready", "ready"]
+
+    # The user data is of no use any more, and the host needs it no more.
+    [listed] = json.loads(cluster.ctl(member, "join-token", "--list", "-o", "json").stdout)
+    assert listed["state"] == "used up"
+    assert token not in result.stdout + result.stderr + new.journal(lines=10000)
+    assert new.run(["test", "-e", "/etc/fleet/join-token"], check=False).returncode != 0
+    new.systemctl("restart", "fleetd")
+    wait_until(lambda: new.run(["curl", "-sf", "--unix-socket", "/run/fleet.sock", "http://fleet/readyz"]), 30, "readiness")
