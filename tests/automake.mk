@@ -13,7 +13,7 @@ FUZZ_TARGETS = \
 	tests/fuzz/fuzz-certificate-request tests/fuzz/fuzz-certificate tests/fuzz/fuzz-config tests/fuzz/fuzz-decode tests/fuzz/fuzz-dns \
 	tests/fuzz/fuzz-file-store tests/fuzz/fuzz-frame tests/fuzz/fuzz-glob tests/fuzz/fuzz-greeting tests/fuzz/fuzz-health tests/fuzz/fuzz-http \
 	tests/fuzz/fuzz-join-reply tests/fuzz/fuzz-join-request tests/fuzz/fuzz-join-token tests/fuzz/fuzz-member-file tests/fuzz/fuzz-names \
-	tests/fuzz/fuzz-pattern tests/fuzz/fuzz-pem tests/fuzz/fuzz-raft-message tests/fuzz/fuzz-reading \
+	tests/fuzz/fuzz-pattern tests/fuzz/fuzz-pem tests/fuzz/fuzz-podman-output tests/fuzz/fuzz-raft-message tests/fuzz/fuzz-reading \
 	tests/fuzz/fuzz-registry tests/fuzz/fuzz-requirements tests/fuzz/fuzz-session-down tests/fuzz/fuzz-session-up \
 	tests/fuzz/fuzz-progress-file tests/fuzz/fuzz-snapshot tests/fuzz/fuzz-tls-stream tests/fuzz/fuzz-unit-file \
 	tests/fuzz/fuzz-credential \

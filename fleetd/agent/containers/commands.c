@@ -14,6 +14,8 @@
 #include "units/text.h"
 #include "units/xfleet.h"
 
+#define ERROR_MARK " Error: "
+
 /* ---- the options of a unit ---- */
 
 /* The commands run in a service of another name. */
@@ -135,16 +137,13 @@ void podman_output_values(const char *output, const char *key, struct strlist *r
 
 char *podman_shorten_failure(const char *failure)
 {
-    static const char *const marks[] = {HELPER_LINE_SEPARATOR "Error: ", "exit status 125: Error: "};
+    const char *last = NULL, *end;
 
-    for (size_t i = 0; i < ARRAY_SIZE(marks); i++) {
-        const char *start = strstr(failure, marks[i]), *end;
-
-        if (start == NULL)
-            continue;
-        start += strlen(marks[i]);
-        end = strstr(start, HELPER_LINE_SEPARATOR);
-        return end != NULL ? xstrndup(start, (size_t)(end - start)) : xstrdup(start);
-    }
-    return xstrdup(failure);
+    /* An earlier error is that of a command which may fail. */
+    for (const char *at = strstr(failure, ERROR_MARK); at != NULL; at = strstr(at + 1, ERROR_MARK))
+        last = at + strlen(ERROR_MARK);
+    if (last == NULL)
+        return xstrdup(failure);
+    end = strstr(last, HELPER_LINE_SEPARATOR);
+    return end != NULL ? xstrndup(last, (size_t)(end - last)) : xstrdup(last);
 }

@@ -1,4 +1,5 @@
 UNIT_TESTS += \
+	tests/unit/agent/test-containers \
 	tests/unit/agent/test-edited-files \
 	tests/unit/agent/test-files \
 	tests/unit/agent/test-lease \

@@ -1,0 +1,336 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The agent's decisions about containers: what the generator gets, what is made of its output, and which
+ * images are fleet's. */
+#include <config.h>
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/alloc.h"
+#include "fleetd/agent/containers/commands.h"
+#include "fleetd/agent/containers/last_words.h"
+#include "fleetd/agent/containers/notes.h"
+#include "fleetd/agent/containers/owned.h"
+#include "fleetd/agent/containers/service.h"
+
+#define HEX(c) c c c c c c c c c c c c c c c c c c c c c c c c c c c c c c c c
+#define ID_A   HEX("aa")
+#define ID_B   HEX("bb")
+#define DIGEST "sha256:" HEX("d1")
+
+#define assert_has(text, part)                     \
+    do {                                           \
+        if (strstr(text, part) == NULL)            \
+            fail_msg("no %s in:\n%s", part, text); \
+    } while (0)
+
+static struct unit_file *parse(const char *text)
+{
+    struct unit_file *file = NULL;
+
+    assert_int_equal(unit_file_parse(text, strlen(text), &file, NULL), 0);
+    return file;
+}
+
+struct example {
+    const char *unit, *file, *text;
+    const char *companions[3];
+    const char *version, *variables, *host, *secret;
+};
+
+static struct unit_file *stored(const struct example *example)
+{
+    _cleanup_(freep) char *text =
+        xasprintf("%s\n[" QUADLET_SECTION "]\nFile=%s\n", example->text, example->file ?: "web.container");
+
+    return parse(text);
+}
+
+static int try_input(struct example example, struct generator_input *ret)
+{
+    const char *unit = example.unit ?: "web.service";
+    _cleanup_(unit_file_freep) struct unit_file *file = stored(&example);
+    _cleanup_(requirements_freep) struct requirements *requirements = requirements_new(file, unit);
+    _cleanup_(strlist_done) struct strlist hosts = {0}, secrets = {0};
+    struct unit_file *companions[ARRAY_SIZE(example.companions)];
+    int r;
+
+    for (size_t i = 0; i < ARRAY_SIZE(companions); i++)
+        companions[i] = parse(example.companions[i] ?: "");
+    if (example.host != NULL)
+        strlist_add(&hosts, example.host);
+    if (example.secret != NULL)
+        strlist_add(&secrets, example.secret);
+    r = generator_input_make(&(struct input_request){.unit = unit,
+                                                     .file = file,
+                                                     .requirements = requirements,
+                                                     .companions = companions,
+                                                     .podman_version = example.version ?: "5.4.2",
+                                                     .image = "r/web@" DIGEST,
+                                                     .variables = example.variables,
+                                                     .hosts = &hosts,
+                                                     .secrets = &secrets},
+                             ret, NULL);
+    for (size_t i = 0; i < ARRAY_SIZE(companions); i++)
+        unit_file_free(companions[i]);
+    return r;
+}
+
+#define INPUT(name, ...)                                               \
+    _cleanup_(generator_input_done) struct generator_input name = {0}; \
+    assert_int_equal(try_input((struct example){__VA_ARGS__}, &name), 0)
+
+#define WEB "[Container]\nImage=r/web:1\n"
+
+static void the_image_is_pinned_and_never_updated_by_podman(void **state)
+{
+    INPUT(input,
+          .text = WEB "Pull=always\nAutoUpdate=registry\nServiceName=web\nVolume=./conf:/etc/web:ro\n");
+    INPUT(job, .text = WEB "[Service]\nType=oneshot\n");
+
+    assert_string_equal(input.files[0].name, "web.container");
+    assert_string_equal(input.files[0].text,
+                        "[Container]\nEnvironmentFile=fleet.env\nVolume=%Y/conf:/etc/web:ro\n"
+                        "Image=r/web@" DIGEST "\nPull=never\n");
+    assert_has(job.files[0].text, "Pull=missing\n");
+}
+
+static void only_what_is_translated_changes_the_key(void **state)
+{
+    INPUT(plain, .text = WEB);
+    INPUT(outside, .text = WEB "[Unit]\nDescription=x\n[X-Fleet]\nLabels=a=b\n", .version = "6.0.0");
+    INPUT(inside, .text = WEB "[Service]\nRestart=always\n");
+    INPUT(needs, .text = WEB, .variables = "DB_HOST=db.fleet.internal\n");
+
+    assert_string_equal(plain.key, outside.key);
+    assert_string_not_equal(plain.key, inside.key);
+    assert_string_not_equal(plain.key, needs.key);
+    assert_string_equal(needs.files[1].text, "FLEET_TOKEN\nFLEET_MACHINE_ID\nDB_HOST\n");
+}
+
+static void announced_ports_are_published_once(void **state)
+{
+    INPUT(fixed, .text = WEB "PublishPort=80:8080\n[X-Fleet]\nAnnounce=http:80 dns:53/udp\n");
+    INPUT(dynamic, .text = WEB "[X-Fleet]\nAnnounce=http:8080\nDynamicPort=yes\n");
+    INPUT(host, .text = WEB "Network=host\n[X-Fleet]\nAnnounce=http:8080\nDynamicPort=yes\n");
+
+    assert_has(fixed.files[0].text, "Pull=never\nPublishPort=53:53/udp\n");
+    assert_has(dynamic.files[0].text, "PublishPort=${PORT_HTTP}:8080\n");
+    assert_has(dynamic.files[1].text, "\nPORT=8080\nPORT_HTTP=8080\n");
+    assert_null(strstr(host.files[0].text, "PublishPort"));
+    assert_has(host.files[1].text, "\nPORT\nPORT_HTTP\n");
+}
+
+static void a_secret_keeps_its_name_in_the_container(void **state)
+{
+    INPUT(input, .text = WEB "Secret=db db2 db,type=env,target=PASSWORD\nSecret=db,mode=0400\n",
+          .secret = "db=fleet-1");
+
+    assert_has(input.files[0].text, "Secret=\"fleet-1,target=db\"\nSecret=\"db2\"\n"
+                                    "Secret=\"fleet-1,type=env,target=PASSWORD\"\n"
+                                    "Secret=\"fleet-1,target=db,mode=0400\"\n");
+}
+
+static void the_output_of_checks_is_logged_if_podman_can(void **state)
+{
+    INPUT(new, .text = WEB "HealthCmd=true\n", .version = "5.10.0");
+    INPUT(old, .text = WEB "HealthCmd=true\n", .version = "4.9.3");
+
+    assert_has(new.files[0].text, "HealthLogDestination=events_logger");
+    assert_null(strstr(old.files[0].text, "HealthLogDestination"));
+}
+
+static void instances_of_pods_and_volumes_get_plain_names(void **state)
+{
+    INPUT(member, .unit = "app@1.service", .file = "app@.container", .host = "db.fleet.internal:10.96.0.2",
+          .text = WEB "Pod=shop@%i.pod\nVolume=data@.volume:/a\nVolume=data@%i.volume:/b\n",
+          .companions = {"[Pod]\n", "[Volume]\nUser=5\n", "[Volume]\nUser=5\n"});
+    INPUT(pod, .unit = "shop-pod@1.service", .file = "shop@.pod", .text = "[Pod]\nShmSize=1m\n",
+          .host = "db.fleet.internal:10.96.0.2");
+
+    assert_int_equal(member.count, 4);
+    assert_has(member.files[0].text, "Pod=shop-1.pod\nVolume=data-1.volume:/a\nVolume=data-1.volume:/b\n");
+    assert_null(strstr(member.files[0].text, "add-host"));
+    assert_string_equal(member.files[1].text, "[Pod]\nPodName=shop-1\nServiceName=shop-pod@1\n");
+    assert_string_equal(member.pod_service, "shop-pod@1.service");
+    assert_string_equal(member.files[2].resource, "systemd-data-1");
+    assert_string_equal(
+        pod.files[0].text,
+        "[Pod]\nShmSize=1m\nPodName=shop-1\nServiceName=shop-pod@1\n"
+        "PodmanArgs=--exit-policy=continue\nPodmanArgs=--add-host=db.fleet.internal:10.96.0.2\n");
+}
+
+static void no_value_becomes_a_second_option(void **state)
+{
+    struct generator_input input = {0};
+
+    assert_true(try_input((struct example){.text = WEB, .host = "a:1\nPodmanArgs=--privileged"}, &input) < 0);
+    assert_true(try_input((struct example){.text = WEB "Secret=\"a\\nRootfs=/\"\n"}, &input) < 0);
+}
+
+static void the_service_stands_alone(void **state)
+{
+    const struct example example = {
+        .text = WEB "Network=back.network\n[Unit]\nAfter=db.container back.network a\\x2db.mount\n"
+                    "[Install]\nWantedBy=default.target\nWantedBy=multi-user.target shop.target\n",
+        .companions = {"[Network]\n"}};
+    _cleanup_(unit_file_freep) struct unit_file *file = stored(&example),
+                                                *generated = parse(
+                                                    "[Unit]\nSourcePath=/x\nRequires=back-network.service\n"
+                                                    "[Service]\nExecStart=podman run\n");
+    _cleanup_(generator_input_done) struct generator_input input = {0};
+    _cleanup_(freep) char *text = NULL;
+
+    assert_int_equal(try_input(example, &input), 0);
+    text = container_service(generated, file, &input);
+    assert_string_equal(text, "[Service]\nExecStart=podman run\n\n[Unit]\nAfter=db.service a\\x2db.mount\n\n"
+                              "[Install]\nWantedBy=shop.target\n");
+}
+
+static void a_surge_copy_replaces_and_removes_only_itself(void **state)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file =
+        parse("[Service]\nExecStop=podman rm --cidfile=%t/%N.cid\nExecStopPost=-podman rm -i web\n"
+              "ExecStart=podman run --name web --cidfile=%t/%N.cid r/web web --name x\n");
+    _cleanup_(freep) char *text = NULL;
+
+    container_rename_surge(file);
+    text = unit_file_serialize(file, NULL);
+    assert_string_equal(
+        text, "[Service]\nExecStop=podman rm --cidfile=%t/%N.cid-surge\n"
+              "ExecStopPost=-podman rm -i web-surge\n"
+              "ExecStart=podman run --name web-surge --cidfile=%t/%N.cid-surge r/web web --name x\n");
+}
+
+static void a_pull_has_the_units_ways_to_its_registry(void **state)
+{
+    _cleanup_(unit_file_freep) struct unit_file *
+        service = NULL,
+       *file = stored(&(struct example){
+           .text = WEB
+           "PodmanArgs=--privileged --tls-verify=false --authfile %Y/auth.json\nGlobalArgs=--log-level=info\n"
+           "[Service]\nEnvironment=HTTPS_PROXY=%p\nEnvironmentFile=/etc/proxy\nUser=web\n"});
+    _cleanup_(podman_options_done) struct podman_options options = {0};
+    _cleanup_(freep) char *text = NULL;
+
+    podman_options_read(&options, file, "web.service", "/files");
+    service = podman_service_new(&options);
+    podman_add_command(service, &options, "-pull", "$a 5%", PODMAN_ARGUMENTS("r/${NAME}:%a"));
+    text = unit_file_serialize(service, NULL);
+    assert_string_equal(
+        text, "[Service]\nEnvironment=HTTPS_PROXY=web\nEnvironmentFile=-/etc/proxy\n"
+              "ExecStart=-podman --log-level=info pull --tls-verify=false --authfile=/files/auth.json "
+              "--format \"$$a 5%%\" \"r/${NAME}:%a\"\n");
+}
+
+static void volumes_of_the_image_need_a_mount(void **state)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file =
+        stored(&(struct example){.text = WEB "Volume=a:/data/\nTmpfs=/cache:size=1m\nVolume=b:/var\n"});
+    _cleanup_(quadlet_freep) struct quadlet *quadlet = quadlet_new(file, "web.service");
+    _cleanup_(strlist_done) struct strlist uncovered = {0};
+    _cleanup_(image_done) struct image image = {0};
+
+    assert_false(image_read("[]\n", &image));
+    assert_true(image_read("image " ID_A "\nlayer \ndigest " DIGEST "\ndigest r/web@" DIGEST "\ndigest x\n"
+                           "volume /data\nvolume /cache\nvolume /var/db\n",
+                           &image));
+    assert_null(image.layer);
+    assert_int_equal(image.digests.count, 1);
+    image_uncovered_volumes(&image, quadlet, file, &uncovered);
+    assert_int_equal(uncovered.count, 1);
+    assert_string_equal(uncovered.items[0], "/var/db");
+}
+
+static void a_path_of_an_image_stays_one_word_of_the_header(void **state)
+{
+    _cleanup_(freep) char *note = container_note(CONTAINER_STEP ":" NOTE_UNCOVERED, "/a b\n[Service]\\"),
+                          *text = NULL, *warning = NULL;
+    _cleanup_(strlist_done) struct strlist tokens = {0};
+
+    strlist_add(&tokens, note);
+    assert_int_equal(written_unit_render(&(struct written_unit){0}, WEB, strlen(WEB), &tokens, &text, NULL),
+                     0);
+    warning = container_warning(text, strlen(text));
+    assert_has(warning, "keeps data in /a?b?[Service]?, which");
+}
+
+static void note_pull(struct agent *agent, const char *id, const char *tag, const char *listing)
+{
+    _cleanup_(freep) char *output = xasprintf("image %s\ndigest " DIGEST "\ntag %s\n", id, tag);
+    _cleanup_(image_done) struct image image = {0};
+
+    assert_true(image_read(output, &image));
+    owned_note_pull(agent, &image, listing);
+}
+
+static void only_what_fleet_has_pulled_is_its_own(void **state)
+{
+    char directory[] = "/tmp/fleet-owned.XXXXXX";
+    struct agent agent = {.podman.owned_directory = mkdtemp(directory)};
+    _cleanup_(strlist_done) struct strlist used = {0};
+    struct owned_thing *thing;
+
+    note_pull(&agent, ID_A, "r/web:1", "listed sha256:" ID_A " <none>:<none>\n");
+    assert_null(agent.podman.owned);
+    note_pull(&agent, ID_B, "r/web:1", "listed sha256:" ID_A " r/web:1\n"); /* The tag was somebody else's. */
+    note_pull(&agent, ID_B, "r/web:2", "listed sha256:" ID_B " r/web:1\n");
+    owned_done(&agent);
+    owned_load(&agent);
+    thing = agent.podman.owned;
+    assert_true(thing != NULL && thing->next == NULL);
+    assert_true(!strlist_has(&thing->names, "r/web:1") && strlist_has(&thing->names, "r/web:2"));
+
+    strlist_add(&used, OWNED_IMAGE ID_A);
+    assert_false(owned_is_used(thing, &used));
+    strlist_add(&used, KEPT_DIGEST DIGEST);
+    assert_true(owned_is_used(thing, &used));
+    owned_forget(&agent, thing);
+    assert_int_equal(rmdir(directory), 0);
+}
+
+static void a_failed_check_is_one_plain_line(void **state)
+{
+    _cleanup_(freep) char *text = container_describe_check("{\"ExitCode\":1,\"Output\":\"no\\ndisk\\n\"}");
+
+    assert_string_equal(text, "its last health check ended with status 1: no disk");
+    assert_null(container_describe_check("{\"ExitCode\":0,\"Output\":\"fine\"}"));
+    assert_null(container_describe_check(""));
+}
+
+static void a_failure_has_only_the_last_error(void **state)
+{
+    _cleanup_(freep) char *podman = podman_shorten_failure(
+                              "exit status 125: Error: in use | Error: no secret | event"),
+                          *other = podman_shorten_failure("exit status 1: unsupported key | failed");
+
+    assert_string_equal(podman, "no secret");
+    assert_string_equal(other, "exit status 1: unsupported key | failed");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_image_is_pinned_and_never_updated_by_podman),
+        cmocka_unit_test(only_what_is_translated_changes_the_key),
+        cmocka_unit_test(announced_ports_are_published_once),
+        cmocka_unit_test(a_secret_keeps_its_name_in_the_container),
+        cmocka_unit_test(the_output_of_checks_is_logged_if_podman_can),
+        cmocka_unit_test(instances_of_pods_and_volumes_get_plain_names),
+        cmocka_unit_test(no_value_becomes_a_second_option),
+        cmocka_unit_test(the_service_stands_alone),
+        cmocka_unit_test(a_surge_copy_replaces_and_removes_only_itself),
+        cmocka_unit_test(a_pull_has_the_units_ways_to_its_registry),
+        cmocka_unit_test(volumes_of_the_image_need_a_mount),
+        cmocka_unit_test(a_path_of_an_image_stays_one_word_of_the_header),
+        cmocka_unit_test(only_what_fleet_has_pulled_is_its_own),
+        cmocka_unit_test(a_failed_check_is_one_plain_line),
+        cmocka_unit_test(a_failure_has_only_the_last_error),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
