@@ -3,6 +3,8 @@
 
 #include "fleetd/agent/containers/unit_image.h"
 
+#include <assert.h>
+
 #include "base/alloc.h"
 #include "fleetd/agent/containers/notes.h"
 #include "fleetd/agent/containers/owned.h"
@@ -36,6 +38,7 @@ static enum prepare_result get(struct preparation *p, struct container_state *st
     const struct image *seen = find_seen(p, request.local);
     enum prepare_result result;
 
+    assert(wanted != NULL);
     if (state->wanted == NULL || !streq(state->wanted, wanted) ||
         (state->image.layer != NULL && access(state->image.layer, F_OK) < 0)) {
         image_pull_free(TAKE_PTR(state->pull));
