@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reports what a command has achieved for a unit. It compares the unit in an answer of POST /wait
- * (fleet-api(7)) with the command's goal. Successes go to stdout, everything else to stderr. */
+ * (docs/api) with the command's goal. Successes go to stdout, everything else to stderr. */
 #pragma once
 
 #include <stdbool.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Judges a machine's report about a unit: an item of GET /state (fleet-api(7), UnitState). */
+/* Judges a machine's report about a unit: an item of GET /state (docs/api, UnitState). */
 #pragma once
 
 #include <stdbool.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Parses the body of POST /uploads (fleet-api(7)): a line of JSON, and then bytes of the file. Pure. */
+/* Parses the body of POST /uploads (docs/api): a line of JSON, and then bytes of the file. Pure. */
 #pragma once
 
 #include <jansson.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The parameters of GET /events that select events (fleet-api(7)). An event must match each parameter that is
+/* The parameters of GET /events that select events (docs/api). An event must match each parameter that is
  * given, and one value of a parameter that is repeated. */
 #pragma once
 

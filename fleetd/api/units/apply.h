@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What "apply" means for one unit of POST /units: the unit is compared with the cluster, and only a
- * difference changes anything (fleet-api(7)). */
+ * difference changes anything (docs/api). */
 #pragma once
 
 #include "fleetd/scheduler/scheduler.h"

@@ -27,7 +27,7 @@ void api_ports_warn(json_t *json, const struct registry *registry, const struct 
 bool api_waits_for_needs(const struct registry *registry, const struct scheduler *scheduler,
                          const struct registry_unit *unit);
 
-/* Adds the member "need" (fleet-api(7)) for a unit that waits for a service or a job. 'unit' may be NULL. */
+/* Adds the member "need" (docs/api) for a unit that waits for a service or a job. 'unit' may be NULL. */
 void api_need_set(json_t *json, const struct scheduler *scheduler, const struct registry_unit *unit);
 /* The same for the unit's rollout. */
 void api_need_set_of_rollout(json_t *json, const struct scheduler *scheduler,

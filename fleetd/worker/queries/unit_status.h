@@ -12,7 +12,7 @@
 #include "base/err.h"
 
 /* *ret is an object that the caller owns: {"unit":{...}, "processes":[{"path","pid","command"}...],
- * "processesLeftOut":N}, as in fleet-api(7), at most 'max_bytes' long as text. Fails if systemd cannot be
+ * "processesLeftOut":N}, as in docs/api, at most 'max_bytes' long as text. Fails if systemd cannot be
  * reached, or does not answer within UNIT_STATUS_MS. */
 int unit_status_read(sd_bus *bus, const char *unit, size_t max_bytes, json_t **ret, struct err *err);
 
