@@ -77,6 +77,9 @@ def test_problems_have_reasons_and_counts_have_rows(cluster: Cluster) -> None:
             for key in ("summary", "reason", "advice"):
                 tab.wait_text(problem[key], ".problems li")
         tab.wait_text("2 of 6 updated")
+        tab.evaluate("{ const now = Date.now; Date.now = () => now() - 86400e3; }")  # The browser's clock is wrong.
+        tab.visit("#/?")
+        tab.wait("document.querySelector('.problems .time').innerText", re.compile(r"\d+ (s|min) ago").fullmatch)
 
         counts = tab.texts(".tile a.kind")
         assert "1 failed" in counts and "5 active" in counts, counts

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads and shows the journals of units, merged over their machines.
 
-/** @import { JournalPage, JournalValue } from "../types.js" */
+/** @import { Instance, JournalPage, JournalValue } from "../types.js" */
 import { post, queryString } from "../core/api.js";
 import { h } from "../core/dom.js";
 import { count, isTemplate, stamp } from "../core/format.js";
 import { waitMs } from "../core/live.js";
 import { empty, note } from "./basics.js";
 
+const UNITS_MAX = 128;
 export const WARNINGS_AND_WORSE = 0b11111;
 
 // eslint-disable-next-line no-control-regex -- A terminal would act on these; the page drops them.
@@ -34,7 +35,6 @@ export class Journal {
   #name;
   #size;
   #search;
-  #units;
   #count = 0;
   /** @type {JournalPage} */
   #position = {};
@@ -48,21 +48,21 @@ export class Journal {
     this.#name = name;
     this.#size = size;
     this.#search = search;
-    this.#units = [name];
   }
 
   /**
    * Reads the last lines or, after the first call, the new ones.
    * @param {AbortSignal} signal
+   * @param {Instance[]} [instances]  Those of a template. The leader adds the ones that start later.
    */
-  async read(signal) {
-    const { cursor, askedUsec } = this.#position;
+  async read(signal, instances = []) {
+    const { cursor, askedUsec, followed } = this.#position;
+    const units = followed?.length ? followed : [...new Set([...instances.map(({ name }) => name), this.#name])];
     const follow = isTemplate(this.#name) ? [this.#name.replace("@.", "@*.")] : [];
     /** @type {JournalPage} */
     const page = await post(`journals${queryString({ past: "yes", followSinceUsec: askedUsec })}`,
-      { ...this.#search, units: this.#units, follow, cursor, waitMs: cursor ? waitMs() : 0 }, signal);
-    this.#position = { cursor: page.cursor ?? cursor, askedUsec: askedUsec ?? page.askedUsec };
-    this.#units = page.followed?.length ? page.followed : this.#units;
+      { ...this.#search, units: units.slice(0, UNITS_MAX), follow, cursor, waitMs: cursor ? waitMs() : 0 }, signal);
+    this.#position = { cursor: page.cursor ?? cursor, askedUsec: askedUsec ?? page.askedUsec, followed: page.followed };
     this.lines = [...this.lines, ...(page.entries ?? []).map((entry) => this.#line(entry, page))].slice(-this.#size);
     this.gaps = [...(page.machines ?? []), ...(page.notAsked ?? [])]
       .flatMap(({ hostname, error }) => (error ? [`${hostname}: ${error}`] : []));

@@ -37,7 +37,7 @@ function runTime({ begin, end, result }) {
 /** @param {Run} run */
 function outputLink({ name, run, begin }) {
   const target = href("units", name, { tab: "journal", run: run || "" });
-  return begin !== null && h("a", { href: target, "aria-label": `Output of ${name}, run ${run}` }, "Output");
+  return begin !== null && h("a", { href: target, "aria-label": `Output of ${name} ${run || ""}` }, "Output");
 }
 
 /**

@@ -25,7 +25,7 @@ export function journalTab({ route, redraw }) {
     pattern: route.params.get("grep") ?? "",
     priorities: route.params.get("priority") ? WARNINGS_AND_WORSE : 0,
   });
-  const resource = new Resource((signal) => journal.read(signal), { maxAgeMs: 0 });
+  const resource = new Resource((signal, { instances }) => journal.read(signal, instances), { maxAgeMs: 0 });
   /** @type {Child} What the user has paused; a request that is under way must not change it. */
   let paused;
   const lines = () => loaded(resource, () => journalView(journal, "No lines match."));

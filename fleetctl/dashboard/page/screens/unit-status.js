@@ -53,8 +53,8 @@ function instanceTable(name, instances) {
 export function statusTab(context) {
   const { name } = context.route;
   const placement = placementTab(context);
-  const errors = new Resource(
-    (signal) => new Journal(name, LINES, { lines: LINES, priorities: WARNINGS_AND_WORSE }).read(signal), { cause: crashCause });
+  const errors = new Resource((signal, { instances }) =>
+    new Journal(name, LINES, { lines: LINES, priorities: WARNINGS_AND_WORSE }).read(signal, instances), { cause: crashCause });
   // What a program writes to its standard error has no high priority in the journal, so a crash needs all lines.
   const lastWords = new Resource((signal, { instances: [worst] = [] }) =>
     new Journal(worst?.name ?? name, LINES, { lines: LINES }).read(signal), { cause: crashCause });
