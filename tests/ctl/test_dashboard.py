@@ -9,17 +9,19 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import signal
 import socket
+import ssl
 import subprocess
 import threading
 import time
 from collections.abc import Callable
 from typing import Any
 
-from bench import Bench
+from bench import Bench, Skip
 from fake_fleetd import Json
-from test_remote import OverTcp, Ssh
+from test_remote import OverTcp, Ssh, certificates
 
 SOURCES = pathlib.Path(__file__).resolve().parents[2]
 DEADLINE_S = 30
@@ -329,6 +331,24 @@ def test_dashboard_keeps_three_tunnels_at_most(b: Bench) -> None:
         release.set()
         assert [wait.result() for wait in waits] == [(200, {"released": True})] * 2
     assert len(ssh.calls()) == 3
+
+
+def test_dashboard_uses_the_certificate_of_its_user(b: Bench) -> None:
+    if shutil.which("openssl") is None:
+        raise Skip("there is no openssl to make certificates with")
+    certificates(b)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(f"{b.folder}/server.pem", f"{b.folder}/server.key")
+    context.load_verify_locations(f"{b.folder}/ca.pem")
+    context.verify_mode = ssl.CERT_REQUIRED
+    large = {"units": ["x" * 1000] * 3000}
+    b.fake.on("GET", "/units", json=large)
+    with OverTcp(b, context) as over:
+        args = [f"--endpoint=https://127.0.0.1:{over.port}", "--ca-file=ca.pem"]
+        b.expect(["dashboard", *args], 1, "", ["Error serving the dashboard"])
+        with Dashboard(b, *args, "--cert-file=client.pem", "--key-file=client.key").log_in() as d, \
+                concurrent.futures.ThreadPoolExecutor(6) as pool:
+            assert all(pool.map(lambda _: d.ask("GET", "/fleet/v1/units") == (200, large), range(6)))
 
 
 def test_dashboard_ends_while_tabs_wait(b: Bench) -> None:

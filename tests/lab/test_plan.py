@@ -24,7 +24,6 @@ def plan(cluster: Cluster, on: Host, code: int, *arguments: str) -> dict[str, An
 
 def say(cluster: Cluster, on: Host, code: int, *arguments: str) -> str:
     result = cluster.ctl(on, *arguments, check=False)
-    print(f"$ fleetctl {' '.join(arguments)}\n{result.stdout}{result.stderr}")
     assert result.returncode == code, result
     return result.stdout + result.stderr
 

@@ -648,8 +648,10 @@ static void print_times(size_t machines)
 
         apply_template(&c, name, SERVICE "SpreadBy=zone\nReserveMemory=20M\n", (unsigned)machines / 5);
     }
-    advance(&c, 12);
+    advance(&c, 4);
     print_time(&c, "replicas", 1);
+    advance(&c, 12);
+    print_time(&c, "a second of the survey", 12);
     advance(&c, 10);
     print_time(&c, "an idle second", 10);
     for (size_t m = 0; m < 100; m++)
