@@ -121,8 +121,9 @@ void agent_files_links(const char *links, const char *directory, void (*each)(co
 {
 }
 
-void agent_files_link(const char *links, const char *directory, const char *name)
+bool agent_files_link(const char *links, const char *directory, const char *name)
 {
+    return false; /* The simulated systemd learns of a unit by LinkUnitFiles. */
 }
 
 void agent_aliases_link(const char *links, const char *name, const char *text, size_t size)

@@ -9,6 +9,7 @@
 #include <limits.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
@@ -334,14 +335,28 @@ void agent_files_links(const char *links, const char *directory, void (*each)(co
     }
 }
 
-void agent_files_link(const char *links, const char *directory, const char *name)
+void agent_files_touch(int directory)
 {
-    _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name),
-                          *link = xasprintf("%s/%s", links, name);
-    int r = file_make_directory(links);
+    struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}};
 
-    if (r < 0 || (symlink(path, link) < 0 && errno != EEXIST))
-        log_debug("cannot create the link %s, leaving it to systemd: %s", link, strerror(r < 0 ? -r : errno));
+    if (clock_gettime(CLOCK_REALTIME, &times[1]) == 0)
+        futimens(directory, times);
+}
+
+bool agent_files_link(const char *links, const char *directory, const char *name)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name);
+    const int r = file_make_directory(links);
+    _cleanup_(closep) int fd = r >= 0 ? open(links, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+
+    if (fd >= 0 && symlinkat(path, fd, name) == 0) {
+        agent_files_touch(fd);
+        return true;
+    }
+    if (r < 0 || errno != EEXIST)
+        log_debug("cannot create the link %s/%s, leaving it to systemd: %s", links, name,
+                  strerror(r < 0 ? -r : errno));
+    return false;
 }
 
 static bool holds_links(const char *directory)

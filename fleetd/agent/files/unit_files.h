@@ -67,8 +67,12 @@ void agent_files_links(const char *links, const char *directory, void (*each)(co
                        void *data);
 
 /* Creates a link in 'links' to the unit's file in 'directory'. If the name is taken, nothing happens:
- * LinkUnitFiles decides about it. */
-void agent_files_link(const char *links, const char *directory, const char *name);
+ * LinkUnitFiles decides about it. Returns whether it has created the link. */
+bool agent_files_link(const char *links, const char *directory, const char *name);
+
+/* Makes systemd search the open directory for new unit files, which it does when the directory has another
+ * mtime. The kernel's own timestamps are too coarse for two changes in a row. */
+void agent_files_touch(int directory);
 
 /* Whether the unit's file differs from 'text' at most in [X-Fleet], which systemd ignores. False if there
  * is no file. */

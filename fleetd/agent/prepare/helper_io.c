@@ -9,7 +9,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include <systemd/sd-id128.h>
@@ -46,16 +45,6 @@ static char *read_own(int directory, const char *name)
     return TAKE_PTR(text);
 }
 
-/* systemd searches for new unit files when the directory has another mtime. The kernel's own timestamps are
- * too coarse for two changes in a row. */
-static void touch(int directory)
-{
-    struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}};
-
-    if (clock_gettime(CLOCK_REALTIME, &times[1]) == 0)
-        futimens(directory, times);
-}
-
 int helper_file_write(const char *directory, const char *name, const char *text, const struct strlist *tokens,
                       struct err *err)
 {
@@ -71,7 +60,7 @@ int helper_file_write(const char *directory, const char *name, const char *text,
     if (old == NULL && faccessat(fd, name, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
         return err_set(err, -EEXIST, "%s/%s exists already", directory, name);
     r = agent_files_write(fd, name, file, strlen(file), false, err);
-    touch(fd);
+    agent_files_touch(fd);
     return r;
 }
 

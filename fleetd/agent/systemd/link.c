@@ -13,6 +13,7 @@
 #include "fleetd/agent/files/host_unit.h"
 #include "fleetd/agent/local_unit.h"
 #include "fleetd/agent/systemd/call.h"
+#include "units/name.h"
 
 /* The retry pause after the second failure. From then on a unit is removed without systemd's help. */
 #define DISABLE_RETRY_LIMIT_MS (2 * AGENT_RETRY_MIN_MS)
@@ -102,18 +103,29 @@ static void on_linked(struct systemd_call *call, sd_bus_message *m, const sd_bus
 }
 
 /* Creates the links before systemd is asked to. If systemd 257 creates or removes a link itself, all its
- * units report NeedDaemonReload until the next reload. */
-static void make_links(struct agent *agent, struct local_unit *const *units, size_t count)
+ * units report NeedDaemonReload until the next reload. Returns whether systemd would have nothing to add or
+ * to refuse. */
+static bool make_links(struct agent *agent, struct local_unit *const *units, size_t count)
 {
+    size_t made = 0;
+
     for (size_t i = 0; i < count && agent->links != NULL; i++)
-        agent_files_link(agent->links, agent->directory, units[i]->name);
+        made += agent_files_link(agent->links, agent->directory, units[i]->name) &&
+                unit_name_check(units[i]->name, NULL) >= 0;
+    return made == count && agent->direct;
 }
 
 static void send_link(struct agent *agent, struct local_unit *const *units, size_t count)
 {
-    sd_bus_message *m = systemd_new_call(agent, "LinkUnitFiles");
+    sd_bus_message *m;
 
-    make_links(agent, units, count);
+    /* LinkUnitFiles costs systemd about 300 system calls. Any other reply comes after the earlier ones, too.
+     */
+    if (make_links(agent, units, count)) {
+        systemd_send(agent, systemd_new_get_own(agent, "Version"), on_linked, units, count);
+        return;
+    }
+    m = systemd_new_call(agent, "LinkUnitFiles");
     if (m != NULL) {
         systemd_append_paths(m, agent, units, count);
         sd_bus_message_append(m, "bb", true, true);

@@ -166,13 +166,13 @@ static void test_a_link_is_made(void **state)
     _cleanup_(freep) char *path = xasprintf("%s/a.service", w->units);
     _cleanup_(freep) char *link = xasprintf("%s/a.service", folder);
 
-    agent_files_link(folder, w->units, "a.service");
+    assert_true(agent_files_link(folder, w->units, "a.service"));
     assert_true(agent_files_leads_to(AT_FDCWD, link, path));
-    agent_files_link(folder, w->units, "a.service");
+    assert_false(agent_files_link(folder, w->units, "a.service"));
     assert_true(agent_files_leads_to(AT_FDCWD, link, path));
 
     link_to(w, "a.service", "b.service"); /* Other files stay. */
-    agent_files_link(w->links, w->units, "a.service");
+    assert_false(agent_files_link(w->links, w->units, "a.service"));
     agent_files_unlink(w->links, w->units, "b.service");
     assert_true(has_link(w, "a.service"));
 }
