@@ -7,8 +7,8 @@
 
 #include "constraints/plan.h"
 
-/* Work is counted in checks of a unit on a machine. This much is about 250 placements. */
-#define KEPT_PLAN_WORK 10000u
+/* Work is counted in checks of a unit on a machine. This much is about 500 placements. */
+#define KEPT_PLAN_WORK 20000u
 
 struct kept_plan;
 

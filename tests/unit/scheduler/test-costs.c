@@ -266,7 +266,7 @@ static uint64_t costs_of_a_name(size_t names)
             effects_done(&effects);
         }
     }
-    for (int i = 0; i < 14; i++) { /* A new leader looks for problems in batches. */
+    for (int i = 0; i < 18; i++) { /* A new leader looks for problems in batches. */
         scheduler_tick(w.scheduler, w.now_ms += 250, &effects);
         effects_done(&effects);
     }
