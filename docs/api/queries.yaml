@@ -291,7 +291,9 @@ components:
         As from journalctl -o json. The value of a field is a string; an array of bytes if it is not printable UTF-8; an array of such
         values if the field is repeated; or null if it is longer than 4096 bytes. A message is cut to 16384 bytes. _MACHINE_ID
         identifies the machine.
-      additionalProperties: {type: [string, array, "null"]}
+      additionalProperties:
+        type: [string, array, "null"]
+        items: {type: [integer, string, array, "null"], items: {type: integer}}
 
     JournalMachine:
       type: object

@@ -18,7 +18,7 @@ from test_packages import readme_commands
 from testing import NotHere, lab_test
 
 ALONE = True  # Building takes all processors.
-ONLY_FOR_GIT = {".gitattributes", ".gitignore"}
+ONLY_FOR_GIT = {".gitattributes", ".gitignore", "m4/.gitkeep"}
 GIT = ["git", "-c", f"safe.directory={TOP}", "-C", str(TOP)]
 
 
