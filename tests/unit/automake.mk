@@ -73,3 +73,9 @@ tests_unit_libsteps_a_CFLAGS = $(AM_CFLAGS) -fsanitize-coverage=trace-pc
 
 # For tests that count what decoding allocates.
 COUNT_DECODING = tests/unit/support/decode-cost.c tests/unit/support/decode-cost.h
+
+# Preloaded into the tests under qemu-user (tools/check --long=arm64).
+EXTRA_DIST += tests/unit/support/qemu-aio.c
+CLEANFILES += tests/unit/qemu-aio.so
+tests/unit/qemu-aio.so: tests/unit/support/qemu-aio.c
+	$(LAB_LIBRARY) $(top_srcdir)/tests/unit/support/qemu-aio.c -ldl
