@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import shutil
 import signal
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
 
 SUPERVISOR = Path(__file__).resolve().with_name("supervisor.py")
 BOOT_DEADLINE_S = 60.0
+HOLD_DEADLINE_S = 3600.0
 HOST_ENVIRONMENT = {"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root",
                     "LANG": "C.UTF-8", "TERM": os.environ.get("TERM", "dumb"), "SYSTEMD_PAGER": "",
                     "SYSTEMD_COLORS": "0"}
@@ -51,6 +53,10 @@ class Host:
 
     @property
     def is_up(self) -> bool:
+        if not is_running(self.process):
+            with suppress(FileNotFoundError):
+                rebooted = json.loads(self._reboot_record.read_text())
+                self.process = rebooted if is_running(rebooted) else self.process
         # By the cgroup, too: after its end, a PID 1 may linger until somebody outside has reaped the last of its own.
         return is_running(self.lab.keeper) and is_running(self.process) and cgroup_event(self.cgroup, "populated")
 
@@ -258,15 +264,41 @@ class Host:
         wait_until(began, BOOT_DEADLINE_S, f"{self.name} to start anew", accept=lambda now: now != before)
         self._wait_booted()
 
+    # A host that reboots itself is booted again by its supervisor, which is another process.
+
+    @property
+    def _reboot_record(self) -> Path:
+        """Has PID 1 of the latest such boot."""
+        return self.lab.dir / f"{self.name}.rebooted"
+
+    def hold_reboots(self, holds: bool = True) -> None:
+        """While this holds, a host that reboots itself stays down, like one with slow firmware."""
+        path = self.lab.dir / f"{self.name}.held"
+        path.touch() if holds else path.unlink(missing_ok=True)
+
+    def prepare_reboot(self) -> None:
+        self._unplug()
+        wait_until(lambda: not (self.lab.dir / f"{self.name}.held").exists(), HOLD_DEADLINE_S, f"{self.name} to be let go")
+
+    def record_reboot(self, pid: int) -> None:
+        self.process = process_record(pid)
+        self._load_filter()
+        fresh = self._reboot_record.with_suffix(".new~")
+        fresh.write_text(json.dumps(self.process))
+        fresh.rename(self._reboot_record)
+
     def _gone(self) -> None:
         # Not waiting for the supervisor: it waits for PID 1, and that may linger (see is_up).
         self._supervisors = [process for process in self._supervisors if process.poll() is None]
+        self._unplug()
+        self.process = None
+        self.lab.save()
+
+    def _unplug(self) -> None:
         # The network namespace goes too, with every connection in it; not waiting for the kernel to get round to it.
         subprocess.run(["nsenter", f"--net=/proc/{self.lab.keeper_pid}/ns/net", "--", "ip", "link", "delete",
                         self.name], capture_output=True)
         cgroup_end(self.cgroup, REMOVE_DEADLINE_S)
-        self.process = None
-        self.lab.save()
 
     # Time stands still.
 
@@ -317,6 +349,9 @@ class Host:
 
     def _apply_filter(self) -> None:
         self.lab.save()
+        self._load_filter()
+
+    def _load_filter(self) -> None:
         if not self.is_up or (not self.deaf_to and not self.mute_to and not self.loss_percent and not self._filtered):
             return
         hosts = {host.number: host for host in self.lab.hosts}

@@ -8,9 +8,11 @@ from __future__ import annotations
 
 import os
 import shutil
+import signal
 import socket
 import subprocess
 import sys
+import traceback
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
@@ -20,20 +22,56 @@ from kernel import (CLONE_NEWCGROUP, CLONE_NEWIPC, CLONE_NEWNET, CLONE_NEWNS, CL
                     MS_NOEXEC, MS_NOSUID, MS_RDONLY, LabError, bind, mount, pivot_to, run_ip, setns, unshare)
 from lab import Lab  # noqa: E402
 
+REBOOTS = 3  # The exit status of a boot that has ended in a reboot.
+
 
 def supervisor_main(directory: Path, name: str) -> int:
-    """Makes a host; says "pid N" when its systemd is being executed, or else why not; stays until the host ends."""
+    """Makes a host; says "pid N" when its systemd is being executed, or else why not; stays until the host is off."""
     try:
-        lab = Lab.attach(directory)
-        (lab.cgroup / "keeper" / "cgroup.procs").write_text("0")
-        pid = host_start(lab, name)
+        (Lab.attach(directory).cgroup / "keeper" / "cgroup.procs").write_text("0")
+    except (OSError, LabError) as error:
+        print(error, flush=True)
+        return 1
+    child, answer = fork_boot(directory, name)
+    print(answer, flush=True)
+    os.dup2(2, 1)
+    while (status := os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])) == REBOOTS:
+        Lab.attach(directory).host(name).prepare_reboot()
+        child, answer = fork_boot(directory, name)
+        if answer.startswith("pid "):
+            Lab.attach(directory).host(name).record_reboot(int(answer.split()[1]))
+        else:
+            print(answer, flush=True)
+    return status
+
+
+def fork_boot(directory: Path, name: str) -> tuple[int, str]:
+    """A process can make only one PID namespace, so each boot has its own. Returns its id, and what it has said."""
+    read, write = os.pipe()
+    child = os.fork()
+    if child == 0:
+        try:
+            os.dup2(write, 1)
+            os.close(write)
+            os._exit(run_boot(directory, name))
+        finally:
+            traceback.print_exc()
+            os._exit(1)
+    os.close(write)
+    with open(read) as pipe:
+        return child, pipe.readline().strip()
+
+
+def run_boot(directory: Path, name: str) -> int:
+    try:
+        pid = host_start(Lab.attach(directory), name)
     except (OSError, LabError) as error:
         print(error, flush=True)
         return 1
     print(f"pid {pid}", flush=True)
     os.close(1)
-    os.waitpid(pid, 0)
-    return 0
+    # In a PID namespace, reboot(2) ends PID 1 with SIGHUP for a restart, and with SIGINT for a power-off.
+    return REBOOTS if os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]) == -signal.SIGHUP else 0
 
 
 def host_start(lab: Lab, name: str) -> int:
