@@ -18,7 +18,7 @@
 
 static bool avoids_any(const struct plan_unit *unit)
 {
-    return unit->avoided_count > 0 || unit->last_resort != NULL;
+    return unit->avoided_count > 0 || unit->last_resort != NULL || unit->avoids_reboots;
 }
 
 /* 0: the unit does not avoid the machine. It takes a machine with a higher number only if no other fits. */
@@ -27,11 +27,11 @@ static uint32_t avoidance(const struct planner *p, uint32_t id, uint32_t machine
     const struct plan_unit *unit = p->cluster.units[id].facts;
 
     if (unit->last_resort != NULL && streq(unit->last_resort, p->cluster.machines[machine]->id))
-        return 2;
+        return 3;
     for (size_t i = 0; i < unit->avoided_count; i++)
         if (streq(unit->avoided[i], p->cluster.machines[machine]->id))
-            return 1;
-    return 0;
+            return 2;
+    return unit->avoids_reboots && p->cluster.machines[machine]->awaits_reboot;
 }
 
 void choice_score(const struct planner *p, uint32_t id, uint32_t machine, struct choice_score *ret)

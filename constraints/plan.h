@@ -39,6 +39,7 @@ struct plan_machine {
     const char *unavailable; /* Why it gets none, for people; NULL: no particular reason. */
     bool cordoned;           /* It is not available only because it is cordoned or drained. */
     bool lost;               /* Its units must be placed elsewhere. */
+    bool awaits_reboot;      /* It is queued for a reboot. */
     const char *drain_cause; /* Why 'lost' is set for a machine that is not lost, as in "is being drained";
                                 begins with "is". */
     struct plan_capacity capacity;
@@ -63,6 +64,7 @@ struct plan_unit {
     const char *const *avoided; /* Ids of machines that are only taken if no other fits; may be NULL. */
     size_t avoided_count;
     const char *last_resort; /* The id of a machine that comes even after those; NULL: none. */
+    bool avoids_reboots;     /* It prefers machines that await no reboot, so that it need not move again. */
     /* The copies with revisions of their own: those that run until the unit is active elsewhere, the kept one
      * first, or the held back ones of a global unit. None is on the unit's target. */
     const struct plan_copy *copies;

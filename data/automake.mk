@@ -13,10 +13,11 @@ uninstall-local:
 
 # An example, enabled by nobody: for how long a shutdown waits.
 logindexampledir = $(docdir)/examples/logind.conf.d
-dist_logindexample_DATA = data/logind.conf.d/50-fleet.conf
+dist_logindexample_DATA = data/logind.conf.d/zz-fleet.conf
 
-webhookexampledir = $(docdir)/examples
-dist_webhookexample_DATA = docs/examples/fleet-webhook.service
+unitexampledir = $(docdir)/examples
+dist_unitexample_DATA = docs/examples/fleet-reboot.service docs/examples/fleet-reboot.timer \
+	docs/examples/fleet-webhook.service
 
 sysusersdir = $(prefix)/lib/sysusers.d
 dist_sysusers_DATA = data/sysusers.d/fleet.conf
@@ -30,11 +31,14 @@ dist_tmpfiles_DATA = data/tmpfiles.d/fleet.conf
 # The one in the source tree names /usr/sbin and works as it is; the installed one names where fleetd really is.
 EXTRA_DIST += data/fleetd.service data/fleet-dns.service data/fleet-forward.service data/fleet-lease.service \
 	data/fleet-pipe@.service data/fleet-resolver.service data/fleet-stand-in.service
-# The names of the first fleet: drop-ins, units and habits that have them go on working.
+# The names of the first fleet: drop-ins, units and habits that have them go on working. So do scripts that copy the
+# example for logind by its name before version 2.10.
 install-data-hook:
 	$(LN_S) -f fleetd.service '$(DESTDIR)$(systemdsystemunitdir)/fleet.service'
 	$(LN_S) -f fleetd.socket '$(DESTDIR)$(systemdsystemunitdir)/fleet.socket'
+	$(LN_S) -f zz-fleet.conf '$(DESTDIR)$(logindexampledir)/50-fleet.conf'
 uninstall-hook:
+	rm -f '$(DESTDIR)$(logindexampledir)/50-fleet.conf'
 	rm -f '$(DESTDIR)$(systemdsystemunitdir)/fleet.service' '$(DESTDIR)$(systemdsystemunitdir)/fleet.socket'
 systemdsystemunit_DATA = data/installed/fleetd.service data/installed/fleet-dns.service \
 	data/installed/fleet-forward.service data/installed/fleet-lease.service data/installed/fleet-pipe@.service \

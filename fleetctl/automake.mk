@@ -79,6 +79,9 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/overview/problems.c fleetctl/overview/problems.h \
 	fleetctl/plan/plan.c fleetctl/plan/plan.h \
 	fleetctl/plan/print.c fleetctl/plan/print.h \
+	fleetctl/reboots/follow.c fleetctl/reboots/follow.h \
+	fleetctl/reboots/list.c \
+	fleetctl/reboots/reboot.c \
 	fleetctl/run/check.c fleetctl/run/check.h \
 	fleetctl/run/follow.c fleetctl/run/follow.h \
 	fleetctl/run/machines.c fleetctl/run/machines.h \

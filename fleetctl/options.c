@@ -201,6 +201,20 @@ static const struct row {
     {"keep", 0, BOOL, OPTION_RUN, FIELD(run.keep), NULL, "keep the unit after the command exits"},
     {"collect", 'G', BOOL, OPTION_RUN, FIELD(run.collect), NULL, NULL}, /* As without it. */
     {"co", 0, BOOL, OPTION_RUN, FIELD(run.collect), NULL, NULL}, /* An abbreviation from before --copied. */
+    {"all", 0, BOOL, OPTION_REBOOT, FIELD(all), NULL, "reboot all machines"},
+    {"required", 0, BOOL, OPTION_REBOOT, FIELD(reboot.required), NULL,
+     "reboot the machines that have /run/reboot-required"},
+    {"parallel", 0, INT, OPTION_REBOOT, FIELD(run.parallel), "N",
+     "take up to N machines out at a time (default 1)"},
+    {"until", 0, TEXT, OPTION_REBOOT, FIELD(until), "TIME", "begin no machine after this time: +2h, 05:00"},
+    {"allow-downtime", 0, BOOL, OPTION_REBOOT, FIELD(reboot.allow_downtime), NULL,
+     "accept that units without another instance are down"},
+    {"resume", 0, BOOL, OPTION_REBOOT, FIELD(reboot.resume), NULL, "try the failed machine again, and go on"},
+    {"cancel", 0, BOOL, OPTION_REBOOT, FIELD(cancel), NULL,
+     "take all machines, or the named ones, out of the queue"},
+    /* Abbreviations from before --required. */
+    {"req", 0, SECONDS, OPTION_GLOBAL, FIELD(request_timeout_ms), "TIME", NULL},
+    {"requ", 0, SECONDS, OPTION_GLOBAL, FIELD(request_timeout_ms), "TIME", NULL},
     {"endpoint", 0, TEXT, OPTION_GLOBAL, FIELD(endpoint), "URL", "connect to this unix, http or https URL"},
     {"tunnel", 0, TEXT, OPTION_GLOBAL, FIELD(tunnel), "HOST[:PORT]", "connect through this host with ssh"},
     {"request-timeout", 0, SECONDS, OPTION_GLOBAL, FIELD(request_timeout_ms), "TIME",
@@ -570,6 +584,17 @@ static void forget_shared(struct strlist *shared, char letter)
     shared->count = kept;
 }
 
+/* Rows with the same name are one option for getopt_long(), so that an abbreviation of it is not ambiguous.
+ */
+static int first_row_named(const char *name)
+{
+    int i = 0;
+
+    while (!streq(rows[i].name, name))
+        i++;
+    return i;
+}
+
 static int read_words(struct ctl_options *o, int argc, char **argv, struct err *err)
 {
     _cleanup_(freep) char *letters = letters_of_all();
@@ -579,7 +604,7 @@ static int read_words(struct ctl_options *o, int argc, char **argv, struct err *
     for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
         table[i] = (struct option){.name = rows[i].name,
                                    .has_arg = takes_value(&rows[i]) ? required_argument : optional_argument,
-                                   .val = ROW_BASE + (int)i};
+                                   .val = ROW_BASE + first_row_named(rows[i].name)};
     optind = 0; /* Resets getopt_long(): tests parse many times. */
     while ((c = getopt_long(argc, argv, letters, table, NULL)) != -1) {
         const struct row *row = c == '?' || c == ':' ? NULL : find_row(c);
@@ -631,8 +656,7 @@ int ctl_options_settle(struct ctl_options *o, uint64_t allowed, struct err *err)
     int r = 0;
 
     for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
-        if (o->given[i] && (rows[i].kind == BOOL || streq(rows[i].name, "file")) &&
-            (rows[i].bit & allowed) == 0)
+        if (o->given[i] && rows[i].kind != LIST && rows[i].kind != MODE && (rows[i].bit & allowed) == 0)
             settle_switch(o, i, allowed);
     for (size_t i = 0; i < o->shared.count && r == 0; i++) {
         const char letter = o->shared.items[i][0];

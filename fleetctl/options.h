@@ -72,6 +72,7 @@ enum option_bit {
     OPTION_REVISION = 1ull << 50,
     OPTION_GENERATED = 1ull << 51,        /* Only cat. */
     OPTION_DASHBOARD = 1ull << 55,        /* Only dashboard. */
+    OPTION_REBOOT = 1ull << 48,           /* Only reboot. */
     OPTION_PLAN = 1ull << 56,             /* Only plan. */
     OPTION_CREDENTIAL = 1ull << 57,       /* Only set-credential. */
     OPTION_WITH_CREDENTIALS = 1ull << 58, /* Only backup. */
@@ -115,6 +116,11 @@ struct events_options {
 struct dashboard_options {
     char *listen, *origin;
     bool allow_changes;
+};
+
+/* Of "reboot", which shares --all, --cancel, --parallel and --until with other verbs. */
+struct reboot_options {
+    bool required, resume, allow_downtime;
 };
 
 struct plan_options {
@@ -169,6 +175,7 @@ struct ctl_options {
     struct run_options run;
     struct events_options events;
     struct dashboard_options dashboard;
+    struct reboot_options reboot;
     struct plan_options plan;
     bool empty, copied; /* For move. */
     char *what;         /* For clean; NULL: not given. */

@@ -154,6 +154,11 @@ const struct verb verbs[] = {
      "data (whether the machine has, or may get, the cluster's data and CA key). Pending membership changes "
      "and their reasons are printed on stderr.",
      0, 0, NULL, LIST, false, verb_list_members},
+    {"list-reboots", VERBS_MACHINES, "", "List the queue of rolling reboots",
+     "Says what each machine waits for, or why its reboot has failed. Fields: machine, hostname, state, "
+     "since, "
+     "reason (the default), queued, until, user.",
+     0, 0, NULL, LIST, false, verb_list_reboots},
     {"list-rollouts", VERBS_UPDATES, "[UNIT|PATTERN...]", "List rolling updates and their progress",
      "Fields: unit, revision, state, progress, changed, reason (the default), user, message, labels.", 0, ANY,
      NULL, LIST | OPTION_LABEL, false, verb_list_rollouts},
@@ -208,6 +213,14 @@ const struct verb verbs[] = {
      "Evens out the load, for example after a machine was down. Units move one at a time, as with \"drain\": "
      "each starts on its new machine before it stops on the old one. Ctrl-C stops after the current move.",
      0, 0, NULL, OPTION_DRY_RUN | OPTION_MAX_MOVES | OPTION_OUTPUT, false, verb_rebalance},
+    {"reboot", VERBS_MACHINES, "[MACHINE...]", "Reboot machines one after the other",
+     "Drains a machine, reboots it, waits until its units are healthy, and takes the next one. Keeps a "
+     "majority of "
+     "the voters and each service's UpdateParallel=, interrupts no job, and halts at the first failure. The "
+     "cluster "
+     "carries the queue out, so Ctrl-C does not end it. Exits with 0 only if all machines are done.",
+     0, ANY, NULL, OPTION_REBOOT | OPTION_DRY_RUN | OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_OUTPUT, false,
+     verb_reboot},
     {"reload", VERBS_UNITS, "UNIT|PATTERN...", "Reload the configuration of units",
      "Runs ExecReload= on every machine that has the units.", 1, ANY, "No units given",
      OPTION_NO_BLOCK | OPTION_FULL | OPTION_LABEL, false, verb_reload},
@@ -366,11 +379,18 @@ static bool came_later(const char *name)
         "top",
         "try-restart",
         "list-credentials",
+        "list-reboots",
         "remove-credential",
         "set-credential",
     };
 
     return STR_INDEX(names, name) >= 0;
+}
+
+/* No abbreviation reboots machines. So "reb" stays "rebalance". */
+static bool needs_full_name(const char *name)
+{
+    return streq(name, "reboot");
 }
 
 /* Commands of systemctl, journalctl, docker, kubectl and others, and what fleetctl has instead. */
@@ -440,7 +460,7 @@ const struct verb *verb_find(const char *word, struct err *err)
     for (size_t i = 0; i < verb_count; i++) {
         if (streq(verbs[i].name, word))
             return &verbs[i];
-        if (!str_has_prefix(verbs[i].name, word))
+        if (!str_has_prefix(verbs[i].name, word) || needs_full_name(verbs[i].name))
             continue;
         found = &verbs[i];
         if (was_in_first_fleet(found->name)) {

@@ -21,6 +21,7 @@ fleetd_leader_libleader_a_SOURCES = \
 	fleetd/leader/lease_grants.c fleetd/leader/lease_grants.h \
 	fleetd/leader/members.c fleetd/leader/members.h \
 	fleetd/leader/prober.c fleetd/leader/prober.h \
+	fleetd/leader/reboots/orders.c fleetd/leader/reboots/orders.h \
 	fleetd/leader/registrations.c fleetd/leader/registrations.h \
 	fleetd/leader/relocation.c fleetd/leader/relocation.h \
 	fleetd/leader/removals.c fleetd/leader/removals.h \
@@ -78,6 +79,7 @@ fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/shutdown/logind.c fleetd/worker/shutdown/logind.h \
 	fleetd/worker/shutdown/stand_in.h \
 	fleetd/worker/shutdown/stand_in_note.c \
+	fleetd/worker/shutdown/reboot.c fleetd/worker/shutdown/reboot.h \
 	fleetd/worker/shutdown/stop_notice.c fleetd/worker/shutdown/stop_notice.h \
 	fleetd/worker/usage/capacity.c fleetd/worker/usage/capacity.h \
 	fleetd/worker/usage/cpu_rate.c fleetd/worker/usage/cpu_rate.h \
@@ -104,6 +106,10 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/files/check.c fleetd/api/files/check.h \
 	fleetd/api/files/file_store.c fleetd/api/files/file_store.h \
 	fleetd/api/files/small_files.c \
+	fleetd/api/reboots/change.c \
+	fleetd/api/reboots/list.c fleetd/api/reboots/list.h \
+	fleetd/api/reboots/preview.c fleetd/api/reboots/preview.h \
+	fleetd/api/reboots/survey.c fleetd/api/reboots/survey.h \
 	fleetd/api/homes/clean.c \
 	fleetd/api/homes/homes.c fleetd/api/homes/homes.h \
 	fleetd/api/homes/move.c \
@@ -364,6 +370,12 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/machines.c fleetd/scheduler/machines.h \
 	fleetd/scheduler/need_cause.c fleetd/scheduler/need_cause.h \
 	fleetd/scheduler/proposals.c fleetd/scheduler/proposals.h \
+	fleetd/scheduler/reboots/instances.c fleetd/scheduler/reboots/instances.h \
+	fleetd/scheduler/reboots/obstacles.c fleetd/scheduler/reboots/obstacles.h \
+	fleetd/scheduler/reboots/progress.c fleetd/scheduler/reboots/progress.h \
+	fleetd/scheduler/reboots/queue.c fleetd/scheduler/reboots/queue.h \
+	fleetd/scheduler/reboots/stops.c fleetd/scheduler/reboots/stops.h \
+	fleetd/scheduler/reboots/watches.c fleetd/scheduler/reboots/watches.h \
 	fleetd/scheduler/reports.c fleetd/scheduler/reports.h \
 	fleetd/scheduler/scheduler.c fleetd/scheduler/scheduler.h \
 	fleetd/scheduler/separated_units.c fleetd/scheduler/separated_units.h \

@@ -17,6 +17,8 @@
 /* With status 409. Scaling down would remove running replicas; "detail" has the names of the remaining ones
  * that are not active, separated by spaces. */
 #define API_REASON_REPLICAS_DOWN "replicas-down"
+/* With status 409. A reboot would take a unit or the leader down, and the request does not allow that. */
+#define API_REASON_DOWNTIME "downtime"
 
 /* With status 410. The reader of /events has missed some; "detail" is the cursor with which it can go on. */
 #define API_REASON_EVENTS_MISSED "events-missed"

@@ -102,6 +102,7 @@ tests_sim_test_sim_SOURCES = \
 	tests/sim/swarm/law-prepare.c \
 	tests/sim/swarm/law-revisions.c \
 	tests/sim/swarm/law-runs.c \
+	tests/sim/swarm/reboots.c \
 	tests/sim/swarm/run.c \
 	tests/sim/swarm/world.c \
 	fleetd/api_service.c fleetd/cluster.c fleetd/daemon.c fleetd/metrics_source.c fleetd/monitoring.c \

@@ -96,8 +96,9 @@ bool facts_units_equal(const struct plan_unit *a, const struct plan_unit *b)
     return a->requirements == b->requirements && a->desired == b->desired && same(a->target, b->target) &&
            same(a->last_resort, b->last_resort) && same(a->home, b->home) && same(a->bound_to, b->bound_to) &&
            same(a->lost_machine, b->lost_machine) && same(a->awaits, b->awaits) &&
-           a->keeps_copy == b->keeps_copy && a->pinned == b->pinned && a->launch == b->launch &&
-           a->has_ended == b->has_ended && a->outdated == b->outdated && a->recheck.room == b->recheck.room &&
+           a->keeps_copy == b->keeps_copy && a->pinned == b->pinned &&
+           a->avoids_reboots == b->avoids_reboots && a->launch == b->launch && a->has_ended == b->has_ended &&
+           a->outdated == b->outdated && a->recheck.room == b->recheck.room &&
            a->recheck.rules == b->recheck.rules && a->recheck.ports_before == b->recheck.ports_before;
 }
 
@@ -139,7 +140,7 @@ bool facts_machines_equal(const struct plan_machine *a, const struct plan_machin
     const struct plan_capacity *x = &a->capacity, *y = &b->capacity;
 
     return a->available == b->available && a->cordoned == b->cordoned && a->lost == b->lost &&
-           same(a->unavailable, b->unavailable) && same(a->drain_cause, b->drain_cause) &&
-           x->known == y->known && x->installed == y->installed && x->memory == y->memory &&
-           x->cpu == y->cpu && x->cpus == y->cpus && fit_has_same_labels(a, b);
+           a->awaits_reboot == b->awaits_reboot && same(a->unavailable, b->unavailable) &&
+           same(a->drain_cause, b->drain_cause) && x->known == y->known && x->installed == y->installed &&
+           x->memory == y->memory && x->cpu == y->cpu && x->cpus == y->cpus && fit_has_same_labels(a, b);
 }

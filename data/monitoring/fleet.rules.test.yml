@@ -60,6 +60,8 @@ tests:
       - {series: 'fleet_session_open{instance="b"}', values: 0 0 stale}
       - {series: 'up{job="fleet",machine="node1"}', values: 1x10}
       - {series: 'up{job="fleet",machine="node2"}', values: 1 1 0x8}
+      - {series: 'up{job="fleet",machine="node3"}', values: 1 1 0x8}
+      - {series: 'fleet_machine_state{machine="node3",state="rebooting"}', values: 0 0 1x8}
       - {series: 'fleet_problems{kind="disk-low"}', values: 0 0 stale}
     alert_rule_test:
       - {alertname: FleetNoLeader, eval_time: 1m30s}

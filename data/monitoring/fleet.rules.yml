@@ -40,7 +40,9 @@ groups:
           description: Units keep running, but nothing is changed or rescheduled. Run "fleetctl list-members".
 
       - alert: FleetHostDown
-        expr: max by (cluster, machine) (up{job="fleet"}) == 0
+        expr: >
+          max by (cluster, machine) (up{job="fleet"}) == 0
+          unless on (cluster, machine) fleet_machine_state{state="rebooting"} == 1
         for: 2m
         labels:
           severity: error

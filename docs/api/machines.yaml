@@ -209,6 +209,8 @@ components:
         metadata: {$ref: Metadata}
         state: {$ref: MachineState}
         availability: {$ref: Availability, description: "Left out if the machine is active."}
+        reboot: {$ref: RebootState, description: "The state of its rolling reboot; left out if none is open."}
+        rebootRequired: {type: boolean, description: "The host has /run/reboot-required; left out if false."}
         address: {type: string, description: "The cluster address."}
         units: {$ref: Count}
         version: {type: string}

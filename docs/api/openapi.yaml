@@ -72,7 +72,8 @@ components:
             message: {type: string, description: "For people. It may change, and may be empty."}
             reason:
               type: string
-              enum: [no-leader, no-cluster, not-found, unit-destroyed, unit-expired, replicas-down, events-missed, not-reserved, wrong-hash]
+              enum: [no-leader, no-cluster, not-found, unit-destroyed, unit-expired, replicas-down, events-missed, not-reserved, wrong-hash,
+                     downtime]
               description: >-
                 For programs. Status 503 has no-leader, or no-cluster if the host has not created or joined one. Status 404 has
                 not-found; as in the first fleet, an unknown path and /units/{name} have no reason. The operations explain the other
@@ -89,7 +90,7 @@ components:
     UnitStage: {type: string, enum: [inactive, loaded, launched]}
     MachineState:
       type: string
-      enum: [ready, joining, suspected, lost, hung, stopped, shutting-down, missing]
+      enum: [ready, joining, suspected, lost, hung, stopped, shutting-down, rebooting, missing]
       description: "See MACHINE STATES in fleet-api(7)."
     Availability:
       type: string

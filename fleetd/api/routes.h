@@ -120,6 +120,10 @@ void api_plan_start(struct api_request *request);
 void api_rebalance_get(struct api_request *request);
 void api_rebalance_post(struct api_request *request, const Fleet__ApiRequest *message);
 
+/* reboots/list.c, reboots/change.c */
+void api_reboots_get(struct api_request *request);
+void api_reboots_post(struct api_request *request, const Fleet__ApiRequest *message);
+
 /* rollouts.c */
 void api_rollouts_get(struct api_request *request);
 void api_rollout_get(struct api_request *request);

@@ -17,6 +17,7 @@ struct query {
     uint64_t id;
     void *session;
     uint64_t timeout_ms, deadline_ms;
+    bool takes_error; /* 'done' also gets a reply with an error. */
     host_queries_done *done;
     void *data;
     UT_hash_handle hh;
@@ -76,6 +77,7 @@ uint64_t host_queries_begin(struct host_queries *host_queries, void *session, Fl
                             .session = session,
                             .timeout_ms = timeout_ms,
                             .deadline_ms = now_ms + timeout_ms,
+                            .takes_error = request->question == FLEET__HOST_QUESTION__HOST_QUESTION_REBOOT,
                             .done = done,
                             .data = data};
     HASH_ADD(hh, host_queries->open, id, sizeof query->id, query);
@@ -130,7 +132,7 @@ void host_queries_reply(struct host_queries *host_queries, void *session, const 
     /* The question was cancelled or has timed out, or the host has invented it. */
     if (query == NULL || query->session != session)
         return;
-    end(host_queries, query, reply->error[0] == '\0' ? reply : NULL, reply->error);
+    end(host_queries, query, reply->error[0] == '\0' || query->takes_error ? reply : NULL, reply->error);
 }
 
 void host_queries_session_ended(struct host_queries *host_queries, void *session)

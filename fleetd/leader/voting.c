@@ -16,6 +16,7 @@
 #include "fleetd/leader/state.h"
 #include "fleetd/scheduler/events/notes.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/reboots/reboots.h"
 #include "raftstore/voters.h"
 
 /* A server that was heard within this time takes part: servers answer several times a second. */
@@ -155,6 +156,11 @@ static void describe(struct voting *voting, const struct registry_machine *machi
      * waited for. */
     ret->gone = !ret->alive && state != MACHINE_MISSING && state != MACHINE_EXPECTED &&
                 ret->away_ms >= voting->facts.grace_ms;
+    /* A machine that reboots keeps its part in consensus, however short voters_grace is, and gets no new one.
+     */
+    if (machine_is_down_as_planned(machine))
+        ret->alive = ret->ready = ret->lost = ret->gone = false;
+    ret->gone = ret->gone && !machine_reboot_is(machine, REBOOT_SETTLING);
 }
 
 const struct voters_facts *voting_facts(struct voting *voting)
@@ -365,6 +371,11 @@ void voting_step(struct voting *voting)
     case VOTERS_MOVE_SELF: move_self(voting); break;
     default: break;
     }
+}
+
+bool voting_is_busy(const struct voting *voting)
+{
+    return voting->busy;
 }
 
 int voting_hand_over(struct voting *voting, const uint64_t *server_ids, size_t count, struct err *err)

@@ -19,5 +19,7 @@ void voting_step(struct voting *voting);
 /* The facts for raftstore/voters.h; NULL: this host does not lead. Borrowed until the next call, or the
  * loop's next turn. */
 const struct voters_facts *voting_facts(struct voting *voting);
+bool voting_is_busy(const struct voting *voting); /* A change of the Raft configuration is under way. */
+
 /* Offers leadership to these servers. -EBUSY: not possible now. */
 int voting_hand_over(struct voting *voting, const uint64_t *server_ids, size_t count, struct err *err);

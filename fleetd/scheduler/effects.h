@@ -21,6 +21,7 @@ enum proposal_kind {
     PROPOSAL_HOMES,      /* Sticky units that have started (homes/uses.h). */
     PROPOSAL_DIGESTS,    /* Digests of images (prepare/digests.h). */
     PROPOSAL_NOTES,      /* Events and problems (events/notes.h). */
+    PROPOSAL_REBOOTS,    /* Steps of rolling reboots (reboots/queue.h). */
     /* Machines that are lost, or back. This kind is never in flight and needs no scheduler_proposal_done():
      * the failure detector repeats it for each machine until the registry agrees. */
     PROPOSAL_MACHINES,

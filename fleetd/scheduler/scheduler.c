@@ -33,6 +33,7 @@
 #include "fleetd/scheduler/prepare/requests.h"
 #include "fleetd/scheduler/problems/subjects.h"
 #include "fleetd/scheduler/problems/tracker.h"
+#include "fleetd/scheduler/reboots/watches.h"
 #include "fleetd/scheduler/rollouts/rollouts.h"
 #include "fleetd/scheduler/rollouts/state.h"
 #include "fleetd/scheduler/state.h"
@@ -52,6 +53,7 @@ struct scheduler *scheduler_new(const struct registry *registry, uint64_t ttl_ms
     scheduler->leases = NEW0(struct leases);
     scheduler->services = NEW0(struct services);
     scheduler->notes = notes_new();
+    scheduler->reboots = NEW0(struct reboot_watches);
     scheduler->failures_due_ms = UINT64_MAX;
     scheduler->updates_due_ms = scheduler->rollouts->due_ms = scheduler->own_move_ms = UINT64_MAX;
     scheduler->handovers_due_ms = scheduler->budget_due_ms = UINT64_MAX;
@@ -87,6 +89,7 @@ void scheduler_step_down(struct scheduler *scheduler)
     scheduler_forget_crashes(scheduler);
     scheduler_forget_home_uses(scheduler);
     scheduler_forget_digests(scheduler);
+    reboot_watches_clear(scheduler->reboots);
     scheduler_clear_marks(scheduler);
     free(TAKE_PTR(scheduler->mark_from));
     name_set_done(&scheduler->blocked);
@@ -109,6 +112,7 @@ void scheduler_free(struct scheduler *scheduler)
     free(scheduler->leases);
     free(scheduler->services);
     free(scheduler->notes);
+    free(scheduler->reboots);
     free(scheduler);
 }
 
@@ -289,6 +293,8 @@ static bool machine_changed(struct scheduler *scheduler, const char *id)
                             : host_find(scheduler->hosts, id);
 
     scheduler_note_machine(scheduler, id);
+    if (host == NULL && registry_reboot(scheduler->registry, id) != NULL)
+        problems_note_machine(scheduler->problems, id);
     if (host == NULL)
         return false;
     read_machine(scheduler, host);
@@ -311,6 +317,8 @@ static void machines_changed(struct scheduler *scheduler, const struct registry_
     for (size_t i = 0; i < changes->machine_ids.count; i++)
         any_silent |= machine_changed(scheduler, changes->machine_ids.items[i]);
     scheduler_mark_unplaced(scheduler);
+    if (registry_reboots_open(scheduler->registry) == 0)
+        reboot_watches_clear(scheduler->reboots);
     if (any_silent)
         scheduler_detect_given_up(scheduler, out);
 }

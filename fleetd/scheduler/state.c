@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "fleetd/scheduler/problems/subjects.h"
 #include "fleetd/scheduler/rollouts/state.h"
+#include "raftstore/registry/reboots/reboots.h"
 #include "raftstore/registry/security.h"
 
 #define MARKS_AT_ONCE 1000u /* Of scheduler_mark_all(), in one turn. */
@@ -317,6 +318,8 @@ const char *scheduler_drain_cause(const struct scheduler *scheduler, const struc
 
     if (machine->availability == MACHINE_DRAINING)
         return "is being drained";
+    if (machine_has_reboot_mark(machine))
+        return "is being rebooted";
     return host != NULL && host->shutdown > SHUTDOWN_BEGUN && !scheduler->shutdown_brake ? "is shutting down"
                                                                                          : NULL;
 }

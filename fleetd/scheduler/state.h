@@ -128,6 +128,7 @@ struct scheduler {
     struct crashes *crashes;            /* events/crashes.h */
     struct home_use *home_uses;         /* homes/uses.h */
     struct digest_offer *digest_offers; /* prepare/digests.h */
+    struct reboot_watches *reboots;     /* reboots/watches.h */
 };
 
 /* What this host's clock counts at most while another host's clock counts 'ms': the clocks of two hosts
@@ -190,7 +191,8 @@ const struct host *scheduler_first_expected(const struct scheduler *scheduler);
 /* The machine's host name, also if the machine was removed; its id if the name is not known. Borrowed. */
 const char *scheduler_hostname(const struct scheduler *scheduler, const char *machine_id);
 
-/* Why units that fit elsewhere leave the machine: "is being drained", "is shutting down"; NULL: they stay. */
+/* Why units that fit elsewhere leave the machine: "is being drained", "is being rebooted", "is shutting
+ * down"; NULL: they stay. */
 const char *scheduler_drain_cause(const struct scheduler *scheduler, const struct registry_machine *machine);
 /* Whether there is such a cause for the machine where the unit is placed. */
 bool scheduler_is_drained(const struct scheduler *scheduler, const struct registry_unit *unit);

@@ -33,6 +33,7 @@
 #include "fleetd/scheduler/rollouts/state.h"
 #include "fleetd/scheduler/separated_units.h"
 #include "raftstore/registry/credentials.h"
+#include "raftstore/registry/reboots/reboots.h"
 #include "units/credentials/missing.h"
 
 static void set_outcome(struct scheduler_status *status, enum unit_outcome outcome, char *reason)
@@ -203,6 +204,9 @@ static char *silence_text(const struct scheduler *scheduler, const struct regist
 {
     const char *name = scheduler_hostname(scheduler, host->id);
 
+    if (host->state != MACHINE_READY &&
+        machine_is_down_as_planned(registry_machine(scheduler->registry, host->id)))
+        return xasprintf("%s is rebooting", name);
     if (host->state == MACHINE_EXPECTED)
         return xasprintf("%s has not connected to the leader yet", name);
     if (host->state == MACHINE_SUSPECTED)
@@ -568,7 +572,8 @@ static const struct host *find_silent(const struct scheduler *scheduler, const c
                 : NULL;
 
         if (machine != NULL && machine->registered && !machine->lost &&
-            machine->availability == MACHINE_ACTIVE && plan_allows(scheduler_plan(scheduler), unit, host->id))
+            machine_availability_in_effect(machine) == MACHINE_ACTIVE &&
+            plan_allows(scheduler_plan(scheduler), unit, host->id))
             return host;
     }
     return NULL;

@@ -30,6 +30,7 @@
 #include "fleetd/scheduler/problems/tracker.h"
 #include "fleetd/scheduler/rollouts/rollouts.h"
 #include "fleetd/scheduler/rollouts/state.h"
+#include "raftstore/registry/reboots/reboots.h"
 
 /* If no input came for longer than this, this host stood still, not the others: a tick is due half a ttl
  * after the latest input at the latest. */
@@ -73,7 +74,7 @@ static bool is_busy(const struct scheduler *scheduler, const struct host *host)
 
     return host->removed || host->stray_count > 0 || host->shutdown != SHUTDOWN_NONE || host->share_held ||
            host->awaited_ms != 0 || host->drain_due_ms != UINT64_MAX ||
-           (machine != NULL && machine->availability == MACHINE_DRAINING) ||
+           (machine != NULL && machine_availability_in_effect(machine) == MACHINE_DRAINING) ||
            scheduler_lacks_verdict(scheduler, host);
 }
 

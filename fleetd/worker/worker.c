@@ -176,6 +176,15 @@ static void on_api_reply(const Fleet__ApiReply *reply, void *data)
     worker->callbacks->on_api_reply(reply, worker->data);
 }
 
+/* The order names the boot that is to end, so a late or repeated one cannot reboot the host again. */
+static void on_reboot_order(struct worker *worker, const Fleet__HostRequest *request)
+{
+    if (!streq(request->boot_id, local_machine_identity(worker->machine)->boot_id))
+        return;
+    log_notice("The leader asks this host to reboot (fleetctl reboot)");
+    unit_queries_begin(worker->queries, request);
+}
+
 static void on_host_request(const Fleet__HostRequest *request, void *data)
 {
     struct worker *worker = data;
@@ -190,6 +199,10 @@ static void on_host_request(const Fleet__HostRequest *request, void *data)
     }
     if (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_PULL) {
         agent_resolve_tag(worker->agent, request);
+        return;
+    }
+    if (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_REBOOT) {
+        on_reboot_order(worker, request);
         return;
     }
     if (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_ORDER) {

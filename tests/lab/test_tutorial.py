@@ -52,6 +52,11 @@ def test_guide_machines(lab: Lab) -> None:
 
 
 @lab_test(long=True)
+def test_guide_reboots(lab: Lab) -> None:
+    Reader(form(lab), GUIDE / "reboots.md").follow()
+
+
+@lab_test(long=True)
 def test_guide_troubleshooting(lab: Lab) -> None:
     Reader(form(lab), GUIDE / "troubleshooting.md").follow()
 

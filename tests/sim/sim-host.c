@@ -335,6 +335,7 @@ struct unit_queries {
 };
 
 struct query {
+    const char *json;             /* The answer. */
     struct unit_queries *queries; /* NULL: the question was cancelled. */
     uint64_t id;
     struct query *prev, *next;
@@ -357,7 +358,7 @@ static void on_queried(void *data, bool lost)
     if (queries != NULL) {
         DL_DELETE(queries->open, query);
         reply.id = query->id;
-        reply.json = (ProtobufCBinaryData){.len = 2, .data = (uint8_t *)"{}"};
+        reply.json = (ProtobufCBinaryData){.len = strlen(query->json), .data = (uint8_t *)query->json};
         queries->reply(&reply, queries->data);
     }
     free(query);
@@ -367,7 +368,11 @@ void unit_queries_begin(struct unit_queries *queries, const Fleet__HostRequest *
 {
     struct query *query = NEW0(struct query);
 
-    *query = (struct query){.queries = queries, .id = request->id};
+    *query = (struct query){.queries = queries, .id = request->id, .json = "{}"};
+    if (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_REBOOT_REQUIRED)
+        query->json = sim_random(3) > 0 ? "{\"required\":true}" : "{\"required\":false}";
+    if (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_REBOOT && sim.observer != NULL)
+        sim.observer->reboots(queries->host);
     DL_APPEND(queries->open, query);
     sim_after(sim_chance(20) ? 60000 : sim_random(2000), SIM_FLEETD, queries->host, on_queried, query);
 }

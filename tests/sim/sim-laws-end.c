@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "raftstore/registry/reboots/reboots.h"
 #include "tests/sim/sim-laws.h"
 
 #define PEERS_DEPTH_MAX 8u
@@ -108,7 +109,7 @@ static size_t open_count(void)
     const struct registry_machine *const *machines = registry_machines(laws.truth, &count);
 
     for (size_t i = 0; i < count; i++)
-        open += machines[i]->availability == MACHINE_ACTIVE;
+        open += machine_availability_in_effect(machines[i]) == MACHINE_ACTIVE;
     return open;
 }
 

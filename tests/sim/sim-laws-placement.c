@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "raftstore/registry/credentials.h"
 #include "raftstore/registry/job_state.h"
+#include "raftstore/registry/reboots/reboots.h"
 #include "tests/sim/sim-laws.h"
 
 /* ---- the rules ---- */
@@ -189,7 +190,7 @@ void sim_note_places(void)
     for (unsigned i = 0; i < sim.host_count; i++) {
         const struct registry_machine *machine = registry_machine(laws.truth, sim.hosts[i].machine_id);
 
-        if (machine != NULL && machine->availability == MACHINE_DRAINING)
+        if (machine != NULL && machine_availability_in_effect(machine) == MACHINE_DRAINING)
             laws.hosts[i].drained_version = version;
     }
     for (size_t i = 0; i < count; i++) {

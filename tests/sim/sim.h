@@ -314,7 +314,8 @@ struct sim_observer {
     void (*changed)(const struct sim_host *host, const struct sim_unit *unit, enum sim_state before);
     void (*began)(const struct sim_host *host, const struct sim_unit *unit);     /* It has a process now. */
     void (*succeeded)(const struct sim_host *host, const struct sim_unit *unit); /* A oneshot ends well. */
-    void (*committed)(void); /* sim_truth() has a new version. */
+    void (*committed)(void);                /* sim_truth() has a new version. */
+    void (*reboots)(struct sim_host *host); /* fleetd asks logind for a reboot. */
 };
 
 void sim_systemd_boot(struct sim_host *host);

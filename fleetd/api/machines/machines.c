@@ -11,6 +11,8 @@
 #include "fleetd/api/machines/machines.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
+#include "fleetd/scheduler/problems/problems.h"
+#include "raftstore/registry/reboots/reboots.h"
 
 static size_t count_units_on(const struct api_request *request, const char *machine_id)
 {
@@ -34,6 +36,8 @@ const char *api_machine_state(const struct scheduler *scheduler, const struct re
     if (!scheduler_leads(scheduler))
         return "";
     state = scheduler_machine_state(scheduler, machine->id);
+    if (state != MACHINE_READY && machine_is_down_as_planned(machine))
+        return "rebooting";
     if (state != MACHINE_LOST && state != MACHINE_READY && machine->daemon_stopped)
         return "stopped"; /* Only fleetd has stopped, not the machine. */
     if ((state == MACHINE_READY || state == MACHINE_SUSPECTED) &&
@@ -115,6 +119,10 @@ static json_t *machine_json(const struct api_request *request, const struct regi
     http_json_set_text(json, "state", api_machine_state(scheduler, machine));
     if (machine->availability != MACHINE_ACTIVE)
         http_json_set_text(json, "availability", api_machine_availability(machine));
+    if (machine->reboot != NULL)
+        http_json_set_text(json, "reboot", reboot_state_to_string(machine->reboot->state));
+    if (scheduler_reboot_required(scheduler, machine->id))
+        json_object_set_new(json, "rebootRequired", json_true());
     http_json_set_count(json, "units", count_units_on(request, machine->id));
     api_machine_add_capacity(json, &capacity);
     return json;
@@ -130,7 +138,8 @@ static const struct registry_machine **listed_machines(const struct api_request 
     bool lost_too = streq(api_query(request, "lost"), "yes");
 
     for (size_t i = 0; i < count; i++)
-        if (lost_too || scheduler_machine_state(api_scheduler(request), all[i]->id) < MACHINE_MISSING)
+        if (lost_too || machine_is_down_as_planned(all[i]) ||
+            scheduler_machine_state(api_scheduler(request), all[i]->id) < MACHINE_MISSING)
             machines[listed++] = all[i];
     *ret_count = listed;
     return machines;

@@ -144,8 +144,8 @@ static void add_runs(struct strbuf *out, const struct registry *registry, struct
 static void add_machine_states(struct strbuf *out, const struct scheduler *scheduler,
                                const struct registry_machine *const *machines, size_t count)
 {
-    static const char *const states[] = {"joining", "ready", "shutting-down", "suspected",
-                                         "stopped", "hung",  "missing",       "lost"};
+    static const char *const states[] = {"joining", "ready",   "shutting-down", "suspected", "stopped",
+                                         "hung",    "missing", "lost",          "rebooting"};
 
     exposition_family(out, "fleet_machine_state", "gauge",
                       "1 for the machine's state, and 0 for all others.");

@@ -14,6 +14,7 @@
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/contents.h"
+#include "raftstore/registry/reboots/reboots.h"
 
 /* The options of a content, which may be that of many units. */
 struct known_options {
@@ -48,7 +49,9 @@ static json_t *machine_json(const struct view *view, const struct registry_machi
     http_json_set_text(json, "hostname", machine->hostname);
     api_machine_set_metadata(json, machine);
     http_json_set_text(json, "state", api_machine_state(view->scheduler, machine));
-    if (machine->availability != MACHINE_ACTIVE)
+    if (machine_has_reboot_mark(machine))
+        http_json_set_text(json, "availability", "draining");
+    else if (machine->availability != MACHINE_ACTIVE)
         http_json_set_text(json, "availability", api_machine_availability(machine));
     if (!scheduler_room(view->scheduler, machine->id, &room))
         return json;

@@ -17,6 +17,7 @@
 #include "fleetd/scheduler/discovery/records.h"
 #include "fleetd/scheduler/discovery/withdrawal.h"
 #include "fleetd/scheduler/turn.h"
+#include "raftstore/registry/reboots/reboots.h"
 
 /* A message to one machine has at most about so many bytes. */
 #define ANSWER_BYTES (512u * 1024)
@@ -105,10 +106,11 @@ static void mark_name(struct scheduler *scheduler, const char *name)
 static void note_machine(struct scheduler *scheduler, const char *id, const struct registry_machine *machine)
 {
     const bool exists = machine != NULL;
-    _cleanup_(freep) char *facts = exists ? xasprintf("%s %s %d", machine->hostname,
-                                                      service_machine_address(scheduler->registry, machine),
-                                                      machine->availability == MACHINE_DRAINING)
-                                          : xstrdup("");
+    _cleanup_(freep) char *facts =
+        exists
+            ? xasprintf("%s %s %d", machine->hostname, service_machine_address(scheduler->registry, machine),
+                        machine_availability_in_effect(machine) == MACHINE_DRAINING)
+            : xstrdup("");
     struct service_machine *known;
 
     HASH_FIND_STR(scheduler->services->machines, id, known);

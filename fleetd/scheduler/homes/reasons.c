@@ -7,6 +7,7 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/problems/kinds.h"
+#include "raftstore/registry/reboots/reboots.h"
 
 /* "its home, node1,", or for a unit that a sticky one needs: "node1, the home of db.service (MachineOf=),".
  */
@@ -44,6 +45,8 @@ char *scheduler_home_gone_text(const struct scheduler *scheduler, const struct r
     const struct registry_home *home = registry_binding(scheduler->registry, unit);
     _cleanup_(freep) char *which = describe(scheduler, unit, home);
 
+    if (machine_is_down_as_planned(registry_machine(scheduler->registry, home->machine_id)))
+        return xasprintf("%s is rebooting, and the unit waits for it", which);
     return xasprintf(
         "%s %s start the unit elsewhere without its state: fleetctl move %s --empty", which,
         is_member(scheduler, home)

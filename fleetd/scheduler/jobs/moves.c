@@ -6,16 +6,20 @@
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/jobs/runs.h"
 #include "fleetd/scheduler/jobs/timers.h"
+#include "raftstore/registry/reboots/reboots.h"
 
 /* A run that begins so soon after the one before was overdue. */
 #define BACK_TO_BACK_MS 1000u
 
 /* Whether the time is over that a drain leaves to running jobs. A machine that is shut down leaves them all
- * that it has. */
+ * that it has, and a rolling reboot interrupts no job. */
 static bool is_time_over(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
     const struct host *host = host_find(scheduler->hosts, unit->target);
+    const struct registry_machine *machine = registry_machine(scheduler->registry, unit->target);
 
+    if (machine_has_reboot_mark(machine) && machine->availability != MACHINE_DRAINING)
+        return false;
     return host == NULL || (host->shutdown == SHUTDOWN_NONE && host->drain_due_ms == UINT64_MAX);
 }
 

@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/liveness/holders.h"
 #include "raftstore/registry/feature_level.h"
+#include "raftstore/registry/reboots/reboots.h"
 
 /* For how long a lost machine counts as part of the same mass failure as the machines that are lost after it.
  */
@@ -119,6 +120,8 @@ static void count_silent(const struct scheduler *scheduler, const struct name_se
             ((machine->lost || host->state == MACHINE_LOST) && !lately))
             continue;
         (*ret_of)++;
+        if (machine_is_down_as_planned(machine))
+            continue;
         *ret_silent +=
             lately || name_set_has(assumed, host->id) ||
             (silent_ms(scheduler, host) >= scheduler->ttl_ms / 2 && !still_answers(scheduler, host));
@@ -215,7 +218,7 @@ static void set_lost(struct scheduler *scheduler, struct host *host, struct effe
     _cleanup_(freep) char *but = NULL;
     size_t staying;
 
-    host->long_lost = machine != NULL && machine->lost;
+    host->long_lost = machine != NULL && (machine->lost || machine_is_down_as_planned(machine));
     scheduler_set_host_state(scheduler, host, MACHINE_LOST);
     host_remember_units(host);
     staying = count_staying(scheduler, host);
@@ -224,7 +227,8 @@ static void set_lost(struct scheduler *scheduler, struct host *host, struct effe
     else if (count_at_home(scheduler, host) > 0)
         but = xasprintf(", except %zu whose home it is (Sticky=)", count_at_home(scheduler, host));
     if (host->called || !host->departed)
-        effects_add_log(out, NEWS_MACHINE_LOST, LOG_WARNING, host->id, NULL, "",
+        effects_add_log(out, NEWS_MACHINE_LOST, machine_is_down_as_planned(machine) ? LOG_INFO : LOG_WARNING,
+                        host->id, NULL, "",
                         "Machine %s (%s) is lost: unreachable for %.1f s. Its units are rescheduled%s",
                         host->id, scheduler_hostname(scheduler, host->id),
                         (double)silent_ms(scheduler, host) / 1000, but != NULL ? but : "");

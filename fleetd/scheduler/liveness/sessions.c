@@ -85,6 +85,8 @@ void scheduler_session_open(struct scheduler *scheduler, const char *machine_id,
         take_report(scheduler, host, checked[i], out);
         checked_report_free(checked[i]);
     }
+    if (was_booted)
+        host->health = (struct host_health){0};
     if (was_booted && machine != NULL) {
         scheduler_find_vanished(scheduler, host, jobs, job_count);
         scheduler_find_forgotten(scheduler, host);

@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/scheduler/liveness/holders.h"
+#include "raftstore/registry/reboots/reboots.h"
 
 /* Whether the machine counts as running nothing: it was removed, or a person has confirmed its loss. */
 static bool is_given_up(const struct scheduler *scheduler, const struct host *host)
@@ -47,6 +48,9 @@ const char *scheduler_silence_text(const struct scheduler *scheduler, const stru
         [MACHINE_LOST] = "is lost",
     };
 
+    if (host->state != MACHINE_READY &&
+        machine_is_down_as_planned(registry_machine(scheduler->registry, host->id)))
+        return "is rebooting";
     if (scheduler_daemon_was_stopped(scheduler, host))
         return "is up, but fleetd was stopped there";
     return states[host->state];

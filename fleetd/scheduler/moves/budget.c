@@ -12,6 +12,7 @@
 #include "fleetd/scheduler/moves/handover.h"
 #include "fleetd/scheduler/moves/start_result.h"
 #include "fleetd/scheduler/prepare/successor.h"
+#include "fleetd/scheduler/reboots/instances.h"
 #include "fleetd/scheduler/rollouts/state.h"
 #include "raftstore/registry/replicas.h"
 
@@ -70,6 +71,9 @@ static enum unit_fate fate_of(struct move_budget *budget, const struct registry_
     enum unit_fate fate;
     uint64_t due_ms;
 
+    if (replica->desired == UNIT_STATE_LAUNCHED && !replica->requirements->job.ends &&
+        reboot_that_stops(scheduler, replica) != NULL)
+        return FATE_OPEN;
     if (!serves(replica) || scheduler_is_handed_over(scheduler, replica) ||
         (host != NULL && host->state == MACHINE_HUNG))
         return FATE_GOOD;
@@ -107,8 +111,9 @@ static void count_replicas(struct move_budget *budget, struct account *account)
     }
     if (account->failed >= account->limit)
         account->example = failed;
-    /* A step of its rollout may be about to take replicas away. */
-    if (registry_rollout(template) != NULL && budget->scheduler->proposals[PROPOSAL_ROLLOUTS].in_flight) {
+    /* A step of its rollout, or of a reboot, may be about to take replicas away. */
+    if ((registry_rollout(template) != NULL && budget->scheduler->proposals[PROPOSAL_ROLLOUTS].in_flight) ||
+        budget->scheduler->proposals[PROPOSAL_REBOOTS].in_flight) {
         account->away += account->limit;
         budget->due_ms = earlier_ms(budget->due_ms, budget->scheduler->now_ms + SCHEDULER_RETRY_MS);
     }
@@ -290,7 +295,7 @@ static struct move_wait *wait_new(const char *unit, const struct account *accoun
     wait->unit = xstrdup(unit);
     wait->stuck = account->failed >= account->limit;
     if (account->example == NULL)
-        wait->reason = xasprintf("the rollout of %s takes a step", account->template->name);
+        wait->reason = xasprintf("a reboot or the rollout of %s takes a step", account->template->name);
     else
         wait->reason = xasprintf("%s %s, and UpdateParallel= allows only %zu unavailable replica%s",
                                  account->example, wait->stuck ? "has failed" : "is not active yet",

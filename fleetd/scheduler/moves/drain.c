@@ -13,15 +13,15 @@
 #include "fleetd/scheduler/moves/handover.h"
 #include "fleetd/scheduler/placement/facts.h"
 #include "fleetd/scheduler/placement/plan.h"
+#include "raftstore/registry/reboots/reboots.h"
 
 /* How many plans are made, at most, until they agree on which units leave and which stay. Mostly it takes
  * two. */
 #define ROUNDS_MAX 8u
 
-/* The unit's change, if it can be made now; or NULL. */
-static const struct plan_change *find_leaving(const struct drain *drain, const char *unit)
+const struct plan_change *drain_find_move(const struct drain *drain, const char *unit)
 {
-    const struct plan_change *change = plan_find_change(drain->plan, unit);
+    const struct plan_change *change = drain != NULL ? plan_find_change(drain->plan, unit) : NULL;
 
     return change != NULL && drain->leaves[change - drain->plan->changes] ? change : NULL;
 }
@@ -29,7 +29,7 @@ static const struct plan_change *find_leaving(const struct drain *drain, const c
 /* Whether the unit leaves its machine for the machine 'to'. */
 static bool leaves_for(const struct drain *drain, const char *unit, const char *to)
 {
-    const struct plan_change *change = find_leaving(drain, unit);
+    const struct plan_change *change = drain_find_move(drain, unit);
 
     return change != NULL && streq(change->to, to);
 }
@@ -47,7 +47,7 @@ static bool is_cancelled(const struct drain *drain, const struct registry_unit *
     const struct plan_change *change = plan_find_change(drain->plan, unit->name);
 
     return change != NULL && change->to != NULL && !streq(change->to, unit->target) &&
-           find_leaving(drain, unit->name) == NULL;
+           drain_find_move(drain, unit->name) == NULL;
 }
 
 /* Whether no peer (MachineOf) and no follower of the unit stays on the old machine. A timer is of no use
@@ -66,7 +66,7 @@ static bool takes_all_along(const struct scheduler *scheduler, const struct drai
              is_left_behind(drain, other, unit, to)) ||
             (scheduler_service_of(scheduler, other) == unit && is_cancelled(drain, other)))
             return false;
-    return service == NULL || find_leaving(drain, service->name) != NULL;
+    return service == NULL || drain_find_move(drain, service->name) != NULL;
 }
 
 void drain_keep_together(const struct scheduler *scheduler, struct drain *drain)
@@ -115,26 +115,40 @@ static bool can_leave(const struct scheduler *scheduler, const struct plan_chang
 
 /* ---- the plan ---- */
 
-/* Adds the machines that are drained or shut down, as if they were lost, and their units. */
-static void add_drained(const struct scheduler *scheduler, struct decision *changed, struct name_set *units)
+/* Adds the machine as if it were lost, and the names of its units. */
+static void add_machine(const struct scheduler *scheduler, const struct registry_machine *machine,
+                        const char *cause, struct decision *changed, struct name_set *units)
 {
+    struct plan_machine *facts = facts_add_machine(scheduler, machine, changed);
     const struct registry_unit *unit;
 
+    facts->lost = true;
+    facts->drain_cause = cause;
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, machine->id)
+        if (streq(unit->target, machine->id))
+            name_set_add(units, unit->name);
+}
+
+/* Adds the machines that are drained or shut down. */
+static void add_drained(const struct scheduler *scheduler, struct decision *changed, struct name_set *units)
+{
     HOST_FOREACH (host, &scheduler->index.busy) {
         const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
         const char *cause =
             machine != NULL && machine->registered ? scheduler_drain_cause(scheduler, machine) : NULL;
-        struct plan_machine *facts;
 
-        if (cause == NULL || host->state == MACHINE_LOST)
-            continue;
-        facts = facts_add_machine(scheduler, machine, changed);
-        facts->lost = true;
-        facts->drain_cause = cause;
-        REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, host->id)
-            if (streq(unit->target, host->id))
-                name_set_add(units, unit->name);
+        if (cause != NULL && host->state != MACHINE_LOST)
+            add_machine(scheduler, machine, cause, changed, units);
     }
+}
+
+static struct plan_unit *add_unit(const struct scheduler *scheduler, const struct registry_unit *unit,
+                                  struct decision *changed)
+{
+    struct plan_unit *facts = facts_add_unit(scheduler, unit, changed);
+
+    facts->avoids_reboots = registry_reboots_open(scheduler->registry) > 0;
+    return facts;
 }
 
 /* Finds the units that are to leave a machine where they, or units that they follow, keep failing. */
@@ -166,7 +180,7 @@ static struct drain *plan_moves(const struct scheduler *scheduler, const struct 
         name_set_add(&units, entry->name);
     NAME_SET_FOREACH (entry, &units) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, entry->name);
-        struct plan_unit *facts = facts_add_unit(scheduler, unit, changed);
+        struct plan_unit *facts = add_unit(scheduler, unit, changed);
 
         facts->pinned = facts->pinned || scheduler_keeps_job(scheduler, unit);
         if (name_set_has(failing, unit->name))
@@ -205,6 +219,28 @@ static bool remove_staying(const struct scheduler *scheduler, const struct drain
     return name_set_count(failing) < name_set_count(&before);
 }
 
+struct drain *scheduler_try_drain(const struct scheduler *scheduler, const struct registry_machine *machine)
+{
+    _cleanup_(name_set_done) struct name_set units = {0};
+    struct decision *changed = NEW0(struct decision);
+    struct drain *drain = NEW0(struct drain);
+
+    scheduler_plan(scheduler);
+    add_drained(scheduler, changed, &units);
+    if (scheduler_drain_cause(scheduler, machine) == NULL)
+        add_machine(scheduler, machine, "is being rebooted", changed, &units);
+    NAME_SET_FOREACH (entry, &units)
+        add_unit(scheduler, registry_unit(scheduler->registry, entry->name), changed);
+    drain->plan = scheduler_try_plan(scheduler, changed);
+    drain->leaves = xcalloc(drain->plan->change_count, sizeof *drain->leaves);
+    for (size_t i = 0; i < drain->plan->change_count; i++)
+        drain->leaves[i] = drain->plan->changes[i].to != NULL && drain->plan->changes[i].from != NULL &&
+                           !streq(drain->plan->changes[i].to, drain->plan->changes[i].from);
+    drain_keep_together(scheduler, drain);
+    scheduler_free_decision(changed);
+    return drain;
+}
+
 static struct drain *drain_new(const struct scheduler *scheduler)
 {
     _cleanup_(name_set_done) struct name_set failing = {0};
@@ -233,9 +269,7 @@ const struct drain *scheduler_drain(const struct scheduler *borrowed)
 
 const struct plan_change *scheduler_drain_move(const struct scheduler *scheduler, const char *unit)
 {
-    const struct drain *drain = scheduler_drain(scheduler);
-
-    return drain != NULL ? find_leaving(drain, unit) : NULL;
+    return drain_find_move(scheduler_drain(scheduler), unit);
 }
 
 bool scheduler_drain_goes_on(const struct scheduler *scheduler, const char *machine_id)

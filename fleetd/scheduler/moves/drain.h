@@ -16,6 +16,13 @@ const struct drain *scheduler_drain(const struct scheduler *scheduler);
 /* Cancels moves that would separate units that belong together, until none does. */
 void drain_keep_together(const struct scheduler *scheduler, struct drain *drain);
 
+/* The moves that there would be if the machine were drained, too, and no unit were busy. The caller frees
+ * them with scheduler_free_drain(). */
+struct drain *scheduler_try_drain(const struct scheduler *scheduler, const struct registry_machine *machine);
+
+/* The unit's move, if it can be made; otherwise NULL. 'drain' may be NULL. */
+const struct plan_change *drain_find_move(const struct drain *drain, const char *unit);
+
 /* The unit's planned move; NULL: the unit stays. Borrowed until anything changes. */
 const struct plan_change *scheduler_drain_move(const struct scheduler *scheduler, const char *unit);
 

@@ -13,6 +13,7 @@
 #include "fleetd/scheduler/moves/drain.h"
 #include "fleetd/scheduler/moves/handover.h"
 #include "fleetd/scheduler/placement/plan.h"
+#include "raftstore/registry/reboots/reboots.h"
 
 /* How long to wait after a machine has announced its shutdown before its units move. One command may shut
  * down several machines: the others announce it meanwhile, and no unit moves from one of them to the next. A
@@ -50,7 +51,8 @@ static bool are_most_shut_down(const struct scheduler *scheduler, size_t *ret_do
 {
     *ret_down = *ret_of = 0;
     HOST_FOREACH (host, &scheduler->index.busy)
-        *ret_down += !host->removed && is_counted(host) && host->shutdown != SHUTDOWN_NONE;
+        *ret_down += !host->removed && is_counted(host) && host->shutdown != SHUTDOWN_NONE &&
+                     !machine_is_down_as_planned(registry_machine(scheduler->registry, host->id));
     for (const struct host *host = scheduler->hosts; host != NULL && *ret_of <= 2 * *ret_down;
          host = host->hh.next)
         *ret_of += !host->removed && is_counted(host);

@@ -23,6 +23,7 @@
 #include "fleetd/scheduler/prepare/old_copy.h"
 #include "fleetd/scheduler/rollouts/state.h"
 #include "raftstore/registry/job_state.h"
+#include "raftstore/registry/reboots/reboots.h"
 
 /* The decision frees the part. */
 static void *own(struct decision *decision, void *part)
@@ -44,6 +45,8 @@ static const char *unavailable_text(const struct scheduler *scheduler, const str
         return "the machine is cordoned";
     if (machine->availability == MACHINE_DRAINING)
         return "the machine is being drained";
+    if (machine_has_reboot_mark(machine))
+        return "the machine is being rebooted";
     return state == MACHINE_READY  ? NULL
            : state == MACHINE_HUNG ? "fleetd does not answer there"
                                    : "the machine does not answer at the moment";
@@ -97,8 +100,9 @@ static struct plan_machine *add_machine(const struct scheduler *scheduler,
     facts = &to->machines[to->facts.machine_count++];
     *facts = machine_facts_of(scheduler->registry, machine,
                               own(to, xcalloc(machine->label_count, sizeof(struct plan_label))));
-    facts->available = is_up && machine->availability == MACHINE_ACTIVE;
-    facts->cordoned = is_up && machine->availability != MACHINE_ACTIVE;
+    facts->available = is_up && machine_availability_in_effect(machine) == MACHINE_ACTIVE;
+    facts->cordoned = is_up && !facts->available;
+    facts->awaits_reboot = machine_reboot_is(machine, REBOOT_QUEUED);
     facts->unavailable = unavailable_text(scheduler, machine, state);
     facts->lost = state == MACHINE_LOST;
     facts->capacity = capacity_for_units(&capacity);

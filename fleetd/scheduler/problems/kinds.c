@@ -24,6 +24,8 @@ static const struct problem_kind_row rows[PROBLEM_KIND_COUNT] = {
     [PROBLEM_UNIT_WAITING] = {"unit-waiting", SEVERITY_ERROR, "%s is stuck", "fleetctl status %s"},
     [PROBLEM_ROLLOUT_STUCK] = {"rollout-stuck", SEVERITY_ERROR, "the rollout of %s is stuck",
                                "fleetctl rollback %s"},
+    [PROBLEM_REBOOT_FAILED] = {"reboot-failed", SEVERITY_ERROR, "the reboot of %s has failed",
+                               "fleetctl reboot --resume"},
     [PROBLEM_VOTER_AWAY] = {"voter-away", SEVERITY_WARNING, "the voter %s is unreachable",
                             "fleetctl list-members"},
     [PROBLEM_NO_SPARE_ROOM] = {"no-spare-room", SEVERITY_WARNING, "no room for the loss of a machine",

@@ -12,6 +12,7 @@
 #include "fleetd/scheduler/liveness/unreachable.h"
 #include "fleetd/scheduler/problems/subjects.h"
 #include "raftstore/registry/clients.h"
+#include "raftstore/registry/reboots/reboots.h"
 
 #define RENEWAL_MS 60000u /* How long the renewal of a certificate may take. */
 
@@ -60,7 +61,7 @@ static void find_in_health(const struct registry_machine *machine, const struct 
 {
     const struct host_health *health = &host->health;
 
-    if (host->state != MACHINE_READY || !health->known) {
+    if (host->state != MACHINE_READY || !health->known || machine_is_down_as_planned(machine)) {
         findings_add_unknown(out, PROBLEM_SYSTEMD_UNREACHABLE, host->id);
         findings_add_unknown(out, PROBLEM_DISK_LOW, host->id);
         findings_add_unknown(out, PROBLEM_CERTIFICATE_ENDING, host->id);
@@ -83,14 +84,28 @@ static void find_in_health(const struct registry_machine *machine, const struct 
             ->grace_ms = RENEWAL_MS;
 }
 
+/* It outlasts the removal of the machine, because the queue stays halted. */
+static void find_failed_reboot(const struct scheduler *scheduler, const char *machine_id,
+                               struct findings *out)
+{
+    const struct registry_reboot *reboot = registry_reboot(scheduler->registry, machine_id);
+
+    if (reboot != NULL && reboot->halts)
+        findings_add(out, PROBLEM_REBOOT_FAILED, machine_id,
+                     xasprintf("%s; no other machine reboots until you resume or cancel", reboot->reason))
+            ->since_wall_ms = reboot->since_wall_ms;
+}
+
 void problems_find_in_machine(const struct scheduler *scheduler, const char *machine_id, struct findings *out)
 {
     const struct registry_machine *machine = registry_machine(scheduler->registry, machine_id);
     const struct host *host = host_find(scheduler->hosts, machine_id);
 
+    find_failed_reboot(scheduler, machine_id, out);
     if (machine == NULL || !machine->registered || host == NULL)
         return;
-    find_silence(scheduler, machine, host, out);
+    if (!machine_is_down_as_planned(machine))
+        find_silence(scheduler, machine, host, out);
     if (host->state != MACHINE_LOST)
         find_in_health(machine, host, out);
 }
@@ -124,6 +139,23 @@ static const struct registry_machine *machine_of_server(const struct scheduler *
     return NULL;
 }
 
+/* A voter needs a moment after its boot until the leader hears its server. */
+static bool is_rebooting_voter(const struct registry_machine *machine)
+{
+    return machine_reboot_is(machine, REBOOT_REBOOTING) || machine_reboot_is(machine, REBOOT_SETTLING);
+}
+
+size_t problems_count_rebooting_voters(const struct scheduler *scheduler)
+{
+    const struct cluster_health *health = &scheduler->problems->cluster_health;
+    size_t count = 0;
+
+    for (size_t i = 0; i < health->voter_count; i++)
+        count += problems_voter_state(scheduler, health->voters[i].silent_ms) == VOTER_AWAY &&
+                 is_rebooting_voter(machine_of_server(scheduler, health->voters[i].server_id));
+    return count;
+}
+
 static void find_in_voters(const struct scheduler *scheduler, const struct cluster_health *health,
                            struct findings *out)
 {
@@ -138,7 +170,7 @@ static void find_in_voters(const struct scheduler *scheduler, const struct clust
 
         if (machine != NULL && state == VOTER_UNKNOWN)
             findings_add_unknown(out, PROBLEM_VOTER_AWAY, machine->id);
-        else if (machine != NULL)
+        else if (machine != NULL && !is_rebooting_voter(machine))
             findings_add(out, PROBLEM_VOTER_AWAY, machine->id,
                          xasprintf("%zu of %zu voters respond, and the cluster needs %zu", present,
                                    health->voter_count, health->voter_count / 2 + 1));

@@ -27,3 +27,6 @@ enum voter_state {
 };
 
 enum voter_state problems_voter_state(const struct scheduler *scheduler, uint64_t silent_ms);
+
+/* The voters that are away for a rolling reboot, which is no problem. */
+size_t problems_count_rebooting_voters(const struct scheduler *scheduler);

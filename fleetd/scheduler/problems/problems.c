@@ -57,6 +57,13 @@ void scheduler_set_health(struct scheduler *scheduler, const char *machine_id,
     host->health = health;
 }
 
+bool scheduler_knows_health(const struct scheduler *scheduler, const char *machine_id)
+{
+    const struct host *host = host_find(scheduler->hosts, machine_id);
+
+    return host != NULL && host->state == MACHINE_READY && host->health.known;
+}
+
 bool scheduler_reboot_required(const struct scheduler *scheduler, const char *machine_id)
 {
     const struct host *host = host_find(scheduler->hosts, machine_id);
@@ -68,7 +75,8 @@ bool scheduler_reboot_required(const struct scheduler *scheduler, const char *ma
 
 size_t scheduler_voter_count(const struct scheduler *scheduler, size_t *ret_away)
 {
-    *ret_away = scheduler_problem_count(scheduler, PROBLEM_VOTER_AWAY);
+    *ret_away =
+        scheduler_problem_count(scheduler, PROBLEM_VOTER_AWAY) + problems_count_rebooting_voters(scheduler);
     return scheduler->problems->cluster_health.voter_count;
 }
 

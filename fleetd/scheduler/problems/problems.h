@@ -61,4 +61,6 @@ void scheduler_set_cluster_health(struct scheduler *scheduler, const struct clus
 
 /* All voters, and those among them that are away. */
 size_t scheduler_voter_count(const struct scheduler *scheduler, size_t *ret_away);
+/* Whether the machine is ready, and has sent a heartbeat since it booted. */
+bool scheduler_knows_health(const struct scheduler *scheduler, const char *machine_id);
 bool scheduler_reboot_required(const struct scheduler *scheduler, const char *machine_id);

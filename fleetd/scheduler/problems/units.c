@@ -15,6 +15,8 @@
 #include "fleetd/scheduler/need_cause.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/problems/restarts.h"
+#include "fleetd/scheduler/reboots/instances.h"
+#include "raftstore/registry/reboots/reboots.h"
 
 /* ---- what the registry knows ---- */
 
@@ -337,6 +339,13 @@ static struct scheduler_status *examine(const struct scheduler *scheduler, const
     return scheduler_status_brief(scheduler, name);
 }
 
+/* Its systemd stops all units while fleetd still reports them. */
+static bool is_rebooting(const struct scheduler *scheduler, const struct host *host)
+{
+    return registry_reboots_active(scheduler->registry) > 0 &&
+           machine_is_down_as_planned(registry_machine(scheduler->registry, host->id));
+}
+
 static void find_in_global(const struct scheduler *scheduler, const struct registry_unit *unit,
                            struct findings *out)
 {
@@ -348,7 +357,7 @@ static void find_in_global(const struct scheduler *scheduler, const struct regis
         _cleanup_(freep) char *why = NULL;
 
         out->machines_examined++;
-        if (host->state != MACHINE_READY && host->state != MACHINE_LOST) {
+        if (host->state != MACHINE_LOST && (host->state != MACHINE_READY || is_rebooting(scheduler, host))) {
             add_unknown(host, out);
             is_everywhere_known = false;
         } else if (host->state == MACHINE_READY && scheduler_machine_wants(scheduler, host->id, unit)) {
@@ -377,6 +386,28 @@ static void add_silent(const struct host *host, struct findings *out)
         findings_add_unknown(out, PROBLEM_UNIT_UNPLACED, "");
     if (is_absent(host))
         out->absent_machine = host->id;
+}
+
+/* A unit that stops with a planned reboot has a problem only if it is really down: the machine counts as
+ * lost, and no other instance is active. Returns false if the unit is no such unit. */
+static bool find_in_rebooted(const struct scheduler *scheduler, const struct registry_unit *unit,
+                             struct findings *out)
+{
+    const struct registry_machine *machine = reboot_that_stops(scheduler, unit);
+    const struct host *host = machine != NULL ? host_find(scheduler->hosts, machine->id) : NULL;
+
+    if (host == NULL)
+        return false;
+    add_unknown(host, out);
+    if (host->state == MACHINE_EXPECTED)
+        findings_add_unknown(out, PROBLEM_UNIT_UNPLACED, "");
+    else if (host->state == MACHINE_LOST && unit->desired == UNIT_STATE_LAUNCHED &&
+             !unit->requirements->job.ends &&
+             !reboot_has_other_instance(scheduler, unit, host->id, HORIZON_REBOOTING))
+        findings_add(out, PROBLEM_UNIT_UNPLACED, "",
+                     xasprintf("it waits for %s, which is rebooting", machine->hostname))
+            ->advice = xstrdup("fleetctl list-reboots");
+    return true;
 }
 
 static void find_in_wanted(const struct scheduler *scheduler, const struct registry_unit *unit,
@@ -432,7 +463,7 @@ void problems_find_in_unit(const struct scheduler *scheduler, const char *name, 
         find_in_unwanted(scheduler, name, out);
     else if (unit->requirements->global)
         find_in_global(scheduler, unit, out);
-    else
+    else if (!find_in_rebooted(scheduler, unit, out))
         find_in_wanted(scheduler, unit, out);
 }
 

@@ -22,6 +22,8 @@
 #include "fleetd/worker/queries/unit_properties.h"
 #include "fleetd/worker/queries/unit_state.h"
 #include "fleetd/worker/queries/unit_status.h"
+#include "fleetd/worker/shutdown/reboot.h"
+#include "fleetd/worker/usage/host_state.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/runs.h"
 #include "units/name.h"
@@ -319,6 +321,24 @@ static int clean(const struct asked *asked, json_t **ret, struct err *err)
     return r;
 }
 
+static int reboot(const struct asked *asked, json_t **ret, struct err *err)
+{
+    const int r =
+        asked->user
+            ? err_set(err, -ENOTSUP, "its fleetd runs units in a user's manager, and cannot reboot the host")
+            : host_reboot(err);
+
+    if (r >= 0)
+        *ret = json_object();
+    return r;
+}
+
+static int read_reboot_required(json_t **ret)
+{
+    *ret = json_pack("{s:b}", "required", host_state_requires_reboot());
+    return 0;
+}
+
 int unit_answer(const Fleet__HostRequest *request, bool user, int cancel_fd, json_t **ret, size_t *ret_max,
                 struct err *err)
 {
@@ -338,6 +358,10 @@ int unit_answer(const Fleet__HostRequest *request, bool user, int cancel_fd, jso
     *ret_max = request->question == FLEET__HOST_QUESTION__HOST_QUESTION_ORDER ? UNIT_ANSWER_MAX : asked.max;
     if (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_CREDSTORE)
         return read_credstore(request, cancel_fd, ret);
+    if (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_REBOOT)
+        return reboot(&asked, ret, err);
+    if (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_REBOOT_REQUIRED)
+        return read_reboot_required(ret);
     if (asked.unit_count > API_UNITS_ASKED_MAX)
         return err_set(err, -E2BIG, "the query names %zu units, the limit is %u", asked.unit_count,
                        API_UNITS_ASKED_MAX);

@@ -36,6 +36,7 @@ struct unit_query {
     size_t size;
     Fleet__PipeReply *pipe;
     struct err err;
+    bool is_inhibited; /* As in HostReply. */
     struct unit_query *prev, *next;
     struct unit_query *done_next;
 };
@@ -82,6 +83,8 @@ static void *run(void *data)
             ? pipe_query(PIPE_DIRECTORY, query->request->pipe, query->cancel_fd, &query->pipe, &query->err)
             : answer(query);
 
+    query->is_inhibited =
+        r == -EAGAIN && query->request->question == FLEET__HOST_QUESTION__HOST_QUESTION_REBOOT;
     if (r < 0 && query->err.text[0] == '\0')
         err_set(&query->err, r, "%s", err_text(&query->err, r));
     pthread_mutex_lock(&queries->lock);
@@ -108,6 +111,7 @@ static void send_reply(struct unit_query *query)
     Fleet__HostReply reply = FLEET__HOST_REPLY__INIT;
 
     reply.id = query->request->id;
+    reply.inhibited = query->is_inhibited;
     if (query->text != NULL)
         reply.json = (ProtobufCBinaryData){.len = query->size, .data = (uint8_t *)query->text};
     else if (query->pipe != NULL)

@@ -19,11 +19,16 @@ bool host_state_disk_is_low(bool was_low, uint64_t free_bytes, uint64_t all_byte
     return free_bytes < (was_low ? limit + limit / 4 : limit);
 }
 
+bool host_state_requires_reboot(void)
+{
+    return access(REBOOT_REQUIRED_FILE, F_OK) == 0;
+}
+
 void host_state_read(const char *data_directory, struct host_state *state)
 {
     struct statvfs disk;
 
-    state->reboot_required = access(REBOOT_REQUIRED_FILE, F_OK) == 0;
+    state->reboot_required = host_state_requires_reboot();
     if (statvfs(data_directory, &disk) < 0 || disk.f_blocks == 0)
         return;
     state->disk_free = (uint64_t)disk.f_bavail * disk.f_frsize;

@@ -8,6 +8,8 @@
 /* On Debian, packages create this file after an update that needs a reboot. */
 #define REBOOT_REQUIRED_FILE "/run/reboot-required"
 
+bool host_state_requires_reboot(void); /* Whether it exists now. */
+
 struct host_state {
     bool disk_low;
     uint64_t disk_free; /* In bytes. */

@@ -57,26 +57,45 @@ static void batch_note(struct registry *registry, struct batch *batch, enum regi
 
 /* ---- queueing ---- */
 
-static int check_queue(struct registry *registry, const Fleet__ChangeReboots *command)
+int registry_may_queue_reboots(const struct registry *registry, const struct strlist *machine_ids,
+                               struct err *err)
 {
-    if (command->parallel == 0 || command->n_machine_ids == 0)
-        return registry_refuse(registry, -EINVAL, "%s", "the request for reboots is incomplete");
     REBOOT_FOREACH (reboot, registry)
         if (reboot->halts)
-            return registry_refuse(registry, -EBUSY,
-                                   "the reboot of %s has failed, and halts the queue: run \"fleetctl reboot "
-                                   "--resume\" or \"fleetctl reboot --cancel\" first",
-                                   reboot->hostname);
-    for (size_t i = 0; i < command->n_machine_ids; i++) {
-        const struct registry_machine *machine = registry_machine(registry, command->machine_ids[i]);
+            return err_set(err, -EBUSY,
+                           "the reboot of %s has failed, and halts the queue: run \"fleetctl reboot "
+                           "--resume\" or \"fleetctl reboot --cancel\" first",
+                           reboot->hostname);
+    for (size_t i = 0; i < machine_ids->count; i++) {
+        const struct registry_machine *machine = registry_machine(registry, machine_ids->items[i]);
 
         if (machine == NULL || !machine->registered)
-            return registry_refuse(registry, -ENOENT, "machine %s does not exist", command->machine_ids[i]);
+            return err_set(err, -ENOENT, "machine %.64s does not exist", machine_ids->items[i]);
         if (machine->boot_id[0] == '\0')
-            return registry_refuse(registry, -EBUSY, "%s has not joined the restored cluster yet",
-                                   machine->hostname);
+            return err_set(err, -EBUSY, "%s has not joined the restored cluster yet", machine->hostname);
     }
     return 0;
+}
+
+static int check_queue(struct registry *registry, const Fleet__ChangeReboots *command)
+{
+    const struct strlist ids = {.items = command->machine_ids, .count = command->n_machine_ids};
+    struct err err = {0};
+    const int r = command->parallel > 0 ? registry_may_queue_reboots(registry, &ids, &err)
+                                        : err_set(&err, -EINVAL, "parallel must be at least 1");
+
+    return r < 0 ? registry_refuse(registry, r, "%s", err.text) : 0;
+}
+
+/* Each of two requests for a machine is met, so the more generous options count. */
+static void widen(struct registry_reboot *reboot, const struct registry_reboot *request)
+{
+    reboot->allow_downtime = reboot->allow_downtime || request->allow_downtime;
+    if (request->parallel > reboot->parallel)
+        reboot->parallel = request->parallel;
+    if (reboot->until_wall_ms != 0 &&
+        (request->until_wall_ms == 0 || request->until_wall_ms > reboot->until_wall_ms))
+        reboot->until_wall_ms = request->until_wall_ms;
 }
 
 static void drop_old_entries(struct registry *registry)
@@ -112,8 +131,10 @@ static void queue(struct registry *registry, const Fleet__ChangeReboots *command
             .until_wall_ms = command->window_ms > 0 ? registry->wall_ms + command->window_ms : 0,
         };
 
-        if (reboot_is_open(old))
+        if (reboot_is_open(old)) {
+            widen(old, &reboot);
             continue;
+        }
         if (old != NULL)
             registry_reboot_remove(registry, old);
         registry_copy_id(reboot.machine_id, machine->id);

@@ -88,6 +88,10 @@ size_t registry_reboots_open(const struct registry *registry);
 size_t registry_reboots_active(const struct registry *registry);
 bool registry_reboots_are_halted(const struct registry *registry);
 
+/* Whether the registry would queue these machines now. -EBUSY or -ENOENT, with a text: it would not. */
+int registry_may_queue_reboots(const struct registry *registry, const struct strlist *machine_ids,
+                               struct err *err);
+
 /* ---- what a reboot means for its machine; 'machine' may be NULL ---- */
 
 static inline bool machine_reboot_is(const struct registry_machine *machine, enum reboot_state state)

@@ -458,7 +458,7 @@ static void remove_machine(const struct sim_deed *deed)
 
 /* ---- the table ---- */
 
-/* The first one gives each app its first revision. */
+/* The first one gives each app its first revision, and the last one queues reboots. */
 const struct command swarm_commands[] = {
     {{"apply", 24, apply}, "POST units", 1},
     {{"apply-again", 4, apply_again}, "POST units", 3},
@@ -499,6 +499,7 @@ const struct command swarm_commands[] = {
     {{"revoke-token", 1, revoke_token}, "DELETE join-tokens/", 20},
     {{"client-cert", 1, create_certificate}, "POST client-certificates", 20},
     {{"revoke-cert", 1, revoke_certificate}, "DELETE client-certificates/", 20},
+    {{"reboot-machines", 1, swarm_reboot}, "POST reboots", 0},
 };
 const size_t swarm_command_count = ARRAY_SIZE(swarm_commands);
 

@@ -13,6 +13,7 @@
 #include <utlist.h>
 
 #include "base/alloc.h"
+#include "raftstore/registry/reboots/reboots.h"
 #include "tests/sim/swarm/swarm.h"
 
 #define PROOF_MS                                                                              \
@@ -162,7 +163,8 @@ static bool fits_on(const char *name, const struct requirements *rules, const st
     if (home != NULL && !streq(home->machine_id, host->machine_id))
         return false;
     if (!sim_fleetd_acts(host) || swarm.restart_ms[host->index] > sim.now_ms || machine == NULL ||
-        (machine->availability != MACHINE_ACTIVE && !rules->global) || !sim_machine_matches(rules, host))
+        (machine_availability_in_effect(machine) != MACHINE_ACTIVE && !rules->global) ||
+        !sim_machine_matches(rules, host))
         return false;
     for (size_t i = 0; i < count; i++)
         if ((streq(units[i]->target, host->machine_id) || units[i]->requirements->global) &&

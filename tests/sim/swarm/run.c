@@ -68,7 +68,7 @@ struct app *swarm_app_of(const char *unit)
 
 bool swarm_is_quiet_since(uint64_t ms)
 {
-    return swarm.trouble_ms <= ms;
+    return swarm.trouble_ms <= ms && swarm.reboot_ms <= ms;
 }
 
 /* ---- faults ---- */
@@ -203,6 +203,14 @@ static void plan_round(unsigned round, const struct menu *commands, const struct
             true;
 }
 
+/* A queue takes minutes, so a seed gets only a few requests, and most seeds get none. */
+static void plan_reboots(uint64_t chance)
+{
+    for (uint64_t left = 1 + swarm_draw(&chance, 3); left > 0; left--)
+        add_step(1 + (unsigned)swarm_draw(&chance, run.rounds - 1),
+                 &swarm_commands[swarm_command_count - 1].kind, false, &chance);
+}
+
 static int compare_steps(const void *x, const void *y)
 {
     const struct step *a = x, *b = y;
@@ -226,7 +234,7 @@ size_t sim_swarm_plan(uint64_t seed)
     choose_apps(&chance);
     swarm_choose_options(&chance);
     for (size_t i = 0; i < swarm_command_count; i++)
-        if (swarm_draw(&chance, swarm_commands[i].one_in) == 0)
+        if (swarm_commands[i].one_in > 0 && swarm_draw(&chance, swarm_commands[i].one_in) == 0)
             add_kind(&commands, &swarm_commands[i].kind);
     for (size_t i = 0; seed % 2 == 0 && i < ARRAY_SIZE(faults); i++)
         if (swarm_draw(&chance, faults[i].act == deed_reboot ? 2 : 4) == 0)
@@ -240,6 +248,8 @@ size_t sim_swarm_plan(uint64_t seed)
         deed->at_ms = i;
         snprintf(deed->unit, sizeof deed->unit, "%s", swarm.apps[i].name);
     }
+    if (seed % 5 == 0)
+        plan_reboots(~chance);
     qsort(run.steps, run.count, sizeof *run.steps, compare_steps);
     run.chance = chance;
     return run.count;
@@ -323,7 +333,8 @@ static void end_faults(void)
     swarm.trouble_ms = sim.now_ms + RECOVERY_MS;
     for (unsigned i = 0; i < swarm.host_count; i++) {
         sim.hosts[i].dies_in = 0;
-        sim_shutdown_give_up(&sim.hosts[i]);
+        if (!swarm_is_rebooting(&sim.hosts[i]))
+            sim_shutdown_give_up(&sim.hosts[i]);
         sim_member_readmit(&sim.hosts[i]);
         if (&sim.hosts[i] != run.off)
             sim_power_on(&sim.hosts[i]);
@@ -348,13 +359,18 @@ static uint64_t rest_ms(void)
 
 static void wait_for_rest(void)
 {
-    const uint64_t until_ms = sim.now_ms + SETTLE_MS;
+    uint64_t until_ms = sim.now_ms + SETTLE_MS;
 
     for (run.changed_ms = sim.now_ms;
          sim.now_ms - run.changed_ms < rest_ms() || !swarm_is_quiet_since(sim.now_ms);) {
         swarm_run_for(1000);
         if (sim_leader() == NULL && swarm_is_quiet_since(sim.now_ms))
             switch_on(); /* The others may have no majority. */
+        if (swarm_reboots_go_on()) {
+            switch_on();
+            run.changed_ms = sim.now_ms;
+            until_ms = sim.now_ms + SETTLE_MS;
+        }
         if (sim.now_ms > until_ms)
             sim_fail("it does not come to rest");
     }
@@ -447,12 +463,13 @@ static void on_committed(void)
     swarm_copies_committed();
     swarm_homes_committed();
     swarm_plan_committed();
+    swarm_reboots_committed();
 }
 
 static bool run_seed(uint64_t seed, const uint8_t *mask, bool checks_plans)
 {
     static const struct sim_observer observer = {swarm_copies_changed, on_began, swarm_runs_succeeded,
-                                                 on_committed};
+                                                 on_committed, swarm_reboots_ordered};
     static const char *const roles[] = {"db", "web", "web", NULL, "db"};
     jmp_buf fails;
 
@@ -465,6 +482,7 @@ static bool run_seed(uint64_t seed, const uint8_t *mask, bool checks_plans)
     swarm_runs_begin();
     swarm_events_begin();
     swarm_homes_begin();
+    swarm_reboots_begin();
     if (setjmp(fails) != 0)
         return false; /* The run's memory is not freed: its state is broken. */
     sim.hosts[swarm.host_count].is_copy = true;
@@ -485,6 +503,7 @@ static bool run_seed(uint64_t seed, const uint8_t *mask, bool checks_plans)
     sim_end();
     swarm_copies_end();
     swarm_runs_end();
+    swarm_reboots_end();
     return true;
 }
 

@@ -11,7 +11,8 @@
  * 27. A sticky unit leaves its home only when a user moves it (law-homes.c).
  * 28. A failed preparation takes no instance down (law-prepare.c).
  * 29. No machine gets a credential for a unit that it is not assigned (credentials.c).
- * 30. A plan predicts the placements that follow the loss of a machine (law-plan.c). */
+ * 30. A plan predicts the placements that follow the loss of a machine (law-plan.c).
+ * 31. A rolling reboot keeps its limits, reboots each host once, and ends (reboots.c). */
 #pragma once
 
 #include <jansson.h>
@@ -78,6 +79,7 @@ struct swarm {
     struct requests cluster; /* Changes of machines and settings. */
     /* Until then a fault may still have effects; UINT64_MAX: faults go on. */
     uint64_t trouble_ms;
+    uint64_t reboot_ms;                 /* The same for rolling reboots. */
     uint64_t restart_ms[SIM_HOSTS_MAX]; /* The same for a restart of one fleetd. */
     bool has_deadline; /* A drain had a short deadline, which ends the budget of planned moves. */
     bool may_overfill; /* A revision was brought in a way that does not check the capacity. */
@@ -90,7 +92,7 @@ extern struct swarm swarm;
 /* 0 .. below - 1. Each deed has its own state, so that it stays the same if other deeds are left out. */
 uint64_t swarm_draw(uint64_t *state, uint64_t below);
 struct app *swarm_app_of(const char *unit);
-bool swarm_is_quiet_since(uint64_t ms); /* No fault has had an effect since. */
+bool swarm_is_quiet_since(uint64_t ms); /* No fault or reboot has had an effect since. */
 /* Lets time pass, and looks at the copies. Not for an event. */
 void swarm_run_for(uint64_t ms);
 
@@ -123,12 +125,23 @@ void swarm_files_add(struct unit_file *file, unsigned version);
 void swarm_set_credential(const struct sim_deed *deed);
 void swarm_remove_credential(const struct sim_deed *deed);
 
+/* ---- reboots.c ---- */
+
+void swarm_reboots_begin(void);
+void swarm_reboots_end(void);
+void swarm_reboot(const struct sim_deed *deed);
+void swarm_reboots_committed(void);
+void swarm_reboots_ordered(struct sim_host *host);
+bool swarm_is_rebooting(const struct sim_host *host);
+/* Called about once a second after the faults, for the user who watches the queue. */
+bool swarm_reboots_go_on(void);
+
 /* ---- commands.c ---- */
 
 struct command {
     struct kind kind;
     const char *route; /* "METHOD resource", with "/" behind the resource for an item. */
-    unsigned one_in;   /* One of so many seeds enables it. */
+    unsigned one_in;   /* One of so many seeds enables it; 0: plan_reboots() adds it. */
 };
 
 extern const struct command swarm_commands[];

@@ -211,6 +211,8 @@ static const struct {
     {"POST", "plan", false, VIEWER},
     {"GET", "rebalance", false, VIEWER},
     {"POST", "rebalance", false, OPERATE},
+    {"GET", "reboots", false, VIEWER},
+    {"POST", "reboots", false, OPERATE},
     {"GET", "rollouts", false, VIEWER},
     {"POST", "rollouts", false, OPERATE},
     {"GET", "rollouts", true, VIEWER},

@@ -25,6 +25,7 @@ UNIT_TESTS += \
 	tests/unit/scheduler/test-problems \
 	tests/unit/scheduler/test-queue \
 	tests/unit/scheduler/test-rebalance \
+	tests/unit/scheduler/test-reboots \
 	tests/unit/scheduler/test-records \
 	tests/unit/scheduler/test-rollout-rules \
 	tests/unit/scheduler/test-rollout-step \

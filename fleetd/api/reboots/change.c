@@ -1,0 +1,307 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* POST /reboots queues machines, resumes the queue, or cancels it. */
+#include <config.h>
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/name_set.h"
+#include "fleetd/api/reboots/list.h"
+#include "fleetd/api/reboots/preview.h"
+#include "fleetd/api/reboots/survey.h"
+#include "fleetd/api/routes.h"
+#include "fleetd/http/json.h"
+#include "fleetd/scheduler/problems/problems.h"
+#include "protocol/api_reasons.h"
+#include "protocol/limits.h"
+#include "raftstore/registry/feature_level.h"
+#include "raftstore/registry/reboots/reboots.h"
+
+#define WINDOW_MAX_MS (UINT64_C(365) * 24 * 3600000)
+
+struct work {
+    Fleet__ChangeReboots body; /* Without its machines. */
+    struct strlist ids;        /* The machines that the request is about. */
+    bool all, required, dry_run;
+    struct reboot_survey *survey;
+    json_t *answer; /* What the answer has besides the queue. */
+};
+
+static void work_free(void *data)
+{
+    struct work *work = data;
+
+    reboot_survey_free(work->survey);
+    strlist_done(&work->ids);
+    json_decref(work->answer);
+    free(work);
+}
+
+/* ---- reading ---- */
+
+static int read_machines(const json_t *body, struct strlist *ids, struct err *err)
+{
+    _cleanup_(name_set_done) struct name_set seen = {0};
+    const json_t *list, *id;
+    size_t i;
+    int r = http_json_get_array(body, "machines", &list, err);
+
+    if (r >= 0 && json_array_size(list) > MACHINES_MAX)
+        r = err_set(err, -E2BIG, "%zu machines are given, the limit is %u", json_array_size(list),
+                    MACHINES_MAX);
+    if (r < 0)
+        return r;
+    json_array_foreach (list, i, id) {
+        if (!json_is_string(id))
+            return err_set(err, -EINVAL, "each machine must be a string");
+        if (name_set_add(&seen, json_string_value(id)))
+            strlist_add(ids, json_string_value(id));
+    }
+    return 0;
+}
+
+static int read_options(const json_t *body, struct work *work, struct err *err)
+{
+    uint64_t parallel;
+    bool allow_downtime;
+    int r = http_json_get_bool(body, "all", &work->all, err);
+
+    if (r >= 0)
+        r = http_json_get_bool(body, "required", &work->required, err);
+    if (r >= 0)
+        r = http_json_get_bool(body, "dryRun", &work->dry_run, err);
+    if (r >= 0)
+        r = http_json_get_bool(body, "allowDowntime", &allow_downtime, err);
+    if (r >= 0)
+        r = http_json_get_count(body, "windowMs", 0, &work->body.window_ms, err);
+    if (r >= 0)
+        r = http_json_get_count(body, "parallel", 1, &parallel, err);
+    if (r < 0)
+        return r;
+    if (parallel == 0 || parallel > MACHINES_MAX)
+        return err_set(err, -EINVAL, "parallel must be between 1 and %u", MACHINES_MAX);
+    if (work->body.window_ms > WINDOW_MAX_MS)
+        return err_set(err, -EINVAL, "the window must not be longer than a year");
+    work->body.parallel = (uint32_t)parallel;
+    work->body.allow_downtime = allow_downtime;
+    return 0;
+}
+
+static int read_request(const json_t *body, struct work *work, struct err *err)
+{
+    static const char *const actions[] = {
+        [FLEET__REBOOT_ACTION__REBOOT_ACTION_QUEUE] = "queue",
+        [FLEET__REBOOT_ACTION__REBOOT_ACTION_RESUME] = "resume",
+        [FLEET__REBOOT_ACTION__REBOOT_ACTION_CANCEL] = "cancel",
+    };
+    const char *word;
+    int action, r = http_json_get_string(body, "action", &word, err);
+
+    if (r >= 0)
+        r = read_machines(body, &work->ids, err);
+    if (r >= 0)
+        r = read_options(body, work, err);
+    if (r < 0)
+        return r;
+    action = STR_INDEX(actions, word[0] != '\0' ? word : "queue");
+    if (action < 0)
+        return err_set(err, -EINVAL, "action must be queue, resume or cancel");
+    work->body.action = (Fleet__RebootAction)action;
+    if (action == FLEET__REBOOT_ACTION__REBOOT_ACTION_QUEUE)
+        return (work->ids.count > 0) + work->all + work->required == 1
+                   ? 0
+                   : err_set(err, -EINVAL, "exactly one of machines, all and required must be given");
+    if (work->all || work->required || work->dry_run ||
+        (action == FLEET__REBOOT_ACTION__REBOOT_ACTION_RESUME && work->ids.count > 0))
+        return err_set(err, -EINVAL, "resume takes no other member, and cancel only machines");
+    return 0;
+}
+
+/* ---- choosing machines ---- */
+
+/* By host name. The client's host comes last, so that the client can watch for as long as possible. */
+static int compare_machines(const void *a, const void *b, void *via)
+{
+    const struct registry_machine *x = *(const struct registry_machine *const *)a;
+    const struct registry_machine *y = *(const struct registry_machine *const *)b;
+    int r = via != NULL ? streq(x->id, via) - streq(y->id, via) : 0;
+
+    if (r == 0)
+        r = strverscmp(x->hostname, y->hostname);
+    return r != 0 ? r : strcmp(x->id, y->id);
+}
+
+/* Why "all" or "required" does not take a machine that it may concern; NULL: it does. */
+static const char *left_out_reason(const struct api_request *request, const struct registry_machine *machine,
+                                   enum reboot_need need)
+{
+    const struct work *work = request->work;
+    const struct registry_reboot *last = registry_reboot(api_registry(request), machine->id);
+
+    if (machine->reboot != NULL)
+        return NULL;
+    if (machine->lost_confirmed)
+        return "it is confirmed as lost";
+    if (need == REBOOT_NEED_UNKNOWN)
+        return "it does not answer, so it is not known whether it needs a reboot";
+    if (work->required && last != NULL && last->still_required &&
+        request->api->backend.wall_ms(request->api->data) < last->since_wall_ms + REBOOT_KEPT_MS)
+        return "it had /run/reboot-required right after its last reboot; name it to reboot it again";
+    return NULL;
+}
+
+static void choose(struct api_request *request)
+{
+    struct work *work = request->work;
+    size_t count;
+    const struct registry_machine *const *all = registry_machines(api_registry(request), &count);
+    _cleanup_(freep) const struct registry_machine **machines = xmemdup(all, count * sizeof(void *));
+
+    qsort_r(machines, count, sizeof(void *), compare_machines, request->via);
+    for (size_t i = 0; i < count; i++) {
+        const enum reboot_need need =
+            work->required ? reboot_survey_result(work->survey, machines[i]->id) : REBOOT_NEED_YES;
+        const char *reason = left_out_reason(request, machines[i], need);
+
+        if (need == REBOOT_NEED_NO)
+            continue;
+        if (reason == NULL)
+            strlist_add(&work->ids, machines[i]->id);
+        else
+            json_array_append_new(json_object_get(work->answer, "leftOut"),
+                                  json_pack("{s:o, s:o, s:s}", "machineID", http_json_text(machines[i]->id),
+                                            "hostname", http_json_text(machines[i]->hostname), "reason",
+                                            reason));
+    }
+}
+
+/* ---- answering ---- */
+
+static void answer(struct api_request *request)
+{
+    const struct work *work = request->work;
+    json_t *json = api_reboots_json(request), *ids = json_array();
+
+    for (size_t i = 0; i < work->ids.count; i++)
+        json_array_append_new(ids, http_json_text(work->ids.items[i]));
+    json_object_set_new(json, "machines", ids);
+    json_object_update(json, work->answer);
+    api_answer_json(request, json);
+}
+
+/* The machines of a request that an earlier leader has carried out are found in the queue. */
+static void on_applied(struct api_request *request, const struct registry_result *result)
+{
+    struct work *work = request->work;
+    const bool is_named = work->ids.count > 0;
+
+    if (result->status < 0) {
+        api_answer_refused(request, result);
+        return;
+    }
+    REBOOT_FOREACH (reboot, api_registry(request))
+        if (!is_named && (reboot->version == result->version || reboot->queued_version == result->version ||
+                          (reboot_is_open(reboot) && !work->required)))
+            strlist_add(&work->ids, reboot->machine_id);
+    answer(request);
+}
+
+static void propose(struct api_request *request)
+{
+    struct work *work = request->work;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    Fleet__ChangeReboots body = work->body;
+
+    body.machine_ids = work->ids.items;
+    body.n_machine_ids = work->ids.count;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_REBOOTS;
+    command.change_reboots = &body;
+    api_propose(request, &command, on_applied);
+}
+
+/* ---- the request ---- */
+
+static void queue(struct api_request *request)
+{
+    struct work *work = request->work;
+    _cleanup_(freep) char *downtime = NULL, *text = NULL;
+    struct err err = {0};
+    int r;
+
+    if (work->all || work->required)
+        choose(request);
+    r = work->ids.count > 0 ? registry_may_queue_reboots(api_registry(request), &work->ids, &err) : 0;
+    if (r < 0) {
+        api_answer_failure(request, r, &err);
+        return;
+    }
+    downtime = api_preview_reboots(request, &work->ids, work->body.allow_downtime, work->answer);
+    if (downtime != NULL && !work->body.allow_downtime) {
+        text = xasprintf("%s; --allow-downtime accepts that", downtime);
+        api_answer_reason(request, 409, API_REASON_DOWNTIME, "", text);
+    } else if (work->dry_run || work->ids.count == 0) {
+        answer(request);
+    } else {
+        propose(request);
+    }
+}
+
+static int check_cancelled(const struct api_request *request, const struct strlist *ids, struct err *err)
+{
+    for (size_t i = 0; i < ids->count; i++) {
+        const struct registry_machine *machine = registry_machine(api_registry(request), ids->items[i]);
+        const struct registry_reboot *reboot = registry_reboot(api_registry(request), ids->items[i]);
+
+        if (!reboot_is_open(reboot) && (reboot == NULL || !reboot->halts))
+            return err_set(err, -ENOENT, "machine %.255s is not in the queue of reboots",
+                           machine != NULL ? machine->hostname : ids->items[i]);
+    }
+    return 0;
+}
+
+static int check_level(const struct api_request *request, struct err *err)
+{
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    _cleanup_(freep) char *text = NULL;
+
+    if (registry_level(api_registry(request)) >= FEATURE_LEVEL_REBOOTS)
+        return 0;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_REBOOTS;
+    text = level_refusal(&command);
+    return err_set(err, -EBUSY, "%s", text);
+}
+
+void api_reboots_post(struct api_request *request, const Fleet__ApiRequest *message)
+{
+    _cleanup_(http_json_decrefp) json_t *body = NULL;
+    struct work *work = NEW0(struct work);
+    struct err err = {0};
+    int r = http_json_parse_object(message->body.data, message->body.len, &body, &err);
+
+    fleet__change_reboots__init(&work->body);
+    work->answer = json_pack("{s:[], s:[], s:i}", "stops", "leftOut", "unchecked", 0);
+    request->work = work;
+    request->work_free = work_free;
+    if (r >= 0)
+        r = read_request(body, work, &err);
+    r = r < 0 ? err_prefix(&err, r, "unable to decode body") : check_level(request, &err);
+    if (r >= 0 && api_earlier(request) == NULL &&
+        work->body.action == FLEET__REBOOT_ACTION__REBOOT_ACTION_CANCEL)
+        r = check_cancelled(request, &work->ids, &err);
+    if (r < 0) {
+        api_answer_failure(request, r, &err);
+    } else if (api_earlier(request) != NULL) {
+        on_applied(request, api_earlier(request));
+    } else if (work->body.action != FLEET__REBOOT_ACTION__REBOOT_ACTION_QUEUE) {
+        propose(request);
+    } else if (scheduler_is_gathering(api_scheduler(request),
+                                      request->api->backend.now_ms(request->api->data))) {
+        api_answer_no_leader(request, "the new leader has not heard from all machines yet");
+    } else {
+        work->survey = work->required ? reboot_survey_new(request, queue) : NULL;
+        if (work->survey == NULL || !reboot_survey_is_open(work->survey))
+            queue(request);
+    }
+}

@@ -1,0 +1,92 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/reboots/stops.h"
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/scheduler/moves/drain.h"
+#include "fleetd/scheduler/placement/plan.h"
+#include "raftstore/registry/homes/homes.h"
+
+void reboot_add_active_units(const struct scheduler *scheduler, const struct host *host, struct strlist *to)
+{
+    for (const struct host_report *entry = host->reports; entry != NULL; entry = entry->hh.next) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, entry->unit);
+
+        if (unit != NULL && unit->desired == UNIT_STATE_LAUNCHED &&
+            report_outcome(unit->desired, &entry->report) == OUTCOME_ACTIVE &&
+            scheduler_machine_wants(scheduler, host->id, unit))
+            strlist_add(to, unit->name);
+    }
+    strlist_sort(to);
+}
+
+static char *staying_reason(const struct scheduler *scheduler, const struct drain *drain,
+                            const struct registry_unit *unit)
+{
+    const struct registry_home *home = registry_binding(scheduler->registry, unit);
+    const char *pending = drain != NULL ? scheduler_pending_reason(drain->plan, unit->name) : "";
+
+    if (unit->requirements->global)
+        return xstrdup("it is a global unit");
+    if (home != NULL)
+        return streq(home->unit, unit->name)
+                   ? xstrdup("its state is there (Sticky=)")
+                   : xasprintf("it stays with the sticky unit %s (MachineOf=)", home->unit);
+    if (unit->requirements->placement.scheduler != NULL)
+        return xasprintf("only its scheduler, %s, can move it", unit->requirements->placement.scheduler);
+    if (unit->requirements->has_machine_id)
+        return xstrdup("it is bound to the machine (MachineID=)");
+    return xstrdup(pending[0] != '\0' ? pending
+                                      : "it, or a unit that moves with it, fits on no other machine");
+}
+
+static void add_stops(const struct scheduler *scheduler, const struct host *host, const struct drain *drain,
+                      enum reboot_horizon horizon, struct reboot_stops *to)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    reboot_add_active_units(scheduler, host, &names);
+    for (size_t i = 0; i < names.count; i++) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, names.items[i]);
+
+        if (unit->requirements->job.ends ||
+            (horizon == HORIZON_DRAINING && drain_find_move(drain, unit->name) != NULL))
+            continue;
+        GROW(to->items, to->capacity, to->count + 1);
+        to->items[to->count++] = (struct reboot_stop){
+            .unit = unit,
+            .reason = staying_reason(scheduler, drain, unit),
+            .is_downtime = !reboot_has_other_instance(scheduler, unit, host->id, horizon),
+        };
+    }
+}
+
+void reboot_predict_stops(const struct scheduler *scheduler, const char *machine_id, struct reboot_stops *ret)
+{
+    const struct host *host = host_find(scheduler->hosts, machine_id);
+    struct drain *drain;
+
+    *ret = (struct reboot_stops){0};
+    if (host == NULL || host->reports == NULL)
+        return;
+    drain = scheduler_try_drain(scheduler, registry_machine(scheduler->registry, machine_id));
+    add_stops(scheduler, host, drain, HORIZON_DRAINING, ret);
+    scheduler_free_drain(drain);
+}
+
+void reboot_find_stops(const struct scheduler *scheduler, const char *machine_id, struct reboot_stops *ret)
+{
+    *ret = (struct reboot_stops){0};
+    add_stops(scheduler, host_find(scheduler->hosts, machine_id), scheduler_drain(scheduler),
+              HORIZON_REBOOTING, ret);
+}
+
+void reboot_stops_done(struct reboot_stops *stops)
+{
+    for (size_t i = 0; i < stops->count; i++)
+        free(stops->items[i].reason);
+    free(stops->items);
+    *stops = (struct reboot_stops){0};
+}

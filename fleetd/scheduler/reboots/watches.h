@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the leader remembers of the queue of reboots between its decisions. A new leader begins without it. */
+#pragma once
+
+#include "raftstore/registry/reboots/reboots.h"
+
+/* Belongs to one entry in one state. */
+struct reboot_watch {
+    char machine_id[MACHINE_ID_SIZE];
+    uint64_t version;    /* The entry's. */
+    char *waits_for;     /* NULL: not known yet. */
+    uint64_t due_ms;     /* When the time for this state is over; 0: not computed yet. */
+    uint64_t blocked_ms; /* Since when an obstacle has held its drain; 0: none does. */
+    /* The order. */
+    uint64_t order_ms; /* Not before this time; UINT64_MAX: one is on its way, or was accepted. */
+    bool is_accepted;
+    unsigned refusals;
+    char *refusal; /* The latest answer other than an acceptance; NULL: none. */
+    UT_hash_handle hh;
+};
+
+struct reboot_watches {
+    struct reboot_watch *by_machine;
+    char *obstacle; /* What all queued machines wait for; NULL: each has its own reason. */
+    size_t skip;    /* The search for the next machine goes on behind so many queued ones. */
+};
+
+/* NULL: there is none for this version of the entry. */
+struct reboot_watch *reboot_watch_find(const struct reboot_watches *watches, const char *machine_id,
+                                       uint64_t version);
+struct reboot_watch *reboot_watch_get(struct reboot_watches *watches, const struct registry_reboot *reboot);
+void reboot_watches_clear(struct reboot_watches *watches);
