@@ -3,6 +3,7 @@
  * and again before each order. Each function returns a text that the caller owns; NULL: no obstacle. */
 #pragma once
 
+#include "fleetd/scheduler/reboots/instances.h"
 #include "fleetd/scheduler/reboots/queue.h"
 #include "fleetd/scheduler/reboots/stops.h"
 #include "raftstore/registry/reboots/reboots.h"

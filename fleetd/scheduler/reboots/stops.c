@@ -7,6 +7,7 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/moves/drain.h"
 #include "fleetd/scheduler/placement/plan.h"
+#include "fleetd/scheduler/reboots/instances.h"
 #include "raftstore/registry/homes/homes.h"
 
 void reboot_add_active_units(const struct scheduler *scheduler, const struct host *host, struct strlist *to)

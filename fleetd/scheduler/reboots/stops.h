@@ -7,7 +7,10 @@
 #include <stddef.h>
 
 #include "base/str.h"
-#include "fleetd/scheduler/reboots/instances.h"
+#include "raftstore/registry/registry.h"
+
+struct host;
+struct scheduler;
 
 struct reboot_stop {
     const struct registry_unit *unit; /* Borrowed until the registry changes. */

@@ -12,6 +12,8 @@
 #include "fleetd/scheduler/placement/facts.h"
 #include "fleetd/scheduler/placement/machine_facts.h"
 #include "fleetd/scheduler/problems/conditions.h"
+#include "fleetd/scheduler/reboots/queue.h"
+#include "fleetd/scheduler/reboots/stops.h"
 #include "fleetd/scheduler/rollouts/needs_gate.h"
 #include "fleetd/scheduler/scenarios/scenario.h"
 
@@ -514,4 +516,31 @@ size_t scheduler_voter_count(const struct scheduler *scheduler, size_t *ret_away
 bool scheduler_reboot_required(const struct scheduler *scheduler, const char *machine_id)
 {
     return false;
+}
+
+bool scheduler_knows_health(const struct scheduler *scheduler, const char *machine_id)
+{
+    return scheduler_machine_state(scheduler, machine_id) == MACHINE_READY;
+}
+
+const char *scheduler_reboot_reason(const struct scheduler *scheduler, const struct registry_reboot *reboot)
+{
+    return reboot->reason;
+}
+
+/* No unit can move. */
+void reboot_predict_stops(const struct scheduler *scheduler, const char *machine_id, struct reboot_stops *ret)
+{
+    const struct registry_unit *unit;
+
+    *ret = (struct reboot_stops){0};
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, machine_id) {
+        GROW(ret->items, ret->capacity, ret->count + 1);
+        ret->items[ret->count++] = (struct reboot_stop){unit, (char *)"it cannot move", .is_downtime = true};
+    }
+}
+
+void reboot_stops_done(struct reboot_stops *stops)
+{
+    free(stops->items);
 }
