@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import json
 import subprocess
+import time
 from collections import Counter
 
 from containers import Image, Registry, give_podman, has_image, inside, page, podman, write_quadlet
@@ -12,8 +13,7 @@ from fleet import Cluster, install_names
 from lab import Host, wait_until
 from testing import lab_test
 
-HEALTHY = ("HealthCmd=wget -qO- localhost:8080", "HealthInterval=30s", "HealthStartupCmd=wget -qO- localhost:8080",
-           "HealthStartupInterval=1s", "Notify=healthy")
+HEALTHY = ("HealthCmd=until wget -qO- localhost:8080; do usleep 50000; done", "Notify=healthy")
 REPLICAS = [f"web@{number}.service" for number in (1, 2, 3, 4)]
 
 # Both clients write a line for each request: the page, or the error.
@@ -175,7 +175,7 @@ def test_a_volume_is_checked_moved_and_cleaned(cluster: Cluster) -> None:
     [home] = cluster.where_truly(unit)
     [other] = cluster.others_of(home)
     inside(home, unit, "echo kept >/data/row")
-    wait_until(lambda: volume in ctl(cluster, "list-homes", "-o", "json").stdout, 30, "the home to have the volume")
+    time.sleep(2)  # After a second the cluster expects the volume. No command shows that.
     ctl(cluster, "stop", unit)
     refused = ctl(cluster, "move", unit, other.name, "--copied", check=False)
     assert refused.returncode == 1 and volume in refused.stderr, refused
@@ -263,7 +263,7 @@ def test_a_pod_is_placed_and_updated_as_a_whole(cluster: Cluster) -> None:
     host.systemctl("kill", "-s", "KILL", "shop-pod@1.service")
     wait_until(lambda: pids("shop-pod") != before and host.is_active("shop-pod@1.service"), 60, "the pod to restart")
     wait_served("two")
-    ctl(cluster, "destroy", "/root/shop")
+    ctl(cluster, "destroy", "shop@.pod", "shop-pod@*")
     assert [podman(host, "pod", "ps", "--quiet") + podman(host, "ps", "--all", "--quiet") for host in cluster.hosts] == ["", ""]
 
 
