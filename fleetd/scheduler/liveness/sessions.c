@@ -129,6 +129,16 @@ static bool somebody_waits(const struct scheduler *scheduler)
     return registry_index_count(scheduler->registry, INDEX_UNPLACED, "") > 0;
 }
 
+/* Room on a machine that takes no units helps no planned move. */
+static bool may_free_awaited_room(const struct scheduler *scheduler, const struct host *host)
+{
+    const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
+
+    return somebody_waits(scheduler) ||
+           (machine != NULL && scheduler_drain_cause(scheduler, machine) == NULL &&
+            capacity_is_awaited(scheduler));
+}
+
 /* A report that differs from the unit's last one was stored. 'was_failing' and 'was_busy' describe the
  * last one. */
 static void handle_report(struct scheduler *scheduler, struct host *host, const char *name, bool was_failing,
@@ -143,7 +153,7 @@ static void handle_report(struct scheduler *scheduler, struct host *host, const 
         scheduler_forget_plan(scheduler);
         scheduler->plan_wanted = true;
     }
-    if ((report == NULL || report_is_down(report)) && capacity_is_awaited(scheduler)) {
+    if ((report == NULL || report_is_down(report)) && may_free_awaited_room(scheduler, host)) {
         scheduler_forget_plan(scheduler); /* Perhaps for what the unit has used. */
         scheduler->plan_wanted = true;
     }
