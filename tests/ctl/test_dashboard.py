@@ -65,7 +65,8 @@ class Dashboard:
 
     def ask(self, method: str, path: str, body: Any = None, **changed: str | None) -> tuple[int, Any]:
         """Sends what the page would send, except for the 'changed' headers."""
-        headers = {"Host": self.origin.split("//")[1], "X_Fleet_Key": self.key, "Origin": None if method == "GET" else self.origin,
+        headers = {"Host": self.origin.split("//")[1], "X_Fleet_Key": self.key,
+                   "Origin": None if method == "GET" else self.origin,
                    "Content_Type": None if body is None else "application/json", **changed}
         connection = http.client.HTTPConnection("unused")
         connection.sock = self.connect()
@@ -159,8 +160,8 @@ def test_dashboard_refuses_other_hosts_and_origins(b: Bench) -> None:
     with Dashboard(b) as d:
         assert d.refusal("POST", "/login", {"token": d.token}, Origin="http://other.example") == (403, "bad-origin")
         d.log_in()
-        for host in ("", "other.example", f"other.example:{d.port}", "localhost.other.example", "127.0.0.1.other.example", "127.0.0.10",
-                     "localhost:80@other.example", "localhost:"):
+        for host in ("", "other.example", f"other.example:{d.port}", "localhost.other.example", "127.0.0.1.other.example",
+                     "127.0.0.10", "localhost:80@other.example", "localhost:"):
             for path in ("/", "/session", "/fleet/v1/units"):
                 assert d.refusal("GET", path, Host=host) == (403, "bad-host"), host
         for origin in ("null", "http://other.example", "http://127.0.0.1:1", "http://127.0.0.1", d.origin + "0",
@@ -202,20 +203,24 @@ def changing_routes() -> list[tuple[str, str]]:
     found = []
     for resource, form, methods in re.findall(r'\{"([a-z.-]+)",\s+(COLLECTION|ITEM),(.*?\}\})', table, re.DOTALL):
         for method, role, kind in re.findall(r'\{"([A-Z]+)",\s+PKI_ROLE_(\w+),\s+API_(\w+),', methods):
-            found.append((method, resource + ("/a.service" if form == "ITEM" else ""), role != "VIEWER" or kind in ("CHANGE", "ORDER")))
+            found.append((method, resource + ("/a.service" if form == "ITEM" else ""),
+                          role != "VIEWER" or kind in ("CHANGE", "ORDER")))
     assert len(found) == len(re.findall(r'\{"[A-Z]+",\s+PKI_ROLE_', table)) > 50, "the pattern misses a part of the table"
-    return [(method, path) for method, path, changes in found if changes] + [("POST", "init"), ("POST", "join"), ("POST", "uploads")]
+    of_each_host = [("POST", "init"), ("POST", "join"), ("POST", "uploads")]
+    return [(method, path) for method, path, changes in found if changes] + of_each_host
 
 
 def test_dashboard_refuses_every_changing_route(b: Bench) -> None:
     allowed = [("POST", "availability"), ("POST", "rollouts"), ("POST", "units")]
-    for args, expected in (([], []), (["--allow-changes"], allowed)):
+    for args in ((), ("--allow-changes",)):
         with Dashboard(b, *args).log_in() as d:
             for method, path in changing_routes():
-                answer = d.refusal(method, "/fleet/v1/" + path, {"units": []}) if (method, path) not in expected else None
-                assert answer in (None, (403, "read-only" if (method, path) in allowed else "not-passed")), (method, path, answer)
-            for path in ("/fleet/v1/units/..", "/fleet/v1/units/%2e%2e", "/fleet/v1/units/../backup", "/fleet/v1/units/..%2fbackup",
-                         "/fleet/v1//backup", "/fleet/v1/units/"):
+                if (method, path) not in allowed:
+                    assert d.refusal(method, "/fleet/v1/" + path, {"units": []}) == (403, "not-passed"), (method, path)
+                elif not args:
+                    assert d.refusal(method, "/fleet/v1/" + path, {"units": []}) == (403, "read-only"), (method, path)
+            for path in ("/fleet/v1/units/..", "/fleet/v1/units/%2e%2e", "/fleet/v1/units/../backup",
+                         "/fleet/v1/units/..%2fbackup", "/fleet/v1//backup", "/fleet/v1/units/"):
                 assert d.refusal("GET", path) == (403, "not-passed"), path
             assert d.refusal("GET", "/v1-alpha/backup") == (404, "bad-request")
             assert passed(b) == []
@@ -231,8 +236,9 @@ def test_dashboard_allows_only_the_listed_changes(b: Bench) -> None:
                ("availability", {"machines": ["aa"], "availability": "draining"})]
     with Dashboard(b, "--allow-changes").log_in() as d:
         assert d.ask("GET", "/session")[1]["allowChanges"] is True
-        for unit in ({"options": options}, {"restart": True, "options": options}, {"destroy": True}, {"desiredState": "inactive"},
-                     {"apply": True}, {"stop": True}):
+        refused: list[Json] = [{"options": options}, {"restart": True, "options": options}, {"destroy": True},
+                               {"desiredState": "inactive"}, {"apply": True}, {"stop": True}]
+        for unit in refused:
             assert d.refusal("POST", "/fleet/v1/units", {"units": [{"name": "a.service", **unit}]}) == (403, "not-passed"), unit
         assert d.refusal("POST", "/fleet/v1/units", {"units": [], "prune": True, "folders": ["x"]}) == (403, "not-passed")
         assert passed(b) == []
@@ -245,13 +251,14 @@ def test_dashboard_allows_only_the_listed_changes(b: Bench) -> None:
 def test_dashboard_passes_names_queries_and_errors(b: Bench) -> None:
     name = r"a\x2db?c@1.service"
     b.fake.on("GET", "/journal/" + name, json={"text": "<b>é</b>"})
-    b.fake.on("GET", "/events", status=410, json={"error": {"code": 410, "message": "gone", "reason": "events-missed", "detail": "c7"}})
+    gone = {"error": {"code": 410, "message": "gone", "reason": "events-missed", "detail": "c7"}}
+    b.fake.on("GET", "/events", status=410, json=gone)
     b.fake.on("GET", "/machines", close=True)
     b.fake.on("GET", "/members", raw=b"<html>")
     with Dashboard(b).log_in() as d:
         assert d.ask("GET", "/fleet/v1/journal/a%5Cx2db%3Fc%401.service?grep=a%26b%20%23c&lines=5") == (200, {"text": "<b>é</b>"})
         assert b.fake.log[-1][2] == {"grep": "a&b #c", "lines": "5"}
-        assert d.ask("GET", "/fleet/v1/events") == (410, {"error": {"code": 410, "message": "gone", "reason": "events-missed", "detail": "c7"}})
+        assert d.ask("GET", "/fleet/v1/events") == (410, gone)
         assert d.refusal("GET", "/fleet/v1/machines") == (502, "unreachable")
         assert d.refusal("GET", "/fleet/v1/members") == (502, "unreachable")
         assert d.ask("GET", "/fleet/v1/units")[0] == 200, "it recovers"
@@ -299,7 +306,8 @@ def test_dashboard_tabs_share_one_wait(b: Bench) -> None:
     with Dashboard(b).log_in() as d:
         tabs = [d.connect() for _ in range(10)]
         for tab in tabs:
-            tab.sendall(f"GET /fleet/v1/overview?waitMs=60000&after=7 HTTP/1.0\r\nHost: localhost\r\nX-Fleet-Key: {d.key}\r\n\r\n".encode())
+            tab.sendall("GET /fleet/v1/overview?waitMs=60000&after=7 HTTP/1.0\r\n"
+                        f"Host: localhost\r\nX-Fleet-Key: {d.key}\r\n\r\n".encode())
         until(lambda: len(os.listdir(f"/proc/{d.process.pid}/task")) >= 12 and all_threads_sleep(d.process.pid) and passed(b))
         assert d.ask("GET", "/fleet/v1/units")[0] == 200
         release.set()
@@ -381,7 +389,8 @@ def test_dashboard_behind_a_proxy(b: Bench) -> None:
 def test_dashboard_says_why_it_does_not_start(b: Bench) -> None:
     for args, text in ((["--listen=0.0.0.0:8080"], "neither a port of 127.0.0.1 nor unix:PATH"), (["--listen=65536"], "neither"),
                        (["--listen=:80"], "neither"), (["--listen="], "neither"), (["--listen=unix:web"], "needs --origin=URL"),
-                       (["--origin=" + ORIGIN], "needs --listen=unix:PATH"), (["--listen=unix:web", "--origin=example.org"], "is not a URL"),
+                       (["--origin=" + ORIGIN], "needs --listen=unix:PATH"),
+                       (["--listen=unix:web", "--origin=example.org"], "is not a URL"),
                        (["--listen=unix:web", "--origin=" + ORIGIN, "--allow-changes"], "only reads"), (["--ttl=2h"], "--ttl")):
         b.expect(["dashboard", *args], 2, "", [text])
     b.expect(["dashboard", f"--endpoint=unix://{b.folder}/nothing"], 1, "", ["cannot reach fleetd"])

@@ -25,7 +25,8 @@ def loss(name: str, **members: Any) -> Json:
 
 def answers(b: Bench, **members: Any) -> Json:
     plan = {"ok": True, "lost": [], "drained": [], "units": [], "fullest": None, "brake": False, "losses": [], "untried": [],
-            "voters": {"count": 3, "remaining": 2, "majority": True}, "unreserved": {"count": 0, "unmeasured": 0, "overfilled": []},
+            "voters": {"count": 3, "remaining": 2, "majority": True},
+            "unreserved": {"count": 0, "unmeasured": 0, "overfilled": []},
             "counts": {name: len(members.get(name, [])) for name in LISTS}, **{name: [] for name in LISTS}, **members}
     b.fake.on("POST", "/plan", times=1, json=plan)
     return plan
@@ -40,7 +41,8 @@ def test_plan_with_changes_exits_0(b: Bench) -> None:
             unknown=[entry("p.service", "its scheduler, packer, decides")],
             fullest={"machineID": TWO, "percent": 75, "memory": 4 * GIB, "reservedMemory": 3 * GIB, "cpuPercent": 200,
                      "reservedCpuPercent": 50},
-            unreserved={"count": 1, "unmeasured": 0, "overfilled": [{"machineID": TWO, "memory": 4 * GIB, "neededMemory": 5 * GIB}]})
+            unreserved={"count": 1, "unmeasured": 0,
+                        "overfilled": [{"machineID": TWO, "memory": 4 * GIB, "neededMemory": 5 * GIB}]})
     b.expect(["plan", "--lose", "node1", "--lose=zone=a,b", "--drain=bbbb"], 0,
              "Unit a.service would move from node1 to node2\n"
              "Unit p.service has an unknown outcome: its scheduler, packer, decides\n"
@@ -93,7 +95,8 @@ def test_plan_refuses_what_it_cannot_answer(b: Bench) -> None:
     for option in ("--lose=", "--lose=,", "--lose-any=zone=a", "--prune"):
         b.expect(["plan", option], 2, "", ["fleetctl plan: --"])
     b.expect(["plan"], 1, "", ["is older than this fleetctl"])
-    b.fake.on("POST", "/plan", times=1, status=404, json={"error": {"message": "no machine has the metadata a=b", "reason": "not-found"}})
+    b.fake.on("POST", "/plan", times=1, status=404,
+              json={"error": {"message": "no machine has the metadata a=b", "reason": "not-found"}})
     b.expect(["plan", "--lose=a=b"], 4, "", "Error planning: no machine has the metadata a=b\n")
     b.fake.on("POST", "/plan", json={"ok": True})
     b.expect(["plan"], 1, "", ["is not a plan"])

@@ -33,7 +33,8 @@ def units_of(entries: list[dict[str, str]]) -> list[str]:
 
 
 def warnings(host: Host) -> list[str]:
-    return [problem["reason"] for problem in ask(host, "GET", "problems")[1].get("problems", []) if problem["kind"] == "no-spare-room"]
+    return [problem["reason"] for problem in ask(host, "GET", "problems")[1].get("problems", [])
+            if problem["kind"] == "no-spare-room"]
 
 
 @lab_test(hosts=3, conf=CONF)
@@ -73,11 +74,14 @@ def test_a_power_cut_comes_as_planned(cluster: Cluster) -> None:
 def test_zones_drains_and_the_warning(cluster: Cluster) -> None:
     cluster.wait_voters(5)
     one, two, three, four, five = cluster.hosts
-    zones = [{"op": "add", "path": f"/{machine.id}/metadata/zone", "value": "aabbc"[cluster.hosts.index(cluster.host_of(machine.id))]}
+    zones = [{"op": "add", "path": f"/{machine.id}/metadata/zone",
+              "value": "aabbc"[cluster.hosts.index(cluster.host_of(machine.id))]}
              for machine in cluster.machines(one)]
     assert ask(one, "PATCH", "machines", zones)[0] == 204
-    cluster.ctl(one, "apply", write_service(one, "web@.service", {"Replicas": "4", "ReserveMemory": "600M", "UpdateWatchSec": "100ms"}),
-                write_service(one, "db.service", {"Sticky": "yes", "Prefer": f"hostname={five.name}"}, service={"StateDirectory": "db"}))
+    cluster.ctl(one, "apply",
+                write_service(one, "web@.service", {"Replicas": "4", "ReserveMemory": "600M", "UpdateWatchSec": "100ms"}),
+                write_service(one, "db.service", {"Sticky": "yes", "Prefer": f"hostname={five.name}"},
+                              service={"StateDirectory": "db"}))
     wait_until(lambda: ask(one, "GET", "homes")[1]["homes"], 20, "the home of db.service")
 
     text = say(cluster, one, 1, "plan", "--lose=zone=a")

@@ -109,16 +109,14 @@ static int compare_candidates(const void *a, const void *b)
 /* Takes over the candidate's name. */
 static void add_loss(struct plan_question *question, struct candidate candidate)
 {
-    struct plan_loss *last = question->loss_count > 0 ? &question->losses[question->loss_count - 1] : NULL;
+    const size_t count = question->loss_count;
 
-    if (question->by_key && last != NULL && streq(last->name, candidate.name)) {
+    GROW(question->losses, question->loss_capacity, count + 1);
+    if (question->by_key && count > 0 && streq(question->losses[count - 1].name, candidate.name))
         free(candidate.name);
-    } else {
-        GROW(question->losses, question->loss_capacity, question->loss_count + 1);
-        last = &question->losses[question->loss_count++];
-        *last = (struct plan_loss){.name = candidate.name};
-    }
-    strlist_add(&last->machines, candidate.id);
+    else
+        question->losses[question->loss_count++] = (struct plan_loss){.name = candidate.name};
+    strlist_add(&question->losses[question->loss_count - 1].machines, candidate.id);
 }
 
 /* Machines that are lost already, or in the scenario, are left out. */

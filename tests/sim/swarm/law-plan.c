@@ -13,7 +13,7 @@
 
 struct sim_plan_counts sim_plan_counts;
 
-static struct {
+static struct loss {
     const struct sim_host *victim; /* NULL: no loss is being watched. */
     json_t *before;                /* Unit -> its machine and generation at the time of the plan. */
     json_t *first;                 /* Unit -> its first other machine since then, or "". */
@@ -30,6 +30,11 @@ static json_t *describe_units(void)
                             json_pack("{s:s, s:I, s:i}", "target", unit->target, "generation",
                                       (json_int_t)unit->generation, "desired", (int)unit->desired));
     return units;
+}
+
+void swarm_plan_begin(void)
+{
+    loss.victim = NULL;
 }
 
 void swarm_plan_committed(void)
@@ -64,20 +69,20 @@ static const json_t *find_entry(const json_t *plan, const char *list, const char
 static void check_unit(const json_t *plan, const char *unit, const char *before)
 {
     const json_t *move = find_entry(plan, "moves", unit), *unplaced = find_entry(plan, "unplaced", unit);
-    const char *cause = swarm_text(unplaced, "cause"), *predicted = before;
+    const char *cause = swarm_text(unplaced, "cause"), *predicted = swarm_text(move, "to");
     const char *real = json_object_get(loss.first, unit) != NULL ? swarm_text(loss.first, unit) : before;
+    const bool was_there = streq(before, loss.victim->machine_id);
 
-    if (move != NULL)
-        predicted = swarm_text(move, "to");
-    else if (unplaced != NULL
-                 ? !streq(cause, "sticky") && !streq(cause, "lease")
-                 : find_entry(plan, "queued", unit) != NULL || find_entry(plan, "unknown", unit) != NULL)
-        predicted = "";
-    else if (unplaced == NULL && streq(before, loss.victim->machine_id))
-        sim_fail("law 30: the plan does not name %s, which is on the lost machine", unit);
-    else if (unplaced == NULL)
+    if (move == NULL && unplaced == NULL && find_entry(plan, "queued", unit) == NULL &&
+        find_entry(plan, "unknown", unit) == NULL) {
+        if (was_there)
+            sim_fail("law 30: the plan does not name %s, which is on the lost machine", unit);
         return;
-    if (!streq(predicted, real) && before[0] != '\0')
+    }
+    /* Such a unit may stay placed on the lost machine, where it does not run. */
+    if (was_there && streq(real, before) && (streq(cause, "sticky") || streq(cause, "lease")))
+        real = "";
+    if (!streq(predicted, real))
         sim_fail("law 30: the plan puts %s on \"%.8s\", and the loss of %s has put it on \"%.8s\"", unit,
                  predicted, loss.victim->name, real);
     sim_plan_counts.moves += move != NULL;
@@ -116,7 +121,7 @@ void swarm_check_plan(void)
     const json_t *unit;
     const char *name;
 
-    loss = (__typeof__(loss)){.first = json_object()};
+    loss = (struct loss){.first = json_object()};
     plan = choose_victim();
     if (plan != NULL) {
         sim_note(loss.victim, "--- it is lost, as planned");

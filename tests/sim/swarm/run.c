@@ -483,6 +483,7 @@ static bool run_seed(uint64_t seed, const uint8_t *mask, bool checks_plans)
     swarm_events_begin();
     swarm_homes_begin();
     swarm_reboots_begin();
+    swarm_plan_begin();
     if (setjmp(fails) != 0)
         return false; /* The run's memory is not freed: its state is broken. */
     sim.hosts[swarm.host_count].is_copy = true;

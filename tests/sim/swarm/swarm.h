@@ -238,6 +238,7 @@ void swarm_homes_began(const struct sim_host *host, const struct sim_unit *unit)
 
 /* ---- law-plan.c ---- */
 
+void swarm_plan_begin(void);
 void swarm_plan_committed(void);
 /* Called at rest. Cuts the power of a host, and leaves it off. Not for an event. */
 void swarm_check_plan(void);
