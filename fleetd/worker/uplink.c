@@ -73,7 +73,7 @@ struct uplink {
     bool named; /* Raft has named 'leader'. Then no other member is asked. */
     struct strlist members;
     size_t next_member;
-    size_t sought;       /* Calls with CONN_RANK_SEEKING since the last session. */
+    size_t sought;       /* Calls with CONN_RANK_SEEKING since a leader was known last. */
     enum conn_rank rank; /* Of 'conn'. */
     uint64_t heartbeat_ms;
     uint64_t heard_ms; /* When the leader was heard last, on the loop's clock. */
@@ -442,6 +442,14 @@ static enum redial_cause cause_of_end(const struct uplink *uplink, const Fleet__
     return uplink->timed_out ? REDIAL_TIMED_OUT : REDIAL_FAILED;
 }
 
+/* That host may not lead any more. Perhaps it is only overloaded, so the search begins with cheap calls
+ * again. */
+static void forget_leader(struct uplink *uplink)
+{
+    uplink->leader[0] = '\0';
+    uplink->sought = 0;
+}
+
 /* Decides whom to call next: 'leader', or the members if that is empty. */
 static void choose_address(struct uplink *uplink, enum redial_cause cause, uint64_t busy_ms,
                            const Fleet__Welcome *refusal)
@@ -459,7 +467,7 @@ static void choose_address(struct uplink *uplink, enum redial_cause cause, uint6
     else if (cause == REDIAL_CLOSED || (uplink->rank == CONN_RANK_SEEKING && busy_ms > TLS_NOT_LEADER_MS))
         snprintf(uplink->leader, sizeof uplink->leader, "%s", uplink->dialled);
     else if (busy_ms == 0 && streq(uplink->leader, uplink->dialled))
-        uplink->leader[0] = '\0'; /* That host may not lead any more. */
+        forget_leader(uplink);
 }
 
 static uint64_t choose_pause_ms(struct uplink *uplink, enum redial_cause cause, uint64_t busy_ms)
