@@ -19,6 +19,7 @@ base_libbase_a_SOURCES = \
 	base/origin.c base/origin.h \
 	base/pattern.c base/pattern.h \
 	base/size.c base/size.h \
+	base/sparse_hash.h \
 	base/str.c base/str.h \
 	base/times.c base/times.h \
 	base/utf8.c base/utf8.h

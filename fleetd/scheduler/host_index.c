@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/sparse_hash.h"
 #include "fleetd/scheduler/machines.h"
 
 /* ---- lists ---- */

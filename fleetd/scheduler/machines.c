@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/sparse_hash.h"
 #include "units/name.h"
 #include "units/requirements.h"
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/sparse_hash.h"
 #include "raftstore/registry/state.h"
 
 static void labels_free(struct registry_label *labels, size_t count)

@@ -8,6 +8,7 @@
 #include <utlist.h>
 
 #include "base/alloc.h"
+#include "base/sparse_hash.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/replicas.h"

@@ -350,13 +350,13 @@ bool scheduler_wants_probe(const struct scheduler *scheduler, const char *machin
     const struct host *host = scheduler->leads ? host_find(scheduler->hosts, machine_id) : NULL;
     uint64_t quiet_ms;
 
-    /* An unjoined machine may answer as a member of another cluster. */
-    if (host == NULL || host->state == MACHINE_LOST || scheduler_is_unjoined(scheduler, host))
+    if (host == NULL || host->state == MACHINE_LOST)
         return false;
     /* The end of a session means that fleetd has stopped. A restart takes less than a quarter of the ttl;
      * with the shortest ttl, that leaves time for one probe at least. */
     quiet_ms = host->session_id == 0 ? scheduler->ttl_ms / 4 : scheduler->ttl_ms / 2;
-    return silent_ms(scheduler, host) >= quiet_ms;
+    /* An unjoined machine may answer as a member of another cluster. */
+    return silent_ms(scheduler, host) >= quiet_ms && !scheduler_is_unjoined(scheduler, host);
 }
 
 /* Whether a machine whose fleetd was stopped on purpose may be up although it refuses connections: it has no

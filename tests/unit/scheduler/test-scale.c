@@ -581,6 +581,27 @@ static void test_a_new_leader_reads_its_plan_in_slices(void **state)
     end_cluster(&c);
 }
 
+/* No session opens while the plan is loading. Other systems have taken such a pause for the loss of all
+ * hosts. */
+static void test_loading_is_no_silence_of_the_machines(void **state)
+{
+    struct cluster c;
+
+    begin_cluster(&c, 5);
+    change_units(&c, "a", 0, 4100, SERVICE);
+    scheduler_lead(c.scheduler, 1, c.now_ms, &c.effects);
+    while (scheduler_is_loading(c.scheduler))
+        scheduler_tick(c.scheduler, c.now_ms += TTL_MS / 2, &c.effects);
+    c.silent_count = 1;
+    for (size_t m = c.silent_count; m < c.machine_count; m++)
+        open_session(&c, m);
+    advance(&c, 8);
+    assert_int_equal(scheduler_machine_state(c.scheduler, id_of(0)), MACHINE_EXPECTED);
+    advance(&c, 3);
+    assert_int_equal(scheduler_machine_state(c.scheduler, id_of(0)), MACHINE_LOST);
+    end_cluster(&c);
+}
+
 /* Other schedulers have let such units sleep for ever. Nomad did when only CPU became free. */
 static void test_waiting_units_wake_up(void **state)
 {
@@ -690,6 +711,7 @@ int main(void)
         cmocka_unit_test(test_no_call_of_a_new_leader_grows_with_the_cluster),
         cmocka_unit_test(test_waiting_units_wake_up),
         cmocka_unit_test(test_a_new_leader_reads_its_plan_in_slices),
+        cmocka_unit_test(test_loading_is_no_silence_of_the_machines),
         cmocka_unit_test(test_a_large_plan_is_finished),
     };
     const char *machines = getenv("FLEET_TEST_MACHINES");
