@@ -21,7 +21,7 @@
 
 /* The rest of a long list is read in larger pages. Versions before 2.9.0 ignore the parameter. */
 #define LONG_LIST_ITEMS 500
-#define LONG_LIST_QUERY "&pageSize=1000"
+#define LONG_LIST_QUERY "&pageSize=2000"
 
 void ctl_done(struct ctl *ctl)
 {
