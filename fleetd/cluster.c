@@ -27,6 +27,9 @@
 
 /* After this time without a leader it is more than an election. */
 #define LEADERLESS_MS 10000u
+/* A leader that lasts this long has committed the removal of a server. A server that has only moved is added
+ * again sooner. */
+#define DISCARD_MS 20000u
 
 static const struct budget_rate complaint_rate = {.burst = 1, .refill_ms = 60000};
 
@@ -39,7 +42,7 @@ struct cluster {
     void *closed_data;
     bool is_led;              /* Whether Raft knew a leader when on_role() was called last. */
     uint64_t led_ms;          /* When Raft had a leader last; 0: never. */
-    struct budget complaints; /* Of on_later_history(). */
+    struct budget complaints; /* For errors that repeat. */
     struct cluster_history
         claimed; /* The latest history that a machine with a copy of the data has claimed. */
 };
@@ -350,10 +353,34 @@ static bool is_superseded(struct cluster *cluster)
     return true;
 }
 
+/* A server without its log could break promises that it has forgotten, so the log goes with the server id
+ * (docs/design/consensus.md §5.1). libraft cannot be opened twice: the next fleetd removes the files. */
+static void discard_log_if_asked(struct cluster *cluster)
+{
+    const struct uplink *uplink = worker_uplink(cluster->parts->worker);
+    struct err err = {0};
+    int r;
+
+    if (uplink == NULL || uplink_discard_asked_ms(uplink) < DISCARD_MS ||
+        !local_machine_member(cluster->parts->machine)->has_log ||
+        local_machine_superseded(cluster->parts->machine) != NULL)
+        return;
+    r = local_machine_save_next_server(cluster->parts->machine, &err);
+    if (r < 0) {
+        if (budget_take(&cluster->complaints, complaint_rate, 1, now_ms()))
+            log_error("Cannot discard the Raft log, which has credentials: %s", err_text(&err, r));
+        return;
+    }
+    log_notice("This host is no voter or standby any more: fleetd restarts, and discards its copy of the "
+               "cluster's data. Its units keep running");
+    _exit(EXIT_SUCCESS); /* Restart=always. */
+}
+
 void cluster_tick(struct cluster *cluster)
 {
     const struct local_machine *machine = cluster->parts->machine;
 
+    discard_log_if_asked(cluster);
     if (local_machine_has_store(machine) || local_machine_superseded(machine) != NULL ||
         store_check_room(cluster->parts->config->data_dir, NULL) < 0)
         return;
@@ -399,6 +426,9 @@ int cluster_enter(struct cluster *cluster, struct err *err)
     const struct parts *parts = cluster->parts;
     int r = renewal_apply(parts->membership, err);
 
+    if (r >= 0)
+        r = store_remove_discarded_log(parts->config->data_dir,
+                                       local_machine_member(parts->machine)->server_id, err);
     if (r < 0)
         return r;
     local_machine_set_active(parts->machine);

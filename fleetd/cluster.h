@@ -24,8 +24,8 @@ int cluster_enter(struct cluster *cluster, struct err *err);
 bool cluster_follow_history(struct cluster *cluster, const struct cluster_history *history);
 /* The leader says that this host has no part in consensus. */
 void cluster_retire(struct cluster *cluster);
-/* Once a second: if this host keeps no copy of the data for want of room, and there is room, fleetd ends, to
- * start anew. */
+/* Once a second. fleetd exits, to start again, if this host is to discard its copy of the data, or if the
+ * disk has room for one again. */
 void cluster_tick(struct cluster *cluster);
 
 void cluster_set_stopping(struct cluster *cluster); /* Consensus goes on until cluster_close_store(). */

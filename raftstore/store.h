@@ -89,6 +89,10 @@ int store_check_room(const char *directory, struct err *err);
 /* Whether there is a log in this directory: a segment or a snapshot. */
 bool store_directory_has_log(const char *directory);
 
+/* Deletes the log in this directory if it is that of the server before this one (server_id_next()). After a
+ * crash the next call continues. */
+int store_remove_discarded_log(const char *directory, uint64_t server_id, struct err *err);
+
 /* Opens the directory and starts Raft. A server that is in no configuration waits until a leader adds it. No
  * callback comes during this call.
  *

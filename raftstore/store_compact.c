@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "raftstore/registry/credentials.h"
@@ -80,4 +81,33 @@ void store_remove_older_snapshots(const struct store *store)
             newest = snapshot_index(entry->d_name);
     remove_before(store, directory, newest, true);
     remove_before(store, directory, newest, false);
+}
+
+/* The progress file says whose log it is, so it goes last. */
+static int empty_log_directory(DIR *directory)
+{
+    const struct dirent *entry;
+
+    while ((entry = readdir(directory)) != NULL)
+        if (!streq(entry->d_name, PROGRESS_FILE_NAME) && unlinkat(dirfd(directory), entry->d_name, 0) < 0 &&
+            errno != EISDIR)
+            return -errno;
+    if (fsync(dirfd(directory)) < 0 || unlinkat(dirfd(directory), PROGRESS_FILE_NAME, 0) < 0)
+        return -errno;
+    return 0;
+}
+
+int store_remove_discarded_log(const char *directory, uint64_t server_id, struct err *err)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/" STORE_LOG_DIRECTORY, directory);
+    _cleanup_(closedirp) DIR *log = NULL;
+    struct progress_file progress;
+    int r;
+
+    /* store_open() reports a damaged file. */
+    if (progress_file_read(path, &progress, NULL) < 0 || server_id_next(progress.server_id) != server_id)
+        return 0;
+    log = opendir(path);
+    r = log != NULL ? empty_log_directory(log) : -errno;
+    return r < 0 ? err_set(err, r, "cannot remove the discarded log in %s: %s", path, strerror(-r)) : 0;
 }

@@ -329,6 +329,8 @@ static void on_heartbeat(struct link *link, const Fleet__Heartbeat *heartbeat)
     answer.version = link->downlink->callbacks.version(link->downlink->data);
     answer.wall_ms = 0;
     answer.health = NULL;
+    answer.discard_log = link->downlink->callbacks.must_discard_log != NULL &&
+                         link->downlink->callbacks.must_discard_log(link->machine_id, link->downlink->data);
     answer.reconnect_ms = link->downlink->reconnect_ms;
     send_down(link, &message);
     flush(link); /* A busy connection may never drain. */

@@ -56,6 +56,7 @@ struct downlink_callbacks {
                                void *done_data, void *data);
     void (*on_api_cancel)(uint64_t handle, void *data);
     uint64_t (*version)(void *data); /* The version of the registry, which is sent with each heartbeat. */
+    bool (*must_discard_log)(const char *machine_id, void *data); /* For each heartbeat. May be NULL. */
 };
 
 /* All messages of all sessions pass 'throttle', which must outlive the downlink. */

@@ -16,6 +16,7 @@
 #include "fleetd/leader/state.h"
 #include "fleetd/scheduler/discovery/records.h"
 #include "protocol/decode.h"
+#include "raftstore/registry/peers.h"
 
 struct registration {
     struct leader *leader;
@@ -129,7 +130,7 @@ static bool propose_machine(struct registration *registration, const Fleet__Regi
     update.key = (ProtobufCBinaryData){0};
     if (shown != NULL) /* The key that the session has proved. */
         update.key = (ProtobufCBinaryData){.len = sizeof shown->key_id, .data = (uint8_t *)shown->key_id};
-    if (known == NULL || !known->registered || known->server_id != machine->server_id ||
+    if (known == NULL || !peers_is_server_of(store_registry(leader->store), known, machine->server_id) ||
         machine_equals(known, &update))
         return false;
     update.joins = false; /* Only the leader admits hosts. */

@@ -19,6 +19,8 @@
 #include "fleetd/scheduler/machine_budget.h"
 #include "fleetd/scheduler/problems/problems.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/credentials.h"
+#include "raftstore/registry/peers.h"
 
 /* ---- the machine's budget ---- */
 
@@ -341,6 +343,20 @@ static uint64_t on_version(void *data)
     return registry_version(store_registry(leader->store));
 }
 
+/* No compaction reaches the log of a former server, so it would keep old values of credentials. */
+static bool must_discard_log(const char *machine_id, void *data)
+{
+    const struct leader *leader = data;
+    const struct registry *registry = store_registry(leader->store);
+    const struct registry_machine *machine = registry_machine(registry, machine_id);
+    struct store_server servers[RAFT_SERVERS_MAX];
+
+    return machine != NULL && store_leads(leader->store) &&
+           registry_level(registry) >= FEATURE_LEVEL_DISCARD && registry_has_credentials(registry) &&
+           part_of(servers, store_servers(leader->store, servers, RAFT_SERVERS_MAX), machine->server_id) ==
+               FLEET__CONSENSUS_PART__CONSENSUS_PART_NONE;
+}
+
 int leader_accept_session(struct leader *leader, struct conn *conn, const Fleet__Hello *hello,
                           const struct conn_callbacks **ret, void **ret_data, struct err *err)
 {
@@ -365,9 +381,9 @@ int leader_accept_session(struct leader *leader, struct conn *conn, const Fleet_
     }
     if (removed != NULL)
         return err_set(err, -EAGAIN, "machine %s is being removed", hello->machine_id);
-    if (machine == NULL || !machine->registered || machine->server_id != hello->server_id)
+    if (machine == NULL || !peers_is_server_of(store_registry(leader->store), machine, hello->server_id))
         return err_set(err, -EACCES, "machine %s is not a member of this cluster", hello->machine_id);
-    r = admission_check_key(leader, conn, hello->machine_id, hello->server_id, err);
+    r = admission_check_key(leader, conn, hello->machine_id, machine->server_id, err);
     if (r < 0)
         return r;
     *ret = downlink_accept(leader->downlink, conn, machine->id, ret_data);
@@ -404,6 +420,7 @@ struct downlink *leader_downlink_new(struct leader *leader)
         .on_api_request = on_api_request,
         .on_api_cancel = on_api_cancel,
         .version = on_version,
+        .must_discard_log = must_discard_log,
     };
     static const struct throttle_callbacks budget = {
         .ready_ms = on_ready_ms, .charge = on_charge, .on_flood = on_flood};

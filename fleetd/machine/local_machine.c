@@ -230,6 +230,16 @@ void local_machine_set_has_log(struct local_machine *machine, bool has_log)
     machine->member.has_log = has_log;
 }
 
+int local_machine_save_next_server(const struct local_machine *machine, struct err *err)
+{
+    struct member next = machine->member;
+
+    next.server_id = server_id_next(next.server_id);
+    next.has_log = next.founder = false;
+    next.keepers = (struct strlist){0};
+    return member_save(machine->config->data_dir, &next, err);
+}
+
 void local_machine_set_history(struct local_machine *machine, const struct cluster_history *history)
 {
     machine->member.history = *history;

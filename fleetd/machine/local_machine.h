@@ -88,6 +88,9 @@ int local_machine_join(struct local_machine *machine, const uint8_t cluster_id[C
 void local_machine_set_active(struct local_machine *machine); /* local_machine_is_member() from now on. */
 void local_machine_set_removed(struct local_machine *machine);
 void local_machine_set_has_log(struct local_machine *machine, bool has_log);
+/* Saves the member file with the next server id and without a log. After a success fleetd must exit at once.
+ */
+int local_machine_save_next_server(const struct local_machine *machine, struct err *err);
 void local_machine_set_history(struct local_machine *machine, const struct cluster_history *history);
 /* This host keeps no copy of the cluster's data; the next local_machine_describe() says so. 'superseded': why
  * its own data must not be used (member_file.h); NULL: there is no room for a copy. */

@@ -78,7 +78,9 @@ struct uplink {
     uint64_t heartbeat_ms;
     uint64_t heard_ms; /* When the leader was heard last, on the loop's clock. */
     uint64_t sequence, share_version;
-    uint64_t version; /* The latest version of the registry that the leader has sent. */
+    uint64_t version;          /* The latest version of the registry that the leader has sent. */
+    uint64_t discard_since_ms; /* Since when each answer to a heartbeat has had discard_log; 0: the last had
+                                  not. */
     struct followed_leader followed;
     char trouble[512];
     uint64_t unproved_ms; /* When a peer was last logged that claims to lead without proof; 0: never. */
@@ -290,6 +292,7 @@ static void on_accepted(struct uplink *uplink, const Fleet__SessionAccepted *acc
     }
     uplink->state = UPLINK_OPEN;
     uplink->version = accepted->version;
+    uplink->discard_since_ms = 0;
     uplink->keeps_data = accepted->part == FLEET__CONSENSUS_PART__CONSENSUS_PART_VOTER ||
                          accepted->part == FLEET__CONSENSUS_PART__CONSENSUS_PART_STANDBY;
     redial_succeeded(&uplink->redial);
@@ -345,6 +348,22 @@ static void on_undecoded(struct uplink *uplink, const uint8_t *bytes, size_t siz
     give_up(uplink, "a message of the leader does not decode");
 }
 
+static void on_heartbeat_answer(struct uplink *uplink, const Fleet__Heartbeat *answer)
+{
+    if (answer->version > uplink->version)
+        uplink->version = answer->version;
+    if (answer->reconnect_ms > 0)
+        redial_set_spread(&uplink->redial, answer->reconnect_ms);
+    if (answer->lease_ms > 0) {
+        if (uplink->state == UPLINK_OPEN)
+            uplink->callbacks.on_lease(answer->sequence, answer->lease_ms, uplink->data);
+    } else if (!answer->discard_log) {
+        uplink->discard_since_ms = 0;
+    } else if (uplink->discard_since_ms == 0) {
+        uplink->discard_since_ms = uplink->heard_ms;
+    }
+}
+
 static void on_message(struct conn *conn, const uint8_t *bytes, size_t size, void *data)
 {
     struct uplink *uplink = data;
@@ -379,15 +398,7 @@ static void on_message(struct conn *conn, const uint8_t *bytes, size_t size, voi
     case FLEET__SESSION_DOWN__MESSAGE_SERVICE_RECORDS:
         uplink->callbacks.on_service_records(message->service_records, uplink->data);
         break;
-    case FLEET__SESSION_DOWN__MESSAGE_HEARTBEAT:
-        if (message->heartbeat->version > uplink->version)
-            uplink->version = message->heartbeat->version;
-        if (message->heartbeat->reconnect_ms > 0)
-            redial_set_spread(&uplink->redial, message->heartbeat->reconnect_ms);
-        if (message->heartbeat->lease_ms > 0 && uplink->state == UPLINK_OPEN)
-            uplink->callbacks.on_lease(message->heartbeat->sequence, message->heartbeat->lease_ms,
-                                       uplink->data);
-        break;
+    case FLEET__SESSION_DOWN__MESSAGE_HEARTBEAT: on_heartbeat_answer(uplink, message->heartbeat); break;
     case FLEET__SESSION_DOWN__MESSAGE_FILES_REPLY:
         uplink->callbacks.on_files(message->files_reply, uplink->data);
         break;
@@ -646,6 +657,13 @@ uint64_t uplink_share_count(const struct uplink *uplink)
 size_t uplink_queued(const struct uplink *uplink)
 {
     return uplink->state == UPLINK_OPEN && uplink->conn != NULL ? conn_queued(uplink->conn) : 0;
+}
+
+uint64_t uplink_discard_asked_ms(const struct uplink *uplink)
+{
+    return uplink->state == UPLINK_OPEN && uplink->discard_since_ms != 0
+               ? uplink->heard_ms - uplink->discard_since_ms
+               : 0;
 }
 
 uint64_t uplink_version(const struct uplink *uplink)

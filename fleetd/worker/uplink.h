@@ -72,6 +72,9 @@ void uplink_set_members(struct uplink *uplink, const struct strlist *addresses);
 /* The latest version of the registry that the leader has sent; 0: it sends none. */
 uint64_t uplink_version(const struct uplink *uplink);
 
+/* For how long the leader of the open session has asked this host to discard its log; 0: it does not ask. */
+uint64_t uplink_discard_asked_ms(const struct uplink *uplink);
+
 /* How many whole shares have arrived in this session. */
 uint64_t uplink_share_count(const struct uplink *uplink);
 /* Sends a heartbeat at once, if the session is open. */

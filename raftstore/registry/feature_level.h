@@ -52,7 +52,9 @@
 #define FEATURE_LEVEL_CONTAINERS 10u
 /* The registry has the queue of rolling reboots. */
 #define FEATURE_LEVEL_REBOOTS 10u
-#define FEATURE_LEVEL_MORE_UNITS   9u /* See level_units_max(). */
+/* A former voter or standby discards its log, and stays a member with its next server id. */
+#define FEATURE_LEVEL_DISCARD    10u
+#define FEATURE_LEVEL_MORE_UNITS 9u /* See level_units_max(). */
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */

@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/sparse_hash.h"
+#include "raftstore/registry/peers.h"
 #include "raftstore/registry/state.h"
 
 static void labels_free(struct registry_label *labels, size_t count)
@@ -161,6 +162,8 @@ int registry_apply_register_machine(struct registry *registry, const Fleet__Regi
         return r;
     registry->version++;
     machine = registry_machine_get(registry, command->machine_id);
+    if (!command->joins && peers_is_server_of(registry, machine, command->server_id))
+        machine->server_id = command->server_id; /* It keeps its key, and stays trusted. */
     note_registration(registry, machine, command);
     registry_note_join(registry, machine, command);
     if (!machine->registered || machine->awaited) {

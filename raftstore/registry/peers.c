@@ -17,6 +17,14 @@ bool peers_is_member(const struct registry *registry, const char *machine_id, ui
            registry_has_key(machine) && registry_key_fits(machine, server_id, key, FINGERPRINT_SIZE);
 }
 
+bool peers_is_server_of(const struct registry *registry, const struct registry_machine *machine,
+                        uint64_t server_id)
+{
+    return machine->registered && (server_id == machine->server_id ||
+                                   (registry_level(registry) >= FEATURE_LEVEL_DISCARD && !machine->awaited &&
+                                    server_id == server_id_next(machine->server_id)));
+}
+
 int peers_check_server(const struct registry *registry, const char *machine_id, uint64_t server_id,
                        bool is_out, uint64_t leader_id, struct err *err)
 {

@@ -16,6 +16,10 @@
 bool peers_is_member(const struct registry *registry, const char *machine_id, uint64_t server_id,
                      const uint8_t key[FINGERPRINT_SIZE]);
 
+/* Whether this is the machine's server id, or the one that it has after discarding its log. */
+bool peers_is_server_of(const struct registry *registry, const struct registry_machine *machine,
+                        uint64_t server_id);
+
 /* Whether this machine may take part in consensus as this server. -EACCES with a text.
  *
  * A server id belongs to one machine for ever, also after the machine was removed. 'is_out': the machine was

@@ -312,6 +312,30 @@ def test_old_values_leave_the_disks(cluster: Cluster) -> None:
         assert files_with(host, [new], "/var/lib/fleet")
 
 
+@lab_test(long=True, hosts=4, deadline_s=240)
+def test_a_former_voter_discards_its_data(cluster: Cluster) -> None:
+    """The host is the cluster's founder, and so must not found it again without its log."""
+    set_up(cluster)
+    value = secrets.token_hex(16)
+    former, other = cluster.hosts[:2]
+    cluster.wait_voters(3)
+    put(cluster, "db", value)
+    cluster.ctl(former, "start", write_service(former, "stays.service", {"MachineID": former.machine_id}))
+    pid = former.main_pid("stays.service")
+    for _ in range(2):
+        wait_until(lambda: files_with(former, [value], "/var/lib/fleet"), 30, "the value to reach the log")
+        cluster.ctl(other, "demote", former.machine_id)
+        wait_until(lambda: files_with(former, [value], "/var/lib/fleet"), 60, "the value to leave the disk",
+                   accept=lambda files: files == [])
+        cluster.ctl(other, "is-system-running", "--wait")
+        cluster.ctl(other, "promote", former.machine_id)
+    assert former.main_pid("stays.service") == pid
+    cluster.ctl(other, "transfer-leadership", former.machine_id)
+    assert cluster.wait_leader() is former and listed(cluster, "db")["version"] == 1
+    events = cluster.ctl(other, "events", "--machine", former.machine_id, "--kind", "machine.*").stdout
+    assert events.count("machine.joined") == 1 and "machine.lost" not in events, events
+
+
 @lab_test(long=True)
 def test_restore_without_values(cluster: Cluster) -> None:
     """The last test, because it leaves a cluster with one machine."""

@@ -264,3 +264,8 @@ bool store_directory_has_log(const char *directory)
 {
     return false;
 }
+
+int store_remove_discarded_log(const char *directory, uint64_t server_id, struct err *err)
+{
+    return 0;
+}
