@@ -162,6 +162,11 @@ void strlist_sort(struct strlist *l)
         qsort(l->items, l->count, sizeof *l->items, compare_strings);
 }
 
+bool strlist_sorted_has(const struct strlist *l, const char *s)
+{
+    return l->count > 0 && bsearch(&s, l->items, l->count, sizeof *l->items, compare_strings) != NULL;
+}
+
 void strlist_done(struct strlist *l)
 {
     for (size_t i = 0; i < l->count; i++)

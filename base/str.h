@@ -51,8 +51,9 @@ void strlist_add(struct strlist *l, const char *s);                /* Adds a cop
 void strlist_copy(struct strlist *to, const struct strlist *from); /* Replaces what was in 'to'. */
 void strlist_take(struct strlist *l, char *s);                     /* Takes over 's'. */
 bool strlist_has(const struct strlist *l, const char *s);
-void strlist_remove(struct strlist *l, const char *s); /* Removes every 's'. */
-void strlist_sort(struct strlist *l);                  /* By bytes. */
+void strlist_remove(struct strlist *l, const char *s);           /* Removes every 's'. */
+void strlist_sort(struct strlist *l);                            /* By bytes. */
+bool strlist_sorted_has(const struct strlist *l, const char *s); /* After strlist_sort(). */
 void strlist_done(struct strlist *l);
 /* Splits at every 'separator'. Removes surrounding blanks, and skips empty parts. */
 void strlist_add_split(struct strlist *l, const char *s, char separator);

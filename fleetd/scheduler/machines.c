@@ -485,23 +485,12 @@ void host_remember_units(struct host *host)
     host_forget_assignments(host);
 }
 
-static int compare_name(const void *name, const void *item)
-{
-    return strcmp(name, *(char *const *)item);
-}
-
-static bool sorted_has(const struct strlist *sorted, const char *name)
-{
-    return sorted->count > 0 &&
-           bsearch(name, sorted->items, sorted->count, sizeof *sorted->items, compare_name) != NULL;
-}
-
 bool host_had(const struct host *host, const char *unit)
 {
-    return sorted_has(&host->had, unit);
+    return strlist_sorted_has(&host->had, unit);
 }
 
 bool host_may_run(const struct host *host, const char *unit)
 {
-    return host->state == MACHINE_LOST ? sorted_has(&host->runs, unit) : may_be_up(host, unit);
+    return host->state == MACHINE_LOST ? strlist_sorted_has(&host->runs, unit) : may_be_up(host, unit);
 }

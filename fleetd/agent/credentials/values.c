@@ -44,11 +44,6 @@ bool credential_file_exists(const char *directory, const char *key)
     return access(path, F_OK) == 0;
 }
 
-static int compare_keys(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 static void collect_unit(const char *directory, const char *unit, const struct strlist *keys)
 {
     _cleanup_(freep) char *path = xasprintf("%s/%s", directory, unit);
@@ -58,8 +53,7 @@ static void collect_unit(const char *directory, const char *unit, const struct s
     while (files != NULL && (entry = readdir(files)) != NULL) {
         _cleanup_(freep) char *key = xasprintf("%s/%s", unit, entry->d_name);
 
-        if (entry->d_name[0] == '.' || (keys->count > 0 && bsearch(&key, keys->items, keys->count,
-                                                                   sizeof(char *), compare_keys) != NULL))
+        if (entry->d_name[0] == '.' || strlist_sorted_has(keys, key))
             continue;
         if (unlinkat(dirfd(files), entry->d_name, 0) < 0)
             log_warn("Cannot remove %s/%s: %s", directory, key, strerror(errno));

@@ -482,11 +482,6 @@ enum tree_status tree_request_status(const struct tree_request *request, const c
     return request->tree->status;
 }
 
-static int compare_texts(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 /* The names go at once, so that no later request finds a tree that the thread is about to delete. */
 void trees_collect(struct trees *trees, const struct strlist *used)
 {
@@ -494,9 +489,7 @@ void trees_collect(struct trees *trees, const struct strlist *used)
 
     tree_disk_list(trees->directory, &hashes);
     for (size_t i = 0; i < hashes.count; i++) {
-        if (find(trees, hashes.items[i]) != NULL ||
-            (used->count > 0 &&
-             bsearch(&hashes.items[i], used->items, used->count, sizeof(char *), compare_texts) != NULL))
+        if (find(trees, hashes.items[i]) != NULL || strlist_sorted_has(used, hashes.items[i]))
             continue;
         tree_disk_discard(trees->directory, hashes.items[i]);
         trees->must_sweep = true;

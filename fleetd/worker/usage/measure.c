@@ -216,19 +216,6 @@ static void add_other(struct walk *walk, int fd)
     out->other_tasks += tasks;
 }
 
-static int compare_name(const void *name, const void *item)
-{
-    return strcmp(name, *(char *const *)item);
-}
-
-static bool is_placed(const struct walk *walk, const char *unit)
-{
-    const struct strlist *placed = walk->placed;
-
-    return placed->count > 0 &&
-           bsearch(unit, placed->items, placed->count, sizeof *placed->items, compare_name) != NULL;
-}
-
 /* Whether the cgroup has units below it: a slice, or the user's service manager. */
 static bool has_units(const struct walk *walk, const char *unit)
 {
@@ -247,7 +234,7 @@ static void visit(struct walk *walk, int fd)
 
         if (has_units(walk, unit))
             visit(walk, below);
-        else if (is_placed(walk, unit))
+        else if (strlist_sorted_has(walk->placed, unit))
             add_unit(walk, below, unit);
         else
             add_other(walk, below);
