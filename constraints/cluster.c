@@ -297,8 +297,8 @@ void cluster_set_unit(struct cluster *c, uint32_t id, const struct plan_unit *fa
     unit->external = r->placement.scheduler != NULL;
     unit->reserves = r->reservation.memory_option != NULL || r->reservation.cpu > 0;
     unit->job = r->job.run_once && !r->global && facts->desired == UNIT_STATE_LAUNCHED;
-    unit->weighs =
-        unit->job || unit->reserves || placement_relates(&r->placement) || r->placement.preferred.count > 0;
+    unit->weighs = unit->job || unit->reserves || placement_relates(&r->placement) ||
+                   r->placement.preferred.count > 0 || r->has_replicas;
     unit->port_bits = 0;
     for (size_t i = 0; i < service_taken_count(&r->service); i++)
         unit->port_bits |= UINT64_C(1) << service_taken(&r->service, i)->port % 61;

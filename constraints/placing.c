@@ -21,6 +21,14 @@ bool planner_moves_alone(const struct planner *p, uint32_t id)
            unit->replaces.count == 0 && unit->service == NONE && unit->timers.count == 0;
 }
 
+bool planner_awaits_service(const struct planner *p, uint32_t id)
+{
+    const uint32_t service = p->cluster.units[id].service;
+
+    return service != NONE && p->places[service].machine == NONE &&
+           !p->cluster.units[service].facts->requirements->job.run_once;
+}
+
 static uint32_t find_held_rival(const struct planner *p, const struct plan_unit *unit, uint32_t machine)
 {
     const struct id_list *held = &p->rooms[machine].held;

@@ -81,6 +81,10 @@ static void place_unit(struct planner *p, uint32_t id)
         return;
     p->work += PLACING_WORK;
     planner_mark(p, id);
+    if (planner_awaits_service(p, id)) {
+        waiting_park(p, id, false, NULL);
+        return;
+    }
     machine = machine_of_service(p, id);
     if (machine == NONE)
         machine = machine_at_home(p, id);

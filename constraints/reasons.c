@@ -105,6 +105,9 @@ static char *against(struct planner *p, uint32_t id, uint32_t machine, bool with
         return strbuf_take(&why);
     if (with_peers && !unit->global && missing_peer(p, id, machine, &peer) != NONE)
         strbuf_addf(&why, "MachineOf=%s is not on this machine", peer);
+    else if (with_peers && p->places[id].machine == NONE && planner_awaits_service(p, id))
+        strbuf_addf(&why, "the unit that it starts, %s, is not on this machine",
+                    cluster_unit_name(&p->cluster, unit->service));
     else if (!explain_clashes(p, id, machine, &why) &&
              (unit->global || !ports_explain(p, id, machine, NULL, &why)) &&
              !explain_room(p, id, machine, &why))
@@ -255,6 +258,9 @@ static char *absent_peer_text(struct planner *p, uint32_t id)
     const struct strlist *names = &unit->peer_names;
     uint32_t end;
 
+    if (planner_awaits_service(p, id))
+        return xasprintf("the unit that it starts, %s, is not placed yet",
+                         cluster_unit_name(&p->cluster, unit->service));
     if (reasons_near_circle(p, id) && find_circle(p, id, &end))
         return circle_text(p, id, end);
     for (size_t i = 0; i < unit->peers.count; i++) {

@@ -4,7 +4,7 @@
  *
  * A timer goes where the unit is that it starts, as if it had that in its MachineOf. But no user has asked
  * for this tie, so it gives way: a timer that does not fit there goes elsewhere, and one that has a
- * MachineOf, or is in one, has no such tie. */
+ * MachineOf, or is in one, has no such tie. While that unit has no machine, the timer gets none. */
 #pragma once
 
 #include "constraints/cluster.h"
