@@ -85,7 +85,7 @@ static int take_up(const struct config *config, struct self *self, char **ret_as
 
 static void print_time(const char *what, uint64_t when_ms)
 {
-    uint64_t now = wall_ms(), ago_ms = now > when_ms ? now - when_ms : 0;
+    uint64_t now = wall_ms(), ago_ms = now > when_ms + 1000 ? now - when_ms : 1000;
     _cleanup_(freep) char *ago = duration_format(ago_ms - ago_ms % 1000), *when = wall_format(when_ms);
 
     if (when_ms == 0) {
