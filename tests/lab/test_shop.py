@@ -110,7 +110,7 @@ def deploy(shop: Shop) -> None:
     copy_shop(shop.host)
     shop.ctl("set-credential", "db-password", text="first's \\ secret\n")
     said = shop.ctl("apply", SHOP)
-    assert all("service network" in line for line in said.splitlines() if "WARNING" in line), said
+    assert "WARNING" not in said, said
     for host in shop.cluster.hosts:
         wait_until(lambda host=host: page(host), DEADLINE_S, f"the shop on {host.name}")
     page(shop.host, "-X", "POST")

@@ -44,10 +44,40 @@ static bool names_one_manifest(const struct unit_file *file, const char *hash)
     return manifest_of_text(text, size, found) ? hash != NULL && streq(found, hash) : hash == NULL;
 }
 
-int api_files_check(const struct registry *registry, const char *name, const struct unit_file *file,
-                    bool dry_run, struct err *err)
+void known_manifests_done(struct known_manifests *known)
+{
+    for (size_t i = 0; i < KNOWN_MANIFESTS_MAX; i++)
+        manifest_done(&known->items[i].manifest);
+}
+
+static int find_manifest(const struct registry *registry, const char *hash, struct known_manifests *known,
+                         const struct manifest **ret, struct err *err)
 {
     _cleanup_(manifest_done) struct manifest manifest = {0};
+    struct known_manifest *oldest = &known->items[known->read_count % KNOWN_MANIFESTS_MAX];
+    int r;
+
+    for (size_t i = 0; i < KNOWN_MANIFESTS_MAX; i++)
+        if (streq(known->items[i].hash, hash)) {
+            *ret = &known->items[i].manifest;
+            return 0;
+        }
+    r = registry_read_manifest(registry, hash, &manifest, err);
+    if (r < 0)
+        return r;
+    known->read_count++;
+    manifest_done(&oldest->manifest);
+    oldest->manifest = manifest;
+    manifest = (struct manifest){0};
+    memcpy(oldest->hash, hash, sizeof oldest->hash);
+    *ret = &oldest->manifest;
+    return 0;
+}
+
+int api_files_check(const struct registry *registry, const char *name, const struct unit_file *file,
+                    bool dry_run, struct known_manifests *known, struct err *err)
+{
+    const struct manifest *manifest = NULL;
     const char *hash = manifest_of_unit(file);
     int r;
 
@@ -56,14 +86,14 @@ int api_files_check(const struct registry *registry, const char *name, const str
                        "[" MANIFEST_SECTION
                        "] must follow the unit's other sections, and begin with " MANIFEST_OPTION
                        "= and a SHA-256 in hex");
-    if (hash == NULL && quadlet_check_companions(file, &manifest, err) < 0)
+    if (hash == NULL && quadlet_check_companions(file, &(struct manifest){0}, err) < 0)
         return -EINVAL;
     if (hash == NULL)
         return check_without_manifest(registry, name, file, err);
-    r = registry_read_manifest(registry, hash, &manifest, err);
+    r = find_manifest(registry, hash, known, &manifest, err);
     if (r == -ENODATA)
         return dry_run ? 0 : -EINVAL;
     if (r >= 0)
-        r = quadlet_check_companions(file, &manifest, err);
-    return r < 0 ? r : named_paths_check(file, &manifest, err);
+        r = quadlet_check_companions(file, manifest, err);
+    return r < 0 ? r : named_paths_check(file, manifest, err);
 }

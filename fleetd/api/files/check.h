@@ -7,8 +7,22 @@
 #include "base/err.h"
 #include "raftstore/registry/registry.h"
 #include "units/file.h"
+#include "units/files/manifest.h"
+
+#define KNOWN_MANIFESTS_MAX 16u
+
+/* The manifests that one request has read last: its units often share one. All zero is an empty one. */
+struct known_manifests {
+    struct known_manifest {
+        char hash[FILE_HASH_SIZE]; /* "": none. */
+        struct manifest manifest;
+    } items[KNOWN_MANIFESTS_MAX];
+    size_t read_count;
+};
+
+void known_manifests_done(struct known_manifests *known);
 
 /* Refuses the unit if its manifest is invalid, lacks a path that the unit names, or has a file that the
  * cluster lacks: -EINVAL. A dry run uploads nothing, so for it the cluster may lack files. */
 int api_files_check(const struct registry *registry, const char *name, const struct unit_file *file,
-                    bool dry_run, struct err *err);
+                    bool dry_run, struct known_manifests *known, struct err *err);

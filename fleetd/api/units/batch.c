@@ -58,6 +58,22 @@ static void add_warnings(json_t *json, const struct strlist *warnings)
         json_array_append_new(json_object_get(json, "warnings"), http_json_text(warnings->items[i]));
 }
 
+/* Whether a unit file of the request names an SRV record of the item's service, and so will find its ports.
+ */
+static bool has_srv_client(const struct batch *batch, const struct item *item)
+{
+    _cleanup_(freep) char *service = service_name_of(item->name), *record = NULL;
+
+    if (service == NULL || item->requirements == NULL || !item->requirements->service.dynamic)
+        return false;
+    record = xasprintf("._tcp.%s.", service);
+    for (size_t i = 0; i < batch->count; i++)
+        if (batch->items[i].text.text != NULL &&
+            memmem(batch->items[i].text.text, batch->items[i].text.size, record, strlen(record)) != NULL)
+            return true;
+    return false;
+}
+
 static json_t *item_json(const struct batch *batch, const struct item *item, uint64_t version, bool repeated)
 {
     const struct registry_unit *unit = registry_unit(batch->registry, item->name);
@@ -96,7 +112,7 @@ static json_t *item_json(const struct batch *batch, const struct item *item, uin
         json_object_set_new(json, "warnings", json_pack("[o]", http_json_text(item->port_clash)));
     add_warnings(json, &item->credential_warnings);
     api_needs_warn(json, item->requirements, &batch->missing_needs);
-    api_ports_warn(json, batch->registry, item->requirements);
+    api_ports_warn(json, batch->registry, item->requirements, has_srv_client(batch, item));
     api_home_warn(json, batch->registry, item->name, item->requirements);
     return json;
 }

@@ -101,6 +101,8 @@ int batch_check_scale(struct batch *batch, struct err *err);
 
 /* The requirements that the unit will have after this request; NULL: it will not exist. */
 const struct requirements *batch_requirements(const struct item *item);
+/* How many replicas a template has after the request. */
+size_t batch_replica_count(const struct item *item);
 
 /* Whether a rollout brings the change to the instances. New content of a job applies at once. */
 bool batch_rolls(const struct batch *batch, const struct item *item);

@@ -257,7 +257,8 @@ static int instantiate(struct batch *batch, struct item *item, struct err *err)
 }
 
 /* Checks only the item's own options. References to other units are checked when all items are read. */
-static int check_options(const struct batch *batch, struct item *item, struct err *err)
+static int check_options(const struct batch *batch, struct item *item, struct known_manifests *manifests,
+                         struct err *err)
 {
     _cleanup_(unit_file_freep) struct unit_file *file = NULL;
     const struct registry_unit *before;
@@ -271,7 +272,7 @@ static int check_options(const struct batch *batch, struct item *item, struct er
     api_image_set_text(batch->registry, item->name, file, &item->text);
     r = api_change_check_text(item->name, file, &item->text, err);
     if (r >= 0)
-        r = api_files_check(batch->registry, item->name, file, batch->dry_run, err);
+        r = api_files_check(batch->registry, item->name, file, batch->dry_run, manifests, err);
     if (r < 0)
         return r;
     item->requirements = requirements_new(file, item->name);
@@ -308,15 +309,12 @@ static bool has_replicas(const struct item *item)
 static size_t added_replicas(const struct item *item)
 {
     const struct registry_replicas *now = item->before != NULL ? &item->before->replicas : NULL;
-    size_t count = 0, have = now != NULL ? now->number_count : 0;
+    size_t count, have = now != NULL ? now->number_count : 0;
 
     if (!unit_name_is_template(item->name) ||
         (item->desired <= FLEET__DESIRED_STATE__DESIRED_INACTIVE && have == 0))
         return 0;
-    if (item->replicas != UINT64_MAX)
-        count = item->replicas;
-    else if (batch_requirements(item) != NULL)
-        count = apply_replicas(item->before, batch_requirements(item));
+    count = batch_replica_count(item);
     return count > have ? count - have : 0;
 }
 
@@ -437,11 +435,12 @@ static int check_needs(struct batch *batch, struct err *err)
 
 int batch_check(struct batch *batch, struct err *err)
 {
+    _cleanup_(known_manifests_done) struct known_manifests manifests = {0};
     size_t created = 0, destroyed = 0;
     int r;
 
     for (size_t i = 0; i < batch->count; i++) {
-        r = check_options(batch, &batch->items[i], err);
+        r = check_options(batch, &batch->items[i], &manifests, err);
         if (r < 0)
             return err_prefix(err, r, "unit %s", batch->items[i].name);
     }

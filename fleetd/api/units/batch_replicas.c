@@ -17,12 +17,17 @@ const struct requirements *batch_requirements(const struct item *item)
     return item->before != NULL ? item->before->requirements : NULL;
 }
 
+size_t batch_replica_count(const struct item *item)
+{
+    if (item->replicas != UINT64_MAX)
+        return item->replicas;
+    return batch_requirements(item) != NULL ? apply_replicas(item->before, batch_requirements(item)) : 0;
+}
+
 /* The numbers are chosen as in the registry: the lowest ones that no unit has. */
 void batch_add_replicas(const struct batch *batch, const struct item *item, struct strlist *ret)
 {
-    const size_t wanted = item->replicas != UINT64_MAX
-                              ? item->replicas
-                              : apply_replicas(item->before, batch_requirements(item));
+    const size_t wanted = batch_replica_count(item);
     const size_t kept = item->before != NULL ? item->before->replicas.number_count : 0;
 
     for (size_t i = 0; i < kept && i < wanted; i++)

@@ -22,7 +22,7 @@ static size_t count_surplus(const struct item *item)
         template->requirements->job.ends || item->desired == FLEET__DESIRED_STATE__DESIRED_INACTIVE ||
         item->desired == FLEET__DESIRED_STATE__DESIRED_LOADED)
         return 0;
-    kept = item->replicas != UINT64_MAX ? item->replicas : apply_replicas(template, batch_requirements(item));
+    kept = batch_replica_count(item);
     return kept > 0 && kept < template->replicas.number_count ? template->replicas.number_count - kept : 0;
 }
 

@@ -166,11 +166,13 @@ void api_needs_warn(json_t *json, const struct requirements *requirements, const
     }
 }
 
-void api_ports_warn(json_t *json, const struct registry *registry, const struct requirements *requirements)
+void api_ports_warn(json_t *json, const struct registry *registry, const struct requirements *requirements,
+                    bool has_srv_client)
 {
     const char *network = registry_setting(registry, "service_network");
 
-    if (requirements != NULL && requirements->service.dynamic && (network == NULL || network[0] == '\0'))
+    if (requirements != NULL && requirements->service.dynamic && !has_srv_client &&
+        (network == NULL || network[0] == '\0'))
         add_warning(json, xstrdup("DynamicPort=yes: the cluster has no service network, so clients find the "
                                   "ports only in SRV records (to get an address with the announced ports: "
                                   "fleetctl set service_network=10.96.0.0/16)"));

@@ -21,7 +21,8 @@ void api_needs_add_missing(const struct registry *registry, const struct api_uni
 void api_needs_warn(json_t *json, const struct requirements *requirements, const struct strlist *missing);
 
 /* The same for DynamicPort=yes in a cluster without a service network. */
-void api_ports_warn(json_t *json, const struct registry *registry, const struct requirements *requirements);
+void api_ports_warn(json_t *json, const struct registry *registry, const struct requirements *requirements,
+                    bool has_srv_client);
 
 /* Whether the unit, or one of its replicas, has not started because of its needs. */
 bool api_waits_for_needs(const struct registry *registry, const struct scheduler *scheduler,

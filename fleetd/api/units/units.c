@@ -352,6 +352,7 @@ static void set_text(Fleet__UnitChange *change, const struct put *put)
 /* Creates or replaces the unit. The default state is inactive. */
 static void put_create(struct put *put, struct api_request *request, const struct registry_unit *before)
 {
+    _cleanup_(known_manifests_done) struct known_manifests manifests = {0};
     _cleanup_(requirements_freep) struct requirements *requirements =
         requirements_new(put->file, request->name);
     Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT;
@@ -359,7 +360,7 @@ static void put_create(struct put *put, struct api_request *request, const struc
     int r = api_change_check_text(request->name, put->file, &put->text, &err);
 
     if (r >= 0)
-        r = api_files_check(api_registry(request), request->name, put->file, false, &err);
+        r = api_files_check(api_registry(request), request->name, put->file, false, &manifests, &err);
     if (r >= 0)
         r = api_change_check_template(before, requirements, &err);
     if (r >= 0)
