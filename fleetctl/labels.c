@@ -14,7 +14,7 @@ char *labels_path(const struct ctl *ctl, const char *resource)
     for (size_t i = 0; i < ctl->options.labels.count; i++) {
         _cleanup_(freep) char *escaped = ctl_api_escape(ctl->options.labels.items[i]);
 
-        strbuf_addf(&path, "%clabel=%s", i == 0 ? '?' : '&', escaped);
+        strbuf_addf(&path, "%clabel=%s", strchr(path.text, '?') == NULL ? '?' : '&', escaped);
     }
     return strbuf_take(&path);
 }

@@ -85,6 +85,8 @@ paths:
       parameters:
         - $ref: onlyUnit
         - $ref: onlyMachine
+        - {name: lost, in: query, schema: {type: string, enum: ["yes"]},
+           description: "Also list the units that wait for a lost machine, with the sub-state `machine-lost`."}
         - $ref: label
         - name: fields
           in: query

@@ -2,6 +2,8 @@
 /* list-units, from the machines' reports, and list-unit-files, from the stored units. */
 #include <config.h>
 
+#include <unistd.h>
+
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetctl/changes/cluster_units.h"
@@ -12,6 +14,7 @@
 #include "fleetctl/wait/unit_report.h"
 
 #define HASH_SHORT 7
+#define STATE_LOST "machine-lost"
 
 LISTING_TEXT_CELL(cell_name, "name")
 
@@ -69,11 +72,31 @@ static bool is_wanted(const struct ctl *ctl, const struct strlist *args, const j
            cluster_units_has_labels(ctl, entity);
 }
 
+/* Scripts expect no row for a unit on a lost machine, unless they ask for that state. */
+static bool is_left_out(const struct ctl *ctl, const json_t *entity)
+{
+    return streq(ctl_api_text(entity, "systemdSubState"), STATE_LOST) &&
+           (ctl->options.state == NULL || strstr(ctl->options.state, STATE_LOST) == NULL) &&
+           (!isatty(STDOUT_FILENO) || ctl->options.output != OUTPUT_TEXT);
+}
+
+static void say_left_out(const json_t *left_out)
+{
+    const size_t count = json_array_size(left_out);
+    _cleanup_(freep) char *more = count > 1 ? xasprintf(" and %zu more", count - 1) : xstrdup("");
+
+    if (count > 0)
+        print_error(
+            "WARNING: left out, because the machine is lost: %s%s (fleetctl list-units --state=" STATE_LOST
+            ")",
+            ctl_api_text(json_array_get(left_out, 0), "name"), more);
+}
+
 /* Prints the items at 'path' that the arguments and options choose. */
 static int list(struct ctl *ctl, const struct listing *l, const struct strlist *args, const char *path,
                 const char *key)
 {
-    _cleanup_(json_decrefp) json_t *all = NULL, *wanted = json_array();
+    _cleanup_(json_decrefp) json_t *all = NULL, *wanted = json_array(), *left_out = json_array();
     struct err err = {0};
     json_t *entity;
     size_t i;
@@ -86,10 +109,11 @@ static int list(struct ctl *ctl, const struct listing *l, const struct strlist *
         return ctl_fail(&err, r, "Error retrieving list of units from repository");
     json_array_foreach (all, i, entity)
         if (is_wanted(ctl, args, entity))
-            json_array_append(wanted, entity);
+            json_array_append(is_left_out(ctl, entity) ? left_out : wanted, entity);
     code = listing_print(ctl, l, wanted);
     if (streq(key, "states") && ctl->machines != NULL) /* The list has read the machines already. */
         say_silent(ctl, wanted);
+    say_left_out(left_out);
     return code;
 }
 
@@ -160,12 +184,11 @@ static const struct listing states = {state_fields, ARRAY_SIZE(state_fields), "u
 static char *states_path(const struct ctl *ctl)
 {
     const struct ctl_options *o = &ctl->options;
-    _cleanup_(freep) char *path = labels_path(ctl, "state");
+    _cleanup_(freep) char *path = labels_path(ctl, "state?lost=yes");
 
     if (o->output != OUTPUT_TEXT || o->fields != NULL)
         return TAKE_PTR(path);
-    return xasprintf("%s%sfields=name,machineID,systemdActiveState,systemdSubState%s", path,
-                     o->labels.count > 0 ? "&" : "?",
+    return xasprintf("%s&fields=name,machineID,systemdActiveState,systemdSubState%s", path,
                      o->state != NULL || o->failed || o->labels.count > 0 ? ",systemdLoadState,result,labels"
                                                                           : "");
 }

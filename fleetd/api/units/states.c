@@ -10,6 +10,7 @@
 #include "fleetd/api/labels.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
+#include "fleetd/scheduler/problems/problems.h"
 
 #define FIELDS_MAX 32u
 
@@ -82,6 +83,7 @@ struct listing {
     const char *machine_id, *unit; /* Filters; "": none. */
     const struct selector *selector;
     const struct strlist *fields;
+    bool with_lost; /* The units that wait for a lost machine are listed, too. */
 };
 
 /* Returns whether a later report may be listed. */
@@ -124,34 +126,45 @@ static bool is_member(const struct registry *registry, const char *machine_id)
 struct known_listing {
     struct listing *listing;
     const struct scheduler *scheduler;
+    bool is_incomplete; /* Then the reports of destroyed units and removed machines are left out. */
     struct ordered_cursor at;
     const struct registry_unit *next; /* The first one whose placement has not been looked at. */
 };
 
-/* Lists the units without a report that come before this key (NULL: all), with an unknown state: their
- * placement is known. */
+/* Lists the unit with an unknown state if its machine cannot have reported it: its placement is known. */
+static bool list_if_unreported(struct known_listing *known, const struct registry_unit *unit)
+{
+    const struct scheduler *scheduler = known->scheduler;
+    struct scheduler_report unknown = {.load_state = (char *)"unknown",
+                                       .active_state = (char *)"unknown",
+                                       .sub_state = (char *)"unknown",
+                                       .hash = (char *)"",
+                                       .result = (char *)"",
+                                       .error = (char *)"",
+                                       .skipped = (char *)""};
+    enum machine_state state;
+
+    if (!is_member(known->listing->registry, unit->target) ||
+        scheduler_report(scheduler, unit->target, unit->name) != NULL)
+        return true;
+    state = scheduler_leads(scheduler) ? scheduler_machine_state(scheduler, unit->target) : MACHINE_EXPECTED;
+    if (state == MACHINE_LOST && known->listing->with_lost)
+        unknown.sub_state = (char *)"machine-lost";
+    else if (state != MACHINE_EXPECTED)
+        return true;
+    return list_report(unit->name, unit->target, &unknown, known->listing);
+}
+
+/* Does that for the units that come before this key (NULL: all). */
 static bool list_unreported(struct known_listing *known, const char *name, const char *machine_id)
 {
-    static const struct scheduler_report unknown = {.load_state = (char *)"unknown",
-                                                    .active_state = (char *)"unknown",
-                                                    .sub_state = (char *)"unknown",
-                                                    .hash = (char *)"",
-                                                    .result = (char *)"",
-                                                    .error = (char *)"",
-                                                    .skipped = (char *)""};
-    const struct scheduler *scheduler = known->scheduler;
-
     for (const struct registry_unit *unit; (unit = known->next) != NULL;
          known->next = ordered_next_pointer(&known->at)) {
         const int order = name != NULL ? strcmp(unit->name, name) : -1;
 
         if (order > 0 || (order == 0 && strcmp(unit->target, machine_id) > 0))
             break;
-        if (is_member(known->listing->registry, unit->target) &&
-            scheduler_report(scheduler, unit->target, unit->name) == NULL &&
-            (!scheduler_leads(scheduler) ||
-             scheduler_machine_state(scheduler, unit->target) == MACHINE_EXPECTED) &&
-            !list_report(unit->name, unit->target, &unknown, known->listing))
+        if (!list_if_unreported(known, unit))
             return false;
     }
     return true;
@@ -164,14 +177,16 @@ static bool list_known(const char *unit, const char *machine_id, const struct sc
     const struct registry *registry = known->listing->registry;
 
     return list_unreported(known, unit, machine_id) &&
-           (registry_unit(registry, unit) == NULL || !is_member(registry, machine_id) ||
+           ((known->is_incomplete &&
+             (registry_unit(registry, unit) == NULL || !is_member(registry, machine_id))) ||
             list_report(unit, machine_id, report, known->listing));
 }
 
-static void list_incomplete(const struct api_request *request, const char *from, struct listing *listing)
+static void list_with_unreported(const struct api_request *request, const char *from, struct listing *listing)
 {
     struct known_listing known = {.listing = listing,
                                   .scheduler = api_scheduler(request),
+                                  .is_incomplete = is_incomplete(request),
                                   .at = registry_index_seek(listing->registry, INDEX_ALL, "", from)};
 
     known.next = ordered_next_pointer(&known.at);
@@ -190,6 +205,8 @@ void api_state_list(struct api_request *request)
         .unit = api_query(request, "unitName"),
         .selector = &selector,
         .fields = &fields,
+        .with_lost = streq(api_query(request, "lost"), "yes") &&
+                     scheduler_problem_count(api_scheduler(request), PROBLEM_MACHINE_LOST) > 0,
     };
 
     if (api_query(request, "fields")[0] != '\0')
@@ -201,8 +218,8 @@ void api_state_list(struct api_request *request)
     if (api_labels_read(request, &selector) < 0 || api_request_page(request, &listing.page) < 0)
         return;
     from = listing.unit[0] != '\0' ? xstrdup(listing.unit) : api_page_skip(&listing.page);
-    if (is_incomplete(request))
-        list_incomplete(request, from, &listing);
+    if (is_incomplete(request) || listing.with_lost)
+        list_with_unreported(request, from, &listing);
     else
         scheduler_reports_each(api_scheduler(request), from, list_report, &listing);
     api_answer_json(request, api_page_end(&listing.page, "states"));
