@@ -19,6 +19,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/events/output.c fleetctl/events/output.h \
 	fleetctl/events/query.c fleetctl/events/query.h \
 	fleetctl/files/attach.c fleetctl/files/attach.h \
+	fleetctl/files/tree_checks.c fleetctl/files/tree_checks.h \
 	fleetctl/files/local_tree.c fleetctl/files/local_tree.h \
 	fleetctl/files/progress.c fleetctl/files/progress.h \
 	fleetctl/files/store_upload.c fleetctl/files/store_upload.h \

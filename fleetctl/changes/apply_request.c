@@ -201,13 +201,13 @@ void apply_request_print_warnings(struct apply_request *request, const json_t *r
         }
 }
 
-/* Only the cluster knows whether a stored unit provides a need. A dry run tells before anything changes. */
-static int warn_of_needs(struct apply_request *request, struct ctl *ctl, struct err *err)
+/* Tells of refusals and warnings before anything changes. */
+static int try_first(struct apply_request *request, struct ctl *ctl, struct err *err)
 {
     _cleanup_(json_decrefp) json_t *replies = json_array();
     struct change_request dry = {
         .units = request->units, .more = request->change.more, .dry_run = true, .replies = replies};
-    const int r = missing_needs_exist(&request->files) ? change_send(ctl->api, &dry, err) : 0;
+    const int r = change_send(ctl->api, &dry, err);
 
     apply_request_print_warnings(request, replies);
     return r;
@@ -230,23 +230,19 @@ static int check_aliases(const struct apply_files *files, struct ctl *ctl, struc
     return 0;
 }
 
-static int upload_files(const struct apply_files *files, struct ctl *ctl, bool dry_run, struct err *err)
+int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_run, struct err *err)
 {
+    const struct apply_files *files = &request->files;
     _cleanup_(freep) const struct local_file **units = xcalloc(files->count, sizeof(struct local_file *));
+    int r = check_aliases(files, ctl, err);
 
     for (size_t i = 0; i < files->count; i++)
         units[i] = files->items[i].local;
-    return files_upload(ctl, units, files->count, dry_run, err);
-}
-
-int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_run, struct err *err)
-{
-    int r = check_aliases(&request->files, ctl, err);
-
-    if (r == 0 && !dry_run)
-        r = warn_of_needs(request, ctl, err);
+    /* Only the cluster knows whether a stored unit provides a need. */
+    if (r == 0 && !dry_run && (missing_needs_exist(files) || files_are_large(units, files->count)))
+        r = try_first(request, ctl, err);
     if (r == 0)
-        r = upload_files(&request->files, ctl, dry_run, err);
+        r = files_upload(ctl, units, files->count, dry_run, err);
     if (r < 0)
         return r;
     request->change.dry_run = dry_run;

@@ -18,7 +18,7 @@ struct change_request {
     const json_t *units; /* The array of changes for the API; it may be empty. */
     json_t *more;        /* More members for the body; NULL: none. */
     bool dry_run;
-    json_t *replies;    /* An array that gets the answer's items. */
+    json_t *replies;    /* An array that gets the answer's items; may be NULL. */
     json_int_t version; /* Of the registry, after the change. */
 };
 

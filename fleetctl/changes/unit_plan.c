@@ -499,10 +499,13 @@ int unit_plan_compute(struct unit_plan *c, const json_t *applied, struct err *er
 int unit_plan_upload(const struct unit_plan *c, struct err *err)
 {
     _cleanup_(freep) const struct local_file **units = xcalloc(c->count, sizeof(struct local_file *));
+    struct change_request dry = {.units = c->changes, .dry_run = true};
     size_t count = 0;
+    int r;
 
     for (size_t i = 0; i < c->count; i++)
         if (c->items[i].sent != NULL)
             units[count++] = c->items[i].sent;
-    return files_upload(c->ctl, units, count, false, err);
+    r = files_are_large(units, count) ? change_send(c->ctl->api, &dry, err) : 0;
+    return r < 0 ? r : files_upload(c->ctl, units, count, false, err);
 }

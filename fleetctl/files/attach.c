@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "fleetctl/changes/cluster_units.h"
+#include "fleetctl/files/tree_checks.h"
 #include "fleetctl/quadlet/companions.h"
 #include "fleetctl/quadlet/local_names.h"
 #include "units/files/named_paths.h"
@@ -52,7 +53,7 @@ int files_attach(struct ctl *ctl, struct local_file *unit, const char *name, str
         manifest_set_in_unit(unit->file, unit->tree.hash);
     local_file_update_hash(unit);
     if (r == 0)
-        return 0;
+        return tree_check(unit, err);
     if (ctl->api == NULL || !named_paths_predate_files(unit->file) ||
         !is_accepted_without_files(ctl->api, name))
         return err_set(err, r, "%s", why.text);

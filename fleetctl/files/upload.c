@@ -166,6 +166,15 @@ static int check_kept(const struct upload *upload, const struct local_file *unit
         unit->path);
 }
 
+bool files_are_large(const struct local_file *const *units, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        for (size_t j = 0; j < units[i]->tree.manifest.count; j++)
+            if (units[i]->tree.manifest.entries[j].is_large)
+                return true;
+    return false;
+}
+
 int files_upload(struct ctl *ctl, const struct local_file *const *units, size_t count, bool dry_run,
                  struct err *err)
 {

@@ -57,12 +57,39 @@ static char *check_environment_file(const struct unit_file *file, const char *va
     return NULL;
 }
 
-char *path_warning(const struct unit_file *file, const struct unit_option *option,
-                   const char **ret_suggestion)
+/* systemd's %y is the path of the unit file itself. */
+static bool has_path_below_unit_file(const char *value)
+{
+    for (const char *at = strchr(value, '%'); at != NULL && at[1] != '\0'; at = strchr(at + 2, '%'))
+        if (at[1] == 'y' && at[2] == '/' && (at == value || strchr("+/%", at[-1]) == NULL) && at[3] != '%')
+            return true;
+    return false;
+}
+
+static char *check_credential(const struct unit_option *option, const char **ret_suggestion)
 {
     const char *colon = strchr(option->value, ':');
 
-    if (str_has_prefix(option->section, "X-"))
+    *ret_suggestion = USE_OWN_FILE;
+    if (colon != NULL && is_relative(colon + 1) && strchr(colon, '/') != NULL)
+        return xasprintf("systemd ignores %s=%s, because the path is relative", option->name, option->value);
+    *ret_suggestion = "write a colon between the file's name and the credential or path";
+    if (colon == NULL && strchr(option->value, '=') != NULL)
+        return xasprintf("systemd takes all of \"%s\" in %s= for the name of a credential", option->value,
+                         option->name);
+    return NULL;
+}
+
+char *path_warning(const struct unit_file *file, const struct unit_option *option,
+                   const char **ret_suggestion)
+{
+    const bool is_foreign = str_has_prefix(option->section, "X-");
+
+    if ((!is_foreign || streq(option->section, XFLEET_SECTION)) && has_path_below_unit_file(option->value)) {
+        *ret_suggestion = USE_OWN_FILE;
+        return xasprintf("%%y in %s= is the unit file itself, not its directory", option->name);
+    }
+    if (is_foreign)
         return NULL;
     if (named_paths_has_stray(option)) {
         *ret_suggestion = "write %%Y to pass %Y to a program such as date";
@@ -70,9 +97,5 @@ char *path_warning(const struct unit_file *file, const struct unit_option *optio
     }
     if (streq(option->name, "EnvironmentFile"))
         return check_environment_file(file, option->value, ret_suggestion);
-    *ret_suggestion = USE_OWN_FILE;
-    if (str_has_prefix(option->name, "LoadCredential") && colon != NULL && is_relative(colon + 1) &&
-        strchr(colon, '/') != NULL)
-        return xasprintf("systemd ignores %s=%s, because the path is relative", option->name, option->value);
-    return NULL;
+    return str_has_prefix(option->name, "LoadCredential") ? check_credential(option, ret_suggestion) : NULL;
 }

@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/files/tree_checks.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "units/xfleet.h"
+
+#define OWN_PREFIX "%Y/"
+
+/* The entry for a word of the unit file; NULL: it names none. */
+static const struct manifest_entry *find_entry(const struct local_file *unit, const char *word)
+{
+    return str_has_prefix(word, OWN_PREFIX) ? manifest_find(&unit->tree.manifest, word + strlen(OWN_PREFIX))
+                                            : NULL;
+}
+
+/* Returns false for a large file, and if it cannot be read: the upload reports that. */
+static bool load_small(const struct local_file *unit, const struct manifest_entry *entry, struct strbuf *ret)
+{
+    return entry != NULL && entry->size > 0 && manifest_entry_is_small(entry) &&
+           local_tree_load(&unit->tree, entry, ret, NULL) == 0;
+}
+
+static void warn(struct local_file *unit, char *what, const char *suggestion)
+{
+    unit_warnings_add(&unit->notes, 0, what, xstrdup(suggestion));
+}
+
+/* A command with the prefix "-" may fail. */
+static int check_program(struct local_file *unit, const struct unit_option *option, struct err *err)
+{
+    _cleanup_(strlist_done) struct strlist words = {0};
+    _cleanup_(strbuf_done) struct strbuf text = {0};
+    const struct manifest_entry *entry;
+
+    xfleet_split_words(option->value, &words);
+    entry = words.count > 0 ? find_entry(unit, words.items[0] + strspn(words.items[0], "@:+!")) : NULL;
+    if (entry != NULL && entry->kind == MANIFEST_FILE)
+        return err_set(err, -EINVAL, "%s=: %s is not executable; run chmod +x on it", option->name,
+                       entry->path);
+    if (load_small(unit, entry, &text) && str_has_prefix(text.text, "#!") &&
+        text.text[strcspn(text.text, "\r\n")] == '\r')
+        warn(unit,
+             xasprintf("%s has Windows line endings, so its first line names no interpreter", entry->path),
+             "convert it with dos2unix; fleet changes no bytes");
+    return 0;
+}
+
+/* systemd lets EnvironmentFile= override Environment=, which has the dynamic port. */
+static void check_environment(struct local_file *unit, const struct unit_option *option)
+{
+    const struct manifest_entry *entry = find_entry(unit, option->value + (option->value[0] == '-'));
+    _cleanup_(strbuf_done) struct strbuf text = {0};
+
+    if (xfleet_is_true(unit_file_last(unit->file, XFLEET_SECTION, "DynamicPort")) &&
+        load_small(unit, entry, &text) &&
+        (str_has_prefix(text.text, "PORT=") || strstr(text.text, "\nPORT=") != NULL))
+        warn(unit, xasprintf("PORT= in %s overrides the port of DynamicPort=yes", entry->path),
+             "remove it, or make it a default with Environment=PORT=");
+}
+
+static void check_keys(struct local_file *unit)
+{
+    for (size_t i = 0; i < unit->tree.manifest.count; i++) {
+        const struct manifest_entry *entry = &unit->tree.manifest.entries[i];
+        _cleanup_(strbuf_done) struct strbuf text = {0};
+
+        if (load_small(unit, entry, &text) && strstr(text.text, "-----BEGIN ") != NULL &&
+            (strstr(text.text, " PRIVATE KEY-----\n") != NULL ||
+             strstr(text.text, " PRIVATE KEY-----\r") != NULL))
+            warn(unit,
+                 xasprintf("%s has a private key, and every user of the unit's machines can read it",
+                           entry->path),
+                 "use fleetctl set-credential and LoadCredential=");
+    }
+}
+
+static bool is_command(const struct unit_option *option)
+{
+    return (streq(option->section, "Service") || streq(option->section, XFLEET_SECTION)) &&
+           str_has_prefix(option->name, "Exec") && !str_has_suffix(option->name, "Paths") &&
+           !str_has_suffix(option->name, "Path");
+}
+
+/* Whether a later, empty assignment resets the option. */
+static bool is_reset(const struct unit_file *file, size_t index)
+{
+    for (size_t i = index + 1; i < file->count; i++)
+        if (file->options[i].value[0] == '\0' && streq(file->options[i].name, file->options[index].name))
+            return true;
+    return false;
+}
+
+int tree_check(struct local_file *unit, struct err *err)
+{
+    int r = 0;
+
+    for (size_t i = 0; i < unit->file->count && r == 0; i++) {
+        const struct unit_option *option = &unit->file->options[i];
+
+        if (strstr(option->value, OWN_PREFIX) == NULL || is_reset(unit->file, i))
+            continue;
+        if (is_command(option))
+            r = check_program(unit, option, err);
+        else if (streq(option->name, "EnvironmentFile"))
+            check_environment(unit, option);
+    }
+    check_keys(unit);
+    return r;
+}
