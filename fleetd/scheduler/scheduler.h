@@ -310,3 +310,6 @@ char *scheduler_move_refusal(const struct scheduler *scheduler, const struct reg
  * The caller owns the text. */
 char *scheduler_avoided_text(const struct scheduler *scheduler, const struct registry_unit *unit,
                              const char *machine_id);
+
+/* Whether a loaded or launched unit needs the template for its instances, as in OnFailure=. */
+bool scheduler_template_is_needed(const struct scheduler *scheduler, const char *template);

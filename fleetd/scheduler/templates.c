@@ -67,3 +67,21 @@ void scheduler_mark_templates(struct scheduler *scheduler, const struct registry
                 scheduler_mark(scheduler, unit->name)->templates = true;
         }
 }
+
+bool scheduler_template_is_needed(const struct scheduler *scheduler, const char *template)
+{
+    _cleanup_(strlist_done) struct strlist templates = {0};
+    _cleanup_(name_set_done) struct name_set leading = {0};
+    const struct registry_unit *unit;
+
+    strlist_add(&templates, template);
+    name_set_add(&leading, template);
+    NAME_SET_FOREACH (named, &leading)
+        REGISTRY_FOREACH (unit, scheduler->registry, INDEX_WITH_INSTANCES, named->name) {
+            if (unit_name_is_template(unit->name))
+                name_set_add(&leading, unit->name);
+            else if (unit->desired != UNIT_STATE_INACTIVE && needs_any(scheduler, unit, &templates))
+                return true;
+        }
+    return false;
+}

@@ -312,30 +312,6 @@ def test_old_values_leave_the_disks(cluster: Cluster) -> None:
         assert files_with(host, [new], "/var/lib/fleet")
 
 
-@lab_test(long=True, hosts=4, deadline_s=240)
-def test_a_former_voter_discards_its_data(cluster: Cluster) -> None:
-    """The host is the cluster's founder, and so must not found it again without its log."""
-    set_up(cluster)
-    value = secrets.token_hex(16)
-    former, other = cluster.hosts[:2]
-    cluster.wait_voters(3)
-    put(cluster, "db", value)
-    cluster.ctl(former, "start", write_service(former, "stays.service", {"MachineID": former.machine_id}))
-    pid = former.main_pid("stays.service")
-    for _ in range(2):
-        wait_until(lambda: files_with(former, [value], "/var/lib/fleet"), 30, "the value to reach the log")
-        cluster.ctl(other, "demote", former.machine_id)
-        wait_until(lambda: files_with(former, [value], "/var/lib/fleet"), 60, "the value to leave the disk",
-                   accept=lambda files: files == [])
-        cluster.ctl(other, "is-system-running", "--wait")
-        cluster.ctl(other, "promote", former.machine_id)
-    assert former.main_pid("stays.service") == pid
-    cluster.ctl(other, "transfer-leadership", former.machine_id)
-    assert cluster.wait_leader() is former and listed(cluster, "db")["version"] == 1
-    events = cluster.ctl(other, "events", "--machine", former.machine_id, "--kind", "machine.*").stdout
-    assert events.count("machine.joined") == 1 and "machine.lost" not in events, events
-
-
 @lab_test(long=True)
 def test_restore_without_values(cluster: Cluster) -> None:
     """The last test, because it leaves a cluster with one machine."""
@@ -366,3 +342,76 @@ def test_restore_without_values(cluster: Cluster) -> None:
     assert seen(host, "web") == {"db": digest("one")}
     put(cluster, "db", "two")
     assert seen(host, "web") == seen(host, "later") == {"db": digest("two")}
+
+
+@lab_test(long=True)
+def test_a_new_value_restarts_a_command_that_stays_active(cluster: Cluster) -> None:
+    set_up(cluster)
+    put(cluster, "setup", "first")
+    one = cluster.hosts[0]
+    cluster.ctl(one, "apply", reader(one, "setup.service", {"Type": "oneshot", "RemainAfterExit": "yes", "LoadCredential": "setup"},
+                                     FAST, "once"))
+    [home] = cluster.wait_active("setup.service")
+    put(cluster, "setup", "second")
+    assert seen(home, "setup") == {"setup": digest("second")}
+
+
+@lab_test(long=True)
+def test_a_credential_of_a_failure_handler_is_in_use(cluster: Cluster) -> None:
+    set_up(cluster)
+    put(cluster, "hook", "url")
+    one = cluster.hosts[0]
+    cluster.ctl(one, "submit", reader(one, "page@.service", {"Type": "oneshot", "LoadCredential": "hook"}, how="once"))
+    one.write("/root/watched.service", "[Unit]\nOnFailure=page@%n.service\n[Service]\nExecStart=/bin/sleep infinity\n")
+    cluster.ctl(one, "start", "/root/watched.service")
+    refused = cluster.ctl(one, "remove-credential", "hook", check=False)
+    assert refused.returncode == 1 and "used by page@.service" in refused.stderr, refused
+    cluster.ctl(one, "unload", "watched.service")
+    cluster.ctl(one, "remove-credential", "hook")
+
+
+@lab_test(long=True)
+def test_a_machine_gets_more_values_than_its_connection_holds(cluster: Cluster) -> None:
+    set_up(cluster)
+    one, home = cluster.hosts[0], cluster.others_of(cluster.wait_leader())[0]
+    values = {f"big{number // 3}.{number}": f"{number:02}" * 128 * 1024 for number in range(78)}  # 19.5 MiB.
+    for name, value in values.items():
+        put(cluster, name, value)
+    cluster.ctl(one, "start", *(reader(one, f"big{number}.service", {"ImportCredential": f"big{number}.*"},
+                                       {"MachineID": home.machine_id}) for number in range(26)))
+    home.run(["sh", "-c", f"systemctl stop fleetd && rm -r {VALUES}/big* && systemctl start fleetd"])
+    wait_until(lambda: len(home.run(["find", VALUES, "-type", "f"]).stdout.split()) == len(values), 60, "all values at once")
+    wait_seen(home, "big25", {name: value for name, value in values.items() if name.startswith("big25.")})
+
+
+@lab_test(long=True)
+def test_an_unknown_credential_is_refused_before_the_upload(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    one.write("/root/large/large.service", "[Service]\nLoadCredential=typo\nExecStart=/bin/cat %Y/image\n")
+    one.run(["truncate", "-s", "3M", "/root/large/image"])
+    for verb in ("apply", "start"):
+        refused = cluster.ctl(one, verb, "/root/large/large.service", check=False)
+        assert refused.returncode == 1 and "unknown credential typo" in refused.stderr and "Upload" not in refused.stderr, refused
+
+
+@lab_test(long=True)
+def test_a_former_voter_discards_its_data(cluster: Cluster) -> None:
+    """The host has founded the cluster, and must not found it again without its log."""
+    set_up(cluster)
+    value = secrets.token_hex(16)
+    former, other = cluster.hosts[:2]
+    put(cluster, "kept", value)
+    cluster.ctl(former, "start", write_service(former, "stays.service", {"MachineID": former.machine_id}))
+    pid = former.main_pid("stays.service")
+    cluster.ctl(other, "set", "voters=1")
+    for _ in range(2):
+        wait_until(lambda: files_with(former, [value], "/var/lib/fleet"), 30, "the value to reach the log")
+        cluster.ctl(other, "demote", former.machine_id)
+        wait_until(lambda: files_with(former, [value], "/var/lib/fleet"), 60, "the value to leave the disk",
+                   accept=lambda files: files == [])
+        cluster.ctl(other, "is-system-running", "--wait")
+        cluster.ctl(other, "promote", former.machine_id)
+    wait_until(lambda: cluster.leader() is former, 30, "the host to lead again")
+    assert former.main_pid("stays.service") == pid and listed(cluster, "kept")["version"] == 1
+    events = cluster.ctl(other, "events", "--machine", former.machine_id, "--kind=machine").stdout
+    assert events.count("machine.joined") == 1, events

@@ -207,15 +207,20 @@ void api_credential_put(struct api_request *request, const Fleet__ApiRequest *me
 
 /* ---- DELETE ---- */
 
-/* Refuses to remove a credential that a loaded or launched unit uses. */
-static int check_unused(const struct registry *registry, const struct strlist *users, struct err *err)
+/* Whether the unit is to be on a machine: by itself, or as a template for units that are. */
+static bool is_in_use(const struct api_request *request, const char *name)
+{
+    return registry_wanted_state(registry_unit(api_registry(request), name)) != UNIT_STATE_INACTIVE ||
+           scheduler_template_is_needed(api_scheduler(request), name);
+}
+
+static int check_unused(const struct api_request *request, const struct strlist *users, struct err *err)
 {
     _cleanup_(strbuf_done) struct strbuf names = {0};
     size_t count = 0;
 
     for (size_t i = 0; i < users->count; i++)
-        if (registry_wanted_state(registry_unit(registry, users->items[i])) != UNIT_STATE_INACTIVE &&
-            count++ < USERS_NAMED_MAX)
+        if (is_in_use(request, users->items[i]) && count++ < USERS_NAMED_MAX)
             strbuf_addf(&names, "%s%s", count > 1 ? ", " : "", users->items[i]);
     if (count > USERS_NAMED_MAX)
         strbuf_addf(&names, " and %zu more", count - USERS_NAMED_MAX);
@@ -238,7 +243,7 @@ static int check_removal(const struct api_request *request, const struct strlist
     r = credential->only_on.count > 0 ? api_admit(request, PKI_ROLE_ADMIN, err) : 0;
     if (r < 0)
         return err_prefix(err, r, "it is limited to some machines");
-    return streq(api_query(request, "force"), "yes") ? 0 : check_unused(api_registry(request), users, err);
+    return streq(api_query(request, "force"), "yes") ? 0 : check_unused(request, users, err);
 }
 
 void api_credential_delete(struct api_request *request, const Fleet__ApiRequest *message)

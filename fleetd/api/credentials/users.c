@@ -42,7 +42,8 @@ bool credential_restarts(const struct registry_unit *unit)
 {
     const struct requirements *wanted = registry_requirements(unit, registry_wanted_content(unit));
 
-    return registry_wanted_state(unit) == UNIT_STATE_LAUNCHED && !wanted->job.run_once && !wanted->job.ends;
+    return registry_wanted_state(unit) == UNIT_STATE_LAUNCHED && !wanted->job.run_once &&
+           (!wanted->job.ends || wanted->job.remains);
 }
 
 static bool is_outdated_on(const struct api_request *request, const struct registry_credential *credential,

@@ -11,8 +11,8 @@ bool credential_is_used_by(const struct registry_unit *unit, const char *name);
 /* Adds the names of those units, sorted. A template stands for its replicas. */
 void credential_add_users(const struct registry *registry, const char *name, struct strlist *ret);
 
-/* Whether a new value restarts the unit. Jobs, other commands and units that are not launched get it at their
- * next start. */
+/* Whether a new value restarts the unit. Jobs, commands that do not stay active, and units that are not
+ * launched get it at their next start. */
 bool credential_restarts(const struct registry_unit *unit);
 
 /* Whether a process of the unit runs without the credential's current value. */

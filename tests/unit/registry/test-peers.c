@@ -110,12 +110,38 @@ static void test_who_joins_anew_is_another_server(void **state)
     assert_int_equal(peers_check_present(registry, A, 3, NULL), 0);
 }
 
+static void test_a_machine_without_its_log_keeps_its_key(void **state)
+{
+    _cleanup_(registry_freep) struct registry *registry = secure_registry("root");
+    const uint64_t next = server_id_next(1);
+    Fleet__RegisterMachine body = FLEET__REGISTER_MACHINE__INIT;
+    Fleet__SetLevel level = FLEET__SET_LEVEL__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    level.level = FEATURE_LEVEL_DISCARD;
+    command.body_case = FLEET__COMMAND__BODY_SET_LEVEL;
+    command.set_level = &level;
+    registry_take(registry, &command, 0);
+    joins(registry, A, 1, key_a);
+    assert_true(peers_is_server_of(registry, registry_machine(registry, A), next));
+    assert_false(peers_is_server_of(registry, registry_machine(registry, A), server_id_next(next)));
+    body.machine_id = (char *)A;
+    body.server_id = next;
+    body.key = (ProtobufCBinaryData){.len = FINGERPRINT_SIZE, .data = (uint8_t *)key_b};
+    command.body_case = FLEET__COMMAND__BODY_REGISTER_MACHINE;
+    command.register_machine = &body;
+    registry_take(registry, &command, 0);
+    assert_true(peers_is_member(registry, A, next, key_a));
+    assert_false(peers_is_server_of(registry, registry_machine(registry, A), 1));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_members_are_known_by_their_keys),
         cmocka_unit_test(test_a_server_id_is_one_machines_for_ever),
         cmocka_unit_test(test_who_joins_anew_is_another_server),
+        cmocka_unit_test(test_a_machine_without_its_log_keeps_its_key),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

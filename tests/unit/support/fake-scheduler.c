@@ -513,6 +513,11 @@ size_t scheduler_voter_count(const struct scheduler *scheduler, size_t *ret_away
     return 3;
 }
 
+bool scheduler_template_is_needed(const struct scheduler *scheduler, const char *template)
+{
+    return false;
+}
+
 bool scheduler_reboot_required(const struct scheduler *scheduler, const char *machine_id)
 {
     return false;
