@@ -52,6 +52,8 @@
 #define FEATURE_LEVEL_CONTAINERS 10u
 /* The registry has the queue of rolling reboots. */
 #define FEATURE_LEVEL_REBOOTS 10u
+/* A failed run, too, gives a loaded sticky unit its home. */
+#define FEATURE_LEVEL_HOME_OF_RUN 10u
 /* A former voter or standby discards its log, and stays a member with its next server id. */
 #define FEATURE_LEVEL_DISCARD    10u
 #define FEATURE_LEVEL_MORE_UNITS 9u /* See level_units_max(). */

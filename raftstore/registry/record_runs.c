@@ -22,8 +22,8 @@ static void record_run(struct registry *registry, const Fleet__Run *message)
     if ((run.result == RUN_FAILED || run.result == RUN_EXPIRED) && before != run.result)
         registry_note(registry, EVENT_RUN_FAILED, unit->name, run.machine_id, "%s", run.reason);
     strlist_add(&registry->changes.units, unit->name);
-    if (is_current && run.result == RUN_SUCCEEDED && streq(run.machine_id, unit->target))
-        registry_home_use(registry, unit);
+    if (is_current && streq(run.machine_id, unit->target))
+        registry_home_note_run(registry, unit, run.result == RUN_SUCCEEDED);
     /* If the unit was placed elsewhere meanwhile, it is stopped there. */
     if (message->final && is_current && unit->desired == UNIT_STATE_LAUNCHED)
         registry_unit_finish(registry, unit, run.result);

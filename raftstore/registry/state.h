@@ -269,6 +269,9 @@ void registry_home_update(struct registry *registry, const struct registry_unit 
 void registry_homes_adopt(struct registry *registry);
 /* The unit has run on its machine, with its present revision. */
 void registry_home_use(struct registry *registry, const struct registry_unit *unit);
+/* A run has ended on the unit's machine. A failed one may have written data, or not even made the
+ * directories. */
+void registry_home_note_run(struct registry *registry, const struct registry_unit *unit, bool has_succeeded);
 /* A unit of this name was created or destroyed. */
 void registry_home_refile(struct registry *registry, const char *name);
 struct registry_home *registry_home_set(struct registry *registry, const char *name, const char *machine_id);

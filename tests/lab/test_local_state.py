@@ -102,3 +102,97 @@ def test_a_removed_home_names_the_way_out(cluster: Cluster) -> None:
     cluster.ctl(other, "move", "gone", "--empty")
     [new] = cluster.where_truly("gone.service")
     wait_until(lambda: starts(new, "gone") == [new.name], 10, "a start without data")
+
+
+@lab_test(long=True)
+def test_clean_empties_a_linked_or_mounted_directory(cluster: Cluster) -> None:
+    def clean_after(name: str, change: str, service: dict[str, str] = {}) -> Host:
+        home, other = start(cluster, name, service)
+        cluster.ctl(other, "destroy", name)
+        home.run(["sh", "-c", change])
+        cluster.ctl(other, "clean", "--what=state", name)
+        return home
+
+    def left(host: Host, *paths: str) -> list[str]:
+        return host.run(["find", *paths], check=False).stdout.split()
+    home = clean_after("linked", "mv /var/lib/linked /srv && ln -s /srv/linked /var/lib")
+    assert left(home, "/var/lib/linked", "/srv/linked") == ["/var/lib/linked", "/srv/linked"]
+    home = clean_after("foreign", "mv /var/lib/foreign /srv && ln -s /srv/foreign /var/lib && chown -h nobody /var/lib/foreign")
+    assert left(home, "/var/lib/foreign", "/srv/foreign") == ["/srv/foreign", "/srv/foreign/starts"]
+    home = clean_after("mounted", "mount -t tmpfs tmpfs /var/lib/mounted && mkdir -p /var/lib/mounted/a/b")
+    assert left(home, "/var/lib/mounted") == ["/var/lib/mounted"]
+    home = clean_after("dynamic", "true", {"DynamicUser": "yes"})
+    assert left(home, "/var/lib/dynamic", "/var/lib/private/dynamic") == []
+
+
+@lab_test(long=True)
+def test_clean_spares_what_is_mounted_below_the_directory(cluster: Cluster) -> None:
+    home, other = start(cluster, "outer")
+    cluster.ctl(other, "destroy", "outer")
+    home.write("/srv/shared/data", "")
+    home.run(["mount", "--mkdir", "--bind", "/srv/shared", "/var/lib/outer/shared"])
+    refused = said(cluster, other, "clean", "--what=state", "outer")
+    assert refused.startswith("1:") and "a mount below its state directory" in refused, refused
+    home.run(["ls", "/srv/shared/data", "/var/lib/outer/starts"])
+
+
+@lab_test(long=True)
+def test_a_directory_below_a_closed_one_is_checked(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    for host in cluster.hosts:
+        host.run(["install", "-d", "-m", "700", "-o", "nobody", "/var/lib/closed"])
+    cluster.ctl(one, "start", write_service(one, "closed.service", service={"StateDirectory": "closed/main"}))
+    [home] = cluster.wait_active("closed.service")
+    other = cluster.others_of(home)[0]
+    wait_until(lambda: one.run(["curl", "-s", "--unix-socket", "/run/fleet.sock", "http://localhost/fleet/v1/homes"]).stdout, 15,
+               "the cluster to expect the directory", accept=lambda homes: "closed/main" in homes)
+    cluster.ctl(one, "stop", "closed")
+    assert "lacks the state" in said(cluster, one, "move", "closed", other.name, "--copied")
+    home.run(["rmdir", "/var/lib/closed/main"])
+    started = said(cluster, one, "start", "closed")
+    assert started.startswith("1:") and "/var/lib/closed/main" in started, started
+    cluster.ctl(one, "move", "closed", other.name, "--empty")
+    assert cluster.wait_active("closed.service") == [other]
+
+
+@lab_test(long=True)
+def test_a_failed_run_gives_a_home(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    one.write("/root/tick/tick.service", "[Service]\nType=oneshot\nStateDirectory=tick\nExecStart=/bin/false\n[X-Fleet]\nSticky=yes\n")
+    one.write("/root/tick/tick.timer", "[Timer]\nOnActiveSec=100ms\nAccuracySec=1ms\n")
+    cluster.ctl(one, "apply", "/root/tick", check=False)
+    wait_until(lambda: said(cluster, one, "explain", "tick.service"), 20, "a home", accept=lambda text: "its home" in text)
+    cluster.ctl(one, "destroy", "tick.*")
+
+
+@lab_test(long=True)
+def test_a_rollback_says_that_it_ends_stickiness(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    state = {"StateDirectory": "back"}
+    cluster.ctl(one, "set", "sticky_state=no")
+    cluster.ctl(one, "apply", write_service(one, "back.service", {"UpdateWatchSec": "100ms"}))
+    cluster.ctl(one, "apply", write_service(one, "back.service", {"UpdateWatchSec": "100ms", "UpdateOrder": "start-first"},
+                                            service=state))
+    cluster.ctl(one, "apply", write_service(one, "back.service", {"UpdateWatchSec": "100ms"}, "/bin/sleep 9999", state))
+    cluster.ctl(one, "set", "sticky_state=yes")
+    refused = said(cluster, one, "rollback", "back")
+    assert refused.startswith("1:") and "would leave its state behind" in refused, refused
+    warned = said(cluster, one, "rollback", "--to=1", "back")
+    assert warned.startswith("0:") and "revision 1 of back.service is not sticky" in warned, warned
+
+
+@lab_test(long=True)
+def test_a_timer_waits_with_a_service_that_is_tied_to_a_lost_home(cluster: Cluster) -> None:
+    cluster.wait_voters(3)
+    home, other = start(cluster, "store")
+    other.write("/root/dump/dump.service", "[Service]\nType=oneshot\nExecStart=/bin/true\n[X-Fleet]\nMachineOf=store.service\n")
+    other.write("/root/dump/dump.timer", "[Timer]\nOnCalendar=daily\n")
+    cluster.ctl(other, "apply", "/root/dump")
+    home.power_cut()
+    wait_until(lambda: said(cluster, other, "explain", "dump.timer"), 60, "the timer to wait",
+               accept=lambda text: "the unit that it starts, dump.service, is not placed yet" in text)
+    listed = cluster.ctl(other, "list-units", "store.service", "dump.*")
+    assert ".service" not in listed.stdout and ".timer" not in listed.stdout and "store.service" in listed.stderr, listed
+    assert "store.service" in cluster.ctl(other, "list-units", "--state=machine-lost").stdout
+    home.boot()
+    wait_until(lambda: home.is_active("dump.timer"), 60, "the timer to return")

@@ -15,13 +15,13 @@ static bool applies(const struct revision *revision)
     return revision->share != NULL && revision->share->n_state_directories > 0;
 }
 
-/* fleetd may not look into the directories of other users. What it cannot see does not count as missing. */
-static bool is_missing(const char *root, const char *directory)
+/* The errno of a look at the directory; 0: it exists. */
+static int look_for(const char *root, const char *directory)
 {
     _cleanup_(freep) char *path = xasprintf("%s%s", root, directory);
     struct stat status;
 
-    return stat(path, &status) < 0 && errno == ENOENT;
+    return stat(path, &status) < 0 ? errno : 0;
 }
 
 static enum prepare_result check(struct preparation *p, void **state)
@@ -33,7 +33,7 @@ static enum prepare_result check(struct preparation *p, void **state)
 
         if (str_has_prefix(directory, QUADLET_VOLUME_PREFIX)) /* The step "container" asks Podman. */
             continue;
-        if (is_missing(STATE_ROOT, directory) && is_missing(STATE_PRIVATE_ROOT, directory))
+        if (look_for(STATE_ROOT, directory) == ENOENT && look_for(STATE_PRIVATE_ROOT, directory) == ENOENT)
             return prepare_fail(p,
                                 "its state is missing: " STATE_ROOT
                                 "%s does not exist; restore it, or start without it: "
@@ -43,4 +43,20 @@ static enum prepare_result check(struct preparation *p, void **state)
     return PREPARE_DONE;
 }
 
-const struct prepare_step state_check_step = {.name = "state", .applies = applies, .prepare = check};
+/* fleetd cannot see below a directory that is closed to it. There systemd checks at each start. */
+static void write_assertions(const struct preparation *p, const void *state, struct written_unit *unit)
+{
+    const Fleet__ShareUnit *share = p->revision.share;
+
+    for (size_t i = 0; i < share->n_state_directories && !p->agent->user; i++) {
+        const char *directory = share->state_directories[i];
+        const int in_private = look_for(STATE_PRIVATE_ROOT, directory),
+                  in_public = look_for(STATE_ROOT, directory);
+
+        if (state_directory_is_valid(directory) && in_private != 0 && in_public == EACCES)
+            written_unit_add(unit, "Unit", "AssertPathIsDirectory", STATE_ROOT "%s", directory);
+    }
+}
+
+const struct prepare_step state_check_step = {
+    .name = "state", .applies = applies, .prepare = check, .write = write_assertions};

@@ -124,7 +124,8 @@ static void on_deleted(const Fleet__HostReply *reply, const char *why, void *dat
 
     work->ask = NULL;
     if (reply == NULL)
-        api_answer_error(work->request, 504, "outcome unknown: %s; repeat the command", why);
+        api_answer_error(work->request, 504, "outcome unknown: %s; remove the cause, and repeat the command",
+                         why);
     else if (reply->error[0] != '\0')
         api_answer_error(work->request, 409, "the state of %s is not deleted, or not all of it: %s",
                          work->unit, reply->error);

@@ -147,6 +147,42 @@ int api_home_check_revision(const struct registry *registry, const struct requir
                    "Sticky=no if its state may be lost");
 }
 
+/* An instance that is sticky and has a machine; NULL: there is none. */
+static const struct registry_unit *find_sticky(const struct registry *registry,
+                                               const struct registry_unit *unit)
+{
+    const struct registry_unit *instance;
+
+    for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++)
+        if (registry_home_of(registry, instance) != NULL ||
+            (instance->target[0] != '\0' && registry_is_sticky(registry, instance->requirements)))
+            break;
+    return instance;
+}
+
+int api_home_check_rollback(const struct registry *registry, const Fleet__RolloutChange *change,
+                            json_t *warnings, struct err *err)
+{
+    const struct registry_unit *unit = registry_unit(registry, change->unit),
+                               *sticky = find_sticky(registry, unit);
+    const struct registry_revision *to =
+        change->back_to > 0 ? registry_revision(unit, change->back_to) : registry_revision_before(unit);
+    const struct requirements *after = to != NULL ? registry_requirements(unit, to->content) : NULL;
+    _cleanup_(freep) char *text = NULL;
+
+    if (sticky == NULL || after == NULL || registry_is_sticky(registry, after))
+        return 0;
+    if (api_home_check_revision(registry, after, NULL) < 0)
+        return err_set(err, -EBUSY,
+                       "revision %u of %s has UpdateOrder=start-first, so %s would leave its state behind; "
+                       "apply that file with stop-first (fleetctl cat --revision=%u %s)",
+                       to->number, unit->name, sticky->name, to->number, unit->name);
+    text = xasprintf("revision %u of %s is not sticky: if %s moves, its state stays behind", to->number,
+                     unit->name, sticky->name);
+    json_array_append_new(warnings, http_json_text(text));
+    return 0;
+}
+
 static void warn(json_t *json, const char *text)
 {
     if (json_object_get(json, "warnings") == NULL)

@@ -30,6 +30,11 @@ void home_request_propose(struct home_request *work,
 int api_home_check_revision(const struct registry *registry, const struct requirements *requirements,
                             struct err *err);
 
+/* Checks a rollback of a unit that has a home. Refuses one that would take the unit away from its state:
+ * -EBUSY. Appends a text to 'warnings' if the unit only ceases to be sticky. */
+int api_home_check_rollback(const struct registry *registry, const Fleet__RolloutChange *change,
+                            json_t *warnings, struct err *err);
+
 /* Appends warnings about the state of a unit that is stored with these requirements, which may be NULL. */
 void api_home_warn(json_t *json, const struct registry *registry, const char *name,
                    const struct requirements *requirements);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A rollback is never refused, and moves no unit. So an earlier revision that reserves more can overfill a
- * machine, and the user is warned. */
+/* A rollback is not refused for lack of room, and moves no unit. So an earlier revision that reserves more
+ * can overfill a machine, and the user is warned. */
 #pragma once
 
 #include <jansson.h>

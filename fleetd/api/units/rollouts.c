@@ -11,6 +11,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/times.h"
+#include "fleetd/api/homes/homes.h"
 #include "fleetd/api/images/digests.h"
 #include "fleetd/api/labels.h"
 #include "fleetd/api/routes.h"
@@ -466,6 +467,7 @@ static void propose(struct api_request *request, const struct wish *wish, const 
     _cleanup_(freep) Fleet__RolloutChange **list = xcalloc(count, sizeof *list);
     Fleet__ChangeRollouts body = FLEET__CHANGE_ROLLOUTS__INIT;
     Fleet__Command command = FLEET__COMMAND__INIT;
+    _cleanup_(http_json_decrefp) json_t *warnings = json_array();
     struct err err = {0};
 
     for (size_t i = 0; i < count; i++) {
@@ -474,6 +476,8 @@ static void propose(struct api_request *request, const struct wish *wish, const 
         fleet__rollout_change__init(&changes[i]);
         list[i] = &changes[i];
         r = fill_change(request, wish, json_array_get(units, i), &changes[i], &err);
+        if (r >= 0 && wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK)
+            r = api_home_check_rollback(api_registry(request), &changes[i], warnings, &err);
         if (r < 0) {
             api_answer_failure(request, r, &err);
             return;
@@ -487,6 +491,7 @@ static void propose(struct api_request *request, const struct wish *wish, const 
     if (wish->warns && wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK) {
         request->work = overfill_find(api_registry(request), api_scheduler(request), &body);
         request->work_free = free_warnings;
+        json_array_extend(request->work, warnings);
     }
     api_propose(request, &command, on_applied);
 }

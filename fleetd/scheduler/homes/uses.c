@@ -12,7 +12,7 @@ struct home_use {
     UT_hash_handle hh;
 };
 
-/* The machine on which the unit is active, if that is news to the registry; otherwise NULL. */
+/* The machine on which the unit is active or has a run, if that is news to the registry; otherwise NULL. */
 static const struct host *find_user(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
     const struct host *host;
@@ -23,7 +23,8 @@ static const struct host *find_user(const struct scheduler *scheduler, const str
     host = host_find(scheduler->hosts, unit->target);
     report = host != NULL ? host_report(host, unit->name) : NULL;
     return report != NULL && report->generation >= unit->generation &&
-                   streq(report->hash, unit->content->hash) && streq(report->active_state, "active") &&
+                   streq(report->hash, unit->content->hash) &&
+                   (streq(report->active_state, "active") || report_has_run(report)) &&
                    !streq(report->result, "error")
                ? host
                : NULL;

@@ -20,8 +20,7 @@ bool podman_name_is_valid(const char *name)
     return name[0] != '\0';
 }
 
-/* Whether the script succeeds with 'name' as its argument. */
-static bool is_confirmed(struct podman_asker *asker, const char *script, const char *name)
+bool script_confirms(struct podman_asker *asker, const char *script, const char *argument)
 {
     _cleanup_(strlist_done) struct strlist argv = {0};
     _cleanup_(freep) char *unit = xasprintf("fleetd-ask-podman-%" PRIu64 "-%" PRIu64 "-%u.service",
@@ -33,14 +32,19 @@ static bool is_confirmed(struct podman_asker *asker, const char *script, const c
                                      .until_ms = asker->until_ms,
                                      .cancel_fd = asker->cancel_fd};
 
-    if (!podman_name_is_valid(name) || now_ms() >= asker->until_ms)
+    if (now_ms() >= asker->until_ms)
         return false;
     strlist_add(&argv, "/bin/sh");
     strlist_add(&argv, "-c");
     strlist_add(&argv, script);
-    strlist_add(&argv, name);
+    strlist_add(&argv, argument);
     return unit_order_run(asker->bus, &order, &answers, NULL) >= 0 &&
            json_object_get(json_object_get(answers, unit), "error") == NULL;
+}
+
+static bool is_confirmed(struct podman_asker *asker, const char *script, const char *name)
+{
+    return podman_name_is_valid(name) && script_confirms(asker, script, name);
 }
 
 /* "exists" ends with 1 for no, and with 125 for an error. A host may also have no Podman at all. */

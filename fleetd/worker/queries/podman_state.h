@@ -18,6 +18,9 @@ struct podman_asker {
 
 #define PODMAN_ASK_MS 3000u /* The leader waits longer than this. */
 
+/* Whether a shell script succeeds in time, outside the sandbox. The argument is its $0, and has no "$". */
+bool script_confirms(struct podman_asker *asker, const char *script, const char *argument);
+
 /* These are true only if Podman has confirmed it in time. */
 bool podman_lacks_volume(struct podman_asker *asker, const char *name);
 bool podman_volume_is_empty(struct podman_asker *asker, const char *name);

@@ -6,6 +6,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <sys/stat.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
@@ -21,15 +22,23 @@
 
 enum presence { PRESENCE_NONE, PRESENCE_EMPTY, PRESENCE_DATA };
 
+/* Whether the path is below a directory that is closed to fleetd, and certainly does not exist. */
+static bool is_hidden_and_absent(struct podman_asker *asker, const char *path)
+{
+    struct stat status;
+
+    return stat(path, &status) < 0 && errno == EACCES && script_confirms(asker, "test ! -e \"$0\"", path);
+}
+
 /* A directory that fleetd may not read may have data. A new file system has only lost+found. */
-static enum presence look_at(const char *path)
+static enum presence look_at(struct podman_asker *asker, const char *path)
 {
     DIR *directory = opendir(path);
     const struct dirent *entry;
     bool any = false;
 
     if (directory == NULL)
-        return errno == ENOENT ? PRESENCE_NONE : PRESENCE_DATA;
+        return errno == ENOENT || is_hidden_and_absent(asker, path) ? PRESENCE_NONE : PRESENCE_DATA;
     while (!any && (entry = readdir(directory)) != NULL)
         any =
             !streq(entry->d_name, ".") && !streq(entry->d_name, "..") && !streq(entry->d_name, "lost+found");
@@ -51,14 +60,14 @@ static void find_volume(struct podman_asker *asker, const char *name, json_t *fo
         json_object_set_new(found, words, json_boolean(!podman_volume_is_empty(asker, name)));
 }
 
-static void find_directory(const char *name, json_t *found)
+static void find_directory(struct podman_asker *asker, const char *name, json_t *found)
 {
     _cleanup_(freep) char *path = xasprintf(STATE_ROOT "%s", name),
                           *private = xasprintf(STATE_PRIVATE_ROOT "%s", name);
-    enum presence presence = look_at(private);
+    enum presence presence = look_at(asker, private);
 
     if (presence == PRESENCE_NONE)
-        presence = look_at(path);
+        presence = look_at(asker, path);
     if (presence != PRESENCE_NONE)
         json_object_set_new(found, path, json_boolean(presence == PRESENCE_DATA));
 }
@@ -75,7 +84,7 @@ json_t *unit_state_find(sd_bus *bus, const Fleet__HostRequest *request, int canc
         if (volume_of(name) != NULL)
             find_volume(&asker, volume_of(name), found);
         else if (state_directory_is_valid(name))
-            find_directory(name, found);
+            find_directory(&asker, name, found);
     }
     return found;
 }
@@ -90,18 +99,40 @@ static bool is_inside_another(const Fleet__HostRequest *request, const char *nam
     return false;
 }
 
-static int make_command(const Fleet__HostRequest *request, struct strlist *argv, struct err *err)
+/* The scripts get the names of state directories. They have no "${" or "$$", which systemd would replace. */
+#define FOR_EACH_PATH \
+    "for name; do private=" STATE_PRIVATE_ROOT "$name; for path in \"" STATE_ROOT "$name\" \"$private\"; do\n"
+
+/* What is mounted below a state directory belongs to somebody else. rm does not notice a bind mount. */
+static const char no_mounts_script[] = FOR_EACH_PATH
+    "  ! findmnt --list -n -o TARGET | grep -F \"$(readlink -m \"$path\")/\" || exit\n"
+    "done; done";
+
+/* An administrator may have made the directory a mount point, or a link to another disk: that stays, and is emptied.
+ * systemd's link to the private directory goes. So does a link of another user, which may lead anywhere. */
+static const char delete_script[] = FOR_EACH_PATH
+    "  if [ \"$path\" != \"$private\" ] && [ \"$(readlink -m \"$path\")\" = \"$(readlink -m \"$private\")\" ] ||\n"
+    "     [ -L \"$path\" -a -z \"$(find \"$path\" -prune -uid 0 2>&-)\" ]; then\n"
+    "    rm -f \"$path\"\n"
+    "  elif [ -L \"$path\" ] || mountpoint -q \"$path\"; then\n"
+    "    cd \"$path\" && find . -xdev -mindepth 1 ! -path ./lost+found -delete\n"
+    "  else\n"
+    "    rm -rf --one-file-system \"$path\"\n"
+    "  fi || exit\n"
+    "done; done";
+
+static int make_command(const Fleet__HostRequest *request, const char *script, struct strlist *argv, struct err *err)
 {
-    strlist_add_split(argv, "/bin/rm -rf --one-file-system --", ' ');
+    strlist_add_split(argv, "/bin/sh -c", ' ');
+    strlist_add(argv, script);
+    strlist_add(argv, "clean");
     for (size_t i = 0; i < request->n_state_directories; i++) {
         const char *name = request->state_directories[i];
 
         if (!state_directory_is_valid(name))
             return err_set(err, -EINVAL, "\"%.64s\" is not a state directory", name);
-        if (is_inside_another(request, name) || volume_of(name) != NULL)
-            continue;
-        strlist_take(argv, xasprintf(STATE_ROOT "%s", name));
-        strlist_take(argv, xasprintf(STATE_PRIVATE_ROOT "%s", name));
+        if (!is_inside_another(request, name) && volume_of(name) == NULL)
+            strlist_add(argv, name);
     }
     return 0;
 }
@@ -163,9 +194,15 @@ static int delete_volume(sd_bus *bus, const Fleet__HostRequest *request, size_t 
 
 int unit_state_delete(sd_bus *bus, const Fleet__HostRequest *request, int cancel_fd, struct err *err)
 {
-    _cleanup_(strlist_done) struct strlist argv = {0};
-    int r = make_command(request, &argv, err);
+    _cleanup_(strlist_done) struct strlist check = {0}, argv = {0};
+    int r = make_command(request, delete_script, &argv, err);
 
+    if (r >= 0)
+        r = make_command(request, no_mounts_script, &check, err);
+    if (r >= 0)
+        r = run_command(bus, request, &check, 1 + request->n_state_directories, cancel_fd, err);
+    if (r == -EIO)
+        return err_prefix(err, r, "cannot rule out a mount below its state directory (findmnt lists them)");
     for (size_t i = 0; i < request->n_state_directories && r >= 0; i++)
         if (volume_of(request->state_directories[i]) != NULL)
             r = delete_volume(bus, request, i, cancel_fd, err);

@@ -255,6 +255,15 @@ void registry_home_use(struct registry *registry, const struct registry_unit *un
     strlist_add(&registry->changes.units, unit->name);
 }
 
+void registry_home_note_run(struct registry *registry, const struct registry_unit *unit, bool has_succeeded)
+{
+    if (has_succeeded)
+        registry_home_use(registry, unit);
+    else if (registry->level >= FEATURE_LEVEL_HOME_OF_RUN && registry_home_lacks_use(registry, unit) &&
+             find(registry, unit->name) == NULL)
+        registry_home_set(registry, unit->name, unit->target);
+}
+
 void registry_homes_adopt(struct registry *registry)
 {
     for (const struct registry_unit *unit = registry->units; unit != NULL; unit = unit->hh.next)
