@@ -157,3 +157,38 @@ def test_files_return_after_a_reboot_and_a_deletion(cluster: Cluster) -> None:
     two.boot()
     wait_until(lambda: two.is_active("back.service"), 30, "back.service to run again")
     remove(cluster, "back.service")
+
+
+@lab_test(long=True)
+def test_the_old_files_of_a_failure_handler_are_removed(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    one.write("/root/handled/handled.service", "[Unit]\nOnFailure=note@%n.service\n[Service]\nExecStart=/bin/sleep infinity\n"
+                                               f"[X-Fleet]\nUpdateWatchSec=100ms\nMachineID={one.machine_id}\n")
+    one.write("/root/handled/note@.service", "[Service]\nType=oneshot\nExecStart=/bin/cp %Y/handler-note /run/noted\n")
+
+    def kept() -> list[str]:
+        return sorted(one.run(["sh", "-c", "cat /var/lib/fleet-files/*/handler-note"], check=False).stdout.split())
+    for revision in range(1, 5):
+        one.write("/root/handled/handler-note", f"{revision}\n")
+        cluster.ctl(one, "apply", "/root/handled")
+        wait_until(lambda: str(revision) in kept(), 20, "the new file")
+    wait_until(kept, 20, "the old files to go", accept=lambda notes: notes == ["3", "4"])
+    one.systemctl("kill", "--signal=KILL", "handled.service")
+    wait_until(lambda: one.run(["cat", "/run/noted"], check=False).stdout == "4\n", 20, "the handler")
+    cluster.ctl(one, "destroy", "handled.service", "note@.service")
+
+
+@lab_test(long=True)
+def test_mistakes_in_files_show_before_anything_changes(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    one.write("/root/odd/odd.service", "[Service]\nEnvironmentFile=%Y/env\nExecStart=%Y/run %Y/key\n"
+                                       "[X-Fleet]\nAnnounce=80\nDynamicPort=yes\n")
+    one.write("/root/odd/env", "A=b\nPORT=8080\n")
+    one.write("/root/odd/key", "-----BEGIN EC PRIVATE KEY-----\n")
+    one.run(["sh", "-c", r"printf '#!/bin/sh\r\n' >/root/odd/run"])
+    refused = cluster.ctl(one, "apply", "/root/odd", check=False)
+    assert refused.returncode == 1 and "run is not executable" in refused.stderr, refused
+    assert "odd" not in cluster.ctl(one, "list-unit-files").stdout
+    one.run(["chmod", "+x", "/root/odd/run"])
+    warned = cluster.ctl(one, "verify", "/root/odd/odd.service").stderr
+    assert all(text in warned for text in ("Windows line endings", "PORT= in env overrides", "key has a private key")), warned

@@ -287,11 +287,11 @@ static void remove_files(struct agent *agent, struct agent_template *template)
     forget(agent, template);
 }
 
-/* Whether systemd has made the unit of the unneeded template. An instance with a file of its own is not. */
-static bool is_unneeded_instance(const struct agent *agent, const struct agent_template *template,
-                                 const char *unit)
+/* Whether systemd has made the unit of the template. An instance with a file of its own is not. */
+static bool is_made_by_systemd(const struct agent *agent, const struct agent_template *template,
+                               const char *unit)
 {
-    return template != NULL && !template->needed && agent_find(agent, unit) == NULL &&
+    return template != NULL && agent_find(agent, unit) == NULL &&
            !host_unit_exists(agent->links, agent->directory, unit, agent->user);
 }
 
@@ -309,15 +309,36 @@ static void check_instance(struct agent *agent, const char *unit, const char *ac
     struct agent_template *template = name != NULL ? find(agent, name) : NULL;
     const bool up = !streq(active, "inactive") && !streq(active, "failed");
 
-    if (!is_unneeded_instance(agent, template, unit))
+    if (!is_made_by_systemd(agent, template, unit))
         return;
     template->runs = template->runs || up || has_job;
-    if (has_job) /* The signal of the job's end leads here again. */
+    if (template->needed || has_job) /* The signal of the job's end leads here again. */
         return;
     if (up)
         log_info("%s: stopping, because no unit here needs its template any more", unit);
     if (!streq(active, "inactive"))
         end_instance(agent, unit, up);
+}
+
+/* Not while a newer revision waits for its files: the file names an older tree then. */
+static bool has_old_trees(const struct agent_template *template)
+{
+    return template->installed && template->text == NULL && template_trees_has_old(&template->trees);
+}
+
+static void drop_old_trees(struct agent *agent, struct agent_template *template)
+{
+    char *text = template_trees_drop_old(&template->trees, template->file_text, template->file_text_size,
+                                         &template->file_text_size);
+    struct err err = {0};
+
+    free(template->file_text);
+    template->file_text = text;
+    if (agent_files_write(agent->directory_fd, template->name, text, template->file_text_size, false, &err) <
+        0)
+        log_warn("%s: %s", template->name, err.text);
+    agent->templates.stale = agent->prepare.collect_due = true;
+    agent_wake(agent);
 }
 
 static void remove_unused(struct agent *agent)
@@ -327,6 +348,8 @@ static void remove_unused(struct agent *agent)
     HASH_ITER (hh, agent->templates.items, template, next)
         if (template->installed && !template->needed && !template->runs)
             remove_files(agent, template);
+        else if (!template->runs && has_old_trees(template))
+            drop_old_trees(agent, template);
 }
 
 static void on_instances(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
@@ -410,7 +433,7 @@ static void find_needed(struct agent *agent)
 static void install_and_remove(struct agent *agent)
 {
     struct agent_template *template, *next;
-    bool leaving = false;
+    bool must_ask = false;
 
     find_needed(agent);
     HASH_ITER (hh, agent->templates.items, template, next) {
@@ -420,12 +443,12 @@ static void install_and_remove(struct agent *agent)
         if (template->needed && template->text != NULL && (template->installed || is_free(agent, template)))
             install(agent, template);
         free(TAKE_PTR(template->text));
-        if (!template->needed && template->installed)
-            leaving = true;
+        if (template->installed && (!template->needed || has_old_trees(template)))
+            must_ask = true;
         else if (!template->needed)
             forget(agent, template);
     }
-    if (leaving)
+    if (must_ask)
         ask_instances(agent);
 }
 

@@ -15,13 +15,39 @@
 #define KEPT_PREFIX_SIZE (sizeof KEPT_PREFIX - 1)
 #define KEPT_LINE_SIZE   (KEPT_PREFIX_SIZE + FILE_HASH_SIZE)
 
+/* The present revision, and the previous one, which systemd starts until it has reloaded. */
+#define RECENT_TREES 2u
+
+static void drop(struct template_trees *kept, size_t index)
+{
+    const size_t later = --kept->hashes.count - index;
+
+    tree_request_release(kept->requests[index]);
+    free(kept->hashes.items[index]);
+    memmove(&kept->requests[index], &kept->requests[index + 1], later * sizeof(struct tree_request *));
+    memmove(&kept->hashes.items[index], &kept->hashes.items[index + 1], later * sizeof(char *));
+}
+
+/* Makes the tree the newest one. */
 static void keep(struct template_trees *kept, struct trees *trees, const char *hash)
 {
-    if (strlist_has(&kept->hashes, hash))
-        return;
     kept->requests = xrealloc(kept->requests, (kept->hashes.count + 1) * sizeof(struct tree_request *));
     kept->requests[kept->hashes.count] = trees_request(trees, hash, kept->wake, kept->data);
     strlist_add(&kept->hashes, hash);
+    for (size_t i = 0; i + 1 < kept->hashes.count; i++)
+        if (streq(kept->hashes.items[i], hash))
+            drop(kept, i);
+}
+
+static char *with_header(const struct template_trees *kept, const char *text, size_t size, size_t *ret_size)
+{
+    struct strbuf written = {0};
+
+    for (size_t i = 0; i < kept->hashes.count; i++)
+        strbuf_addf(&written, KEPT_PREFIX "%s\n", kept->hashes.items[i]);
+    strbuf_add_bytes(&written, text, size);
+    *ret_size = written.size;
+    return strbuf_take(&written);
 }
 
 char *template_trees_render(struct template_trees *kept, struct trees *trees, const char *text, size_t size,
@@ -29,7 +55,6 @@ char *template_trees_render(struct template_trees *kept, struct trees *trees, co
 {
     _cleanup_(freep) char *directory = NULL, *stored = NULL, *expanded = NULL;
     char hash[FILE_HASH_SIZE];
-    struct strbuf written = {0};
 
     if (trees != NULL && manifest_of_text(text, size, hash)) {
         keep(kept, trees, hash);
@@ -37,12 +62,22 @@ char *template_trees_render(struct template_trees *kept, struct trees *trees, co
         stored = xstrndup(text, size);
         expanded = written_unit_expand(stored, "Y", (const char *const[]){directory});
     }
-    for (size_t i = 0; i < kept->hashes.count; i++)
-        strbuf_addf(&written, KEPT_PREFIX "%s\n", kept->hashes.items[i]);
-    strbuf_add_bytes(&written, expanded != NULL ? expanded : text,
-                     expanded != NULL ? strlen(expanded) : size);
-    *ret_size = written.size;
-    return strbuf_take(&written);
+    return expanded != NULL ? with_header(kept, expanded, strlen(expanded), ret_size)
+                            : with_header(kept, text, size, ret_size);
+}
+
+bool template_trees_has_old(const struct template_trees *kept)
+{
+    return kept->hashes.count > RECENT_TREES;
+}
+
+char *template_trees_drop_old(struct template_trees *kept, const char *written, size_t size, size_t *ret_size)
+{
+    const size_t header_size = template_trees_header_size(written, size);
+
+    while (template_trees_has_old(kept))
+        drop(kept, 0);
+    return with_header(kept, written + header_size, size - header_size, ret_size);
 }
 
 size_t template_trees_header_size(const char *text, size_t size)
