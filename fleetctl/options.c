@@ -14,6 +14,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/times.h"
+#include "base/utf8.h"
 #include "fleetctl/output/output.h"
 
 /* getopt_long() returns ROW_BASE plus the row for an option. */
@@ -672,6 +673,8 @@ int ctl_options_settle(struct ctl_options *o, uint64_t allowed, struct err *err)
 
 int ctl_options_parse(struct ctl_options *o, int argc, char **argv, struct err *err)
 {
+    int r;
+
     *o = (struct ctl_options){
         .endpoint = xstrdup(OPTIONS_ENDPOINT_DEFAULT),
         .driver = xstrdup(OPTIONS_DRIVER),
@@ -680,7 +683,10 @@ int ctl_options_parse(struct ctl_options *o, int argc, char **argv, struct err *
         .lines = OPTIONS_LINES_DEFAULT,
     };
     read_environment(o);
-    return read_command_line(o, argc, argv, err);
+    r = read_command_line(o, argc, argv, err);
+    if (o->message != NULL) /* JSON takes only UTF-8. */
+        utf8_make_plain(o->message);
+    return r;
 }
 
 void ctl_options_done(struct ctl_options *o)

@@ -278,7 +278,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/files/templates.c fleetd/agent/files/templates.h \
 	fleetd/agent/files/unit_files.c fleetd/agent/files/unit_files.h \
 	fleetd/agent/health/probe.c fleetd/agent/health/probe.h \
-	fleetd/agent/health/step.c fleetd/agent/health/step.h \
+	fleetd/agent/health/status.h fleetd/agent/health/step.c fleetd/agent/health/step.h \
 	fleetd/agent/jobs/clock_watch.c fleetd/agent/jobs/clock_watch.h \
 	fleetd/agent/jobs/placeholder.c fleetd/agent/jobs/placeholder.h \
 	fleetd/agent/jobs/planned_time.c fleetd/agent/jobs/planned_time.h \
@@ -319,6 +319,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/systemd/call.c fleetd/agent/systemd/call.h \
 	fleetd/agent/systemd/connection.c fleetd/agent/systemd/connection.h \
 	fleetd/agent/systemd/failure_reason.c fleetd/agent/systemd/failure_reason.h \
+	fleetd/agent/systemd/journal_fields.c fleetd/agent/systemd/journal_fields.h \
 	fleetd/agent/systemd/jobs.c fleetd/agent/systemd/jobs.h \
 	fleetd/agent/systemd/link.c fleetd/agent/systemd/link.h \
 	fleetd/agent/systemd/signals.c fleetd/agent/systemd/signals.h \

@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <sys/epoll.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
@@ -138,10 +139,21 @@ static int read_page(struct reading *reading, struct err *err)
     return r < 0 ? r : ctl->options.follow || json_is_true(json_object_get(page, "more"));
 }
 
+/* Returns a descriptor that becomes readable when the reader of standard output has gone, as "head" does; or
+ * -1. */
+static int watch_reader(void)
+{
+    _cleanup_(closep) int fd = epoll_create1(EPOLL_CLOEXEC);
+
+    return fd >= 0 && epoll_ctl(fd, EPOLL_CTL_ADD, STDOUT_FILENO, &(struct epoll_event){0}) == 0 ? TAKE_FD(fd)
+                                                                                                 : -1;
+}
+
 int verb_events(struct ctl *ctl, const struct strlist *args)
 {
     const struct events_options *o = &ctl->options.events;
     _cleanup_(reading_done) struct reading reading = {.ctl = ctl, .file = {.directory_fd = -1}};
+    _cleanup_(closep) int reader_fd = ctl->options.follow && o->exec == NULL ? watch_reader() : -1;
     struct err err = {0};
     int r = events_query_read(ctl, args, &reading.query);
 
@@ -149,11 +161,13 @@ int verb_events(struct ctl *ctl, const struct strlist *args)
         return r;
     r = cursor_file_open(&reading.file, o->cursor_file, &err);
     set_cursor(&reading, o->after_cursor != NULL ? o->after_cursor : reading.file.saved);
+    ctl_api_set_interrupt(ctl->api, reader_fd);
     if (r >= 0)
         do
             r = read_page(&reading, &err);
         while (r > 0);
-    if (r < 0)
+    ctl_api_set_interrupt(ctl->api, -1);
+    if (r < 0 && r != -EINTR)
         return ctl_fail(&err, r, "Error reading events");
     return reading.missed ? CTL_EXIT_FAILED : CTL_EXIT_DONE;
 }

@@ -35,11 +35,32 @@ static void add_part(struct strbuf *line, const char *before, const char *text)
         strbuf_addf(line, "%s%s", before, text);
 }
 
+/* The reason without the machine's name at its beginning and an order's unit at its end: the line has these
+ * already. */
+static char *short_reason(const char *kind, const char *reason, const char *machine, const char *unit)
+{
+    const size_t machine_size = strlen(machine), unit_size = strlen(unit);
+    size_t size;
+
+    if (machine_size > 0 && str_has_prefix(reason, machine) && strchr(" ", reason[machine_size]) != NULL)
+        reason += machine_size + (reason[machine_size] == ' ');
+    size = strlen(reason);
+    if (unit_size > 0 && size > unit_size && str_has_suffix(reason, unit) &&
+        reason[size - unit_size - 1] == ' ' && streq(kind, "order.sent"))
+        size -= unit_size + 1;
+    return xstrndup(reason, size);
+}
+
 /* "problem.began unit-failed web.service on node2: REASON (by USER)" */
 static char *describe(const json_t *event)
 {
     const char *machine = ctl_api_text(event, "hostname"), *unit = ctl_api_text(event, "unit"),
                *user = ctl_api_text(event, "user");
+    const bool is_root = str_has_prefix(user, "uid 0 on ");
+    _cleanup_(freep) char *reason = short_reason(ctl_api_text(event, "kind"), ctl_api_text(event, "reason"),
+                                                 machine, unit),
+                          *by = xasprintf("by %s%s", is_root ? "root" : "",
+                                          is_root ? user + strlen("uid 0") : user);
     struct strbuf line = {0};
 
     strbuf_add(&line, ctl_api_text(event, "kind"));
@@ -47,11 +68,9 @@ static char *describe(const json_t *event)
     add_part(&line, " ", unit);
     add_part(&line, unit[0] != '\0' ? " on " : " ",
              machine[0] != '\0' ? machine : ctl_api_text(event, "machineID"));
-    add_part(&line, ": ", ctl_api_text(event, "reason"));
-    if (str_has_prefix(user, "uid 0 on "))
-        strbuf_addf(&line, " (by root%s)", user + strlen("uid 0"));
-    else if (user[0] != '\0')
-        strbuf_addf(&line, " (by %s)", user);
+    add_part(&line, ": ", reason);
+    if (user[0] != '\0' && strstr(reason, by) == NULL)
+        strbuf_addf(&line, " (%s)", by);
     return strbuf_take(&line);
 }
 

@@ -225,13 +225,23 @@ static void do_settle(struct agent *agent, struct local_unit *unit)
     agent_unit_set_result(agent, unit, unit->generation, result);
 }
 
+/* Between the writing of a new file and the restart, the process still listens on the ports of the earlier
+ * file. */
+static struct agent_ports running_ports(const struct local_unit *unit)
+{
+    if (streq(unit->active_state, "active") && unit->run != 0 && unit->run == unit->retired_run &&
+        (unit->record.restart || unit->busy || unit->job != AGENT_JOB_NONE))
+        return port_map_of_tokens(&unit->retired_tokens, PORTS_STEP);
+    return port_map_of_file(unit->file_text, unit->file_text_size);
+}
+
 void agent_report_unit(const struct agent *agent, const struct local_unit *unit, bool gone,
                        void (*each)(const struct agent_report *, void *), void *data)
 {
     /* The leader lets a unit run where it is reported as running. So a unit that may run only once is
      * reported as running only if systemd has confirmed it. */
     bool doubtful = !unit->known && agent_lease_applies(unit);
-    const struct agent_ports ports = port_map_of_file(unit->file_text, unit->file_text_size);
+    const struct agent_ports ports = running_ports(unit);
     struct agent_report report = {
         .name = unit->name,
         .load_state = unit->load_state,
@@ -249,9 +259,9 @@ void agent_report_unit(const struct agent *agent, const struct local_unit *unit,
         .gone = gone || placeholder_is(unit),
         .skipped = unit->skipped != NULL ? unit->skipped : "",
         .run = unit->run,
-        .restarts = unit->restarts,
+        .restarts = unit->record.restarts,
         .last_exit = unit->last_exit,
-        .restarted_wall_ms = unit->restarted_wall_ms,
+        .restarted_wall_ms = unit->record.restarted_wall_ms,
         .present_run = "",
         .timer = unit->timer.seen,
         .timer_next_ms = unit->timer.next_ms,

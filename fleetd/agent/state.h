@@ -150,14 +150,13 @@ struct local_unit {
         stopped_generation; /* The stop of this generation is done: leave alone what was started since. */
 
     /* For the report. */
-    char *error;         /* NULL: there is none. */
-    bool reason_pending; /* The journal is being searched for the reason of 'error': the report waits. */
-    bool reason_known;   /* 'error' has the reason that was found in the journal. */
-    uint64_t run;        /* The first bytes of systemd's InvocationID; 0: unknown. */
-    uint32_t restarts;   /* systemd's NRestarts, as last signalled. */
-    uint64_t restarted_wall_ms; /* When it last rose; 0: unknown. */
-    char last_exit[64];         /* How its main process has last ended; "": unknown. */
-    char *skipped;              /* The condition for which systemd has skipped the start; NULL: none. */
+    char *error;          /* NULL: there is none. */
+    bool reason_pending;  /* The journal is being searched for the reason of 'error': the report waits. */
+    bool reason_known;    /* 'error' has the reason that was found in the journal. */
+    uint64_t run;         /* The first bytes of systemd's InvocationID; 0: unknown. */
+    uint64_t unready_run; /* The last run whose health check did not pass in time. */
+    char last_exit[160];  /* How its main process has last ended; "": unknown. */
+    char *skipped;        /* The condition for which systemd has skipped the start; NULL: none. */
 
     /* systemd's view of the unit. */
     bool known;           /* The states are current. */

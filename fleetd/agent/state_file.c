@@ -20,11 +20,31 @@
 #define HEADER "fleet-agent 1\n"
 #define BOOT   "boot-id " /* The second line. fleetd 2.0 skips it, and writes none. */
 
+struct last_line {
+    char name[UNIT_NAME_MAX + 1]; /* "": it has no record. */
+    struct agent_record record;
+};
+
+/* "NAME restarts COUNT TIME" completes the line before it. Versions before 2.10 skip it. */
+static bool parse_restarts(const char *line, struct last_line *last)
+{
+    char name[UNIT_NAME_MAX + 1];
+    uint32_t count;
+    uint64_t time_ms;
+
+    if (sscanf(line, "%256s restarts %" SCNu32 " %" SCNu64, name, &count, &time_ms) != 3 ||
+        !streq(name, last->name))
+        return false;
+    last->record.restarts = count;
+    last->record.restarted_wall_ms = time_ms;
+    return true;
+}
+
 /* A line: NAME HASH GENERATION ASKED LAUNCHED RESTART RESULT RESTARTING INVOCATION KEPT [DISPLACED]. "NAME
  * -" forgets a unit; '-' stands for an empty word. LAUNCHED is 2 if systemd has skipped the unit. Lines of
  * fleetd 2.0 may end with RESULT, and never have DISPLACED. */
-static void parse_line(char *line, void (*each)(const char *, const struct agent_record *, void *),
-                       void *data)
+static void parse_line(char *line, struct last_line *last,
+                       void (*each)(const char *, const struct agent_record *, void *), void *data)
 {
     struct agent_record record = {0};
     char name[UNIT_NAME_MAX + 1], hash[UNIT_HASH_SIZE], result[AGENT_RESULT_SIZE], rest;
@@ -32,6 +52,7 @@ static void parse_line(char *line, void (*each)(const char *, const struct agent
     char kept[8] = "0", displaced[8] = "0";
     int launched, restart, n;
 
+    last->name[0] = '\0';
     n = sscanf(line, "%256s %40s %" SCNu64 " %" SCNu64 " %d %d %31s %" SCNu64 " %32s %7s %7s %c", name, hash,
                &record.generation, &record.asked, &launched, &restart, result, &record.restarting, invocation,
                kept, displaced, &rest);
@@ -51,6 +72,8 @@ static void parse_line(char *line, void (*each)(const char *, const struct agent
     record.halfway = restart == 2;
     record.kept = streq(kept, "1");
     record.displaced = streq(displaced, "1");
+    memcpy(last->name, name, sizeof last->name);
+    last->record = record;
     each(name, &record, data);
 }
 
@@ -71,6 +94,7 @@ static void read_lines(struct agent_records *records,
                        void (*each)(const char *, const struct agent_record *, void *), void *data)
 {
     _cleanup_(fclosep) FILE *f = fopen(records->path, "re");
+    struct last_line last = {0};
     char line[512];
 
     if (f == NULL && errno != ENOENT)
@@ -81,7 +105,10 @@ static void read_lines(struct agent_records *records,
         if (!str_has_suffix(line, "\n"))
             continue;
         records->lines++;
-        parse_line(line, each, data);
+        if (parse_restarts(line, &last))
+            each(last.name, &last.record, data);
+        else
+            parse_line(line, &last, each, data);
     }
 }
 
@@ -104,6 +131,9 @@ void agent_records_note(struct agent_records *records, const char *name, const s
                 r->hash[0] != '\0' ? r->hash : "-", r->generation, r->asked, r->skipped ? 2 : r->launched,
                 r->halfway ? 2 : r->restart, r->result[0] != '\0' ? r->result : "-", r->restarting,
                 r->invocation[0] != '\0' ? r->invocation : "-", r->kept, r->displaced ? " 1" : "");
+    if (r->restarts > 0)
+        strbuf_addf(&records->pending, "%s restarts %" PRIu32 " %" PRIu64 "\n", name, r->restarts,
+                    r->restarted_wall_ms);
 }
 
 static void records_failed(struct agent_records *records, int error)

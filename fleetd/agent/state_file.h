@@ -42,6 +42,8 @@ struct agent_record {
     uint64_t restarting;
     /* The run of the unit that this ends (systemd's InvocationID); "": none. */
     char invocation[AGENT_INVOCATION_SIZE];
+    uint32_t restarts;          /* systemd's NRestarts, as last signalled. */
+    uint64_t restarted_wall_ms; /* When it last rose; 0: unknown. */
 };
 
 struct agent_records {

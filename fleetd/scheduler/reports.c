@@ -211,7 +211,7 @@ void report_set(struct scheduler_report *report, const Fleet__UnitReport *messag
         .restarted_wall_ms = message->restarted_wall_ms,
         .skipped = text_keep(message->skipped, REPORT_ERROR_MAX),
         .preparing = text_keep(message->preparing, REPORT_ERROR_MAX),
-        .last_exit = text_keep(message->last_exit, REPORT_WORD_MAX),
+        .last_exit = text_keep(message->last_exit, REPORT_EXIT_MAX),
         .credentials_since = message->credentials_since,
         .absent_credentials = text_keep(message->absent_credentials, REPORT_ERROR_MAX),
         .warning = text_keep(message->warning, REPORT_ERROR_MAX),

@@ -11,6 +11,7 @@
 
 /* Limits on what is kept of a report: a machine may be compromised. Longer texts are cut. */
 #define REPORT_WORD_MAX  64u   /* Bytes of a state, a hash or a result: systemd's words are shorter. */
+#define REPORT_EXIT_MAX  160u  /* Bytes of the way in which a process has ended. */
 #define REPORT_ERROR_MAX 4096u /* Bytes of an error message. */
 
 /* The run of a job, or of a service that a timer starts. Times are of the machine's clock; 0: unknown. */

@@ -192,3 +192,43 @@ def test_taken_ports_are_skipped_and_a_full_range_is_named(cluster: Cluster) -> 
     one.systemctl("stop", "other-3000", f"other-{port}")
     cluster.configure(one)
     one.systemctl("reload", "fleetd")
+
+
+@lab_test(long=True, deadline_s=60)
+def test_a_surge_copy_has_its_own_runtime_directory(cluster: Cluster) -> None:
+    """Each copy writes to its directory for as long as it runs, and fails if that is gone."""
+    one = cluster.hosts[0]
+    one.write("/root/server.py", SERVER)
+    one.write("/usr/local/bin/keeps", """#!/bin/sh
+test "$RUNTIME_DIRECTORY" = "$2" && mkdir "$2/lock" || exit 1
+/usr/bin/python3 -S /root/server.py $1 &
+while touch "$2/lock/alive"; do sleep 0.05; done
+touch /run/directory-gone
+""", 0o755)
+    for version in ("first", "second"):
+        one.write("/root/own.service", f"[Service]\nRuntimeDirectory=own\nExecStart=/usr/local/bin/keeps {version} %t/own\n"
+                                       "[X-Fleet]\nAnnounce=http:8080\nDynamicPort=yes\nUpdateWatchSec=500ms\nUpdateOrder=start-first\n")
+        cluster.ctl(one, "apply", "/root/own.service")
+    assert "starting a surge copy" in one.journal("fleetd")
+    wait_until(lambda: not has_surge_copy(one), 20, "the surge copy to go")
+    assert one.run(["sh", "-c", "ls -d /run/own* /run/directory-gone"], check=False).stdout.split() == ["/run/own"]
+    cluster.ctl(one, "destroy", "own.service")
+
+
+@lab_test(long=True, deadline_s=60)
+def test_a_new_port_is_not_named_before_the_restart(cluster: Cluster) -> None:
+    """A drop-in makes the update need a reload of systemd, and a generator holds that reload."""
+    one = cluster.hosts[0]
+    one.write("/etc/systemd/system/early.service.d/local.conf", "[Service]\nNice=1\n")
+    assert apply(cluster, "early.service", "first").returncode == 0
+    [old] = ports(cluster, "early").values()
+    one.write("/etc/systemd/system-generators/hold", "#!/bin/sh\ntouch /run/held\ntimeout 20 sh -c 'while test -e /run/held; do sleep 0.1; done'\n",
+              0o755)
+    one.run(["sed", "-i", "s/8080/8081/", "/root/early.service"])
+    cluster.ctl(one, "apply", "--no-block", "/root/early.service")
+    wait_until(lambda: one.run(["test", "-e", "/run/held"], check=False).returncode == 0, 15, "the reload")
+    named = ports(cluster, "early")
+    one.run(["rm", "/etc/systemd/system-generators/hold", "/run/held"])
+    assert set(named.values()) <= {old}, named
+    wait_until(lambda: set(ports(cluster, "early").values()) - {old}, 20, "the new port")
+    cluster.ctl(one, "destroy", "early.service")

@@ -163,3 +163,15 @@ def test_a_changed_check_takes_effect(cluster: Cluster) -> None:
     cluster.ctl(host, "rollback", "later")
     assert checkers(host) == []
     cluster.ctl(host, "destroy", "later")
+
+
+@lab_test(long=True)
+def test_events_say_that_the_check_has_ended_a_service(cluster: Cluster) -> None:
+    host = cluster.hosts[0]
+    cluster.ctl(host, "destroy", "*", check=False)
+    set_well(host, "ailing", True)
+    cluster.ctl(host, "start", write_unit(host, "ailing", "TimeoutStartSec=5"))
+    set_well(host, "ailing", False)
+    wait_until(lambda: cluster.ctl(host, "events", "ailing", "--kind=unit.crashed").stdout, 30, "two events",
+               accept=lambda text: "a failed health check: http://localhost:8080" in text and "no passed health check" in text)
+    cluster.ctl(host, "destroy", "ailing")

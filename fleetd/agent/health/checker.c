@@ -27,6 +27,7 @@
 #include "base/str.h"
 #include "base/times.h"
 #include "fleetd/agent/health/probe.h"
+#include "fleetd/agent/health/status.h"
 
 /* Priorities for the journal (sd-daemon(3)). */
 #define ERROR   "<3>"
@@ -161,7 +162,7 @@ static bool await_readiness(const struct checker *c)
 
 static void fail_unit(const struct checker *c, const char *reason)
 {
-    _cleanup_(freep) char *message = xasprintf("STATUS=Health check failed: %s\nWATCHDOG=trigger", reason);
+    _cleanup_(freep) char *message = xasprintf("STATUS=" HEALTH_FAILED_STATUS "%s\nWATCHDOG=trigger", reason);
 
     /* systemd finds the sender's unit by its process, so the process must still be there. */
     if (notify(message)) {

@@ -11,14 +11,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <systemd/sd-id128.h>
 #include <systemd/sd-journal.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "base/utf8.h"
 #include "fleetd/agent/files/unit_files.h"
 #include "fleetd/agent/prepare/helper.h"
+#include "fleetd/agent/systemd/journal_fields.h"
 #include "units/prepare/rules.h"
 
 #define HEADER "# A temporary service of fleetd."
@@ -106,27 +105,13 @@ struct failure_search {
     char *lines[LAST_LINES]; /* The newest last. */
 };
 
-static char *read_field(sd_journal *journal, const char *field)
-{
-    const size_t name_size = strlen(field) + 1;
-    const void *data;
-    size_t size;
-    char *text;
-
-    if (sd_journal_get_data(journal, field, &data, &size) < 0 || size < name_size)
-        return NULL;
-    text = xstrndup((const char *)data + name_size, size - name_size);
-    if (strlen(text) > LINE_BYTES_MAX)
-        utf8_cut(text, LINE_BYTES_MAX);
-    utf8_make_plain(text);
-    return text;
-}
-
 /* Of systemd's own messages, only errors count as lines: a missing program, for example. */
 static char *read_line(sd_journal *journal, const char *name)
 {
-    _cleanup_(freep) char *about = read_field(journal, "UNIT"), *priority = read_field(journal, "PRIORITY"),
-                          *job = read_field(journal, "JOB_RESULT"), *message = read_field(journal, "MESSAGE");
+    _cleanup_(freep) char *about = journal_field_text(journal, "UNIT", LINE_BYTES_MAX),
+                          *priority = journal_field_text(journal, "PRIORITY", LINE_BYTES_MAX),
+                          *job = journal_field_text(journal, "JOB_RESULT", LINE_BYTES_MAX),
+                          *message = journal_field_text(journal, "MESSAGE", LINE_BYTES_MAX);
 
     if (message == NULL || message[0] == '\0' ||
         (about != NULL && (job != NULL || priority == NULL || priority[0] > '3')))
@@ -137,17 +122,14 @@ static char *read_line(sd_journal *journal, const char *name)
 }
 
 /* Reads backwards, because the service may have written any number of lines. */
-static void read_entries(sd_journal *journal, struct failure_search *search, sd_id128_t boot)
+static void read_entries(sd_journal *journal, struct failure_search *search)
 {
     size_t left = LAST_LINES;
-    sd_id128_t entry_boot;
-    uint64_t time_us;
 
     while ((left > 0 || search->status == NULL) && sd_journal_previous(journal) > 0 &&
-           sd_journal_get_monotonic_usec(journal, &time_us, &entry_boot) >= 0 &&
-           sd_id128_equal(boot, entry_boot) && time_us >= search->begin_us) {
-        _cleanup_(freep) char *code = read_field(journal, "EXIT_CODE"),
-                              *status = read_field(journal, "EXIT_STATUS");
+           journal_entry_is_since(journal, search->begin_us)) {
+        _cleanup_(freep) char *code = journal_field_text(journal, "EXIT_CODE", LINE_BYTES_MAX),
+                              *status = journal_field_text(journal, "EXIT_STATUS", LINE_BYTES_MAX);
 
         if (code != NULL && status != NULL && search->status == NULL)
             search->status =
@@ -164,7 +146,6 @@ static void on_search(uv_work_t *work)
                           *about = xasprintf("UNIT=%s", search->name);
     const uint64_t now_us = uv_hrtime() / 1000;
     sd_journal *journal;
-    sd_id128_t boot;
 
     if (now_us < search->end_us + JOURNAL_DELAY_US)
         uv_sleep((unsigned)((search->end_us + JOURNAL_DELAY_US - now_us) / 1000));
@@ -172,8 +153,8 @@ static void on_search(uv_work_t *work)
         return;
     if (sd_journal_add_match(journal, by, 0) >= 0 && sd_journal_add_disjunction(journal) >= 0 &&
         sd_journal_add_match(journal, about, 0) >= 0 && sd_journal_add_match(journal, "_UID=0", 0) >= 0 &&
-        sd_id128_get_boot(&boot) >= 0 && sd_journal_seek_tail(journal) >= 0)
-        read_entries(journal, search, boot);
+        sd_journal_seek_tail(journal) >= 0)
+        read_entries(journal, search);
     sd_journal_close(journal);
 }
 

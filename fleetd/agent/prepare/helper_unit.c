@@ -13,6 +13,7 @@
 #include "units/xfleet.h"
 
 #define USER_NAME_MAX 31 /* systemd's limit for the name of a dynamic user. */
+#define SURGE_SUFFIX  ".surge"
 
 static char *prefix_of(const char *unit)
 {
@@ -145,25 +146,97 @@ static bool is_passed_to_surge(const struct unit_option *option)
            (streq(option->section, "Unit") && STR_INDEX(names, option->name) >= 0);
 }
 
+/* The runtime directories that systemd removes when the unit stops, as they are written. */
+static void find_removed_directories(const struct unit_file *written, struct strlist *ret)
+{
+    if (xfleet_is_true(unit_file_last(written, "Service", "RuntimeDirectoryPreserve")))
+        return;
+    for (size_t i = 0; i < written->count; i++) {
+        const struct unit_option *option = &written->options[i];
+
+        if (!streq(option->section, "Service") || !streq(option->name, "RuntimeDirectory"))
+            continue;
+        if (option->value[0] == '\0')
+            strlist_done(ret);
+        xfleet_split_words(option->value, ret);
+    }
+    for (size_t i = 0; i < ret->count; i++) {
+        size_t size = strcspn(ret->items[i], ":");
+
+        while (size > 1 && ret->items[i][size - 1] == '/')
+            size--;
+        ret->items[i][size] = '\0';
+    }
+}
+
+/* The size of "%t/NAME" or "/run/NAME" at 'at', for one of the directories; 0: none is there. */
+static size_t match_directory(const char *at, const struct strlist *directories)
+{
+    const size_t root = str_has_prefix(at, "%t/") ? 3 : str_has_prefix(at, "/run/") ? 5 : 0;
+
+    for (size_t i = 0; i < directories->count && root > 0; i++) {
+        const size_t end = root + strlen(directories->items[i]);
+
+        if (str_has_prefix(at + root, directories->items[i]) && strchr("/ \t\"':,;", at[end]) != NULL)
+            return end;
+    }
+    return 0;
+}
+
+/* Lets the paths in a value lead to the surge copy's own runtime directories. */
+static char *redirect_paths(const char *value, const struct strlist *directories)
+{
+    struct strbuf text = {0};
+
+    for (const char *at = value; *at != '\0';) {
+        const size_t size = match_directory(at, directories);
+
+        strbuf_add_bytes(&text, at, size > 0 ? size : 1);
+        strbuf_add(&text, size > 0 ? SURGE_SUFFIX : "");
+        at += size > 0 ? size : 1;
+    }
+    return strbuf_take(&text);
+}
+
+/* The unit's restart removes its runtime directories, and two copies cannot share a socket or a PID file. So
+ * the surge copy gets its own. It may still write to the unit's, which a configuration file may name. */
+static void add_runtime_directories(struct unit_file *file, const struct strlist *directories)
+{
+    if (directories->count > 0)
+        unit_file_add(file, "Service", "RuntimeDirectory", "");
+    for (size_t i = 0; i < directories->count; i++) {
+        _cleanup_(freep) char *own = xasprintf("\"%s" SURGE_SUFFIX "\"", directories->items[i]),
+                              *shared = xasprintf("\"-%%t/%s\"", directories->items[i]);
+
+        unit_file_add(file, "Service", "RuntimeDirectory", own);
+        unit_file_add(file, "Service", "ReadWritePaths", shared);
+    }
+}
+
 char *helper_unit_for_surge(const char *unit, const struct unit_file *written, const char *needs,
                             const struct unit_file *variables)
 {
     _cleanup_(unit_file_freep) struct unit_file *file = unit_file_new();
+    _cleanup_(strlist_done) struct strlist directories = {0};
 
+    find_removed_directories(written, &directories);
     unit_file_add(file, "Unit", "Description", "Surge copy of %n");
     unit_file_add(file, "Unit", "CollectMode", "inactive-or-failed");
     unit_file_add(file, "Unit", "StartLimitIntervalSec", "0");
     add_needs(file, needs);
     add_identity(file, unit, written);
-    for (size_t i = 0; i < written->count; i++)
-        if (is_passed_to_surge(&written->options[i]))
-            unit_file_add(file, written->options[i].section, written->options[i].name,
-                          written->options[i].value);
+    for (size_t i = 0; i < written->count; i++) {
+        const struct unit_option *option = &written->options[i];
+        _cleanup_(freep) char *value = redirect_paths(option->value, &directories);
+
+        if (is_passed_to_surge(option))
+            unit_file_add(file, option->section, option->name, value);
+    }
     for (size_t i = 0; variables != NULL && i < variables->count; i++)
         unit_file_add(file, "Service", variables->options[i].name, variables->options[i].value);
     unit_file_add(file, "Service", "Restart", "no");
     unit_file_add(file, "Service", "RestartForceExitStatus", "");
-    unit_file_add(file, "Service", "RuntimeDirectoryPreserve", "yes"); /* The unit still uses it. */
+    add_runtime_directories(file, &directories);
     return serialize_for(unit, file);
 }
 

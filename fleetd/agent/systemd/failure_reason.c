@@ -13,9 +13,9 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"
-#include "base/utf8.h"
 #include "fleetd/agent/containers/last_words.h"
 #include "fleetd/agent/containers/notes.h"
+#include "fleetd/agent/systemd/journal_fields.h"
 
 /* journald has read systemd's messages after this time at the latest. */
 #define WAIT_US UINT64_C(300000)
@@ -52,18 +52,6 @@ static void why_free(struct failure_reason *why)
 
 /* ---- in the thread ---- */
 
-static char *read_field(sd_journal *journal, const char *field)
-{
-    const size_t name_size = strlen(field) + 1; /* With the '='. */
-    const void *data;
-    size_t size;
-
-    if (sd_journal_get_data(journal, field, &data, &size) < 0 || size < name_size)
-        return NULL;
-    size -= name_size;
-    return xstrndup((const char *)data + name_size, size < REASON_MAX ? size : REASON_MAX);
-}
-
 static bool has_field(sd_journal *journal, const char *field)
 {
     const void *data;
@@ -82,8 +70,9 @@ enum rank { /* How well a message explains a failure, best first. */
 
 static enum rank rank_entry(sd_journal *journal)
 {
-    _cleanup_(freep) char *priority = read_field(journal, "PRIORITY"),
-                          *message = read_field(journal, "MESSAGE"), *pid = read_field(journal, "_PID");
+    _cleanup_(freep) char *priority = journal_field_text(journal, "PRIORITY", REASON_MAX),
+                          *message = journal_field_text(journal, "MESSAGE", REASON_MAX),
+                          *pid = journal_field_text(journal, "_PID", REASON_MAX);
 
     if (priority == NULL || has_field(journal, "JOB_RESULT")) /* "Failed to start ..." says nothing new. */
         return RANK_NONE;
@@ -98,37 +87,16 @@ static enum rank rank_entry(sd_journal *journal)
     return priority[0] == '4' ? RANK_WARNING : RANK_NONE;
 }
 
-/* The message as plain text, because it may quote any part of the unit's file. */
-static char *read_message(sd_journal *journal)
-{
-    char *text = read_field(journal, "MESSAGE");
-
-    if (text != NULL)
-        utf8_make_plain(text);
-    return text;
-}
-
-/* In a file of an earlier boot, a seek by monotonic time leads to its first entry. */
-static bool is_recent(sd_journal *journal, uint64_t since_us)
-{
-    sd_id128_t boot, entry_boot;
-    uint64_t time_us;
-
-    return sd_id128_get_boot(&boot) >= 0 &&
-           sd_journal_get_monotonic_usec(journal, &time_us, &entry_boot) >= 0 &&
-           sd_id128_equal(boot, entry_boot) && time_us >= since_us;
-}
-
 /* Reads the new entries up to the end or an error, and keeps the first message of the best rank. */
 static void read_entries(sd_journal *journal, struct question *q, enum rank *best)
 {
     while (*best > RANK_ERROR && sd_journal_next(journal) > 0) {
-        enum rank rank = is_recent(journal, q->since_us) ? rank_entry(journal) : RANK_NONE;
+        enum rank rank = journal_entry_is_since(journal, q->since_us) ? rank_entry(journal) : RANK_NONE;
 
         if (rank >= *best)
             continue;
         free(q->reason);
-        q->reason = read_message(journal);
+        q->reason = journal_field_text(journal, "MESSAGE", REASON_MAX);
         *best = rank;
     }
 }

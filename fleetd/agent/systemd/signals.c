@@ -13,8 +13,10 @@
 #include "base/log.h"
 #include "base/str.h"
 #include "base/times.h"
+#include "base/utf8.h"
 #include "fleetd/agent/containers/notes.h"
 #include "fleetd/agent/files/edited_files.h"
+#include "fleetd/agent/health/status.h"
 #include "fleetd/agent/jobs/recorder.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
 #include "fleetd/agent/jobs/timers.h"
@@ -52,6 +54,28 @@ static char *start_error(const char *result)
     return xasprintf("start job ended with the result '%s'", result);
 }
 
+#define ASSERTIONS_TEXT_MAX 400
+
+/* Takes over 'error', and appends the unit's assertions: systemd does not log which one has failed. */
+static char *with_assertions(const struct local_unit *unit, char *error)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    struct strbuf text = {0};
+    const char *separator = ": ";
+
+    if (unit->file_text == NULL || unit_file_parse(unit->file_text, unit->file_text_size, &file, NULL) < 0)
+        return error;
+    strbuf_add(&text, error);
+    free(error);
+    for (size_t i = 0; i < file->count && text.size < ASSERTIONS_TEXT_MAX; i++)
+        if (str_has_prefix(file->options[i].name, "Assert")) {
+            strbuf_addf(&text, "%s%s=%.*s", separator, file->options[i].name, ASSERTIONS_TEXT_MAX,
+                        file->options[i].value);
+            separator = " or ";
+        }
+    return strbuf_take(&text);
+}
+
 static void start_job_removed(struct agent *agent, struct local_unit *unit, const char *result)
 {
     _cleanup_(freep) char *error = NULL;
@@ -60,7 +84,7 @@ static void start_job_removed(struct agent *agent, struct local_unit *unit, cons
     if (!unit->record.launched && unit->record.generation > unit->job_generation)
         return;
     if (!streq(result, "done")) {
-        error = start_error(result);
+        error = streq(result, "assert") ? with_assertions(unit, start_error(result)) : start_error(result);
         agent_unit_log(unit, LOG_WARNING, "%s", error);
         agent_unit_set_error(agent, unit, error);
         if (streq(result, "failed") || streq(result, "timeout"))
@@ -290,8 +314,9 @@ static int on_timer(sd_bus_message *m, void *data, sd_bus_error *ret_error)
 struct service_changes {
     bool has_restarts;
     uint32_t restarts;
-    const char *result; /* NULL: the signal does not have it. */
-    int code, status;   /* Of the main process, as in waitid(2); 0: it has not ended. */
+    const char *result;      /* NULL: the signal does not have it. */
+    const char *status_text; /* The same. */
+    int code, status;        /* Of the main process, as in waitid(2); 0: it has not ended. */
 };
 
 static void read_service_changes(sd_bus_message *m, struct service_changes *ret)
@@ -309,6 +334,8 @@ static void read_service_changes(sd_bus_message *m, struct service_changes *ret)
             ret->has_restarts = r >= 0;
         } else if (streq(name, "Result")) {
             r = sd_bus_message_read(m, "v", "s", &ret->result);
+        } else if (streq(name, "StatusText")) {
+            r = sd_bus_message_read(m, "v", "s", &ret->status_text);
         } else if (streq(name, "ExecMainCode")) {
             r = sd_bus_message_read(m, "v", "i", &ret->code);
         } else if (streq(name, "ExecMainStatus")) {
@@ -321,6 +348,15 @@ static void read_service_changes(sd_bus_message *m, struct service_changes *ret)
     }
 }
 
+/* Whether the start of the present run has timed out in the checker, which is the last ExecStartPost=. */
+static bool has_missed_readiness(struct local_unit *unit)
+{
+    if (streq(unit->sub_state, "start-post") && unit->file_text != NULL &&
+        memmem(unit->file_text, unit->file_text_size, HEALTH_COMMAND, strlen(HEALTH_COMMAND)) != NULL)
+        unit->unready_run = unit->run;
+    return unit->run != 0 && unit->unready_run == unit->run;
+}
+
 /* systemd forgets how a process has ended when it restarts the service. It sends this signal before the one
  * with the unit's new state, which causes the report. */
 static void note_exit(struct local_unit *unit, const struct service_changes *c)
@@ -330,6 +366,18 @@ static void note_exit(struct local_unit *unit, const struct service_changes *c)
 
     if (c->result == NULL || (c->code == 0 && streq(c->result, "success")))
         return;
+    if (streq(c->result, "watchdog") && c->status_text != NULL &&
+        str_has_prefix(c->status_text, HEALTH_FAILED_STATUS)) {
+        _cleanup_(freep) char *why =
+            utf8_plain(c->status_text + strlen(HEALTH_FAILED_STATUS), HEALTH_REASON_MAX);
+
+        snprintf(unit->last_exit, sizeof unit->last_exit, "a failed health check: %s", why);
+        return;
+    }
+    if (streq(c->result, "timeout") && has_missed_readiness(unit)) {
+        snprintf(unit->last_exit, sizeof unit->last_exit, "no passed health check within TimeoutStartSec=");
+        return;
+    }
     if (c->code == CLD_EXITED && (c->status != 0 || streq(c->result, "success")))
         size = snprintf(unit->last_exit, sizeof unit->last_exit, "exit status %d", c->status);
     else if ((c->code == CLD_KILLED || c->code == CLD_DUMPED) && sigabbrev_np(c->status) != NULL)
@@ -349,14 +397,15 @@ static int on_service(sd_bus_message *m, void *data, sd_bus_error *ret_error)
         return 0;
     read_service_changes(m, &c);
     note_exit(unit, &c);
-    if (!c.has_restarts || c.restarts == unit->restarts)
+    if (!c.has_restarts || c.restarts == unit->record.restarts)
         return 0;
     /* In other states the number is from before the agent began, or was reset. */
-    if (c.restarts > unit->restarts && str_has_prefix(unit->sub_state, "auto-restart")) {
-        unit->restarted_wall_ms = wall_ms();
+    if (c.restarts > unit->record.restarts && str_has_prefix(unit->sub_state, "auto-restart")) {
+        unit->record.restarted_wall_ms = wall_ms();
         agent->restart_count++;
     }
-    unit->restarts = c.restarts;
+    unit->record.restarts = c.restarts;
+    agent_unit_save_record(agent, unit);
     agent_unit_mark_unreported(agent, unit);
     return 0;
 }

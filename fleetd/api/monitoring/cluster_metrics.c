@@ -157,6 +157,10 @@ static void add_machine_states(struct strbuf *out, const struct scheduler *sched
                               LABELS("machine", machines[i]->hostname, "state", states[j]),
                               streq(state, states[j]));
     }
+    exposition_family(out, "fleet_machine_cordoned", "gauge", "Whether the machine is cordoned or drained.");
+    for (size_t i = 0; i < count; i++)
+        exposition_sample(out, "fleet_machine_cordoned", LABELS("machine", machines[i]->hostname),
+                          machines[i]->availability != MACHINE_ACTIVE);
     exposition_family(out, "fleet_machine_reboot_required", "gauge",
                       "Whether the host has /run/reboot-required.");
     for (size_t i = 0; i < count; i++)

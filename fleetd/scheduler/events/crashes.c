@@ -60,6 +60,24 @@ static bool has_crashed(const struct scheduler_report *before, const Fleet__Unit
     return !was_failing && now->restarts > before->restarts && now->run != before->run && before->run != 0;
 }
 
+/* A program may exit with an error when it is told to stop, as a JVM does with 143. */
+static bool was_told_to_stop(const struct host *host, const struct scheduler_report *before,
+                             const Fleet__UnitReport *now)
+{
+    return now->run == before->run && now->restarts <= before->restarts && now->preparing[0] == '\0' &&
+           !str_has_prefix(now->sub_state, "auto-restart") &&
+           host_assigned_generation(host, now->name) > before->generation;
+}
+
+/* A loaded service runs because a socket or another unit has started it. The failure of a job, or of a
+ * command that a timer starts, is an event of its run. */
+static bool should_run_on(const struct registry_unit *unit, const Fleet__UnitReport *now)
+{
+    const struct job_rules *job = &unit->requirements->job;
+
+    return !job->run_once && (now->launched || (unit->desired == UNIT_STATE_LOADED && !job->ends));
+}
+
 void scheduler_detect_crash(struct scheduler *scheduler, const struct host *host,
                             const Fleet__UnitReport *message)
 {
@@ -67,11 +85,11 @@ void scheduler_detect_crash(struct scheduler *scheduler, const struct host *host
     const struct registry_unit *unit;
     _cleanup_(freep) char *reason = NULL;
 
-    if (before == NULL || message->gone || !message->launched || !has_crashed(before, message))
+    if (before == NULL || message->gone || !has_crashed(before, message) ||
+        was_told_to_stop(host, before, message))
         return;
     unit = registry_unit(scheduler->registry, message->name);
-    /* The failure of a job is an event of its run. */
-    if (unit == NULL || unit->requirements->job.run_once || host_has_stray(host, unit->name) ||
+    if (unit == NULL || !should_run_on(unit, message) || host_has_stray(host, unit->name) ||
         !count_crash(scheduler, unit->name, scheduler->now_ms + CRASH_PERIOD_MS))
         return;
     reason =

@@ -10,7 +10,7 @@
 
 static const struct problem_kind_row rows[PROBLEM_KIND_COUNT] = {
     [PROBLEM_NO_LEADER] = {"no-leader", SEVERITY_ERROR, "no leader", "fleetctl list-members"},
-    [PROBLEM_MACHINE_LOST] = {"machine-lost", SEVERITY_ERROR, "%s is lost", "fleetctl remove-machine %s"},
+    [PROBLEM_MACHINE_LOST] = {"machine-lost", SEVERITY_ERROR, "%s is lost", "fleetctl events --machine=%s"},
     [PROBLEM_MACHINE_MISSING] = {"machine-missing", SEVERITY_ERROR, "%s is missing",
                                  "fleetctl confirm-lost %s"},
     [PROBLEM_MACHINE_HUNG] = {"machine-hung", SEVERITY_ERROR, "%s does not answer",

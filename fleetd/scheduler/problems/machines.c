@@ -50,7 +50,8 @@ static void find_silence(const struct scheduler *scheduler, const struct registr
         break;
     case MACHINE_LOST:
         findings_add(out, PROBLEM_MACHINE_LOST, host->id,
-                     xstrdup("it does not respond; start it again, or remove it if it will not return"))
+                     xstrdup("it does not respond; start it again, or, only if it will not return, run "
+                             "fleetctl remove-machine"))
             ->since_wall_ms = machine->lost ? machine->lost_wall_ms : 0;
         break;
     }

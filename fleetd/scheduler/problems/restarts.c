@@ -45,6 +45,14 @@ static void continue_flapping(struct scheduler *scheduler, struct subject *unit,
         add(unit, host, report->restarts, scheduler->now_ms + FLAPPING_MS - age_ms);
 }
 
+/* A fleetd that has no record of a unit reports 0 first, and later a total of which it has seen nothing. */
+static uint64_t count_new(const struct scheduler_report *report, uint64_t before)
+{
+    if (before == 0 && report->restarted_wall_ms == 0)
+        return 1;
+    return report->restarts > before ? report->restarts - before : report->restarts;
+}
+
 void restarts_count(struct scheduler *scheduler, const struct host *host, const char *unit, int64_t before)
 {
     const struct scheduler_report *report = host_report(host, unit);
@@ -54,8 +62,7 @@ void restarts_count(struct scheduler *scheduler, const struct host *host, const 
         return;
     subject = subject_find(scheduler->problems, SUBJECT_UNIT, unit);
     if (before >= 0)
-        add(subject_get(scheduler->problems, SUBJECT_UNIT, unit), host,
-            report->restarts > before ? report->restarts - (uint64_t)before : report->restarts,
+        add(subject_get(scheduler->problems, SUBJECT_UNIT, unit), host, count_new(report, (uint64_t)before),
             scheduler->now_ms + FLAPPING_MS);
     else if (subject != NULL && find(subject, host->id) == NULL &&
              tracked_find(subject, PROBLEM_UNIT_FLAPPING, host->id) != NULL)

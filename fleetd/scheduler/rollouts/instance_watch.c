@@ -201,7 +201,8 @@ static void observe_trouble(const struct scheduler *scheduler, const struct inst
         set_state(watch, INSTANCE_UNPLACED, TAKE_PTR(why));
     else if ((!failed || ended) && watch->attempts >= INSTANCE_ATTEMPTS_MAX)
         set_state(watch, INSTANCE_FAILED,
-                  xasprintf("it was started %u times since its update; %s", watch->attempts + 1, why));
+                  xasprintf("it was started %u times since its update%s%s", watch->attempts + 1,
+                            why[0] != '\0' ? "; " : "", why));
     else
         set_state(watch, failed ? INSTANCE_FAILED : INSTANCE_STARTING, TAKE_PTR(why));
 }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "base/cleanup.h"
 #include "base/str.h"
 
 #define NAMES_MAX 5 /* In a reason. */
@@ -80,8 +81,14 @@ static const struct rollout_instance *find(const struct rollout_facts *facts, en
     return NULL;
 }
 
+/* The instances of a global unit are named after their machines, which many reasons name, too. */
 static char *describe(const struct rollout_instance *instance)
 {
+    _cleanup_(freep) char *place = xasprintf(" on %s", instance->name);
+    const char *named = strstr(instance->why, place);
+
+    if (named != NULL && strchr(" :;", named[strlen(place)]) != NULL)
+        return xstrdup(instance->why);
     return xasprintf("%s: %s", instance->name, instance->why);
 }
 
