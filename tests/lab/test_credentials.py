@@ -349,8 +349,8 @@ def test_a_new_value_restarts_a_command_that_stays_active(cluster: Cluster) -> N
     set_up(cluster)
     put(cluster, "setup", "first")
     one = cluster.hosts[0]
-    cluster.ctl(one, "apply", reader(one, "setup.service", {"Type": "oneshot", "RemainAfterExit": "yes", "LoadCredential": "setup"},
-                                     FAST, "once"))
+    options = {"Type": "oneshot", "RemainAfterExit": "yes", "LoadCredential": "setup"}
+    cluster.ctl(one, "apply", reader(one, "setup.service", options, FAST, "once"))
     [home] = cluster.wait_active("setup.service")
     put(cluster, "setup", "second")
     assert seen(home, "setup") == {"setup": digest("second")}

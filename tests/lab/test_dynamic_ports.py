@@ -207,7 +207,8 @@ touch /run/directory-gone
 """, 0o755)
     for version in ("first", "second"):
         one.write("/root/own.service", f"[Service]\nRuntimeDirectory=own\nExecStart=/usr/local/bin/keeps {version} %t/own\n"
-                                       "[X-Fleet]\nAnnounce=http:8080\nDynamicPort=yes\nUpdateWatchSec=500ms\nUpdateOrder=start-first\n")
+                                       "[X-Fleet]\nAnnounce=http:8080\nDynamicPort=yes\nUpdateWatchSec=500ms\n"
+                                       "UpdateOrder=start-first\n")
         cluster.ctl(one, "apply", "/root/own.service")
     assert "starting a surge copy" in one.journal("fleetd")
     wait_until(lambda: not has_surge_copy(one), 20, "the surge copy to go")
@@ -222,8 +223,8 @@ def test_a_new_port_is_not_named_before_the_restart(cluster: Cluster) -> None:
     one.write("/etc/systemd/system/early.service.d/local.conf", "[Service]\nNice=1\n")
     assert apply(cluster, "early.service", "first").returncode == 0
     [old] = ports(cluster, "early").values()
-    one.write("/etc/systemd/system-generators/hold", "#!/bin/sh\ntouch /run/held\ntimeout 20 sh -c 'while test -e /run/held; do sleep 0.1; done'\n",
-              0o755)
+    one.write("/etc/systemd/system-generators/hold",
+              "#!/bin/sh\ntouch /run/held\ntimeout 20 sh -c 'while test -e /run/held; do sleep 0.1; done'\n", 0o755)
     one.run(["sed", "-i", "s/8080/8081/", "/root/early.service"])
     cluster.ctl(one, "apply", "--no-block", "/root/early.service")
     wait_until(lambda: one.run(["test", "-e", "/run/held"], check=False).returncode == 0, 15, "the reload")

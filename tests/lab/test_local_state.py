@@ -158,7 +158,8 @@ def test_a_directory_below_a_closed_one_is_checked(cluster: Cluster) -> None:
 @lab_test(long=True)
 def test_a_failed_run_gives_a_home(cluster: Cluster) -> None:
     one = cluster.hosts[0]
-    one.write("/root/tick/tick.service", "[Service]\nType=oneshot\nStateDirectory=tick\nExecStart=/bin/false\n[X-Fleet]\nSticky=yes\n")
+    one.write("/root/tick/tick.service",
+              "[Service]\nType=oneshot\nStateDirectory=tick\nExecStart=/bin/false\n[X-Fleet]\nSticky=yes\n")
     one.write("/root/tick/tick.timer", "[Timer]\nOnActiveSec=100ms\nAccuracySec=1ms\n")
     cluster.ctl(one, "apply", "/root/tick", check=False)
     wait_until(lambda: said(cluster, one, "explain", "tick.service"), 20, "a home", accept=lambda text: "its home" in text)
