@@ -39,6 +39,15 @@ def test_long_options_with_one_dash_work(b: Bench) -> None:
     b.expect(["list-unit-files", "-no-legend=true", "-fields=unit,dstate"], 0, "a.service\tinactive\n", "")
 
 
+def test_reboot_must_be_asked_for_exactly(b: Bench) -> None:
+    for words in ([], ["--all", "--required"], ["--all", "node1"], ["--resume", "--dry-run"], ["--all", "--parallel=0"],
+                  ["--all", "--until=-1h"]):
+        b.expect(["reboot", *words], 2, "", ["fleetctl reboot: "])
+    assert b.run("rebo", "--all")[0] == 2
+    assert "rebalance" in b.run("reb", "--help")[1]
+    b.expect(["--req=5", "list-unit-files", "--no-legend"], 0, "", "")
+
+
 def test_words_of_others_are_answered(b: Bench) -> None:
     for word, answer in (("logs", "fleetctl journal UNIT"), ("enable", "starts again after a reboot"),
                          ("is-enabled", "list-unit-files"),

@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* GET and POST /reboots. */
+#include <config.h>
+
+#include "raftstore/registry/reboots/reboots.h"
+#include "tests/unit/support/api-world.h"
+
+#define NEWEST(name) cmocka_unit_test_setup_teardown(name, world_setup_newest, world_teardown)
+
+static void boots(struct world *world, const char *id, const char *hostname, uint64_t server_id)
+{
+    Fleet__RegisterMachine body = FLEET__REGISTER_MACHINE__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    body.machine_id = (char *)id;
+    body.hostname = (char *)hostname;
+    body.server_id = server_id;
+    body.boot_id = (char *)id;
+    command.body_case = FLEET__COMMAND__BODY_REGISTER_MACHINE;
+    command.register_machine = &body;
+    world_apply(world, &command);
+}
+
+/* host-a is the only voter. */
+static struct world *two_machines(void **state)
+{
+    boots(*state, ID_A, "host-a", 1);
+    boots(*state, ID_B, "host-b", 2);
+    return *state;
+}
+
+static void post(struct world *world, const char *body, unsigned status)
+{
+    ask(world, "POST", V1 "/reboots", body);
+    assert_int_equal(world->status, status);
+}
+
+static void test_queue_list_and_cancel(void **state)
+{
+    struct world *world = two_machines(state);
+
+    assert_get(world, V1 "/reboots", NULL, "{\"reboots\":[],\"state\":\"idle\"}");
+    post(world, "{\"machines\":[\"" ID_B "\"],\"dryRun\":true}", 200);
+    assert_int_equal(registry_reboots_open(world->registry), 0);
+    post(world, "{\"machines\":[\"" ID_B "\",\"" ID_B "\"],\"parallel\":2,\"windowMs\":1000}", 200);
+    assert_int_equal(registry_reboot(world->registry, ID_B)->until_wall_ms, world_wall_ms(world) + 1000);
+    ask(world, "GET", V1 "/reboots", NULL);
+    assert_has(world, "\"state\":\"running\"");
+    ask(world, "GET", V1 "/machines", NULL);
+    assert_has(world, "\"reboot\":\"queued\"");
+    post(world, "{\"action\":\"cancel\",\"machines\":[\"" ID_A "\"]}", 404);
+    post(world, "{\"action\":\"cancel\"}", 200);
+    assert_has(world, "\"state\":\"cancelled\"");
+}
+
+static void test_downtime_is_refused_without_permission(void **state)
+{
+    struct world *world = two_machines(state);
+
+    post(world, "{\"machines\":[\"" ID_A "\"]}", 409);
+    assert_has(world, "it is the only voter");
+    put(world, "db.service", "{\"desiredState\":\"launched\"," PLAIN "}", 201);
+    place(world, "db.service", ID_B);
+    post(world, "{\"machines\":[\"" ID_B "\"]}", 409);
+    assert_has(world, "\"reason\":\"downtime\"");
+    assert_int_equal(registry_reboots_open(world->registry), 0);
+    post(world, "{\"all\":true,\"allowDowntime\":true}", 200);
+    assert_has(world, "\"unit\":\"db.service\"");
+    assert_int_equal(registry_reboots_open(world->registry), 2);
+}
+
+static void test_required_asks_the_hosts(void **state)
+{
+    struct world *world = two_machines(state);
+
+    world->scheduler.missing = ID_A;
+    ask_raw(world, &(struct ask){"POST", V1 "/reboots", .body = "{\"required\":true}"});
+    unit_answers(world, NULL, "it did not answer");
+    unit_answers(world, "{\"required\":true}", NULL);
+    assert_has(world, "\"machines\":[\"" ID_B "\"]");
+    assert_has(world, "it is not known whether it needs a reboot");
+}
+
+static void test_bad_requests(void **state)
+{
+    static const char *const bodies[] = {
+        "{}",
+        "{\"all\":true,\"required\":true}",
+        "{\"all\":true,\"parallel\":0}",
+        "{\"all\":true,\"windowMs\":99999999999999}",
+        "{\"machines\":[1]}",
+        "{\"action\":\"halt\"}",
+        "{\"action\":\"cancel\",\"dryRun\":true}",
+    };
+    struct world *world = two_machines(state);
+
+    for (size_t i = 0; i < ARRAY_SIZE(bodies); i++)
+        post(world, bodies[i], 400);
+    post(world, "{\"machines\":[\"nobody\"]}", 404);
+}
+
+static void test_an_older_feature_level_is_refused(void **state)
+{
+    post(two_machines(state), "{\"all\":true,\"allowDowntime\":true,\"dryRun\":true}", 409);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        NEWEST(test_queue_list_and_cancel),           NEWEST(test_downtime_is_refused_without_permission),
+        NEWEST(test_required_asks_the_hosts),         NEWEST(test_bad_requests),
+        TEST(test_an_older_feature_level_is_refused),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
