@@ -111,8 +111,7 @@ def test_ansible_installs_and_repairs_a_cluster(lab: Lab) -> None:
     control.run(["sh", "-c", "rm -f /root/.ansible/cp/*"])
     refused = play(control, check=False)
     assert "No cluster is created, because" in refused.stdout and cluster_of(one) == "", refused.stdout
-    for host in (two, three):
-        start_sshd(host)
+    start_sshd(two)  # One member is enough.
     cluster.ctl(two, "remove-machine", "--force", one.machine_id)
     play(control, "--limit", one.name)
     assert cluster_of(one) == founded

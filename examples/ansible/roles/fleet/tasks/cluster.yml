@@ -11,6 +11,7 @@
   register: fleet_survey
   failed_when: false
   ignore_unreachable: true
+  ignore_errors: true  # Otherwise run_once ends the play for all hosts, without an error, if one is unreachable.
 
 - name: Sort the answers
   vars:
