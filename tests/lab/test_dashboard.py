@@ -177,7 +177,7 @@ def test_every_screen_is_accessible_and_fits_a_phone(cluster: Cluster) -> None:
         tab.wait_text("odd", "#search a")
         faults += faults_of(tab, "the search")
         tab.press("Escape")
-        tab.visit("#/units/web@.service?offset=x")
+        tab.evaluate("location.hash += '?offset=x'")
         tab.wait_text("invalid", ".banner")
         faults += faults_of(tab, "the banner")
         tab.evaluate("localStorage.clear()")

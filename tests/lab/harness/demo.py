@@ -238,6 +238,7 @@ def take_screenshot() -> None:
     showcase.stage(cluster)
     with Browser() as browser, Dashboard(cluster.build, socket_of(cluster)) as dashboard:
         tab = browser.open(dashboard.link)
+        tab.resize(1360, 830)
         tab.wait_loaded()
         SCREENSHOT.parent.mkdir(exist_ok=True)
         tab.screenshot(SCREENSHOT)

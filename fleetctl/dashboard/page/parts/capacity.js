@@ -46,9 +46,9 @@ function gauge(name, format, total, reserved, used) {
  * @param {Machine} machine
  * @param {Usage | undefined} usage
  */
-export function gauges({ memory, reservedMemory = 0, cpuPercent = 0, reservedCpuPercent = 0 }, usage) {
+export function gauges({ state, memory, reservedMemory = 0, cpuPercent = 0, reservedCpuPercent = 0 }, usage) {
   return [
-    memory !== undefined && [
+    memory !== undefined && state !== "lost" && [
       gauge("Memory", bytes, memory, reservedMemory, usage?.usedMemory),
       gauge("Processor", cpus, cpuPercent, reservedCpuPercent, usage?.usedCpuPercent),
     ],

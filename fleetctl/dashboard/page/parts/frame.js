@@ -21,6 +21,8 @@ const SECTIONS = /** @type {const} */ ([
   ["events", "Events", "events"],
 ]);
 
+const LOCAL_SOCKET = /^\/\S*$/;
+
 const logo = () => h("img", { src: "icon.svg", alt: "", width: 28, height: 28 });
 
 export function focusMain() {
@@ -78,10 +80,10 @@ export function frame(route, session, live, content) {
       h("button.find", { type: "button", "aria-keyshortcuts": "/", onclick: openSearch },
         icon("search"), "Search", h("kbd", { "aria-hidden": "true" }, "/")),
       navigation(route, live),
-      h("div.connection", {},
+      h("div.connection", { title: session.endpoint },
         h("span.kind", { "data-tone": live.failure ? "warn" : "good" }, live.failure ? "Not live" : "Live"),
         h("span.detail", {}, session.allowChanges ? "Changes allowed" : "Read-only", ` · ${session.version}`),
-        h("span.detail", {}, session.endpoint))),
+        !LOCAL_SOCKET.test(session.endpoint) && h("span.detail", {}, session.endpoint))),
     h("main", { tabindex: -1 },
       banner(route, live),
       h("div.screen", { key: `${route.section}/${route.name}`, "data-outdated": Boolean(live.failure) }, content)),

@@ -10,10 +10,19 @@ import { href } from "../core/route.js";
 import { card, detail, empty, loaded, table, time } from "../parts/basics.js";
 import { badge } from "../parts/states.js";
 
+/**
+ * If only the instances of a template are stored, its row has no "global", and the first instance stands for it.
+ * @param {Overview} overview
+ */
+function storedName({ units: [unit] = [], instances: [first] = [] }) {
+  return (unit?.global === undefined ? first?.name : unit.name) ?? "";
+}
+
 /** @param {Overview} overview */
-function historyPath({ units: [unit] = [] }) {
-  const name = unit?.revision === undefined ? (unit?.template ?? unit?.name) : unit.name;
-  return `history/${encodeURIComponent(name ?? "")}`;
+function historyPath(overview) {
+  const [unit] = overview.units ?? [];
+  const name = unit?.template && unit.revision === undefined ? unit.template : storedName(overview);
+  return `history/${encodeURIComponent(name)}`;
 }
 
 /**
@@ -64,7 +73,7 @@ export function fileTab({ route }) {
   /** @type {Resource<string>} */
   const file = new Resource(async (signal, overview) => {
     if (revision) return (await get(historyPath(overview), { revision }, signal)).unitFile;
-    return fileText((await get(`units/${encodeURIComponent(route.name)}`, {}, signal)).options ?? []);
+    return fileText((await get(`units/${encodeURIComponent(storedName(overview))}`, {}, signal)).options ?? []);
   });
   return {
     resources: () => [file],
