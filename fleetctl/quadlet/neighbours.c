@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "fleetctl/output/output.h"
+#include "units/instances.h"
 #include "units/name.h"
 #include "units/requirements.h"
 
@@ -85,6 +86,25 @@ static void check_required(const struct apply_files *files, const struct apply_f
     }
 }
 
+/* systemd makes such instances of a service's template itself. It cannot do that with a Quadlet file. */
+static void check_instances(const struct apply_files *files, const struct apply_file *file)
+{
+    _cleanup_(strlist_done) struct strlist instances = {0};
+
+    instances_find(file->local->file, file->name, &instances);
+    for (size_t i = 0; i < instances.count; i++) {
+        _cleanup_(freep) char *name = instances_template(instances.items[i]);
+        const struct apply_file *template = apply_files_find(files, name);
+
+        if (template != NULL && quadlet_stored_name(template->local->file) != NULL &&
+            unit_file_get(template->local->file, XFLEET_SECTION, "Replicas") == NULL &&
+            apply_files_find(files, instances.items[i]) == NULL)
+            print_error(
+                "WARNING: %s: systemd cannot make %s from %s: add that instance as a link to the template",
+                file->local->path, instances.items[i], local_file_name(template->local->path));
+    }
+}
+
 void neighbours_warn(const struct apply_files *files)
 {
     _cleanup_(json_decrefp) json_t *firsts = json_object();
@@ -93,6 +113,7 @@ void neighbours_warn(const struct apply_files *files)
         const struct apply_file *file = &files->items[i];
         _cleanup_(quadlet_freep) struct quadlet *quadlet = quadlet_new(file->local->file, file->name);
 
+        check_instances(files, file);
         if (quadlet == NULL)
             continue;
         for (size_t j = 0; j < quadlet->networks.count; j++)

@@ -119,6 +119,26 @@ void pods_add_needs(struct unit_file *pod, struct local_file *const *members, si
             add_line(pod, "Needs", needs.items[i]);
 }
 
+/* A container may have an UpdateWatchSec= of its own. The other options say when and how the whole pod is
+ * updated. */
+static int inherit_updates(struct unit_file *member, const struct local_file *pod, struct err *err)
+{
+    static const char *const options[] = {"UpdateWatchSec", "UpdateParallel", "UpdateCanary",
+                                          "UpdateOnFailure"};
+
+    for (size_t i = 0; i < ARRAY_SIZE(options); i++) {
+        const char *own = unit_file_last(member, XFLEET_SECTION, options[i]),
+                   *its = unit_file_last(pod->file, XFLEET_SECTION, options[i]);
+
+        if (own[0] == '\0' && its[0] != '\0')
+            unit_file_add(member, XFLEET_SECTION, options[i], its);
+        else if (i > 0 && !streq(own, its))
+            return err_set(err, -EINVAL, "a pod is updated as a whole: move %s= to %s", options[i],
+                           local_file_name(pod->path));
+    }
+    return 0;
+}
+
 int pods_join(struct unit_file *member, const struct local_file *pod, struct err *err)
 {
     const char *file_name = local_file_name(pod->path);
@@ -138,5 +158,5 @@ int pods_join(struct unit_file *member, const struct local_file *pod, struct err
         add_line(member, "MachineOf", peer);
     if (its->has_replicas)
         add_line(member, "Replicas", replicas);
-    return check_ports(member, pod, err);
+    return inherit_updates(member, pod, err) < 0 ? -EINVAL : check_ports(member, pod, err);
 }

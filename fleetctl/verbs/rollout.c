@@ -56,25 +56,33 @@ static void add_choice(struct ctl *ctl, char *arg, enum step step, const json_t 
     }
 }
 
-/* A pod's containers go with it. Their revisions may have other numbers, so --to is for one unit. */
-static int add_pod_members(struct ctl *ctl, struct strlist *names)
+/* A pod's containers go with it, as far as the step makes sense for them. Their revisions may have other
+ * numbers, so --to must name them. */
+static int add_pod_members(struct ctl *ctl, enum step step, struct strlist *names)
 {
     _cleanup_(cluster_units_done) struct cluster_units stored = {0};
-    const size_t count = names->count;
+    _cleanup_(strlist_done) struct strlist all = {0};
     struct err err = {0};
-    int r = cluster_units_init(&stored, ctl, count, &err);
+    int r = cluster_units_init(&stored, ctl, names->count, &err);
 
+    strlist_copy(&all, names);
     if (r == 0)
-        r = cluster_units_add_members(&stored, names, &err);
-    if (r < 0)
-        return ctl_fail(&err, r, "Error retrieving units");
-    if (ctl->options.to == 0 || names->count == count)
-        return CTL_EXIT_DONE;
-    print_error(
-        "Error: --to would not roll back the pod's container %s: name the pod and its containers if their "
-        "revisions have the same number (fleetctl history), or apply the earlier files",
-        names->items[count]);
-    return CTL_EXIT_FAILED;
+        r = cluster_units_add_members(&stored, &all, &err);
+    if (r == 0 && ctl->options.to > 0 && all.count > names->count) {
+        print_error(
+            "Error: --to would not roll back the pod's container %s: name the pod and its containers if "
+            "their revisions have the same number (fleetctl history), or apply the earlier files",
+            all.items[names->count]);
+        return CTL_EXIT_FAILED;
+    }
+    for (size_t i = names->count; i < all.count && r == 0; i++) {
+        _cleanup_(json_decrefp) json_t *rollout = NULL;
+
+        r = ctl_api_get(ctl->api, "rollouts", all.items[i], &rollout, &err);
+        if (r == 0 && is_meant(ctl, step, rollout))
+            strlist_add(names, all.items[i]);
+    }
+    return r < 0 ? ctl_fail(&err, r, "Error retrieving units") : CTL_EXIT_DONE;
 }
 
 /* Finds the units that are named, and those with rollouts that patterns and labels mean. */
@@ -97,7 +105,7 @@ static int find_units(struct ctl *ctl, const struct strlist *args, enum step ste
         }
         add_choice(ctl, args->items[i], step, rollouts, names);
     }
-    return add_pod_members(ctl, names);
+    return add_pod_members(ctl, step, names);
 }
 
 static const char *advice(enum step step)

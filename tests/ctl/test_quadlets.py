@@ -11,7 +11,7 @@ from test_unit_files import TAKE_FILES, lack, manifest_of, sha, uploaded
 
 WEB = "[Container]\nImage=example.org/web:1\n"
 DIGEST = "sha256:" + "a" * 64
-POD = {"shop@.pod": "[Pod]\nPublishPort=80:80\n[X-Fleet]\nReplicas=2\n",
+POD = {"shop@.pod": "[Pod]\nPublishPort=80:80\n[X-Fleet]\nReplicas=2\nUpdateOnFailure=rollback\n",
        "app@.container": WEB + "Pod=shop@%i.pod\nEnvironmentFile=app.env\n[X-Fleet]\nAnnounce=http:80\nNeeds=db cache\n",
        "cache@.container": WEB + "Pod=shop@.pod\n", "app.env": "A=1\n", "other.container": WEB}
 
@@ -44,6 +44,16 @@ def test_a_quadlet_file_is_stored_under_its_service_with_its_drop_ins(b: Bench) 
         "proxy.service": ["ExecStart=/bin/p", "MachineOf=store.service"]}
 
 
+def test_instances_come_from_links_drop_ins_and_the_template(b: Bench) -> None:
+    files = {"web@.container": WEB + "Volume=data@%i.volume:/data\n", "data@.volume": "# Nothing.\n", "data@a.volume": "-> data@.volume",
+             "web@a.container": "-> web@.container", "web@b.container.d/a.conf": "[Container]\nUser=1\n"}
+    units = applied(b, files)
+    assert "File=web@a.container" in units["web@a.service"] and {"User=1", "File=web@.container"} <= set(units["web@b.service"])
+    for name in ("d/web@c", "d/web@c.container"):
+        b.expect(["start", "--no-block", name], 0, None, "")
+        assert "File=web@.container" in sent(b)["web@c.service"][1]
+
+
 def test_networks_volumes_and_relative_files_travel_with_the_unit(b: Bench) -> None:
     text = WEB + "Volume=data.volume:/data\nVolume=./conf:/etc/web:ro\nNetwork=app.network\nEnvironmentFile=web.env\n"
     travelling = {"app.network": b"[Network]\n", "conf/a": b"a", "data.volume": b"[Volume]\nUser=1\nVolumeName=pg\n", "web.env": b"A=1"}
@@ -59,7 +69,7 @@ def test_networks_volumes_and_relative_files_travel_with_the_unit(b: Bench) -> N
 def test_a_pod_is_sent_and_changed_as_a_whole(b: Bench) -> None:
     units = applied(b, POD, "d/cache@.container")
     assert sorted(units) == ["app@.service", "cache@.service", "shop-pod@.service"]
-    assert {"MachineOf=shop-pod@%i.service", "Replicas=2"} <= set(units["app@.service"]) & set(units["cache@.service"])
+    assert {"MachineOf=shop-pod@%i.service", "Replicas=2", "UpdateOnFailure=rollback"} <= set(units["cache@.service"])
     assert {"Member=app@.service", "Member=cache@.service", "Needs=db"} <= set(units["shop-pod@.service"])
 
     def manifests(units: Mapping[str, list[str]]) -> list[str]:
@@ -98,6 +108,8 @@ def test_what_is_left_out_or_relies_on_one_host_is_named(b: Bench) -> None:
     err = b.expect(["verify", "d"], 0, None, ["old.volume: ignored: none of the containers", "x.image: ignored: fleet does not run",
                                               "it shares app.network with a.container", "it requires a.service"])[2]
     assert len(err.splitlines()) == 4, err
+    given(b, {"a.container": "[Unit]\nOnFailure=alert@%n.service\n" + WEB, "alert@.container": WEB})
+    b.expect(["verify", "d"], 0, None, ["systemd cannot make alert@a.service.service from alert@.container"])
     applied(b, {**files, "b.container.d/a.conf": "[X-Fleet]\nMachineOf=a.container\n"})
 
 

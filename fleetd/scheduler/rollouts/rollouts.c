@@ -19,6 +19,7 @@
 #include "fleetd/scheduler/rollouts/instance_watch.h"
 #include "fleetd/scheduler/rollouts/instances.h"
 #include "fleetd/scheduler/rollouts/needs_gate.h"
+#include "fleetd/scheduler/rollouts/pods.h"
 #include "fleetd/scheduler/rollouts/prepare_gate.h"
 #include "fleetd/scheduler/rollouts/room.h"
 #include "fleetd/scheduler/rollouts/state.h"
@@ -305,6 +306,19 @@ static char *with_missed(const struct review *r, const char *reason)
     return strbuf_take(&text);
 }
 
+static void take_pod_back(const struct review *r, const char *reason, struct steps *steps)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    rollout_find_pod_units(r->scheduler->registry, r->unit, &names);
+    for (size_t i = 0; i < names.count; i++) {
+        const struct registry_unit *other = registry_unit(r->scheduler->registry, names.items[i]);
+
+        add_step_of(other, registry_newest_revision(other), steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK,
+                    reason);
+    }
+}
+
 static void carry_out(const struct review *r, const struct rollout_step *step, struct steps *steps)
 {
     const struct registry_revision *before = registry_revision_before(r->unit);
@@ -343,6 +357,7 @@ static void carry_out(const struct review *r, const struct rollout_step *step, s
             break;
         }
         add_failed(r, add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK, step->reason));
+        take_pod_back(r, step->reason, steps);
         add_news(r, LOG_WARNING, step->reason, "failed; rolling back to revision %u", before->number);
         break;
     }

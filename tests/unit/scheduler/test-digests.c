@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* All copies of a revision get one digest of its image, whichever machines resolve the tag. */
+/* All copies of a revision get one digest of its image, whichever machines resolve the tag. And a pod goes
+ * back as a whole. */
 #include <config.h>
 
 #include <setjmp.h>
@@ -107,12 +108,46 @@ static void a_rollout_resolves_ahead_and_a_rollback_has_the_old_digest(void **st
     world_done(&w);
 }
 
+#define POD "shop-pod.service"
+#define APP "app.service"
+#define POD_TEXT(n)                                                       \
+    "[Pod]\nShmSize=" n "\n[X-Fleet-Quadlet]\nFile=shop.pod\nMember=" APP \
+    "\n[X-Fleet]\nUpdateOnFailure=rollback\n"
+#define APP_TEXT(n)           \
+    "[Container]\nRootfs=/" n \
+    "\n[X-Fleet-Quadlet]\nFile=app.container\n[X-Fleet]\nUpdateWatchSec=1\nMachineOf=" POD "\n"
+
+static void a_pod_takes_a_container_back_whose_rollout_is_done(void **state)
+{
+    const struct registry_revision *pod, *app;
+    struct world w;
+
+    begin(&w);
+    user_applies_both(&w, POD, POD_TEXT("1"), APP, APP_TEXT("1"));
+    all_report(&w, "active");
+    advance(&w, 11000);
+    user_applies_both(&w, POD, POD_TEXT("2"), APP, APP_TEXT("2"));
+    prepares(&w, placed_on(&w, POD), POD, FLEET__PREPARATION_STATE__PREPARATION_DONE, "");
+    prepares(&w, placed_on(&w, POD), APP, FLEET__PREPARATION_STATE__PREPARATION_DONE, "");
+    advance(&w, 300);
+    all_report(&w, "active");
+    advance(&w, 2000);
+    assert_int_equal(registry_newest_revision(registry_unit(w.registry, APP))->state, ROLLOUT_DONE);
+    fails(&w, placed_on(&w, POD), POD, "done");
+    advance(&w, 300);
+    pod = registry_newest_revision(registry_unit(w.registry, POD));
+    app = registry_newest_revision(registry_unit(w.registry, APP));
+    assert_true(pod->back && app->back && pod->since == app->since);
+    world_done(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_first_report_counts_and_all_machines_hear_of_it),
         cmocka_unit_test(only_a_machine_of_the_unit_is_believed),
         cmocka_unit_test(a_rollout_resolves_ahead_and_a_rollback_has_the_old_digest),
+        cmocka_unit_test(a_pod_takes_a_container_back_whose_rollout_is_done),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Shows the guestbook. The body of a POST is a new entry. Needs=entries sets the two variables.
-store="http://$ENTRIES_HOST:$ENTRIES_PORT/cgi-bin/index.cgi"
+store="http://$ENTRIES_SERVICE_HOST:$ENTRIES_SERVICE_PORT/cgi-bin/index.cgi"
 
 set --
 if [ "$REQUEST_METHOD" = POST ]; then
