@@ -9,6 +9,9 @@
 #include "fleetctl/files/store_upload.h"
 #include "protocol/base64.h"
 #include "protocol/file_limits.h"
+#include "units/quadlet/names.h"
+
+#define LEVEL_CONTAINERS 10
 
 struct upload {
     struct ctl *ctl;
@@ -175,6 +178,29 @@ bool files_are_large(const struct local_file *const *units, size_t count)
     return false;
 }
 
+/* An older fleetd would store a Quadlet file as a service that cannot start. */
+static int check_quadlets(struct ctl *ctl, const struct local_file *const *units, size_t count,
+                          struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *level = NULL;
+    size_t i = 0;
+    int r;
+
+    while (i < count && quadlet_stored_name(units[i]->file) == NULL)
+        i++;
+    if (i == count)
+        return 0;
+    r = ctl_api_call(ctl->api, "GET", "level", NULL, 0, &level, err);
+    if (r < 0 && r != -ENOENT)
+        return r;
+    if (json_integer_value(json_object_get(level, "level")) >= LEVEL_CONTAINERS)
+        return 0;
+    return err_set(err, -EPROTO,
+                   "%s is a Quadlet file, which requires fleet 2.10.0 or newer on all machines (fleetctl "
+                   "list-machines shows the older ones)",
+                   units[i]->path);
+}
+
 int files_upload(struct ctl *ctl, const struct local_file *const *units, size_t count, bool dry_run,
                  struct err *err)
 {
@@ -182,8 +208,10 @@ int files_upload(struct ctl *ctl, const struct local_file *const *units, size_t 
         .ctl = ctl, .missing = json_object(), .batch = json_array()};
     _cleanup_(strlist_done) struct strlist hashes = {0};
     const struct local_file *first = NULL;
-    int r;
+    int r = check_quadlets(ctl, units, count, err);
 
+    if (r < 0)
+        return r;
     for (size_t i = count; i-- > 0;)
         if (manifest_of_unit(units[i]->file) != NULL) {
             add_hashes(units[i], &hashes);

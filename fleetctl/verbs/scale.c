@@ -18,6 +18,7 @@
 #include "fleetctl/wait/rollout.h"
 #include "fleetctl/wait/wait.h"
 #include "units/name.h"
+#include "units/requirements.h"
 
 struct scaling {
     struct ctl *ctl;
@@ -93,6 +94,28 @@ static int read_goal(struct scaling *s, const char *arg, struct err *err)
     return add_goal(s, name, count, err);
 }
 
+/* Alone, a container of a pod would get replicas without a pod, or leave pods incomplete. */
+static int check_member(const struct scaling *s, struct cluster_units *stored, const char *name,
+                        struct err *err)
+{
+    _cleanup_(requirements_freep) struct requirements *r = NULL;
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    const json_t *unit;
+    const int code = cluster_units_get(stored, name, &unit, err);
+
+    if (code < 0 || unit == NULL)
+        return code;
+    file = cluster_units_options(unit);
+    r = requirements_new(file, name);
+    if (r->quadlet == NULL || quadlet_pod(r->quadlet) == NULL)
+        return 0;
+    for (size_t i = 0; i < r->machine_of.count; i++)
+        if (strlist_has(&s->templates, r->machine_of.items[i]))
+            return 0;
+    return err_set(err, -EINVAL, "%s is a container of a pod: scale %s instead", name,
+                   quadlet_pod(r->quadlet)->file);
+}
+
 /* The containers of a pod get the pod's number. */
 static int add_pod_members(struct scaling *s, struct err *err)
 {
@@ -105,7 +128,9 @@ static int add_pod_members(struct scaling *s, struct err *err)
         _cleanup_(strlist_done) struct strlist names = {0};
 
         strlist_add(&names, s->templates.items[i]);
-        r = cluster_units_add_members(&stored, &names, err);
+        r = check_member(s, &stored, names.items[0], err);
+        if (r == 0)
+            r = cluster_units_add_members(&stored, &names, err);
         for (size_t j = 1; j < names.count && r == 0; j++)
             if (!strlist_has(&s->templates, names.items[j]))
                 r = add_goal(s, names.items[j], count, err);

@@ -134,6 +134,15 @@ def test_commands_on_a_pod_reach_its_containers(b: Bench) -> None:
         store(b, "app@.service", "app@.container", replicas=2)
         b.run(words[0], "--no-block", words[1])
         assert [unit["name"] for unit in b.posted()[0]["units"]] == ["shop-pod@.service", "app@.service"], words
+    b.fake.add("app@.service", f"{WEB}Pod=shop@.pod\n[X-Fleet]\nMachineOf=shop-pod@%i.service\n[X-Fleet-Quadlet]\nFile=app@.container\n")
+    b.expect(["scale", "app@=1"], 1, "", ["scale shop@.pod instead"])
+
+
+def test_an_older_cluster_gets_no_quadlet_file(b: Bench) -> None:
+    make(b, {"web.container": WEB}, level=9)
+    for words in TAKE_FILES[2:]:
+        b.expect([*words, "d/web.container"], 1, None, ["requires fleet 2.10.0"])
+    assert b.posted() == []
 
 
 def test_pull_asks_once_for_each_image_and_its_digest_is_no_difference(b: Bench) -> None:

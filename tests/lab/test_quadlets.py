@@ -154,7 +154,7 @@ def test_a_digest_outlives_edits_and_the_leader(cluster: Cluster) -> None:
     before = pid()
     for words in (["apply", "--pull"], ["apply"], ["diff"], ["start"]):
         assert "differs" not in ctl(cluster, *words, path).stderr and pid() == before
-    history = json.loads(ctl(cluster, "history", "-o", "json", "web@.container").stdout)
+    history = json.loads(ctl(cluster, "history", "-o", "json", "web@.container").stdout)["revisions"]
     assert sorted(revision["imageDigest"] for revision in history) == sorted([images[0].digest] * 3 + [images[1].digest])
 
     registry.stop()
