@@ -15,7 +15,7 @@ static bool is_member(const char *path, const char *pod)
     _cleanup_(local_file_freep) struct local_file *local = NULL;
     _cleanup_(freep) char *named = NULL, *template = NULL;
 
-    if (quadlet_kind_of(path) != QUADLET_CONTAINER ||
+    if (quadlet_kind_of(path) != QUADLET_CONTAINER || unit_name_is_instance(local_file_name(path)) ||
         dropin_files_read_quadlet(path, local_file_name(path), &local, NULL) < 0)
         return false;
     named = quadlet_last(local->file, "Container", "Pod");
@@ -23,22 +23,25 @@ static bool is_member(const char *path, const char *pod)
     return streq(template ?: named, pod);
 }
 
-/* The name of the pod's file; NULL: the unit has nothing to do with a pod. Borrowed from either. */
-static const char *pod_of(const struct local_file *unit, const struct quadlet *quadlet)
+/* The name of the pod's file; NULL: the unit has nothing to do with a pod. The caller owns it. */
+static char *pod_of(const struct local_file *unit)
 {
-    if (quadlet != NULL && quadlet->kind == QUADLET_POD)
-        return local_file_name(unit->path);
-    return quadlet != NULL && quadlet_pod(quadlet) != NULL ? quadlet_pod(quadlet)->file : NULL;
+    _cleanup_(quadlet_freep) struct quadlet *quadlet = quadlet_new(unit->file, NULL);
+    const char *name = local_file_name(unit->path);
+
+    if (quadlet == NULL || quadlet_kind_of(name) != quadlet->kind)
+        return NULL;
+    if (quadlet->kind == QUADLET_POD)
+        return unit_name_template(name) ?: xstrdup(name);
+    return quadlet_pod(quadlet) != NULL ? xstrdup(quadlet_pod(quadlet)->file) : NULL;
 }
 
 int pods_find_files(const struct local_file *unit, struct strlist *ret, struct err *err)
 {
-    _cleanup_(quadlet_freep) struct quadlet *quadlet = quadlet_new(unit->file, NULL);
-    _cleanup_(freep) char *directory = local_file_template_path(unit->path, ".");
+    _cleanup_(freep) char *directory = local_file_template_path(unit->path, "."), *pod = pod_of(unit);
     _cleanup_(strlist_done) struct strlist names = {0};
-    const char *pod = quadlet_is_scheduled(quadlet_kind_of(unit->path)) ? pod_of(unit, quadlet) : NULL;
 
-    if (pod == NULL)
+    if (pod == NULL || strpbrk(pod, "/%$") != NULL) /* unit_check() refuses such a name. */
         return 0;
     strlist_take(ret, local_file_template_path(unit->path, pod));
     dropin_files_list(directory, &names);
@@ -156,6 +159,9 @@ int pods_join(struct unit_file *member, const struct local_file *pod, struct err
         add_line(member, "Global", "yes");
     else
         add_line(member, "MachineOf", peer);
+    if (its->stop_ms > 0 &&
+        own->stop_ms == 0) /* The pod's lease does not bound the stop of its containers. */
+        unit_file_add(member, XFLEET_SECTION, "OnDisconnect", "stop");
     if (its->has_replicas)
         add_line(member, "Replicas", replicas);
     return inherit_updates(member, pod, err) < 0 ? -EINVAL : check_ports(member, pod, err);

@@ -7,7 +7,7 @@
 #define POD_MEMBERS_MAX 64u
 
 /* If the Quadlet file is a pod or one of its containers, appends the paths of the pod and then of all its
- * containers. Fails with -E2BIG beyond the limit. */
+ * containers. For an instance, these are the templates. Fails with -E2BIG beyond the limit. */
 int pods_find_files(const struct local_file *unit, struct strlist *ret, struct err *err);
 
 /* Podman knows the names of services only in a pod's /etc/hosts. So the pod needs all services that its

@@ -11,7 +11,7 @@ from test_unit_files import TAKE_FILES, lack, manifest_of, sha, uploaded
 
 WEB = "[Container]\nImage=example.org/web:1\n"
 DIGEST = "sha256:" + "a" * 64
-POD = {"shop@.pod": "[Pod]\nPublishPort=80:80\n[X-Fleet]\nReplicas=2\nUpdateOnFailure=rollback\n",
+POD = {"shop@.pod": "[Pod]\nPublishPort=80:80\n[X-Fleet]\nReplicas=2\nUpdateOnFailure=rollback\nOnDisconnect=stop\n",
        "app@.container": WEB + "Pod=shop@%i.pod\nEnvironmentFile=app.env\n[X-Fleet]\nAnnounce=http:80\nNeeds=db cache\n",
        "cache@.container": WEB + "Pod=shop@.pod\n", "app.env": "A=1\n", "other.container": WEB}
 
@@ -45,18 +45,21 @@ def test_a_quadlet_file_is_stored_under_its_service_with_its_drop_ins(b: Bench) 
 
 
 def test_instances_come_from_links_drop_ins_and_the_template(b: Bench) -> None:
-    files = {"web@.container": WEB + "Volume=data@%i.volume:/data\n", "data@.volume": "# Nothing.\n", "data@a.volume": "-> data@.volume",
+    files = {"web@.container": WEB + "Volume=data@%i.volume:/data\nPod=shop@%i.pod\n", "data@.volume": "# Nothing.\n",
+             "data@a.volume": "-> data@.volume", "shop@.pod": "[Pod]\n", "shop@a.pod": "-> shop@.pod",
              "web@a.container": "-> web@.container", "web@b.container.d/a.conf": "[Container]\nUser=1\n"}
     units = applied(b, files)
     assert "File=web@a.container" in units["web@a.service"] and {"User=1", "File=web@.container"} <= set(units["web@b.service"])
+    assert [line for line in units["shop-pod@a.service"] if line.startswith("Member=")] == ["Member=web@.service"]
     for name in ("d/web@c", "d/web@c.container"):
         b.expect(["start", "--no-block", name], 0, None, "")
-        assert "File=web@.container" in sent(b)["web@c.service"][1]
+        assert "File=web@.container" in sent(b)["web@c.service"][1] and "shop-pod@c.service" in sent(b)
 
 
 def test_networks_volumes_and_relative_files_travel_with_the_unit(b: Bench) -> None:
     text = WEB + "Volume=data.volume:/data\nVolume=./conf:/etc/web:ro\nNetwork=app.network\nEnvironmentFile=web.env\n"
-    travelling = {"app.network": b"[Network]\n", "conf/a": b"a", "data.volume": b"[Volume]\nUser=1\nVolumeName=pg\n", "web.env": b"A=1"}
+    travelling = {"app.network": b"[Network]\n", "conf/a": b"a",
+                  "data.volume": b"[Volume]\nUser=1\nVolumeName=pg\n", "web.env": b"A=1"}
     for words in (["apply", "--no-block", "d"], ["submit", "d/web.container", "d/data.volume"], ["submit", "d/web"]):
         make(b, {"web.container": text, **travelling, "data.volume": "# comment\n[Volume]\nUser=1\n",
                  "data.volume.d/a.conf": "[Volume]\nVolumeName=pg\n"}, level=10)
@@ -69,7 +72,8 @@ def test_networks_volumes_and_relative_files_travel_with_the_unit(b: Bench) -> N
 def test_a_pod_is_sent_and_changed_as_a_whole(b: Bench) -> None:
     units = applied(b, POD, "d/cache@.container")
     assert sorted(units) == ["app@.service", "cache@.service", "shop-pod@.service"]
-    assert {"MachineOf=shop-pod@%i.service", "Replicas=2", "UpdateOnFailure=rollback"} <= set(units["cache@.service"])
+    assert {"MachineOf=shop-pod@%i.service", "Replicas=2", "UpdateOnFailure=rollback",
+            "OnDisconnect=stop"} <= set(units["cache@.service"])
     assert {"Member=app@.service", "Member=cache@.service", "Needs=db"} <= set(units["shop-pod@.service"])
 
     def manifests(units: Mapping[str, list[str]]) -> list[str]:
@@ -82,12 +86,13 @@ def test_a_pod_is_sent_and_changed_as_a_whole(b: Bench) -> None:
 
 
 def test_what_cannot_run_is_refused_with_its_cause(b: Bench) -> None:
-    cases = [("web.container", {"web.container": WEB, "web.service": "[Service]\nExecStart=/bin/x\n"}, "are both unit web.service"),
-             ("web.container", {"web.container": WEB + "Network=lan.network\n"}, "it needs lan.network, which is not in its directory"),
+    cases = [("web.container", {"web.container": WEB, "web.service": "[Service]\nExecStart=/bin/x\n"}, "are both unit"),
+             ("web.container", {"web.container": WEB + "Network=lan.network\n"}, "it needs lan.network, which is not"),
              ("web.container", {"web.container": WEB + "Volume=./data:/data\n", "data/x": ""}, "option ro"),
-             ("web.container", {"web.container": WEB + "EnvironmentFile=web.env\n"}, "EnvironmentFile= names web.env: no such file"),
+             ("web.container", {"web.container": WEB + "EnvironmentFile=web.env\n"}, "names web.env: no such file"),
              ("app@.container", {**POD, "shop@.pod": "[Pod]\n[X-Fleet]\nReplicas=2\n"}, "add PublishPort=80:80 to shop@.pod"),
-             ("app@.container", {**POD, "app@.container": WEB + "Pod=shop@.pod\n[X-Fleet]\nReplicas=5\n"}, "move Replicas= to shop@.pod"),
+             ("app@.container", {**POD, "app@.container": WEB + "Pod=shop@.pod\n[X-Fleet]\nReplicas=5\n"},
+              "move Replicas= to shop@.pod"),
              ("web.kube", {"web.kube": "[Kube]\nYaml=a.yaml\n"}, "does not run .kube files"),
              ("web.build", {"web.build": "[Build]\nImageTag=a\n"}, "does not run .build files"),
              ("compose.yaml", {"compose.yaml": "services:\n"}, "podlet compose")]
@@ -105,7 +110,7 @@ def test_what_is_left_out_or_relies_on_one_host_is_named(b: Bench) -> None:
     shared = WEB + "Network=app.network\n"
     files = {"a.container": shared, "b.container": "[Unit]\nRequires=a.container\n" + shared, "app.network": "[Network]\n"}
     given(b, {**files, "old.volume": "[Volume]\n", "x.image": "[Image]\nImage=x\n", "meson.build": "project('x')\n"})
-    err = b.expect(["verify", "d"], 0, None, ["old.volume: ignored: none of the containers", "x.image: ignored: fleet does not run",
+    err = b.expect(["verify", "d"], 0, None, ["old.volume: ignored: none of the containers", "x.image: ignored: fleet does",
                                               "it shares app.network with a.container", "it requires a.service"])[2]
     assert len(err.splitlines()) == 4, err
     given(b, {"a.container": "[Unit]\nOnFailure=alert@%n.service\n" + WEB, "alert@.container": WEB})
@@ -134,7 +139,8 @@ def test_commands_on_a_pod_reach_its_containers(b: Bench) -> None:
         store(b, "app@.service", "app@.container", replicas=2)
         b.run(words[0], "--no-block", words[1])
         assert [unit["name"] for unit in b.posted()[0]["units"]] == ["shop-pod@.service", "app@.service"], words
-    b.fake.add("app@.service", f"{WEB}Pod=shop@.pod\n[X-Fleet]\nMachineOf=shop-pod@%i.service\n[X-Fleet-Quadlet]\nFile=app@.container\n")
+    b.fake.add("app@.service", f"{WEB}Pod=shop@.pod\n[X-Fleet]\nMachineOf=shop-pod@%i.service\n"
+                               "[X-Fleet-Quadlet]\nFile=app@.container\n")
     b.expect(["scale", "app@=1"], 1, "", ["scale shop@.pod instead"])
 
 

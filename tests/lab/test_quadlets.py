@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Directories of Quadlet files with real Podman: the guestbook, and pods and digests through rollbacks, moves and a new leader."""
+"""Directories of Quadlet files with real Podman: the guestbook; pods and digests through rollbacks, moves and elections."""
 
 from __future__ import annotations
 
@@ -131,7 +131,8 @@ def test_a_digest_outlives_edits_and_the_leader(cluster: Cluster) -> None:
     name = registry.push("web:latest", images[0])
 
     def write(*lines: str, replicas: int = 1) -> str:
-        return write_quadlet(one, "web@.container", f"Image={name}", *lines, "[X-Fleet]", f"Replicas={replicas}", "UpdateWatchSec=500ms")
+        return write_quadlet(one, "web@.container", f"Image={name}", *lines, "[X-Fleet]", f"Replicas={replicas}",
+                             "UpdateWatchSec=500ms")
 
     def pid() -> int:
         return host_of(cluster, "web@1.service").main_pid("web@1.service")

@@ -97,7 +97,7 @@ static int check_networks(const struct quadlet *quadlet, struct err *err)
     return 0;
 }
 
-static int check_companions(const struct quadlet *quadlet, bool is_template, struct err *err)
+static int check_companions(const struct quadlet *quadlet, bool has_instance, struct err *err)
 {
     for (size_t i = 0; i < quadlet->companion_count; i++) {
         const struct quadlet_companion *companion = &quadlet->companions[i];
@@ -107,14 +107,14 @@ static int check_companions(const struct quadlet *quadlet, bool is_template, str
                            "%s: write the plain name of a file beside the unit; only its instance may have a "
                            "specifier, as in NAME@%%i%s",
                            companion->file, quadlet_suffix(companion->kind));
-        if (companion->instance != NULL && !is_template && streq(companion->instance, "%i"))
+        if (companion->instance != NULL && !has_instance && streq(companion->instance, "%i"))
             return err_set(err, -EINVAL, "%s is a template, so the unit that names it must be one, too",
                            companion->file);
     }
     return 0;
 }
 
-static int check_member(const struct unit_file *file, const struct requirements *r, bool is_template,
+static int check_member(const struct unit_file *file, const struct requirements *r, bool has_instance,
                         struct err *err)
 {
     const struct quadlet_companion *pod = quadlet_pod(r->quadlet);
@@ -126,7 +126,7 @@ static int check_member(const struct unit_file *file, const struct requirements 
         return err_set(err, -EINVAL, "a pod cannot have UpdateOrder=start-first: it is updated as a whole");
     if (pod == NULL)
         return 0;
-    if (is_template != (pod->instance != NULL) || (is_template && !streq(pod->instance, "%i")))
+    if (has_instance != (pod->instance != NULL) || (has_instance && !streq(pod->instance, "%i")))
         return err_set(
             err, -EINVAL,
             "Pod=%.100s: a pod and its containers are either all templates or none; in a template, "
@@ -144,6 +144,7 @@ static int check_member(const struct unit_file *file, const struct requirements 
 int quadlet_check(const char *name, const struct unit_file *file, struct err *err)
 {
     const char *stored = quadlet_stored_name(file);
+    const bool has_instance = stored != NULL && strchr(stored, '@') != NULL;
     _cleanup_(requirements_freep) struct requirements *open = NULL;
     _cleanup_(quadlet_freep) struct quadlet *own = NULL;
     int r;
@@ -168,8 +169,8 @@ int quadlet_check(const char *name, const struct unit_file *file, struct err *er
     if (r == 0)
         r = check_networks(own, err);
     if (r == 0)
-        r = check_companions(open->quadlet, unit_name_is_template(stored), err);
-    return r < 0 ? r : check_member(file, open, unit_name_is_template(stored), err);
+        r = check_companions(open->quadlet, has_instance, err);
+    return r < 0 ? r : check_member(file, open, has_instance, err);
 }
 
 int quadlet_check_companions(const struct unit_file *file, const struct manifest *manifest, struct err *err)

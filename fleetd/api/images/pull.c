@@ -111,6 +111,7 @@ static const struct registry_machine *choose_machine(const struct pull *pull)
     return best;
 }
 
+/* A failure is final: after status 504, a client would pull again and again. */
 static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
 {
     struct pull *pull = data;
@@ -120,16 +121,14 @@ static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
     const struct registry_machine *machine = registry_machine(api_registry(pull->request), pull->asked);
 
     pull->ask = NULL;
-    if (reply == NULL)
-        api_answer_error(pull->request, 504, "%s", why);
-    else if (digest != NULL && quadlet_digest_is_valid(digest))
+    if (digest != NULL && quadlet_digest_is_valid(digest))
         api_answer_json(pull->request, json_pack("{s:s, s:s}", "machineID", pull->asked, "digest", digest));
     else if (json_is_true(json_object_get(answer, "pending")))
         api_answer_json(pull->request, json_pack("{s:s, s:b}", "machineID", pull->asked, "pending", 1));
     else
         api_answer_error(pull->request, 409, "the pull has failed on %s: %s",
                          machine != NULL ? machine->hostname : pull->asked,
-                         reply->error[0] != '\0' ? reply->error : "the machine's answer has no digest");
+                         reply == NULL ? why : "the machine's answer has no digest");
 }
 
 void api_pull_ask(struct api_request *request)

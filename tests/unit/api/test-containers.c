@@ -144,7 +144,7 @@ static void test_a_machine_with_podman_pulls(void **state)
     pulls(world, "{\"digest\":\"latest\"}");
     assert_error(world, 409, "the pull has failed on beta");
     pulls(world, NULL);
-    assert_error(world, 504, "the session has ended");
+    assert_error(world, 409, "the pull has failed on beta: the session has ended");
 }
 
 #define NEWEST(name) cmocka_unit_test_setup_teardown(name, world_setup_newest, world_teardown)
