@@ -134,7 +134,7 @@ static void a_pod_takes_a_container_back_whose_rollout_is_done(void **state)
     advance(&w, 2000);
     assert_int_equal(registry_newest_revision(registry_unit(w.registry, APP))->state, ROLLOUT_DONE);
     fails(&w, placed_on(&w, POD), POD, "done");
-    advance(&w, 300);
+    advance(&w, 6000);
     pod = registry_newest_revision(registry_unit(w.registry, POD));
     app = registry_newest_revision(registry_unit(w.registry, APP));
     assert_true(pod->back && app->back && pod->since == app->since);
