@@ -25,7 +25,7 @@ def measure(start, stop, number):
     took = time.perf_counter() - begin
     subprocess.run(stop.format(number), shell=True, check=True, stdout=subprocess.DEVNULL)
     return took
-print(json.dumps([[measure(*pair, number) for pair in zip(sys.argv[1::2], sys.argv[2::2])] for number in range(21)]))
+print(json.dumps([[measure(*pair, number) for pair in zip(sys.argv[1::2], sys.argv[2::2])] for number in range(15)]))
 """
 
 

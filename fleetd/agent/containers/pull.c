@@ -154,6 +154,7 @@ static void on_done(struct image_pull *pull, const char *output)
 
     if (pull->state == PULL_PULLING && image_read_pulled(output, id)) {
         pull->listing = xstrdup(output);
+        /* Asked by its name, Podman names the digest for this architecture instead of the list's. */
         enter(pull, PULL_INSPECTING, id);
     } else if (pull->state == PULL_INSPECTING && image_read(output, &pull->image)) {
         on_inspected(pull);

@@ -20,13 +20,15 @@ static char *present_image(const struct preparation *p)
 }
 
 /* A start that may have failed for a missing image does not trust what was seen. Nor does an update, which
- * stops a running container. */
+ * may stop a running container. */
 static const struct image *find_seen(const struct preparation *p, const char *local)
 {
     const struct local_unit *unit = agent_find(p->agent, p->name);
+    const bool is_on_host = unit != NULL && unit->file_hash[0] != '\0';
 
-    if (local == NULL || unit == NULL || !streq(unit->file_hash, p->revision.hash) ||
-        streq(unit->active_state, "failed") || streq(unit->active_state, "activating"))
+    if (local == NULL ||
+        (is_on_host && (!streq(unit->file_hash, p->revision.hash) || streq(unit->active_state, "failed") ||
+                        streq(unit->active_state, "activating"))))
         return NULL;
     return image_seen(p->agent, local);
 }
@@ -84,8 +86,12 @@ static enum prepare_result get_digest(struct preparation *p, struct container_st
 {
     _cleanup_(freep) char *repository = quadlet_repository(image);
 
-    prepare_set_digest(p, "");
     state->image_name = xasprintf("%s@%s", repository, digest);
+    if (streq(p->digest, digest)) { /* This host has just pulled it by its tag. */
+        free(state->wanted);
+        state->wanted = xstrdup(state->image_name);
+    }
+    prepare_set_digest(p, "");
     return get(p, state, (struct image_request){.local = state->image_name, .source = state->image_name});
 }
 
