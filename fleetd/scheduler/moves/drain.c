@@ -225,7 +225,7 @@ struct drain *scheduler_try_drain(const struct scheduler *scheduler, const struc
     struct decision *changed = NEW0(struct decision);
     struct drain *drain = NEW0(struct drain);
 
-    scheduler_plan(scheduler);
+    scheduler_refresh_plan(scheduler);
     add_drained(scheduler, changed, &units);
     if (scheduler_drain_cause(scheduler, machine) == NULL)
         add_machine(scheduler, machine, "is being rebooted", changed, &units);
