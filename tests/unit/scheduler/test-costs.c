@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/state.h"
 #include "tests/unit/support/effort.h"
 #include "tests/unit/support/scheduler-world.h"
@@ -270,6 +271,7 @@ static uint64_t costs_of_a_name(size_t names)
         scheduler_tick(w.scheduler, w.now_ms += 250, &effects);
         effects_done(&effects);
     }
+    scheduler_refresh_plan(w.scheduler); /* It would read the last marked units with the next report. */
     begin = steps;
     for (int i = 0; i < 100; i++) {
         Fleet__UnitReport report = FLEET__UNIT_REPORT__INIT, *list[] = {&report};
