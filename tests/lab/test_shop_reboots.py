@@ -89,7 +89,7 @@ def outages(cluster: Cluster) -> dict[Host, tuple[float, float]]:
 def test_the_shop_is_rebooted_under_load(cluster: Cluster) -> None:
     shop, client = Shop(cluster), cluster.lab.hosts[5]
     deploy(shop)
-    cluster.wait_voters(3)
+    cluster.wait_voters(5)
     [home] = cluster.where_truly("db.service")
     assert f"db.service is down while {home.name} reboots" in shop.ctl("reboot", "--all", status=1)
 
