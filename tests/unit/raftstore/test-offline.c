@@ -33,7 +33,9 @@
 #include "raftstore/registry/events/problems.h"
 #include "raftstore/registry/files.h"
 #include "raftstore/registry/homes/homes.h"
+#include "raftstore/registry/images/digests.h"
 #include "raftstore/registry/job_state.h"
+#include "raftstore/registry/reboots/reboots.h"
 #include "raftstore/registry/replicas.h"
 #include "tests/unit/support/deadline.h"
 #include "tests/unit/support/store-node.h"
@@ -865,6 +867,35 @@ static void test_a_store_with_an_application(void **state)
     offline_log_done(&log);
 }
 
+/* Feature level 10: the digest of an image, and a queue of reboots. */
+static void test_a_store_with_containers_and_reboots(void **state)
+{
+    static const uint8_t cluster[CLUSTER_ID_SIZE] = {0xc1, 0x20, 0x86, 0x31, 0x32, 0x59, 0xae, 0x24,
+                                                     0x70, 0xe3, 0x61, 0xe3, 0x26, 0x8f, 0xaa, 0xc9};
+    const struct registry_reboot *reboot;
+    const struct registry_unit *unit;
+    struct offline_log log;
+    struct err err = {0};
+
+    if (offline_read(SOURCE_DIR "/tests/data/store-10", cluster, 0x47a24f1196bf394c, &log, &err) < 0)
+        fail_msg("%s", err.text);
+    assert_int_equal(registry_level(log.registry), 10);
+    unit = registry_unit(log.registry, "web@1.service");
+    assert_string_equal(registry_digest_of(unit->content, unit->requirements),
+                        "sha256:87acd04d10d1a3ec9c265ebc6d2e34be595c4e7b2cff792317a7b0658dbf9992");
+    reboot = registry_first_reboot(log.registry);
+    assert_true(streq(reboot->hostname, "node2") && reboot->state == REBOOT_DONE);
+    reboot = reboot->hh.next;
+    assert_true(streq(reboot->hostname, "node3") && reboot->state == REBOOT_FAILED);
+    assert_non_null(strstr(reboot->reason, "masked"));
+    reboot = reboot->hh.next;
+    assert_true(streq(reboot->hostname, "node1") && reboot->state == REBOOT_CANCELLED);
+    assert_true(reboot->parallel == 2 && reboot->allow_downtime &&
+                reboot->until_wall_ms > reboot->queued_wall_ms);
+    assert_false(registry_reboots_are_halted(log.registry));
+    offline_log_done(&log);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -884,6 +915,7 @@ int main(void)
         cmocka_unit_test(test_a_store_with_a_scheduler),
         cmocka_unit_test(test_a_store_with_copies),
         cmocka_unit_test(test_a_store_with_an_application),
+        cmocka_unit_test(test_a_store_with_containers_and_reboots),
         cmocka_unit_test_setup_teardown(test_a_new_log_lives, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_power_cut_in_between, setup, teardown),
     };
