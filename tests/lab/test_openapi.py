@@ -40,6 +40,7 @@ fleetctl list-credentials && fleetctl list-rollouts && fleetctl history db && fl
 fleetctl run --wait --keep --unit=job echo text && echo text | fleetctl run --pipe cat
 fleetctl list-runs && fleetctl list-timers && fleetctl events && fleetctl is-system-running --wait
 for what in --lose=node2 --drain=node3 --lose-any shop; do fleetctl plan $what || test $? = 1; done
+fleetctl reboot --dry-run --allow-downtime node2 && fleetctl list-reboots
 fleetctl set failure_limit_burst=7 && fleetctl list-settings && fleetctl backup backup
 fleetctl client-cert laptop --role=viewer && fleetctl list-client-certs && fleetctl revoke-client-cert laptop
 fleetctl join-token --revoke=$(fleetctl join-token --list --no-legend --fields=id)
