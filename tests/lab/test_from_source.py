@@ -6,8 +6,10 @@ from __future__ import annotations
 
 import os
 import re
+import shutil
 import subprocess
 import tarfile
+import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
 from fleet import TOP, Cluster
@@ -54,7 +56,9 @@ def test_from_a_tarball_and_from_a_clone(lab: Lab) -> None:
     one.install(tarball, "/root/fleet.tar.xz", 0o644)
     tarball.unlink()
     shell(one, "/root", "mkdir source && tar -xf fleet.tar.xz -C source --strip-components=1")
-    subprocess.run([*GIT, "clone", "--quiet", "--bare", "--depth=1", f"file://{TOP}", two.root / "root/fleet.git"], check=True)
+    with tempfile.TemporaryDirectory() as folder:  # git would resolve the link two.root, and write into this machine's /root.
+        subprocess.run([*GIT, "clone", "--quiet", "--bare", "--depth=1", f"file://{TOP}", folder], check=True)
+        shutil.copytree(folder, two.root / "root/fleet.git")
     shell(two, "/root", "git clone --quiet file:///root/fleet.git source")
     with ThreadPoolExecutor() as pool:
         list(pool.map(install, (one, two), ("./bootstrap && ", "")))
