@@ -20,7 +20,7 @@ from voters import Cluster, Failure, cpu_s, end_children, enter_namespaces
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "lab/harness"))
 
-from browser import Browser, Dashboard, Tab  # noqa: E402
+from browser import Browser, Dashboard, Tab  # type: ignore[import]  # noqa: E402
 
 OPTIONS = [{"section": "Service", "name": "ExecStart", "value": "/bin/sleep infinity"}]
 BATCH = 1000
@@ -48,7 +48,8 @@ def changing(cluster: Cluster, names: list[str], count: int) -> Iterator[None]:
     ended = threading.Event()
 
     def change() -> None:
-        choices, before = random.Random(1), []
+        choices = random.Random(1)
+        before: list[str] = []
         while not ended.wait(1):
             chosen = choices.sample(names, count)
             set_state(cluster, before, "launched")
