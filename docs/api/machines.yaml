@@ -201,13 +201,13 @@ components:
 
     Machine:
       type: object
-      required: [id, state]
+      required: [id]
       properties:
         id: {type: string}
         primaryIP: {type: string}
         hostname: {type: string}
         metadata: {$ref: Metadata}
-        state: {$ref: MachineState}
+        state: {$ref: MachineState, description: "Only the leader knows it."}
         availability: {$ref: Availability, description: "Left out if the machine is active."}
         reboot: {$ref: RebootState, description: "The state of its rolling reboot; left out if none is open."}
         rebootRequired: {type: boolean, description: "The host has /run/reboot-required; left out if false."}

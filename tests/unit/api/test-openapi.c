@@ -105,7 +105,7 @@ static void test_wrong_responses_are_noticed(void **state)
         {200, "{\"machines\":[{\"id\":\"a\",\"state\":\"ready\",\"metadata\":{\"k\":\"v\"}}]}", ""},
         {200, "{\"machines\":[{\"id\":\"a\",\"state\":\"ready\",\"color\":1}]}",
          "machines: item 0: color is not described"},
-        {200, "{\"machines\":[{\"id\":\"a\"}]}", "machines: item 0: state is missing"},
+        {200, "{\"machines\":[{\"state\":\"ready\"}]}", "machines: item 0: id is missing"},
         {200, "{\"machines\":[{\"id\":\"a\",\"state\":\"fine\"}]}",
          "machines: item 0: state: \"fine\" is not in the enum"},
         {200, "{\"nextPageToken\":null}", "nextPageToken: its type is null"},
