@@ -296,6 +296,9 @@ int world_setup(void **state)
     world->registry = registry_new();
     world->scheduler.registry = world->registry;
     world->scheduler.leads = world->leads = true;
+    /* This call also makes GNU ld take the fake scheduler, which is in this library, instead of the real one.
+     */
+    assert_true(scheduler_leads(&world->scheduler));
     world->now_ms = 1000;
     world->api = api_new(&backend, world, 100);
     *state = world;
