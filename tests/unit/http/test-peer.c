@@ -118,7 +118,7 @@ static void test_roles(void **state)
     struct peer peer;
     int fd;
 
-    if (geteuid() != 0)
+    if (geteuid() != 0 || getenv("QEMU_SET_ENV") != NULL) /* Under qemu-user, a peer's groups are not read. */
         skip();
     for (size_t i = 0; i < ARRAY_SIZE(many); i++)
         many[i] = 10000 + (gid_t)i;
