@@ -100,28 +100,32 @@ static bool is_inside_another(const Fleet__HostRequest *request, const char *nam
 }
 
 /* The scripts get the names of state directories. They have no "${" or "$$", which systemd would replace. */
-#define FOR_EACH_PATH \
-    "for name; do private=" STATE_PRIVATE_ROOT "$name; for path in \"" STATE_ROOT "$name\" \"$private\"; do\n"
+#define FOR_EACH_PATH(body)                                            \
+    "for name; do\n"                                                   \
+    "public=" STATE_ROOT "$name private=" STATE_PRIVATE_ROOT "$name\n" \
+    "for path in \"$public\" \"$private\"; do\n"                       \
+    "real=$(readlink -m \"$path\")\n" body "done; done"
 
 /* What is mounted below a state directory belongs to somebody else. rm does not notice a bind mount. */
-static const char no_mounts_script[] = FOR_EACH_PATH
-    "  ! findmnt --list -n -o TARGET | grep -F \"$(readlink -m \"$path\")/\" || exit\n"
-    "done; done";
+static const char no_mounts_script[] =
+    FOR_EACH_PATH("! findmnt --list -n -o TARGET | grep -F \"$real/\" || exit\n");
 
-/* An administrator may have made the directory a mount point, or a link to another disk: that stays, and is emptied.
- * systemd's link to the private directory goes. So does a link of another user, which may lead anywhere. */
-static const char delete_script[] = FOR_EACH_PATH
-    "  if [ \"$path\" != \"$private\" ] && [ \"$(readlink -m \"$path\")\" = \"$(readlink -m \"$private\")\" ] ||\n"
-    "     [ -L \"$path\" -a -z \"$(find \"$path\" -prune -uid 0 2>&-)\" ]; then\n"
-    "    rm -f \"$path\"\n"
-    "  elif [ -L \"$path\" ] || mountpoint -q \"$path\"; then\n"
-    "    cd \"$path\" && find . -xdev -mindepth 1 ! -path ./lost+found -delete\n"
-    "  else\n"
-    "    rm -rf --one-file-system \"$path\"\n"
-    "  fi || exit\n"
-    "done; done";
+/* An administrator may have made the directory a mount point, or a link to another disk: that stays, and is
+ * emptied. systemd's link to the private directory goes. So does a link of another user, which may lead
+ * anywhere. */
+static const char delete_script[] =
+    FOR_EACH_PATH("if [ \"$path\" = \"$public\" ] && [ \"$real\" = \"$(readlink -m \"$private\")\" ]; then\n"
+                  "    rm -f \"$path\"\n"
+                  "elif [ -L \"$path\" ] && [ -z \"$(find \"$path\" -prune -uid 0)\" ]; then\n"
+                  "    rm -f \"$path\"\n"
+                  "elif [ -L \"$path\" ] || mountpoint -q \"$path\"; then\n"
+                  "    cd \"$path\" && find . -xdev -mindepth 1 ! -path ./lost+found -delete\n"
+                  "else\n"
+                  "    rm -rf --one-file-system \"$path\"\n"
+                  "fi || exit\n");
 
-static int make_command(const Fleet__HostRequest *request, const char *script, struct strlist *argv, struct err *err)
+static int make_command(const Fleet__HostRequest *request, const char *script, struct strlist *argv,
+                        struct err *err)
 {
     strlist_add_split(argv, "/bin/sh -c", ' ');
     strlist_add(argv, script);
