@@ -30,7 +30,10 @@ while True:
 """
 CONTAINER_CLIENT = """#!/bin/sh
 trap exit TERM
-while :; do wget -qO- -T 20 "http://$WEB_SERVICE_HOST:$WEB_SERVICE_PORT/" >>/tmp/answers 2>&1 || echo failed >>/tmp/answers; usleep 50000; done
+while :; do
+    wget -qO- -T 20 "http://$WEB_SERVICE_HOST:$WEB_SERVICE_PORT/" >>/tmp/answers 2>&1 || echo failed >>/tmp/answers
+    usleep 50000
+done
 """
 
 

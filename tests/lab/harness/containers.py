@@ -74,11 +74,11 @@ def set_up_podman(hosts: Sequence[Host]) -> None:
 
 def give_podman(cluster: Cluster, private: bool = False, hosts: Sequence[Host] | None = None) -> Registry:
     """Starts a registry on the first host, and waits until the cluster knows that the hosts have Podman."""
-    hosts = cluster.hosts if hosts is None else hosts
+    chosen = cluster.hosts if hosts is None else hosts
     registry = Registry(cluster.hosts[0], private)
-    set_up_podman(hosts)
+    set_up_podman(chosen)
     wait_until(lambda: cluster.machines(cluster.hosts[0]), 30, "the machines to report Podman",
-               accept=lambda machines: sum("podman=" in machine.metadata for machine in machines) == len(hosts))
+               accept=lambda machines: sum("podman=" in machine.metadata for machine in machines) == len(chosen))
     return registry
 
 
