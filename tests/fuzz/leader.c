@@ -169,6 +169,11 @@ const struct voters_facts *voting_facts(struct voting *voting)
     return &facts;
 }
 
+bool voting_is_busy(const struct voting *voting)
+{
+    return false;
+}
+
 int voting_hand_over(struct voting *voting, const uint64_t *server_ids, size_t count, struct err *err)
 {
     return err_set(err, -EBUSY, "nobody else votes");
