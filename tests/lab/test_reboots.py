@@ -123,7 +123,7 @@ def test_units_that_cannot_move(cluster: Cluster) -> None:
     cluster.ctl(first, "cordon", third.name)
     give_logind(second)
 
-    for options in ([], ["--dry-run"]):
+    for options in ((), ("--dry-run",)):
         said = refused(cluster, "reboot", "--all", *options)
         assert "pinned.service is down while node2 reboots" in said and said.count(" is down ") == 1, said
     assert not entries(cluster)
