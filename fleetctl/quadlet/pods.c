@@ -94,32 +94,30 @@ static int check_ports(const struct unit_file *member, const struct local_file *
     return 0;
 }
 
-/* Reads the file as that of its first instance, and adds the services that it announces. */
-static struct requirements *read_services(const struct unit_file *file, struct strlist *announced)
+/* Adds the services that the file announces; a template, as its first instance. */
+static void add_announced(const struct unit_file *file, struct strlist *ret)
 {
     _cleanup_(freep) char *service = quadlet_service_name(quadlet_stored_name(file), file),
                           *name = unit_name_instance(service, "1");
-    struct requirements *r = requirements_new(file, name);
+    _cleanup_(requirements_freep) struct requirements *r = requirements_new(file, name);
 
-    service_add_names(&r->service, name, announced);
-    return r;
+    service_add_names(&r->service, name, ret);
 }
 
 void pods_add_needs(struct unit_file *pod, struct local_file *const *members, size_t count)
 {
-    _cleanup_(strlist_done) struct strlist known = {0}, needs = {0};
-    _cleanup_(requirements_freep) struct requirements *own = read_services(pod, &known);
+    _cleanup_(strlist_done) struct strlist inside = {0};
 
+    add_announced(pod, &inside);
+    for (size_t i = 0; i < count; i++)
+        add_announced(members[i]->file, &inside);
     for (size_t i = 0; i < count; i++) {
-        _cleanup_(requirements_freep) struct requirements *r = read_services(members[i]->file, &known),
-                                                          *open = requirements_new(members[i]->file, NULL);
+        _cleanup_(requirements_freep) struct requirements *r = requirements_new(members[i]->file, NULL);
 
-        for (size_t j = 0; j < open->service.needs.count; j++)
-            strlist_add(&needs, open->service.needs.items[j]);
+        for (size_t j = 0; j < r->service.needs.count; j++)
+            if (!strlist_has(&inside, r->service.needs.items[j]))
+                add_line(pod, "Needs", r->service.needs.items[j]);
     }
-    for (size_t i = 0; i < needs.count; i++)
-        if (!strlist_has(&known, needs.items[i]) && !strlist_has(&own->service.needs, needs.items[i]))
-            add_line(pod, "Needs", needs.items[i]);
 }
 
 /* A container may have an UpdateWatchSec= of its own. The other options say when and how the whole pod is
