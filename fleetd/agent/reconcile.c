@@ -226,13 +226,21 @@ static void do_settle(struct agent *agent, struct local_unit *unit)
 }
 
 /* Between the writing of a new file and the restart, the process still listens on the ports of the earlier
- * file. */
+ * file. Without DynamicPort=yes, those were the announced ports. */
 static struct agent_ports running_ports(const struct local_unit *unit)
 {
-    if (streq(unit->active_state, "active") && unit->run != 0 && unit->run == unit->retired_run &&
-        (unit->record.restart || unit->busy || unit->job != AGENT_JOB_NONE))
-        return port_map_of_tokens(&unit->retired_tokens, PORTS_STEP);
-    return port_map_of_file(unit->file_text, unit->file_text_size);
+    struct agent_ports ports = port_map_of_file(unit->file_text, unit->file_text_size), retired;
+
+    if (!streq(unit->active_state, "active") || unit->run == 0 || unit->run != unit->retired_run ||
+        !(unit->record.restart || unit->busy || unit->job != AGENT_JOB_NONE))
+        return ports;
+    if (unit->run == unit->fixed_ports_run) {
+        for (size_t i = 0; i < ports.count; i++)
+            ports.items[i].port = ports.items[i].announced;
+        return ports;
+    }
+    retired = port_map_of_tokens(&unit->retired_tokens, PORTS_STEP);
+    return retired.count > 0 ? retired : ports;
 }
 
 void agent_report_unit(const struct agent *agent, const struct local_unit *unit, bool gone,

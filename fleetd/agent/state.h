@@ -102,6 +102,7 @@ struct local_unit {
     struct surge *surge;           /* Its surge copy (ports/surge.h); NULL: none. */
     struct strlist retired_tokens; /* Of earlier files, whose processes may still run (prepare/tokens.h). */
     uint64_t retired_run;          /* The last 'run' that may be of such a file. */
+    uint64_t fixed_ports_run;      /* The last 'run' of a replaced file without dynamic ports. */
     bool has_unknown_tokens;       /* An earlier fleetd may have replaced the file of a running process. */
 
     /* The files on this host. */

@@ -125,11 +125,14 @@ static bool timer_counts(const struct scheduler *scheduler, struct host *host,
 
 /* ---- dynamic ports ---- */
 
-/* A machine must not send the clients of a service to a privileged port, such as that of its sshd. */
+/* A machine must not send the clients of a service to a privileged port, such as that of its sshd. The
+ * announced port itself is allowed: a unit that gets DynamicPort=yes listens on it until it restarts, and
+ * names use only the ports that the unit's file announces. */
 static bool ports_are_valid(Fleet__DynamicPort *const *ports, size_t count)
 {
     for (size_t i = 0; i < count; i++)
-        if (ports[i]->port < DYNAMIC_PORT_MIN || ports[i]->port > UINT16_MAX)
+        if ((ports[i]->port < DYNAMIC_PORT_MIN && ports[i]->port != ports[i]->announced) ||
+            ports[i]->port > UINT16_MAX)
             return false;
     return count <= ANNOUNCED_PORTS_MAX;
 }

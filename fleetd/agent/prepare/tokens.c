@@ -4,13 +4,17 @@
 #include "fleetd/agent/prepare/tokens.h"
 
 #include "base/cleanup.h"
+#include "fleetd/agent/ports/port_map.h"
 #include "fleetd/agent/prepare/step.h"
 
 void prepare_retire_tokens(struct local_unit *unit)
 {
     unit->retired_run = unit->run;
-    if (unit->file_hash[0] != '\0')
-        written_unit_tokens(unit->file_text, unit->file_text_size, &unit->retired_tokens);
+    if (unit->file_hash[0] == '\0')
+        return;
+    written_unit_tokens(unit->file_text, unit->file_text_size, &unit->retired_tokens);
+    if (port_map_of_tokens(&unit->retired_tokens, PORTS_STEP).count == 0)
+        unit->fixed_ports_run = unit->run;
 }
 
 /* systemd starts the file that it has loaded, also for a timer or a socket. */
