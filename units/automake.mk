@@ -49,4 +49,5 @@ units_libunits_a_SOURCES = \
 	units/timer.c units/timer.h \
 	units/update_policy.c units/update_policy.h \
 	units/warnings.c units/warnings.h \
+	units/warnings/list.c units/warnings/list.h \
 	units/xfleet.c units/xfleet.h

@@ -19,7 +19,7 @@ paths:
       x-role: viewer
       parameters:
         - {name: cursor, in: query, schema: {type: string}, description: "Begins after this position, instead of with the oldest event."}
-        - {name: last, in: query, schema: {$ref: Count}, description: "Without cursor: begins with the last so many events that match."}
+        - {name: last, in: query, schema: {$ref: Count}, description: "Without cursor: begins with the last N events that match."}
         - name: waitMs
           in: query
           schema: {type: integer, default: 0}

@@ -161,9 +161,10 @@ int dropin_files_read_quadlet(const char *path, const char *name, struct local_f
         return r;
     dropin_stems(name, &(struct strlist){0}, &stems);
     r = merge_directories(local, &stems, ".d", NULL, err);
-    if (r == 0)
-        *ret = TAKE_PTR(local);
-    return r;
+    if (r < 0)
+        return r;
+    *ret = TAKE_PTR(local);
+    return 0;
 }
 
 /* Of what "fleetctl cat" has printed, only the digest stays. */

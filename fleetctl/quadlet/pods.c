@@ -99,9 +99,10 @@ static void add_announced(const struct unit_file *file, struct strlist *ret)
 {
     _cleanup_(freep) char *service = quadlet_service_name(quadlet_stored_name(file), file),
                           *name = unit_name_instance(service, "1");
-    _cleanup_(requirements_freep) struct requirements *r = requirements_new(file, name);
+    struct requirements *r = requirements_new(file, name);
 
     service_add_names(&r->service, name, ret);
+    requirements_free(r);
 }
 
 void pods_add_needs(struct unit_file *pod, struct local_file *const *members, size_t count)

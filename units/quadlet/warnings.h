@@ -2,7 +2,8 @@
 /* Warnings about Quadlet files that work on one host, but otherwise in a cluster. Pure. */
 #pragma once
 
-#include "units/warnings.h"
+#include "units/file.h"
+#include "units/warnings/list.h"
 
 /* Whether the option is in a section that Podman's generator reads, and systemd does not. */
 bool quadlet_owns_option(const struct unit_file *file, const struct unit_option *option);

@@ -235,9 +235,21 @@ static void find_in_certificates(const struct scheduler *scheduler, const struct
             xasprintf("fleetctl client-cert %s", client->name);
 }
 
+/* ---- the cluster ---- */
+
+static void find_in_spare_room(const struct scheduler *scheduler, struct findings *out)
+{
+    const struct spare_room *survey = &scheduler->problems->spare_room;
+
+    if (!survey->is_known)
+        findings_add_unknown(out, PROBLEM_NO_SPARE_ROOM, "");
+    else if (survey->shortage[0] != '\0')
+        findings_add(out, PROBLEM_NO_SPARE_ROOM, "", xstrdup(survey->shortage));
+}
+
 void problems_find_in_cluster(const struct scheduler *scheduler, struct findings *out)
 {
     find_in_voters(scheduler, &scheduler->problems->cluster_health, out);
     find_in_certificates(scheduler, &scheduler->problems->cluster_health, out);
-    spare_room_find(scheduler, out);
+    find_in_spare_room(scheduler, out);
 }

@@ -165,13 +165,3 @@ uint64_t spare_room_deadline_ms(const struct scheduler *scheduler)
 {
     return scheduler->problems->spare_room.due_ms != 0 ? scheduler->problems->spare_room.due_ms : UINT64_MAX;
 }
-
-void spare_room_find(const struct scheduler *scheduler, struct findings *out)
-{
-    const struct spare_room *survey = &scheduler->problems->spare_room;
-
-    if (!survey->is_known)
-        findings_add_unknown(out, PROBLEM_NO_SPARE_ROOM, "");
-    else if (survey->shortage[0] != '\0')
-        findings_add(out, PROBLEM_NO_SPARE_ROOM, "", xstrdup(survey->shortage));
-}

@@ -32,5 +32,3 @@ void spare_room_note_change(struct scheduler *scheduler);
 /* Called at the end of each turn. */
 void spare_room_review(struct scheduler *scheduler);
 uint64_t spare_room_deadline_ms(const struct scheduler *scheduler); /* When to call it again. */
-
-void spare_room_find(const struct scheduler *scheduler, struct findings *out);

@@ -79,10 +79,10 @@ json_t *unit_state_find(sd_bus *bus, const Fleet__HostRequest *request, int canc
     json_t *found = json_object();
 
     for (size_t i = 0; i < request->n_state_directories && i < STATE_DIRECTORIES_MAX; i++) {
-        const char *name = request->state_directories[i];
+        const char *name = request->state_directories[i], *volume = volume_of(name);
 
-        if (volume_of(name) != NULL)
-            find_volume(&asker, volume_of(name), found);
+        if (volume != NULL)
+            find_volume(&asker, volume, found);
         else if (state_directory_is_valid(name))
             find_directory(&asker, name, found);
     }
