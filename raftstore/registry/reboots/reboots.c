@@ -146,7 +146,8 @@ static void set_state(struct registry *registry, struct registry_reboot *reboot,
     reboot->halts = halts;
     reboot->version = registry->version;
     reboot->since_wall_ms = registry->wall_ms;
-    if (!halts && !reboot_is_active(reboot)) {
+    /* An entry that returns to the queue keeps its units: the machine may boot before its next turn. */
+    if (!halts && !reboot_is_open(reboot)) {
         strlist_done(&reboot->units);
         reboot->units = (struct strlist){0};
     }

@@ -626,6 +626,24 @@ static void test_a_unit_that_fails_after_the_boot_halts_the_queue(void **state)
     world_done(&lab.w);
 }
 
+static void test_a_resume_before_the_boot_still_checks_the_units(void **state)
+{
+    struct lab lab;
+
+    begin(&lab, 3, 3);
+    runs(&lab, X, GLOBAL);
+    lab.hosts[1].boot_ms = NEVER;
+    lab.hosts[1].broken = X;
+    user_queues(&lab, "bc", 0);
+    reaches(&lab, 'b', REBOOT_FAILED);
+    user_resumes(&lab);
+    lab.hosts[1].back_ms = 0;
+    passes(&lab, REBOOT_SETTLE_MS / 2);
+    assert_entry(&lab, 'b', REBOOT_FAILED, "x.service has failed on host-b");
+    assert_string_equal(lab.orders, "b");
+    world_done(&lab.w);
+}
+
 static void test_a_unit_that_fails_elsewhere_prevents_the_reboot(void **state)
 {
     struct lab lab;
@@ -697,6 +715,7 @@ int main(void)
         cmocka_unit_test(test_a_repeated_request_or_another_boot_adds_no_reboot),
         cmocka_unit_test(test_a_machine_that_does_not_return_halts_the_queue),
         cmocka_unit_test(test_a_unit_that_fails_after_the_boot_halts_the_queue),
+        cmocka_unit_test(test_a_resume_before_the_boot_still_checks_the_units),
         cmocka_unit_test(test_a_unit_that_fails_elsewhere_prevents_the_reboot),
         cmocka_unit_test(test_an_inhibitor_delays_and_a_refusal_fails),
         cmocka_unit_test(test_a_queue_that_cannot_begin_fails),
