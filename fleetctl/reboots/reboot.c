@@ -172,7 +172,9 @@ static void say_request(struct ctl *ctl, const json_t *answer)
 
     if (!o->cancel) {
         if (say_machines(ctl, answer, NULL, o->dry_run ? "Would reboot" : "Queued") == 0)
-            print_line(o->reboot.resume ? "No reboot is queued" : "No machine needs a reboot");
+            print_line(o->reboot.resume || json_array_size(json_object_get(answer, "leftOut")) > 0
+                           ? "No reboot is queued"
+                           : "No machine needs a reboot");
     } else if (say_machines(ctl, answer, "cancelled", "Cancelled") +
                    say_machines(ctl, answer, "failed", "Given up") +
                    say_machines(ctl, answer, "rebooting", "Already rebooting") +

@@ -106,7 +106,8 @@ def test_a_machine_that_asks_for_it_is_drained_and_rebooted_once(cluster: Cluste
     assert not events(cluster, "-p", "err")
 
     # The flag has survived the reboot.
-    assert "node2 is left out" in cluster.ctl(first, "reboot", "--required").stderr
+    result = cluster.ctl(first, "reboot", "--required")
+    assert "node2 is left out" in result.stderr and result.stdout == "No reboot is queued\n", result
     assert boots(host) == 2
 
 
