@@ -78,9 +78,9 @@ struct uplink {
     uint64_t heartbeat_ms;
     uint64_t heard_ms; /* When the leader was heard last, on the loop's clock. */
     uint64_t sequence, share_version;
-    uint64_t version;          /* The latest version of the registry that the leader has sent. */
-    uint64_t discard_since_ms; /* Since when each answer to a heartbeat has had discard_log; 0: the last had
-                                  not. */
+    uint64_t version; /* The latest version of the registry that the leader has sent. */
+    /* Since when each answer to a heartbeat has had discard_log (0: the last had not), and the last one. */
+    uint64_t discard_since_ms, discard_last_ms;
     struct followed_leader followed;
     char trouble[512];
     uint64_t unproved_ms; /* When a peer was last logged that claims to lead without proof; 0: never. */
@@ -359,8 +359,10 @@ static void on_heartbeat_answer(struct uplink *uplink, const Fleet__Heartbeat *a
             uplink->callbacks.on_lease(answer->sequence, answer->lease_ms, uplink->data);
     } else if (!answer->discard_log) {
         uplink->discard_since_ms = 0;
-    } else if (uplink->discard_since_ms == 0) {
-        uplink->discard_since_ms = uplink->heard_ms;
+    } else {
+        uplink->discard_last_ms = uplink->heard_ms;
+        if (uplink->discard_since_ms == 0)
+            uplink->discard_since_ms = uplink->heard_ms;
     }
 }
 
@@ -662,7 +664,7 @@ size_t uplink_queued(const struct uplink *uplink)
 uint64_t uplink_discard_asked_ms(const struct uplink *uplink)
 {
     return uplink->state == UPLINK_OPEN && uplink->discard_since_ms != 0
-               ? uplink->heard_ms - uplink->discard_since_ms
+               ? uplink->discard_last_ms - uplink->discard_since_ms
                : 0;
 }
 

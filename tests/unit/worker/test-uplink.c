@@ -289,6 +289,42 @@ static void test_an_opening_may_exceed_a_frame(void **state)
     host_done(&host);
 }
 
+/* The leader may have made the host a voter again since its last answer. */
+static void test_only_answers_prolong_the_request_to_discard(void **state)
+{
+    Fleet__SessionDown answer = FLEET__SESSION_DOWN__INIT, other = FLEET__SESSION_DOWN__INIT;
+    Fleet__Heartbeat heartbeat = FLEET__HEARTBEAT__INIT;
+    Fleet__Share share = FLEET__SHARE__INIT;
+    struct fixture *f = *state;
+    struct host host;
+    struct end *end;
+    uint64_t asked_ms;
+
+    answer.message_case = FLEET__SESSION_DOWN__MESSAGE_HEARTBEAT;
+    answer.heartbeat = &heartbeat;
+    other.message_case = FLEET__SESSION_DOWN__MESSAGE_SHARE;
+    other.share = &share;
+    host_init(&host, f);
+    end = take_in(&host, 1, 0);
+    heartbeat.discard_log = true;
+    heartbeat.version = 1;
+    send_down(end, &answer);
+    WAIT(f, uplink_version(host.uplink) == 1);
+    asked_ms = uv_now(&f->loop);
+    while (uv_now(&f->loop) == asked_ms)
+        uv_update_time(&f->loop);
+    send_down(end, &other);
+    WAIT(f, host.shares == 2);
+    assert_int_equal(uplink_discard_asked_ms(host.uplink), 0);
+    send_down(end, &answer);
+    WAIT(f, uplink_discard_asked_ms(host.uplink) > 0);
+    heartbeat.discard_log = false;
+    send_down(end, &answer);
+    WAIT(f, uplink_discard_asked_ms(host.uplink) == 0);
+    assert_true(uplink_is_open(host.uplink));
+    host_done(&host);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -299,6 +335,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_who_does_not_lead_is_named, setup, teardown),
         cmocka_unit_test_setup_teardown(test_damaged_records_do_not_end_the_session, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_pause_grows_while_messages_do_not_decode, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_only_answers_prolong_the_request_to_discard, setup, teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
