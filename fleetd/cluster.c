@@ -365,6 +365,9 @@ static void discard_log_if_asked(struct cluster *cluster)
         !local_machine_member(cluster->parts->machine)->has_log ||
         local_machine_superseded(cluster->parts->machine) != NULL)
         return;
+    /* Since its last answer, the leader may have added this server again, and may count on its log. */
+    if (cluster->store != NULL && store_leader_silent_ms(cluster->store) < LEADERLESS_MS)
+        return;
     r = local_machine_save_next_server(cluster->parts->machine, &err);
     if (r < 0) {
         if (budget_take(&cluster->complaints, complaint_rate, 1, now_ms()))

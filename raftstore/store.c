@@ -159,6 +159,15 @@ const char *store_leader_address(const struct store *store)
     return store->leader_address;
 }
 
+uint64_t store_leader_silent_ms(const struct store *store)
+{
+    if (store->leader_id == 0 || store->raft_closed)
+        return UINT64_MAX;
+    if (store->role == STORE_LEADER)
+        return 0;
+    return uv_now(store->loop) - transport_last_heard_ms(store->net, store->leader_id);
+}
+
 /* ---- the guard's callbacks ---- */
 
 static void on_fatal(void *data, const char *what, int status)

@@ -125,6 +125,8 @@ bool store_leads(const struct store *store);
 uint64_t store_term(const struct store *store);
 uint64_t store_leader_id(const struct store *store);         /* 0: unknown. */
 const char *store_leader_address(const struct store *store); /* "": unknown. */
+/* The time since the last message of the known leader. 0: this host leads. UINT64_MAX: no leader is known. */
+uint64_t store_leader_silent_ms(const struct store *store);
 /* The servers of the current configuration. Returns their number. */
 size_t store_servers(const struct store *store, struct store_server *servers, size_t max);
 

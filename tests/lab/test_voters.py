@@ -377,3 +377,23 @@ def test_without_a_majority_list_members_says_what_to_do(cluster: Cluster) -> No
     assert "2 of these 3 voters are up" in said and all(host.ip in said for host in cluster.hosts), said
     refused = cluster.ctl(left, "transfer-leadership", check=False, timeout=90)
     assert refused.returncode == 1
+
+
+@lab_test(long=True, deadline_s=240, conf={"agent_ttl": "105s"})
+def test_a_host_that_votes_again_keeps_its_log(cluster: Cluster) -> None:
+    """Heartbeats are 21 s apart, so the leader's request to discard the log outlasts the promotion."""
+    cluster.wait_voters(3)
+    leader = cluster.wait_leader()
+    former = cluster.others_of(leader)[0]
+    cluster.ctl(leader, "set-credential", "kept", input="value")
+    pid = former.main_pid("fleetd.service")
+    former.run(["mkdir", "/var/lib/fleet/member.new"])  # The member file cannot be saved, so the discard waits.
+    cluster.ctl(leader, "set", "voters=1")
+    cluster.ctl(leader, "demote", former.machine_id)
+    wait_until(lambda: "Cannot discard the Raft log" in former.journal("fleetd.service"), 90, "the host to try the discard")
+    cluster.ctl(leader, "set", "voters=3")
+    cluster.ctl(leader, "promote", former.machine_id)
+    cluster.wait_voters(3)
+    former.run(["rmdir", "/var/lib/fleet/member.new"])
+    assert_stays(lambda: former.main_pid("fleetd.service"), 4, "the process of fleetd")
+    assert former.main_pid("fleetd.service") == pid

@@ -254,6 +254,12 @@ void store_retire(struct store *store)
 {
 }
 
+/* No simulated host has a log to discard. */
+uint64_t store_leader_silent_ms(const struct store *store)
+{
+    return UINT64_MAX;
+}
+
 /* No simulated cluster is recovered. */
 bool store_has_log(const struct store *store)
 {
