@@ -465,9 +465,16 @@ static int add_stored_pods(struct unit_plan *c, struct err *err)
     _cleanup_(strlist_done) struct strlist names = {0};
     int r;
 
-    for (size_t i = 0; i < c->count; i++)
-        if (c->items[i].local == NULL && c->items[i].local_template == NULL)
-            strlist_add(&names, c->items[i].name);
+    for (size_t i = 0; i < c->count; i++) {
+        const json_t *unit;
+
+        if (c->items[i].local != NULL || c->items[i].local_template != NULL)
+            continue;
+        r = cluster_units_get(&c->stored, c->items[i].name, &unit, err);
+        if (r < 0)
+            return err_prefix(err, r, "error retrieving Unit(%s) from Registry", c->items[i].name);
+        strlist_add(&names, c->items[i].name);
+    }
     r = cluster_units_add_members(&c->stored, &names, err);
     for (size_t i = 0; i < names.count && r == 0; i++)
         if (find_item(c, names.items[i]) == NULL)
