@@ -149,7 +149,7 @@ def test_what_is_left_out_is_named(b: Bench) -> None:
     named: dict[str, str | bytes] = {
         "cache.servcie": SERVICE, "up.Service": SERVICE,
         "note.service.txt": ("# Saved by Notepad\r\n" + SERVICE).encode("utf-16"),
-        "app.conf": env("x"), "web.container": "[Container]\nImage=x\n", "gone.service.d/a.conf": env("x"),
+        "app.conf": env("x"), "web.kube": "[Kube]\nYaml=x.yaml\n", "gone.service.d/a.conf": env("x"),
         "a.d/a.conf": env("x"),
         "more/deep/b.service": SERVICE, "multi-user.target.wants/a.service": "-> ../a.service", "a.service.d/user.cnf": env("x"),
         "web@2.service.d/a.conf": env("x")}

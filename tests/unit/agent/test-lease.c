@@ -133,6 +133,7 @@ static void begin_prepare_phase(struct world *w, uv_loop_t *loop)
     assert_int_equal(uv_loop_init(loop), 0);
     w->agent.loop = loop;
     w->agent.open_parts = 2; /* It never finishes closing. */
+    w->agent.podman.version = "";
     prepare_start(&w->agent);
 }
 

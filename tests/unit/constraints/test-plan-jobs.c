@@ -195,7 +195,15 @@ static void check_queue(struct world *w, const struct plan *plan)
     }
 }
 
-/* The plan without the ties of timers places the same ones. */
+/* Whether the timer's service waits for a machine. systemd would refuse to start the timer alone. */
+static bool awaits_service(struct world *w, const struct plan *plan, const struct plan_unit *timer)
+{
+    const char *service = timer->requirements->timer_starts;
+
+    return plan_find_pending(plan, service) != NULL && !find_unit(w, service)->requirements->job.run_once;
+}
+
+/* The plan without the ties of timers places the same ones, except those that wait for their service. */
 static void check_ties_give_way(struct world *w, const struct plan *plan)
 {
     char *starts[UNITS_MAX];
@@ -211,7 +219,7 @@ static void check_ties_give_way(struct world *w, const struct plan *plan)
     for (size_t i = 0; i < w->facts.unit_count; i++) {
         ((struct requirements *)w->units[i].requirements)->timer_starts = starts[i];
         if (starts[i] != NULL && w->units[i].requirements->machine_of.count == 0 &&
-            plan_find_pending(plan, w->units[i].name) != NULL)
+            plan_find_pending(plan, w->units[i].name) != NULL && !awaits_service(w, plan, &w->units[i]))
             assert_non_null(plan_find_pending(without, w->units[i].name));
     }
     plan_free(without);

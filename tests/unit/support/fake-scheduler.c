@@ -31,6 +31,7 @@ void fake_scheduler_report(struct scheduler *scheduler, const char *unit, const 
                    .error = (char *)"",
                    .skipped = (char *)"",
                    .absent_credentials = (char *)"",
+                   .warning = (char *)"",
                    .generation = 7,
                    .launched = launched},
     };
