@@ -141,8 +141,7 @@ static void on_inspected(struct image_pull *pull)
     owned_note_pull(pull->agent, &pull->image, pull->listing);
     if (pull->resolves && pull->image.digests.count == 0)
         set_result(pull, PREPARE_FAILED, "Podman names no digest of %s", pull->source);
-    else if (pull->resolves && pull->image.digests.count > 1 &&
-             image_is_listed(pull->listing, pull->image.id, NULL))
+    else if (pull->resolves) /* This also names the image by its digest, which stays when the tag moves. */
         verify(pull);
     else
         finish(pull);

@@ -95,14 +95,14 @@ static void list_images(struct agent *agent)
     start(agent, "List the images", service, false);
 }
 
-/* Podman removes an image by its id only if it has one tag at most. */
+/* Podman removes an image by its id only if it has one name at most, and NAME@DIGEST is one. */
 static void remove_thing(struct agent *agent, struct owned_thing *thing, const struct strlist *tags)
 {
     _cleanup_(unit_file_freep) struct unit_file *service = unit_file_new();
     _cleanup_(freep) char *description = xasprintf("Remove the unused %s %s", kind_of(thing), name_of(thing));
     const char *verb = is_image(thing) ? "rmi --ignore --no-prune" : "secret rm --ignore";
 
-    for (size_t i = 1; i < tags->count; i++)
+    for (size_t i = 0; i < tags->count; i++)
         podman_add_command(service, &host_options, verb, NULL, PODMAN_ARGUMENTS("--", tags->items[i]));
     podman_add_command(service, &host_options, verb, NULL, PODMAN_ARGUMENTS("--", name_of(thing)));
     image_forget_seen(agent, name_of(thing));
