@@ -29,6 +29,7 @@
 
 struct journal {
     struct ctl *ctl;
+    enum output_mode output;
     const struct strlist *units;
     json_t *search;         /* The search for POST /journals; NULL: the last lines of one unit. */
     const char *machine_id; /* NULL: all machines. */
@@ -56,9 +57,7 @@ static void journal_done(struct journal *j)
 
 static bool has_all_fields(const struct journal *j)
 {
-    const enum output_mode mode = j->ctl->options.output;
-
-    return mode == OUTPUT_JSON || mode == OUTPUT_JSON_PRETTY;
+    return j->output == OUTPUT_JSON || j->output == OUTPUT_JSON_PRETTY;
 }
 
 /* The query parameters that choose the machines, and where their journals begin. The caller owns them. */
@@ -247,7 +246,7 @@ static void print_held(struct journal *j, size_t most)
     if (ready > 1)
         qsort(lines, ready, sizeof *lines, compare_lines);
     for (size_t i = ready > most ? ready - most : 0; i < ready; i++)
-        journal_line_print(lines[i].entry, j->ctl->options.output);
+        journal_line_print(lines[i].entry, j->output);
     j->printed = j->printed || ready > 0;
     json_decref(j->held);
     j->held = rest;
@@ -369,6 +368,7 @@ static bool lacks_past_machine(const struct journal *j)
 int journal_reader_print(struct ctl *ctl, const struct journal_query *query)
 {
     _cleanup_(journal_done) struct journal j = {.ctl = ctl,
+                                                .output = query->as_text ? OUTPUT_TEXT : ctl->options.output,
                                                 .units = query->units,
                                                 .search = query->search,
                                                 .machine_id = query->machine_id,

@@ -45,7 +45,8 @@ static void print_journal(struct ctl *ctl, const char *unit, const char *machine
                                   .machine_id = global ? machine_id : NULL,
                                   .machine_name = machine_id,
                                   .lines = LINES,
-                                  .may_be_absent = search != NULL};
+                                  .may_be_absent = search != NULL,
+                                  .as_text = true};
 
     print_line("Last journal entries of %s%s%s:", unit, global ? " on " : "",
                global ? ctl_hostname(ctl, machine_id) : "");
