@@ -64,6 +64,20 @@ static void check_environment(struct local_file *unit, const struct unit_option 
              "remove it, or make it a default with Environment=PORT=");
 }
 
+/* systemd and Podman take a byte order mark for a part of the first name. */
+static void check_environment_encoding(struct local_file *unit, const struct unit_option *option)
+{
+    const char *path = option->value + (option->value[0] == '-');
+    const struct manifest_entry *entry =
+        find_entry(unit, path)
+            ?: manifest_find(&unit->tree.manifest, path + (str_has_prefix(path, "./") ? 2 : 0));
+    _cleanup_(strbuf_done) struct strbuf text = {0};
+
+    if (load_small(unit, entry, &text) && str_has_prefix(text.text, "\xef\xbb\xbf"))
+        warn(unit, xasprintf("%s begins with a byte order mark, so its first line is lost", entry->path),
+             "convert it with dos2unix; fleet changes no bytes");
+}
+
 static void check_keys(struct local_file *unit)
 {
     for (size_t i = 0; i < unit->tree.manifest.count; i++) {
@@ -103,12 +117,12 @@ int tree_check(struct local_file *unit, struct err *err)
     for (size_t i = 0; i < unit->file->count && r == 0; i++) {
         const struct unit_option *option = &unit->file->options[i];
 
-        if (strstr(option->value, OWN_PREFIX) == NULL || is_reset(unit->file, i))
-            continue;
-        if (is_command(option))
+        if (is_command(option) && strstr(option->value, OWN_PREFIX) != NULL && !is_reset(unit->file, i)) {
             r = check_program(unit, option, err);
-        else if (streq(option->name, "EnvironmentFile"))
+        } else if (streq(option->name, "EnvironmentFile") && !is_reset(unit->file, i)) {
             check_environment(unit, option);
+            check_environment_encoding(unit, option);
+        }
     }
     check_keys(unit);
     return r;

@@ -169,3 +169,11 @@ def test_a_failed_pull_changes_nothing(b: Bench) -> None:
     b.fake.on("POST", "/pull", status=409, json={"error": {"code": 409, "message": "manifest unknown"}})
     b.expect(["apply", "--pull", "d"], 1, None, ["example.org/web:1", "manifest unknown"])
     assert b.posted() == []
+
+
+def test_an_environment_file_with_a_byte_order_mark_is_named(b: Bench) -> None:
+    given(b, {"web.container": WEB + "EnvironmentFile=./a.env\nEnvironmentFile=b.env\nEnvironmentFile=plain.env\n",
+              "db.service": "[Service]\nExecStart=/bin/db\nEnvironmentFile=-%Y/c.env\n",
+              "plain.env": "A=1\r\n", **{f"{name}.env": "\ufeffA=1\r\n" for name in "abc"}})
+    said = b.run("verify", "d")[2]
+    assert [f"{name}.env begins with a byte order mark" in said for name in ("a", "b", "c", "plain")] == [True] * 3 + [False], said
