@@ -7,7 +7,7 @@ import json
 
 from bench import Bench
 from fake_fleetd import Json
-from test_rollouts import SERVICE, WEB, applies, rollout
+from test_rollouts import SERVICE, WEB, applies, rollout, failed, has_journal
 
 KEYS = {"exitStatus", "dryRun", "changed", "version", "units", "messages"}
 UNIT_KEYS = {"name", "action", "result", "reason", "desiredState", "revision", "replicas", "restarts"}
@@ -86,3 +86,11 @@ def test_json_without_an_accepted_request(b: Bench) -> None:
         found = report(b, 1, name)
         assert (found["changed"], found["version"], found["units"]) == (None, None, []), found
         assert cause in found["messages"][-1] and "\x1b" not in found["messages"][-1], found
+
+
+def test_json_leaves_the_journal_of_a_failure_as_text(b: Bench) -> None:
+    applies(b, WEB, 2)
+    has_journal(b, "web@1.service", "no such file")
+    b.fake.on("GET", f"/rollouts/{WEB}", json=rollout(WEB, 2, "paused", reason="exit-code", failed=failed("web@1.service")))
+    said = b.run("apply", "--output=json", WEB)[2]
+    assert "no such file\n" in said and "{" not in said, said
