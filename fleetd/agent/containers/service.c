@@ -131,21 +131,25 @@ static void rename_word(struct unit_option *option, const char *word)
     option->value = strbuf_take(&line);
 }
 
+/* The generator's name comes first in the command. Older versions write it as "--name=NAME". */
 void container_rename_surge(struct unit_file *written)
 {
-    const char *found = strstr(unit_file_last(written, "Service", "ExecStart"), " --name ");
-    _cleanup_(freep) char *name = NULL;
+    const char *found = strstr(unit_file_last(written, "Service", "ExecStart"), " --name");
+    _cleanup_(freep) char *name = NULL, *flag = NULL;
 
     if (found == NULL)
         return;
-    found += strlen(" --name ");
+    found += strlen(" --name");
+    found += strspn(found, " =");
     name = xstrndup(found, strcspn(found, " "));
+    flag = xasprintf("--name=%s", name);
     for (size_t i = 0; i < written->count; i++) {
         struct unit_option *option = &written->options[i];
 
         if (!streq(option->section, "Service") || !str_has_prefix(option->name, "Exec"))
             continue;
         rename_word(option, name);
+        rename_word(option, flag);
         rename_word(option, "--cidfile=%t/%N.cid");
     }
 }

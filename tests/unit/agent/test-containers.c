@@ -206,6 +206,16 @@ static void a_surge_copy_replaces_and_removes_only_itself(void **state)
               "ExecStart=podman run --name web-surge --cidfile=%t/%N.cid-surge r/web web --name x\n");
 }
 
+static void a_surge_copy_gets_its_name_from_an_older_generator_too(void **state)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file =
+        parse("[Service]\nExecStart=podman run --name=systemd-%N --replace r/web --name x\n");
+
+    container_rename_surge(file);
+    assert_string_equal(file->options[0].value,
+                        "podman run --name=systemd-%N-surge --replace r/web --name x");
+}
+
 static void a_pull_has_the_units_ways_to_its_registry(void **state)
 {
     _cleanup_(unit_file_freep) struct unit_file *
@@ -324,6 +334,7 @@ int main(void)
         cmocka_unit_test(no_value_becomes_a_second_option),
         cmocka_unit_test(the_service_stands_alone),
         cmocka_unit_test(a_surge_copy_replaces_and_removes_only_itself),
+        cmocka_unit_test(a_surge_copy_gets_its_name_from_an_older_generator_too),
         cmocka_unit_test(a_pull_has_the_units_ways_to_its_registry),
         cmocka_unit_test(volumes_of_the_image_need_a_mount),
         cmocka_unit_test(a_path_of_an_image_stays_one_word_of_the_header),
