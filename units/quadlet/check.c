@@ -37,6 +37,11 @@ int quadlet_check_lines(const struct unit_file *file, struct err *err)
     return 0;
 }
 
+static bool names_instance(const char *text)
+{
+    return unit_name_text_varies(text) || strstr(text, "%I") != NULL;
+}
+
 static int check_names(const char *name, const struct unit_file *file, const struct quadlet *quadlet,
                        struct err *err)
 {
@@ -47,12 +52,33 @@ static int check_names(const char *name, const struct unit_file *file, const str
     if (strchr(quadlet->file_name, '/') != NULL || !streq(service, name))
         return err_set(err, -EINVAL, "%.256s becomes the unit %.256s, not %s: name the file %s",
                        quadlet->file_name, service, name, quadlet_stored_name(file));
-    if (unit_name_is_template(quadlet_stored_name(file)) && own[0] != '\0' && !unit_name_text_varies(own) &&
-        strstr(own, "%I") == NULL)
+    if (unit_name_is_template(quadlet_stored_name(file)) && own[0] != '\0' && !names_instance(own))
         return err_set(err, -EINVAL,
                        "%s=%.100s is the same for all instances, so each would remove the others on its "
                        "machine; write %s=%.100s-%%i, or remove the line",
                        option, own, option, own);
+    return 0;
+}
+
+/* The name would win over the one that keeps instances and surge copies apart. */
+static int check_name_argument(const struct unit_file *file, const struct requirements *r, bool has_instance,
+                               struct err *err)
+{
+    _cleanup_(strlist_done) struct strlist words = {0};
+
+    quadlet_list(file, "Container", "PodmanArgs", &words);
+    for (size_t i = 0; i < words.count; i++) {
+        const char *word = words.items[i];
+        const char *name = str_has_prefix(word, "--name=")                ? word + strlen("--name=")
+                           : streq(word, "--name") && i + 1 < words.count ? words.items[i + 1]
+                                                                          : NULL;
+
+        if (name != NULL && (r->update.start_first || (has_instance && !names_instance(name))))
+            return err_set(err, -EINVAL,
+                           "with --name in PodmanArgs=, two copies of the container would remove each other; "
+                           "write ContainerName=%.100s%s instead",
+                           name, has_instance && !names_instance(name) ? "-%i" : "");
+    }
     return 0;
 }
 
@@ -162,6 +188,8 @@ int quadlet_check(const char *name, const struct unit_file *file, struct err *er
     r = quadlet_check_lines(file, err);
     if (r == 0)
         r = check_names(name, file, own, err);
+    if (r == 0)
+        r = check_name_argument(file, open, has_instance, err);
     if (r == 0)
         r = check_image(file, own, err);
     if (r == 0)
