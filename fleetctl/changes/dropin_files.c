@@ -176,7 +176,7 @@ static int read_stored_form(const char *path, const char *unit, struct local_fil
 
     if (r < 0 || dropin_files_is_masked(path))
         return r;
-    digest = quadlet_last((*ret)->file, QUADLET_SECTION, QUADLET_DIGEST_OPTION);
+    digest = quadlet_get_digest((*ret)->file);
     unit_file_remove((*ret)->file, QUADLET_SECTION, NULL);
     manifest_set_in_unit((*ret)->file, NULL);
     unit_file_add((*ret)->file, QUADLET_SECTION, QUADLET_FILE_OPTION, local_file_name(path));

@@ -164,6 +164,13 @@ def test_pull_asks_once_for_each_image_and_its_digest_is_no_difference(b: Bench)
     b.expect(["submit", "d/web.container"], 0, None, "")
 
 
+def test_a_printed_digest_counts_only_for_its_tag(b: Bench) -> None:
+    printed = f"{WEB}[X-Fleet-Quadlet]\nFile=web.container\nDigestOf=example.org/web:1\nDigest={DIGEST}\n"
+    assert applied(b, {"web.container": printed})["web.service"][-1] == f"Digest={DIGEST}"
+    edited = printed.replace("Image=example.org/web:1", "Image=example.org/web:2")
+    assert applied(b, {"web.container": edited}) == {"web.service": ["Image=example.org/web:2", "File=web.container"]}
+
+
 def test_a_failed_pull_changes_nothing(b: Bench) -> None:
     given(b, {"web.container": WEB})
     b.fake.on("POST", "/pull", status=409, json={"error": {"code": 409, "message": "manifest unknown"}})

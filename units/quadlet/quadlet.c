@@ -71,7 +71,7 @@ static enum quadlet_image_kind image_kind_of(const struct reader *rd, const char
 static void read_image(const struct reader *rd)
 {
     struct quadlet *quadlet = rd->quadlet;
-    const char *digest = unit_file_last(rd->file, QUADLET_SECTION, QUADLET_DIGEST_OPTION);
+    _cleanup_(freep) char *digest = quadlet_get_digest(rd->file);
 
     quadlet->image = quadlet->kind == QUADLET_CONTAINER ? read_last(rd, "Image") : xstrdup("");
     quadlet->image_kind = image_kind_of(rd, quadlet->image);
@@ -211,11 +211,26 @@ void quadlet_free(struct quadlet *quadlet)
     free(quadlet);
 }
 
+char *quadlet_get_digest(const struct unit_file *file)
+{
+    _cleanup_(freep) char *image = quadlet_last(file, "Container", "Image"),
+                          *resolved = quadlet_last(file, QUADLET_SECTION, QUADLET_TAG_OPTION);
+
+    if (resolved[0] != '\0' && !streq(resolved, image))
+        return xstrdup("");
+    return quadlet_last(file, QUADLET_SECTION, QUADLET_DIGEST_OPTION);
+}
+
 void quadlet_set_digest(struct unit_file *file, const char *digest)
 {
+    _cleanup_(freep) char *image = quadlet_last(file, "Container", "Image");
+
+    unit_file_remove(file, QUADLET_SECTION, QUADLET_TAG_OPTION);
     unit_file_remove(file, QUADLET_SECTION, QUADLET_DIGEST_OPTION);
-    if (digest[0] != '\0')
-        unit_file_add(file, QUADLET_SECTION, QUADLET_DIGEST_OPTION, digest);
+    if (digest[0] == '\0')
+        return;
+    unit_file_add(file, QUADLET_SECTION, QUADLET_TAG_OPTION, image);
+    unit_file_add(file, QUADLET_SECTION, QUADLET_DIGEST_OPTION, digest);
 }
 
 const struct quadlet_companion *quadlet_pod(const struct quadlet *quadlet)

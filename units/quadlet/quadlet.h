@@ -24,6 +24,7 @@
 
 /* Further options of QUADLET_SECTION. */
 #define QUADLET_DIGEST_OPTION "Digest"     /* The tag was resolved again, to this digest. */
+#define QUADLET_TAG_OPTION    "DigestOf"   /* The Image= that was resolved; absent: the present one. */
 #define QUADLET_VOLUME_OPTION "VolumeName" /* "FILE NAME": the VolumeName= of a .volume file. */
 #define QUADLET_MEMBER_OPTION "Member"     /* Of a pod: the service of one of its containers. */
 
@@ -69,7 +70,10 @@ struct quadlet *quadlet_new(const struct unit_file *file, const char *name);
 void quadlet_free(struct quadlet *quadlet);
 DEFINE_FREEP(struct quadlet, quadlet)
 
-/* Replaces QUADLET_DIGEST_OPTION of a stored file; "": it has none from now on. */
+/* QUADLET_DIGEST_OPTION; "": there is none, or Image= was edited since. The caller owns it. */
+char *quadlet_get_digest(const struct unit_file *file);
+
+/* Replaces it by a digest of the file's Image=; "": it has none from now on. */
 void quadlet_set_digest(struct unit_file *file, const char *digest);
 
 /* The pod of a container; NULL: it has none. */

@@ -27,6 +27,8 @@ void api_image_set_text(const struct registry *registry, const char *name, struc
 
     if (digest[0] == '\0' || !streq(before->quadlet->image, next->image) ||
         (next->digest[0] != '\0' && !streq(next->digest, digest))) {
+        if (quadlet_has_tag(next)) /* In the form that a second request gets below. */
+            quadlet_set_digest(file, next->digest);
         api_text_set(text, file);
         return;
     }

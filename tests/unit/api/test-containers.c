@@ -76,6 +76,20 @@ static void test_an_earlier_file_does_not_bring_its_old_digest_back(void **state
     applies(world, APPLY("1", ""), "changed", DIGEST("b"));
 }
 
+/* As after "fleetctl cat", an edit and "apply". */
+static void test_a_digest_does_not_outlast_an_edit_of_the_tag(void **state)
+{
+    struct world *world = *state;
+
+    applies(world, APPLY("1", PULLED("a") AND("X-Fleet-Quadlet", "VolumeName", "a.volume a")), "created",
+            DIGEST("a"));
+    assert_has(world, "\"DigestOf\"");
+    applies(world, APPLY("1", PULLED("a") AND("X-Fleet-Quadlet", "VolumeName", "a.volume a")), "unchanged",
+            DIGEST("a"));
+    applies(world, APPLY("2", AND("X-Fleet-Quadlet", "DigestOf", "example.org/web:1") PULLED("a")), "changed",
+            "");
+}
+
 static void test_refusals(void **state)
 {
     struct world *world = *state;
@@ -154,6 +168,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         NEWEST(test_the_digest_stays_until_the_tag_is_changed_or_pulled),
         NEWEST(test_an_earlier_file_does_not_bring_its_old_digest_back),
+        NEWEST(test_a_digest_does_not_outlast_an_edit_of_the_tag),
         NEWEST(test_refusals),
         cmocka_unit_test(test_older_clusters_refuse_containers),
         NEWEST(test_a_machine_with_podman_pulls),
