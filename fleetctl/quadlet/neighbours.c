@@ -65,6 +65,23 @@ static void check_shared(const struct apply_files *files, const struct apply_fil
     json_object_set_new_nocheck(firsts, thing, json_null());
 }
 
+/* 'owners' has the first file with each ContainerName=. */
+static void check_name(const struct apply_file *file, json_t *owners)
+{
+    _cleanup_(freep) char *written = quadlet_last(file->local->file, "Container", "ContainerName"),
+                          *name = unit_name_is_template(file->name)
+                                      ? unit_name_expand_template(file->name, written)
+                                      : unit_name_expand(file->name, written);
+    const char *owner = json_string_value(json_object_get(owners, name));
+
+    if (owner != NULL)
+        print_error("WARNING: %s: it has the same ContainerName= as %s, so on one machine each removes the "
+                    "other's container: choose another name, or remove the line",
+                    file->local->path, owner);
+    else if (name[0] != '\0')
+        json_object_set_new_nocheck(owners, name, json_string_nocheck(local_file_name(file->local->path)));
+}
+
 static void check_required(const struct apply_files *files, const struct apply_file *file)
 {
     _cleanup_(strlist_done) struct strlist names = {0};
@@ -107,7 +124,7 @@ static void check_instances(const struct apply_files *files, const struct apply_
 
 void neighbours_warn(const struct apply_files *files)
 {
-    _cleanup_(json_decrefp) json_t *firsts = json_object();
+    _cleanup_(json_decrefp) json_t *firsts = json_object(), *owners = json_object();
 
     for (size_t i = 0; i < files->count; i++) {
         const struct apply_file *file = &files->items[i];
@@ -130,5 +147,6 @@ void neighbours_warn(const struct apply_files *files)
                 check_shared(files, file, thing, "", firsts);
         }
         check_required(files, file);
+        check_name(file, owners);
     }
 }

@@ -118,6 +118,12 @@ def test_what_is_left_out_or_relies_on_one_host_is_named(b: Bench) -> None:
     applied(b, {**files, "b.container.d/a.conf": "[X-Fleet]\nMachineOf=a.container\n"})
 
 
+def test_two_containers_with_one_name_get_a_warning(b: Bench) -> None:
+    given(b, {"a.container": WEB + "ContainerName=%p\n", "b.container": WEB + "ContainerName=a\n"})
+    b.expect(["verify", "d"], 0, None, ["b.container: it has the same ContainerName= as a.container"])
+    applied(b, {name: WEB + "ContainerName=%p\n" for name in ("a.container", "b.container")})
+
+
 def test_commands_take_either_name(b: Bench) -> None:
     b.clean()
     store(b, "web.service", "web.container")
