@@ -234,6 +234,9 @@ static void copy_option(struct unit_file *to, const struct input_request *reques
     if (is_own && STR_INDEX(references, option->name) >= 0)
         renamed = with_plain_names(request, line);
     unit_file_add(to, option->section, option->name, renamed != NULL ? renamed : line);
+    /* An empty line resets the list, with fleet's own file in it. */
+    if (streq(option->section, "Container") && streq(option->name, "EnvironmentFile") && line[0] == '\0')
+        unit_file_add(to, "Container", "EnvironmentFile", VARIABLES_FILE);
 }
 
 static bool has_own_network(const struct quadlet *quadlet)

@@ -112,6 +112,13 @@ static void only_what_is_translated_changes_the_key(void **state)
     assert_string_equal(needs.files[1].text, "FLEET_TOKEN\nFLEET_MACHINE_ID\nDB_HOST\n");
 }
 
+static void a_reset_of_the_environment_files_keeps_fleets_variables(void **state)
+{
+    INPUT(input, .text = WEB "EnvironmentFile=/a\nEnvironmentFile=\nEnvironmentFile=/b\n");
+
+    assert_has(input.files[0].text, "EnvironmentFile=\nEnvironmentFile=fleet.env\nEnvironmentFile=/b\n");
+}
+
 static void announced_ports_are_published_once(void **state)
 {
     INPUT(fixed, .text = WEB "PublishPort=80:8080\n[X-Fleet]\nAnnounce=http:80 dns:53/udp\n");
@@ -327,6 +334,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_image_is_pinned_and_never_updated_by_podman),
         cmocka_unit_test(only_what_is_translated_changes_the_key),
+        cmocka_unit_test(a_reset_of_the_environment_files_keeps_fleets_variables),
         cmocka_unit_test(announced_ports_are_published_once),
         cmocka_unit_test(a_secret_keeps_its_name_in_the_container),
         cmocka_unit_test(the_output_of_checks_is_logged_if_podman_can),
