@@ -43,9 +43,7 @@ static bool has_section(const struct unit_file *file, const char *name)
 
 void job_read_service(struct job_rules *job, const struct unit_file *file)
 {
-    job->ends = streq(unit_file_last(file, "Service", "Type"), "oneshot") ||
-                (job->run_once && quadlet_stored_name(file) != NULL &&
-                 unit_file_last(file, "Service", "Type")[0] == '\0');
+    job->ends = streq(unit_file_last(file, "Service", "Type"), "oneshot");
     job->remains = xfleet_is_true(unit_file_last(file, "Service", "RemainAfterExit"));
     if (!job->run_once)
         return;

@@ -97,9 +97,7 @@ void health_read_service(struct health_rules *health, const struct unit_file *fi
     if (!health_is_checked(health))
         return;
     if ((unit_file_get(file, "Service", "ExecStart") == NULL && quadlet_stored_name(file) == NULL) ||
-        streq(unit_file_last(file, "Service", "Type"), "oneshot") ||
-        (quadlet_stored_name(file) != NULL &&
-         xfleet_is_true(unit_file_last(file, XFLEET_SECTION, "RunOnce"))))
+        streq(unit_file_last(file, "Service", "Type"), "oneshot"))
         health->unfit = "health checks are only for services that keep running: remove HealthCheck= and "
                         "ExecHealthCheck=, or move them to the service";
     else if (is_truncated(file, "StandardOutput") || is_truncated(file, "StandardError"))

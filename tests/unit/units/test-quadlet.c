@@ -144,7 +144,7 @@ static void test_a_writable_volume_is_state(void **state)
         {"Volume=/run/x:/x\nVolume=/dev/dri:/dev/dri\nVolume=%t/x:/y\nVolume=/srv/a.sock:/a", "", false},
         {"Volume=/running:/x", "", true},
         {"Volume=db:/data\n[X-Fleet]\nSticky=no", "volume:db", false},
-        {"Volume=db:/data\n[X-Fleet]\nRunOnce=yes", "volume:db", false},
+        {"Volume=db:/data\n[Service]\nType=oneshot\n[X-Fleet]\nRunOnce=yes", "volume:db", false},
         {"Volume=db:/data\n[X-Fleet]\nGlobal=yes", "volume:db", false},
     };
 
@@ -252,9 +252,12 @@ static void test_refusals(void **state)
         {"shop.pod", "[X-Fleet]\nUpdateOrder=start-first\n", "updated as a whole"},
         {"web.container", IMAGE "Volume=db:/d\n[X-Fleet]\nUpdateOrder=start-first\n", "writable volume"},
         {"web.container", IMAGE "Exec=a\\\\\n", "ends in a backslash"},
-        {"web.container", IMAGE "[X-Fleet]\nRunOnce=yes\n", ""},
+        {"web.container", IMAGE "[Service]\nType=oneshot\n[X-Fleet]\nRunOnce=yes\n", ""},
+        {"web.container", IMAGE "[X-Fleet]\nRunOnce=yes\n", "set Type=oneshot"},
         {"web.container", IMAGE "[X-Fleet]\nHealthCheck=tcp://localhost:80\n", ""},
-        {"web.container", IMAGE "[X-Fleet]\nRunOnce=yes\nHealthCheck=tcp://localhost:80\n", "keep running"},
+        {"web.container",
+         IMAGE "[Service]\nType=oneshot\n[X-Fleet]\nRunOnce=yes\nHealthCheck=tcp://localhost:80\n",
+         "keep running"},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
