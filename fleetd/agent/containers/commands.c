@@ -70,6 +70,16 @@ void podman_options_done(struct podman_options *options)
     strlist_done(&options->pull_arguments);
 }
 
+char *podman_image_key(const struct podman_options *options, const char *name)
+{
+    _cleanup_(freep) char *arguments = strlist_join(&options->global_arguments, " "),
+                          *environment = strlist_join(&options->environment, " ");
+
+    if (strchr(name, '$') != NULL || strchr(arguments, '$') != NULL)
+        return NULL;
+    return xasprintf("%s\n%s\n%s", name, arguments, environment);
+}
+
 /* ---- commands ---- */
 
 struct unit_file *podman_service_new(const struct podman_options *options)

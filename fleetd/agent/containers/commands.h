@@ -23,6 +23,10 @@ void podman_options_read(struct podman_options *options, const struct unit_file 
 void podman_options_copy(struct podman_options *to, const struct podman_options *from);
 void podman_options_done(struct podman_options *options);
 
+/* Equal for all units to which 'name' means the same image in the same store. NULL: that depends on a
+ * variable, which only systemd knows. The caller owns it. */
+char *podman_image_key(const struct podman_options *options, const char *name);
+
 /* A service that has the environment of 'options', and no command yet. */
 struct unit_file *podman_service_new(const struct podman_options *options);
 

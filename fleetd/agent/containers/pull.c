@@ -35,7 +35,7 @@ struct image_pull {
 };
 
 struct seen_image {
-    char *name;
+    char *key; /* podman_image_key() */
     struct image image;
     UT_hash_handle hh;
 };
@@ -46,28 +46,35 @@ static void seen_free(struct agent *agent, struct seen_image *seen)
 {
     HASH_DEL(agent->podman.seen, seen);
     image_done(&seen->image);
-    free(seen->name);
+    free(seen->key);
     free(seen);
 }
 
-static void note_seen(struct agent *agent, const char *name, const struct image *image)
+static void note_seen(struct agent *agent, const struct podman_options *options, const char *local,
+                      const struct image *image)
 {
+    _cleanup_(freep) char *key = podman_image_key(options, local);
     struct seen_image *seen;
 
-    HASH_FIND_STR(agent->podman.seen, name, seen);
+    if (key == NULL)
+        return;
+    HASH_FIND_STR(agent->podman.seen, key, seen);
     if (seen != NULL || HASH_COUNT(agent->podman.seen) == SEEN_MAX)
         seen_free(agent, seen != NULL ? seen : agent->podman.seen);
     seen = NEW0(struct seen_image);
-    seen->name = xstrdup(name);
+    seen->key = TAKE_PTR(key);
     image_copy(&seen->image, image);
-    HASH_ADD_KEYPTR(hh, agent->podman.seen, seen->name, strlen(seen->name), seen);
+    HASH_ADD_KEYPTR(hh, agent->podman.seen, seen->key, strlen(seen->key), seen);
 }
 
-const struct image *image_seen(struct agent *agent, const char *local)
+const struct image *image_seen(struct agent *agent, const struct podman_options *options, const char *local)
 {
+    _cleanup_(freep) char *key = podman_image_key(options, local);
     const struct seen_image *seen;
 
-    HASH_FIND_STR(agent->podman.seen, local, seen);
+    if (key == NULL)
+        return NULL;
+    HASH_FIND_STR(agent->podman.seen, key, seen);
     return seen != NULL && seen->image.layer != NULL && access(seen->image.layer, F_OK) == 0 ? &seen->image
                                                                                              : NULL;
 }
@@ -132,7 +139,7 @@ static void finish(struct image_pull *pull)
     if (pull->image.layer != NULL && access(pull->image.layer, F_OK) < 0) /* fleetd may not look there. */
         free(TAKE_PTR(pull->image.layer));
     if (pull->local != NULL)
-        note_seen(pull->agent, pull->local, &pull->image);
+        note_seen(pull->agent, &pull->options, pull->local, &pull->image);
     pull->result = PREPARE_DONE;
 }
 

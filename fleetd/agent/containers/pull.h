@@ -34,7 +34,7 @@ const char *image_pull_digest(const struct image_pull *pull);
 
 /* The image that a pull has found under this local name, if its top layer is still there; otherwise NULL.
  * That spares a start the run of Podman. Borrowed. */
-const struct image *image_seen(struct agent *agent, const char *local);
+const struct image *image_seen(struct agent *agent, const struct podman_options *options, const char *local);
 
 /* NULL: all images. */
 void image_forget_seen(struct agent *agent, const char *id);

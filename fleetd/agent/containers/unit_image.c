@@ -21,7 +21,8 @@ static char *present_image(const struct preparation *p)
 
 /* A start that may have failed for a missing image does not trust what was seen. Nor does an update, which
  * may stop a running container. */
-static const struct image *find_seen(const struct preparation *p, const char *local)
+static const struct image *find_seen(const struct preparation *p, const struct podman_options *options,
+                                     const char *local)
 {
     const struct local_unit *unit = agent_find(p->agent, p->name);
     const bool is_on_host = unit != NULL && unit->file_hash[0] != '\0';
@@ -30,14 +31,14 @@ static const struct image *find_seen(const struct preparation *p, const char *lo
         (is_on_host && (!streq(unit->file_hash, p->revision.hash) || streq(unit->active_state, "failed") ||
                         streq(unit->active_state, "activating"))))
         return NULL;
-    return image_seen(p->agent, local);
+    return image_seen(p->agent, options, local);
 }
 
 static enum prepare_result get(struct preparation *p, struct container_state *state,
                                struct image_request request)
 {
     const char *wanted = request.source != NULL ? request.source : request.local, *text;
-    const struct image *seen = find_seen(p, request.local);
+    const struct image *seen = find_seen(p, &state->options, request.local);
     enum prepare_result result;
 
     assert(wanted != NULL);

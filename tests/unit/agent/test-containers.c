@@ -244,6 +244,18 @@ static void a_pull_has_the_units_ways_to_its_registry(void **state)
               "--format \"$$a 5%%\" \"r/${NAME}:%a\"\n");
 }
 
+static void one_name_is_not_always_one_image(void **state)
+{
+    const struct podman_options host = {0};
+    _cleanup_(podman_options_done) struct podman_options elsewhere = {0};
+    _cleanup_(freep) char *plain = podman_image_key(&host, "r/web:1"), *other = NULL;
+
+    strlist_add(&elsewhere.global_arguments, "--root=/srv/images");
+    other = podman_image_key(&elsewhere, "r/web:1");
+    assert_string_not_equal(plain, other);
+    assert_null(podman_image_key(&host, "r/web:${TAG}"));
+}
+
 static void volumes_of_the_image_need_a_mount(void **state)
 {
     _cleanup_(unit_file_freep) struct unit_file *file =
@@ -344,6 +356,7 @@ int main(void)
         cmocka_unit_test(a_surge_copy_replaces_and_removes_only_itself),
         cmocka_unit_test(a_surge_copy_gets_its_name_from_an_older_generator_too),
         cmocka_unit_test(a_pull_has_the_units_ways_to_its_registry),
+        cmocka_unit_test(one_name_is_not_always_one_image),
         cmocka_unit_test(volumes_of_the_image_need_a_mount),
         cmocka_unit_test(a_path_of_an_image_stays_one_word_of_the_header),
         cmocka_unit_test(only_what_fleet_has_pulled_is_its_own),
