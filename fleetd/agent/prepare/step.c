@@ -13,7 +13,7 @@ void prepare_mark_unreported(struct preparation *p)
     p->unreported = true;
     p->agent->prepare.changed = true;
     agent_wake(p->agent);
-    if (p->unit != NULL && !p->is_carried_out)
+    if (p->unit != NULL && (!p->is_carried_out || !streq(p->unit->file_hash, p->revision.hash)))
         agent_unit_mark_unreported(p->agent, p->unit);
 }
 
@@ -115,12 +115,14 @@ void prepare_fill_report(const struct local_unit *unit, struct agent_report *rep
         report->hash = "";
     report->gone = false;
     report->resolved = (struct agent_digest){p->revision.hash, p->digest};
-    if (p->is_carried_out && report->hash[0] == '\0') { /* It is to be stopped, and has never run. */
+    if (p->is_carried_out && report->hash[0] != '\0')
+        return;
+    /* It is to be stopped, and has never run. If the next attempt fails, too, it cannot be loaded. */
+    if (p->is_carried_out && p->failure == NULL) {
         report->generation = p->assignment.generation;
         report->result = "done";
-    }
-    if (p->is_carried_out)
         return;
+    }
     failure = p->failure != NULL ? p->failure : p->tie_failed ? p->tie : NULL;
     if (failure != NULL) {
         report->generation = p->assignment.generation;
