@@ -98,13 +98,25 @@ static void check_services(const json_t *services)
 
 /* ---- reservations ---- */
 
+/* The process of the earlier revision runs on while the host prepares the one that it was assigned. The room
+ * for that one must be reserved by then. */
+static const struct requirements *reserving_rules(const struct sim_host *host, const struct sim_unit *process)
+{
+    const struct registry_unit *unit = registry_unit(sim_truth(), process->name);
+
+    if (unit != NULL && streq(unit->target, host->machine_id) &&
+        unit->requirements->prepare.commands.count > 0 && !streq(process->hash, unit->content->hash))
+        return unit->requirements;
+    return swarm_rules_of(process);
+}
+
 static void check_reservations(const json_t *machines, const struct sim_host *host)
 {
     const json_t *listed = json_object_get(find(machines, "machineID", host->machine_id, NULL), "units");
     uint64_t sum = 0;
 
     for (const struct sim_unit *unit = sim_systemd_units(host); unit != NULL; unit = unit->next) {
-        const struct requirements *rules = unit->state == SIM_ACTIVE ? swarm_rules_of(unit) : NULL;
+        const struct requirements *rules = unit->state == SIM_ACTIVE ? reserving_rules(host, unit) : NULL;
         const json_t *item = find(listed, "name", unit->name, NULL);
         uint64_t memory;
 
