@@ -116,10 +116,15 @@ static void add_unknown(const struct host *host, struct findings *out)
         findings_add_unknown(out, kinds[i], host->id);
 }
 
+static bool has_restart_option(const struct registry_unit *unit)
+{
+    return strstr(unit->content->text, "\nRestart=") != NULL;
+}
+
 /* Before systemd restarts a unit, the unit is "failed" or "inactive" for a moment. */
 static uint64_t restart_grace_ms(const struct registry_unit *unit)
 {
-    return strstr(unit->content->text, "\nRestart=") != NULL ? FAILED_FOR_GOOD_MS : 0;
+    return has_restart_option(unit) ? FAILED_FOR_GOOD_MS : 0;
 }
 
 /* Returns whether the unit is flapping. Then each single crash and restart is a part of that problem. */
@@ -176,6 +181,17 @@ static bool stays_active(const struct registry_unit *unit)
     return STR_INDEX(types, type) >= 0;
 }
 
+/* A service with Restart= is not meant to exit. */
+static char *ended_text(const struct registry_unit *unit, const struct scheduler_report *report)
+{
+    static const char what[] = "it has exited or was stopped on its host";
+
+    if (!has_restart_option(unit))
+        return xasprintf("%s; if it is meant to exit, set Type=oneshot", what);
+    return report->last_exit[0] != '\0' ? xasprintf("%s; it last ended with %s", what, report->last_exit)
+                                        : xstrdup(what);
+}
+
 /* A global unit may choose its machines by a condition. */
 static void find_in_finished(const struct registry_unit *unit, const struct copy_status *copy,
                              struct findings *out)
@@ -188,10 +204,8 @@ static void find_in_finished(const struct registry_unit *unit, const struct copy
         return;
     }
     if (report->skipped[0] == '\0')
-        add_for_copy(
-            out, PROBLEM_UNIT_FAILED, copy,
-            xstrdup("it has exited or was stopped on its host; if it is meant to exit, set Type=oneshot"))
-            ->grace_ms = restart_grace_ms(unit);
+        add_for_copy(out, PROBLEM_UNIT_FAILED, copy, ended_text(unit, report))->grace_ms =
+            restart_grace_ms(unit);
     else if (!unit->requirements->global)
         add_for_copy(out, PROBLEM_UNIT_FAILED, copy,
                      xasprintf("systemd did not start it: %s is not met", report->skipped));

@@ -160,6 +160,14 @@ static void test_service_that_has_exited_is_down(void **state)
     reports(&w, "a", X, "inactive");
     assert_problems_for(&w, QUEUE_LATER_MS, "");
     world_done(&w);
+
+    runs_on_a(&w, RESTARTS);
+    item_of(machine_of(&w, "a"), X)->last_exit = "exit status 2";
+    reports(&w, "a", X, "inactive");
+    advance(&w, 2 * QUEUE_LATER_MS);
+    assert_string_equal(first(&w, PROBLEM_UNIT_FAILED)->reason,
+                        "it has exited or was stopped on its host; it last ended with exit status 2");
+    world_done(&w);
 }
 
 static void test_socket_that_was_stopped_on_its_host(void **state)
