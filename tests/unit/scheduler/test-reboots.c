@@ -334,8 +334,8 @@ static void test_all_reboot_once_and_the_leader_last(void **state)
     assert_string_equal(lab.orders, "bc>a");
     assert_int_equal(lab.most_down, 1);
     assert_false(lab.had_problem);
-    for (char name = 'a'; name <= 'c'; name++)
-        assert_int_equal(availability(&lab, name), MACHINE_ACTIVE);
+    for (const char *name = "abc"; *name != '\0'; name++)
+        assert_int_equal(availability(&lab, *name), MACHINE_ACTIVE);
     world_done(&lab.w);
 }
 
