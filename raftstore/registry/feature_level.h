@@ -54,6 +54,8 @@
 #define FEATURE_LEVEL_REBOOTS 10u
 /* A failed run, too, gives a loaded sticky unit its home. */
 #define FEATURE_LEVEL_HOME_OF_RUN 10u
+/* The event of the latest backup stays in its ring. */
+#define FEATURE_LEVEL_LAST_BACKUP 10u
 /* A former voter or standby discards its log, and stays a member with its next server id. */
 #define FEATURE_LEVEL_DISCARD    10u
 #define FEATURE_LEVEL_MORE_UNITS 9u /* See level_units_max(). */

@@ -129,10 +129,21 @@ static struct event_queue *overfull_queue(struct registry *registry)
     return audit->count > cluster->count ? audit : cluster;
 }
 
-static void remove_oldest(struct event_queue *queue)
+/* The oldest event of the full queue. The latest backup stays, because monitoring needs its time. */
+static struct registry_event *event_to_drop(const struct registry *registry, const struct event_queue *queue)
 {
-    struct registry_event *event = queue->events;
+    struct registry_event *oldest = queue->events;
 
+    if (oldest->kind != EVENT_BACKUP_MADE || registry->level < FEATURE_LEVEL_LAST_BACKUP)
+        return oldest;
+    for (const struct registry_event *later = oldest->next; later != NULL; later = later->next)
+        if (later->kind == EVENT_BACKUP_MADE)
+            return oldest;
+    return oldest->next;
+}
+
+static void remove_event(struct event_queue *queue, struct registry_event *event)
+{
     DL_DELETE(queue->events, event);
     queue->count--;
     registry_event_free(event);
@@ -201,13 +212,15 @@ void registry_event_add(struct registry *registry, const struct registry_event *
     full = overfull_queue(registry);
     if (full == NULL)
         return;
+    event = event_to_drop(registry, full);
     if (is_numbered) {
-        full->dropped.number = full->events->number;
+        if (event->number > full->dropped.number)
+            full->dropped.number = event->number;
         full->dropped.displaced_by = registry->last_event_number;
-        if (full->events->wall_ms > full->dropped.wall_ms)
-            full->dropped.wall_ms = full->events->wall_ms;
+        if (event->wall_ms > full->dropped.wall_ms)
+            full->dropped.wall_ms = event->wall_ms;
     }
-    remove_oldest(full);
+    remove_event(full, event);
 }
 
 void registry_note(struct registry *registry, enum registry_event_kind kind, const char *unit,
@@ -238,7 +251,7 @@ void registry_events_clear(struct registry *registry)
 {
     for (size_t i = 0; i < EVENT_QUEUE_COUNT; i++)
         while (registry->event_queues[i].events != NULL)
-            remove_oldest(&registry->event_queues[i]);
+            remove_event(&registry->event_queues[i], registry->event_queues[i].events);
 }
 
 /* ---- snapshots ---- */

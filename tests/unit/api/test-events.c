@@ -319,6 +319,23 @@ static void test_noise_does_not_displace_what_matters(void **state)
     assert_kinds(world, "kind=machine.lost&kind=token", "token.created");
 }
 
+static void test_the_latest_backup_outlasts_its_ring(void **state)
+{
+    struct world *world = *state;
+
+    set_level(world, FEATURE_LEVEL_LAST_BACKUP - 1);
+    note(world, 1, event_of("backup.made", "", "root", ""));
+    note(world, REGISTRY_CLUSTER_EVENTS_MAX, event_of("machine.changed", "", "root", ""));
+    assert_kinds(world, "kind=backup", "");
+    set_level(world, FEATURE_LEVEL_LAST_BACKUP);
+    for (size_t i = 0; i < 2; i++) {
+        note(world, 2, event_of("backup.made", "", "root", ""));
+        note(world, REGISTRY_CLUSTER_EVENTS_MAX, event_of("machine.changed", "", "root", ""));
+        reload(world);
+        assert_kinds(world, "kind=backup", "backup.made");
+    }
+}
+
 static void test_100000_events_leave_memory_and_snapshot_at_their_bound(void **state)
 {
     char reason[2 * EVENT_REASON_MAX] = "";
@@ -375,6 +392,7 @@ int main(void)
         NEWEST(test_a_cursor_does_not_outlive_a_recovery_or_a_restore),
         NEWEST(test_the_numbers_give_the_order_when_the_clock_jumps_back),
         NEWEST(test_noise_does_not_displace_what_matters),
+        TEST(test_the_latest_backup_outlasts_its_ring),
         NEWEST(test_100000_events_leave_memory_and_snapshot_at_their_bound),
         TEST(test_the_events_of_an_older_cluster_get_numbers),
     };
