@@ -44,6 +44,8 @@ void plan_voters_read(const struct api_request *request, struct plan_voters *ret
                 memcpy(voter->machine_id, machines[i]->id, sizeof voter->machine_id);
                 voter->is_up =
                     scheduler_machine_state(api_scheduler(request), machines[i]->id) == MACHINE_READY;
+                if (server->id == request->api->backend.leader_id(request->api->data))
+                    memcpy(ret->leader, machines[i]->id, sizeof ret->leader);
             }
     }
 }

@@ -10,6 +10,7 @@ struct plan_voters {
         bool is_up;
     } items[RAFT_SERVERS_MAX];
     size_t count;
+    char leader[MACHINE_ID_SIZE];
 };
 
 void plan_voters_read(const struct api_request *request, struct plan_voters *ret);

@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "fleetd/scheduler/liveness/failure_detector.h"
 #include "fleetd/scheduler/liveness/holders.h"
+#include "fleetd/scheduler/moves/failure_limit.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/problems/problems.h"
 #include "fleetd/scheduler/scenarios/outages.h"
@@ -65,6 +66,17 @@ static bool would_stay_lost(const struct scheduler *scheduler, const struct regi
     return (!unit->leased || host->unlisted) && (!host->called || host_may_have(host, unit->name));
 }
 
+/* A new leader does not know where the unit has failed. Those machines come first in 'avoided'. */
+static void forget_failures(const struct scheduler *scheduler, struct plan_unit *facts)
+{
+    for (const struct failing *failing = scheduler_failures(scheduler, facts->name); failing != NULL;
+         failing = failing->next)
+        if (failing->avoided && facts->avoided_count > 0) {
+            facts->avoided++;
+            facts->avoided_count--;
+        }
+}
+
 static void add_unit(const struct scheduler *scheduler, const struct scenario *scenario,
                      struct plan_unit facts, struct decision *changed)
 {
@@ -72,6 +84,8 @@ static void add_unit(const struct scheduler *scheduler, const struct scenario *s
 
     if (facts.copy_count > 0 && !facts.requirements->global)
         drop_lost_copies(scenario, &facts, changed);
+    if (scenario->loses_leader)
+        forget_failures(scheduler, &facts);
     facts.pinned = facts.pinned || (is_lost(scenario, facts.target) && would_stay_lost(scheduler, unit));
     GROW(changed->units, changed->unit_capacity, changed->facts.unit_count + 1);
     changed->facts.units = changed->units;
@@ -93,7 +107,8 @@ static void add_units(const struct scheduler *scheduler, const struct scenario *
     }
     NAME_SET_FOREACH (machine, &scenario->lost)
         REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, machine->name)
-            if ((registry_first_previous(unit) != NULL || would_stay_lost(scheduler, unit)) &&
+            if ((registry_first_previous(unit) != NULL || would_stay_lost(scheduler, unit) ||
+                 scheduler_failures(scheduler, unit->name) != NULL) &&
                 name_set_add(&added, unit->name))
                 add_unit(scheduler, scenario, *kept_plan_unit(scheduler->kept, unit->name), changed);
 }
