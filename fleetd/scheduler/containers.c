@@ -6,7 +6,26 @@
 #include "base/alloc.h"
 #include "fleetd/scheduler/credentials.h"
 #include "raftstore/registry/addresses.h"
+#include "raftstore/registry/contents.h"
 #include "raftstore/registry/images/digests.h"
+#include "units/name.h"
+
+void pod_list_members(const struct registry_unit *pod, const struct registry_content *content,
+                      struct strlist *ret)
+{
+    const struct quadlet *quadlet = registry_requirements(pod, content)->quadlet;
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    _cleanup_(strlist_done) struct strlist members = {0};
+    _cleanup_(freep) char *instance = NULL;
+
+    if (quadlet == NULL || quadlet->kind != QUADLET_POD || content == NULL)
+        return;
+    file = registry_content_parse(content);
+    instance = unit_name_instance_of(pod->name);
+    quadlet_list(file, QUADLET_SECTION, QUADLET_MEMBER_OPTION, &members);
+    for (size_t i = 0; i < members.count; i++)
+        strlist_take(ret, unit_name_instance(members.items[i], instance));
+}
 
 /* A rollback to any revision of the history finds its image on the machine. */
 static void add_kept_images(const struct registry_unit *owner, struct strlist *ret)

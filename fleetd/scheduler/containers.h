@@ -1,8 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a share says of a container or pod besides its unit file (docs/design/containers.md). */
+/* The containers of a pod, and what a share says of a container or pod besides its unit file
+ * (docs/design/containers.md). */
 #pragma once
 
 #include "raftstore/registry/registry.h"
+
+/* Appends the units of the containers in this revision of the pod; nothing if the unit is no pod. */
+void pod_list_members(const struct registry_unit *pod, const struct registry_content *content,
+                      struct strlist *ret);
 
 /* The lists that a ShareUnit borrows. */
 struct share_container {

@@ -102,6 +102,56 @@ def test_a_rollout_that_stops_first_loses_no_request(cluster: Cluster) -> None:
     roll_under_load(cluster, "stop-first")
 
 
+def assert_no_request_lost(client: Host, text: str) -> None:
+    def answers() -> list[str]:
+        return client.run(["cat", "/run/answers"], check=False).stdout.splitlines()
+
+    before = len(answers())
+    wait_until(lambda: answers()[before:][-20:], 60, f"the client to get '{text}'", accept=lambda tail: tail == [text] * 20)
+    seen = Counter(answers())
+    print(f"       {seen.total()} requests")
+    assert set(seen) <= {"one", "two"}, seen
+
+
+def roll_slow_pod(cluster: Cluster, copies: str) -> None:
+    """Updates a pod whose container listens only after some seconds. A client on the first host keeps running."""
+    one = cluster.hosts[0]
+    registry = with_addresses(cluster)
+    write_quadlet(one, "shop/web@.pod" if "Replicas" in copies else "shop/web.pod", "[X-Fleet]", copies, "Announce=8080",
+                  "DynamicPort=yes", "UpdateWatchSec=500ms")
+    app, pod = ("app@", "web@%i") if "Replicas" in copies else ("app", "web")
+
+    def apply(text: str) -> None:
+        write_quadlet(one, f"shop/{app}.container", f"Image={registry.push(f'app:{text}', Image(text))}", f"Pod={pod}.pod",
+                      "Exec=sh -c 'sleep 4; exec serve'", *HEALTHY)
+        ctl(cluster, "apply", "/root/shop")
+
+    apply("one")
+    one.write("/root/client.py", HOST_CLIENT.replace("web.fleet", "web-pod.fleet"))
+    environment = [f"--setenv={name}={value}" for name, value in one.environment.items()]
+    one.run(["systemd-run", "--quiet", "--unit=load", *environment, "/usr/bin/python3", "/root/client.py"])
+    assert_no_request_lost(one, "one")
+    apply("two")
+    assert_no_request_lost(one, "two")
+
+
+@lab_test(long=True, deadline_s=400)
+def test_a_slow_pod_loses_no_request_in_a_rollout_and_a_drain(cluster: Cluster) -> None:
+    roll_slow_pod(cluster, "Replicas=2")
+    for replicas in (2, 1):  # A single old pod must serve until the container of the new one is ready.
+        ctl(cluster, "scale", f"web@.pod={replicas}")
+        [host] = cluster.where_truly("app@1.service")
+        ctl(cluster, "drain", host.name)
+        assert not host.is_active("app@1.service")
+        assert_no_request_lost(cluster.hosts[0], "two")
+        ctl(cluster, "uncordon", host.name)
+
+
+@lab_test(long=True, deadline_s=300)
+def test_a_slow_pod_on_all_hosts_loses_no_request_in_a_rollout(cluster: Cluster) -> None:
+    roll_slow_pod(cluster, "Global=yes")
+
+
 @lab_test(hosts=1, long=True, deadline_s=180)
 def test_a_container_reaches_itself_and_is_updated_beside_itself(cluster: Cluster) -> None:
     [one] = cluster.hosts

@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/containers.h"
 #include "fleetd/scheduler/copies.h"
 #include "raftstore/registry/addresses.h"
 
@@ -96,6 +97,54 @@ void service_mark_announced(struct scheduler *scheduler, const struct service_un
         service_mark(scheduler, unit->announces[i].service);
 }
 
+const struct service_unit *service_pod_of(const struct scheduler *scheduler, const char *unit)
+{
+    struct service_member *member;
+
+    HASH_FIND_STR(scheduler->services->members, unit, member);
+    return member != NULL ? member->pod : NULL;
+}
+
+void service_mark_served(struct scheduler *scheduler, const char *name)
+{
+    const struct service_unit *unit = service_unit_find(scheduler, name),
+                              *pod = service_pod_of(scheduler, name);
+
+    if (unit != NULL)
+        service_mark_announced(scheduler, unit);
+    if (pod != NULL)
+        service_mark_announced(scheduler, pod);
+}
+
+static void add_members(struct scheduler *scheduler, struct service_unit *pod,
+                        const struct registry_unit *known)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    pod_list_members(known, known->content, &names);
+    pod->members = names.count > 0 ? xcalloc(names.count, sizeof *pod->members) : NULL;
+    pod->member_count = names.count;
+    for (size_t i = 0; i < names.count; i++) {
+        struct service_member *member = &pod->members[i];
+
+        member->name = xstrdup(names.items[i]);
+        member->pod = pod;
+        HASH_ADD_KEYPTR(hh, scheduler->services->members, member->name, strlen(member->name), member);
+    }
+}
+
+static void forget_members(struct scheduler *scheduler, struct service_unit *pod)
+{
+    for (size_t i = 0; i < pod->member_count; i++) {
+        struct service_member *member = &pod->members[i];
+
+        HASH_DEL(scheduler->services->members, member);
+        free(member->name);
+    }
+    free(TAKE_PTR(pod->members));
+    pod->member_count = 0;
+}
+
 static void check_addresses(struct scheduler *scheduler, const struct service_unit *unit)
 {
     for (size_t i = 0; i < unit->announce_count; i++)
@@ -118,6 +167,7 @@ static void forget_links(struct scheduler *scheduler, struct service_unit *unit)
         DL_DELETE(service->needers, &unit->needs[i]);
         service_release(scheduler, service);
     }
+    forget_members(scheduler, unit);
     free(unit->announces);
     free(unit->needs);
     unit->announces = unit->needs = NULL;
@@ -268,6 +318,7 @@ void service_index_unit(struct scheduler *scheduler, const char *name)
     strlist_done(&unit->older_names);
     strlist_copy(&unit->older_names, &older_names);
     add_links(scheduler, unit, rules);
+    add_members(scheduler, unit, known);
     mark_environments(scheduler, unit);
 }
 

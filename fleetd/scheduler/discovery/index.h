@@ -19,9 +19,18 @@ struct service_unit {
     bool destroyed;
     struct service_link *announces, *needs;
     size_t announce_count, need_count;
+    struct service_member *members; /* Of a pod. */
+    size_t member_count;
     /* It has run since a user has started it, so a move does not wait for ever (needs.h). */
     bool has_run;
     uint64_t waits_since_ms; /* 0: it does not wait for a service. */
+    UT_hash_handle hh;
+};
+
+/* A container of a pod. Its state decides whether the pod is an instance of its services. */
+struct service_member {
+    char *name;
+    struct service_unit *pod;
     UT_hash_handle hh;
 };
 
@@ -77,8 +86,9 @@ struct service_machine {
 };
 
 struct services {
-    struct service *all;        /* By name. */
-    struct service_unit *units; /* By name. */
+    struct service *all;            /* By name. */
+    struct service_unit *units;     /* By name. */
+    struct service_member *members; /* By name. Two pods have the same one while it changes its pod. */
     struct service_watcher *watchers;
     struct service *listed;       /* Those to look at again at the end of the turn. */
     struct name_set due_watchers; /* The machines that may get an answer at the end of the turn. */
@@ -106,9 +116,13 @@ struct service *service_find(const struct scheduler *scheduler, const char *name
 /* The first unit that announces the service; NULL: none does. */
 const struct service_unit *service_announcer(const struct scheduler *scheduler, const char *name);
 struct service_unit *service_unit_find(const struct scheduler *scheduler, const char *unit);
+/* The pod of a container; NULL: it has none, or the pod is not in the index. */
+const struct service_unit *service_pod_of(const struct scheduler *scheduler, const char *unit);
 /* The service's record may have to change, also under its address. */
 void service_mark(struct scheduler *scheduler, struct service *service);
 void service_mark_announced(struct scheduler *scheduler, const struct service_unit *unit);
+/* Marks the services that the unit announces, and those of its pod. */
+void service_mark_served(struct scheduler *scheduler, const char *unit);
 
 /* Returns false if the machine has as many watches as it may have. */
 bool service_watch(struct scheduler *scheduler, struct service_watcher *watcher, const char *name);

@@ -11,6 +11,7 @@
 #include "base/hostname.h"
 #include "base/network.h"
 #include "base/numbering.h"
+#include "fleetd/scheduler/containers.h"
 #include "fleetd/scheduler/copies.h"
 #include "raftstore/registry/addresses.h"
 #include "units/name.h"
@@ -62,8 +63,8 @@ static const struct service_rules *surge_rules(const struct scheduler *scheduler
     return rules != NULL && rules->dynamic ? rules : NULL;
 }
 
-static enum presence presence_on(const struct scheduler *scheduler, const struct registry_unit *unit,
-                                 const struct host *host)
+static enum presence own_presence(const struct scheduler *scheduler, const struct registry_unit *unit,
+                                  const struct host *host)
 {
     const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
     const struct scheduler_report *report = host_report(host, unit->name);
@@ -83,6 +84,49 @@ static enum presence presence_on(const struct scheduler *scheduler, const struct
         (!unit->requirements->global && !streq(unit->target, host->id)))
         return LEAVING;
     return PRESENT;
+}
+
+/* A pod does not wait for a container that ends, nor for one that waits for the pod's own service. */
+static bool is_vital(const struct registry_unit *member, const struct registry_unit *pod)
+{
+    const struct strlist *needs = &member->requirements->service.needs;
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    if (needs->count > 0)
+        service_add_names(&pod->requirements->service, pod->name, &names);
+    for (size_t i = 0; i < names.count; i++)
+        if (strlist_has(needs, names.items[i]))
+            return false;
+    return !member->requirements->job.ends;
+}
+
+/* A pod is only as present as its containers are. An older revision of it may lack some of them. */
+static enum presence presence_on(const struct scheduler *scheduler, const struct registry_unit *unit,
+                                 const struct host *host)
+{
+    const struct service_unit *indexed =
+        unit->requirements->quadlet != NULL ? service_unit_find(scheduler, unit->name) : NULL;
+    enum presence presence = own_presence(scheduler, unit, host);
+    const struct registry_content *content;
+    _cleanup_(strlist_done) struct strlist older = {0};
+
+    if (indexed == NULL || indexed->member_count == 0)
+        return presence;
+    content = scheduler_content_on(scheduler, host, unit);
+    if (content != unit->content)
+        pod_list_members(unit, content, &older);
+    for (size_t i = 0; i < indexed->member_count && presence > STARTING; i++) {
+        const struct registry_unit *member = registry_unit(scheduler->registry, indexed->members[i].name);
+        enum presence its;
+
+        if (member == NULL || !is_vital(member, unit) ||
+            (content != unit->content && !strlist_has(&older, member->name)))
+            continue;
+        its = own_presence(scheduler, member, host);
+        if (its != PRESENT)
+            presence = its == LEAVING ? LEAVING : STARTING;
+    }
+    return presence;
 }
 
 struct place {

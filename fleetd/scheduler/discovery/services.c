@@ -36,12 +36,8 @@ static void mark_services(struct scheduler *scheduler)
 {
     if (scheduler->services->units == NULL)
         return;
-    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next) {
-        const struct service_unit *unit = service_unit_find(scheduler, mark->unit);
-
-        if (unit != NULL)
-            service_mark_announced(scheduler, unit);
-    }
+    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
+        service_mark_served(scheduler, mark->unit);
 }
 
 /* The service has got its first active instance, or has lost the last one. */

@@ -16,13 +16,12 @@ static bool is_watched(const struct scheduler *scheduler, const struct service *
 }
 
 /* Whether clients of a service that the unit announces can go to another instance, and may not do so yet. */
-static bool is_worth_it(const struct scheduler *scheduler, const struct host *host, const char *name)
+static bool is_worth_it(const struct scheduler *scheduler, const struct host *host,
+                        const struct service_unit *unit)
 {
-    const struct service_unit *unit = service_unit_find(scheduler, name);
-
     for (size_t i = 0; unit != NULL && i < unit->announce_count; i++)
         if (is_watched(scheduler, unit->announces[i].service) &&
-            service_has_other(scheduler, unit->announces[i].service, name, host))
+            service_has_other(scheduler, unit->announces[i].service, unit->name, host))
             return true;
     return false;
 }
@@ -35,11 +34,12 @@ bool scheduler_awaits_withdrawal(struct scheduler *scheduler, struct host *host,
 
     if (since_ms == 0) {
         if (!host_is_assigned(host, unit, 0) || report == NULL || !report_is_up(report) ||
-            !is_worth_it(scheduler, host, unit))
+            (!is_worth_it(scheduler, host, service_unit_find(scheduler, unit)) &&
+             !is_worth_it(scheduler, host, service_pod_of(scheduler, unit))))
             return false;
         since_ms = scheduler->now_ms > 0 ? scheduler->now_ms : 1;
         host_set_withdrawn(host, unit, since_ms);
-        service_mark_announced(scheduler, service_unit_find(scheduler, unit));
+        service_mark_served(scheduler, unit);
     }
     if (scheduler->now_ms >= since_ms + WITHDRAWAL_MS)
         return false;
@@ -53,7 +53,7 @@ void scheduler_end_withdrawal(struct scheduler *scheduler, struct host *host, co
     if (host_withdrawn_ms(host, unit) == 0)
         return;
     host_set_withdrawn(host, unit, 0);
-    service_mark_announced(scheduler, service_unit_find(scheduler, unit));
+    service_mark_served(scheduler, unit);
 }
 
 void scheduler_note_withdrawals(struct scheduler *scheduler)

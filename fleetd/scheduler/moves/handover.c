@@ -3,6 +3,7 @@
 
 #include "fleetd/scheduler/moves/handover.h"
 
+#include "fleetd/scheduler/containers.h"
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/moves/failure_limit.h"
 #include "fleetd/scheduler/moves/start_result.h"
@@ -90,7 +91,7 @@ static bool must_avoid(const struct scheduler *scheduler, const struct registry_
            scheduler_home(scheduler, unit) != NULL;
 }
 
-bool scheduler_handover_is_done(const struct scheduler *borrowed, const struct registry_unit *unit)
+static bool has_taken_over(const struct scheduler *borrowed, const struct registry_unit *unit)
 {
     struct scheduler *scheduler =
         (struct scheduler *)borrowed; /* Only the time of the next review changes. */
@@ -104,6 +105,44 @@ bool scheduler_handover_is_done(const struct scheduler *borrowed, const struct r
         due_ms = scheduler->now_ms;
     scheduler->handovers_due_ms = earlier_ms(scheduler->handovers_due_ms, due_ms);
     return fate == FATE_GOOD && !scheduler_is_unproven(scheduler, unit->name);
+}
+
+/* If the unit is a pod or one of its containers, appends the pod and all its containers. */
+static void list_pod_units(const struct registry *registry, const struct registry_unit *unit,
+                           struct strlist *ret)
+{
+    const struct strlist *peers = &unit->requirements->machine_of;
+    const struct registry_unit *pod = unit;
+
+    if (unit->requirements->quadlet == NULL)
+        return;
+    pod_list_members(pod, pod->content, ret);
+    for (size_t i = 0; i < peers->count && ret->count == 0; i++) {
+        pod = registry_unit(registry, peers->items[i]);
+        if (pod != NULL)
+            pod_list_members(pod, pod->content, ret);
+        if (!strlist_has(ret, unit->name))
+            strlist_done(ret);
+    }
+    if (ret->count > 0)
+        strlist_add(ret, pod->name);
+}
+
+/* The old copy of a pod serves only as a whole. So none of its units stops before all have a successor. */
+bool scheduler_handover_is_done(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    if (!has_taken_over(scheduler, unit))
+        return false;
+    list_pod_units(scheduler->registry, unit, &names);
+    for (size_t i = 0; i < names.count; i++) {
+        const struct registry_unit *other = registry_unit(scheduler->registry, names.items[i]);
+
+        if (other != NULL && scheduler_keeper(scheduler, other) != NULL && !has_taken_over(scheduler, other))
+            return false;
+    }
+    return true;
 }
 
 bool scheduler_cannot_take_over(const struct scheduler *scheduler, const struct registry_unit *unit)

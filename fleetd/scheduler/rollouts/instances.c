@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/times.h"
+#include "fleetd/scheduler/containers.h"
 #include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/rollouts/instance_watch.h"
@@ -151,8 +152,38 @@ void review_instances(struct review *r)
     }
 }
 
+/* A global pod is still starting on a machine while one of its containers is. The failure of a container is a
+ * matter of that one's rollout. */
+static void await_members(struct review *r, const struct strlist *members, struct rollout_instance *instance)
+{
+    const struct host *host = host_find(r->scheduler->hosts, instance->target);
+
+    name_set_add(&r->scheduler->rollouts->linked, r->unit->name);
+    for (size_t i = 0; i < members->count && !instance->outdated && instance->state == INSTANCE_GOOD; i++) {
+        const struct registry_unit *member = registry_unit(r->scheduler->registry, members->items[i]);
+        const struct scheduler_report *report = host_report(host, members->items[i]);
+        char *why;
+
+        if (member == NULL || member->desired != UNIT_STATE_LAUNCHED || member->requirements->job.ends ||
+            report == NULL ||
+            (report->generation >= scheduler_generation_on(host, member) &&
+             !streq(report->active_state, "activating") && !streq(report->active_state, "deactivating")))
+            continue;
+        why = xasprintf("its container %s is not active yet", member->name);
+        strlist_take(&r->texts, why);
+        instance->why = why;
+        instance->state = INSTANCE_STARTING;
+    }
+}
+
 void review_ties(struct review *r)
 {
+    _cleanup_(strlist_done) struct strlist members = {0};
+
+    if (r->unit->requirements->global)
+        pod_list_members(r->unit, r->unit->content, &members);
+    for (size_t i = 0; i < r->count && members.count > 0; i++)
+        await_members(r, &members, &r->instances[i]);
     for (size_t i = 0; i < r->count && !r->unit->requirements->global; i++)
         tie(r, &r->instances[i]);
 }

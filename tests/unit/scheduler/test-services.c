@@ -124,6 +124,45 @@ static void test_an_unknown_service_stops_at_once(void **state)
     world_done(&w);
 }
 
+#define POD_ON(id)                                                                         \
+    "[Pod]\n[X-Fleet-Quadlet]\nFile=web@.pod\nMember=app@.service\nMember=init@.service\n" \
+    "[X-Fleet]\nAnnounce=80\nMachineID=" id "\n"
+#define MEMBER(name)                                       \
+    "[Container]\nRootfs=/\n[X-Fleet-Quadlet]\nFile=" name \
+    "@.container\n[X-Fleet]\nMachineOf=web@%i.service\n"
+
+static void test_a_pod_serves_only_with_its_containers(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    raise_level(&w);
+    gets_metadata(&w, "a", "podman", "5.4.2");
+    watches(&w, "c", "web");
+    user_submits(&w, "web@2.service", SITE_ON_B, LAUNCHED);
+    reports(&w, "b", "web@2.service", "active");
+    user_submits(&w, "web@1.service", POD_ON("aaaaaaaa"), LAUNCHED);
+    user_submits(&w, "app@1.service", MEMBER("app"), LAUNCHED);
+    user_submits(&w, "init@1.service", MEMBER("init") "[Service]\nType=oneshot\n", LAUNCHED);
+    reports(&w, "a", "web@1.service", "active");
+    reports(&w, "a", "init@1.service", "inactive");
+    assert_knows(&w, "c", "web", "b [a]");
+    reports(&w, "a", "app@1.service", "active");
+    assert_knows(&w, "c", "web", "b a");
+    reports(&w, "a", "app@1.service", "activating"); /* Restart= */
+    assert_knows(&w, "c", "web", "b [a]");
+    reports(&w, "a", "app@1.service", "active");
+
+    user_stops(&w, "app@1.service");
+    assert_knows(&w, "c", "web", "b (a)");
+    assert_true(is_assigned(&w, "a", "app@1.service"));
+    advance(&w, WITHDRAWAL_MS);
+    assert_knows(&w, "c", "web", "b [a]");
+    user_destroys(&w, "app@1.service");
+    assert_knows(&w, "c", "web", "b a");
+    world_done(&w);
+}
+
 /* What the registry has for the service; "": no address. */
 static const char *address_of(const struct world *w, const char *service)
 {
@@ -483,6 +522,7 @@ int main(void)
         cmocka_unit_test(test_an_instance_is_withdrawn_before_it_stops),
         cmocka_unit_test(test_a_withdrawn_instance_may_stay),
         cmocka_unit_test(test_an_unknown_service_stops_at_once),
+        cmocka_unit_test(test_a_pod_serves_only_with_its_containers),
         cmocka_unit_test(test_a_service_keeps_its_address),
         cmocka_unit_test(test_a_small_network_is_used_up),
         cmocka_unit_test(test_a_lost_machine_has_no_instances),
