@@ -267,7 +267,7 @@ def test_a_container_that_ignores_sigterm_has_not_failed(cluster: Cluster) -> No
     ctl(cluster, "start", "deaf.service")
     podman(two, "kill", container_of("deaf.service"))
     wait_status(cluster, "deaf.service", "status=137")
-    assert two.show("deaf.service", "ActiveState") == "failed"
+    wait_until(lambda: two.show("deaf.service", "ActiveState") == "failed", 30, "the unit to fail")
     ctl(cluster, "destroy", "deaf.service")
 
 
@@ -367,7 +367,7 @@ def test_a_container_is_a_job_or_the_service_of_a_timer(cluster: Cluster) -> Non
         wait_until(lambda: two.journal("tick.service").count(": tock") >= count, 30, f"{count} runs")
 
     wait_runs(1)
-    podman(two, "rmi", "--force", image.id)
+    wait_until(lambda: podman(two, "rmi", "--force", image.id), 30, "the image's removal between two runs")
     wait_runs(two.journal("tick.service").count(": tock") + 2)
     ctl(cluster, "destroy", "once.service", "broken.service", "tick.timer", "tick.service")
 
