@@ -40,9 +40,8 @@ def test_long_options_with_one_dash_work(b: Bench) -> None:
 
 
 def test_reboot_must_be_asked_for_exactly(b: Bench) -> None:
-    for words in ([], ["--all", "--required"], ["--all", "node1"], ["--resume", "--dry-run"], ["--all", "--parallel=0"],
-                  ["--all", "--until=-1h"]):
-        b.expect(["reboot", *words], 2, "", ["fleetctl reboot: "])
+    for line in ("", "--all --required", "--all node1", "--resume --dry-run", "--all --parallel=0", "--all --until=-1h"):
+        b.expect(["reboot", *line.split()], 2, "", ["fleetctl reboot: "])
     assert b.run("rebo", "--all")[0] == 2
     assert "rebalance" in b.run("reb", "--help")[1]
     b.expect(["--req=5", "list-unit-files", "--no-legend"], 0, "", "")

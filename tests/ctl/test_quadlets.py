@@ -189,4 +189,5 @@ def test_an_environment_file_with_a_byte_order_mark_is_named(b: Bench) -> None:
               "db.service": "[Service]\nExecStart=/bin/db\nEnvironmentFile=-%Y/c.env\n",
               "plain.env": "A=1\r\n", **{f"{name}.env": "\ufeffA=1\r\n" for name in "abc"}})
     said = b.run("verify", "d")[2]
-    assert [f"{name}.env begins with a byte order mark" in said for name in ("a", "b", "c", "plain")] == [True] * 3 + [False], said
+    named = [name for name in ("a", "b", "c", "plain") if f"{name}.env begins with a byte order mark" in said]
+    assert named == ["a", "b", "c"], said
