@@ -51,7 +51,7 @@ def test_even_again_after_a_drain(cluster: Cluster) -> None:
     after = lives(cluster.hosts, "web@*")
     assert {unit for unit in before if before[unit] != after[unit]} == {move["unit"] for move in plan}
     past = cluster.ctl(one, "history", plan[0]["unit"]).stdout
-    assert re.search(r"rebalanced; node. has 3 units, node.* \(uid 0 on node2\)", past), past
+    assert re.search(r"rebalanced; node. has 3 instances, node.* \(uid 0 on node2\)", past), past
 
     counts = visitor.finish()
     assert counts.get("failed", 0) == 0 and counts["up"] > 10, counts
