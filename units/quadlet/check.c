@@ -69,10 +69,12 @@ static int check_name_argument(const struct unit_file *file, const struct requir
     quadlet_list(file, "Container", "PodmanArgs", &words);
     for (size_t i = 0; i < words.count; i++) {
         const char *word = words.items[i];
-        const char *name = str_has_prefix(word, "--name=")                ? word + strlen("--name=")
-                           : streq(word, "--name") && i + 1 < words.count ? words.items[i + 1]
-                                                                          : NULL;
+        const char *name = NULL;
 
+        if (str_has_prefix(word, "--name="))
+            name = word + strlen("--name=");
+        else if (i > 0 && streq(words.items[i - 1], "--name"))
+            name = word;
         if (name != NULL && (r->update.start_first || (has_instance && !names_instance(name))))
             return err_set(err, -EINVAL,
                            "with --name in PodmanArgs=, two copies of the container would remove each other; "

@@ -2,6 +2,7 @@
 /* Copies and transfers of files, with real directories and connections on the loopback interface. */
 #include <config.h>
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <setjmp.h>
@@ -209,6 +210,7 @@ static void remove_directory(const struct host *host)
     _cleanup_(freep) char *path = xasprintf("%s/" LOCAL_STORE_DIRECTORY, host->directory);
     _cleanup_(closedirp) DIR *dir = opendir(path);
 
+    assert(dir != NULL);
     for (const struct dirent *entry; (entry = readdir(dir)) != NULL;)
         (void)unlinkat(dirfd(dir), entry->d_name, 0);
     assert_int_equal(rmdir(path), 0);

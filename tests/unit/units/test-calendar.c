@@ -2,6 +2,7 @@
 /* The schedules of timers: which are refused, and that systemd agrees. */
 #include <config.h>
 
+#include <assert.h>
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -179,7 +180,7 @@ static char *ask_systemd(const struct strlist *expressions)
     memcpy(argv, head, sizeof head);
     for (size_t i = 0; i < expressions->count; i++)
         argv[ARRAY_SIZE(head) + i] = expressions->items[i];
-    assert_true(out != NULL && errors != NULL);
+    assert(out != NULL && errors != NULL);
     pid = fork();
     if (pid == 0) {
         dup2(fileno(out), STDOUT_FILENO);

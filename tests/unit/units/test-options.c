@@ -2,6 +2,7 @@
 /* Walks the table of [X-Fleet] options: what holds for every row, also for future ones. */
 #include <config.h>
 
+#include <assert.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -30,8 +31,9 @@ static void test_each_option_is_in_the_manual(void **state)
     FILE *file = fopen(SOURCE_DIR "/man/fleet.unit.5", "re");
     size_t size = 0;
 
-    assert_non_null(file);
-    assert_true(getdelim(&manual, &size, '\0', file) > 0);
+    assert(file != NULL);
+    if (getdelim(&manual, &size, '\0', file) <= 0)
+        abort();
     fclose(file);
     for (char *from = manual, *to = manual; (*to = *from) != '\0'; from++)
         to += *from != '\\'; /* The manual writes a hyphen as "\-". */
