@@ -69,13 +69,13 @@ static int check_name_argument(const struct unit_file *file, const struct requir
     quadlet_list(file, "Container", "PodmanArgs", &words);
     for (size_t i = 0; i < words.count; i++) {
         const char *word = words.items[i];
-        const char *name = NULL;
+        const char *name = "";
 
         if (str_has_prefix(word, "--name="))
             name = word + strlen("--name=");
         else if (i > 0 && streq(words.items[i - 1], "--name"))
             name = word;
-        if (name != NULL && (r->update.start_first || (has_instance && !names_instance(name))))
+        if (name[0] != '\0' && (r->update.start_first || (has_instance && !names_instance(name))))
             return err_set(err, -EINVAL,
                            "with --name in PodmanArgs=, two copies of the container would remove each other; "
                            "write ContainerName=%.100s%s instead",
