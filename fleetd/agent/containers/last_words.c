@@ -12,7 +12,7 @@
 #include "base/utf8.h"
 
 #define WORDS_MAX   300u  /* Bytes. */
-#define ENTRIES_MAX 4096u /* The search ends after so many entries. */
+#define ENTRIES_MAX 4096u /* The most journal entries that one search reads. */
 
 /* Podman stops an unhealthy container, which may take StopTimeout=, before the unit fails. */
 #define CHECK_AGE_US UINT64_C(30000000)

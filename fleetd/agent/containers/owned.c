@@ -78,7 +78,7 @@ static void add_name(struct owned_thing *thing, const char *name)
         strlist_add(&thing->names, name);
 }
 
-/* Whether somebody else has used the tag on this host before the pull. */
+/* Whether a user of Podman has used the tag on this host before the pull. */
 static bool is_foreign_tag(const struct agent *agent, const char *tag, const char *listing)
 {
     const struct owned_thing *holder;

@@ -25,7 +25,7 @@ void owned_done(struct agent *agent);
 /* Call it before the secret is made. */
 int owned_add_secret(struct agent *agent, const char *name, struct err *err);
 
-/* After a pull. 'listing' is from before it. An image that the host had from somebody else stays theirs. */
+/* After a pull. 'listing' is from before it. An image that the host already had is not fleet's. */
 void owned_note_pull(struct agent *agent, const struct image *image, const char *listing);
 
 void owned_forget(struct agent *agent, struct owned_thing *thing);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Removes the images and secrets of fleet (owned.h) that no unit of this host needs any more. It lists the
- * host's images first, and then removes one thing. An image stays if somebody else has given it a tag, and
- * while a container of somebody else uses it. */
+ * host's images first, and then removes one thing. An image stays if a user has given it a tag, and
+ * while a container that is not fleet's uses it. */
 #pragma once
 
 #include "fleetd/agent/state.h"

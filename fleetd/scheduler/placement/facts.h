@@ -9,7 +9,7 @@ struct registry_machine;
 struct registry_unit;
 struct scheduler;
 
-/* All facts, for those who plan with changes (constraints/forecast.h). They are read anew, because freed
+/* All facts, for a forecast (constraints/forecast.h). Each call reads them again, because freed
  * memory outdates no plan while no unit waits. Borrowed until the next call or change. */
 const struct plan_facts *scheduler_facts(const struct scheduler *scheduler);
 

@@ -13,7 +13,7 @@
 #include "fleetd/scheduler/reboots/watches.h"
 #include "fleetd/scheduler/turn.h"
 
-/* In one round: so many trial plans, and so many steps. The rest follows a second later. */
+/* The most trial plans and steps in one round. The rest follows a second later. */
 #define TRIALS_MAX 8u
 #define STEPS_MAX  64u
 

@@ -106,7 +106,7 @@ static bool is_inside_another(const Fleet__HostRequest *request, const char *nam
     "for path in \"$public\" \"$private\"; do\n"                       \
     "real=$(readlink -m \"$path\")\n" body "done; done"
 
-/* What is mounted below a state directory belongs to somebody else. rm does not notice a bind mount. */
+/* What is mounted below a state directory is not the unit's. rm does not notice a bind mount. */
 static const char no_mounts_script[] =
     FOR_EACH_PATH("! findmnt --list -n -o TARGET | grep -F \"$real/\" || exit\n");
 

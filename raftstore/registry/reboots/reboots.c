@@ -13,7 +13,7 @@
 
 /* The causes that may move an entry from the first state to the second one. A user cannot cancel REBOOTING:
  * the machine may have its order, and the next one must not go. A boot ends any wait for one, so a machine
- * that somebody else has rebooted is not rebooted again. */
+ * that was rebooted without fleet is not rebooted again. */
 static const uint8_t moves[REBOOT_STATE_COUNT][REBOOT_STATE_COUNT] = {
     [REBOOT_QUEUED] = {[REBOOT_DRAINING] = REBOOT_BY_LEADER,
                        [REBOOT_SETTLING] = REBOOT_BY_BOOT,
