@@ -20,7 +20,7 @@ from testing import Needs
 SHARED = True
 NEEDS = Needs(hosts=3)
 ANSWER_DEADLINE_S = 15
-AT_ONCE_S = 1  # For what needs nobody else.
+AT_ONCE_S = 1 * patience.FACTOR  # For what needs nobody else.
 FIRST_CLIENT = {"User-Agent": "google-api-go-client/0.5", "Accept-Encoding": "gzip"}
 SLEEP = [{"section": "Service", "name": "ExecStart", "value": "/bin/sleep infinity"}]
 

@@ -28,7 +28,7 @@ def refused(cluster: Cluster, host: Host, code: int, word: str, *arguments: str,
     assert result.returncode == code, said
     assert len(lines) == 1 + reasons and word in lines[0] and not result.stdout, said
     assert all(line.startswith("  ") for line in lines[1:]), said
-    assert took_s < AT_ONCE_S, f"{said} after {took_s:.1f} s"
+    assert took_s < AT_ONCE_S * patience.FACTOR, f"{said} after {took_s:.1f} s"
     return result.stderr
 
 

@@ -28,7 +28,7 @@ def test_leader_killed_while_100_units_run(cluster: Cluster) -> None:
     wait_until(lambda: [host for host in others if cluster.status(host).startswith("leader")], 40, "a new leader")
     took_s = patience.now() - begin
     print(f"       a new leader after {took_s:.2f} s", end="")
-    assert took_s < NEW_LEADER_S, f"a new leader took {took_s:.2f} s"
+    assert took_s < NEW_LEADER_S * patience.FACTOR, f"a new leader took {took_s:.2f} s"
     cluster.ctl(others[0], "start", written)
     print(f", the next write done after {patience.now() - begin:.2f} s")
     assert others[1].is_active("after.service")

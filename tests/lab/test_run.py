@@ -12,6 +12,7 @@ import statistics
 import subprocess
 import time
 
+import patience
 import sanitizers
 from fleet import Cluster, write_service
 from lab import Host, wait_until
@@ -133,7 +134,7 @@ def test_a_flood_delays_no_other_output(cluster: Cluster) -> None:
             begun = time.monotonic()
             done = run(cluster, f"--machine={host.name}", "sh", "-c", "seq 3000; printf end")
             assert done.stdout == "".join(f"{n}\n" for n in range(1, 3001)) + "end", done.stdout[-200:]
-            assert time.monotonic() - begun < 5, f"the output took {time.monotonic() - begun:.1f} s"
+            assert time.monotonic() - begun < 5 * patience.FACTOR, f"the output took {time.monotonic() - begun:.1f} s"
         assert host.show("flood.service", "ActiveState") == "active"
     finally:
         host.systemctl("stop", "flood.service")
@@ -207,7 +208,7 @@ def test_speed(cluster: Cluster) -> None:
     ratio = statistics.median(fleet_s / floor_s for floor_s, fleet_s in pairs)
     print(f"       a command: systemd-run {statistics.median(a for a, _ in pairs) * 1000:.0f} ms, "
           f"fleetctl {statistics.median(b for _, b in pairs) * 1000:.0f} ms, {ratio:.1f} times as long")
-    assert ratio <= RATIO
+    assert ratio <= RATIO * patience.FACTOR
 
 
 def home_of(cluster: Cluster, unit: str) -> Host:

@@ -9,6 +9,7 @@ import statistics
 import subprocess
 import time
 
+import patience
 from fleet import Cluster, write_service
 from lab import Host
 from testing import Needs, lab_test
@@ -54,7 +55,7 @@ def test_start_of_one_new_unit(cluster: Cluster) -> None:
     print(f"       one new unit: systemctl {floor_s * 1000:.0f} ms, fleetctl {fleet_s * 1000:.0f} ms, "
           f"{fleet_s / floor_s:.1f} times as long")
     assert len(lives(cluster.hosts, "pair-*")) == len(pairs)
-    assert fleet_s < START_ONE_RATIO * floor_s
+    assert fleet_s < START_ONE_RATIO * floor_s * patience.FACTOR
     cluster.ctl(one, "destroy", "pair-*")
     one.run(["sh", "-c", "systemctl stop 'floor-*' && rm /run/systemd/system/floor-*"])
 

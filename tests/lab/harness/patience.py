@@ -24,7 +24,7 @@ from pathlib import Path
 INTERVAL_S = 0.05
 USUAL_S = 0.5  # A nap of INTERVAL_S and the sync of one byte that take longer are a stall.
 SMOOTH_S = 0.2  # What is between is a disturbance: others have the machine's disk, or its processors.
-FACTOR = max(1, int(os.environ.get("FLEET_TEST_PATIENCE", "1")))  # Waits for what must come are this many times as long.
+FACTOR = max(1, int(os.environ.get("FLEET_TEST_PATIENCE", "1")))  # On a busy machine, waits and time limits grow by this factor.
 
 
 class _Watch:
