@@ -21,28 +21,29 @@
 
 #define CHECK_DETAIL                                                                                         \
     "Prints the state of each unit. Exit status: 0 if at least one unit is in that state, 3 (is-active) or " \
-    "1 (is-failed) if none is, 4 if none of the units exists."
+    "1 (is-failed) if none is, 4 if none of the units exists, 5 if a state is unknown."
 
 const struct verb verbs[] = {
     {"apply", VERBS_UNITS, "FILE|DIR...", "Create or update units from files (rolling update)",
      "Starts new units. Updates changed units as their Update* options specify (fleet.unit(5)), and waits "
      "until they are healthy. Does not restart unchanged units, or start units that were stopped with "
-     "\"stop\". Exits with 1 if a new revision does not become healthy on all its machines.",
+     "\"stop\". Exits with 1 if an update fails or pauses, and with 5 if it only waits for unreachable "
+     "machines.",
      1, ANY, "No files given",
      OPTION_DRY_RUN | OPTION_APPLY | OPTION_AT_ONCE | OPTION_MESSAGE | OPTION_NO_BLOCK | OPTION_DEADLINE |
          OPTION_FULL | OPTION_OUTPUT,
      false, verb_apply},
     {"backup", VERBS_CLUSTER, "FILE|-", "Save the cluster's data to a file",
      "The backup has all acknowledged changes: units, their desired states and placements, machines and "
-     "settings. It has none of the cluster's keys or tokens, and the values of credentials only with "
-     "--with-credentials, but it has any secrets in unit files. \"fleetd "
-     "--restore FILE\" creates a new cluster from it. - is standard output.",
+     "settings. It has no keys or tokens of the cluster, but it has any secrets in unit files. The values of "
+     "credentials need --with-credentials. \"fleetd --restore FILE\" creates a new cluster from it. - is "
+     "standard output.",
      1, 1, "One file must be provided", OPTION_VERIFY | OPTION_WITH_CREDENTIALS, false, verb_backup},
     {"cat", VERBS_UNITS, "UNIT|PATTERN...", "Show stored unit files", NULL, 1, ANY,
      "One unit file must be provided", OPTION_LABEL | OPTION_REVISION | OPTION_GENERATED, false, verb_cat},
-    {"clean", VERBS_UNITS, "UNIT...", "Delete the state of stopped units",
-     "Deletes the directories of StateDirectory= on the unit's home, and forgets that home. Needs "
-     "--what=state. Also works for a unit that was destroyed.",
+    {"clean", VERBS_UNITS, "UNIT...", "Delete the state directories of stopped units",
+     "Deletes the directories of StateDirectory= on the machine that has the unit's data. The unit is then "
+     "no longer bound to that machine. Needs --what=state. Also works for a destroyed unit.",
      1, ANY, "No units given", OPTION_WHAT | OPTION_FULL, false, verb_clean},
     {"client-cert", VERBS_CLUSTER, "NAME", "Create a client certificate for the remote API",
      "Generates a private key, has the cluster's certificate authority (CA) sign it, and writes the key, the "
@@ -50,10 +51,10 @@ const struct verb verbs[] = {
      "file with --cert-file or save it as ~/.config/fleet/client.pem. The cluster keeps no copy of the key.",
      1, 1, "One name must be provided", OPTION_CLIENT_CERT | OPTION_TTL, false, verb_client_cert},
     {"confirm-lost", VERBS_MACHINES, "MACHINE...", "Mark machines as lost and reschedule their units",
-     "If more than a third of the machines become unreachable together, fleet does not reschedule their "
-     "units until enough of them return. It also does not reschedule a unit with OnDisconnect=stop while a "
-     "lost machine may run an older revision of it. This command reschedules the units of the named machines "
-     "now. Make sure that these machines are powered off.",
+     "If several machines, and more than a third of all, become unreachable together, fleet does not "
+     "reschedule their units until enough of them return. It also does not reschedule a unit with "
+     "OnDisconnect=stop while a lost machine may run an older revision of it. This command reschedules the "
+     "units of the named machines now. Make sure that these machines are powered off.",
      1, ANY, "No machines given", OPTION_FULL, false, verb_confirm_lost},
     {"cordon", VERBS_MACHINES, "MACHINE...", "Stop placing new units on machines", NULL, 1, ANY,
      "No machines given", OPTION_FULL, false, verb_cordon},
@@ -61,7 +62,7 @@ const struct verb verbs[] = {
      "Listens on 127.0.0.1, and prints a link that works once. The page uses your own access to the cluster: "
      "the socket, a certificate or --tunnel. It only reads, unless --allow-changes is given.",
      0, 0, NULL, OPTION_DASHBOARD | OPTION_TTL, false, verb_dashboard},
-    {"demote", VERBS_MACHINES, "MACHINE...", "Make machines non-voters",
+    {"demote", VERBS_MACHINES, "MACHINE...", "Make machines Raft non-voters",
      "Other machines become voters first, and one of them takes over the leadership if necessary. The "
      "command is refused if too few voters would remain.",
      1, ANY, "No machines given", OPTION_AUTOMATIC | OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_FULL, false,
@@ -69,21 +70,22 @@ const struct verb verbs[] = {
     {"destroy", VERBS_UNITS, "UNIT|PATTERN...", "Stop units and remove them from the cluster", NULL, 1, ANY,
      "No units given", WAIT | OPTION_LABEL, false, verb_destroy},
     {"diff", VERBS_UPDATES, "FILE|DIR...", "Compare local unit files with the stored ones",
-     "Reads the files and warns as \"apply\" does, and lists the units that it would restart. Exit status: 0 "
-     "if there are no differences, 1 if there are, 2 on error. With --revision=N or --revision=N..M, the "
-     "arguments are units: compares revision N with the newest one, or with M.",
+     "Changes nothing. Also prints the warnings of \"apply\" with the same options, and the units that it "
+     "would restart. Exit status: 0 if there are no differences, 1 if there are, 2 on error. With "
+     "--revision=N or --revision=N..M, the arguments are units: compares revision N with the newest one, or "
+     "with M.",
      1, ANY, "No files given", OPTION_APPLY | OPTION_AT_ONCE | OPTION_MESSAGE | OPTION_REVISION, false,
      verb_diff},
     {"drain", VERBS_MACHINES, "MACHINE...", "Cordon machines and move their units away",
-     "Each unit starts on its new machine before it stops on the old one. Global units stay. A unit that "
-     "fits on no other machine also stays, and is listed with the reason. A running service with "
+     "Each unit starts on its new machine before it stops on the old one. Units with Global=yes stay. A unit "
+     "that fits on no other machine also stays, and is listed with the reason. A running service with "
      "Type=oneshot may finish until the --deadline (default 1h). \"undrain\" returns the machine to service.",
      1, ANY, "No machines given", OPTION_DRY_RUN | OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_FULL, false,
      verb_drain},
-    {"events", VERBS_CLUSTER, "[UNIT|PATTERN...]", "Show what has happened in the cluster",
+    {"events", VERBS_CLUSTER, "[UNIT|PATTERN...]", "Show the event log of the cluster",
      "Lists events of units, rollouts, machines, settings and problems, oldest first, with the user who "
-     "caused "
-     "them. Exits with 1 if events after the cursor are no longer kept; --follow warns and continues.",
+     "caused them. Shows all events by default, or the last 10 with --follow. Exits with 1 if events after "
+     "the cursor are no longer kept; --follow warns and continues.",
      0, ANY, NULL,
      OPTION_LINES | OPTION_FOLLOW | OPTION_OUTPUT | OPTION_FORMAT | OPTION_SEARCH | OPTION_UNIT |
          OPTION_MACHINE | OPTION_LABEL | OPTION_EVENTS,
@@ -96,9 +98,9 @@ const struct verb verbs[] = {
     /* Help is made from this table, so main.c runs it. */
     {"help", VERBS_OWN, "[COMMAND]", "Show help", NULL, 0, 1, NULL, 0, true, NULL},
     {"history", VERBS_UPDATES, "UNIT|PATTERN...", "Show the revisions and events of units",
-     "Lists the latest revisions of each unit file: who stored them, when, why, and the result of the "
-     "rollout. Then lists events such as starts, stops and moves. Fields of the revisions: revision, state, "
-     "created, user, message, reason (the default), hash.",
+     "Lists the latest revisions of each unit file: author, time, message and the result of the rollout. "
+     "Then lists events such as starts, stops and moves. Fields of the revisions: revision, state, created, "
+     "user, message, reason (the default), hash, digest.",
      1, ANY, "No unit given", LIST | OPTION_LABEL, false, verb_history},
     {"init", VERBS_CLUSTER, "", "Create a cluster with this host as first machine",
      "Run it on a host that is not in a cluster. The cluster creates its own certificate authority, whose "
@@ -108,10 +110,10 @@ const struct verb verbs[] = {
      "No units given", OPTION_QUIET | OPTION_LABEL, false, verb_is_active},
     {"is-failed", VERBS_UNITS, "UNIT|PATTERN...", "Check whether units have failed", CHECK_DETAIL, 1, ANY,
      "No units given", OPTION_QUIET | OPTION_LABEL, false, verb_is_failed},
-    {"is-system-running", VERBS_CLUSTER, "", "Check whether the cluster has no errors",
-     "Prints \"running\" and exits with 0 if no problem is an error. Otherwise prints \"degraded\" and exits "
-     "with 1; "
-     "\"fleetctl status\" lists the problems.",
+    {"is-system-running", VERBS_CLUSTER, "", "Check whether the cluster is fully operational",
+     "Prints \"running\" and exits with 0 if the cluster has no errors; warnings do not count. Otherwise "
+     "prints \"degraded\" or \"unknown\", and exits with 1. \"fleetctl status\" lists the errors and "
+     "warnings.",
      0, 0, NULL, OPTION_QUIET | OPTION_WAIT_RUNNING | OPTION_DEADLINE, false, verb_is_system_running},
     {"join", VERBS_CLUSTER, "HOST[:PORT]...", "Add this host to a cluster",
      "Run it on a host that is not in a cluster. The token's secret is sent only to a machine that proves "
@@ -123,8 +125,8 @@ const struct verb verbs[] = {
      "of --list: id, state, expires, used (the default), created.",
      0, 0, NULL, OPTION_JOIN_TOKEN | OPTION_TTL | LIST, false, verb_join_token},
     {"journal", VERBS_UNITS, "UNIT|PATTERN...", "Show the journal entries of units",
-     "Merges the entries from all machines that have the units, sorted by time. With --since or --until, "
-     "shows all entries of that period unless --lines is given.",
+     "Merges the entries from all machines that have the units, sorted by time. Shows the last 10 entries by "
+     "default, or with --since or --until all entries of that period.",
      0, ANY, NULL,
      OPTION_LINES | OPTION_FOLLOW | OPTION_OUTPUT | OPTION_FORMAT | OPTION_SEARCH | OPTION_PAST_RUN |
          OPTION_UNIT | OPTION_MACHINE | OPTION_LABEL | OPTION_SUDO | OPTION_SSH_PORT,
@@ -142,22 +144,20 @@ const struct verb verbs[] = {
      verb_list_client_certs},
     {"list-credentials", VERBS_UNITS, "[NAME|PATTERN...]", "List credentials and the units that use them",
      "No command shows a value. Fields: name, version, state, changed, only-on, units, outdated (the "
-     "default), "
-     "user.",
+     "default), user.",
      0, ANY, NULL, LIST, false, verb_list_credentials},
     {"list-machines", VERBS_MACHINES, "", "List the machines of the cluster",
      "Fields: machine, ip, metadata (the default), hostname, state, availability, address, units, version, "
      "level, memory, othermemory, cpus, othercpus.",
      0, ANY, NULL, LIST, false, verb_list_machines},
-    {"list-members", VERBS_MACHINES, "", "List voters, non-voters and the leader",
+    {"list-members", VERBS_MACHINES, "", "List Raft voters, non-voters and the leader",
      "Fields: machine, hostname, role, leader, state, preference, spread (the default), address, server, "
      "data (whether the machine has, or may get, the cluster's data and CA key). Pending membership changes "
      "and their reasons are printed on stderr.",
      0, 0, NULL, LIST, false, verb_list_members},
     {"list-reboots", VERBS_MACHINES, "", "List the queue of rolling reboots",
-     "Says what each machine waits for, or why its reboot has failed. Fields: machine, hostname, state, "
-     "since, "
-     "reason (the default), queued, until, user.",
+     "The reason says why a reboot waits or has failed. Fields: machine, hostname, state, since, reason (the "
+     "default), queued, until, user.",
      0, 0, NULL, LIST, false, verb_list_reboots},
     {"list-rollouts", VERBS_UPDATES, "[UNIT|PATTERN...]", "List rolling updates and their progress",
      "Fields: unit, revision, state, progress, changed, reason (the default), user, message, labels.", 0, ANY,
@@ -169,19 +169,18 @@ const struct verb verbs[] = {
     {"list-services", VERBS_SERVICES, "[SERVICE|PATTERN...]", "List announced services and their addresses",
      "Lists the services that units declare with Announce=, and the addresses of the machines where they are "
      "active. Fields: service, ports, active, addresses, units (the default), hostname, dns, address (also a "
-     "default "
-     "if service_network is set).",
+     "default if service_network is set).",
      0, ANY, NULL, LIST | OPTION_LABEL, false, verb_list_services},
     {"list-settings", VERBS_CLUSTER, "", "List cluster settings",
-     "Fields: name, value, default, limits, meaning (all but limits are the default).", 0, 0, NULL, LIST,
-     false, verb_list_settings},
+     "Fields: name, value, default, meaning (the default), limits.", 0, 0, NULL, LIST, false,
+     verb_list_settings},
     {"list-timers", VERBS_JOBS, "[UNIT|PATTERN...]", "List timers and when they elapse next",
      "An argument matches the name of a timer or of the unit that it starts. Fields: unit, next, left, last, "
      "passed, machine, activates, result, reason (the default), labels, hostname.",
      0, ANY, NULL, LIST | OPTION_LABEL, false, verb_list_timers},
     {"list-unit-files", VERBS_UNITS, "[UNIT|PATTERN...]", "List stored units and their placement",
-     "Fields: unit, hash, dstate, state, target (the default), tmachine, global, desc, result, reason, "
-     "labels, hostname.",
+     "Fields: unit, hash, dstate (the desired state), state, target (the default), global, desc, result, "
+     "reason, labels, hostname.",
      0, ANY, NULL, LIST | OPTION_STATES | OPTION_LABEL, false, verb_list_unit_files},
     {"list-units", VERBS_UNITS, "[UNIT|PATTERN...]", "List units and their state on each machine",
      "Fields: unit, machine, active, sub (the default), load, hash, result, error, labels, revision, copy, "
@@ -189,44 +188,43 @@ const struct verb verbs[] = {
      0, ANY, NULL, LIST | OPTION_STATES | OPTION_LABEL, false, verb_list_units},
     {"load", VERBS_UNITS, "UNIT|PATTERN...", "Place units on machines without starting them", CREATE_DETAIL,
      1, ANY, "No units given", CREATE | WAIT | OPTION_LABEL, false, verb_load},
-    {"move", VERBS_UNITS, "UNIT [MACHINE]", "Give a sticky unit a new home",
-     "Stops the unit, and then starts it on MACHINE, or on a machine that fits. fleet copies and deletes no "
-     "data, so the command needs --copied or --empty.",
+    {"move", VERBS_UNITS, "UNIT [MACHINE]", "Move a unit with local state to another machine",
+     "A unit with local state (Sticky=, StateDirectory=) runs only on the machine that has its data. This "
+     "command stops the unit, and then starts it on MACHINE, or on a machine that fits. fleet copies and "
+     "deletes no data, so the command needs --copied or --empty.",
      1, 2, "One unit must be provided", OPTION_MOVE | OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_FULL, false,
      verb_move},
     {"pause", VERBS_UPDATES, "UNIT|PATTERN...", "Pause rolling updates",
      "Instances that are already updated keep the new revision. \"resume\" continues the update.", 1, ANY,
      "No units given", OPTION_MESSAGE | OPTION_LABEL, false, verb_pause},
-    {"plan", VERBS_MACHINES, "[FILE|DIR...]", "Show what a loss, a drain or new files would do",
-     "Asks the leader's planner, and changes nothing. Lists the moves, the units that would be down "
-     "meanwhile, and those that would have no machine. Exit status: 0 if every unit gets a machine, also if "
-     "much changes; 1 if not.",
+    {"plan", VERBS_MACHINES, "[FILE|DIR...]", "Simulate a machine loss, a drain or an apply",
+     "Changes nothing. Lists the units that would move, be down meanwhile, or have no machine. Exits with 1 "
+     "if a unit would have no machine, or if the cluster would lose its quorum.",
      0, ANY, NULL,
      OPTION_PLAN | OPTION_APPLY | OPTION_AT_ONCE | OPTION_OUTPUT | OPTION_NO_LEGEND | OPTION_FULL, false,
      verb_plan},
-    {"promote", VERBS_MACHINES, "MACHINE...", "Make machines voters",
-     "The machines are preferred as voters while they are reachable. The setting \"voters\" still determines "
-     "the number of voters.",
+    {"promote", VERBS_MACHINES, "MACHINE...", "Make machines Raft voters",
+     "Voters store the cluster's data, and commit changes by majority. The machines are preferred as voters "
+     "while they are reachable. The setting \"voters\" still determines the number of voters.",
      1, ANY, "No machines given", OPTION_AUTOMATIC | OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_FULL, false,
      verb_promote},
     {"rebalance", VERBS_MACHINES, "", "Move units to less loaded machines",
      "Evens out the load, for example after a machine was down. Units move one at a time, as with \"drain\": "
      "each starts on its new machine before it stops on the old one. Ctrl-C stops after the current move.",
      0, 0, NULL, OPTION_DRY_RUN | OPTION_MAX_MOVES | OPTION_OUTPUT, false, verb_rebalance},
-    {"reboot", VERBS_MACHINES, "[MACHINE...]", "Reboot machines one after the other",
-     "Drains a machine, reboots it, waits until its units are healthy, and takes the next one. Keeps a "
-     "majority of "
-     "the voters and each service's UpdateParallel=, interrupts no job, and halts at the first failure. The "
-     "cluster "
-     "carries the queue out, so Ctrl-C does not end it. Exits with 0 only if all machines are done.",
+    {"reboot", VERBS_MACHINES, "[MACHINE...]", "Reboot machines one at a time (rolling reboot)",
+     "Drains a machine, reboots it, waits until its units are healthy, and continues with the next one. "
+     "Keeps the cluster's quorum and each service's UpdateParallel=, interrupts no job, and halts at the "
+     "first failure. Ctrl-C stops only the waiting; --cancel stops the reboots. Exits with 0 only if all "
+     "machines are done.",
      0, ANY, NULL, OPTION_REBOOT | OPTION_DRY_RUN | OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_OUTPUT, false,
      verb_reboot},
     {"reload", VERBS_UNITS, "UNIT|PATTERN...", "Reload the configuration of units",
      "Runs ExecReload= on every machine that has the units.", 1, ANY, "No units given",
      OPTION_NO_BLOCK | OPTION_FULL | OPTION_LABEL, false, verb_reload},
     {"remove-credential", VERBS_UNITS, "NAME...", "Remove credentials",
-     "Refused while a loaded or launched unit uses the credential, unless --force is given. Running units "
-     "then keep it, but wait for it at their next start.",
+     "The command is refused while a loaded or started unit uses the credential, unless --force is given. "
+     "Running units then keep it, but wait for it at their next start.",
      1, ANY, "No credentials given", OPTION_FORCE, false, verb_remove_credential},
     {"remove-machine", VERBS_CLUSTER, "MACHINE...", "Remove machines from the cluster permanently",
      "A removed machine stops its units, and needs a new token to join again. Drain a machine that has units "
@@ -302,8 +300,9 @@ const struct verb verbs[] = {
     {"start", VERBS_UNITS, "UNIT|PATTERN...", "Place units on machines and start them", CREATE_DETAIL, 1, ANY,
      "No units given", CREATE | WAIT | OPTION_LABEL, false, verb_start},
     {"status", VERBS_UNITS, "[UNIT|PATTERN...]", "Show the status of units or of the cluster",
-     "Like \"systemctl status -l\", for every machine that has the units. Exits with 3 if a unit is not "
-     "active on all its machines. Without a unit, shows the status of the cluster and its problems.",
+     "Like \"systemctl status -l\", for every machine that has the units, with 10 journal entries by "
+     "default. Exits with 3 if a unit is not active on all its machines. Without a unit, shows the status of "
+     "the cluster and its problems.",
      0, ANY, NULL, OPTION_FULL | OPTION_OUTPUT | OPTION_LINES | OPTION_SSH_PORT | OPTION_LABEL, false,
      verb_status},
     {"stop", VERBS_UNITS, "UNIT|PATTERN...", "Stop units and keep them on their machines", NULL, 1, ANY,
@@ -315,7 +314,7 @@ const struct verb verbs[] = {
      "and N sort by CPU, memory, time or name, R reverses the order, q quits. Without a terminal, prints one "
      "table, like --once.",
      0, ANY, NULL, OPTION_TOP | OPTION_OUTPUT | OPTION_NO_LEGEND | OPTION_LABEL, false, verb_top},
-    {"transfer-leadership", VERBS_MACHINES, "[MACHINE]", "Make another voter the leader",
+    {"transfer-leadership", VERBS_MACHINES, "[MACHINE]", "Make another Raft voter the leader",
      "Transfers the leadership to MACHINE, or to any reachable voter, and prints the new leader.", 0, 1, NULL,
      OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_FULL, false, verb_transfer_leadership},
     {"try-restart", VERBS_UNITS, "UNIT|PATTERN...", "Restart units where they are active",
@@ -328,8 +327,9 @@ const struct verb verbs[] = {
     {"unload", VERBS_UNITS, "UNIT|PATTERN...", "Stop units and remove them from their machines", NULL, 1, ANY,
      "No units given", WAIT | OPTION_LABEL, false, verb_unload},
     {"verify", VERBS_UNITS, "FILE|DIR...", "Check unit files",
-     "Reads the files and warns as \"apply\" does. Exits with 1 if a file has an error. Needs no cluster; if "
-     "one responds, also lists the units that \"apply\" would restart.",
+     "Changes nothing. Prints the errors and warnings of \"apply\" with the same options. Exits with 1 if a "
+     "file has an error. Needs no cluster; if one responds, also lists the units that \"apply\" would "
+     "restart.",
      1, ANY, "No units given", OPTION_APPLY | OPTION_AT_ONCE | OPTION_MESSAGE, true, verb_verify},
     {"version", VERBS_OWN, "", "Show the version of fleetctl", NULL, 0, ANY, NULL, 0, true, verb_version},
 };
