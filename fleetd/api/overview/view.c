@@ -47,7 +47,8 @@ static int read_filter(const struct api_request *request, struct overview_view *
     view->machine_id = api_query(request, "machineID");
     view->condition = condition_from_string(state);
     if (view->condition < 0 && state[0] != '\0')
-        return err_set(err, -EINVAL, "\"%.64s\" is not a state of units (fleet-api(7) lists them)", state);
+        return err_set(err, -EINVAL, "\"%.64s\" is not a unit state (see UnitCondition in openapi.json)",
+                       state);
     if (strlen(view->pattern) > UNIT_NAME_MAX)
         return err_set(err, -EINVAL, "the pattern is longer than %d bytes", UNIT_NAME_MAX);
     if (has_wildcards(view->pattern) && !requirements_glob_is_valid(view->pattern))
