@@ -53,6 +53,13 @@ def files_of_fleet(host: Host) -> set[str]:
     return set(run(host, "find /etc /usr /var/lib -name '*fleet*'").stdout.splitlines()) - {"/etc/fleet", "/var/lib/fleet"}
 
 
+def cited_documents() -> set[str]:
+    """The paths under /usr/share/doc that the manuals and the guide name."""
+    pages = [*TOP.glob("man/*.[1-8]"), *TOP.glob("docs/guide/*.md")]
+    texts = (page.read_text().replace("\\-", "-") for page in pages)
+    return {path for text in texts for path in re.findall(r"/usr/share/doc/fleet[\w/@.-]*\w", text)}
+
+
 @lab_test(hosts=3, deadline_s=1500, long=True)
 def test_packages_from_the_first_to_the_last(lab: Lab) -> None:
     one, two, three = lab.hosts
@@ -67,6 +74,8 @@ def test_packages_from_the_first_to_the_last(lab: Lab) -> None:
         for host in lab.hosts:
             apt_install(host, installs.removeprefix("apt install "))
     installed = patience.now()
+
+    one.run(["ls", "-d", "/usr/share/doc/fleetd/examples/shop", *cited_documents()])
 
     # At once, without a reboot or a configuration.
     assert "is its first machine" in run(one, founds).stdout
