@@ -263,14 +263,18 @@ bool agent_unit_has_load_error(const struct local_unit *unit)
     return unit->load_state[0] != '\0' && !streq(unit->load_state, "loaded");
 }
 
-/* Whether the desired state was carried out. A start that systemd refused is tried again, a failed load is
- * not: it would fail again. A unit that the agent has stopped since, because it was not wanted here for a
- * while, must be started again. */
+/* Whether the desired state was carried out. After an error it was not, unless systemd cannot load a unit
+ * that is only to be loaded: that would fail again. A unit that the agent has stopped since, because it was
+ * not wanted here for a while, must be started again. */
 static bool is_done(const struct local_unit *unit)
 {
-    return unit->record.generation == unit->generation && streq(unit->record.hash, unit->hash) &&
-           (unit->desired == AGENT_DESIRED_LOADED ||
-            (unit->record.launched && !streq(unit->record.result, "error") && !systemd_runs_is_missed(unit)));
+    const bool has_error = streq(unit->record.result, "error");
+
+    if (unit->record.generation != unit->generation || !streq(unit->record.hash, unit->hash))
+        return false;
+    if (unit->desired == AGENT_DESIRED_LOADED)
+        return !has_error || agent_unit_has_load_error(unit);
+    return unit->record.launched && !has_error && !systemd_runs_is_missed(unit);
 }
 
 bool agent_unit_has_new_revision(const struct local_unit *unit)

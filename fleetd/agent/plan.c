@@ -26,6 +26,7 @@
  *   launched  same   drop-in other, not up or restart  write (only the file was written, or the token is new)
  *   launched  same   halfway, not known   check
  *   launched  same   halfway, stop job    none (wait for its end)
+ *   loaded    same   not linked, up, run not ended, not done  check, stop, and wait for the end
  *   any       same   not linked           link
  *   any       same   stale unknown        ask
  *   launched  same   stale, replaceable, unload unknown  examine
@@ -138,6 +139,14 @@ static enum agent_op plan_stale(const struct agent_facts *f)
     return f->unload == AGENT_UNLOAD_YES ? AGENT_OP_UNLOAD : AGENT_OP_EXAMINE;
 }
 
+/* A stop comes first: a failed link is recorded as the result of the generation, and then no stop is due. */
+static enum agent_op plan_unlinked(const struct agent_facts *f)
+{
+    if (f->desired != AGENT_DESIRED_LOADED || f->done || !agent_facts_up(f) || f->run_ended)
+        return AGENT_OP_LINK;
+    return f->known ? plan_loaded(f) : AGENT_OP_CHECK;
+}
+
 /* The unit's file has the desired content. */
 static enum agent_op plan_same(const struct agent_facts *f)
 {
@@ -148,7 +157,7 @@ static enum agent_op plan_same(const struct agent_facts *f)
     if (halfway && f->job == AGENT_JOB_STOP)
         return AGENT_OP_NONE;
     if (!f->linked)
-        return AGENT_OP_LINK;
+        return plan_unlinked(f);
     if (f->stale != AGENT_STALE_NO)
         return plan_stale(f);
     if (!f->known)

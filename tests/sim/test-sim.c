@@ -57,6 +57,7 @@ static const struct {
     {186, 0, "a new leader does not wait for a machine that was removed and still runs what was moved"},
     {286, 0, "a removed machine crashes over news of other servers"},
     {372, 0, "a restarted fleetd says of what runs that it does not, before systemd has answered"},
+    {382, 0, "a loaded unit keeps the error of an enablement that has succeeded since"},
     {521, 0, "a removed machine is elected before it has lost its vote, and leads for ever"},
     {567, 0, "what runs is stopped, for fleetd was killed before it could note its start"},
     {686, 0, "a leader that gives its vote to one that has just joined knows nobody any more"},

@@ -235,6 +235,23 @@ static void test_a_pause_does_not_hide_its_state(void **state)
     assert_int_equal(agent_plan_unit(&facts), AGENT_OP_NONE);
 }
 
+/* The first link has failed, which is the result of the generation. The second one has succeeded. */
+static void test_a_loaded_unit_recovers_from_an_error(void **state)
+{
+    struct world *w = *state;
+    struct agent_facts facts;
+
+    w->unit->desired = AGENT_DESIRED_LOADED;
+    w->unit->record.generation = w->unit->generation;
+    strcpy(w->unit->record.result, "error");
+    strcpy(w->unit->active_state, "inactive");
+    agent_facts(w->unit, &facts);
+    assert_int_equal(agent_plan_unit(&facts), AGENT_OP_SETTLE);
+    strcpy(w->unit->load_state, "bad-setting"); /* Another attempt would fail again. */
+    agent_facts(w->unit, &facts);
+    assert_int_equal(agent_plan_unit(&facts), AGENT_OP_NONE);
+}
+
 /* The last fleetd was killed after it had recorded the start, and before the note of the run was written. */
 static void test_a_failed_run_that_nobody_has_told_is_told(void **state)
 {
@@ -279,6 +296,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_what_fleetd_starts_at_its_end_is_not_restarted, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_a_pause_does_not_hide_its_state, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_loaded_unit_recovers_from_an_error, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_failed_run_that_nobody_has_told_is_told, set_up, tear_down),
     };
 
