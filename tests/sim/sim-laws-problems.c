@@ -26,7 +26,8 @@ static enum condition condition_on(const struct registry_unit *unit, const struc
         return NOT_AS_WANTED;
     if (sim_cannot_prepare(unit->requirements, host)) /* An older revision runs. */
         return UNCLEAR;
-    if (unit->requirements->job.ends || unit->runs.count > 0) /* Its runs decide. */
+    /* Its runs decide. But those of a launched service are from an earlier unit file, or from a timer. */
+    if (unit->requirements->job.ends || (unit->runs.count > 0 && unit->desired == UNIT_STATE_LOADED))
         return there->state == SIM_FAILED ? UNCLEAR : AS_WANTED;
     if (unit->desired == UNIT_STATE_LOADED)
         return there->state == SIM_FAILED && unit->runs.launch == 0 ? NOT_AS_WANTED : AS_WANTED;
