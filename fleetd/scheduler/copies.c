@@ -41,6 +41,18 @@ uint64_t scheduler_generation_on(const struct host *host, const struct registry_
     return reached != NULL && reached->generation > unit->generation ? reached->generation : unit->generation;
 }
 
+static bool has_recorded_file(const struct registry_copy *copy, const struct scheduler_report *report)
+{
+    return copy != NULL && copy->content != NULL && streq(copy->content->hash, report->hash);
+}
+
+uint64_t scheduler_reported_generation(const struct registry_copy *copy,
+                                       const struct scheduler_report *report)
+{
+    return has_recorded_file(copy, report) && copy->generation > report->generation ? copy->generation
+                                                                                    : report->generation;
+}
+
 /* ---- what a machine is told ---- */
 
 static void set_content(const struct registry_unit *unit, const struct registry_content *content,
@@ -99,8 +111,9 @@ static void describe_previous(const struct scheduler *scheduler, const struct ho
     const bool is_job_running = report != NULL && report->launched && report_has_run(report);
 
     if (report != NULL)
-        part->generation = is_job_running ? report->asked : report->generation;
-    if (report != NULL && report->hash[0] != '\0' && (is_job_running || streq(report->result, "done"))) {
+        part->generation = is_job_running ? report->asked : scheduler_reported_generation(copy, report);
+    if (report != NULL && report->hash[0] != '\0' &&
+        (is_job_running || streq(report->result, "done") || has_recorded_file(copy, report))) {
         keep_reported(scheduler, host, unit, part);
         part->restart = 0;
     } else if (copy != NULL && copy->content != NULL) {

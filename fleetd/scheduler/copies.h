@@ -22,3 +22,8 @@ bool scheduler_holds_back(const struct host *host, const struct registry_unit *u
 
 /* The generation that the host is to carry out of a unit that is wanted there. */
 uint64_t scheduler_generation_on(const struct host *host, const struct registry_unit *unit);
+
+/* The generation to which the unit file in the report belongs. A machine reports a file as soon as it is
+ * written, but its generation only when that is carried out. 'copy' is the one on that machine, or NULL. */
+uint64_t scheduler_reported_generation(const struct registry_copy *copy,
+                                       const struct scheduler_report *report);

@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/moves/handover.h"
 #include "fleetd/scheduler/moves/start_result.h"
 #include "fleetd/scheduler/status.h"
@@ -47,7 +48,7 @@ static Fleet__KeptCopy describe(const struct scheduler *scheduler, const struct 
     kept.machine_id = (char *)copy->machine_id;
     if (report != NULL && report->hash[0] != '\0' && report->generation > 0) {
         kept.hash = report->hash;
-        kept.generation = report->generation;
+        kept.generation = scheduler_reported_generation(copy, report);
     } else if (copy->content != NULL) {
         kept.hash = (char *)copy->content->hash;
         kept.generation = copy->generation;
@@ -76,14 +77,16 @@ bool scheduler_kept_copy_has_changed(const struct scheduler *scheduler, const st
 {
     const struct registry_content *content;
     const struct registry_copy *copy;
+    Fleet__KeptCopy kept;
 
     if (!registry_in_handover(unit) || !can_name(scheduler, unit))
         return false;
     copy = choose(scheduler, unit, false);
     if (copy == NULL)
         return registry_kept_copy(unit) != NULL;
-    content = registry_find_content(scheduler->registry, unit, describe(scheduler, copy).hash);
-    return content != NULL && content != copy->content;
+    kept = describe(scheduler, copy);
+    content = registry_find_content(scheduler->registry, unit, kept.hash);
+    return content != NULL && (content != copy->content || kept.generation > copy->generation);
 }
 
 /* What is wrong with the current copy. */

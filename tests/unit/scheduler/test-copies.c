@@ -15,6 +15,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "tests/unit/support/rollout-world.h"
+#include "tests/unit/support/scheduler-world-parts.h"
 
 #define UNIT        "s.service"
 #define BAD         "[Service]\nExecStart=/bin/false\n"
@@ -306,6 +307,37 @@ static void the_old_revision_moves_off_a_drained_machine(void **state)
         }
         assert_fallen_back(&w, shuts_down ? "host-a is shutting down" : "host-a is being drained");
         assert_null(item_of(machine_of(&w, "a"), UNIT));
+        world_done(&w);
+    }
+}
+
+/* The handover begins when "a" has written the file of an earlier change, but has not started it yet. */
+static void an_old_copy_never_gets_an_earlier_generation(void **state)
+{
+    for (unsigned changes = 1; changes <= 2; changes++) {
+        struct item *item;
+        uint64_t generation;
+        struct world w;
+
+        begin_at(&w, FEATURE_LEVEL, PLAIN START_FIRST);
+        user_submits(&w, UNIT, OTHER START_FIRST, LAUNCHED);
+        item = item_of(machine_of(&w, "a"), UNIT);
+        generation = item->wanted;
+        strcpy(item->hash, item->wanted_hash);
+        send_report(&w, machine_of(&w, "a"), item, false);
+        if (changes == 2) /* The machine has not received this one when the handover begins. */
+            user_submits(&w, UNIT, WORSE START_FIRST, LAUNCHED);
+        user_applies(&w, UNIT, BAD START_FIRST);
+        assert_string_equal(registry_kept_copy(unit_of(&w))->content->hash, item->hash);
+        if (changes == 1)
+            assert_int_equal(registry_kept_copy(unit_of(&w))->generation, generation);
+        item->wanted = generation;
+        strcpy(item->wanted_hash, item->hash);
+        start_fails(&w, "a", UNIT);
+        advance(&w, 250);
+        assert_int_equal(registry_kept_copy(unit_of(&w))->generation, generation);
+        new_leader(&w);
+        assert_int_equal(item->wanted, generation);
         world_done(&w);
     }
 }
@@ -873,6 +905,7 @@ int main(void)
         cmocka_unit_test(the_old_revision_moves_off_a_lost_machine),
         cmocka_unit_test(the_old_revision_is_remembered_while_the_new_one_starts),
         cmocka_unit_test(the_old_revision_moves_off_a_drained_machine),
+        cmocka_unit_test(an_old_copy_never_gets_an_earlier_generation),
         cmocka_unit_test(a_replaced_copy_is_not_started_again),
         cmocka_unit_test(an_upgrade_records_the_old_revision),
         cmocka_unit_test(the_history_keeps_a_revision_in_use),
