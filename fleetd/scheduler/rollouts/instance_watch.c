@@ -173,6 +173,13 @@ static bool is_excused(const struct scheduler *scheduler, const struct instance 
     return watch->placed || watch->state == INSTANCE_UNPLACED || unit->generation <= scheduler->first_version;
 }
 
+static void fail_by_attempts(struct instance_watch *watch, const char *why)
+{
+    set_state(watch, INSTANCE_FAILED,
+              xasprintf("it was started %u times since its update%s%s", watch->attempts + 1,
+                        why[0] != '\0' ? "; " : "", why));
+}
+
 static void observe_trouble(const struct scheduler *scheduler, const struct instance *instance,
                             struct instance_watch *watch)
 {
@@ -200,9 +207,7 @@ static void observe_trouble(const struct scheduler *scheduler, const struct inst
     if (outcome == OUTCOME_UNPLACED && is_excused(scheduler, instance, watch))
         set_state(watch, INSTANCE_UNPLACED, TAKE_PTR(why));
     else if ((!failed || ended) && watch->attempts >= INSTANCE_ATTEMPTS_MAX)
-        set_state(watch, INSTANCE_FAILED,
-                  xasprintf("it was started %u times since its update%s%s", watch->attempts + 1,
-                            why[0] != '\0' ? "; " : "", why));
+        fail_by_attempts(watch, why);
     else
         set_state(watch, failed ? INSTANCE_FAILED : INSTANCE_STARTING, TAKE_PTR(why));
 }
@@ -268,11 +273,15 @@ static void observe_updated(const struct scheduler *scheduler, uint64_t watch_ms
     /* An instance without a machine is about to get another one, and a new generation. */
     if (unit->target[0] != '\0' || unit->requirements->global)
         count_attempts(instance, watch);
-    if (is_as_wanted(instance, watch) && watch->attempts < INSTANCE_ATTEMPTS_MAX)
-        observe_up(scheduler, unit->desired == UNIT_STATE_LAUNCHED && !instance->had_it ? watch_ms : 0,
-                   instance->host, watch);
-    else
+    if (!is_as_wanted(instance, watch)) {
         observe_trouble(scheduler, instance, watch);
+        return;
+    }
+    observe_up(scheduler, unit->desired == UNIT_STATE_LAUNCHED && !instance->had_it ? watch_ms : 0,
+               instance->host, watch);
+    /* The watch goes on: the instance is healthy once a start lasts, as it would be for a new leader. */
+    if (watch->state != INSTANCE_GOOD && watch->attempts >= INSTANCE_ATTEMPTS_MAX)
+        fail_by_attempts(watch, "");
 }
 
 /* What is observed of an instance that the rollout has not updated yet: only whether it runs. */

@@ -357,6 +357,26 @@ static void a_replaced_copy_is_not_started_again(void **state)
     world_done(&w);
 }
 
+/* The instance has failed by its many starts. Otherwise its handover, and a drain, would never end. */
+static void a_copy_that_lasts_at_last_replaces_the_old_one(void **state)
+{
+    struct world w;
+
+    begin_at(&w, FEATURE_LEVEL, PLAIN START_FIRST);
+    user_applies(&w, UNIT, OTHER START_FIRST);
+    for (uint64_t run = 1; run <= 4; run++) {
+        item_of(machine_of(&w, "b"), UNIT)->run = run;
+        reports(&w, "b", UNIT, "active");
+    }
+    run_for(&w, 4000);
+    assert_int_equal(latest(&w)->state, ROLLOUT_PAUSED);
+    assert_int_equal(assigned_revision(&w, "a"), 1);
+    run_for(&w, 2000);
+    assert_int_equal(latest(&w)->state, ROLLOUT_PAUSED);
+    assert_int_equal(assigned_revision(&w, "a"), 0);
+    world_done(&w);
+}
+
 /* Below its feature level the registry has not recorded the revision. */
 static void an_upgrade_records_the_old_revision(void **state)
 {
@@ -907,6 +927,7 @@ int main(void)
         cmocka_unit_test(the_old_revision_moves_off_a_drained_machine),
         cmocka_unit_test(an_old_copy_never_gets_an_earlier_generation),
         cmocka_unit_test(a_replaced_copy_is_not_started_again),
+        cmocka_unit_test(a_copy_that_lasts_at_last_replaces_the_old_one),
         cmocka_unit_test(an_upgrade_records_the_old_revision),
         cmocka_unit_test(the_history_keeps_a_revision_in_use),
         cmocka_unit_test(the_history_grows_if_all_revisions_are_in_use),
