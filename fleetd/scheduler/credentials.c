@@ -6,7 +6,12 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/scheduler/reports.h"
+#include "fleetd/scheduler/scheduler.h"
+#include "raftstore/registry/contents.h"
 #include "raftstore/registry/credentials.h"
+#include "units/name.h"
 
 static bool is_recorded(const struct registry_unit *unit, const char *machine_id, const char *name)
 {
@@ -87,4 +92,40 @@ void share_credentials_done(struct share_credentials *credentials)
     free(credentials->messages);
     free(credentials->list);
     *credentials = (struct share_credentials){0};
+}
+
+/* ---- units with an older value ---- */
+
+bool report_lacks_value(const struct scheduler_report *report, const struct registry_credential *credential)
+{
+    return registry_credential_is_set(credential) && report != NULL && report_is_up(report) &&
+           report->credentials_since < credential->since;
+}
+
+bool scheduler_lacks_value(const struct scheduler *scheduler, const struct registry *registry,
+                           const struct registry_unit *unit, const struct registry_credential *credential)
+{
+    const struct registry_machine *const *machines;
+    size_t count;
+
+    if (!unit->requirements->global)
+        return unit->target[0] != '\0' &&
+               report_lacks_value(scheduler_report(scheduler, unit->target, unit->name), credential);
+    machines = registry_machines(registry, &count);
+    for (size_t i = 0; i < count; i++)
+        if (report_lacks_value(scheduler_report(scheduler, machines[i]->id, unit->name), credential))
+            return true;
+    return false;
+}
+
+bool scheduler_revision_restarts(const struct scheduler *scheduler, const struct registry *registry,
+                                 const struct registry_unit *unit, const char *text, size_t size)
+{
+    _cleanup_(credential_list_done) struct credential_list needed = {0};
+
+    registry_credentials_for(registry, &unit->requirements->credentials, &needed);
+    for (size_t i = 0; i < needed.count && unit_name_restarts(unit->name); i++)
+        if (scheduler_lacks_value(scheduler, registry, unit, needed.items[i]))
+            return true;
+    return registry_needs_restart(registry, unit, text, size);
 }

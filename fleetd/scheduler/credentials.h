@@ -6,6 +6,10 @@
 
 #include "raftstore/registry/registry.h"
 
+struct registry_credential;
+struct scheduler;
+struct scheduler_report;
+
 /* The messages borrow from the registry until its next command. */
 struct share_credentials {
     Fleet__ShareCredential *messages, **list;
@@ -28,3 +32,14 @@ void share_credentials_of_template(const struct registry *registry, const char *
 ProtobufCBinaryData share_registry_auth(const struct registry *registry, const char *machine_id);
 
 void share_credentials_done(struct share_credentials *credentials);
+
+/* Whether the unit runs without the credential's current value: by this report, which may be NULL, or on any
+ * of its machines. */
+bool report_lacks_value(const struct scheduler_report *report, const struct registry_credential *credential);
+bool scheduler_lacks_value(const struct scheduler *scheduler, const struct registry *registry,
+                           const struct registry_unit *unit, const struct registry_credential *credential);
+
+/* Whether a revision with this text restarts the running unit. Every revision brings the current values of
+ * its credentials, so even a change of [X-Fleet] restarts a unit that lacks one. */
+bool scheduler_revision_restarts(const struct scheduler *scheduler, const struct registry *registry,
+                                 const struct registry_unit *unit, const char *text, size_t size);

@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "fleetd/agent/state.h"
 #include "fleetd/leader/downlink.h"
+#include "raftstore/registry/credentials.h"
 #include "tests/sim/sim-laws.h"
 #include "tests/sim/sim-swarm.h"
 
@@ -253,12 +254,26 @@ static bool is_of_its_generation(const struct history *history, const struct sim
     return i >= 0 && sim_same_content(history->versions[i].hash, unit->running_hash);
 }
 
+/* Every new revision brings the current values of the unit's credentials (docs/guide/credentials.md). */
+static bool brings_new_value(const struct version *version, const struct sim_unit *unit)
+{
+    _cleanup_(credential_list_done) struct credential_list all = {0};
+
+    registry_list_credentials(laws.truth, &all);
+    for (size_t i = 0; i < all.count && !streq(version->hash, unit->running_hash); i++)
+        if (credential_uses_have(&version->rules->credentials, all.items[i]->name) &&
+            (all.items[i]->since > unit->since_generation || !registry_credential_is_set(all.items[i])))
+            return true;
+    return false;
+}
+
 /* Whether the version does not allow the host's present process. */
 static bool ends_process(const struct version *version, const struct sim_host *host,
                          const struct sim_unit *unit)
 {
     return !sim_version_wants(version, host) || !sim_same_content(version->hash, unit->running_hash) ||
-           version->restart > unit->since_generation || (version->stops && !unit->under_lease);
+           version->restart > unit->since_generation || (version->stops && !unit->under_lease) ||
+           brings_new_value(version, unit);
 }
 
 void sim_law_stopping(struct sim_host *host, struct sim_unit *unit, bool restart)

@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/http/json.h"
+#include "fleetd/scheduler/credentials.h"
 #include "fleetd/scheduler/reports.h"
 #include "raftstore/registry/replicas.h"
 #include "units/credentials/missing.h"
@@ -46,30 +47,12 @@ bool credential_restarts(const struct registry_unit *unit)
            (!wanted->job.ends || wanted->job.remains);
 }
 
-static bool is_outdated_on(const struct api_request *request, const struct registry_credential *credential,
-                           const struct registry_unit *unit, const char *machine_id)
-{
-    const struct scheduler_report *report = scheduler_report(api_scheduler(request), machine_id, unit->name);
-
-    return report != NULL && report_is_up(report) && report->credentials_since < credential->since;
-}
-
 bool credential_is_outdated(const struct api_request *request, const struct registry_credential *credential,
                             const struct registry_unit *unit)
 {
-    const struct registry_machine *const *machines;
-    size_t count;
-
-    if (request->stale || !registry_credential_is_set(credential) ||
-        !credential_uses_have(&unit->requirements->credentials, credential->name))
-        return false;
-    if (!unit->requirements->global)
-        return unit->target[0] != '\0' && is_outdated_on(request, credential, unit, unit->target);
-    machines = registry_machines(api_registry(request), &count);
-    for (size_t i = 0; i < count; i++)
-        if (is_outdated_on(request, credential, unit, machines[i]->id))
-            return true;
-    return false;
+    return !request->stale && registry_credential_is_set(credential) &&
+           credential_uses_have(&unit->requirements->credentials, credential->name) &&
+           scheduler_lacks_value(api_scheduler(request), api_registry(request), unit, credential);
 }
 
 static void add_warning(json_t *warnings, char *text)
@@ -99,7 +82,7 @@ json_t *credential_warnings(const struct api_request *request, const char *unit,
         if (!registry_credential_is_set(credential))
             add_warning(warnings,
                         credential_missing_text(credential->name, (enum credential_state)credential->state));
-        else if (is_outdated_on(request, credential, stored, machine_id))
+        else if (report_lacks_value(report, credential))
             add_warning(warnings, xasprintf("it is outdated: it gets version %u of credential %s at its next "
                                             "restart (fleetctl restart)",
                                             credential->version, credential->name));

@@ -10,9 +10,9 @@
 #include "constraints/forecast.h"
 #include "fleetd/api/units/batch.h"
 #include "fleetd/http/json.h"
+#include "fleetd/scheduler/credentials.h"
 #include "fleetd/scheduler/placement/facts.h"
 #include "fleetd/scheduler/status.h"
-#include "raftstore/registry/contents.h"
 #include "raftstore/registry/replicas.h"
 #include "units/name.h"
 
@@ -76,7 +76,8 @@ static enum impact impact_on(const struct batch *batch, const struct plan *plan,
     if (now == NULL || after->desired == UNIT_STATE_INACTIVE || item->action != APPLY_CHANGE)
         return IMPACT_NONE;
     if ((move == NULL || move->from == NULL) &&
-        !registry_needs_restart(batch->registry, now, item->text.text, item->text.size))
+        !scheduler_revision_restarts(batch->scheduler, batch->registry, now, item->text.text,
+                                     item->text.size))
         return IMPACT_NONE;
     status = scheduler_status_brief(batch->scheduler, now->name);
     if (after->requirements->job.ends && status->outcome != OUTCOME_ACTIVE)

@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/times.h"
+#include "fleetd/scheduler/credentials.h"
 #include "fleetd/scheduler/moves/budget.h"
 #include "fleetd/scheduler/moves/handover.h"
 #include "fleetd/scheduler/moves/kept_copy.h"
@@ -177,8 +178,8 @@ static bool starts_first(const struct review *r, const struct rollout_instance *
         plan_follower(scheduler_plan(r->scheduler), unit->name, 0) != NULL)
         return false;
     return r->rollout->restart > 0 ||
-           registry_needs_restart(r->scheduler->registry, unit, r->rollout->content->text,
-                                  r->rollout->content->text_size);
+           scheduler_revision_restarts(r->scheduler, r->scheduler->registry, unit, r->rollout->content->text,
+                                       r->rollout->content->text_size);
 }
 
 /* Names the instance's kept copy. The step has one for each instance or none, so a new step begins if that

@@ -236,6 +236,10 @@ static void test_a_new_value_is_a_rolling_restart(void **state)
 
 static void test_no_restart(void **state)
 {
+    static const char dry_run[] =
+        "{\"dryRun\":true,\"units\":[{\"name\":\"web.service\",\"apply\":true,"
+        "\"desiredState\":\"launched\",\"options\":[" OPTION("Service", "ExecStart", "/bin/work") USES("db")
+            FLEET("UpdateWatchSec", "1") "]}]}";
     struct world *world = *state;
 
     set(world, "db", "one", "");
@@ -245,11 +249,15 @@ static void test_no_restart(void **state)
     world->scheduler.reports[0].report.credentials_since = registry_credential(world->registry, "db")->since;
     call(world, "GET", V1 "/credentials", NULL, NULL);
     assert_has(world, "\"outdatedCount\":0");
+    call(world, "POST", V1 "/units", NULL, dry_run);
+    assert_has(world, "\"restarts\":0");
     set(world, "db", "two", ",\"noRestart\":true");
     assert_has(world, "{\"name\":\"web.service\",\"outdated\":true}");
     assert_int_equal(revision(world, "web.service"), 1);
     call(world, "GET", V1 "/credentials", NULL, NULL);
     assert_has(world, "\"outdated\":[\"web.service\"]");
+    call(world, "POST", V1 "/units", NULL, dry_run); /* Any revision brings the new value. */
+    assert_has(world, "\"restarts\":1");
 }
 
 static void test_a_new_value_continues_no_paused_rollout(void **state)
