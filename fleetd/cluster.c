@@ -374,7 +374,7 @@ static void discard_log_if_asked(struct cluster *cluster)
             log_error("Cannot discard the Raft log, which has credentials: %s", err_text(&err, r));
         return;
     }
-    log_notice("This host is no voter or standby any more: fleetd restarts, and discards its copy of the "
+    log_notice("This host is no longer a voter or standby: fleetd restarts, and discards its copy of the "
                "cluster's data. Its units keep running");
     _exit(EXIT_SUCCESS); /* Restart=always. */
 }

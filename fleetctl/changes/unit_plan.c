@@ -211,7 +211,8 @@ static int check_companion(const struct unit_plan *c, const char *arg, struct er
         if (source != NULL && json_object_get(source->tree.texts, local_file_name(path)) != NULL)
             return 0;
     }
-    return err_set(err, -EINVAL, "%s is no unit: it travels with the containers and pods that name it", path);
+    return err_set(err, -EINVAL, "%s is not a unit: it is sent with the containers and pods that name it",
+                   path);
 }
 
 static int complete_quadlets(struct unit_plan *c, const struct strlist *args, struct err *err)

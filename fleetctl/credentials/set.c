@@ -125,8 +125,8 @@ int verb_set_credential(struct ctl *ctl, const struct strlist *args)
     int r;
 
     if (args->count > 1) {
-        print_error("fleetctl set-credential: the value is no argument, because other users can see those: "
-                    "use standard input or --file");
+        print_error("fleetctl set-credential: the value cannot be an argument, because other users can see "
+                    "the command line: use standard input or --file");
         return CTL_EXIT_USAGE;
     }
     if (!check_name("set-credential", name))

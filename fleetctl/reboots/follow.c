@@ -153,8 +153,9 @@ int reboots_follow(struct ctl *ctl, json_t *answer)
         code = report_end(&f);
     } else {
         code = r == -EINTR ? CTL_EXIT_INTERRUPTED : ctl_fail(&err, r, "Error waiting for the reboots");
-        print_error("The reboots go on: \"fleetctl list-reboots\" shows them, \"fleetctl reboot --cancel\" "
-                    "ends them.");
+        print_error(
+            "The reboots continue: \"fleetctl list-reboots\" shows them, \"fleetctl reboot --cancel\" "
+            "ends them.");
     }
     json_decref(f.queue);
     json_decref(f.said);

@@ -192,7 +192,7 @@ static void warn_of_own_host(struct ctl *ctl, const json_t *answer)
 
     add_names(ctl, answer, NULL, &names);
     if (gethostname(own, sizeof own - 1) == 0 && strlist_has(&names, own))
-        print_error("This command ends when %s reboots. The queue goes on: see \"fleetctl list-reboots\".",
+        print_error("This command ends when %s reboots. The queue continues: see \"fleetctl list-reboots\".",
                     own);
 }
 

@@ -18,7 +18,7 @@ void fatal(const char *why)
 {
     _cleanup_(freep) char *reason = xasprintf("FLEET_REASON=%s", why), *plain = utf8_plain(why, ERR_TEXT_MAX);
 
-    log_message(LOG_CRIT, log_fields(MESSAGE_FATAL, reason), "fleetd must stop: %s. Units run on", why);
+    log_message(LOG_CRIT, log_fields(MESSAGE_FATAL, reason), "fleetd must stop: %s. Units keep running", why);
     sd_notifyf(0, "STATUS=Failed: %s", plain);
     /* Without any clean-up: nothing that is half done may be finished, or be told to another host. */
     _exit(EXIT_FAILURE);

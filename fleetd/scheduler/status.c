@@ -766,7 +766,7 @@ struct scheduler_status *scheduler_status_with(const struct scheduler *scheduler
     else if (scheduler_home_is_gone(scheduler, unit))
         status_homeless(status, scheduler, unit);
     else if (scheduler->leads && !scheduler->placing_off && scheduler_must_fall_back(scheduler, unit))
-        set_outcome(status, OUTCOME_WAITING, xstrdup("about to go back to its old revision"));
+        set_outcome(status, OUTCOME_WAITING, xstrdup("about to roll back to its old revision"));
     else if (unit->target[0] != '\0')
         status_placed(status, scheduler, unit);
     else if (unit->desired == UNIT_STATE_LOADED && previous_host(scheduler, unit) != NULL)

@@ -103,7 +103,7 @@ def test_what_cannot_run_is_refused_with_its_cause(b: Bench) -> None:
             assert code != 0 and why in err and b.posted() == [], (words, name, err)
     b.expect(["apply", "d"], 1, None, ["podlet compose"])
     given(b, {"data.volume": "[Volume]\n"})
-    b.expect(["start", "d/data.volume"], 1, None, ["it travels with the containers"])
+    b.expect(["start", "d/data.volume"], 1, None, ["it is sent with the containers"])
 
 
 def test_what_is_left_out_or_relies_on_one_host_is_named(b: Bench) -> None:

@@ -115,7 +115,7 @@ def test_zones_drains_and_the_warning(cluster: Cluster) -> None:
     cluster.ctl(one, "undrain", four.name)
 
     [reason] = wait_until(lambda: warnings(one), 90, "the warning")
-    assert "no other machine has room for" in reason and "try: fleetctl plan --lose-any" in say(cluster, one, 0, "status")
+    assert "no other machine has capacity for" in reason and "try: fleetctl plan --lose-any" in say(cluster, one, 0, "status")
     assert cluster.ctl(one, "is-system-running").stdout == "running\n"
     assert 'fleet_problems{kind="no-spare-room",severity="warning"} 1' in one.run(
         ["curl", "-s", "--unix-socket", "/run/fleet.sock", "http://fleet/metrics/cluster"]).stdout

@@ -106,10 +106,11 @@ static int check_mounts(const struct quadlet *quadlet, struct err *err)
         const struct quadlet_mount *mount = &quadlet->mounts[i];
 
         if (mount->is_writable && (mount->source[0] == '.' || str_has_prefix(mount->source, "%Y")))
-            return err_set(err, -EINVAL,
-                           "the container may write to %s, but files that travel with a unit are read-only; "
-                           "mount it with the option ro, or use a named volume for data (Volume=NAME:%s)",
-                           mount->source, mount->target);
+            return err_set(
+                err, -EINVAL,
+                "the container may write to %s, but files that are sent with a unit are read-only; "
+                "mount it with the option ro, or use a named volume for data (Volume=NAME:%s)",
+                mount->source, mount->target);
     }
     return 0;
 }

@@ -33,7 +33,7 @@ int podman_directory_make(const char *directory, struct err *err)
 
     (void)mkdir(parent, 0700);
     if (mkdir(directory, 0700) < 0 && errno != EEXIST)
-        return err_set(err, -errno, "cannot make %s: %m", directory);
+        return err_set(err, -errno, "cannot create %s: %m", directory);
     return 0;
 }
 

@@ -64,7 +64,7 @@ static int make_input(const struct preparation *p, const struct container_state 
 
         r = p->written.directory != NULL && strchr(name, '/') == NULL
                 ? read_unit_file(p->written.directory, name, &companions[i], err)
-                : err_set(err, -ENOENT, "%s has not come with the unit", name);
+                : err_set(err, -ENOENT, "%s was not sent with the unit", name);
     }
     if (r >= 0)
         r = generator_input_make(&request, ret, err);

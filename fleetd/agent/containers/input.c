@@ -376,7 +376,7 @@ int generator_input_make(const struct input_request *request, struct generator_i
         add_file(&input, VARIABLES_FILE, variables_text(request));
     for (size_t i = 0; i < input.count; i++) {
         if (strchr(input.files[i].name, '/') != NULL)
-            return err_set(err, -EINVAL, "\"%s\" is no file name", input.files[i].name);
+            return err_set(err, -EINVAL, "\"%s\" is not a file name", input.files[i].name);
         strbuf_addf(&all, "%s %zu\n%s", input.files[i].name, strlen(input.files[i].text),
                     input.files[i].text);
     }

@@ -182,7 +182,7 @@ int agent_dropin_write(const char *directory, const char *unit, const struct age
     if (r >= 0)
         r = file_make_directory(folder);
     if (r < 0)
-        return err_set(err, r, "cannot make %s: %s", folder, strerror(-r));
+        return err_set(err, r, "cannot create %s: %s", folder, strerror(-r));
     fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
     if (fd < 0)
         return err_set(err, -errno, "cannot open %s: %s", folder, strerror(errno));

@@ -63,7 +63,7 @@ int agent_environment_write(const char *directory, const char *unit, const char 
     int r = file_make_directory(folder);
 
     if (r < 0)
-        return err_set(err, r, "cannot make %s: %s", folder, strerror(-r));
+        return err_set(err, r, "cannot create %s: %s", folder, strerror(-r));
     fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
     if (fd < 0)
         return err_set(err, -errno, "cannot open %s: %s", folder, strerror(errno));

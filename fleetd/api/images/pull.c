@@ -128,7 +128,7 @@ static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
     else
         api_answer_error(pull->request, 409, "the pull has failed on %s: %s",
                          machine != NULL ? machine->hostname : pull->asked,
-                         reply == NULL ? why : "the machine's answer has no digest");
+                         reply == NULL ? why : "the machine's response has no digest");
 }
 
 void api_pull_ask(struct api_request *request)

@@ -58,7 +58,7 @@ static const char *leaderless_reason(const struct voters_facts *facts, uint64_t 
     if (votes && voters < 3)
         return voters == 1
                    ? "it is the only voter; units with OnDisconnect=stop stop on all machines"
-                   : "the other voter is no majority; units with OnDisconnect=stop stop on all machines";
+                   : "one voter alone is not a majority; units with OnDisconnect=stop stop on all machines";
     for (size_t i = 0; i < facts->server_count && votes; i++)
         heirs += facts->servers[i].role == SERVER_VOTER && facts->servers[i].id != server_id &&
                  may_lead(facts, facts->servers[i].id);

@@ -295,7 +295,8 @@ static struct move_wait *wait_new(const char *unit, const struct account *accoun
     wait->unit = xstrdup(unit);
     wait->stuck = account->failed >= account->limit;
     if (account->example == NULL)
-        wait->reason = xasprintf("a reboot or the rollout of %s takes a step", account->template->name);
+        wait->reason =
+            xasprintf("a reboot, or a step of the rollout of %s, is in progress", account->template->name);
     else
         wait->reason = xasprintf("%s %s, and UpdateParallel= allows only %zu unavailable replica%s",
                                  account->example, wait->stuck ? "has failed" : "is not active yet",

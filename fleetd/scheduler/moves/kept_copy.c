@@ -112,7 +112,7 @@ char *scheduler_fall_back_reason(const struct scheduler *scheduler, const struct
     _cleanup_(freep) char *trouble = trouble_text(scheduler, unit);
 
     if (threat == NULL)
-        return xasprintf("the new revision %s; back to the old revision on %s", trouble, keeper);
-    return xasprintf("the new revision %s; back to the old revision, because its machine %s %s", trouble,
-                     keeper, threat);
+        return xasprintf("the new revision %s; rolling back to the old revision on %s", trouble, keeper);
+    return xasprintf("the new revision %s; rolling back to the old revision, because its machine %s %s",
+                     trouble, keeper, threat);
 }

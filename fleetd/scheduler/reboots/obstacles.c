@@ -100,7 +100,7 @@ static char *vote_obstacle(const struct scheduler *scheduler, const struct reboo
         const struct registry_reboot *other = registry_reboot(scheduler->registry, voter->machine_id);
 
         if (goes_before(other, reboot))
-            return xasprintf("one voter goes at a time, and %s is %s", other->hostname,
+            return xasprintf("voters reboot one at a time, and %s is %s", other->hostname,
                              reboot_state_to_string(other->state));
         others += other != reboot && voter->is_current;
     }

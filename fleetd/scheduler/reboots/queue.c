@@ -208,7 +208,7 @@ static void drive_rebooting(struct round *round, const struct registry_reboot *r
     else if (host->shutdown != SHUTDOWN_NONE)
         wait_for(watch, xstrdup("it is shutting down"));
     else if (watch->is_accepted)
-        wait_for(watch, xstrdup("it has accepted the order, and is still up"));
+        wait_for(watch, xstrdup("it has accepted the reboot request, and is still up"));
     else if (watch->refusals >= REBOOT_REFUSALS)
         add_step(round, reboot, REBOOT_FAILED, watch->refusal);
     else if (!is_overdue(round, reboot, watch, REBOOT_SETTLE_MS))
@@ -311,7 +311,7 @@ static void begin_next(struct round *round)
     if (!round->is_decided && (others == 0 || stalled_ms(round) >= REBOOT_LEADER_WAIT_MS))
         try_begin(round, own);
     else
-        wait_for(reboot_watch_get(watches, own), xstrdup("the leader goes last"));
+        wait_for(reboot_watch_get(watches, own), xstrdup("the leader reboots last"));
 }
 
 /* The failure goes to the first machine without a window, and rather not to the leader, which only waits for

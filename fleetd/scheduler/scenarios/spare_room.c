@@ -76,9 +76,9 @@ static char *describe_shortage(const struct scenario_outcome *outcome, const cha
             first = prospect->unit;
     if (count <= 1)
         return count == 0 ? NULL
-                          : xasprintf("if %s is lost, no other machine has room for %s", hostname, first);
-    return xasprintf("if %s is lost, no other machine has room for %s and %zu more unit%s", hostname, first,
-                     count - 1, count > 2 ? "s" : "");
+                          : xasprintf("if %s is lost, no other machine has capacity for %s", hostname, first);
+    return xasprintf("if %s is lost, no other machine has capacity for %s and %zu more unit%s", hostname,
+                     first, count - 1, count > 2 ? "s" : "");
 }
 
 static void go_to_next(struct spare_room *survey)

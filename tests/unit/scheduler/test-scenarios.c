@@ -330,7 +330,7 @@ static void assert_survey_is_idle(struct world *w)
 
 static void test_the_leader_warns_after_changes_once_a_minute(void **state)
 {
-    static const char shortage[] = "if host-a is lost, no other machine has room for x.service";
+    static const char shortage[] = "if host-a is lost, no other machine has capacity for x.service";
     struct world w;
 
     begin(&w);
@@ -379,7 +379,7 @@ static void test_units_that_cannot_move_anyway_raise_no_warning(void **state)
     has_memory(&w, "a", 1200);
     user_submits(&w, "free.service", NEEDS("200M"), LAUNCHED);
     assert_string_equal(warning_after(&w, MINUTE_MS),
-                        "if host-a is lost, no other machine has room for free.service");
+                        "if host-a is lost, no other machine has capacity for free.service");
     world_done(&w);
 }
 
