@@ -65,6 +65,7 @@ static const struct {
     {1128, 0, "a unit with [Install] has its new content, and is restarted once more for it"},
     {1330, 0, "a machine that has stopped a unit is told to hand it over, and begins it anew"},
     {1659, 10, "a byte comes just when the silence has become a ttl, by a leader's clock that is fast"},
+    {1754, 0, "a loaded unit counts as not found, for fleetd was killed before it had linked the file"},
     {2002, 0, "a leader takes a restart of fleetd for a reboot, and notes that its jobs were interrupted"},
     {2369, 0, "a restart is forgotten, for a new [X-Fleet] came with it"},
     {4158, 0, "a unit that the keeper's death has stopped, while fleetd was away, stays down"},

@@ -22,6 +22,8 @@ static void unit_linked(struct agent *agent, struct local_unit *unit)
 {
     unit->linked = true;
     unit->newly_linked = true;
+    if (streq(unit->load_state, "not-found")) /* That was read before the link existed. */
+        unit->load_state[0] = '\0';
     agent_unit_set_idle(agent, unit);
     if (unit->stale == AGENT_STALE_NO)
         agent_unit_prepared(agent, unit);
