@@ -123,12 +123,20 @@ static void check_ended(const struct pursuit *pursuit, const char *name)
     }
 }
 
+/* Also if the rollout that makes the unit global has not reached the process yet. */
+static bool is_global(const struct sim_unit *process)
+{
+    const struct registry_unit *unit = registry_unit(sim_truth(), process->name);
+
+    return swarm_rules_of(process)->global || (unit != NULL && unit->requirements->global);
+}
+
 static void check_drained(const struct pursuit *pursuit)
 {
     if (!swarm_is_quiet_since(pursuit->asked_ms))
         return;
     for (const struct sim_unit *unit = sim_systemd_units(pursuit->about); unit != NULL; unit = unit->next)
-        if (unit->running && unit->state != SIM_DEACTIVATING && !swarm_rules_of(unit)->global &&
+        if (unit->running && unit->state != SIM_DEACTIVATING && !is_global(unit) &&
             unit->began_ms < pursuit->asked_ms && !swarm_is_taken(swarm_app_of(unit->name), 0))
             sim_fail("law 24: %s is reported as drained, and still runs %s", pursuit->about->name,
                      unit->name);

@@ -140,7 +140,7 @@ static void check_counted(const json_t *machines, const struct sim_host *host)
 
     for (const struct sim_unit *unit = sim_systemd_units(host); unit != NULL; unit = unit->next)
         if (unit->state == SIM_ACTIVE)
-            sum += reservation_memory(&swarm_rules_of(unit)->reservation, INSTALLED);
+            sum += reservation_memory(&reserving_rules(host, unit)->reservation, INSTALLED);
     if (json_integer_value(json_object_get(machine, "freeMemory")) >
         (json_int_t)(sum < CAPACITY ? CAPACITY - sum : 0))
         sim_fail("law 23: %s offers memory that its copies reserve", host->name);
