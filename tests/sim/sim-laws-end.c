@@ -52,16 +52,19 @@ static bool names(const struct registry_unit *unit, const struct registry_unit *
            (rules->timer_starts != NULL && streq(rules->timer_starts, other->name));
 }
 
-/* Whether the unit, or one that is tied to it, cannot be prepared on its machine. Then old copies stay. */
-static bool awaits_preparation(const struct registry_unit *unit, unsigned depth)
+/* Whether the unit, or one that is tied to it, cannot be prepared on its machine. Then old copies stay. The
+ * machine of a global unit is 'host'. */
+static bool awaits_preparation(const struct registry_unit *unit, const struct sim_host *host, unsigned depth)
 {
     size_t count;
     const struct registry_unit *const *units = registry_units(laws.truth, &count);
 
+    if (!unit->requirements->global)
+        host = sim_host_by_id(unit->target);
     for (size_t i = 0; i < count && depth < TIES_DEPTH_MAX; i++)
-        if ((names(unit, units[i]) || names(units[i], unit)) && awaits_preparation(units[i], depth + 1))
+        if ((names(unit, units[i]) || names(units[i], unit)) && awaits_preparation(units[i], host, depth + 1))
             return true;
-    return is_unprepared(unit, sim_host_by_id(unit->target));
+    return is_unprepared(unit, host);
 }
 
 /* Whether the host has the unit as it should: NULL, or what is wrong. */
@@ -74,7 +77,7 @@ static const char *check_unit_on(const struct registry_unit *unit, const struct 
     /* The unit fails on its new host, so the old host keeps it. */
     if (!here && registry_in_handover(unit) && registry_previous_on(unit, host->machine_id) != NULL)
         return NULL;
-    if (unit->requirements->global ? here && is_unprepared(unit, host) : awaits_preparation(unit, 0))
+    if (unit->requirements->global ? here && is_unprepared(unit, host) : awaits_preparation(unit, NULL, 0))
         return NULL;
     if (!here)
         return there != NULL && is_there(there) ? UNLIKE("%s is still on %s", unit->name, host->name) : NULL;

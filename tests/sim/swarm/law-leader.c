@@ -28,13 +28,14 @@ static bool has_failed_somewhere(const struct registry_unit *unit)
 /* Whether the old leader would decide something, too, when its time comes. */
 static bool is_something_due(void)
 {
+    const bool rebalances = registry_setting_number(sim_truth(), SETTING_REBALANCE_MOVES_PER_HOUR) > 0;
     size_t count;
     const struct registry_unit *const *units = registry_units(sim_truth(), &count);
 
     for (size_t i = 0; i < count; i++) {
         const struct requirements *rules = units[i]->requirements;
         const bool is_retried = (rules->job.run_once && units[i]->desired == UNIT_STATE_LAUNCHED) ||
-                                rules->failure_burst > 0 || laws.has_failure_limit;
+                                rules->failure_burst > 0 || laws.has_failure_limit || rebalances;
 
         if (is_retried && has_failed_somewhere(units[i]))
             return true;

@@ -98,14 +98,21 @@ static void check_services(const json_t *services)
 
 /* ---- reservations ---- */
 
+static bool has_current_copy(const struct registry_unit *unit, const struct sim_host *host)
+{
+    const struct registry_copy *copy = registry_copy_on(unit, host->machine_id);
+
+    return copy != NULL && copy->role == COPY_CURRENT;
+}
+
 /* The process of the earlier revision runs on while the host prepares the one that it was assigned. The room
  * for that one must be reserved by then. */
 static const struct requirements *reserving_rules(const struct sim_host *host, const struct sim_unit *process)
 {
     const struct registry_unit *unit = registry_unit(sim_truth(), process->name);
 
-    if (unit != NULL && streq(unit->target, host->machine_id) &&
-        unit->requirements->prepare.commands.count > 0 && !streq(process->hash, unit->content->hash))
+    if (unit != NULL && has_current_copy(unit, host) && unit->requirements->prepare.commands.count > 0 &&
+        !streq(process->hash, unit->content->hash))
         return unit->requirements;
     return swarm_rules_of(process);
 }
