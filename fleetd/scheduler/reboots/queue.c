@@ -142,8 +142,8 @@ static char *external_wait(const struct round *round, const struct registry_rebo
 /* ---- the active states ---- */
 
 /* The machine must not hold up the others, or stay marked for nothing. */
-static void block_drain(struct round *round, const struct registry_reboot *reboot, struct reboot_watch *watch,
-                        enum reboot_state then)
+static void give_way(struct round *round, const struct registry_reboot *reboot, struct reboot_watch *watch,
+                     enum reboot_state then)
 {
     const uint64_t now_ms = round->scheduler->now_ms;
 
@@ -163,14 +163,14 @@ static void drive_draining(struct round *round, const struct registry_reboot *re
     } else if (is_overdue(round, reboot, watch, REBOOT_DRAIN_MS) && watch->waits_for != NULL) {
         fail_after(round, reboot, "it was not drained", REBOOT_DRAIN_MS, watch->waits_for);
     } else if (wait_for(watch, outer_obstacle(round, reboot))) {
-        block_drain(round, reboot, watch, REBOOT_QUEUED);
+        give_way(round, reboot, watch, REBOOT_QUEUED);
     } else if (wait_for(watch, reboot_drain_progress(round->scheduler, reboot, &has_failed)) ||
                wait_for(watch, external_wait(round, reboot, watch))) {
         watch->blocked_ms = 0;
         if (has_failed)
             add_step(round, reboot, REBOOT_FAILED, watch->waits_for);
     } else if (wait_for(watch, unit_obstacle(round, reboot, &is_downtime))) {
-        block_drain(round, reboot, watch, is_downtime ? REBOOT_FAILED : REBOOT_QUEUED);
+        give_way(round, reboot, watch, is_downtime ? REBOOT_FAILED : REBOOT_QUEUED);
     } else if (must_hand_over(round, reboot)) {
         wait_for(watch, hand_over(round, reboot));
     } else if (!round->is_decided) {
@@ -185,6 +185,7 @@ static char *try_order(struct round *round, const struct registry_reboot *reboot
     bool is_downtime;
     char *text = outer_obstacle(round, reboot);
 
+    watch->blocked_ms = 0;
     if (text == NULL)
         text = unit_obstacle(round, reboot, &is_downtime);
     if (text != NULL)
@@ -196,6 +197,14 @@ static char *try_order(struct round *round, const struct registry_reboot *reboot
         strlist_add(&round->orders->machine_ids, reboot->machine_id);
     }
     return xstrdup(watch->refusal != NULL ? watch->refusal : "it has been told to reboot");
+}
+
+/* The entry cannot return to the queue, so it fails. An order that is on its way has taken effect by then. */
+static void withhold_order(struct round *round, const struct registry_reboot *reboot,
+                           struct reboot_watch *watch)
+{
+    wait_for(watch, xstrdup("it gets no order to reboot, because the queue is halted"));
+    give_way(round, reboot, watch, REBOOT_FAILED);
 }
 
 static void drive_rebooting(struct round *round, const struct registry_reboot *reboot,
@@ -211,6 +220,8 @@ static void drive_rebooting(struct round *round, const struct registry_reboot *r
         wait_for(watch, xstrdup("it has accepted the reboot request, and is still up"));
     else if (watch->refusals >= REBOOT_REFUSALS)
         add_step(round, reboot, REBOOT_FAILED, watch->refusal);
+    else if (registry_reboots_are_halted(round->scheduler->registry))
+        withhold_order(round, reboot, watch);
     else if (!is_overdue(round, reboot, watch, REBOOT_SETTLE_MS))
         wait_for(watch, try_order(round, reboot, watch));
     if (is_overdue(round, reboot, watch, REBOOT_SETTLE_MS))

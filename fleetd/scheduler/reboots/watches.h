@@ -10,7 +10,7 @@ struct reboot_watch {
     uint64_t version;    /* The entry's. */
     char *waits_for;     /* NULL: not known yet. */
     uint64_t due_ms;     /* When the time for this state is over; 0: not computed yet. */
-    uint64_t blocked_ms; /* Since when an obstacle has held its drain; 0: none does. */
+    uint64_t blocked_ms; /* Since when an obstacle has held its drain or its order; 0: none does. */
     /* The order. */
     uint64_t order_ms; /* Not before this time; UINT64_MAX: one is on its way, or was accepted. */
     bool is_accepted;

@@ -679,6 +679,29 @@ static void test_an_inhibitor_delays_and_a_refusal_fails(void **state)
     world_done(&lab.w);
 }
 
+static void test_a_halt_withholds_a_delayed_order(void **state)
+{
+    struct lab lab;
+
+    begin(&lab, 5, 3);
+    lab.hosts[3].answer = lab.hosts[4].answer = REBOOT_INHIBITED;
+    user_queues(&lab, "de", .parallel = 2);
+    reaches(&lab, 'e', REBOOT_REBOOTING);
+    lab.hosts[3].answer = REBOOT_REFUSED;
+    reaches(&lab, 'd', REBOOT_FAILED);
+    lab.hosts[3].answer = lab.hosts[4].answer = REBOOT_ACCEPTED;
+    passes(&lab, REBOOT_PASS_OVER_MS / 2);
+    assert_entry(&lab, 'e', REBOOT_REBOOTING, "the queue is halted");
+    passes(&lab, REBOOT_PASS_OVER_MS);
+    assert_entry(&lab, 'e', REBOOT_FAILED, "the queue is halted");
+    assert_int_equal(availability(&lab, 'e'), MACHINE_ACTIVE);
+    assert_string_equal(lab.orders, "");
+    user_resumes(&lab);
+    ends(&lab);
+    assert_string_equal(lab.orders, "de");
+    world_done(&lab.w);
+}
+
 static void test_a_queue_that_cannot_begin_fails(void **state)
 {
     struct lab lab;
@@ -718,6 +741,7 @@ int main(void)
         cmocka_unit_test(test_a_resume_before_the_boot_still_checks_the_units),
         cmocka_unit_test(test_a_unit_that_fails_elsewhere_prevents_the_reboot),
         cmocka_unit_test(test_an_inhibitor_delays_and_a_refusal_fails),
+        cmocka_unit_test(test_a_halt_withholds_a_delayed_order),
         cmocka_unit_test(test_a_queue_that_cannot_begin_fails),
     };
 
