@@ -19,6 +19,9 @@
 #define API_REASON_REPLICAS_DOWN "replicas-down"
 /* With status 409. A reboot would take a unit or the leader down, and the request does not allow that. */
 #define API_REASON_DOWNTIME "downtime"
+/* With status 409. The machine whose id is in "detail" has booted before the request, and is still settling.
+ */
+#define API_REASON_SETTLING "settling"
 
 /* With status 410. The reader of /events has missed some; "detail" is the cursor with which it can go on. */
 #define API_REASON_EVENTS_MISSED "events-missed"

@@ -58,19 +58,21 @@ paths:
                     downtime: {type: boolean, description: "No other instance is active."}
               leftOut:
                 type: array
-                description: The machines that all or required did not take, although they may need a reboot.
+                description: The machines that all, required or resume did not take, although they may need a reboot.
                 items:
                   type: object
                   properties:
                     machineID: {type: string}
                     hostname: {type: string}
                     reason: {type: string}
+                    unknown: {type: boolean, description: "It has not said whether it needs a reboot. Absent in 2.10.0."}
               unchecked: {$ref: Count, description: "The number of machines whose units are checked only at their turn."}
         404: {$ref: Failure, description: "A machine does not exist or, for cancel, is not in the queue."}
         409:
           $ref: Failure
           description: >-
-            With the reason downtime: a unit or the leader would be down, and allowDowntime is not set. Otherwise the queue is halted, or
+            With the reason downtime: a unit or the leader would be down, and allowDowntime is not set. With the reason settling: the
+            machine whose ID is in detail has just rebooted, and can be queued when it has settled. Otherwise the queue is halted, or
             the cluster's feature level is below 10.
 
 components:

@@ -85,28 +85,57 @@ static bool is_halted(const struct following *f)
     return streq(ctl_api_text(f->queue, "state"), "halted");
 }
 
+/* Reads the queue again after a pause. It stays as it is during an outage. */
+static int poll_queue(struct ctl *ctl, uint64_t begin_ms, struct retry *retry, json_t **queue,
+                      struct err *err)
+{
+    json_t *newer = NULL;
+    int r;
+
+    if (ctl->options.deadline_ms != 0 && now_ms() - begin_ms >= ctl->options.deadline_ms)
+        return err_set(err, -ETIME, "the deadline has passed");
+    r = pause_ms(POLL_MS);
+    if (r == 0)
+        r = ctl_api_call(ctl->api, "GET", "reboots", NULL, 0, &newer, err);
+    if (r < 0)
+        return ctl_api_is_transient(r) ? retry_wait(retry, r) : r;
+    retry_reset(retry);
+    json_decref(*queue);
+    *queue = newer;
+    return 0;
+}
+
 static int wait_for_end(struct following *f, struct err *err)
 {
-    const uint64_t deadline_ms = f->ctl->options.deadline_ms, begin_ms = now_ms();
+    const uint64_t begin_ms = now_ms();
     struct retry retry = {.limit_ms = OUTAGE_MS, .pause_ms = POLL_MS};
     int r = 0;
 
-    for (look(f); r == 0 && f->open > (is_halted(f) ? f->queued : 0); look(f)) {
-        json_t *queue = NULL;
+    for (look(f); r == 0 && f->open > (is_halted(f) ? f->queued : 0); look(f))
+        r = poll_queue(f->ctl, begin_ms, &retry, &f->queue, err);
+    return r;
+}
 
-        if (deadline_ms != 0 && now_ms() - begin_ms >= deadline_ms)
-            return err_set(err, -ETIME, "the deadline has passed");
-        r = pause_ms(POLL_MS);
-        if (r == 0)
-            r = ctl_api_call(f->ctl->api, "GET", "reboots", NULL, 0, &queue, err);
-        if (r == 0) {
-            retry_reset(&retry);
-            json_decref(f->queue);
-            f->queue = queue;
-        } else if (ctl_api_is_transient(r)) {
-            r = retry_wait(&retry, r);
-        }
-    }
+static bool is_settling(const json_t *queue, const char *machine_id)
+{
+    const json_t *entry;
+    size_t i;
+
+    json_array_foreach (json_object_get(queue, "reboots"), i, entry)
+        if (streq(ctl_api_text(entry, "machineID"), machine_id))
+            return streq(ctl_api_text(entry, "state"), "settling");
+    return false;
+}
+
+int reboots_await_settling(struct ctl *ctl, const char *machine_id, struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *queue = NULL;
+    const uint64_t begin_ms = now_ms();
+    struct retry retry = {.limit_ms = OUTAGE_MS, .pause_ms = POLL_MS};
+    int r = 0;
+
+    while (r == 0 && (queue == NULL || is_settling(queue, machine_id)))
+        r = poll_queue(ctl, begin_ms, &retry, &queue, err);
     return r;
 }
 

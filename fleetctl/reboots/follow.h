@@ -11,3 +11,6 @@
 /* 'answer' is that of POST /reboots. Waits until its "machines" have ended, or the queue halts. Returns an
  * enum ctl_exit: CTL_EXIT_DONE only if all of them are done. */
 int reboots_follow(struct ctl *ctl, json_t *answer);
+
+/* Waits until the machine's entry is no longer settling. -ETIME after --deadline. */
+int reboots_await_settling(struct ctl *ctl, const char *machine_id, struct err *err);

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/times.h"
 #include "fleetctl/machine.h"
@@ -83,6 +84,24 @@ static int post(struct ctl *ctl, const json_t *body, json_t **ret, struct err *e
     while (r == -EAGAIN && (r = retry_wait(&retry, r)) == 0);
     if (r == -ENOENT && ctl_api_reason(ctl->api)[0] == '\0')
         return err_set(err, -ENOTSUP, REBOOTS_TOO_OLD);
+    return r;
+}
+
+/* The queue has one entry for a machine, so the previous reboot must end first. */
+static int post_when_settled(struct ctl *ctl, const json_t *body, json_t **ret, struct err *err)
+{
+    int r;
+
+    while ((r = post(ctl, body, ret, err)) == -EEXIST && !ctl->options.no_block &&
+           streq(ctl_api_reason(ctl->api), API_REASON_SETTLING)) {
+        _cleanup_(freep) char *id = xstrdup(ctl_api_detail(ctl->api));
+
+        print_error("Waiting for %s to settle after its last reboot; nothing is queued until then.",
+                    ctl_hostname(ctl, id));
+        r = reboots_await_settling(ctl, id, err);
+        if (r < 0)
+            break;
+    }
     return r;
 }
 
@@ -196,6 +215,23 @@ static void warn_of_own_host(struct ctl *ctl, const json_t *answer)
                     own);
 }
 
+/* The exit status of a request whose machines are queued or done. */
+static int exit_for_left_out(const json_t *answer)
+{
+    const json_t *machine;
+    size_t i, count = 0;
+
+    json_array_foreach (json_object_get(answer, "leftOut"), i, machine)
+        count += json_is_true(json_object_get(machine, "unknown"));
+    if (count == 0)
+        return CTL_EXIT_DONE;
+    print_error(
+        "%zu machine%s did not answer, and may need a reboot. Repeat the command later, or run \"fleetctl "
+        "confirm-lost\".",
+        count, count == 1 ? "" : "s");
+    return CTL_EXIT_FAILED;
+}
+
 int verb_reboot(struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(json_decrefp) json_t *body = json_object(), *answer = NULL;
@@ -206,7 +242,7 @@ int verb_reboot(struct ctl *ctl, const struct strlist *args)
 
     if (r != CTL_EXIT_DONE)
         return r;
-    r = post(ctl, body, &answer, &err);
+    r = post_when_settled(ctl, body, &answer, &err);
     if (r == -EEXIST && streq(ctl_api_reason(ctl->api), API_REASON_DOWNTIME))
         return refuse_downtime(ctl, body, &err);
     if (r < 0)
@@ -222,7 +258,8 @@ int verb_reboot(struct ctl *ctl, const struct strlist *args)
     else if (!waits)
         listing_print_json(ctl, answer);
     if (!waits)
-        return CTL_EXIT_DONE;
+        return exit_for_left_out(answer);
     warn_of_own_host(ctl, answer);
-    return reboots_follow(ctl, answer);
+    r = reboots_follow(ctl, answer);
+    return r == CTL_EXIT_DONE ? exit_for_left_out(answer) : r;
 }

@@ -38,6 +38,7 @@ import test_plan
 import test_problems
 import test_quadlets
 import test_rebalance
+import test_reboots
 import test_remote
 import test_retry
 import test_rollouts
@@ -1372,7 +1373,8 @@ def main() -> int:
     modules = (test_access, test_apply_json,
                test_completions, test_directories, test_events, test_habits, test_hostile, test_labels, test_lists,
                test_membership, test_rebalance, test_remote, test_retry, test_rollouts, test_rules, test_run, test_runs, test_top,
-               test_credentials, test_dashboard, test_homes, test_plan, test_problems, test_quadlets, test_unit_files)
+               test_credentials, test_dashboard, test_homes, test_plan, test_problems, test_quadlets, test_reboots,
+               test_unit_files)
     tests = {**globals(), **{name: value for module in modules for name, value in vars(module).items()}}
     for name, test in sorted(tests.items()):
         if not name.startswith("test_") or not callable(test) or (sys.argv[2:] and not any(part in name for part in sys.argv[2:])):

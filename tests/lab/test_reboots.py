@@ -208,6 +208,30 @@ def test_jobs_inhibitors_rollouts_and_removed_machines(cluster: Cluster) -> None
     assert [boots(host) for host in cluster.hosts] == [1, 2, 3, 1]
 
 
+@lab_test(hosts=4, long=True, deadline_s=400, conf=QUICK)
+def test_the_exit_status_tells_what_was_rebooted(cluster: Cluster) -> None:
+    first, second, third, fourth = cluster.hosts
+    cluster.wait_voters(3)
+    cluster.ctl(first, "start", write_service(first, "agent.service", {"Global": "yes", "UpdateWatchSec": "5s"}))
+    cluster.ctl(first, "reboot", "--no-block", "node2", "node3")
+    wait_entry(cluster, third, "settling")
+    assert "Waiting for node3 to settle" in cluster.ctl(first, "reboot", "node3", timeout=2 * DEADLINE_S).stderr
+    assert [boots(host) for host in cluster.hosts] == [1, 2, 3, 1]
+
+    fourth.systemctl("mask", "--runtime", "reboot.target")
+    refused(cluster, "reboot", "node4", "node2")
+    fourth.power_cut()
+    cluster.ctl(first, "remove-machine", "--force", "node4")
+    result = cluster.ctl(first, "reboot", "--resume", timeout=2 * DEADLINE_S)
+    assert "node4 is left out" in result.stderr and result.stdout.endswith("1 machine rebooted\n") and boots(second) == 3, result
+
+    third.power_cut()
+    wait_until(lambda: cluster.state_of(third), DEADLINE_S, "node3 to be lost", accept=lambda state: state == "lost")
+    assert "node3 is left out" in refused(cluster, "reboot", "--required")
+    cluster.ctl(first, "confirm-lost", "node3")
+    cluster.ctl(first, "reboot", "--required")
+
+
 @lab_test(long=True, deadline_s=300, conf=QUICK)
 def test_the_example_timer(cluster: Cluster) -> None:
     """Its service runs on a machine that it queues, and all machines need a reboot."""

@@ -26,6 +26,7 @@ struct work {
     struct strlist ids;        /* The machines that the request is about. */
     bool all, required, dry_run;
     struct reboot_survey *survey;
+    struct reboot_preview *preview;
     json_t *answer; /* What the answer has besides the queue. */
 };
 
@@ -34,6 +35,7 @@ static void work_free(void *data)
     struct work *work = data;
 
     reboot_survey_free(work->survey);
+    reboot_preview_free(work->preview);
     strlist_done(&work->ids);
     json_decref(work->answer);
     free(work);
@@ -133,23 +135,42 @@ static int compare_machines(const void *a, const void *b, void *via)
     return r != 0 ? r : strcmp(x->id, y->id);
 }
 
-/* Why "all" or "required" does not take a machine that it may concern; NULL: it does. */
-static const char *left_out_reason(const struct api_request *request, const struct registry_machine *machine,
-                                   enum reboot_need need)
+static void leave_out(struct work *work, const char *machine_id, const char *hostname, const char *reason,
+                      bool is_unknown)
 {
-    const struct work *work = request->work;
-    const struct registry_reboot *last = registry_reboot(api_registry(request), machine->id);
+    json_array_append_new(json_object_get(work->answer, "leftOut"),
+                          json_pack("{s:o, s:o, s:s, s:b}", "machineID", http_json_text(machine_id),
+                                    "hostname", http_json_text(hostname), "reason", reason, "unknown",
+                                    is_unknown));
+}
 
-    if (machine->reboot != NULL)
-        return NULL;
-    if (machine->lost_confirmed)
-        return "it is confirmed as lost";
-    if (need == REBOOT_NEED_UNKNOWN)
-        return "it does not answer, so it is not known whether it needs a reboot";
-    if (work->required && last != NULL && last->still_required &&
-        request->api->backend.wall_ms(request->api->data) < last->since_wall_ms + REBOOT_KEPT_MS)
-        return "it had /run/reboot-required right after its last reboot; name it to reboot it again";
-    return NULL;
+/* Whether a machine that has /run/reboot-required had it as soon as it was back from its last reboot. */
+static bool is_still_required(const struct api_request *request, const struct registry_reboot *last)
+{
+    return last != NULL && (last->state == REBOOT_SETTLING ||
+                            (last->still_required && request->api->backend.wall_ms(request->api->data) <
+                                                         last->since_wall_ms + REBOOT_KEPT_MS));
+}
+
+/* For "all" and "required": takes a machine that may need a reboot, or says why not. */
+static void consider(struct api_request *request, const struct registry_machine *machine,
+                     enum reboot_need need)
+{
+    struct work *work = request->work;
+    const bool is_pending = machine->reboot != NULL && machine->reboot->state != REBOOT_SETTLING;
+
+    if (!is_pending && machine->lost_confirmed)
+        leave_out(work, machine->id, machine->hostname, "it is confirmed as lost", false);
+    else if (!is_pending && need == REBOOT_NEED_UNKNOWN)
+        leave_out(work, machine->id, machine->hostname,
+                  "it does not answer, so it is not known whether it needs a reboot", true);
+    else if (work->required &&
+             is_still_required(request, registry_reboot(api_registry(request), machine->id)))
+        leave_out(work, machine->id, machine->hostname,
+                  "it had /run/reboot-required right after its last reboot; name it to reboot it again",
+                  false);
+    else
+        strlist_add(&work->ids, machine->id);
 }
 
 static void choose(struct api_request *request)
@@ -163,17 +184,9 @@ static void choose(struct api_request *request)
     for (size_t i = 0; i < count; i++) {
         const enum reboot_need need =
             work->required ? reboot_survey_result(work->survey, machines[i]->id) : REBOOT_NEED_YES;
-        const char *reason = left_out_reason(request, machines[i], need);
 
-        if (need == REBOOT_NEED_NO)
-            continue;
-        if (reason == NULL)
-            strlist_add(&work->ids, machines[i]->id);
-        else
-            json_array_append_new(json_object_get(work->answer, "leftOut"),
-                                  json_pack("{s:o, s:o, s:s}", "machineID", http_json_text(machines[i]->id),
-                                            "hostname", http_json_text(machines[i]->hostname), "reason",
-                                            reason));
+        if (need != REBOOT_NEED_NO)
+            consider(request, machines[i], need);
     }
 }
 
@@ -201,10 +214,17 @@ static void on_applied(struct api_request *request, const struct registry_result
         api_answer_refused(request, result);
         return;
     }
-    REBOOT_FOREACH (reboot, api_registry(request))
-        if (!is_named && (reboot->version == result->version || reboot->queued_version == result->version ||
-                          (reboot_is_open(reboot) && !work->required)))
+    REBOOT_FOREACH (reboot, api_registry(request)) {
+        const bool has_changed = reboot->version == result->version;
+
+        /* A resume ends only the entries of machines that are gone. */
+        if (work->body.action == FLEET__REBOOT_ACTION__REBOOT_ACTION_RESUME && has_changed &&
+            !reboot_is_open(reboot))
+            leave_out(work, reboot->machine_id, reboot->hostname, "it was removed from the cluster", false);
+        else if (!is_named && (has_changed || reboot->queued_version == result->version ||
+                               (reboot_is_open(reboot) && !work->required)))
             strlist_add(&work->ids, reboot->machine_id);
+    }
     answer(request);
 }
 
@@ -223,21 +243,39 @@ static void propose(struct api_request *request)
 
 /* ---- the request ---- */
 
-static void queue(struct api_request *request)
+/* Answers the request if its machines cannot be queued now. The registry would take the entry of a settling
+ * machine for the requested reboot, although that boot came before the request. */
+static bool may_queue(struct api_request *request)
 {
-    struct work *work = request->work;
-    _cleanup_(freep) char *downtime = NULL, *text = NULL;
+    const struct work *work = request->work;
     struct err err = {0};
-    int r;
+    const int r =
+        work->ids.count > 0 ? registry_may_queue_reboots(api_registry(request), &work->ids, &err) : 0;
 
-    if (work->all || work->required)
-        choose(request);
-    r = work->ids.count > 0 ? registry_may_queue_reboots(api_registry(request), &work->ids, &err) : 0;
     if (r < 0) {
         api_answer_failure(request, r, &err);
-        return;
+        return false;
     }
-    downtime = api_preview_reboots(request, &work->ids, work->body.allow_downtime, work->answer);
+    for (size_t i = 0; i < work->ids.count; i++) {
+        const struct registry_machine *machine = registry_machine(api_registry(request), work->ids.items[i]);
+
+        if (machine_reboot_is(machine, REBOOT_SETTLING)) {
+            err_set(&err, -EBUSY,
+                    "%s has just rebooted, and is still settling; repeat the command when \"fleetctl "
+                    "list-reboots\" shows it as done",
+                    machine->hostname);
+            api_answer_reason(request, 409, API_REASON_SETTLING, machine->id, err.text);
+            return false;
+        }
+    }
+    return true;
+}
+
+static void end_preview(struct api_request *request)
+{
+    struct work *work = request->work;
+    _cleanup_(freep) char *downtime = reboot_preview_describe(work->preview, work->answer), *text = NULL;
+
     if (downtime != NULL && !work->body.allow_downtime) {
         text = xasprintf("%s; --allow-downtime accepts that", downtime);
         api_answer_reason(request, 409, API_REASON_DOWNTIME, "", text);
@@ -246,6 +284,33 @@ static void queue(struct api_request *request)
     } else {
         propose(request);
     }
+}
+
+/* The queue of reads spreads the steps over turns of the loop, so the registry may change between them.
+ * api_request_queue() would take the next step at once. */
+static void continue_preview(struct api_request *request)
+{
+    const struct work *work = request->work;
+    struct api *api = request->api;
+
+    if (!may_queue(request))
+        return;
+    if (reboot_preview_step(work->preview)) {
+        end_preview(request);
+        return;
+    }
+    request->compute = continue_preview;
+    read_queue_add(&api->reads, &request->read, &request->client, api->backend.now_ms(api->data));
+}
+
+static void queue(struct api_request *request)
+{
+    struct work *work = request->work;
+
+    if (work->all || work->required)
+        choose(request);
+    work->preview = reboot_preview_new(request, &work->ids, work->body.allow_downtime);
+    continue_preview(request);
 }
 
 static int check_cancelled(const struct api_request *request, const struct strlist *ids, struct err *err)

@@ -5,22 +5,58 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/api/router.h"
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/reboots/stops.h"
 #include "raftstore/registry/reboots/reboots.h"
 #include "raftstore/voters.h"
 
-#define TRIALS_MAX 200u  /* Each machine takes a trial plan, and the leader does nothing else meanwhile. */
-#define STOPS_MAX  1000u /* Listed, with and without downtime. */
+#define TRIALS_MAX 200u /* Each machine takes a trial plan. */
+/* No further trial plan begins after this time, so that the client's host does not give up. */
+#define TRIALS_MS (ROUTER_CHANGE_MS / 2)
+#define STOPS_MAX 1000u /* Listed, with and without downtime. */
 
-struct preview {
+struct reboot_preview {
+    const struct api_request *request;
+    const struct strlist *machine_ids;
+    bool allows_downtime;
+    uint64_t end_ms;
+    size_t next; /* In 'machine_ids'. */
+    size_t trials, unchecked;
     json_t *stops;
     size_t counts[2]; /* Without and with downtime. */
     char *first;      /* The first downtime, for people. */
 };
 
+static uint64_t time_of(const struct api_request *request)
+{
+    return request->api->backend.now_ms(request->api->data);
+}
+
+struct reboot_preview *reboot_preview_new(const struct api_request *request,
+                                          const struct strlist *machine_ids, bool allows_downtime)
+{
+    struct reboot_preview *preview = NEW0(struct reboot_preview);
+
+    *preview = (struct reboot_preview){.request = request,
+                                       .machine_ids = machine_ids,
+                                       .allows_downtime = allows_downtime,
+                                       .end_ms = time_of(request) + TRIALS_MS,
+                                       .stops = json_array()};
+    return preview;
+}
+
+void reboot_preview_free(struct reboot_preview *preview)
+{
+    if (preview == NULL)
+        return;
+    json_decref(preview->stops);
+    free(preview->first);
+    free(preview);
+}
+
 /* 'unit' "": it is about the leader. */
-static void add_stop(struct preview *preview, const struct registry_machine *machine, const char *unit,
+static void add_stop(struct reboot_preview *preview, const struct registry_machine *machine, const char *unit,
                      const char *reason, bool is_downtime)
 {
     if (is_downtime && preview->first == NULL)
@@ -65,7 +101,7 @@ static const char *leaderless_reason(const struct voters_facts *facts, uint64_t 
     return votes && heirs == 0 ? "the other voters must not lead (disable_engine)" : NULL;
 }
 
-static void add_units(struct preview *preview, const struct scheduler *scheduler,
+static void add_units(struct reboot_preview *preview, const struct scheduler *scheduler,
                       const struct registry_machine *machine)
 {
     _cleanup_(reboot_stops_done) struct reboot_stops stops;
@@ -76,36 +112,39 @@ static void add_units(struct preview *preview, const struct scheduler *scheduler
                  stops.items[i].is_downtime);
 }
 
-char *api_preview_reboots(const struct api_request *request, const struct strlist *machine_ids,
-                          bool allows_downtime, json_t *answer)
+bool reboot_preview_step(struct reboot_preview *preview)
 {
+    const struct api_request *request = preview->request;
     const struct voters_facts *facts = request->api->backend.voters(request->api->data);
-    struct preview preview = {.stops = json_array()};
-    size_t trials = 0, unchecked = 0;
-    char *text;
+    const size_t trials = preview->trials;
+    /* While other machines are down, a plan says little about the time of this machine's turn. */
+    const bool may_try = registry_reboots_active(api_registry(request)) == 0 && trials < TRIALS_MAX &&
+                         time_of(request) < preview->end_ms;
 
-    for (size_t i = 0; i < machine_ids->count; i++) {
+    while (preview->next < preview->machine_ids->count && preview->trials == trials) {
         const struct registry_machine *machine =
-            registry_machine(api_registry(request), machine_ids->items[i]);
+            registry_machine(api_registry(request), preview->machine_ids->items[preview->next++]);
         const char *reason = facts != NULL ? leaderless_reason(facts, machine->server_id) : NULL;
 
-        if (machine->reboot != NULL && !allows_downtime) /* The request permits nothing new. */
+        if (machine->reboot != NULL && !preview->allows_downtime) /* The request permits nothing new. */
             continue;
         if (reason != NULL)
-            add_stop(&preview, machine, "", reason, true);
-        /* While other machines are down, a plan says little about the time of this machine's turn. */
-        if (registry_reboots_active(api_registry(request)) == 0 &&
-            scheduler_machine_state(api_scheduler(request), machine->id) == MACHINE_READY &&
-            trials++ < TRIALS_MAX)
-            add_units(&preview, api_scheduler(request), machine);
-        else
-            unchecked++;
+            add_stop(preview, machine, "", reason, true);
+        if (may_try && scheduler_machine_state(api_scheduler(request), machine->id) == MACHINE_READY) {
+            add_units(preview, api_scheduler(request), machine);
+            preview->trials++;
+        } else {
+            preview->unchecked++;
+        }
     }
-    json_object_set_new(answer, "stops", preview.stops);
-    http_json_set_count(answer, "unchecked", unchecked);
-    if (preview.counts[true] <= 1)
-        return preview.first;
-    text = xasprintf("%s (and %zu more)", preview.first, preview.counts[true] - 1);
-    free(preview.first);
-    return text;
+    return preview->next == preview->machine_ids->count;
+}
+
+char *reboot_preview_describe(const struct reboot_preview *preview, json_t *answer)
+{
+    json_object_set(answer, "stops", preview->stops);
+    http_json_set_count(answer, "unchecked", preview->unchecked);
+    return preview->counts[true] > 1
+               ? xasprintf("%s (and %zu more)", preview->first, preview->counts[true] - 1)
+               : xstrdup(preview->first);
 }
