@@ -77,7 +77,8 @@ uint64_t host_queries_begin(struct host_queries *host_queries, void *session, Fl
                             .session = session,
                             .timeout_ms = timeout_ms,
                             .deadline_ms = now_ms + timeout_ms,
-                            .takes_error = request->question == FLEET__HOST_QUESTION__HOST_QUESTION_REBOOT,
+                            .takes_error = request->question == FLEET__HOST_QUESTION__HOST_QUESTION_REBOOT ||
+                                           request->question == FLEET__HOST_QUESTION__HOST_QUESTION_CLEAN,
                             .done = done,
                             .data = data};
     HASH_ADD(hh, host_queries->open, id, sizeof query->id, query);

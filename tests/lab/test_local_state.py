@@ -133,6 +133,7 @@ def test_clean_spares_what_is_mounted_below_the_directory(cluster: Cluster) -> N
     home.run(["mount", "--mkdir", "--bind", "/srv/shared", "/var/lib/outer/shared"])
     refused = said(cluster, other, "clean", "--what=state", "outer")
     assert refused.startswith("1:") and "a mount below its state directory" in refused, refused
+    assert "is not deleted" in refused and "unknown" not in refused, refused
     home.run(["ls", "/srv/shared/data", "/var/lib/outer/starts"])
 
 

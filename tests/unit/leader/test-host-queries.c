@@ -11,6 +11,7 @@
 
 #include <cmocka.h>
 
+#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "fleetd/leader/host_queries.h"
@@ -99,6 +100,27 @@ static void test_answers(void **state)
     host_queries_free(host_queries);
 }
 
+static void test_the_refusal_of_a_change_is_not_silence(void **state)
+{
+    static const Fleet__HostQuestion changes[] = {FLEET__HOST_QUESTION__HOST_QUESTION_REBOOT,
+                                                  FLEET__HOST_QUESTION__HOST_QUESTION_CLEAN};
+    struct host_queries *host_queries = host_queries_new(on_send);
+
+    for (size_t i = 0; i < ARRAY_SIZE(changes); i++) {
+        Fleet__HostRequest request = FLEET__HOST_REQUEST__INIT;
+        struct session session = {0};
+        struct answer answer = {0};
+
+        request.question = changes[i];
+        reply(host_queries, &session,
+              host_queries_begin(host_queries, &session, &request, 1000, 5000, on_done, &answer, NULL), "",
+              "no");
+        assert_int_equal(answer.count, 1);
+        assert_string_equal(answer.why, "");
+    }
+    host_queries_free(host_queries);
+}
+
 static void test_ends_without_an_answer(void **state)
 {
     struct host_queries *host_queries = host_queries_new(on_send);
@@ -178,6 +200,7 @@ int main(void)
 {
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_answers),
+        cmocka_unit_test(test_the_refusal_of_a_change_is_not_silence),
         cmocka_unit_test(test_ends_without_an_answer),
         cmocka_unit_test(test_cancels_from_inside),
         cmocka_unit_test(test_limits),
