@@ -41,16 +41,49 @@ static bool is_current(const struct overview *o, const json_t *state)
     return !streq(word, "lost") && !streq(word, "missing");
 }
 
+/* Returns the names of the units that have a problem about a failure; NULL: the problems are incomplete. */
+static json_t *collect_failures(const struct overview *o)
+{
+    json_t *names;
+    const json_t *problem;
+    size_t i;
+
+    if (!json_is_true(json_object_get(o->problems, "settled")) ||
+        json_integer_value(json_object_get(o->problems, "leftOut")) > 0)
+        return NULL;
+    names = json_object();
+    json_array_foreach (json_object_get(o->problems, "problems"), i, problem)
+        if (streq(ctl_api_text(problem, "kind"), "unit-failed") ||
+            streq(ctl_api_text(problem, "kind"), "run-failed"))
+            json_object_set_new(names, ctl_api_text(problem, "unit"), json_true());
+    return names;
+}
+
+/* systemd also calls a unit "failed" if its process has exited with an error at a stop. So for a unit that is
+ * not launched, the leader's problems decide. */
+static enum activity judged_activity(const struct overview *o, const json_t *failures, const json_t *state)
+{
+    const char *name = ctl_api_text(state, "name");
+    const enum activity activity = reported_activity(state);
+
+    return activity == ACTIVITY_FAILED && failures != NULL && json_object_get(failures, name) == NULL &&
+                   !streq(ctl_api_text(json_object_get(o->by_name, name), "desiredState"), "launched")
+               ? ACTIVITY_FINISHED
+               : activity;
+}
+
 /* Returns name -> enum activity. A failure on one machine counts; otherwise the most active machine does. */
 static json_t *collect_activities(const struct overview *o)
 {
+    _cleanup_(json_decrefp) json_t *failures = collect_failures(o);
     json_t *activities = json_object();
     const json_t *item;
     size_t i;
 
     json_array_foreach (o->states, i, item) {
         const json_t *old = json_object_get(activities, ctl_api_text(item, "name"));
-        const enum activity now = reported_activity(item), before = (enum activity)json_integer_value(old);
+        const enum activity now = judged_activity(o, failures, item),
+                            before = (enum activity)json_integer_value(old);
 
         if (is_current(o, item) &&
             (old == NULL || now == ACTIVITY_FAILED || (before != ACTIVITY_FAILED && now < before)))

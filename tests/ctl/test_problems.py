@@ -62,6 +62,19 @@ def test_status_prints_problems_with_reason_and_advice(b: Bench) -> None:
     assert (status["machines"]["lost"], status["units"]["failed"], status["voters"]["total"]) == (1, 1, 1), status
 
 
+def test_a_stopped_unit_has_failed_only_with_a_problem(b: Bench) -> None:
+    """systemd calls a unit "failed" if its process exits with an error at the stop."""
+    b.fake.machines = [{"id": A, "hostname": "node1", "state": "ready"}]
+    b.fake.on("GET", "/members", json={"members": []})
+    for name in ("web@1.service", "web@2.service"):
+        b.fake.add(name, SERVICE, "loaded", machine=A)
+        b.fake.states.append({"name": name, "machineID": A, "systemdActiveState": "failed", "result": "done"})
+    for found, counts in ((problems(), "2 stopped"), (problems(FAILED), "1 failed, 1 stopped"),
+                          (problems(FAILED, left_out=1), "2 failed"), (problems(settled=False), "2 failed")):
+        b.fake.on("GET", "/problems", times=1, json=found)
+        b.expect(["status"], 0, [f"Units: {counts}\n"], "")
+
+
 def test_only_the_leader_decides_whether_the_cluster_is_running(b: Bench) -> None:
     four_replicas(b)
     b.fake.on("GET", "/problems", json=problems(DISK))

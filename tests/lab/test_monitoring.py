@@ -250,3 +250,17 @@ def test_units_that_cannot_be_prepared_have_a_problem(cluster: Cluster) -> None:
     cluster.ctl(one, "apply", "/root/units/files.service")
     cluster.ctl(one, "is-system-running", "--wait")
     assert len(problem_events(one)) <= 6, problem_events(one)  # No retry has ended a problem.
+
+
+@lab_test(long=True)
+def test_an_error_at_a_stop_is_no_failure(cluster: Cluster) -> None:
+    first = cluster.hosts[0]
+    command = """/bin/sh -c 'trap "exit 3" TERM; touch /run/grumpy; sleep infinity & wait'"""
+    cluster.ctl(first, "start", write_service(first, "grumpy.service", {"MachineID": first.machine_id}, command))
+    wait_until(lambda: "grumpy" in first.run(["ls", "/run"]).stdout, 10, "the trap")
+    cluster.ctl(first, "stop", "grumpy.service")
+    assert first.run(["systemctl", "is-failed", "grumpy.service"]).stdout == "failed\n"
+    cluster.ctl(first, "is-system-running", "--wait", "--deadline=60s")
+    status = json.loads(cluster.ctl(first, "status", "-o", "json").stdout)
+    assert (status["units"]["failed"], status["units"]["stopped"]) == (0, 1), status
+    cluster.ctl(first, "destroy", "grumpy.service")
