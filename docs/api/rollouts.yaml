@@ -104,6 +104,7 @@ components:
               properties:
                 name: {type: string}
                 machineID: {type: string, description: "Empty unless the unit is global."}
+                keepsOlder: {type: boolean, description: "It has not started this revision, and still runs an older one."}
           healthy: {type: boolean, description: "All instances were healthy with this revision."}
           user: {type: string}
           message: {type: string}
@@ -136,6 +137,7 @@ components:
               machineID: {type: string}
               updated: {type: boolean}
               state: {type: string, description: "healthy, starting, failed, or unheard if its machine is unreachable."}
+              keepsOlder: {type: boolean, description: "It has failed before it started the revision, and still runs an older one."}
               reason: {type: string}
 
     History:

@@ -100,12 +100,15 @@ static size_t say_unplaced(struct ctl *ctl, json_t *names)
     return count;
 }
 
-/* Says more about an instance that has failed. Nothing about a replica that "scale" has removed since. */
-static void tell_more(struct follower *f, const char *name, const char *machine_id)
+/* Says more about an instance that has failed. Nothing about a replica that "scale" has removed since, and
+ * nothing if the journal is that of the older revision. */
+static void tell_more(struct follower *f, const json_t *instance, const char *machine_id)
 {
+    const char *name = ctl_api_text(instance, "name");
     _cleanup_(json_decrefp) json_t *stored = NULL, *names = json_pack("[s]", name);
 
-    if (!failure_log_is_new(&f->log, name, machine_id))
+    if (!failure_log_is_new(&f->log, name, machine_id) ||
+        json_is_true(json_object_get(instance, "keepsOlder")))
         return;
     if (machine_id[0] != '\0' ||
         (ctl_api_get(f->ctl->api, "units", name, &stored, NULL) == 0 && say_unplaced(f->ctl, names) == 0))
@@ -119,7 +122,7 @@ static void tell_failed(struct follower *f, const json_t *rollout)
     size_t i;
 
     json_array_foreach (json_object_get(rollout, "failed"), i, instance)
-        tell_more(f, ctl_api_text(instance, "name"), ctl_api_text(instance, "machineID"));
+        tell_more(f, instance, ctl_api_text(instance, "machineID"));
 }
 
 /* Whether the instance has failed, although systemd may still restart it. */
@@ -160,7 +163,7 @@ static void tell_failing(struct follower *f, const char *name, const json_t *rol
                         ctl_hostname(f->ctl, ctl_api_text(instance, "machineID")));
         else
             continue;
-        tell_more(f, unit, machine_id);
+        tell_more(f, instance, machine_id);
     }
 }
 

@@ -79,7 +79,7 @@ def test_a_container_runs_and_a_wrong_tag_stops_nothing(cluster: Cluster) -> Non
     pid = two.main_pid("web.service")
 
     said = refusal(cluster, "apply", write(cluster, "web.container", f"Image={registry.address}/web:typo", "PublishPort=80:8080"))
-    assert "cannot pull" in said and "manifest unknown" in said, said
+    assert "cannot pull" in said and "manifest unknown" in said and "journal entries" not in said, said
     assert two.main_pid("web.service") == pid and page(one, two.ip) == "first"
     ctl(cluster, "destroy", "web.service")
     assert podman(two, "ps", "--all", "--quiet") == ""

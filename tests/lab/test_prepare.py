@@ -71,6 +71,27 @@ def test_a_failed_preparation_stops_nothing(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web.service")
 
 
+@lab_test(long=True, deadline_s=120)
+def test_a_failed_preparation_prints_no_journal_of_the_old_revision(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    here = f"MachineID={one.name}"
+    for name, options, xfleet in (("back", [], [here, "UpdateOnFailure=rollback"]),
+                                  ("pause", [], [here, "UpdateOnFailure=pause"]),
+                                  ("once", ["--all-at-once"], [here, "UpdateOnFailure=pause"]),
+                                  ("all", [], ["Global=yes", "UpdateOnFailure=pause"]),
+                                  ("two@", [], ["Replicas=2", "UpdateOnFailure=continue"])):
+        path = write(one, f"{name}.service", *service(1, "true", *xfleet))
+        assert apply(cluster, path).returncode == 0
+        failed = apply(cluster, write(one, f"{name}.service", *service(2, "echo no such tag; exit 3", *xfleet)), *options)
+        assert failed.returncode == 1 and "no such tag" in failed.stdout + failed.stderr, failed
+        assert "journal entries" not in failed.stdout, failed
+
+        failed = apply(cluster, write(one, f"{name}.service", "[Service]", "ExecStart=/bin/false", "[X-Fleet]",
+                                      "ExecPrepare=/bin/true", *xfleet), *options)
+        assert failed.returncode == 1 and "journal entries" in failed.stdout, failed
+        cluster.ctl(one, "destroy", f"{name}.service")
+
+
 @lab_test(long=True, deadline_s=90)
 def test_the_old_revision_lives_on_during_the_preparation(cluster: Cluster) -> None:
     """With --all-at-once the leader assigns the revision at once. The agent delays it until it is prepared."""

@@ -49,23 +49,49 @@ static void set_count(json_t *json, const char *key, bool known, uint64_t count)
     json_object_set_new(json, key, known ? json_integer((json_int_t)count) : json_null());
 }
 
-/* The registry has names of units, or ids of machines with the global unit 'unit'. */
-static json_t *failed_json(const char *unit, const struct strlist *failed)
+/* Whether the instance runs an older revision, and has not started this one: either the rollout has not
+ * updated it, or its machine could not prepare the revision. 'machine_id': of a global unit; otherwise "". */
+static bool keeps_older(const struct api_request *request, const struct registry_unit *owner,
+                        const struct registry_revision *revision, const char *name, const char *machine_id)
 {
+    const struct registry_unit *instance = registry_unit(api_registry(request), name);
+    const bool is_global = machine_id[0] != '\0';
+    const struct scheduler_report *report =
+        instance != NULL
+            ? scheduler_report(api_scheduler(request), is_global ? machine_id : instance->target, name)
+            : NULL;
+
+    if (report == NULL || !report_is_up(report) || streq(report->hash, revision->content->hash))
+        return false;
+    return (is_global ? report->generation : instance->generation) < revision->since ||
+           (streq(report->result, "error") &&
+            registry_requirements(owner, revision->content)->prepare.needed);
+}
+
+/* The registry has names of units, or ids of machines if 'unit' is global. */
+static json_t *failed_json(const struct api_request *request, const struct registry_unit *unit,
+                           const struct registry_revision *revision)
+{
+    const struct strlist *failed = &revision->failed;
     json_t *list = json_array();
 
     for (size_t i = 0; i < failed->count; i++) {
         const bool is_unit = unit_name_check(failed->items[i], NULL) == 0;
+        const char *name = is_unit ? failed->items[i] : unit->name,
+                   *machine_id = is_unit ? "" : failed->items[i];
         json_t *instance = json_object();
 
-        set_text(instance, "name", is_unit ? failed->items[i] : unit);
-        set_text(instance, "machineID", is_unit ? "" : failed->items[i]);
+        set_text(instance, "name", name);
+        set_text(instance, "machineID", machine_id);
+        if (keeps_older(request, unit, revision, name, machine_id))
+            json_object_set_new(instance, "keepsOlder", json_true());
         json_array_append_new(list, instance);
     }
     return list;
 }
 
-static json_t *revision_json(const struct registry_unit *unit, const struct registry_revision *revision)
+static json_t *revision_json(const struct api_request *request, const struct registry_unit *unit,
+                             const struct registry_revision *revision)
 {
     json_t *json = json_object();
 
@@ -74,7 +100,7 @@ static json_t *revision_json(const struct registry_unit *unit, const struct regi
     api_image_describe(json, unit, revision->content);
     set_text(json, "state", state_word(revision));
     set_text(json, "reason", revision->reason);
-    json_object_set_new(json, "failed", failed_json(unit->name, &revision->failed));
+    json_object_set_new(json, "failed", failed_json(request, unit, revision));
     json_object_set_new(json, "healthy", json_boolean(revision->healthy));
     set_text(json, "user", revision->user);
     set_text(json, "message",
@@ -94,7 +120,7 @@ bool api_rollout_is_open(const struct registry_unit *unit)
 /* Only the leader knows how far a rollout is. */
 json_t *api_rollout_json(const struct api_request *request, const struct registry_unit *unit)
 {
-    json_t *json = revision_json(unit, registry_newest_revision(unit));
+    json_t *json = revision_json(request, unit, registry_newest_revision(unit));
     const bool runs = registry_newest_revision(unit)->state == ROLLOUT_RUNNING;
     struct scheduler_progress progress = {.waits_for = ""};
     const bool known = scheduler_rollout_progress(api_scheduler(request), unit->name, &progress);
@@ -129,7 +155,8 @@ void api_rollouts_get(struct api_request *request)
     api_answer_json(request, api_page_end(&page, "rollouts"));
 }
 
-static json_t *instance_json(const char *name, const char *machine_id, bool updated,
+static json_t *instance_json(const struct api_request *request, const struct registry_unit *owner,
+                             const char *name, const char *machine_id, bool updated,
                              const struct scheduler_instance *instance)
 {
     json_t *json = json_object();
@@ -139,6 +166,9 @@ static json_t *instance_json(const char *name, const char *machine_id, bool upda
     json_object_set_new(json, "updated", json_boolean(updated));
     set_text(json, "state", instance->state);
     set_text(json, "reason", instance->why);
+    if (streq(instance->state, "failed") && keeps_older(request, owner, registry_newest_revision(owner), name,
+                                                        owner->requirements->global ? machine_id : ""))
+        json_object_set_new(json, "keepsOlder", json_true());
     return json;
 }
 
@@ -151,7 +181,7 @@ static void add_instances(const struct api_request *request, const struct regist
 
         scheduler_instance(api_scheduler(request), instance->name, "", &state);
         json_array_append_new(
-            to, instance_json(instance->name, instance->target,
+            to, instance_json(request, unit, instance->name, instance->target,
                               !registry_is_outdated(registry_newest_revision(unit), instance), &state));
     }
 }
@@ -165,7 +195,8 @@ static void add_machines(const struct api_request *request, const struct registr
 
     for (size_t i = 0; i < count; i++)
         if (scheduler_instance(api_scheduler(request), unit->name, machines[i]->id, &state))
-            json_array_append_new(to, instance_json(unit->name, machines[i]->id, state.updated, &state));
+            json_array_append_new(
+                to, instance_json(request, unit, unit->name, machines[i]->id, state.updated, &state));
 }
 
 /* The cluster's record of the unit's end; NULL: it has none any more. */
@@ -299,7 +330,7 @@ static void answer_revision(struct api_request *request, const struct registry_u
                          owner->name);
         return;
     }
-    json = revision_json(owner, revision);
+    json = revision_json(request, owner, revision);
     set_text(json, "name", owner->name);
     set_text(json, "unitFile", revision->content->text);
     api_answer_json(request, json);
@@ -319,7 +350,7 @@ void api_history_get(struct api_request *request)
     json = json_object();
     revisions = json_array();
     for (size_t i = 0; i < unit->revision_count; i++)
-        json_array_append_new(revisions, revision_json(unit, &unit->revisions[i]));
+        json_array_append_new(revisions, revision_json(request, unit, &unit->revisions[i]));
     http_json_set_text(json, "name", unit->name);
     http_json_set_array(json, "revisions", revisions);
     http_json_set_array(json, "events", events_json(api_registry(request), unit));
