@@ -108,8 +108,7 @@ static json_t *item_json(const struct batch *batch, const struct item *item, uin
         http_json_set_count(json, "revision", rollout->number);
     if (rollout != NULL && item->restart && batch->at_once && rollout->state == ROLLOUT_PAUSED)
         http_json_set_count(json, "pausedRevision", rollout->number);
-    if (item->port_clash != NULL)
-        json_object_set_new(json, "warnings", json_pack("[o]", http_json_text(item->port_clash)));
+    add_warnings(json, &item->warnings);
     add_warnings(json, &item->credential_warnings);
     api_needs_warn(json, item->requirements, &batch->missing_needs);
     api_ports_warn(json, batch->registry, item->requirements, has_srv_client(batch, item));

@@ -31,8 +31,7 @@ struct item {
     char *waiting;        /* With 'apply': what an unchanged unit waits for; NULL: nothing. */
     bool waits_for_needs; /* With 'apply': an unchanged unit has not started yet because of its Needs=. */
     char *scaling;        /* With 'replicas': the numbers, for the history; NULL: none. */
-    char *port_clash;     /* With 'apply': a warning that a port of the global unit is taken; NULL: none. */
-    struct strlist credential_warnings;
+    struct strlist warnings, credential_warnings;
     Fleet__DesiredState desired;
     struct api_text text;              /* With a NULL text the content stays. */
     struct requirements *requirements; /* Of 'text'. */
@@ -93,8 +92,11 @@ void batch_add_to_forecast(const struct batch *batch, struct forecast *forecast)
 /* Completes 'units', the response to a dry run, which has an object for each item. */
 void batch_preview(const struct batch *batch, json_t *units);
 
-/* Sets 'port_clash' of the items. */
+/* These add to the items' 'warnings': a port of a global unit is taken; a state directory has a new name; a
+ * unit outside the request has the same ContainerName=. */
 void batch_find_port_clashes(struct batch *batch);
+void batch_find_renamed_state(struct batch *batch);
+void batch_find_container_clashes(struct batch *batch);
 
 /* Refuses to remove running replicas while remaining ones are down, and lists those in 'down'. -EBUSY. */
 int batch_check_scale(struct batch *batch, struct err *err);

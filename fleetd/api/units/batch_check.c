@@ -28,7 +28,7 @@ void batch_free(void *data)
         free(batch->items[i].failure);
         free(batch->items[i].waiting);
         free(batch->items[i].scaling);
-        free(batch->items[i].port_clash);
+        strlist_done(&batch->items[i].warnings);
         strlist_done(&batch->items[i].credential_warnings);
         api_text_done(&batch->items[i].text);
         requirements_free(batch->items[i].requirements);
@@ -467,7 +467,10 @@ int batch_check(struct batch *batch, struct err *err)
         r = batch_check_places(batch, err);
     if (r >= 0)
         r = batch_check_scale(batch, err);
-    if (r >= 0)
-        batch_find_port_clashes(batch);
-    return r < 0 ? r : api_change_check_room(batch->registry, created, destroyed, err);
+    if (r < 0)
+        return r;
+    batch_find_port_clashes(batch);
+    batch_find_renamed_state(batch);
+    batch_find_container_clashes(batch);
+    return api_change_check_room(batch->registry, created, destroyed, err);
 }

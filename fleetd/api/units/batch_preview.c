@@ -159,18 +159,19 @@ void batch_find_port_clashes(struct batch *batch)
 
     for (size_t i = 0; i < batch->count; i++) {
         struct item *item = &batch->items[i];
+        _cleanup_(freep) char *clash = NULL;
 
         if (!may_clash(item))
             continue;
         if (bounds == NULL)
             bounds = run_forecast(batch, &forecast);
-        for (size_t j = bounds[i]; j < bounds[i + 1] && item->port_clash == NULL; j++) {
-            _cleanup_(freep) char *clash = plan_global_port_clash(forecast.plan, forecast.units[j].name);
-
-            if (clash != NULL)
-                item->port_clash = xasprintf(
-                    "%s; a global unit starts there anyway, so use another port, or Conflicts=", clash);
-        }
+        for (size_t j = bounds[i]; j < bounds[i + 1] && clash == NULL; j++)
+            clash = plan_global_port_clash(forecast.plan, forecast.units[j].name);
+        if (clash != NULL)
+            strlist_take(
+                &item->warnings,
+                xasprintf("%s; a global unit starts there anyway, so use another port, or Conflicts=",
+                          clash));
     }
 }
 

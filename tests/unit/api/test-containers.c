@@ -161,6 +161,41 @@ static void test_a_machine_with_podman_pulls(void **state)
     assert_error(world, 409, "the pull has failed on beta: the session has ended");
 }
 
+#define CONTAINER(unit, name, more)                                                                   \
+    "{\"name\":\"" unit ".service\",\"apply\":true,\"desiredState\":\"loaded\",\"options\":[" OPTION( \
+        "Container", "Image", "example.org/web:1") AND("Container", "ContainerName", name)            \
+        AND("X-Fleet-Quadlet", "File", unit ".container") more "]}"
+#define UNITS(list) "{\"units\":[" list "]}"
+
+static void test_a_container_name_of_another_unit_is_named(void **state)
+{
+    static const struct {
+        const char *body, *owner;
+    } steps[] = {
+        {UNITS(CONTAINER("a", "%p", "")), NULL},
+        {UNITS(CONTAINER("a", "a", "")), NULL},
+        {UNITS(CONTAINER("b", "a", "")), "ContainerName= as a.service"},
+        {UNITS(CONTAINER("b", "a", "")), NULL}, /* It is unchanged. */
+        {UNITS(CONTAINER("b", "b", "")), NULL},
+        {UNITS(CONTAINER("a", "b", "") "," CONTAINER("b", "a", "")), NULL},
+        {UNITS(CONTAINER("c", "a", "") ",{\"name\":\"b.service\",\"destroy\":true}"), NULL},
+        {UNITS(CONTAINER("w@", "w-%i", AND("X-Fleet", "Replicas", "2"))), NULL},
+        {UNITS(CONTAINER("w@", "%p-%i", AND("X-Fleet", "Replicas", "2"))), NULL},
+        {UNITS(CONTAINER("x@", "w-%i", AND("X-Fleet", "Replicas", "1"))), "ContainerName= as w@.service"},
+        {UNITS(CONTAINER("y", "w-2", "")), "ContainerName= as w@2.service"},
+    };
+    struct world *world = *state;
+
+    for (size_t i = 0; i < ARRAY_SIZE(steps); i++) {
+        ask(world, "POST", V1 "/units", steps[i].body);
+        assert_has(world, "\"action\"");
+        if (steps[i].owner != NULL)
+            assert_has(world, steps[i].owner);
+        else
+            assert_lacks(world, "warnings");
+    }
+}
+
 #define NEWEST(name) cmocka_unit_test_setup_teardown(name, world_setup_newest, world_teardown)
 
 int main(void)
@@ -169,6 +204,7 @@ int main(void)
         NEWEST(test_the_digest_stays_until_the_tag_is_changed_or_pulled),
         NEWEST(test_an_earlier_file_does_not_bring_its_old_digest_back),
         NEWEST(test_a_digest_does_not_outlast_an_edit_of_the_tag),
+        NEWEST(test_a_container_name_of_another_unit_is_named),
         NEWEST(test_refusals),
         cmocka_unit_test(test_older_clusters_refuse_containers),
         NEWEST(test_a_machine_with_podman_pulls),

@@ -220,6 +220,29 @@ static void test_warnings(void **state)
     assert_lacks(world, "warnings");
 }
 
+static void test_a_renamed_directory_is_named(void **state)
+{
+    struct world *world = begin(state);
+
+    ask(world, "POST", V1 "/units", BATCH(DB, WITH_STATE("db log", "")));
+    assert_lacks(world, "warnings");
+    ask(world, "POST", V1 "/units", BATCH(DB, WITH_STATE("pg log", "")));
+    assert_has(world, "it uses /var/lib/pg instead of /var/lib/db, and fleet copies no data");
+    ask(world, "POST", V1 "/units", BATCH(DB, WITH_STATE("pg log", "")));
+    assert_lacks(world, "warnings");
+
+    /* The home remembers the directory with which the unit has run. */
+    ask(world, "DELETE", V1 "/units/" DB, NULL);
+    ask(world, "POST", V1 "/units", BATCH(DB, WITH_STATE("new", "")));
+    assert_has(world, "it uses /var/lib/new instead of /var/lib/db");
+
+    ask(world, "POST", V1 "/units", BATCH("a@.service", WITH_STATE("a-%i", AND("Replicas", "2"))));
+    ask(world, "POST", V1 "/units", BATCH("a@.service", WITH_STATE("%p-%i", AND("Replicas", "2"))));
+    assert_lacks(world, "warnings");
+    ask(world, "POST", V1 "/units", BATCH("a@.service", WITH_STATE("b-%i", AND("Replicas", "2"))));
+    assert_has(world, "a@1.service uses /var/lib/b-1 instead of /var/lib/a-1");
+}
+
 static void test_names_that_leave_var_lib_are_never_deleted(void **state)
 {
     static const char *const bad[] = {"", ".", "..", "/etc", "a/../..", "a//b", "private", "private/x", "%H"};
@@ -261,6 +284,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_start_first_is_refused, world_setup_newest, world_teardown),
         cmocka_unit_test_setup_teardown(test_apply_refuses_a_revision_that_does_not_fit_the_home,
                                         world_setup_newest, world_teardown),
+        cmocka_unit_test_setup_teardown(test_a_renamed_directory_is_named, world_setup_newest,
+                                        world_teardown),
         cmocka_unit_test_setup_teardown(test_warnings, world_setup_newest, world_teardown),
         cmocka_unit_test_setup_teardown(test_names_that_leave_var_lib_are_never_deleted, world_setup_newest,
                                         world_teardown),
