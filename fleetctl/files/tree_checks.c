@@ -51,29 +51,24 @@ static int check_program(struct local_file *unit, const struct unit_option *opti
     return 0;
 }
 
-/* systemd lets EnvironmentFile= override Environment=, which has the dynamic port. */
+/* A Quadlet file names the file by a relative path. Its container does not listen on the dynamic port. */
 static void check_environment(struct local_file *unit, const struct unit_option *option)
 {
-    const struct manifest_entry *entry = find_entry(unit, option->value + (option->value[0] == '-'));
+    const char *path = option->value + (option->value[0] == '-');
+    const struct manifest_entry *own = find_entry(unit, path);
+    const struct manifest_entry *entry =
+        own ?: manifest_find(&unit->tree.manifest, path + (str_has_prefix(path, "./") ? 2 : 0));
     _cleanup_(strbuf_done) struct strbuf text = {0};
 
-    if (xfleet_is_true(unit_file_last(unit->file, XFLEET_SECTION, "DynamicPort")) &&
-        load_small(unit, entry, &text) &&
+    if (!load_small(unit, entry, &text))
+        return;
+    /* systemd lets EnvironmentFile= override Environment=, which has the dynamic port. */
+    if (own != NULL && xfleet_is_true(unit_file_last(unit->file, XFLEET_SECTION, "DynamicPort")) &&
         (str_has_prefix(text.text, "PORT=") || strstr(text.text, "\nPORT=") != NULL))
         warn(unit, xasprintf("PORT= in %s overrides the port of DynamicPort=yes", entry->path),
              "remove it, or make it a default with Environment=PORT=");
-}
-
-/* systemd and Podman take a byte order mark for a part of the first name. */
-static void check_environment_encoding(struct local_file *unit, const struct unit_option *option)
-{
-    const char *path = option->value + (option->value[0] == '-');
-    const struct manifest_entry *entry =
-        find_entry(unit, path)
-            ?: manifest_find(&unit->tree.manifest, path + (str_has_prefix(path, "./") ? 2 : 0));
-    _cleanup_(strbuf_done) struct strbuf text = {0};
-
-    if (load_small(unit, entry, &text) && str_has_prefix(text.text, "\xef\xbb\xbf"))
+    /* systemd and Podman take a byte order mark for a part of the first name. */
+    if (str_has_prefix(text.text, "\xef\xbb\xbf"))
         warn(unit, xasprintf("%s begins with a byte order mark, so its first line is lost", entry->path),
              "convert it with dos2unix; fleet changes no bytes");
 }
@@ -117,12 +112,10 @@ int tree_check(struct local_file *unit, struct err *err)
     for (size_t i = 0; i < unit->file->count && r == 0; i++) {
         const struct unit_option *option = &unit->file->options[i];
 
-        if (is_command(option) && strstr(option->value, OWN_PREFIX) != NULL && !is_reset(unit->file, i)) {
+        if (is_command(option) && strstr(option->value, OWN_PREFIX) != NULL && !is_reset(unit->file, i))
             r = check_program(unit, option, err);
-        } else if (streq(option->name, "EnvironmentFile") && !is_reset(unit->file, i)) {
+        else if (streq(option->name, "EnvironmentFile") && !is_reset(unit->file, i))
             check_environment(unit, option);
-            check_environment_encoding(unit, option);
-        }
     }
     check_keys(unit);
     return r;

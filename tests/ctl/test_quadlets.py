@@ -191,3 +191,13 @@ def test_an_environment_file_with_a_byte_order_mark_is_named(b: Bench) -> None:
     said = b.run("verify", "d")[2]
     named = [name for name in ("a", "b", "c", "plain") if f"{name}.env begins with a byte order mark" in said]
     assert named == ["a", "b", "c"], said
+
+
+def test_an_environment_file_that_overrides_the_dynamic_port_is_named(b: Bench) -> None:
+    """A container listens on its own port."""
+    dynamic = "[X-Fleet]\nAnnounce=http:80\nDynamicPort=yes\n"
+    given(b, {"a.service": "[Service]\nExecStart=/bin/a\nEnvironmentFile=-%Y/a.env\n" + dynamic,
+              "b.service": "[Service]\nExecStart=/bin/b\nEnvironmentFile=%Y/b.env\n",
+              "c.container": WEB + "EnvironmentFile=c.env\n" + dynamic, **{f"{name}.env": "A=1\nPORT=80\n" for name in "abc"}})
+    said = b.run("verify", "d")[2]
+    assert [name for name in "abc" if f"PORT= in {name}.env overrides" in said] == ["a"], said
