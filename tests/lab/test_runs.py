@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import json
+import time
 from typing import Any
 
 from fleet import Cluster
@@ -156,7 +157,7 @@ def test_a_timer_and_its_service(cluster: Cluster) -> None:
                          accept=lambda found: bool(found) and found[0]["last"] is not None and found[0]["result"] == "succeeded")
     assert timer["activates"] == "tick.service" and timer["next"] > timer["last"], timer
     planned = [run["planned"] for run in runs(cluster, one, "tick")]
-    assert planned and all(time % 2000 == 0 for time in planned), planned
+    assert planned and all(ms % 2000 == 0 for ms in planned), planned
     cluster.ctl(one, "destroy", "tick.timer", "tick.service")
 
 
@@ -166,11 +167,27 @@ def test_a_restart_of_fleetd_changes_no_run(cluster: Cluster) -> None:
     one.write("/root/jobs/mark.timer", "[Timer]\nOnCalendar=*:*:0/2\nAccuracySec=1ms\n")
     cluster.ctl(one, "load", service)
     cluster.ctl(one, "start", "/root/jobs/mark.timer")
-    before = wait_until(lambda: [run for run in runs(cluster, two, "mark") if run["end"] is not None], 30, "a run")
-    cluster.where("mark.timer")[0].systemctl("restart", "fleetd")
-    found = wait_until(lambda: [run for run in runs(cluster, two, "mark") if run["end"] is not None], 60, "later runs",
-                       accept=lambda runs: len(runs) >= len(before) + 3)
-    assert all(run["result"] == "succeeded" and run["planned"] is not None and run["planned"] % 2000 == 0 for run in found), found
+
+    def ended(count: int, since_ms: int) -> list[dict[str, Any]]:
+        return wait_until(lambda: [run for run in runs(cluster, two, "mark") if run["end"] is not None], 60, "runs",
+                          accept=lambda found: sum(run["begin"] > since_ms for run in found) >= count)
+
+    def starts() -> int:
+        return host.journal("mark.service").count("Finished")
+
+    before = ended(1, 0)
+    [host] = cluster.where("mark.timer")
+    host.systemctl("stop", "fleetd")
+    count = starts()
+    wait_until(starts, 30, "a run without fleetd", accept=lambda now: now > count)
+    host.systemctl("start", "fleetd")
+    cluster.wait_ready()
+    back_ms = int(time.time() * 1000)
+    found = ended(2, back_ms)
+    assert all(run["result"] == "succeeded" for run in found), found
+    assert all(run in found for run in before if run["run"] >= found[0]["run"]) and found[-1]["run"] > count + 1, found
+    # systemd does not keep the planned time of a trigger, so a run that began without fleetd may lack it.
+    assert all(run["planned"] is not None and run["planned"] % 2000 == 0 for run in before + found[-1:]), found
     cluster.ctl(one, "destroy", "mark.timer", "mark.service")
 
 
