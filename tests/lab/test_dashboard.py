@@ -26,13 +26,16 @@ ODD_NAME = "odd\\x2dname:" + "x" * 120 + ".service"
 # Counts the requests of a tab that are open.
 COUNT_REQUESTS = """{
     const original = fetch;
-    window.requests = {open: 0, most: 0, begun: 0};
+    window.requests = {open: 0, most: 0, begun: 0, waits: 0};
     window.fetch = (...words) => {
         requests.begun++;
+        requests.waits += /waitMs(=|":)[1-9]/.test(words[0] + words[1].body);
         requests.most = Math.max(requests.most, ++requests.open);
         return original(...words).finally(() => requests.open--);
     };
 }"""
+# A headless browser gives each window the focus. A desktop gives it to one, and the page relies on that.
+LACK_FOCUS = "document.hasFocus = () => false;"
 # Elements that reach beyond the window, or that a card cuts off.
 OVERFLOWING = """[...document.querySelectorAll("body *")].filter((one) => {
     const box = one.getBoundingClientRect(), card = one.parentElement.closest(".card")?.getBoundingClientRect();
@@ -267,10 +270,11 @@ def test_ten_tabs_and_ten_windows(cluster: Cluster) -> None:
                  "units/db.service?tab=journal", "units/worker@.service?tab=journal"]
     for window in (False, True):
         with Browser() as browser, serve(cluster) as dashboard:
-            browser.open(dashboard.link).wait_loaded()
+            browser.open(dashboard.link, script=LACK_FOCUS).wait_loaded()
             tabs = []
             for address in addresses:
-                tabs.append(browser.open(f"{dashboard.origin}/#/{address}", window=window, script=COUNT_REQUESTS))
+                script = COUNT_REQUESTS + (LACK_FOCUS if window and address != addresses[-1] else "")
+                tabs.append(browser.open(f"{dashboard.origin}/#/{address}", window=window, script=script))
                 tabs[-1].wait_loaded()
             hidden = [tab for tab in tabs if tab.evaluate("document.hidden")]
             assert len(hidden) == (0 if window else 9), len(hidden)
@@ -280,6 +284,7 @@ def test_ten_tabs_and_ten_windows(cluster: Cluster) -> None:
             for tab, before in [(tab, tab.evaluate("requests.begun")) for tab in tabs[len(hidden):]]:
                 tab.wait("requests.begun", lambda count: count > before + 2)
                 assert tab.evaluate("requests.most") <= 2 and tab.texts(".banner, .failure") == [], tab.texts("main")
+                assert (tab.evaluate("requests.waits") > 0) == (tab is tabs[-1])
             assert [tab.evaluate("requests.begun") for tab in hidden] == begun
             tabs[0].call("Page.bringToFront")
             tabs[0].wait_text("news.service")
