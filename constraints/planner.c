@@ -38,16 +38,16 @@ static uint32_t machine_of_service(const struct planner *p, uint32_t id)
     return machine != NONE && planner_fit_cordoned(p, id, machine) == FIT_YES ? machine : NONE;
 }
 
-/* The machine of the first timer that starts the job, if the job fits there; or NONE. After planner_mark().
- */
-static uint32_t machine_of_timer(const struct planner *p, uint32_t id)
+/* The machine of the first timer that starts the job, if the job fits there; or NONE. 'cordoned': that
+ * machine may be cordoned. After planner_mark(). */
+static uint32_t machine_of_timer(const struct planner *p, uint32_t id, bool cordoned)
 {
     const struct cluster_unit *job = &p->cluster.units[id];
 
     for (size_t i = 0; i < job->timers.count && job->facts->requirements->job.run_once; i++) {
         const uint32_t machine = p->places[job->timers.items[i]].machine;
 
-        if (machine != NONE && planner_fit(p, id, machine) == FIT_YES)
+        if (machine != NONE && (cordoned ? planner_fit_cordoned : planner_fit)(p, id, machine) == FIT_YES)
             return machine;
     }
     return NONE;
@@ -89,11 +89,13 @@ static void place_unit(struct planner *p, uint32_t id)
     if (machine == NONE)
         machine = machine_at_home(p, id);
     if (machine == NONE)
-        machine = machine_of_timer(p, id);
+        machine = machine_of_timer(p, id, false);
     if (machine == NONE)
         machine = choice_machine(p, id, &dormant);
     if (machine == NONE)
         machine = machine_before(p, id);
+    if (machine == NONE) /* A cordon keeps the timer there, so it must not end the timer's runs. */
+        machine = machine_of_timer(p, id, true);
     if (machine == NONE) {
         if (p->cluster.units[id].job && !dormant)
             queue_add_waiting(p, id);

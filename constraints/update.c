@@ -273,6 +273,7 @@ const struct plan_unit *planner_set_unit(struct planner *p, const struct plan_un
 {
     const uint32_t id = cluster_find_unit(&p->cluster, facts->name);
     const struct plan_unit *before = id != NONE ? p->cluster.units[id].facts : NULL;
+    uint32_t service;
     bool relinks;
 
     undo(p);
@@ -290,6 +291,9 @@ const struct plan_unit *planner_set_unit(struct planner *p, const struct plan_un
         link_unit(p, id);
     if (!has_same_role(before, facts))
         ties_renew(&p->cluster, facts->name);
+    service = p->cluster.units[id].service;
+    if (service != NONE && p->places[service].machine == NONE) /* A job may follow its timer. */
+        cluster_affect(&p->cluster, service);
     return before;
 }
 

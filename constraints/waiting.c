@@ -470,8 +470,8 @@ void waiting_park(struct planner *p, uint32_t id, bool dormant, const struct id_
     if (p->reference)
         return;
     class = join_class(p, id, true);
-    class->dormant =
-        dormant && unit->service == NONE && p->places[id].origin == NONE && cordoned_home(p, id) == NULL;
+    class->dormant = dormant && unit->service == NONE && unit->timers.count == 0 &&
+                     p->places[id].origin == NONE && cordoned_home(p, id) == NULL;
     class->events = class->dormant ? 0
                                    : events_of(unit) | (counts_instances ? WAKE_INSTANCES : 0) |
                                          (unit->job && unit->reserves ? WAKE_QUEUE : 0);

@@ -235,6 +235,27 @@ static void the_deadline_or_a_user_ends_a_last_run(void **state)
     }
 }
 
+/* A job that a user has started leaves its machine when it has finished, and is then loaded again. */
+static void a_job_returns_to_its_timer_on_a_cordoned_machine(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    raise_level(&w);
+    user_submits(&w, "job.service", JOB "MachineID=aaaaaaaa\n", LOADED);
+    user_submits(&w, "job.timer", "[Timer]\nOnCalendar=hourly\n", LAUNCHED);
+    reports(&w, "a", "job.service", "inactive");
+    reports(&w, "a", "job.timer", "active");
+    becomes(&w, "a", CORDONED);
+    user_starts(&w, "job.service");
+    job_ends(&w, "a", "job.service", FLEET__RUN_RESULT__RUN_RESULT_SUCCEEDED);
+    lets_go(&w, "a", "job.service");
+    advance(&w, 2000);
+    assert_int_equal(registry_unit(w.registry, "job.service")->desired, UNIT_STATE_LOADED);
+    assert_string_equal(placed_on(&w, "job.service"), "a");
+    world_done(&w);
+}
+
 static void a_run_that_a_user_has_stopped_is_not_repeated(void **state)
 {
     struct world w;
@@ -311,6 +332,7 @@ int main(void)
         cmocka_unit_test(a_drain_gets_past_runs_without_a_pause),
         cmocka_unit_test(a_revision_for_another_machine_waits_for_the_run),
         cmocka_unit_test(a_global_timer_is_left_to_its_machines),
+        cmocka_unit_test(a_job_returns_to_its_timer_on_a_cordoned_machine),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
