@@ -352,8 +352,22 @@ void scheduler_send_held_shares(struct scheduler *scheduler, struct effects *out
 
 /* ---- the following shares ---- */
 
-/* Marks the peers (MachineOf) of marked units, and the services of marked timers: they may have waited for
- * the marked units. */
+/* A timer waits for its service only while both have the same machine. */
+static void mark_waiting_timers(struct scheduler *scheduler, const char *service)
+{
+    const struct registry_unit *timer;
+
+    REGISTRY_FOREACH (timer, scheduler->registry, INDEX_NAMING, service) {
+        const struct host *host =
+            timer->requirements->timer_starts != NULL ? host_find(scheduler->hosts, timer->target) : NULL;
+
+        if (host != NULL && !host_is_assigned(host, timer->name, 0))
+            scheduler_mark(scheduler, timer->name);
+    }
+}
+
+/* Marks the peers (MachineOf) of marked units, the services of marked timers, and the timers of marked
+ * services: they may have waited for the marked units. */
 static void mark_peers(struct scheduler *scheduler)
 {
     for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next) {
@@ -368,6 +382,8 @@ static void mark_peers(struct scheduler *scheduler)
         }
         if (unit != NULL && unit->requirements->timer_starts != NULL)
             scheduler_mark(scheduler, unit->requirements->timer_starts);
+        if (mark->everywhere)
+            mark_waiting_timers(scheduler, mark->unit);
     }
 }
 

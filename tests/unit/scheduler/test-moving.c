@@ -92,6 +92,26 @@ static void test_a_timer_comes_with_the_unit_that_it_starts(void **state)
     world_done(&w);
 }
 
+static void test_a_timer_does_not_wait_for_a_service_that_has_lost_the_machine(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    raise_level(&w);
+    gets_metadata(&w, "b", "role", "web");
+    user_submits(&w, "x.service", ON_WEB, LOADED);
+    reports(&w, "b", "x.service", "inactive");
+    gets_metadata(&w, "c", "role", "web");
+    gets_metadata(&w, "b", "role", "db");
+    user_submits(&w, "x.timer", TIMER, LAUNCHED);
+    assert_string_equal(placed_on(&w, "x.timer"), "c");
+    assert_false(is_assigned(&w, "c", "x.timer")); /* "b" has not let go of the service yet. */
+    gets_metadata(&w, "c", "role", "db");
+    assert_string_equal(placed_on(&w, "x.service"), "");
+    assert_true(is_assigned(&w, "c", "x.timer")); /* As by a new leader. */
+    world_done(&w);
+}
+
 static void test_a_follower_stays_though_the_leader_changes(void **state)
 {
     struct world w;
@@ -510,6 +530,7 @@ int main(void)
         cmocka_unit_test(test_a_unit_moves_after_it_was_let_go),
         cmocka_unit_test(test_a_follower_comes_with_its_peers_or_after_them),
         cmocka_unit_test(test_a_timer_comes_with_the_unit_that_it_starts),
+        cmocka_unit_test(test_a_timer_does_not_wait_for_a_service_that_has_lost_the_machine),
         cmocka_unit_test(test_a_follower_stays_though_the_leader_changes),
         cmocka_unit_test(test_gone_before_it_was_told_is_not_gone),
         cmocka_unit_test(test_what_conflicts_is_stopped_first),
