@@ -20,6 +20,7 @@
 #include "fleetd/scheduler/liveness/failure_detector.h"
 #include "fleetd/scheduler/liveness/holders.h"
 #include "fleetd/scheduler/moves/failure_limit.h"
+#include "fleetd/scheduler/moves/handover.h"
 #include "fleetd/scheduler/moves/shutdown.h"
 #include "fleetd/scheduler/placement/decide.h"
 #include "fleetd/scheduler/placement/plan.h"
@@ -139,6 +140,13 @@ static bool may_free_awaited_room(const struct scheduler *scheduler, const struc
             capacity_is_awaited(scheduler));
 }
 
+/* Whether the unit cannot run on its new machine, and its old copy is active on this host. */
+static bool may_return_to(const struct scheduler *scheduler, const struct host *host,
+                          const struct registry_unit *unit)
+{
+    return scheduler_avoids(scheduler, unit, unit->target) != NULL && scheduler_home(scheduler, unit) == host;
+}
+
 /* A report that differs from the unit's last one was stored. 'was_failing' and 'was_busy' describe the
  * last one. */
 static void handle_report(struct scheduler *scheduler, struct host *host, const char *name, bool was_failing,
@@ -155,6 +163,10 @@ static void handle_report(struct scheduler *scheduler, struct host *host, const 
     }
     if ((report == NULL || report_is_down(report)) && may_free_awaited_room(scheduler, host)) {
         scheduler_forget_plan(scheduler); /* Perhaps for what the unit has used. */
+        scheduler->plan_wanted = true;
+    }
+    if (unit != NULL && may_return_to(scheduler, host, unit)) {
+        scheduler_forget_plan(scheduler);
         scheduler->plan_wanted = true;
     }
     if (report == NULL)

@@ -311,6 +311,25 @@ static void the_old_revision_moves_off_a_drained_machine(void **state)
     }
 }
 
+/* The move has failed everywhere while the old copy was down. */
+static void a_unit_returns_to_its_old_copy_when_that_is_active_again(void **state)
+{
+    struct world w;
+
+    begin_at(&w, FEATURE_LEVEL, PLAIN START_FIRST);
+    becomes(&w, "c", CORDONED);
+    becomes(&w, "a", DRAINING);
+    start_fails(&w, "b", UNIT);
+    advance(&w, 2000);
+    reports(&w, "a", UNIT, "activating");
+    becomes(&w, "a", ACTIVE);
+    advance(&w, 2000);
+    assert_string_equal(placed_on(&w, UNIT), "b");
+    reports(&w, "a", UNIT, "active");
+    assert_string_equal(placed_on(&w, UNIT), "a");
+    world_done(&w);
+}
+
 /* The handover begins when "a" has written the file of an earlier change, but has not started it yet. */
 static void an_old_copy_never_gets_an_earlier_generation(void **state)
 {
@@ -925,6 +944,7 @@ int main(void)
         cmocka_unit_test(the_old_revision_moves_off_a_lost_machine),
         cmocka_unit_test(the_old_revision_is_remembered_while_the_new_one_starts),
         cmocka_unit_test(the_old_revision_moves_off_a_drained_machine),
+        cmocka_unit_test(a_unit_returns_to_its_old_copy_when_that_is_active_again),
         cmocka_unit_test(an_old_copy_never_gets_an_earlier_generation),
         cmocka_unit_test(a_replaced_copy_is_not_started_again),
         cmocka_unit_test(a_copy_that_lasts_at_last_replaces_the_old_one),
