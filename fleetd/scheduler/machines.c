@@ -382,6 +382,13 @@ void host_hand_over(struct host *host, const char *unit)
     set_leaves(host, assignment_get(host, unit), true);
 }
 
+bool host_is_handing_over(const struct host *host, const char *unit)
+{
+    const struct assignment *assignment = assignment_find(host, unit);
+
+    return assignment != NULL && assignment->generation != 0 && assignment->leaves;
+}
+
 const char *host_leaving_conflict(const struct host *host, const char *name, const struct strlist *conflicts)
 {
     if (host->leaving_count == 0)

@@ -197,6 +197,7 @@ void host_unassign(struct host *host, const char *unit);
 /* Notes that the host keeps the unit for now, and must let go of it soon. Holds until a newer generation is
  * assigned. */
 void host_hand_over(struct host *host, const char *unit);
+bool host_is_handing_over(const struct host *host, const char *unit);
 bool host_is_letting_go(const struct host *host, const char *unit);
 /* When clients were first told to go to other instances of what the unit announces (withdrawal.h); 0: they
  * were not. Holds until a newer generation is assigned. */

@@ -26,6 +26,9 @@ bool scheduler_has_old_copy(const struct scheduler *scheduler, const struct host
 
 bool scheduler_old_copy_reserves(const struct scheduler *scheduler, const struct registry_copy *copy)
 {
-    return copy->unit->requirements->prepare.needed && !registry_in_handover(copy->unit) &&
-           scheduler_has_old_copy(scheduler, host_find(scheduler->hosts, copy->machine_id), copy->unit);
+    const struct host *host = host_find(scheduler->hosts, copy->machine_id);
+    const struct registry_unit *unit = copy->unit;
+
+    return !registry_in_handover(unit) && scheduler_has_old_copy(scheduler, host, unit) &&
+           (unit->requirements->prepare.needed || host_is_handing_over(host, unit->name));
 }

@@ -9,6 +9,6 @@
 bool scheduler_has_old_copy(const struct scheduler *scheduler, const struct host *host,
                             const struct registry_unit *unit);
 
-/* Whether such a copy of a unit that needs a preparation runs on without a handover. It keeps its
- * reservation, its ports and its Conflicts=. */
+/* Whether such a copy runs on without a handover, because its unit, or one that moves with it, needs a
+ * preparation. It keeps its reservation, its ports and its Conflicts=. */
 bool scheduler_old_copy_reserves(const struct scheduler *scheduler, const struct registry_copy *copy);

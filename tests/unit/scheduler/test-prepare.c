@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "fleetd/scheduler/prepare/old_copy.h"
 #include "tests/unit/support/rollout-world.h"
 
 #define UNIT     "s.service"
@@ -190,6 +191,8 @@ static void units_that_move_together_wait_for_each_other(void **state)
     all_report(&w, "active");
     becomes(&w, "a", DRAINING);
     assert_true(is_assigned(&w, "a", UNIT) && is_assigned(&w, "a", "t.service"));
+    assert_true(
+        scheduler_old_copy_reserves(w.scheduler, registry_first_previous(registry_unit(w.registry, UNIT))));
     prepares(&w, "b", "t.service", DONE, "");
     assert_true(!is_assigned(&w, "a", UNIT) && !is_assigned(&w, "a", "t.service"));
     world_done(&w);
