@@ -73,6 +73,14 @@ bool sim_cannot_prepare(const struct requirements *rules, const struct sim_host 
     return false;
 }
 
+bool sim_surge_fails(const struct registry_unit *unit, const struct sim_host *host)
+{
+    const struct sim_unit *there = sim_systemd_unit(host, unit->name);
+
+    return unit->requirements->service.dynamic && unit->requirements->update.start_first &&
+           sim_text_fails_on(host, unit->content->text) && there != NULL && there->running;
+}
+
 struct agent_ports sim_surge_ports(const struct sim_host *host, const char *unit)
 {
     _cleanup_(freep) char *name = prepare_helper_name(HELPER_SURGE, unit);

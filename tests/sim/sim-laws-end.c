@@ -41,7 +41,7 @@ static bool is_unprepared(const struct registry_unit *unit, const struct sim_hos
 
     if (held != NULL && held->content != NULL)
         return sim_cannot_prepare(registry_requirements(unit, held->content), host);
-    return host != NULL && sim_cannot_prepare(unit->requirements, host);
+    return host != NULL && (sim_cannot_prepare(unit->requirements, host) || sim_surge_fails(unit, host));
 }
 
 static bool names(const struct registry_unit *unit, const struct registry_unit *other)
@@ -116,6 +116,16 @@ static size_t open_count(void)
     return open;
 }
 
+/* Whether the unit is sticky, and its home accepts no new units. */
+static bool has_closed_home(const struct registry_unit *unit)
+{
+    const struct registry_home *home = registry_binding(laws.truth, unit);
+    const struct registry_machine *machine =
+        home != NULL ? registry_machine(laws.truth, home->machine_id) : NULL;
+
+    return home != NULL && (machine == NULL || machine_availability_in_effect(machine) != MACHINE_ACTIVE);
+}
+
 /* Whether the unit fits on some machine for certain. */
 static bool has_a_place(const struct registry_unit *unit)
 {
@@ -123,7 +133,7 @@ static bool has_a_place(const struct registry_unit *unit)
 
     return !rules->global && rules->restrictions == NULL && rules->reservation.memory_option == NULL &&
            rules->timer_starts == NULL && !rules->service.announces && !sim_has_conflict(unit, NULL) &&
-           !sim_is_replaced(unit, NULL) && open_count() > 0;
+           !sim_is_replaced(unit, NULL) && open_count() > 0 && !has_closed_home(unit);
 }
 
 /* Whether the unit, or one that is co-located with it, may wait without an end: for a service or a job that

@@ -99,6 +99,8 @@ bool sim_same_content(const char *hash, const char *other);
 
 /* Whether ExecPrepare= fails on the host, or needs too long. */
 bool sim_cannot_prepare(const struct requirements *rules, const struct sim_host *host);
+/* Whether the unit's revision fails as a surge copy on the host, so that an older one runs on there. */
+bool sim_surge_fails(const struct registry_unit *unit, const struct sim_host *host);
 
 /* ---- sim-laws.c ---- */
 

@@ -25,6 +25,16 @@ static bool has_failed_somewhere(const struct registry_unit *unit)
     return false;
 }
 
+/* Whether the unit has moved to a machine that cannot prepare it. It tries the other machines again later. */
+static bool has_failed_to_move(const struct registry_unit *unit)
+{
+    const struct registry_copy *kept = registry_kept_copy(unit);
+
+    return unit->target[0] != '\0' && registry_first_previous(unit) != NULL &&
+           (kept == NULL || kept->content == unit->content) &&
+           sim_cannot_prepare(unit->requirements, sim_host_by_id(unit->target));
+}
+
 /* Whether the old leader would decide something, too, when its time comes. */
 static bool is_something_due(void)
 {
@@ -37,7 +47,7 @@ static bool is_something_due(void)
         const bool is_retried = (rules->job.run_once && units[i]->desired == UNIT_STATE_LAUNCHED) ||
                                 rules->failure_burst > 0 || laws.has_failure_limit || rebalances;
 
-        if (is_retried && has_failed_somewhere(units[i]))
+        if ((is_retried && has_failed_somewhere(units[i])) || has_failed_to_move(units[i]))
             return true;
     }
     for (unsigned i = 0; i < swarm.app_count; i++)
