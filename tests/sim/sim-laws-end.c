@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "raftstore/registry/credentials.h"
 #include "raftstore/registry/reboots/reboots.h"
 #include "tests/sim/sim-laws.h"
 
@@ -105,25 +106,19 @@ static const char *check_unit_on(const struct registry_unit *unit, const struct 
     return NULL;
 }
 
-/* The number of machines that accept new units. */
-static size_t open_count(void)
+/* Whether a machine accepts new units, may get the unit's credentials, and is its home if it has one. */
+static bool has_open_machine(const struct registry_unit *unit)
 {
-    size_t count, open = 0;
+    const struct registry_home *home = registry_binding(laws.truth, unit);
+    size_t count;
     const struct registry_machine *const *machines = registry_machines(laws.truth, &count);
 
     for (size_t i = 0; i < count; i++)
-        open += machine_availability_in_effect(machines[i]) == MACHINE_ACTIVE;
-    return open;
-}
-
-/* Whether the unit is sticky, and its home accepts no new units. */
-static bool has_closed_home(const struct registry_unit *unit)
-{
-    const struct registry_home *home = registry_binding(laws.truth, unit);
-    const struct registry_machine *machine =
-        home != NULL ? registry_machine(laws.truth, home->machine_id) : NULL;
-
-    return home != NULL && (machine == NULL || machine_availability_in_effect(machine) != MACHINE_ACTIVE);
+        if (machine_availability_in_effect(machines[i]) == MACHINE_ACTIVE &&
+            (home == NULL || streq(home->machine_id, machines[i]->id)) &&
+            registry_denied_credential(laws.truth, &unit->requirements->credentials, machines[i]->id) == NULL)
+            return true;
+    return false;
 }
 
 /* Whether the unit fits on some machine for certain. */
@@ -133,7 +128,7 @@ static bool has_a_place(const struct registry_unit *unit)
 
     return !rules->global && rules->restrictions == NULL && rules->reservation.memory_option == NULL &&
            rules->timer_starts == NULL && !rules->service.announces && !sim_has_conflict(unit, NULL) &&
-           !sim_is_replaced(unit, NULL) && open_count() > 0 && !has_closed_home(unit);
+           !sim_is_replaced(unit, NULL) && has_open_machine(unit);
 }
 
 /* Whether the unit, or one that is co-located with it, may wait without an end: for a service or a job that
@@ -207,7 +202,8 @@ static const char *check_unit(const struct sim_host *leader, const struct regist
         return UNLIKE("%s is waiting: %s", unit->name, status->reason);
     if (unit->desired != UNIT_STATE_INACTIVE && unit->target[0] == '\0' && has_a_place(unit))
         return UNLIKE("%s is nowhere", unit->name);
-    if (unit->target[0] != '\0' && sim_is_replaced(unit, unit->target) && !may_be_in_cycle(unit))
+    if (unit->target[0] != '\0' && sim_is_replaced(unit, unit->target) && !may_be_in_cycle(unit) &&
+        registry_binding(laws.truth, unit) == NULL)
         return UNLIKE("%s is where it is replaced", unit->name);
     for (unsigned i = 0; i < sim.host_count && fault == NULL; i++)
         fault = sim.hosts[i].is_copy ? NULL : check_unit_on(unit, &sim.hosts[i]);

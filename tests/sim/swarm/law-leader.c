@@ -35,6 +35,13 @@ static bool has_failed_to_move(const struct registry_unit *unit)
            sim_cannot_prepare(unit->requirements, sim_host_by_id(unit->target));
 }
 
+/* Whether the unit's preparation takes too long. A new fleetd on its machine begins to count again. */
+static bool times_out(const struct registry_unit *unit)
+{
+    return strstr(unit->content->text, SIM_SLOW) != NULL &&
+           sim_cannot_prepare(unit->requirements, sim_leader());
+}
+
 /* Whether the old leader would decide something, too, when its time comes. */
 static bool is_something_due(void)
 {
@@ -47,7 +54,8 @@ static bool is_something_due(void)
         const bool is_retried = (rules->job.run_once && units[i]->desired == UNIT_STATE_LAUNCHED) ||
                                 rules->failure_burst > 0 || laws.has_failure_limit || rebalances;
 
-        if ((is_retried && has_failed_somewhere(units[i])) || has_failed_to_move(units[i]))
+        if ((is_retried && has_failed_somewhere(units[i])) || has_failed_to_move(units[i]) ||
+            times_out(units[i]))
             return true;
     }
     for (unsigned i = 0; i < swarm.app_count; i++)

@@ -13,6 +13,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/liveness/leases.h"
 #include "tests/sim/sim-swarm.h"
 #include "tests/sim/swarm/swarm.h"
 
@@ -357,6 +358,14 @@ static uint64_t rest_ms(void)
                                                                                       : REST_MS;
 }
 
+/* Whether a new leader holds a unit back, because the host that stays off may have a lease. */
+static bool awaits_lease(void)
+{
+    return run.off != NULL && sim_leader() != NULL &&
+           sim.now_ms - sim_leader()->leads_since_ms < LONG_REST_MS &&
+           scheduler_lease_awaited_ms(sim_leader()->scheduler) != UINT64_MAX;
+}
+
 static void wait_for_rest(void)
 {
     uint64_t until_ms = sim.now_ms + SETTLE_MS;
@@ -366,6 +375,8 @@ static void wait_for_rest(void)
         swarm_run_for(1000);
         if (sim_leader() == NULL && swarm_is_quiet_since(sim.now_ms))
             switch_on(); /* The others may have no majority. */
+        if (awaits_lease())
+            run.changed_ms = sim.now_ms;
         if (swarm_reboots_go_on()) {
             switch_on();
             run.changed_ms = sim.now_ms;
@@ -408,11 +419,12 @@ static void play_round(unsigned round, const uint8_t *mask)
 /* ---- the run ---- */
 
 /* Whether the rollouts that still wait at the end are left to their deadlines, which takes long. A wait for a
- * service or an external scheduler even lasts an hour, and one for a job has no deadline. */
+ * service, an external scheduler or a preparation may even last an hour, and one for a job has no deadline.
+ */
 static bool awaits_deadlines(void)
 {
     return sim.seed % 16 < 2 && !swarm.options[XFLEET_NEEDS] && !swarm.options[XFLEET_MACHINE_OF] &&
-           !swarm.options[XFLEET_SCHEDULER];
+           !swarm.options[XFLEET_SCHEDULER] && !swarm.options[XFLEET_PREPARE_TIMEOUT];
 }
 
 static void pause_rollouts(void)
