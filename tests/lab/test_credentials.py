@@ -313,38 +313,6 @@ def test_old_values_leave_the_disks(cluster: Cluster) -> None:
 
 
 @lab_test(long=True)
-def test_restore_without_values(cluster: Cluster) -> None:
-    """The last test, because it leaves a cluster with one machine."""
-    host = cluster.hosts[0]
-    here = {"MachineID": host.machine_id}
-    set_up(cluster)
-    put(cluster, "db", "one")
-    cluster.ctl(host, "apply", reader(host, "web.service", {"LoadCredential": "db", "Restart": "always"}, here))
-    cluster.ctl(host, "submit", reader(host, "later.service", {"LoadCredential": "db"}, here))
-    assert "are left out" in cluster.ctl(host, "backup", "/root/fleet.backup").stderr
-    pid = host.main_pid("web.service")
-    for member in cluster.hosts:
-        member.systemctl("stop", "fleetd")
-    host.run(["sh", "-c", "rm -rf /var/lib/fleet/*"])
-    cluster.configure(host, {"bootstrap": None, "join": None})
-    host.run(["fleetd", "--restore", "/root/fleet.backup"], timeout=60)
-    host.systemctl("start", "fleetd")
-    wait_until(lambda: cluster.status(host), 20, "the new cluster", accept=lambda text: text.startswith("leader"))
-    assert listed(cluster, "db")["state"] == "missing"
-
-    cluster.ctl(host, "start", "--no-block", "later.service")
-    cluster.ctl(host, "restart", "--no-block", "--all-at-once", "web.service")
-    for unit in ("later.service", "web.service"):
-        wait_until(lambda: cluster.ctl(host, "status", unit, check=False).stdout, 20, "the unit to name the credential",
-                   accept=lambda text: "launched (credential db is missing" in text)
-    assert host.main_pid("web.service") == pid and starts(cluster, "later") == 0
-    crash(host, "web")
-    assert seen(host, "web") == {"db": digest("one")}
-    put(cluster, "db", "two")
-    assert seen(host, "web") == seen(host, "later") == {"db": digest("two")}
-
-
-@lab_test(long=True)
 def test_a_new_value_restarts_a_command_that_stays_active(cluster: Cluster) -> None:
     set_up(cluster)
     put(cluster, "setup", "first")
@@ -415,3 +383,36 @@ def test_a_former_voter_discards_its_data(cluster: Cluster) -> None:
     assert former.main_pid("stays.service") == pid and listed(cluster, "kept")["version"] == 1
     events = cluster.ctl(other, "events", "--machine", former.machine_id, "--kind=machine").stdout
     assert events.count("machine.joined") == 1, events
+    cluster.ctl(other, "set", "voters=")
+
+
+@lab_test(long=True)
+def test_restore_without_values(cluster: Cluster) -> None:
+    """The last test, because it leaves a cluster with one machine."""
+    host = cluster.hosts[0]
+    here = {"MachineID": host.machine_id}
+    set_up(cluster)
+    put(cluster, "db", "one")
+    cluster.ctl(host, "apply", reader(host, "web.service", {"LoadCredential": "db", "Restart": "always"}, here))
+    cluster.ctl(host, "submit", reader(host, "later.service", {"LoadCredential": "db"}, here))
+    assert "are left out" in cluster.ctl(host, "backup", "/root/fleet.backup").stderr
+    pid = host.main_pid("web.service")
+    for member in cluster.hosts:
+        member.systemctl("stop", "fleetd")
+    host.run(["sh", "-c", "rm -rf /var/lib/fleet/*"])
+    cluster.configure(host, {"bootstrap": None, "join": None})
+    host.run(["fleetd", "--restore", "/root/fleet.backup"], timeout=60)
+    host.systemctl("start", "fleetd")
+    wait_until(lambda: cluster.status(host), 20, "the new cluster", accept=lambda text: text.startswith("leader"))
+    assert listed(cluster, "db")["state"] == "missing"
+
+    cluster.ctl(host, "start", "--no-block", "later.service")
+    cluster.ctl(host, "restart", "--no-block", "--all-at-once", "web.service")
+    for unit in ("later.service", "web.service"):
+        wait_until(lambda: cluster.ctl(host, "status", unit, check=False).stdout, 20, "the unit to name the credential",
+                   accept=lambda text: "launched (credential db is missing" in text)
+    assert host.main_pid("web.service") == pid and starts(cluster, "later") == 0
+    crash(host, "web")
+    assert seen(host, "web") == {"db": digest("one")}
+    put(cluster, "db", "two")
+    assert seen(host, "web") == seen(host, "later") == {"db": digest("two")}

@@ -13,7 +13,7 @@ from fleet import Cluster, write_service
 from lab import Host, wait_until
 from test_recovery import restore
 from testing import Needs, NotHere, lab_test
-from witness import lives
+from witness import Life, lives
 
 SHARED = True
 NEEDS = Needs(hosts=4, spare=1, disk_mb=600, conf={"agent_ttl": "15s"})
@@ -101,6 +101,14 @@ def test_a_program_reaches_its_machines_and_is_sent_once(cluster: Cluster) -> No
     assert lives(cluster.hosts, "web@*") == before
 
 
+def bystanders(cluster: Cluster) -> dict[str, list[Life]]:
+    """The instances of web@.service, which no test disturbs. Starts them if the first test was left out."""
+    if not lives(cluster.hosts, "web@*"):
+        write_app(cluster.hosts[0], "web@", 5, "Replicas=3\nConflicts=web@*\n")
+        cluster.ctl(cluster.hosts[0], "apply", "/root/web")
+    return lives(cluster.hosts, "web@*")
+
+
 @lab_test(long=True)
 def test_a_full_disk_stops_no_unit(cluster: Cluster) -> None:
     """It comes before the other long tests, whose unused files would make space when they are removed."""
@@ -167,7 +175,7 @@ def test_bad_uploads_store_nothing(cluster: Cluster) -> None:
 @lab_test(long=True)
 def test_the_leader_is_killed_during_an_upload(cluster: Cluster) -> None:
     cluster.wait_voters(3)
-    before = lives(cluster.hosts, "web@*")
+    before = bystanders(cluster)
     for through_leader in (False, True):
         leader = cluster.wait_leader()
         asked = leader if through_leader else cluster.others_of(leader)[0]
@@ -259,6 +267,7 @@ def test_many_small_files_go_through_the_store(cluster: Cluster) -> None:
 @lab_test(long=True)
 def test_old_revisions_make_space(cluster: Cluster) -> None:
     host = cluster.hosts[0]
+    bystanders(cluster)
     files = []
     for _ in range(3):
         files.append(write_app(host, "often", 20))
@@ -285,7 +294,7 @@ def test_old_revisions_make_space(cluster: Cluster) -> None:
 def test_new_voters_replace_those_that_had_the_file(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     four = cluster.lab.hosts[3]
-    before = lives(cluster.hosts, "web@*")
+    before = bystanders(cluster)
 
     # Only two voters get the file. Neither may be removed while the third one cannot write it.
     file = write_app(one, "kept", 30)

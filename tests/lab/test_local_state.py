@@ -91,20 +91,6 @@ def test_a_home_with_an_empty_disk_does_not_start_the_unit(cluster: Cluster) -> 
 
 
 @lab_test(long=True)
-def test_a_removed_home_names_the_way_out(cluster: Cluster) -> None:
-    cluster.wait_voters(3)
-    home, other = start(cluster, "gone")
-    home.power_cut()
-    wait_until(lambda: said(cluster, other, "explain", "gone"), 60, "the home to be lost", accept=lambda text: "is lost" in text)
-    removed = said(cluster, other, "remove-machine", home.name)
-    assert removed.startswith("0:") and "fleetctl move gone.service --empty" in removed, removed
-    assert f"its home, {home.name}, was removed" in said(cluster, other, "status", "gone")
-    cluster.ctl(other, "move", "gone", "--empty")
-    [new] = cluster.where_truly("gone.service")
-    wait_until(lambda: starts(new, "gone") == [new.name], 10, "a start without data")
-
-
-@lab_test(long=True)
 def test_clean_empties_a_linked_or_mounted_directory(cluster: Cluster) -> None:
     def clean_after(name: str, change: str, service: dict[str, str] = {}) -> Host:
         home, other = start(cluster, name, service)
@@ -198,3 +184,18 @@ def test_a_timer_waits_with_a_service_that_is_tied_to_a_lost_home(cluster: Clust
     assert "store.service" in cluster.ctl(other, "list-units", "--state=machine-lost").stdout
     home.boot()
     wait_until(lambda: home.is_active("dump.timer"), 60, "the timer to return")
+
+
+@lab_test(long=True)
+def test_a_removed_home_names_the_way_out(cluster: Cluster) -> None:
+    """The last test, because it takes a host away."""
+    cluster.wait_voters(3)
+    home, other = start(cluster, "gone")
+    home.power_cut()
+    wait_until(lambda: said(cluster, other, "explain", "gone"), 60, "the home to be lost", accept=lambda text: "is lost" in text)
+    removed = said(cluster, other, "remove-machine", home.name)
+    assert removed.startswith("0:") and "fleetctl move gone.service --empty" in removed, removed
+    assert f"its home, {home.name}, was removed" in said(cluster, other, "status", "gone")
+    cluster.ctl(other, "move", "gone", "--empty")
+    [new] = cluster.where_truly("gone.service")
+    wait_until(lambda: starts(new, "gone") == [new.name], 10, "a start without data")
