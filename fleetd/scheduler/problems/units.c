@@ -16,6 +16,7 @@
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/problems/restarts.h"
 #include "fleetd/scheduler/reboots/instances.h"
+#include "raftstore/registry/contents.h"
 #include "raftstore/registry/reboots/reboots.h"
 
 /* ---- what the registry knows ---- */
@@ -95,7 +96,18 @@ struct copy_status {
     const char *reason;
     const char *advice; /* NULL: the usual one. */
     bool blocked;
+    struct unit_file **file; /* For option_of(). All copies of a global unit share it. */
 };
+
+/* The value that systemd uses; "": there is none. Parses the unit file at the first call, which a healthy
+ * unit never makes. */
+static const char *option_of(const struct registry_unit *unit, const struct copy_status *copy,
+                             const char *section, const char *name)
+{
+    if (*copy->file == NULL)
+        *copy->file = registry_content_parse(unit->content);
+    return unit_file_last(*copy->file, section, name);
+}
 
 static struct finding *add_for_copy(struct findings *out, enum problem_kind kind,
                                     const struct copy_status *copy, char *reason)
@@ -116,15 +128,17 @@ static void add_unknown(const struct host *host, struct findings *out)
         findings_add_unknown(out, kinds[i], host->id);
 }
 
-static bool has_restart_option(const struct registry_unit *unit)
+static bool systemd_restarts(const struct registry_unit *unit, const struct copy_status *copy)
 {
-    return strstr(unit->content->text, "\nRestart=") != NULL;
+    const char *restart = option_of(unit, copy, "Service", "Restart");
+
+    return restart[0] != '\0' && !streq(restart, "no");
 }
 
 /* Before systemd restarts a unit, the unit is "failed" or "inactive" for a moment. */
-static uint64_t restart_grace_ms(const struct registry_unit *unit)
+static uint64_t restart_grace_ms(const struct registry_unit *unit, const struct copy_status *copy)
 {
-    return has_restart_option(unit) ? FAILED_FOR_GOOD_MS : 0;
+    return systemd_restarts(unit, copy) ? FAILED_FOR_GOOD_MS : 0;
 }
 
 /* Returns whether the unit is flapping. Then each single crash and restart is a part of that problem. */
@@ -165,28 +179,32 @@ static void find_in_loaded(const struct scheduler *scheduler, const struct regis
 
     if (has_failed_while_loaded(unit, report) && (kind == PROBLEM_UNIT_FAILED || unit->requirements->global))
         add_for_copy(out, kind, copy, scheduler_failure_text(scheduler, copy->host->id, unit, report))
-            ->grace_ms = restart_grace_ms(unit);
+            ->grace_ms = restart_grace_ms(unit, copy);
     else if (kind == PROBLEM_RUN_FAILED && streq(report->active_state, "activating"))
         findings_add_unknown(out, kind, copy->host->id); /* The next run has no result yet. */
 }
 
 /* Whether the unit waits for something or provides something, and so is inactive only after a stop. */
-static bool stays_active(const struct registry_unit *unit)
+static bool stays_active(const struct registry_unit *unit, const struct copy_status *copy)
 {
     static const char *const types[] = {".socket", ".path", ".mount", ".automount", ".swap"};
     const char *type = strrchr(unit->name, '.');
 
-    if (streq(type, ".timer"))
-        return strstr(unit->content->text, "\nRemainAfterElapse=") == NULL;
+    if (streq(type, ".timer")) {
+        const char *remains = option_of(unit, copy, "Timer", "RemainAfterElapse");
+
+        return remains[0] == '\0' || !xfleet_is_false(remains);
+    }
     return STR_INDEX(types, type) >= 0;
 }
 
-/* A service with Restart= is not meant to exit. */
-static char *ended_text(const struct registry_unit *unit, const struct scheduler_report *report)
+/* A service that systemd restarts is not meant to exit. */
+static char *ended_text(const struct registry_unit *unit, const struct copy_status *copy,
+                        const struct scheduler_report *report)
 {
     static const char what[] = "it has exited or was stopped on its host";
 
-    if (!has_restart_option(unit))
+    if (!systemd_restarts(unit, copy))
         return xasprintf("%s; if it is meant to exit, set Type=oneshot", what);
     return report->last_exit[0] != '\0' ? xasprintf("%s; it last ended with %s", what, report->last_exit)
                                         : xstrdup(what);
@@ -199,13 +217,13 @@ static void find_in_finished(const struct registry_unit *unit, const struct copy
     const struct scheduler_report *report = host_report(copy->host, unit->name);
 
     if (!scheduler_has_ended(unit, report)) {
-        if (stays_active(unit))
+        if (stays_active(unit, copy))
             add_for_copy(out, PROBLEM_UNIT_FAILED, copy, xstrdup("it was stopped on its host"));
         return;
     }
     if (report->skipped[0] == '\0')
-        add_for_copy(out, PROBLEM_UNIT_FAILED, copy, ended_text(unit, report))->grace_ms =
-            restart_grace_ms(unit);
+        add_for_copy(out, PROBLEM_UNIT_FAILED, copy, ended_text(unit, copy, report))->grace_ms =
+            restart_grace_ms(unit, copy);
     else if (!unit->requirements->global)
         add_for_copy(out, PROBLEM_UNIT_FAILED, copy,
                      xasprintf("systemd did not start it: %s is not met", report->skipped));
@@ -308,7 +326,7 @@ static void find_in_copy(const struct scheduler *scheduler, const struct registr
         find_in_waiting(scheduler, unit, copy, out);
     else if (copy->outcome == OUTCOME_FAILED)
         add_for_copy(out, PROBLEM_UNIT_FAILED, copy, xstrdup(copy->reason))->grace_ms =
-            restart_grace_ms(unit);
+            restart_grace_ms(unit, copy);
     else if (copy->outcome == OUTCOME_LOADED && has_report)
         find_in_loaded(scheduler, unit, copy, out);
     else if (copy->outcome == OUTCOME_FINISHED && has_report)
@@ -364,10 +382,12 @@ static void find_in_global(const struct scheduler *scheduler, const struct regis
                            struct findings *out)
 {
     _cleanup_(scheduler_status_freep) struct scheduler_status *status = examine(scheduler, unit->name, out);
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
     bool is_everywhere_known = true;
 
     for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
-        struct copy_status copy = {.host = host, .advice = status->advice, .blocked = status->blocked};
+        struct copy_status copy = {
+            .host = host, .advice = status->advice, .blocked = status->blocked, .file = &file};
         _cleanup_(freep) char *why = NULL;
 
         out->machines_examined++;
@@ -429,6 +449,7 @@ static void find_in_wanted(const struct scheduler *scheduler, const struct regis
 {
     const struct host *host = host_find(scheduler->hosts, unit->target);
     _cleanup_(scheduler_status_freep) struct scheduler_status *status = NULL;
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
 
     if (host != NULL && host->state != MACHINE_READY && host->state != MACHINE_LOST) {
         add_silent(host, out);
@@ -445,7 +466,8 @@ static void find_in_wanted(const struct scheduler *scheduler, const struct regis
     }
     find_in_copy(
         scheduler, unit,
-        &(struct copy_status){host, status->outcome, status->reason, status->advice, status->blocked}, out);
+        &(struct copy_status){host, status->outcome, status->reason, status->advice, status->blocked, &file},
+        out);
     /* A machine that does not answer at the moment may or may not take the unit. */
     if (host == NULL && !waits_for_its_turn(scheduler, unit))
         findings_add_unknown(out, PROBLEM_UNIT_UNPLACED, "");

@@ -183,6 +183,46 @@ static void test_socket_that_was_stopped_on_its_host(void **state)
     world_done(&w);
 }
 
+static void test_timer_that_was_stopped_on_its_host(void **state)
+{
+    static const struct {
+        const char *lines, *problems;
+    } cases[] = {
+        {"", "unit-failed x.timer a"},
+        {"RemainAfterElapse=yes\n", "unit-failed x.timer a"},
+        {"RemainAfterElapse=no\nRemainAfterElapse=yes\n", "unit-failed x.timer a"},
+        {"RemainAfterElapse=no\n", ""}, /* It may have elapsed. */
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(freep) char *text = xasprintf("[Timer]\nOnActiveSec=1h\n%s", cases[i].lines);
+        struct world w;
+
+        begin(&w);
+        user_submits(&w, "x.timer", text, LAUNCHED);
+        reports(&w, "a", "x.timer", "active");
+        assert_problems(&w, "");
+        reports(&w, "a", "x.timer", "inactive");
+        assert_problems(&w, cases[i].problems);
+        world_done(&w);
+    }
+}
+
+static void test_restart_no_is_like_no_restart(void **state)
+{
+    static const char *const texts[] = {PLAIN "Restart=no\n", RESTARTS "Restart=no\n"};
+
+    for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
+        struct world w;
+
+        runs_on_a(&w, texts[i]);
+        reports(&w, "a", X, "inactive");
+        assert_problems(&w, "unit-failed x.service a"); /* At once: no restart will follow. */
+        assert_non_null(strstr(first(&w, PROBLEM_UNIT_FAILED)->reason, "set Type=oneshot"));
+        world_done(&w);
+    }
+}
+
 static void test_loaded_service_that_fails(void **state)
 {
     struct world w;
@@ -675,6 +715,8 @@ int main(void)
         cmocka_unit_test(test_condition_agrees_with_the_problems),
         cmocka_unit_test(test_service_that_has_exited_is_down),
         cmocka_unit_test(test_socket_that_was_stopped_on_its_host),
+        cmocka_unit_test(test_timer_that_was_stopped_on_its_host),
+        cmocka_unit_test(test_restart_no_is_like_no_restart),
         cmocka_unit_test(test_loaded_service_that_fails),
         cmocka_unit_test(test_unit_that_fits_nowhere),
         cmocka_unit_test(test_global_unit_has_a_problem_for_each_machine),
