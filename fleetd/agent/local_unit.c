@@ -21,7 +21,6 @@
 
 #define LOOK_AGAIN_MS 20u
 
-#define FAILED_LATER "it failed after it had started"
 /* Older journal entries may be about an earlier process of the unit. */
 #define FAILED_WITHIN_US UINT64_C(5000000)
 
@@ -53,7 +52,7 @@ static void check_later_failure(struct agent *agent, struct local_unit *unit)
     const uint64_t now_us = uv_hrtime() / 1000;
 
     if (!streq(unit->sub_state, "failed")) {
-        if (unit->error != NULL && str_has_prefix(unit->error, FAILED_LATER)) {
+        if (unit->error_kind == AGENT_ERROR_AFTER_START) {
             unit->reason_pending = false;
             agent_unit_set_error(agent, unit, NULL);
         }
@@ -63,7 +62,8 @@ static void check_later_failure(struct agent *agent, struct local_unit *unit)
         unit->job != AGENT_JOB_NONE || !unit->record.launched ||
         unit->record.generation != unit->generation || !streq(unit->record.result, "done"))
         return;
-    agent_unit_set_error(agent, unit, FAILED_LATER);
+    agent_unit_set_error(agent, unit, "it failed after it had started");
+    unit->error_kind = AGENT_ERROR_AFTER_START;
     failure_reason_ask(
         agent, unit, now_us > unit->asked_us + FAILED_WITHIN_US ? now_us - FAILED_WITHIN_US : unit->asked_us);
 }

@@ -63,6 +63,7 @@ void agent_unit_free(struct agent *agent, struct local_unit *unit)
     strlist_done(&unit->jobs);
     free(unit->file_text);
     free(unit->error);
+    free(unit->bare_error);
     free(unit->skipped);
     free(unit->watch);
     free(unit->timer.starts);
@@ -181,7 +182,8 @@ void agent_unit_set_error(struct agent *agent, struct local_unit *unit, const ch
         return;
     free(unit->error);
     unit->error = xstrdup(error);
-    unit->reason_known = false;
+    unit->error_kind = AGENT_ERROR_OTHER;
+    free(TAKE_PTR(unit->bare_error));
     agent_unit_mark_unreported(agent, unit);
 }
 
@@ -195,8 +197,7 @@ void agent_unit_pause(struct agent *agent, struct local_unit *unit, uint64_t ms)
 void agent_unit_fail(struct agent *agent, struct local_unit *unit, const char *verb, const char *why)
 {
     _cleanup_(freep) char *error = xasprintf("cannot %s it: %s", verb, why);
-    /* The reason from the journal may follow the error. */
-    bool again = unit->error != NULL && strncmp(unit->error, error, strlen(error) - 1) == 0;
+    const bool again = unit->error != NULL && streq(unit->bare_error ?: unit->error, error);
 
     if (!again)
         agent_unit_set_error(agent, unit, error);

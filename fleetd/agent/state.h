@@ -80,6 +80,13 @@ struct agent_prepare {
 
 typedef void recorder_done(struct agent *agent, struct local_unit *unit);
 
+/* The errors that the agent must tell apart. */
+enum agent_error {
+    AGENT_ERROR_OTHER,       /* Also: none. */
+    AGENT_ERROR_UNEXPLAINED, /* It says nothing by itself: the reason from the journal replaces it. */
+    AGENT_ERROR_AFTER_START, /* It ends when the unit leaves the state "failed". */
+};
+
 struct local_unit {
     char *name;
     UT_hash_handle hh;
@@ -151,12 +158,14 @@ struct local_unit {
         stopped_generation; /* The stop of this generation is done: leave alone what was started since. */
 
     /* For the report. */
-    char *error;          /* NULL: there is none. */
+    char *error;                 /* NULL: there is none. */
+    enum agent_error error_kind; /* agent_unit_set_error() resets it for a new error. */
     bool reason_pending;  /* The journal is being searched for the reason of 'error': the report waits. */
-    bool reason_known;    /* 'error' has the reason that was found in the journal. */
+    char *bare_error;     /* 'error' before it got its reason from the journal; NULL: it has got none. */
     uint64_t run;         /* The first bytes of systemd's InvocationID; 0: unknown. */
     uint64_t unready_run; /* The last run whose health check did not pass in time. */
     char last_exit[160];  /* How its main process has last ended; "": unknown. */
+    int exit_status;      /* Its exit status, if that is the whole result; otherwise 0. */
     char *skipped;        /* The condition for which systemd has skipped the start; NULL: none. */
 
     /* systemd's view of the unit. */

@@ -171,7 +171,7 @@ static const char *without_name(const char *reason, const char *unit)
 static void explain(struct agent *agent, const struct question *q)
 {
     struct local_unit *unit = agent_find(agent, q->unit);
-    _cleanup_(freep) char *error = NULL;
+    char *error;
 
     if (unit == NULL || !unit->reason_pending)
         return;
@@ -181,13 +181,14 @@ static void explain(struct agent *agent, const struct question *q)
         return; /* The unit has another error now. */
     if (strstr(unit->error, without_name(q->reason, q->unit)) != NULL)
         return; /* The error has the reason already. */
-    if (streq(unit->error, FAILURE_UNEXPLAINED))
+    if (unit->error_kind == AGENT_ERROR_UNEXPLAINED)
         error = xstrdup(without_name(q->reason, q->unit));
     else /* The reason continues the error's sentence. */
         error = xasprintf("%.*s: %s", (int)(strlen(unit->error) - str_has_suffix(unit->error, ".")),
                           unit->error, without_name(q->reason, q->unit));
-    agent_unit_set_error(agent, unit, error);
-    unit->reason_known = true;
+    free(unit->bare_error);
+    unit->bare_error = unit->error; /* It is the same error, so it keeps its kind. */
+    unit->error = error;
 }
 
 static void start(struct agent *agent);
@@ -221,7 +222,7 @@ void failure_reason_ask(struct agent *agent, struct local_unit *unit, uint64_t s
 {
     struct failure_reason *why = agent->why;
 
-    if (unit->reason_pending || unit->reason_known || unit->error == NULL)
+    if (unit->reason_pending || unit->bare_error != NULL || unit->error == NULL)
         return;
     if (why == NULL) {
         why = agent->why = NEW0(struct failure_reason);

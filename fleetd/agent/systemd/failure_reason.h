@@ -9,9 +9,6 @@
 
 #include "fleetd/agent/state.h"
 
-/* An error that says nothing by itself: the reason replaces it. */
-#define FAILURE_UNEXPLAINED "start failed"
-
 /* Adds to the unit's error what the journal has about the unit since 'since_us' (CLOCK_MONOTONIC). */
 void failure_reason_ask(struct agent *agent, struct local_unit *unit, uint64_t since_us);
 

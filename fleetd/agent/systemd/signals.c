@@ -43,7 +43,7 @@ static char *start_error(const char *result)
         {"assert", "an Assert...= of its unit file is not met on this host"},
         {"canceled", "start was canceled by a stop"},
         {"dependency", "a unit that it requires did not start"},
-        {"failed", FAILURE_UNEXPLAINED},
+        {"failed", "start failed"},
         {"timeout", "start timed out"},
         {"unsupported", "systemd on this host does not support this type of unit"},
     };
@@ -87,6 +87,8 @@ static void start_job_removed(struct agent *agent, struct local_unit *unit, cons
         error = streq(result, "assert") ? with_assertions(unit, start_error(result)) : start_error(result);
         agent_unit_log(unit, LOG_WARNING, "%s", error);
         agent_unit_set_error(agent, unit, error);
+        if (streq(result, "failed"))
+            unit->error_kind = AGENT_ERROR_UNEXPLAINED;
         if (streq(result, "failed") || streq(result, "timeout"))
             failure_reason_ask(agent, unit, unit->asked_us);
     }
@@ -214,7 +216,7 @@ static void excuse_container_stop(struct agent *agent, struct local_unit *unit, 
     else if (!streq(c->active, "deactivating") && !streq(c->active, "failed"))
         unit->ran_exec_stop = false;
     if (!streq(c->active, "failed") || !unit->ran_exec_stop ||
-        (!streq(unit->last_exit, "exit status 137") && !streq(unit->last_exit, "exit status 143")) ||
+        (unit->exit_status != 128 + SIGKILL && unit->exit_status != 128 + SIGTERM) ||
         !container_is_unit(unit->file_text, unit->file_text_size))
         return;
     systemd_reset_failed(agent, unit->name);
@@ -366,6 +368,7 @@ static void note_exit(struct local_unit *unit, const struct service_changes *c)
 
     if (c->result == NULL || (c->code == 0 && streq(c->result, "success")))
         return;
+    unit->exit_status = c->code == CLD_EXITED && STR_INDEX(obvious, c->result) >= 0 ? c->status : 0;
     if (streq(c->result, "watchdog") && c->status_text != NULL &&
         str_has_prefix(c->status_text, HEALTH_FAILED_STATUS)) {
         _cleanup_(freep) char *why =

@@ -276,9 +276,27 @@ static void test_a_failed_run_that_nobody_has_told_is_told(void **state)
     assert_int_equal(agent_plan_unit(&facts), AGENT_OP_NONE);
 }
 
+static void test_only_the_error_of_a_later_failure_ends_with_it(void **state)
+{
+    struct world *w = *state;
+
+    agent_unit_set_error(&w->agent, w->unit, "any text");
+    w->unit->error_kind = AGENT_ERROR_AFTER_START;
+    agent_unit_check_recovery(&w->agent, w->unit);
+    assert_null(w->unit->error);
+
+    agent_unit_set_error(&w->agent, w->unit, "any text");
+    w->unit->error_kind = AGENT_ERROR_AFTER_START;
+    agent_unit_set_error(&w->agent, w->unit, "another error");
+    agent_unit_check_recovery(&w->agent, w->unit);
+    assert_string_equal(w->unit->error, "another error");
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_only_the_error_of_a_later_failure_ends_with_it, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(test_nothing_has_changed, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_it_has_ended_by_itself, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_other_content_has_come, set_up, tear_down),
