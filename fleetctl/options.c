@@ -62,7 +62,7 @@ static const struct row {
     {"priority", 'p', TEXT, OPTION_SEARCH, FIELD(priority), "PRIORITY",
      "show entries of this priority or higher (err, 0..4)"},
     {"grep", 'g', TEXT, OPTION_SEARCH, FIELD(grep), "PATTERN",
-     "show entries whose message matches this regular expression (journal only)"},
+     "show entries whose message matches this regular expression"},
     {"run", 0, INT, OPTION_PAST_RUN, FIELD(past_run), "NUMBER",
      "show entries of this job run (see list-runs); -1 is the latest run, -2 the one before"},
     {"pager-end", 'e', BOOL, OPTION_SEARCH, FIELD(end), NULL, "show the last 1000 entries"},
@@ -145,8 +145,7 @@ static const struct row {
     {"forward-agent", 'A', BOOL, OPTION_FORWARD_AGENT, FIELD(forward_agent), NULL,
      "forward the local ssh agent"},
     {"A", 0, BOOL, OPTION_FORWARD_AGENT, FIELD(forward_agent), NULL, NULL},
-    {"ssh-port", 0, PORT, OPTION_SSH_PORT, FIELD(ssh_port), "PORT",
-     "connect to this port (default 22; ssh only)"},
+    {"ssh-port", 0, PORT, OPTION_SSH_PORT, FIELD(ssh_port), "PORT", "connect to this port (default 22)"},
     {"role", 0, TEXT, OPTION_CLIENT_CERT, FIELD(role), "ROLE", "grant admin, operator, viewer or scheduler"},
     {"file", 0, TEXT, OPTION_CLIENT_CERT, FIELD(file), "FILE",
      "write to this file (default NAME.pem; - is stdout)"},
@@ -758,18 +757,27 @@ static bool is_said_later(size_t row, uint64_t bits)
     return false;
 }
 
-void ctl_options_print_help(uint64_t bits)
+/* A row without a letter has that of an earlier row that it replaces in the help. */
+static char letter_of(size_t row, uint64_t bits)
+{
+    for (size_t i = 0; i < row && rows[row].letter == 0; i++)
+        if (streq(rows[i].name, rows[row].name) && (rows[i].bit & bits) != 0)
+            return rows[i].letter;
+    return rows[row].letter;
+}
+
+void ctl_options_print_help(uint64_t bits, const char *except)
 {
     for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
         const struct row *row = &rows[i];
-        char letter[] = {'-', row->letter, ',', ' ', '\0'};
+        char letter[] = {'-', letter_of(i, bits), ',', ' ', '\0'};
         _cleanup_(freep) char *name = NULL;
 
-        if ((row->bit & bits) == 0 || row->help == NULL || is_said_later(i, bits))
+        if ((row->bit & bits) == 0 || row->help == NULL || streq(row->name, except) || is_said_later(i, bits))
             continue;
         name = row->kind == OPTIONAL_TEXT
                    ? xasprintf("--%s[=%s]", row->name, row->value)
-                   : xasprintf("%s--%s%s%s", row->letter != 0 ? letter : "", row->name,
+                   : xasprintf("%s--%s%s%s", letter[1] != 0 ? letter : "", row->name,
                                row->value != NULL ? "=" : "", row->value != NULL ? row->value : "");
         printf("\t%-26s ", name);
         print_wrapped(row->help, HELP_COLUMN, HELP_COLUMN);

@@ -195,8 +195,9 @@ void ctl_options_done(struct ctl_options *o);
  * values to the options in the set 'allowed'. To be called once, when the verb is known. */
 int ctl_options_settle(struct ctl_options *o, uint64_t allowed, struct err *err);
 
-/* Prints the options in the set 'bits', one on each line, indented by a tab. */
-void ctl_options_print_help(uint64_t bits);
+/* Prints the options in the set 'bits', one on each line, indented by a tab. Leaves out the option
+ * named 'except', which may be "". */
+void ctl_options_print_help(uint64_t bits, const char *except);
 
 /* Returns the first option on the command line that is not in the set 'allowed', or NULL. */
 const char *ctl_options_wrong(const struct ctl_options *o, uint64_t allowed);

@@ -58,9 +58,25 @@ static void print_root(void)
            PACKAGE_VERSION);
     print_verbs();
     printf("\nOPTIONS:\n");
-    ctl_options_print_help(OPTION_GLOBAL);
+    ctl_options_print_help(OPTION_GLOBAL, "");
     printf("\n\tfleetctl help COMMAND describes a command and all its options.\n\tGlobal options have "
            "environment variables: FLEETCTL_ENDPOINT, ...\n");
+}
+
+/* An option that the verb parses, but then ignores or refuses with advice; "": there is none. */
+static const char *unlisted_option(const struct verb *verb)
+{
+    static const struct {
+        const char *verb, *option;
+    } unlisted[] = {
+        {"diff", "message"},     {"events", "grep"},     {"journal", "ssh-port"},
+        {"restart", "ssh-port"}, {"status", "ssh-port"}, {"verify", "message"},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(unlisted); i++)
+        if (streq(unlisted[i].verb, verb->name))
+            return unlisted[i].option;
+    return "";
 }
 
 static void print_verb(const struct verb *verb)
@@ -73,11 +89,11 @@ static void print_verb(const struct verb *verb)
     printf("\n");
     if (verb->options != 0) {
         printf("OPTIONS:\n");
-        ctl_options_print_help(verb->options);
+        ctl_options_print_help(verb->options, unlisted_option(verb));
         printf("\n");
     }
     printf("GLOBAL OPTIONS:\n");
-    ctl_options_print_help(OPTION_EVERYWHERE);
+    ctl_options_print_help(OPTION_EVERYWHERE, "");
 }
 
 int verb_help(struct ctl *ctl, const struct strlist *args)

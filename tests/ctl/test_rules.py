@@ -300,6 +300,17 @@ def test_cat_to_the_byte(b: Bench) -> None:
     assert out.startswith("[Unit]\nDescription=a  b\nAfter=\u00e4.service\n\n[Service]\nExecStart=/bin/sh -c 'x "), out
 
 
+def test_help_lists_only_options_with_an_effect(b: Bench) -> None:
+    for option, useful, others in (("--grep=", "journal", ["events"]), ("--message=", "apply", ["diff", "verify"]),
+                                   ("--ssh-port=", "ssh", ["status", "journal", "restart"])):
+        assert option in b.run("help", useful)[1], option
+        for verb in others:
+            assert option not in b.run("help", verb)[1], (verb, option)
+            assert "there is no option" not in b.run(verb, option + "22", "nothing")[2], (verb, option)
+    for verb in ("journal", "events"):
+        assert b.run("help", verb)[1].count("\t-o, --output=FORMAT ") == 1, verb
+
+
 def test_help_fits_a_screen(b: Bench) -> None:
     verbs = re.findall(r"^\t([a-z][a-z-]*) ", b.run("help")[1].split("COMMANDS:\n")[1].split("\n\n")[0], re.M)
     assert "submit" in verbs and len(verbs) > 15
