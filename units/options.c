@@ -188,15 +188,16 @@ static const struct xfleet_row rows[XFLEET_OPTION_COUNT] = {
          .names_machine = true},
     [XFLEET_MACHINE_OF] =
         {"MachineOf", "X-ConditionMachineOf", XFLEET_QUOTED, parse_machine_of, .era = FIRST, .restricts = true,
-         .is_list = true},
+         .is_list = true, .names_units = true},
     [XFLEET_METADATA] =
         {"MachineMetadata", "X-ConditionMachineMetadata", XFLEET_QUOTED, parse_metadata, .era = FIRST,
          .restricts = true, .is_list = true},
     [XFLEET_CONFLICTS] =
         {"Conflicts", "X-Conflicts", XFLEET_PATTERNS, parse_conflicts, .era = FIRST, .restricts = true,
-         .is_stricter = has_new_conflicts, .is_list = true},
+         .is_stricter = has_new_conflicts, .is_list = true, .names_units = true},
     [XFLEET_REPLACES] =
-        {"Replaces", NULL, XFLEET_QUOTED, parse_replaces, .era = FIRST, .restricts = true, .is_list = true},
+        {"Replaces", NULL, XFLEET_QUOTED, parse_replaces, .era = FIRST, .restricts = true, .is_list = true,
+         .names_units = true},
     [XFLEET_GLOBAL] =
         {"Global", NULL, XFLEET_QUOTED, parse_global, .era = FIRST},
     [XFLEET_FAILURE_BURST] =
@@ -260,7 +261,7 @@ static const struct xfleet_row rows[XFLEET_OPTION_COUNT] = {
         {"Announce", NULL, XFLEET_INSTANCE_WORDS, service_parse_announce, .era = JOBS, .is_list = true,
          .restricts = true},
     [XFLEET_NEEDS] =
-        {"Needs", NULL, XFLEET_INSTANCE_WORDS, service_parse_need, .era = JOBS, .is_list = true},
+        {"Needs", NULL, XFLEET_INSTANCE_WORDS, service_parse_need, .era = JOBS, .is_list = true, .names_units = true},
     [XFLEET_EXEC_PREPARE] =
         {"ExecPrepare", NULL, XFLEET_LINE, prepare_parse_command, .era = REQUIREMENTS_APPLICATIONS, .is_list = true},
     [XFLEET_PREPARE_TIMEOUT] =

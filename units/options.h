@@ -31,6 +31,7 @@ struct xfleet_row {
     enum requirements_era era;
     bool is_list;       /* Each line adds values. Otherwise one line counts, and a drop-in replaces it. */
     bool names_machine; /* MachineID= or a deprecated form of it. Of all their lines, one counts. */
+    bool names_units;   /* Its values may be names of units. fleetctl translates those of Quadlet files. */
     bool for_instances; /* It has an effect only among the instances of a template. */
     bool restricts;     /* It decides on which machines a job fits, so it is part of the job queue's key. */
     /* Only for an option that is checked when a unit is placed, and not afterwards: whether a rollout from

@@ -25,6 +25,7 @@ struct finder {
     const char *name; /* The unit's name. */
     char *example;    /* The unit's name, or, for a template, the name of an instance: specifiers are replaced
                          for it. */
+    struct requirements *requirements; /* For that example. */
     struct unit_warnings *warnings;
 };
 
@@ -545,12 +546,22 @@ static void check_elsewhere(struct finder *f, size_t index)
     }
 }
 
-/* For warnings that have a file of their own. */
-static void check_with(struct finder *f, const struct unit_option *option,
-                       char *(*find)(const struct unit_file *, const struct unit_option *, const char **))
+static void check_paths(struct finder *f, const struct unit_option *option)
 {
     const char *suggestion = NULL;
-    char *what = find(f->file, option, &suggestion);
+    char *what = path_warning(f->file, option, &suggestion);
+
+    if (what != NULL)
+        warn(f, option, what, xstrdup(suggestion));
+}
+
+/* For warnings that have a file of their own, and depend on [X-Fleet]. */
+static void check_with(struct finder *f, const struct unit_option *option,
+                       char *(*find)(const struct unit_file *, const struct requirements *,
+                                     const struct unit_option *, const char **))
+{
+    const char *suggestion = NULL;
+    char *what = find(f->file, f->requirements, option, &suggestion);
 
     if (what != NULL)
         warn(f, option, what, xstrdup(suggestion));
@@ -562,8 +573,17 @@ static void check_name(struct finder *f)
     static const char *const taken[] = {"fleet-dns.service",   "fleet-forward.service",
                                         "fleet-forward.path",  "fleet-resolver.service",
                                         "fleet-resolver.path", "fleet-mask-guard.service"};
+    static const char *const prefixes[] = {HELPER_PREPARE, HELPER_SURGE, "fleet-job-done-"};
 
-    if (f->name != NULL && STR_INDEX(taken, f->name) >= 0)
+    if (f->name == NULL)
+        return;
+    for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
+        if (str_has_prefix(f->name, prefixes[i]))
+            unit_warnings_add(
+                f->warnings, 0,
+                xasprintf("names that begin with %s are for fleet's temporary services", prefixes[i]),
+                xstrdup("rename your unit"));
+    if (STR_INDEX(taken, f->name) >= 0)
         unit_warnings_add(f->warnings, 0, xasprintf("%s is the name of one of fleet's own units", f->name),
                           xstrdup("rename your unit"));
 }
@@ -578,6 +598,7 @@ void unit_warnings_find(const struct unit_file *file, const char *name, struct u
         f.example = xasprintf("%.*sx%s", (int)parts.name_size, name, parts.suffix);
     else
         f.example = xstrdup(name != NULL ? name : "x@x.service");
+    f.requirements = requirements_new(file, f.example);
     check_name(&f);
     for (size_t i = 0; i < file->count; i++) {
         const struct unit_option *option = &file->options[i];
@@ -590,10 +611,11 @@ void unit_warnings_find(const struct unit_file *file, const char *name, struct u
             check_option(&f, kind, option);
         else
             check_unknown(&f, option);
-        check_with(&f, option, path_warning);
+        check_paths(&f, option);
         check_with(&f, option, health_warning);
         check_with(&f, option, plain_run_warning);
     }
     quadlet_warnings_find(file, ret);
+    requirements_free(f.requirements);
     free(f.example);
 }

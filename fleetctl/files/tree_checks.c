@@ -8,7 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "units/xfleet.h"
+#include "units/requirements.h"
 
 #define OWN_PREFIX "%Y/"
 
@@ -51,6 +51,13 @@ static int check_program(struct local_file *unit, const struct unit_option *opti
     return 0;
 }
 
+static bool has_dynamic_port(const struct local_file *unit)
+{
+    _cleanup_(requirements_freep) struct requirements *r = requirements_new(unit->file, NULL);
+
+    return r->service.dynamic;
+}
+
 /* A Quadlet file names the file by a relative path. Its container does not listen on the dynamic port. */
 static void check_environment(struct local_file *unit, const struct unit_option *option)
 {
@@ -63,8 +70,8 @@ static void check_environment(struct local_file *unit, const struct unit_option 
     if (!load_small(unit, entry, &text))
         return;
     /* systemd lets EnvironmentFile= override Environment=, which has the dynamic port. */
-    if (own != NULL && xfleet_is_true(unit_file_last(unit->file, XFLEET_SECTION, "DynamicPort")) &&
-        (str_has_prefix(text.text, "PORT=") || strstr(text.text, "\nPORT=") != NULL))
+    if (own != NULL && (str_has_prefix(text.text, "PORT=") || strstr(text.text, "\nPORT=") != NULL) &&
+        has_dynamic_port(unit))
         warn(unit, xasprintf("PORT= in %s overrides the port of DynamicPort=yes", entry->path),
              "remove it, or make it a default with Environment=PORT=");
     /* systemd and Podman take a byte order mark for a part of the first name. */

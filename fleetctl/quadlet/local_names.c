@@ -11,8 +11,8 @@
 #include "base/alloc.h"
 #include "fleetctl/changes/dropin_files.h"
 #include "units/name.h"
+#include "units/options.h"
 #include "units/quadlet/names.h"
-#include "units/xfleet.h"
 
 static bool exists(const char *path)
 {
@@ -91,13 +91,15 @@ int local_names_check(const char *path, struct err *err)
 /* systemd ignores such names, so only those in Quadlet files are meant for the generator. */
 static bool names_units(const struct unit_option *option, bool is_quadlet)
 {
-    static const char *const ours[] = {"MachineOf", "Conflicts", "Replaces", "Needs"};
     static const char *const theirs[] = {"After",     "Before",    "BindsTo", "Conflicts",
                                          "OnFailure", "OnSuccess", "PartOf",  "Requisite",
                                          "Requires",  "Upholds",   "Wants"};
+    enum xfleet_option ours;
 
+    /* A deprecated spelling keeps its value, so that an unchanged file gives the same stored unit. */
     if (streq(option->section, XFLEET_SECTION))
-        return STR_INDEX(ours, option->name) >= 0;
+        return xfleet_find(option->name, &ours) && xfleet_row(ours)->names_units &&
+               streq(option->name, xfleet_row(ours)->name);
     return is_quadlet && streq(option->section, "Unit") && STR_INDEX(theirs, option->name) >= 0;
 }
 

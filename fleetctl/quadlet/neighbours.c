@@ -103,6 +103,22 @@ static void check_required(const struct apply_files *files, const struct apply_f
     }
 }
 
+static bool has_replicas(const struct apply_file *template)
+{
+    _cleanup_(requirements_freep) struct requirements *r = requirements_new(template->local->file, NULL);
+
+    return r->has_replicas;
+}
+
+/* A template is read as its first instance. */
+static bool uses_discovery(const struct apply_file *file)
+{
+    _cleanup_(freep) char *name = unit_name_instance(file->name, "1");
+    _cleanup_(requirements_freep) struct requirements *r = requirements_new(file->local->file, name);
+
+    return r->service.announces || r->service.needs.count + r->service.jobs.count > 0;
+}
+
 /* systemd makes such instances of a service's template itself. It cannot do that with a Quadlet file. */
 static void check_instances(const struct apply_files *files, const struct apply_file *file)
 {
@@ -114,8 +130,7 @@ static void check_instances(const struct apply_files *files, const struct apply_
         const struct apply_file *template = apply_files_find(files, name);
 
         if (template != NULL && quadlet_stored_name(template->local->file) != NULL &&
-            unit_file_get(template->local->file, XFLEET_SECTION, "Replicas") == NULL &&
-            apply_files_find(files, instances.items[i]) == NULL)
+            !has_replicas(template) && apply_files_find(files, instances.items[i]) == NULL)
             print_error(
                 "WARNING: %s: systemd cannot make %s from %s: add that instance as a link to the template",
                 file->local->path, instances.items[i], local_file_name(template->local->path));
@@ -134,9 +149,7 @@ void neighbours_warn(const struct apply_files *files)
         if (quadlet == NULL)
             continue;
         for (size_t j = 0; j < quadlet->networks.count; j++)
-            if (quadlet_kind_of(quadlet->networks.items[j]) == QUADLET_NETWORK &&
-                unit_file_get(file->local->file, XFLEET_SECTION, "Announce") == NULL &&
-                unit_file_get(file->local->file, XFLEET_SECTION, "Needs") == NULL)
+            if (quadlet_kind_of(quadlet->networks.items[j]) == QUADLET_NETWORK && !uses_discovery(file))
                 check_shared(files, file, quadlet->networks.items[j],
                              ", or use Announce= and Needs=", firsts);
         for (size_t j = 0; j < quadlet->mount_count; j++) {

@@ -8,7 +8,7 @@
 #include "base/alloc.h"
 #include "fleetctl/changes/dropin_files.h"
 #include "units/name.h"
-#include "units/requirements.h"
+#include "units/options.h"
 
 static bool is_member(const char *path, const char *pod)
 {
@@ -57,8 +57,9 @@ int pods_find_files(const struct local_file *unit, struct strlist *ret, struct e
 }
 
 /* Adds the line unless the file has it, as the output of "fleetctl cat" does. */
-static void add_line(struct unit_file *file, const char *name, const char *value)
+static void add_line(struct unit_file *file, enum xfleet_option option, const char *value)
 {
+    const char *name = xfleet_row(option)->name;
     _cleanup_(strlist_done) struct strlist values = {0};
 
     quadlet_list(file, XFLEET_SECTION, name, &values);
@@ -117,25 +118,25 @@ void pods_add_needs(struct unit_file *pod, struct local_file *const *members, si
 
         for (size_t j = 0; j < r->service.needs.count; j++)
             if (!strlist_has(&inside, r->service.needs.items[j]))
-                add_line(pod, "Needs", r->service.needs.items[j]);
+                add_line(pod, XFLEET_NEEDS, r->service.needs.items[j]);
     }
 }
 
 /* A container may have an UpdateWatchSec= of its own. The other options say when and how the whole pod is
- * updated. */
+ * updated. Their order is that of the lines in the stored unit, so it must not change. */
 static int inherit_updates(struct unit_file *member, const struct local_file *pod, struct err *err)
 {
-    static const char *const options[] = {"UpdateWatchSec", "UpdateParallel", "UpdateCanary",
-                                          "UpdateOnFailure"};
+    static const enum xfleet_option options[] = {XFLEET_UPDATE_WATCH, XFLEET_UPDATE_PARALLEL,
+                                                 XFLEET_UPDATE_CANARY, XFLEET_UPDATE_ON_FAILURE};
 
     for (size_t i = 0; i < ARRAY_SIZE(options); i++) {
-        const char *own = unit_file_last(member, XFLEET_SECTION, options[i]),
-                   *its = unit_file_last(pod->file, XFLEET_SECTION, options[i]);
+        const char *name = xfleet_row(options[i])->name, *own = unit_file_last(member, XFLEET_SECTION, name),
+                   *its = unit_file_last(pod->file, XFLEET_SECTION, name);
 
         if (own[0] == '\0' && its[0] != '\0')
-            unit_file_add(member, XFLEET_SECTION, options[i], its);
-        else if (i > 0 && !streq(own, its))
-            return err_set(err, -EINVAL, "a pod is updated as a whole: move %s= to %s", options[i],
+            unit_file_add(member, XFLEET_SECTION, name, its);
+        else if (options[i] != XFLEET_UPDATE_WATCH && !streq(own, its))
+            return err_set(err, -EINVAL, "a pod is updated as a whole: move %s= to %s", name,
                            local_file_name(pod->path));
     }
     return 0;
@@ -155,13 +156,13 @@ int pods_join(struct unit_file *member, const struct local_file *pod, struct err
         return err_set(err, -EINVAL, "a container runs wherever its pod does: move %s= to %s",
                        own->global ? "Global" : "Replicas", file_name);
     if (its->global)
-        add_line(member, "Global", "yes");
+        add_line(member, XFLEET_GLOBAL, "yes");
     else
-        add_line(member, "MachineOf", peer);
+        add_line(member, XFLEET_MACHINE_OF, peer);
     if (its->stop_ms > 0 &&
         own->stop_ms == 0) /* The pod's lease does not bound the stop of its containers. */
-        unit_file_add(member, XFLEET_SECTION, "OnDisconnect", "stop");
+        unit_file_add(member, XFLEET_SECTION, xfleet_row(XFLEET_ON_DISCONNECT)->name, "stop");
     if (its->has_replicas)
-        add_line(member, "Replicas", replicas);
+        add_line(member, XFLEET_REPLICAS, replicas);
     return inherit_updates(member, pod, err) < 0 ? -EINVAL : check_ports(member, pod, err);
 }

@@ -5,11 +5,12 @@
 
 #include "base/cleanup.h"
 #include "base/times.h"
+#include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/wait/pause.h"
 #include "fleetctl/wait/wait.h"
 #include "protocol/api_reasons.h"
-#include "units/update_policy.h"
+#include "units/requirements.h"
 
 #define WATCH_MIN_MS 1000u
 #define WATCHES_MAX  3u
@@ -23,19 +24,15 @@ bool remaining_are_down(const struct ctl *ctl)
 static uint64_t watch_ms_of(struct ctl *ctl, const char *name)
 {
     _cleanup_(json_decrefp) json_t *unit = NULL;
-    uint64_t ms = UPDATE_WATCH_DEFAULT_MS;
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    _cleanup_(requirements_freep) struct requirements *r = NULL;
     struct err err = {0};
-    const json_t *option;
-    size_t i;
 
     if (ctl_api_get(ctl->api, "units", name, &unit, &err) < 0)
-        return ms;
-    json_array_foreach (json_object_get(unit, "options"), i, option)
-        if (streq(ctl_api_text(option, "section"), "X-Fleet") &&
-            streq(ctl_api_text(option, "name"), "UpdateWatchSec") &&
-            duration_parse(ctl_api_text(option, "value"), &ms, NULL) < 0)
-            ms = UPDATE_WATCH_DEFAULT_MS;
-    return ms;
+        return UPDATE_WATCH_DEFAULT_MS;
+    file = cluster_units_options(unit);
+    r = requirements_new(file, name);
+    return r->update.watch_ms;
 }
 
 /* A program that cannot run is often active for a moment. So the request must be acceptable for a while.

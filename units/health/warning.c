@@ -5,7 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/str.h"
-#include "units/xfleet.h"
+#include "units/options.h"
 
 static bool is_set(const struct unit_file *file, const char *section, const char *name)
 {
@@ -19,30 +19,26 @@ static bool restarts_after_watchdog(const struct unit_file *file)
     return STR_INDEX(values, unit_file_last(file, "Service", "Restart")) >= 0;
 }
 
-static bool has_dynamic_port(const struct unit_file *file)
-{
-    return xfleet_is_true(unit_file_last(file, XFLEET_SECTION, "DynamicPort"));
-}
-
 /* Whether the service may have the variable, whose name has 'size' bytes. */
-static bool may_have_variable(const struct unit_file *file, const char *name, size_t size)
+static bool may_have_variable(const struct unit_file *file, const struct requirements *r, const char *name,
+                              size_t size)
 {
     _cleanup_(freep) char *assignment = xasprintf("%.*s=", (int)size, name);
 
     for (size_t i = 0; i < file->count; i++)
         if (streq(file->options[i].name, "Environment") && strstr(file->options[i].value, assignment) != NULL)
             return true;
-    return (has_dynamic_port(file) && str_has_prefix(name, "PORT")) ||
-           is_set(file, XFLEET_SECTION, "Needs") || is_set(file, "Service", "EnvironmentFile") ||
-           is_set(file, "Service", "PassEnvironment");
+    return (r->service.dynamic && str_has_prefix(name, "PORT")) || r->service.needs.count > 0 ||
+           is_set(file, "Service", "EnvironmentFile") || is_set(file, "Service", "PassEnvironment");
 }
 
-static char *url_warning(const struct unit_file *file, const char *url, const char **ret_suggestion)
+static char *url_warning(const struct unit_file *file, const struct requirements *r,
+                         const char **ret_suggestion)
 {
-    const char *name = strchr(url, '$');
+    const char *name = strchr(r->health.url, '$');
     size_t size;
 
-    if (name == NULL && has_dynamic_port(file)) {
+    if (name == NULL && r->service.dynamic) {
         *ret_suggestion = "write ${PORT} instead of the number";
         return xstrdup("HealthCheck= has a fixed port, but DynamicPort=yes gives each instance another one");
     }
@@ -50,32 +46,29 @@ static char *url_warning(const struct unit_file *file, const char *url, const ch
         return NULL;
     name += name[1] == '{' ? 2 : 1;
     size = strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_");
-    if (size == 0 || may_have_variable(file, name, size))
+    if (size == 0 || may_have_variable(file, r, name, size))
         return NULL;
     *ret_suggestion = "set it with Environment=, or use ${PORT} with DynamicPort=yes";
     return xasprintf("HealthCheck= uses $%.*s, which is not set", (int)size, name);
 }
 
-char *health_warning(const struct unit_file *file, const struct unit_option *option,
-                     const char **ret_suggestion)
+char *health_warning(const struct unit_file *file, const struct requirements *r,
+                     const struct unit_option *option, const char **ret_suggestion)
 {
-    static const char *const checks[] = {"HealthCheck", "ExecHealthCheck"}, *const settings[] = {
-                                                                                "HealthIntervalSec",
-                                                                                "HealthTimeoutSec",
-                                                                                "HealthRetries"};
+    enum xfleet_option kind;
     char *text;
 
-    if (!streq(option->section, XFLEET_SECTION))
+    if (!streq(option->section, XFLEET_SECTION) || !xfleet_find(option->name, &kind))
         return NULL;
-    if (STR_INDEX(settings, option->name) >= 0 && !is_set(file, XFLEET_SECTION, checks[0]) &&
-        !is_set(file, XFLEET_SECTION, checks[1])) {
+    if ((kind == XFLEET_HEALTH_INTERVAL || kind == XFLEET_HEALTH_TIMEOUT || kind == XFLEET_HEALTH_RETRIES) &&
+        !health_is_checked(&r->health)) {
         *ret_suggestion = "add HealthCheck= or ExecHealthCheck=";
         return xasprintf("%s= has no effect without a health check", option->name);
     }
-    if (STR_INDEX(checks, option->name) < 0 || option->value[0] == '\0' ||
+    if ((kind != XFLEET_HEALTH_CHECK && kind != XFLEET_EXEC_HEALTH_CHECK) || option->value[0] == '\0' ||
         option->value != unit_file_last(file, XFLEET_SECTION, option->name))
         return NULL;
-    text = streq(option->name, checks[0]) ? url_warning(file, option->value, ret_suggestion) : NULL;
+    text = kind == XFLEET_HEALTH_CHECK && r->health.url != NULL ? url_warning(file, r, ret_suggestion) : NULL;
     if (text != NULL)
         return text;
     if (!restarts_after_watchdog(file)) {

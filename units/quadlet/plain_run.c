@@ -78,8 +78,8 @@ static bool has_stop_command(const struct unit_file *file, const char *engine)
     return false;
 }
 
-char *plain_run_warning(const struct unit_file *file, const struct unit_option *option,
-                        const char **ret_suggestion)
+char *plain_run_warning(const struct unit_file *file, const struct requirements *r,
+                        const struct unit_option *option, const char **ret_suggestion)
 {
     _cleanup_(strlist_done) struct strlist words = {0};
     const char *engine;
@@ -96,7 +96,7 @@ char *plain_run_warning(const struct unit_file *file, const struct unit_option *
         streq(engine, "podman")
             ? "write a .container file, or add --cgroups=split and Delegate=yes (see fleet.unit(5))"
             : "write a .container file for Podman (see fleet.unit(5))";
-    if (streq(unit_file_last(file, XFLEET_SECTION, "OnDisconnect"), "stop"))
+    if (r->stop_ms > 0)
         return xasprintf("the container of \"%s run\" can outlive the unit, so OnDisconnect=stop cannot "
                          "prevent a second copy",
                          engine);

@@ -3,9 +3,9 @@
  * the unit's control group, so systemd neither limits it nor kills it. Pure. */
 #pragma once
 
-#include "units/file.h"
+#include "units/requirements.h"
 
 /* What is wrong with an option of 'file'; NULL: nothing. The caller owns the text. *ret_suggestion is static.
  */
-char *plain_run_warning(const struct unit_file *file, const struct unit_option *option,
-                        const char **ret_suggestion);
+char *plain_run_warning(const struct unit_file *file, const struct requirements *r,
+                        const struct unit_option *option, const char **ret_suggestion);

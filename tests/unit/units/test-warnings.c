@@ -233,10 +233,34 @@ static void test_a_name_of_fleet_itself(void **state)
                         "fleet-dns.service is the name of one of fleet's own units: rename your unit\n");
 }
 
+static void test_a_name_of_a_temporary_service(void **state)
+{
+    static const char *const names[] = {"fleetd-prepare-web.service", "fleetd-surge-web@.service",
+                                        "fleet-job-done-1.service"};
+    _cleanup_(freep) char *other = warnings_of("[Service]\nExecStart=/bin/true\n", "fleetd-exporter.service");
+
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+        _cleanup_(freep) char *said = warnings_of("[Service]\nExecStart=/bin/true\n", names[i]);
+
+        assert_non_null(strstr(said, "- are for fleet's temporary services: rename your unit\n"));
+    }
+    assert_string_equal(other, "");
+}
+
+static void test_a_warning_reads_an_option_as_the_scheduler_does(void **state)
+{
+    _cleanup_(freep) char *said =
+        warnings_of("[Service]\nExecStart=podman run web\n[X-Fleet]\nOnDisconnect=\"stop\"\n", "a.service");
+
+    assert_non_null(strstr(said, "OnDisconnect=stop cannot prevent a second copy"));
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_name_of_fleet_itself),
+        cmocka_unit_test(test_a_name_of_a_temporary_service),
+        cmocka_unit_test(test_a_warning_reads_an_option_as_the_scheduler_does),
         cmocka_unit_test(test_values),
         cmocka_unit_test(test_files),
     };
