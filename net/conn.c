@@ -145,7 +145,7 @@ static void conn_connect_next(struct conn *conn)
     int r;
 
     if (address == NULL) {
-        conn_shut(conn, "no address answered");
+        conn_shut(conn, "no address responded");
         return;
     }
     conn->address = address->ai_next;

@@ -213,7 +213,7 @@ static void on_timeout(uv_timer_t *timer)
     case CONN_GREETING:
         if (!conn->dialled)
             port_log_stranger(conn->port, conn->peer, "timed out without sending anything");
-        conn_shut(conn, conn->dialled ? "no answer in time" : "no greeting in time");
+        conn_shut(conn, conn->dialled ? "no response in time" : "no greeting in time");
         break;
     case CONN_LINGERING: conn_shut(conn, "lingered"); break;
     case CONN_CONNECTING:

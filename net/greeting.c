@@ -201,7 +201,7 @@ int greeting_check_welcome(const Fleet__Welcome *welcome, uint64_t to_server_id,
     if (!welcome->accepted)
         return err_set(err, -ECONNREFUSED, "refused: %s", welcome->reason);
     if (to_server_id != 0 && welcome->server_id != to_server_id)
-        return err_set(err, -EPERM, "server %016" PRIx64 " answered instead of %016" PRIx64,
+        return err_set(err, -EPERM, "server %016" PRIx64 " responded instead of %016" PRIx64,
                        welcome->server_id, to_server_id);
     return 0;
 }

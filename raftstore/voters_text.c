@@ -280,7 +280,7 @@ static const char *unfit_to_lead(const struct candidate *candidate)
         return "it must not lead (disable_engine in its fleet.conf)";
     if (candidate->order == 0)
         return "it is about to lose its vote";
-    return candidate->machine->alive ? NULL : "it does not answer";
+    return candidate->machine->alive ? NULL : "it does not respond";
 }
 
 int voters_heirs(const struct voters_facts *facts, uint64_t server_id, uint64_t *ret, size_t *ret_count,
@@ -363,7 +363,7 @@ int voters_may_remove(const struct voters_facts *facts, uint64_t server_id, stru
 
         if (candidate->voter && candidate->server->id == server_id && !voters_can_spare(&view, candidate))
             r = err_set(err, -EBUSY,
-                        "%s votes, and of the %zu other voters only %zu answer%s: without it the cluster "
+                        "%s votes, and of the %zu other voters only %zu respond%s: without it the cluster "
                         "would lose its quorum. Bring the others back first, or wait until they are replaced "
                         "(fleetctl list-members)",
                         candidate_name(candidate), view.voters - 1, view.answering - 1,

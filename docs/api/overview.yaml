@@ -74,7 +74,7 @@ components:
       enum: [failed, flapping, unplaced, stuck, unknown, waiting, running, active, finished, loaded, inactive]
       description: >-
         The worst first. A unit with a problem has one of the first four. stuck has waited for too long, or its rollout is stuck.
-        unknown is on a machine that does not answer. running is a job whose command runs.
+        unknown is on a machine that does not respond. running is a job whose command runs.
 
     ConditionCounts:
       type: array

@@ -35,7 +35,7 @@ static void find_in_machine(const struct overview *o, const json_t *machine)
     else if (streq(state, "missing"))
         add(o, "machine-missing", "", id, " is missing", "it became unreachable together with others");
     else if (streq(state, "hung") || streq(state, "stopped"))
-        add(o, "machine-hung", "", id, " does not answer", "the host is up, but fleetd is silent");
+        add(o, "machine-hung", "", id, " does not respond", "the host is up, but fleetd is silent");
 }
 
 static void find_in_state(const struct overview *o, const json_t *state)

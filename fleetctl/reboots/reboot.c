@@ -226,7 +226,7 @@ static int exit_for_left_out(const json_t *answer)
     if (count == 0)
         return CTL_EXIT_DONE;
     print_error(
-        "%zu machine%s did not answer, and may need a reboot. Repeat the command later, or run \"fleetctl "
+        "%zu machine%s did not respond, and may need a reboot. Repeat the command later, or run \"fleetctl "
         "confirm-lost\".",
         count, count == 1 ? "" : "s");
     return CTL_EXIT_FAILED;

@@ -62,7 +62,7 @@ static void begin_change(struct api_request *request, const Fleet__ApiRequest *m
     if (is_forgotten(request, message)) {
         request->forgotten = true;
         api_answer_error(request, 504,
-                         "outcome unknown: the leader was lost before it answered, and the registry "
+                         "outcome unknown: the leader was lost before it responded, and the registry "
                          "remembers only the last %u changes; check the result before you retry",
                          REQUESTS_REMEMBERED_MAX);
         return;

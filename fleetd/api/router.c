@@ -152,9 +152,9 @@ static void pending_fail(struct router *router, struct pending *pending, const c
         return;
     }
     if (uncertain)
-        text = xasprintf(
-            "outcome unknown: the leader was lost before it answered (%s); check the result before you retry",
-            why);
+        text = xasprintf("outcome unknown: the leader was lost before it responded (%s); check the result "
+                         "before you retry",
+                         why);
     else
         text = xasprintf("%s%s", status == 503 ? API_NO_LEADER_PREFIX : "", why);
     reply_reason(request, status, status == 503 ? API_REASON_NO_LEADER : "", text);

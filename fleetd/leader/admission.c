@@ -346,7 +346,7 @@ int admission_check_peer_key(const struct conn *conn, uint64_t server_id, struct
     if (name == NULL || leader->store == NULL || is_key_known(leader, conn, name->id, server_id))
         return 0;
     return err_set(err, -EACCES,
-                   "the host that answers there as machine %s has another key than that machine: it is an "
+                   "the host that responds there as machine %s has another key than that machine: it is an "
                    "old copy of its disk, or another host with its former key",
                    name->id);
 }

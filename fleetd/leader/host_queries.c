@@ -156,7 +156,7 @@ void host_queries_tick(struct host_queries *host_queries, uint64_t now_ms)
     while (query != NULL)
         if (query->deadline_ms <= now_ms) {
             _cleanup_(freep) char *why =
-                xasprintf("it did not answer within %llu s", (unsigned long long)query->timeout_ms / 1000);
+                xasprintf("it did not respond within %llu s", (unsigned long long)query->timeout_ms / 1000);
 
             send_cancel(host_queries, query);
             end(host_queries, query, NULL, why);

@@ -13,7 +13,7 @@
 struct host_queries;
 
 /* Called once for every question that was not cancelled. 'reply' (borrowed) is NULL if there is none; then
- * 'why' has the reason: "it did not answer within 10 s". A reply with an error counts as none, except for an
+ * 'why' has the reason: "it did not respond within 10 s". A reply with an error counts as none, except for an
  * order to reboot or to clean: its refusal must not be taken for silence. */
 typedef void host_queries_done(const Fleet__HostReply *reply, const char *why, void *data);
 

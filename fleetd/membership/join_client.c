@@ -66,7 +66,7 @@ static void on_timeout(uv_timer_t *timer)
 {
     struct join_client *join_client = timer->data;
 
-    conn_close(join_client->conn, "no answer in time");
+    conn_close(join_client->conn, "no response in time");
 }
 
 /* The peer has proved to be a machine of the token's cluster. It gets the secret only if it also proves that

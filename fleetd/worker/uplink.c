@@ -146,7 +146,7 @@ static void give_up(struct uplink *uplink, const char *why)
 static void time_out(struct uplink *uplink)
 {
     uplink->timed_out = conn_is_connected(uplink->conn);
-    give_up(uplink, "no answer in time");
+    give_up(uplink, "no response in time");
 }
 
 /* A peer whose kernel has accepted the connection may only be busy, and a new call would add to its work. */

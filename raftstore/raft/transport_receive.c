@@ -152,7 +152,7 @@ static void refuse_link(struct link *link, enum identify_result result)
 {
     _cleanup_(freep) char *text = xasprintf(
         result == IDENTIFY_NOBODY ? "no host responds at this server's address, %s"
-                                  : "another host answers as this server at %s: was its disk copied?",
+                                  : "another host responds as this server at %s: was its disk copied?",
         link->address);
 
     link->open = false;

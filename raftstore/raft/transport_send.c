@@ -31,7 +31,7 @@ static struct conn *connection_to(struct transport *net, struct transport_peer *
     if (peer->out != NULL && !streq(peer->out->address, address))
         transport_peer_redial(net, peer, "has moved to another address");
     else if (peer->out != NULL && peer->out->open && peer_is_silent(net, peer))
-        transport_peer_redial(net, peer, "does not answer");
+        transport_peer_redial(net, peer, "does not respond");
     transport_peer_dial(net, peer, address);
     return peer->out != NULL && peer->out->open ? peer->out->conn : NULL;
 }

@@ -259,6 +259,14 @@ def test_others_changed_it_meanwhile(b: Bench) -> None:
     b.expect(["stop", "a"], 1, "", "Error stopping units: outcome unknown: the leader was lost\n")
 
 
+def test_a_conflict_is_retried_three_times(b: Bench) -> None:
+    b.file("a.service", SERVICE)
+    b.fake.on("POST", "/units", status=409, message="unit a.service exists", times=4)
+    b.expect(["submit", "a"], 1, "", ["unit a.service exists"])
+    b.fake.on("POST", "/units", status=409, message="unit a.service exists", times=3)
+    b.expect(["submit", "a"], 0, None, "")
+
+
 def test_a_job_that_another_client_has_just_started_is_not_run_again(b: Bench) -> None:
     b.file("new.service", OTHER)
     b.fake.on("GET", "/units/new.service", status=404, message="unit does not exist", times=1)
@@ -469,7 +477,7 @@ Jan 01 00:00:00 node1 sh[7]: hello
 def test_status_exit_codes(b: Bench) -> None:
     units: dict[str, list[Json]] = {
         "dead": [machine(0, "inactive")], "half": [machine(0), machine(1, "failed")],
-        "mute": [machine(0), machine(1, error="it does not answer: lost, nothing heard of it for 9 s")],
+        "mute": [machine(0), machine(1, error="it does not respond: lost, nothing heard of it for 9 s")],
         "nowhere": [], "good": [machine(0), machine(1, "reloading")]}
     for n, hosts in units.items():
         b.fake.add(f"{n}.service", SERVICE, "launched")
@@ -477,7 +485,7 @@ def test_status_exit_codes(b: Bench) -> None:
     b.expect(["status", "good"], 0, ["● good.service - A thing\n", "\n\n↻ good.service - A thing\n    Machine: bbbbbbbb... (node2)\n"], "")
     b.expect(["status", "dead"], 3, ["○ dead.service", "Active: inactive (dead)\n"], "")
     b.expect(["status", "half"], 3, ["● half.service", "Active: active (running)\n", "× half.service", "Active: failed\n"], "")
-    b.expect(["status", "mute"], 1, ["(node2): it does not answer: lost, nothing heard of it for 9 s\n"], "")
+    b.expect(["status", "mute"], 1, ["(node2): it does not respond: lost, nothing heard of it for 9 s\n"], "")
     b.expect(["status", "nowhere"], 3, "", "Unit nowhere.service does not appear to be loaded.\n")
     b.expect(["status", "nosuch"], 4, "", "Unit nosuch.service does not exist.\n")
     b.fake.on("GET", "/units/web@.service", json={"name": "web@.service"})
@@ -541,12 +549,12 @@ def test_journal_of_one_machine(b: Bench) -> None:
 
 def test_journal_in_several_answers(b: Bench) -> None:
     b.fake.add("several.service", SERVICE, "launched")
-    both = [machine(0), machine(1, error="it does not answer: suspected, nothing heard of it for 3 s")]
+    both = [machine(0), machine(1, error="it does not respond: suspected, nothing heard of it for 3 s")]
     b.fake.journals["several.service"] = [
         {"entries": [entry(1, "1"), entry(3, "3")], "machines": both, "cursor": "x:y=;z", "more": True},
         {"entries": [entry(2, "2"), entry(4, "4")], "machines": both, "cursor": "end", "more": False}]
     b.expect(["journal", "-n", "4", "-o", "cat", "several"], 1, "1\n2\n3\n4\n",
-             "Machine node2 (bbbbbbbb): it does not answer: suspected, nothing heard of it for 3 s\n")
+             "Machine node2 (bbbbbbbb): it does not respond: suspected, nothing heard of it for 3 s\n")
     assert [e[2].get("cursor") for e in b.fake.requests("GET", "/journal/several.service")] == [None, "x:y=;z"]
 
 
@@ -562,11 +570,11 @@ def test_journal_of_nothing(b: Bench) -> None:
 
 def test_journal_names_a_past_machine_that_cannot_be_read(b: Bench) -> None:
     b.fake.add("a.service", SERVICE, "launched")
-    left = {"name": "a.service", "machineID": "b" * 32, "hostname": "node2", "until": 1000, "error": "it does not answer"}
+    left = {"name": "a.service", "machineID": "b" * 32, "hostname": "node2", "until": 1000, "error": "it does not respond"}
     reply = {"machines": [machine(0)], "entries": [entry(1, "new") | {"__REALTIME_TIMESTAMP": "2000000"}], "notAsked": [left]}
     b.fake.on("GET", "/journal/a.service", json=reply)
     b.fake.on("POST", "/journals", json=reply)
-    said = "Unit a.service was on node2 until Thu 1970-01-01 00:00:01 UTC; its entries there are not shown: it does not answer\n"
+    said = "Unit a.service was on node2 until Thu 1970-01-01 00:00:01 UTC; its entries there are not shown: it does not respond\n"
     b.expect(["journal", "-o", "cat", "a"], 0, "new\n", said)
     b.expect(["journal", "-o", "cat", "-n", "1", "a"], 0, "new\n", "")
     b.expect(["journal", "-o", "cat", "--since=-1h", "a"], 1, "new\n", said)

@@ -54,10 +54,10 @@ def test_nothing_to_do(b: Bench) -> None:
 
 def test_the_plan_alone(b: Bench) -> None:
     moves = [move("a.service"), move("b.service", handover=False)]
-    plans(b, *moves, more=True, obstacle="node3 does not answer")
+    plans(b, *moves, more=True, obstacle="node3 does not respond")
     b.expect(["rebalance", "--dry-run"], 0, "a.service would move from node2 to node1: it has less to do\n"
              "b.service would move from node2 to node1, stopping first: it has less to do\nAt least 2 units would move\n",
-             "No unit can be moved now: node3 does not answer\n")
+             "No unit can be moved now: node3 does not respond\n")
     out = b.expect(["rebalance", "--dry-run", "--max-moves=2", "-o", "json"], 0, None, None)[1]
     assert json.loads(out) == moves and b.fake.requests("GET", "/rebalance")[-1][2] == {"max": "2"}
     assert not b.fake.requests("POST", "/rebalance")
@@ -91,7 +91,7 @@ def test_no_unit_moves_twice(b: Bench) -> None:
 
 def test_a_moment_of_trouble(b: Bench) -> None:
     b.fake.on("GET", "/rebalance", status=503, message="no leader: it is being elected", times=1)
-    plans(b, obstacle="node1 does not answer", times=1)
+    plans(b, obstacle="node1 does not respond", times=1)
     plans(b, move("x.service"), times=1)
     b.fake.on("POST", "/rebalance", status=409, message="the plan has changed", times=1)
     b.fake.on("POST", "/rebalance", status=504, message="outcome unknown", times=1)
@@ -102,8 +102,8 @@ def test_a_moment_of_trouble(b: Bench) -> None:
 
 
 def test_an_obstacle_that_stays(b: Bench) -> None:
-    plans(b, move("a.service"), obstacle="node3 does not answer")
-    b.expect(["rebalance"], 1, "", "Waiting: node3 does not answer\nError moving units: node3 does not answer\n"
+    plans(b, move("a.service"), obstacle="node3 does not respond")
+    b.expect(["rebalance"], 1, "", "Waiting: node3 does not respond\nError moving units: node3 does not respond\n"
              "No more units will be moved.\n")
 
 

@@ -329,9 +329,9 @@ def ended_on(machine: Json | None, *entries: Json) -> Json:
 
 
 def test_run_waits_for_a_machine_that_has_the_output(b: Bench) -> None:
-    b.fake.on("POST", "/output", times=2, json=ended_on({"error": "it does not answer", "machineState": "stopped"}))
+    b.fake.on("POST", "/output", times=2, json=ended_on({"error": "it does not respond", "machineState": "stopped"}))
     b.fake.on("POST", "/output", json=ended_on({}, line("late")))
-    b.expect(["run", "--wait", "-q", "-u", "x", "x"], 0, "late\n", ["it does not answer"])
+    b.expect(["run", "--wait", "-q", "-u", "x", "x"], 0, "late\n", ["it does not respond"])
 
 
 def test_run_fails_if_output_is_missing(b: Bench) -> None:

@@ -26,13 +26,13 @@ ONE: Json = {
          "usedCpuPercent": 90, "cpuUsec": 61230000, "tasks": 3},
         {"name": "web@1.service", "reservedMemory": 100 * MIB, "reservedCpuPercent": 50, "usedMemory": 200 * MIB,
          "peakMemory": 300 * MIB, "usedCpuPercent": 10, "cpuUsec": 4000000000, "tasks": 12}]}
-TWO: Json = {"machineID": "b" * 32, "hostname": "node2", "error": "it did not answer within 1 s", "reservedMemory": MIB,
+TWO: Json = {"machineID": "b" * 32, "hostname": "node2", "error": "it did not respond within 1 s", "reservedMemory": MIB,
              "reservedCpuPercent": 0,
              "units": [{"name": "web@2.service", "reservedMemory": MIB, "reservedCpuPercent": 0}]}
 TABLES = """\
 MACHINE  MEMORY  OTHERS  RESERVED    USED  CPUS  RCPU  %CPU  TASKS
 node1      4.0G  512.0M    300.0M  740.0M     4    50   110     90
-node2         -       -      1.0M       -     -     0     -      -  it did not answer within 1 s
+node2         -       -      1.0M       -     -     0     -      -  it did not respond within 1 s
 
 UNIT           MACHINE  RESERVED    USED    PEAK  RCPU  %CPU      TIME  TASKS
 small.service  node1      200.0M   20.0M       -     0    90   1:01.23      3

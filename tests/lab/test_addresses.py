@@ -111,7 +111,7 @@ def test_a_copy_of_the_only_voter_is_told_so(cluster: Cluster) -> None:
     cluster.install(copy)
     copy.systemctl("start", "fleetd")
     wait_until(lambda: copy.journal("fleetd"), 30, "the copy to say what is wrong",
-               accept=lambda text: f"another host answers as the same server at {original.ip}:{PORT}" in text)
+               accept=lambda text: f"another host responds as the same server at {original.ip}:{PORT}" in text)
     assert_stays(lambda: "has moved to" in copy.journal("fleetd"), 12, "where the copy is")
     copy.systemctl("stop", "fleetd")
     assert f"Voters:         {original.ip}:{PORT}" in copy.run(["fleetd", "--recover-quorum", "--show"]).stdout

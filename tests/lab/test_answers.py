@@ -51,12 +51,12 @@ STORED = {
 
 def unreachable(why: str) -> dict[str, Answer]:
     """The commands that only the unit's machine can answer."""
-    return {command: Answer(1, "", f"Unit {{unit}}: {command} failed on {{name}} ({{legend}}): it does not answer: {why}")
+    return {command: Answer(1, "", f"Unit {{unit}}: {command} failed on {{name}} ({{legend}}): it does not respond: {why}")
             for command in ("reload", "try-restart", "kill", "reset-failed")} | {
-                "status": Answer(1, None, f"it does not answer: {why}"),
-                "show": Answer(1, "", f"Unit {{unit}} on {{name}}: it does not answer: {why}"),
-                "journal": Answer(1, "", f"Machine {{host}}: it does not answer: {why}"),
-                "top": Answer(0, None, f"it does not answer: {why}"),
+                "status": Answer(1, None, f"it does not respond: {why}"),
+                "show": Answer(1, "", f"Unit {{unit}} on {{name}}: it does not respond: {why}"),
+                "journal": Answer(1, "", f"Machine {{host}}: it does not respond: {why}"),
+                "top": Answer(0, None, f"it does not respond: {why}"),
                 "run": Answer(0, "", "Waiting for a machine: "),
                 **STORED}
 

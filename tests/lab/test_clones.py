@@ -115,7 +115,7 @@ def test_a_copied_disk_has_no_vote(cluster: Cluster) -> None:
     kept = {unit: copies for unit, copies in before.items() if copies[0].host != third.name}
     now = lives(cluster.hosts, "job@*")
     assert {unit: now[unit] for unit in kept} == kept
-    assert "another host answers as this server at" in third.journal("fleetd", 1000)
+    assert "another host responds as this server at" in third.journal("fleetd", 1000)
 
 
 @lab_test(deadline_s=120)

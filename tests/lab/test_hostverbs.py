@@ -367,13 +367,13 @@ def test_a_lost_host_is_named(cluster: Cluster) -> None:
     lost.power_cut()
     began = patience.now()
     done = wait_until(lambda: cluster.ctl(other, "status", "all", check=False), 2 * TTL_S + 10,
-                      "status to say that a host is lost", accept=lambda done: "it does not answer: lost" in done.stdout)
+                      "status to say that a host is lost", accept=lambda done: "it does not respond: lost" in done.stdout)
     print(f"       named as lost after {patience.now() - began:.1f} s")
-    assert re.search(rf"Machine: {lost.machine_id[:8]}\.\.\./{lost.ip} \({lost.name}\): it does not answer: lost, "
+    assert re.search(rf"Machine: {lost.machine_id[:8]}\.\.\./{lost.ip} \({lost.name}\): it does not respond: lost, "
                      r"no heartbeat for \d+ s\n", done.stdout), done.stdout
     assert done.stdout.count("Active: active (running)") == 2 and done.returncode != 0
     said = cluster.ctl(other, "journal", "all", check=False)
-    assert f"Machine {lost.name} ({lost.machine_id[:8]}): it does not answer" in said.stderr
+    assert f"Machine {lost.name} ({lost.machine_id[:8]}): it does not respond" in said.stderr
     assert f" {other.name} sh[" in said.stdout and said.returncode == 1
     lost.boot()
     cluster.wait_ready()

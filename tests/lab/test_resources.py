@@ -72,7 +72,7 @@ def test_top_names_a_host_that_does_not_answer(cluster: Cluster) -> None:
     try:
         rows = json.loads(cluster.ctl(asked, "top", "--once", "-o", "json", timeout=5).stdout)["machines"]
         errors = {row["hostname"]: row["error"] for row in rows}
-        assert errors[asked.name] is None and "did not answer" in errors[quiet.name], errors
+        assert errors[asked.name] is None and "did not respond" in errors[quiet.name], errors
     finally:
         quiet.thaw()
     cluster.wait_ready()

@@ -733,7 +733,7 @@ void sim_log(int priority, const char *message, const char *const *fields)
     sim_note(sim.current, "%s", message);
     sim_law_logged();
     lost = strstr(message, " is lost: unreachable for") != NULL;
-    hung = strstr(message, ": fleetd does not answer there") != NULL ||
+    hung = strstr(message, ": fleetd does not respond there") != NULL ||
            strstr(message, ": fleetd was stopped there") != NULL;
     for (; (lost || hung) && fields != NULL && *fields != NULL; fields++)
         if (str_has_prefix(*fields, machine))

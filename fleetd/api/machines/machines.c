@@ -62,7 +62,7 @@ char *api_machine_silence(const struct api_request *request, const char *machine
     if (state == MACHINE_EXPECTED)
         return xstrdup("it has not connected to the leader yet");
     silent_ms = scheduler_machine_silent_ms(scheduler, machine_id, api->backend.now_ms(api->data));
-    return xasprintf("it does not answer: %s, no heartbeat for %llu s",
+    return xasprintf("it does not respond: %s, no heartbeat for %llu s",
                      machine != NULL ? api_machine_state(scheduler, machine) : machine_state_to_string(state),
                      (unsigned long long)silent_ms / 1000);
 }

@@ -163,7 +163,7 @@ static void consider(struct api_request *request, const struct registry_machine 
         leave_out(work, machine->id, machine->hostname, "it is confirmed as lost", false);
     else if (!is_pending && need == REBOOT_NEED_UNKNOWN)
         leave_out(work, machine->id, machine->hostname,
-                  "it does not answer, so it is not known whether it needs a reboot", true);
+                  "it does not respond, so it is not known whether it needs a reboot", true);
     else if (work->required &&
              is_still_required(request, registry_reboot(api_registry(request), machine->id)))
         leave_out(work, machine->id, machine->hostname,

@@ -258,7 +258,7 @@ static void set_hung(struct scheduler *scheduler, struct host *host, struct effe
         out, NEWS_DAEMON_SILENT, LOG_WARNING, host->id, NULL, "",
         machine != NULL && machine->daemon_stopped
             ? "Machine %s (%s): fleetd was stopped there. Its units keep running and are not moved"
-            : "Machine %s (%s): fleetd does not answer there, but the machine does. Its units keep running "
+            : "Machine %s (%s): fleetd does not respond there, but the machine does. Its units keep running "
               "and are not moved",
         host->id, scheduler_hostname(scheduler, host->id));
     scheduler_set_host_state(scheduler, host, MACHINE_HUNG);

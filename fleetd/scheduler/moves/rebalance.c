@@ -40,7 +40,7 @@ static char *machine_obstacle(const struct scheduler *scheduler)
         if (state == MACHINE_LOST) /* Its units have been placed anew. */
             continue;
         if (state != MACHINE_READY)
-            return xasprintf("%s does not answer", machines[i]->hostname);
+            return xasprintf("%s does not respond", machines[i]->hostname);
         if (scheduler_machine_shuts_down(scheduler, machines[i]->id))
             return xasprintf("%s is shutting down", machines[i]->hostname);
         if (scheduler_drain_goes_on(scheduler, machines[i]->id))

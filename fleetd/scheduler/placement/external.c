@@ -134,7 +134,7 @@ static char *stuck_text(const struct scheduler *scheduler, const struct plan *pl
     if (change != NULL)
         return xasprintf("it has just been unscheduled: %s", change->reason);
     if (scheduler_machine_state(scheduler, unit->target) != MACHINE_READY)
-        return xasprintf("its current machine, %s, does not answer",
+        return xasprintf("its current machine, %s, does not respond",
                          scheduler_hostname(scheduler, unit->target));
     return NULL;
 }

@@ -73,7 +73,7 @@ enum condition scheduler_condition(const struct scheduler *scheduler, const stru
     if (host != NULL && host->state != MACHINE_READY && host->state != MACHINE_LOST) {
         *ret_reason = condition == CONDITION_WAITING
                           ? TAKE_PTR(why)
-                          : xasprintf("%s does not answer", scheduler_hostname(scheduler, host->id));
+                          : xasprintf("%s does not respond", scheduler_hostname(scheduler, host->id));
         return CONDITION_UNKNOWN;
     }
     if (report != NULL && report_has_run(report) && condition >= CONDITION_WAITING)

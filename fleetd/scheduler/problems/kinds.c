@@ -13,7 +13,7 @@ static const struct problem_kind_row rows[PROBLEM_KIND_COUNT] = {
     [PROBLEM_MACHINE_LOST] = {"machine-lost", SEVERITY_ERROR, "%s is lost", "fleetctl events --machine=%s"},
     [PROBLEM_MACHINE_MISSING] = {"machine-missing", SEVERITY_ERROR, "%s is missing",
                                  "fleetctl confirm-lost %s"},
-    [PROBLEM_MACHINE_HUNG] = {"machine-hung", SEVERITY_ERROR, "%s does not answer",
+    [PROBLEM_MACHINE_HUNG] = {"machine-hung", SEVERITY_ERROR, "%s does not respond",
                               "fleetctl ssh %s systemctl status fleetd"},
     [PROBLEM_SYSTEMD_UNREACHABLE] = {"systemd-unreachable", SEVERITY_ERROR, "systemd is unreachable on %s",
                                      "fleetctl ssh %s journalctl -e -u fleetd"},

@@ -40,7 +40,7 @@ static void on_timer(uv_timer_t *timer)
 {
     struct stop_notice *stop_notice = timer->data;
 
-    log_info("The leader does not answer in time; stopping without its acknowledgment");
+    log_info("The leader does not respond in time; stopping without its acknowledgment");
     stop_notice_answered(stop_notice->worker);
 }
 

@@ -279,9 +279,9 @@ static void test_a_new_value_continues_no_paused_rollout(void **state)
 static void hosts_answer(struct world *world, const char *first, const char *second)
 {
     assert_int_equal(world->asked_count, 2);
-    unit_answers(world, first, "it does not answer");
+    unit_answers(world, first, "it does not respond");
     assert_int_equal(world->status, 0);
-    unit_answers(world, second, "it does not answer");
+    unit_answers(world, second, "it does not respond");
 }
 
 static void test_unknown_credentials(void **state)

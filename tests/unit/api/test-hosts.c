@@ -114,13 +114,14 @@ static void test_those_who_do_not_answer(void **state)
     world->mute = ID_B;
     assert_true(get(world, V1 "/status/g.service", "") != 0);
     assert_int_equal(world->asked_count, 1);
-    unit_answers(world, NULL, "it did not answer within 6 s");
-    assert_has(world, "{\"error\":\"it did not answer within 6 s\",\"hostname\":\"node1\"");
+    unit_answers(world, NULL, "it did not respond within 6 s");
+    assert_has(world, "{\"error\":\"it did not respond within 6 s\",\"hostname\":\"node1\"");
     /* The last report is in the answer. */
     assert_has(world, "\"error\":\"its fleetd is too old for this query: upgrade it\"");
     assert_has(world,
                "\"unit\":{\"activeState\":\"active\",\"loadState\":\"loaded\",\"subState\":\"running\"}");
-    assert_has(world, "\"error\":\"it does not answer: lost, no heartbeat for 34 s\",\"hostname\":\"node3\"");
+    assert_has(world,
+               "\"error\":\"it does not respond: lost, no heartbeat for 34 s\",\"hostname\":\"node3\"");
 
     /* No machine answers: the answer comes at once. */
     world->scheduler.expected = ID_A;
@@ -567,7 +568,7 @@ static void test_statuses(void **state)
     unit_answers(world, "{\"units\":{\"a.service\":" UNIT("active") "}}",
                  NULL); /* There was no room for the other unit. */
     unit_answers(world, "{\"units\":{\"g.service\":{\"error\":\"its systemd does not say\"}}}", NULL);
-    unit_answers(world, NULL, "it did not answer within 6 s");
+    unit_answers(world, NULL, "it did not respond within 6 s");
     assert_int_equal(world->status, 200);
     assert_has(world, "\"left\":[\"g.service\"]");
     assert_has(world, "\"unknown\":[\"no.service\"]");
@@ -577,10 +578,10 @@ static void test_statuses(void **state)
     assert_true(post(world, V1 "/statuses", "{\"units\":[\"g.service\"]}") != 0);
     unit_answers(world, "{\"units\":{\"g.service\":" UNIT("active") "}}", NULL);
     unit_answers(world, "{\"units\":{\"g.service\":{\"error\":\"its systemd does not say\"}}}", NULL);
-    unit_answers(world, NULL, "it did not answer within 6 s");
+    unit_answers(world, NULL, "it did not respond within 6 s");
     assert_lacks(world, "left");
     assert_has(world, "\"error\":\"its systemd does not say\",\"hostname\":\"node2\"");
-    assert_has(world, "\"error\":\"it did not answer within 6 s\",\"hostname\":\"node3\"");
+    assert_has(world, "\"error\":\"it did not respond within 6 s\",\"hostname\":\"node3\"");
 }
 
 /* There are more hosts than one request may ask: units on the others are left for the next one. */

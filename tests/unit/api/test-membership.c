@@ -291,7 +291,7 @@ static void test_a_vote_that_is_needed_is_kept(void **state)
     add_three(world);
     world->two_voters = world->silent_voter = true;
     ask_raw(world, &forced);
-    assert_error(world, 409, "host votes, and of the 2 other voters only 1 answers");
+    assert_error(world, 409, "host votes, and of the 2 other voters only 1 responds");
     assert_non_null(registry_machine(world->registry, ID_B));
     world->silent_voter = false;
     ask_raw(world, &forced);

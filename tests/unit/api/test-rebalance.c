@@ -40,11 +40,11 @@ static void test_the_plan(void **state)
                "to do\",\"to\":\"" ID_B "\",\"unit\":\"web.service\"},{\"from\":\"" ID_A
                "\",\"handover\":false,\"reason\":\"so has it\",\"to\":\"" ID_B
                "\",\"unit\":\"db.service\"}],\"obstacle\":\"\"}");
-    world->scheduler.obstacle = "host-c does not answer";
+    world->scheduler.obstacle = "host-c does not respond";
     assert_get(world, V1 "/rebalance", "max=1",
                "{\"more\":true,\"moves\":[{\"from\":\"" ID_A "\",\"handover\":true,\"reason\":\"it has less "
                "to do\",\"to\":\"" ID_B
-               "\",\"unit\":\"web.service\"}],\"obstacle\":\"host-c does not answer\"}");
+               "\",\"unit\":\"web.service\"}],\"obstacle\":\"host-c does not respond\"}");
     world->scheduler.move_count = 0;
     world->scheduler.obstacle = NULL;
     assert_get(world, V1 "/rebalance", NULL, "{\"more\":false,\"moves\":[],\"obstacle\":\"\"}");
@@ -83,9 +83,9 @@ static void test_only_the_next_move_can_be_made(void **state)
     ask(world, "POST", V1 "/rebalance", ASK("db.service", ID_B));
     assert_error(world, 409,
                  "the plan has changed: moving db.service to that machine is no longer the next step\"");
-    world->scheduler.obstacle = "host-c does not answer";
+    world->scheduler.obstacle = "host-c does not respond";
     ask(world, "POST", V1 "/rebalance", ASK("web.service", ID_B));
-    assert_error(world, 409, "no unit can be moved now: host-c does not answer\"");
+    assert_error(world, 409, "no unit can be moved now: host-c does not respond\"");
     world->scheduler.obstacle = NULL;
     world->scheduler.move_count = 0;
     ask(world, "POST", V1 "/rebalance", ASK("web.service", ID_B));

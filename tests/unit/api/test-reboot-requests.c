@@ -97,7 +97,7 @@ static void test_required_asks_the_hosts(void **state)
 
     world->scheduler.missing = ID_A;
     ask_raw(world, &(struct ask){"POST", V1 "/reboots", .body = "{\"required\":true}"});
-    unit_answers(world, NULL, "it did not answer");
+    unit_answers(world, NULL, "it did not respond");
     unit_answers(world, "{\"required\":true}", NULL);
     assert_has(world, "\"machines\":[\"" ID_B "\"]");
     assert_has(world, "it is not known whether it needs a reboot");

@@ -83,9 +83,10 @@ static void test_hosts_that_do_not_answer(void **state)
     world->scheduler.lost = ID_B;
     assert_true(get(world, "") != 0);
     assert_int_equal(world->asked_count, 1);
-    unit_answers(world, NULL, "it did not answer within 1 s");
-    assert_has(world, "\"error\":\"it did not answer within 1 s\",\"hostname\":\"node1\"");
-    assert_has(world, "\"error\":\"it does not answer: lost, no heartbeat for 34 s\",\"hostname\":\"node2\"");
+    unit_answers(world, NULL, "it did not respond within 1 s");
+    assert_has(world, "\"error\":\"it did not respond within 1 s\",\"hostname\":\"node1\"");
+    assert_has(world,
+               "\"error\":\"it does not respond: lost, no heartbeat for 34 s\",\"hostname\":\"node2\"");
     assert_has(world, "\"reservedMemory\":1104857600,"); /* That is known all the same. */
     for (size_t i = 0; i < ARRAY_SIZE(answers); i++) {
         assert_true(get(world, "") != 0);

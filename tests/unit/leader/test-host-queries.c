@@ -132,7 +132,7 @@ static void test_ends_without_an_answer(void **state)
     host_queries_tick(host_queries, 5999);
     assert_int_equal(late.count, 0);
     host_queries_tick(host_queries, 6000);
-    assert_string_equal(late.why, "it did not answer within 5 s");
+    assert_string_equal(late.why, "it did not respond within 5 s");
     assert_int_equal(a.cancels, 1);
 
     id = ask(host_queries, &a, &cancelled);

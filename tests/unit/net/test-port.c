@@ -289,7 +289,7 @@ static void test_silent_server(void **state)
     port_set_greeting_ms(f->client, 50);
     dial_to(f, &end, text, 0);
     WAIT(f, end.closed);
-    assert_string_equal(end.reason, "no answer in time");
+    assert_string_equal(end.reason, "no response in time");
     uv_close((uv_handle_t *)&silent, NULL);
     uv_run(&f->loop, UV_RUN_NOWAIT);
 }

@@ -1194,7 +1194,7 @@ static void test_a_removed_machine_keeps_a_vote_that_is_needed(void **state)
 
     fill(&f, 3, &facts);
     assert_refused(voters_may_remove(&facts.facts, 3, &err), &err,
-                   "three votes, and of the 2 other voters only 1 answers");
+                   "three votes, and of the 2 other voters only 1 responds");
     assert_int_equal(voters_may_remove(&facts.facts, 2, &err), 0);
     f.life[2] = LIFE_LEFT;
     becomes(&f, 3, 2, SERVER_STANDBY); /* The silent voter is removed first. */

@@ -269,7 +269,7 @@ static void test_machines_that_are_lost_silent_or_drained(void **state)
     falls_silent(&w, "b");
     advance(&w, TTL_MS / 2);
     packer_places(&w, now(&w), "x.service", "host-c");
-    assert_answer(&w, "its current machine, host-b, does not answer");
+    assert_answer(&w, "its current machine, host-b, does not respond");
     advance(&w, TTL_MS);
     assert_string_equal(placed_on(&w, "x.service"), "");
     packer_places(&w, now(&w), "x.service", "host-c");

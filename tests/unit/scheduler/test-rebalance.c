@@ -129,7 +129,7 @@ static void test_machines_in_the_way(void **state)
     uneven(&w, NULL);
     falls_silent(&w, "c");
     advance(&w, TTL_MS / 2);
-    assert_obstacle(&w, "host-c does not answer");
+    assert_obstacle(&w, "host-c does not respond");
     advance(&w, TTL_MS); /* It is lost, and has nothing. */
     assert_obstacle(&w, NULL);
     opens_session(&w, "c");
@@ -141,7 +141,7 @@ static void test_machines_in_the_way(void **state)
     assert_obstacle(&w, "scheduling is disabled: the leader has disable_engine set");
     may_place(&w, true);
     leads(&w);
-    assert_obstacle(&w, "host-a does not answer");
+    assert_obstacle(&w, "host-a does not respond");
     world_done(&w);
 }
 

@@ -64,7 +64,7 @@ async function request(url, body, signal) {
     const { error } = await response.json().catch(() => ({}));
     throw new ApiError(response.status, error?.message || `HTTP status ${response.status}`, error?.reason);
   } catch (error) {
-    throw error instanceof ApiError ? error : new ApiError(0, "fleetctl dashboard does not answer");
+    throw error instanceof ApiError ? error : new ApiError(0, "fleetctl dashboard does not respond");
   } finally {
     clearTimeout(timer);
     signal?.removeEventListener("abort", abort);

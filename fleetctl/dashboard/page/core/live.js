@@ -64,7 +64,7 @@ export class Live {
     while (!signal.aborted) {
       // After a failure, the first response is to end the banner at once.
       const wait = this.failure ? 0 : waitMs();
-      const overdue = setTimeout(() => this.#fail(this.failure ?? new ApiError(0, "the cluster does not answer")), OVERDUE_MS);
+      const overdue = setTimeout(() => this.#fail(this.failure ?? new ApiError(0, "the cluster does not respond")), OVERDUE_MS);
       /** @type {Overview | ApiError} */
       const response = await get("overview", { ...screen.query, after, waitMs: after && wait }, signal).catch(asApiError);
       clearTimeout(overdue);
