@@ -267,7 +267,7 @@ static int read_patiently(struct journal *j, size_t lines, uint64_t wait_ms, str
             return 0;
         j->safe_usec = UINT64_MAX;
         print_held(j, SIZE_MAX);
-        if (ctl_api_is_transient(r) && !retry.waiting)
+        if (ctl_api_is_transient(r) && retry.waits == 0)
             print_error("%s (retrying for %d s)", err_text(&why, r), RETRY_TIMEOUT_MS / 1000);
         if (!ctl_api_is_transient(r) || retry_wait(&retry, r) < 0)
             return err_set(err, r, "%s", err_text(&why, r));

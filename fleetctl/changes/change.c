@@ -2,11 +2,11 @@
 #include <config.h>
 
 #include "fleetctl/changes/change.h"
-#include "fleetctl/wait/pause.h"
 
 #include <errno.h>
 
-#define CONFLICT_PAUSE_MS 100
+#define CONFLICT_PAUSE_MS 100 /* Each pause is this much longer than the one before. */
+#define CONFLICT_RETRIES  3
 
 /* Returns how many units from 'start' on fit into one request. */
 static size_t chunk_size(const json_t *units, size_t start)
@@ -96,9 +96,10 @@ int change_post(struct ctl_api *api, const json_t *units, json_t *generations, s
     return r;
 }
 
-bool change_try_again(int r, unsigned try)
+bool change_try_again(struct retry *retry, int r)
 {
-    if ((r != -ENOENT && r != -EEXIST) || try >= CHANGE_TRIES_MAX)
-        return false;
-    return pause_ms((uint64_t)CONFLICT_PAUSE_MS * try) == 0;
+    retry->limit_ms = UINT64_MAX; /* One attempt with many units may take long. */
+    retry->waits_max = CONFLICT_RETRIES;
+    retry->pause_ms += CONFLICT_PAUSE_MS;
+    return (r == -ENOENT || r == -EEXIST) && retry_wait(retry, r) == 0;
 }

@@ -9,10 +9,10 @@
 
 #include "base/err.h"
 #include "fleetctl/client/api.h"
+#include "fleetctl/wait/retry.h"
 
 #define CHANGE_UNITS_MAX 1000         /* For one request. */
 #define CHANGE_BYTES_MAX (900 * 1024) /* For the text of one request. */
-#define CHANGE_TRIES_MAX 4
 
 struct change_request {
     const json_t *units; /* The array of changes for the API; it may be empty. */
@@ -35,7 +35,7 @@ void change_collect(const json_t *replies, const char *key, json_t *ret);
  * 'generations'. Fails like ctl_api_call(). */
 int change_post(struct ctl_api *api, const json_t *units, json_t *generations, struct err *err);
 
-/* After try number 'try' (from 1) has failed with 'r': whether the command should read the stored units
+/* After an attempt has failed with 'r': whether the command should read the stored units
  * and plan again. It should if the request was refused because another client has changed them meanwhile.
- * Then waits a moment. */
-bool change_try_again(int r, unsigned try);
+ * Then waits a moment. 'retry' is all zero before the first attempt. */
+bool change_try_again(struct retry *retry, int r);

@@ -198,7 +198,7 @@ static int commit(struct restart *m, json_t *generations, struct err *err)
 
     if (m->ctl->options.at_once)
         json_object_set_new(more, "allAtOnce", json_true());
-    for (unsigned try = 1;; try++) {
+    for (struct retry retry = {0};;) {
         *err = (struct err){0};
         r = plan(m, generations, err);
         if (r == 0) {
@@ -209,7 +209,7 @@ static int commit(struct restart *m, json_t *generations, struct err *err)
             change_collect(replies, "revision", m->revisions);
             change_collect(replies, "pausedRevision", m->paused);
         }
-        if (!change_try_again(r, try))
+        if (!change_try_again(&retry, r))
             return r;
     }
 }

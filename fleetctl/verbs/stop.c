@@ -195,16 +195,16 @@ static int commit(struct removal *m, const struct strlist *args, json_t *generat
 {
     int r;
 
-    for (unsigned try = 1;; try++) {
+    for (struct retry retry = {0};;) {
         *err = (struct err){0};
-        m->again = try > 1;
+        m->again = retry.waits > 0;
         r = plan(m, args, err);
         if (r < 0)
             return r;
         if (!m->again)
             say_unknown(m);
         r = change_post(m->ctl->api, m->changes, generations, err);
-        if (!change_try_again(r, try))
+        if (!change_try_again(&retry, r))
             return r;
     }
 }

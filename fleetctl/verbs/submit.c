@@ -31,7 +31,7 @@ static int commit(struct unit_plan *c, json_t *generations)
     struct err err = {0};
     int r;
 
-    for (unsigned try = 1;; try++) {
+    for (struct retry retry = {0};;) {
         err = (struct err){0};
         r = unit_plan_compute(c, generations, &err);
         if (r < 0) {
@@ -41,7 +41,7 @@ static int commit(struct unit_plan *c, json_t *generations)
         r = unit_plan_upload(c, &err);
         if (r == 0)
             r = change_post(c->ctl->api, c->changes, generations, &err);
-        if (!change_try_again(r, try))
+        if (!change_try_again(&retry, r))
             break;
     }
     for (size_t i = 0; i < c->notes.count; i++)

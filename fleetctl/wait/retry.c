@@ -11,19 +11,19 @@
 int retry_wait(struct retry *retry, int error)
 {
     assert(error < 0);
-    if (!retry->waiting) {
-        retry->waiting = true;
+    if (retry->waits++ == 0)
         retry->since_ms = now_ms();
-    }
+    if (retry->waits_max != 0 && retry->waits > retry->waits_max)
+        return error;
     return retry_elapsed_ms(retry) < retry->limit_ms ? pause_ms(retry->pause_ms) : error;
 }
 
 void retry_reset(struct retry *retry)
 {
-    retry->waiting = false;
+    retry->waits = 0;
 }
 
 uint64_t retry_elapsed_ms(const struct retry *retry)
 {
-    return retry->waiting ? now_ms() - retry->since_ms : 0;
+    return retry->waits > 0 ? now_ms() - retry->since_ms : 0;
 }

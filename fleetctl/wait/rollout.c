@@ -500,7 +500,7 @@ static int follow(struct follower *f, uint64_t deadline_ms)
         else if (ctl_api_is_transient(r))
             r = retry_wait(&retry, r);
         if (r == -EINTR) {
-            if (!retry.waiting)
+            if (retry.waits == 0)
                 look_a_last_time(f);
             print_error("Interrupted: no longer waiting.");
             say_rest();

@@ -263,7 +263,7 @@ static int retry_request(struct waiter *w, int r, const struct err *err)
 {
     if (!ctl_api_is_transient(r))
         return r;
-    if (!w->retry.waiting)
+    if (w->retry.waits == 0)
         print_error("%s (the change is stored; retrying for %d s to get its result)", err_text(err, r),
                     RETRY_TIMEOUT_MS / 1000);
     return retry_wait(&w->retry, r);
