@@ -279,6 +279,8 @@ void registry_copies_update(struct registry *registry, struct registry_unit *uni
 {
     const char *machine_id = unit->requirements->global ? "" : unit->target[0] != '\0' ? unit->target : NULL;
 
+    if (unit->copies.parsed != NULL) /* Those who keep these requirements must read them again. */
+        strlist_add(&registry->changes.units, unit->name);
     forget_parsed(&unit->copies);
     if (presumed != NULL) {
         update_rolling(registry, unit, presumed);

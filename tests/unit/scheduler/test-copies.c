@@ -567,6 +567,20 @@ static void a_held_back_copy_reserves_what_its_revision_says(void **state)
 }
 
 /* The canary keeps its revision when another rollout replaces the paused one. */
+/* The world compares each kept plan with a plan from scratch. */
+static void the_same_file_again_leaves_the_plan_current(void **state)
+{
+    struct world w;
+
+    begin_at(&w, FEATURE_LEVEL, PLAIN EVERYWHERE);
+    user_applies(&w, UNIT, BAD EVERYWHERE);
+    run_for(&w, 3000);
+    user_submits(&w, UNIT, BAD EVERYWHERE, LAUNCHED);
+    assert_string_equal(outcome_of(&w, UNIT), "failed");
+    assert_int_equal(assigned_revision(&w, "c"), 1);
+    world_done(&w);
+}
+
 static void a_held_back_copy_starts_with_its_revision(void **state)
 {
     struct world w;
@@ -954,6 +968,7 @@ int main(void)
         cmocka_unit_test(snapshots_have_all_copies),
         cmocka_unit_test(each_copy_reserves_what_its_revision_says),
         cmocka_unit_test(a_held_back_copy_reserves_what_its_revision_says),
+        cmocka_unit_test(the_same_file_again_leaves_the_plan_current),
         cmocka_unit_test(a_held_back_copy_starts_with_its_revision),
         cmocka_unit_test(a_new_leader_checks_whether_a_larger_revision_fits),
         cmocka_unit_test(each_revision_chooses_its_machines),
