@@ -16,7 +16,7 @@
 /* Encoded, because a decoded message may be many times as large. */
 struct inbox_item {
     struct inbox_item *prev, *next;
-    bool is_reports;
+    Fleet__SessionUp__MessageCase kind;
     size_t size;
     uint8_t bytes[];
 };
@@ -38,14 +38,40 @@ unsigned inbox_cost(const Fleet__SessionUp *message)
     }
 }
 
+static bool is_reports(const struct inbox_item *item)
+{
+    return item != NULL && item->kind == FLEET__SESSION_UP__MESSAGE_REPORTS;
+}
+
+static void remove_item(struct inbox *inbox, struct inbox_item *item)
+{
+    DL_DELETE(inbox->items, item);
+    inbox->bytes -= sizeof *item + item->size;
+    free(item);
+}
+
+/* A registration describes the whole machine, so it replaces an earlier one. Any message in between, except
+ * reports, may rely on the earlier one. */
+static void drop_outdated_registration(struct inbox *inbox)
+{
+    struct inbox_item *item = inbox->items != NULL ? inbox->items->prev : NULL;
+
+    while (item != inbox->items && is_reports(item))
+        item = item->prev;
+    if (item != NULL && item->kind == FLEET__SESSION_UP__MESSAGE_MACHINE)
+        remove_item(inbox, item);
+}
+
 bool inbox_add(struct inbox *inbox, const Fleet__SessionUp *message, const uint8_t *bytes, size_t size)
 {
     struct inbox_item *item;
 
     if (inbox->bytes + sizeof *item + size > INBOX_BYTES_MAX)
         return false;
+    if (message->message_case == FLEET__SESSION_UP__MESSAGE_MACHINE)
+        drop_outdated_registration(inbox);
     item = xcalloc(1, sizeof *item + size);
-    item->is_reports = message->message_case == FLEET__SESSION_UP__MESSAGE_REPORTS;
+    item->kind = message->message_case;
     item->size = size;
     memcpy(item->bytes, bytes, size);
     DL_APPEND(inbox->items, item);
@@ -58,22 +84,13 @@ bool inbox_is_empty(const struct inbox *inbox)
     return inbox->items == NULL;
 }
 
-static void remove_first(struct inbox *inbox)
-{
-    struct inbox_item *item = inbox->items;
-
-    DL_DELETE(inbox->items, item);
-    inbox->bytes -= sizeof *item + item->size;
-    free(item);
-}
-
 static Fleet__SessionUp *take_first(struct inbox *inbox)
 {
     Fleet__SessionUp *message =
         decode(&fleet__session_up__descriptor, inbox->items->bytes, inbox->items->size);
 
     assert(message != NULL);
-    remove_first(inbox);
+    remove_item(inbox, inbox->items);
     return message;
 }
 
@@ -95,7 +112,7 @@ static void take_reports(struct inbox *inbox, void (*use)(const Fleet__SessionUp
         GROW(all.reports, capacity, all.n_reports + part->n_reports);
         for (size_t i = 0; i < part->n_reports; i++)
             all.reports[all.n_reports++] = part->reports[i];
-    } while (inbox->items != NULL && inbox->items->is_reports && bytes + inbox->items->size <= FRAME_MAX);
+    } while (is_reports(inbox->items) && bytes + inbox->items->size <= FRAME_MAX);
 
     batch.message_case = FLEET__SESSION_UP__MESSAGE_REPORTS;
     batch.reports = &all;
@@ -110,7 +127,7 @@ void inbox_take(struct inbox *inbox, void (*use)(const Fleet__SessionUp *message
 {
     Fleet__SessionUp *message;
 
-    if (inbox->items->is_reports) {
+    if (is_reports(inbox->items)) {
         take_reports(inbox, use, data);
         return;
     }
@@ -122,5 +139,5 @@ void inbox_take(struct inbox *inbox, void (*use)(const Fleet__SessionUp *message
 void inbox_done(struct inbox *inbox)
 {
     while (inbox->items != NULL)
-        remove_first(inbox);
+        remove_item(inbox, inbox->items);
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The messages of one session that wait for their machine's budget (fleetd/scheduler/machine_budget.h), in
  * the order of their arrival. Reports that wait next to each other leave as one message, which costs as much
- * as one. So a busy host's reports are batched, and none is lost. */
+ * as one. So a busy host's reports are batched, and none is lost. Of several registrations, only the last
+ * one stays. */
 #pragma once
 
 #include <stdbool.h>

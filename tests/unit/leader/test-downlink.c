@@ -391,6 +391,60 @@ static void test_reports_beyond_the_budget_are_batched(void **state)
     leader_done(&leader, &end, 1);
 }
 
+/* One letter for each message: a registration with that host name, or '.' for reports, or '!' for a goodbye.
+ */
+static void add_to_inbox(struct inbox *inbox, char letter)
+{
+    Fleet__RegisterMachine machine = FLEET__REGISTER_MACHINE__INIT;
+    Fleet__Reports reports = FLEET__REPORTS__INIT;
+    Fleet__Goodbye goodbye = FLEET__GOODBYE__INIT;
+    Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
+    char name[] = {letter, '\0'};
+    uint8_t bytes[64];
+
+    machine.hostname = name;
+    if (letter == '.') {
+        message.message_case = FLEET__SESSION_UP__MESSAGE_REPORTS;
+        message.reports = &reports;
+    } else if (letter == '!') {
+        message.message_case = FLEET__SESSION_UP__MESSAGE_GOODBYE;
+        message.goodbye = &goodbye;
+    } else {
+        message.message_case = FLEET__SESSION_UP__MESSAGE_MACHINE;
+        message.machine = &machine;
+    }
+    assert_true(inbox_add(inbox, &message, bytes, fleet__session_up__pack(&message, bytes)));
+}
+
+static void append_letter(const Fleet__SessionUp *message, void *data)
+{
+    char *end = strchr(data, '\0');
+
+    if (message->message_case == FLEET__SESSION_UP__MESSAGE_MACHINE)
+        *end = message->machine->hostname[0];
+    else
+        *end = message->message_case == FLEET__SESSION_UP__MESSAGE_REPORTS ? '.' : '!';
+}
+
+static void test_a_registration_replaces_one_that_waits(void **state)
+{
+    static const char *const cases[][2] = {
+        {"a", "a"}, {"abc", "c"}, {".a..b.c.", ".c."}, {"a!b", "a!b"}, {"..a", ".a"},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct inbox inbox = {0};
+        char taken[16] = "";
+
+        for (const char *letter = cases[i][0]; *letter != '\0'; letter++)
+            add_to_inbox(&inbox, *letter);
+        while (!inbox_is_empty(&inbox))
+            inbox_take(&inbox, append_letter, taken);
+        assert_string_equal(taken, cases[i][1]);
+        assert_int_equal(inbox.bytes, 0);
+    }
+}
+
 static void test_reports_before_the_opening_belong_to_it(void **state)
 {
     struct fixture *f = *state;
@@ -567,6 +621,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_reports_before_the_opening_belong_to_it, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_share_may_exceed_what_a_connection_holds, setup, teardown),
         cmocka_unit_test_setup_teardown(test_watched_names_have_a_budget_of_their_own, setup, teardown),
+        cmocka_unit_test(test_a_registration_replaces_one_that_waits),
         cmocka_unit_test(test_deferred_work_waits_for_a_slice),
         cmocka_unit_test_setup_teardown(test_only_heartbeats_pass_when_the_slice_is_used, setup, teardown),
         cmocka_unit_test_setup_teardown(test_refused_openings_have_a_budget, setup, teardown),
