@@ -232,7 +232,7 @@ static void warn_of_losses(const struct voters_view *view, struct strbuf *to)
 {
     if (view->voters > 1 && view->answering < view->voters && view->answering <= view->voters / 2 + 1)
         strbuf_addf(to,
-                    "%s%zu of %zu voters answer: if one more is lost, the cluster accepts no changes until "
+                    "%s%zu of %zu voters respond: if one more is lost, the cluster accepts no changes until "
                     "one is back",
                     to->size > 0 ? "; " : "", view->answering, view->voters);
 }

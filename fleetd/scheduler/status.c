@@ -210,9 +210,9 @@ static char *silence_text(const struct scheduler *scheduler, const struct regist
     if (host->state == MACHINE_EXPECTED)
         return xasprintf("%s has not connected to the leader yet", name);
     if (host->state == MACHINE_SUSPECTED)
-        return xasprintf("%s does not answer at the moment", name);
+        return xasprintf("%s does not respond at the moment", name);
     if (scheduler_lease_runs_out(host, unit))
-        return xasprintf("fleetd does not answer on %s, and its lease is expiring: the unit %s", name,
+        return xasprintf("fleetd does not respond on %s, and its lease is expiring: the unit %s", name,
                          registry_binding(scheduler->registry, unit) != NULL ? "stops, and waits for its home"
                                                                              : "will be rescheduled");
     if (scheduler_daemon_was_stopped(scheduler, host))
@@ -220,7 +220,7 @@ static char *silence_text(const struct scheduler *scheduler, const struct regist
                          "started there",
                          name);
     if (host->state == MACHINE_HUNG)
-        return xasprintf("fleetd does not answer on %s, but the machine is up: its units keep running and "
+        return xasprintf("fleetd does not respond on %s, but the machine is up: its units keep running and "
                          "are not moved (to move them, stop them there and run: fleetctl confirm-lost %s)",
                          name, name);
     if (host->state == MACHINE_MISSING && scheduler_is_unjoined(scheduler, host))

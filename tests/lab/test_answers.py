@@ -32,13 +32,13 @@ class Answer(NamedTuple):
 
 LOST = Answer(5, "", "{host} is lost: " + MAY_RUN)
 MISSING = Answer(5, "", "{host} is missing, together with others: " + MAY_RUN, waits=True)
-SILENT = Answer(5, "", "{host} is up, but fleetd does not answer there: " + MAY_RUN, waits=True)
+SILENT = Answer(5, "", "{host} is up, but fleetd does not respond there: " + MAY_RUN, waits=True)
 STOPPED = Answer(5, "", "{host} is up, but fleetd was stopped there: " + MAY_RUN, waits=True)
 LATE = Answer(1, "", "timed out waiting for unit {unit} to report state launched: ", waits=True)
 LATE_LOAD = Answer(1, "", "timed out waiting for unit {unit} to report state loaded: ", waits=True)
 GONE = Answer(4, "", "Unit {unit} not found\n")
-LEFT_OUT = {"apply_global": Answer(5, None, "to be updated when fleetd answers on their machines again: {name}\n"),
-            "apply_replicas": Answer(5, None, ".service is not updated yet: fleetd does not answer on {name}\n")}
+LEFT_OUT = {"apply_global": Answer(5, None, "to be updated when fleetd responds on their machines again: {name}\n"),
+            "apply_replicas": Answer(5, None, ".service is not updated yet: fleetd does not respond on {name}\n")}
 # The commands that need no answer from the unit's machine.
 STORED = {
     "diff": Answer(1, None, "\n+ExecStart=/bin/sleep 100000\n"),
@@ -103,7 +103,7 @@ ANSWERS: dict[str, dict[str, Answer]] = {
         "start": LATE,
         "load": LATE_LOAD,
         "explain": Answer(0, None, "{unit} is on {legend}: {name} is missing, together with others: "),
-        **silent("missing", "{name} does not answer"),
+        **silent("missing", "{name} does not respond"),
     },
     # fleetd hangs, or was stopped on purpose; its units run on, and are as it said last. It is waited for.
     "hung": {
@@ -115,9 +115,9 @@ ANSWERS: dict[str, dict[str, Answer]] = {
         "is-failed": Answer(1, "active\n"),
         "start": LATE,
         "load": LATE_LOAD,
-        "explain": Answer(0, None, "{unit} is on {legend}: fleetd does not answer on {name}, but the machine is up: "),
+        "explain": Answer(0, None, "{unit} is on {legend}: fleetd does not respond on {name}, but the machine is up: "),
         **LEFT_OUT,
-        **silent("hung", "fleetd does not answer on {name}"),
+        **silent("hung", "fleetd does not respond on {name}"),
     },
     "stopped": {
         "stop": STOPPED,
@@ -130,7 +130,7 @@ ANSWERS: dict[str, dict[str, Answer]] = {
         "load": LATE_LOAD,
         "explain": Answer(0, None, "{unit} is on {legend}: fleetd was stopped on {name}: its units keep running, "),
         **LEFT_OUT,
-        **silent("stopped", "fleetd does not answer on {name}"),
+        **silent("stopped", "fleetd does not respond on {name}"),
     },
     # The leader was killed a moment ago, and the machines still have to call the new one.
     "leaderless": {

@@ -45,7 +45,7 @@ def test_a_program_that_ends_at_once(cluster: Cluster) -> None:
     runs_on(cluster, host, before)
     unit = next(iter(of_host(before, host)))
     said = cluster.ctl(one, "explain", unit, check=False)
-    assert f"fleetd does not answer on {host.name}" in said.stdout + said.stderr, said
+    assert f"fleetd does not respond on {host.name}" in said.stdout + said.stderr, said
     assert f"fleetd does not respond on {host.name}" in cluster.ctl(one, "list-machines").stderr
     host.run(["sh", "-c", MEND_PROGRAM])
     assert_nothing_bounced(cluster, before)

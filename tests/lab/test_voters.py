@@ -179,7 +179,7 @@ def test_a_voter_that_comes_back_in_time_keeps_its_vote(cluster: Cluster) -> Non
     away = named(cluster, next(v for v in before if v != leader.name))
     away.power_cut()
     wanted = (f"{away.name} has been down for", "after 5 min another machine gets its vote",
-              "2 of 3 voters answer: if one more is lost, the cluster accepts no changes")
+              "2 of 3 voters respond: if one more is lost, the cluster accepts no changes")
     wait_until(lambda: doing(cluster, leader), 20, "list-members to say what will be done",
                accept=lambda said: all(part in said for part in wanted))
     away.boot()

@@ -42,8 +42,8 @@ const char *scheduler_silence_text(const struct scheduler *scheduler, const stru
     static const char *const states[] = {
         [MACHINE_EXPECTED] = "has not connected to the leader yet",
         [MACHINE_READY] = "is reachable",
-        [MACHINE_SUSPECTED] = "does not answer at the moment",
-        [MACHINE_HUNG] = "is up, but fleetd does not answer there",
+        [MACHINE_SUSPECTED] = "does not respond at the moment",
+        [MACHINE_HUNG] = "is up, but fleetd does not respond there",
         [MACHINE_MISSING] = "is missing, together with others",
         [MACHINE_LOST] = "is lost",
     };

@@ -48,8 +48,8 @@ static const char *unavailable_text(const struct scheduler *scheduler, const str
     if (machine_has_reboot_mark(machine))
         return "the machine is being rebooted";
     return state == MACHINE_READY  ? NULL
-           : state == MACHINE_HUNG ? "fleetd does not answer there"
-                                   : "the machine does not answer at the moment";
+           : state == MACHINE_HUNG ? "fleetd does not respond there"
+                                   : "the machine does not respond at the moment";
 }
 
 /* Whether the plan counts what the unit needs on the machine. It counts all copies but those that stop. */

@@ -250,7 +250,7 @@ static void observe_up(const struct scheduler *scheduler, uint64_t watch_ms, con
     if (scheduler->now_ms - watch->up_ms >= watch_ms && is_late(scheduler, host)) {
         watch->due_ms = scheduler->now_ms + scheduler->ttl_ms / 8;
         set_state(watch, INSTANCE_STARTING,
-                  xasprintf("%s does not answer", scheduler_hostname(scheduler, host->id)));
+                  xasprintf("%s does not respond", scheduler_hostname(scheduler, host->id)));
         return;
     }
     if (scheduler->now_ms - watch->up_ms >= watch_ms) {
@@ -329,10 +329,10 @@ void instance_watch_update(const struct scheduler *scheduler, const struct regis
     watch->due_ms = UINT64_MAX;
     if (steady && host->state == MACHINE_HUNG && !scheduler_lease_runs_out(host, instance->unit))
         set_state(watch, INSTANCE_UNHEARD,
-                  xasprintf("fleetd does not answer on %s", scheduler_hostname(scheduler, host->id)));
+                  xasprintf("fleetd does not respond on %s", scheduler_hostname(scheduler, host->id)));
     else if (host != NULL && host->state != MACHINE_READY && host->state != MACHINE_LOST)
         set_state(watch, INSTANCE_AWAY,
-                  xasprintf("%s does not answer", scheduler_hostname(scheduler, host->id)));
+                  xasprintf("%s does not respond", scheduler_hostname(scheduler, host->id)));
     else if (instance->outdated)
         observe_outdated(scheduler, instance, watch);
     else

@@ -111,7 +111,7 @@ static void end(const struct rollout_facts *facts, const struct tally *n, struct
     add_names(&reason, facts, INSTANCE_FAILED, false, "failed: ");
     add_names(&reason, facts, INSTANCE_UNPLACED, false, "not scheduled: ");
     add_names(&reason, facts, INSTANCE_UNHEARD, true,
-              "to be updated when fleetd answers on their machines again: ");
+              "to be updated when fleetd responds on their machines again: ");
     ret->reason = strbuf_take(&reason);
 }
 

@@ -596,7 +596,7 @@ static void test_one_that_has_moved_is_not_heard(void **state)
                       .moved = {false, false, true}};
 
     says(&f, 3, VOTERS_NOTHING,
-         "2 of 3 voters answer: if one more is lost, the cluster accepts no changes until one is back");
+         "2 of 3 voters respond: if one more is lost, the cluster accepts no changes until one is back");
     f.mute[2] = true;
     for (enum life life = LIFE_SILENT; life <= LIFE_GONE; life++) {
         struct voters_plan step;
@@ -830,9 +830,10 @@ static void test_a_lost_voter_is_replaced_after_the_grace_time(void **state)
     f.life[1] = LIFE_GONE;
     f.ready[3] = false;
     becomes(&f, 3, 5, SERVER_STANDBY); /* The next standby is added meanwhile. */
-    says(&f, 3, VOTERS_NOTHING,
-         "replacing two (away for 3 min) by four, which is catching up; 2 of 3 voters answer: if one more is "
-         "lost, the cluster accepts no changes until one is back");
+    says(
+        &f, 3, VOTERS_NOTHING,
+        "replacing two (away for 3 min) by four, which is catching up; 2 of 3 voters respond: if one more is "
+        "lost, the cluster accepts no changes until one is back");
     f.ready[3] = true;
     becomes(&f, 3, 4, SERVER_VOTER);
     becomes(&f, 3, 2, SERVER_STANDBY);
@@ -977,10 +978,11 @@ static void test_nobody_gives_up_a_vote_that_is_needed(void **state)
                       .part = {PART_VOTER, PART_VOTER, PART_VOTER},
                       .will = {WILL_AUTOMATIC, WILL_ALWAYS, WILL_AUTOMATIC}};
 
-    says(&f, 1, VOTERS_NOTHING,
-         "one (the target is 1) keeps its vote for now: the other voters that respond (1 of 2) would not be "
-         "a majority; 2 of 3 voters answer: if one more is lost, the cluster accepts no changes until one is "
-         "back");
+    says(
+        &f, 1, VOTERS_NOTHING,
+        "one (the target is 1) keeps its vote for now: the other voters that respond (1 of 2) would not be "
+        "a majority; 2 of 3 voters respond: if one more is lost, the cluster accepts no changes until one is "
+        "back");
     f.life[1] = LIFE_ALIVE;
     becomes(&f, 1, 3, SERVER_STANDBY);
 }
@@ -1162,7 +1164,7 @@ static void test_an_untrusted_host_gets_no_copy(void **state)
     says(&f, 3, VOTERS_NOTHING,
          "three has been down for 3 min, and no other machine can take its vote: promote one (fleetctl "
          "promote), "
-         "or remove it (fleetctl remove-machine); 2 of 3 voters answer: if one more is lost, the cluster "
+         "or remove it (fleetctl remove-machine); 2 of 3 voters respond: if one more is lost, the cluster "
          "accepts no changes until one is back");
     f.untrusted[3] = false; /* An administrator has promoted it. */
     becomes(&f, 3, 4, SERVER_STANDBY);
@@ -1182,7 +1184,7 @@ static void assert_refused(int r, const struct err *err, const char *why)
     assert_non_null(strstr(err->text, why));
 }
 
-/* Two of three voters answer, and one of these was removed. Without it, the remaining one could decide
+/* Two of three voters respond, and one of these was removed. Without it, the remaining one could decide
  * nothing. */
 static void test_a_removed_machine_keeps_a_vote_that_is_needed(void **state)
 {

@@ -270,7 +270,7 @@ static void test_a_drained_machine_is_silent_for_a_moment(void **state)
     becomes(&w, "a", DRAINING);
     advance(&w, 1000);
     assert_string_equal(placed_on(&w, "x.service"), "a");
-    assert_non_null(strstr(reason_of(&w, "x.service"), "does not answer"));
+    assert_non_null(strstr(reason_of(&w, "x.service"), "does not respond"));
     opens_session(&w, "a");
     assert_string_equal(placed_on(&w, "x.service"), "b");
     assert_true(is_handed_over(&w, "x.service"));

@@ -23,7 +23,7 @@ static void test_a_fleetd_that_hangs_moves_nothing(void **state)
     assert_int_equal(state_of(&w, "a"), MACHINE_HUNG);
     assert_int_equal(w.schedules + w.marks, 0);
     assert_string_equal(outcome_of(&w, "x.service"), "waiting");
-    assert_non_null(strstr(reason_of(&w, "x.service"), "fleetd does not answer on host-a"));
+    assert_non_null(strstr(reason_of(&w, "x.service"), "fleetd does not respond on host-a"));
     user_starts(&w, "y.service"); /* The machine gets no new units, though. */
     assert_string_equal(placed_on(&w, "y.service"), "b");
 

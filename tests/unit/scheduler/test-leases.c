@@ -213,7 +213,7 @@ static void assert_stays_on_a(struct world *w)
     assert_false(is_assigned_elsewhere(w, "x.service"));
     assert_string_equal(
         reason_of(w, "x.service"),
-        "fleetd does not answer on host-a, but the machine is up: its units keep running and are not moved "
+        "fleetd does not respond on host-a, but the machine is up: its units keep running and are not moved "
         "(to move them, stop them there and run: fleetctl confirm-lost host-a)");
 }
 

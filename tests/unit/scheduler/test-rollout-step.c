@@ -149,7 +149,7 @@ static void an_unheard_machine_holds_nothing_up(void **state)
 
     assert_step(with(&policy), "unheard good", "updates w2");
     assert_step(with(&policy), "unheard GOOD",
-                "ends: to be updated when fleetd answers on their machines again: w1");
+                "ends: to be updated when fleetd responds on their machines again: w1");
     assert_step(with(&policy), "unheard unheard", "waits: w1: why"); /* Nobody has tried the content. */
 }
 

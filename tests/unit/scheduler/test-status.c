@@ -31,7 +31,7 @@ static void test_status_of_a_start(void **state)
     assert_string_equal(reason_of(&w, "x.service"), "in progress on host-a (activating/dead)");
     session_ends(&w, "a");
     user_submits(&w, "x.service", OTHER, LAUNCHED);
-    assert_string_equal(reason_of(&w, "x.service"), "host-a does not answer at the moment");
+    assert_string_equal(reason_of(&w, "x.service"), "host-a does not respond at the moment");
     leads(&w);
     assert_string_equal(reason_of(&w, "x.service"), "host-a has not connected to the leader yet");
     opens_session(&w, "a");
@@ -57,7 +57,7 @@ static void test_unit_waits_for_a_silent_machine(void **state)
     session_ends(&w, "b");
     user_submits(&w, "x.service", ON_B, LAUNCHED);
     assert_string_equal(reason_of(&w, "x.service"),
-                        "it fits on no reachable machine, and host-b does not answer at the moment");
+                        "it fits on no reachable machine, and host-b does not respond at the moment");
     leads(&w);
     opens_session(&w, "a");
     opens_session(&w, "c");

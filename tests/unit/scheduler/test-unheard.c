@@ -82,14 +82,14 @@ static const struct row {
     const char *unheard; /* The text after the machine's name; NULL: no machine may run the unit. */
 } rows[] = {
     {"well, stop", is_well, user_loads, "waiting", NULL},
-    {"suspected, stop", is_suspected, user_loads, "waiting", "does not answer at the moment" UNTIL_BACK},
-    {"hung, stop", hangs, user_loads, "waiting", "is up, but fleetd does not answer there" UNTIL_BACK},
+    {"suspected, stop", is_suspected, user_loads, "waiting", "does not respond at the moment" UNTIL_BACK},
+    {"hung, stop", hangs, user_loads, "waiting", "is up, but fleetd does not respond there" UNTIL_BACK},
     {"missing, stop", is_missing, user_loads, "waiting", "is missing, together with others" UNTIL_BACK},
     {"lost, stop", is_lost, user_loads, "unplaced", "is lost" UNTIL_BACK},
     {"new leader, stop", has_a_new_leader, user_loads, "waiting",
      "has not connected to the leader yet" UNTIL_BACK},
     {"confirmed as lost, stop", is_lost_and_confirmed, user_loads, "unplaced", NULL},
-    {"hung, unload", hangs, user_unloads, "waiting", "is up, but fleetd does not answer there" UNTIL_BACK},
+    {"hung, unload", hangs, user_unloads, "waiting", "is up, but fleetd does not respond there" UNTIL_BACK},
     {"missing, unload", is_missing, user_unloads, "waiting", "is missing, together with others" UNTIL_BACK},
     {"lost, unload", is_lost, user_unloads, "inactive", "is lost" UNTIL_BACK},
     {"lost, new leader, unload", is_lost_and_has_a_new_leader, user_unloads, "inactive",
