@@ -468,8 +468,9 @@ static void find_in_wanted(const struct scheduler *scheduler, const struct regis
         scheduler, unit,
         &(struct copy_status){host, status->outcome, status->reason, status->advice, status->blocked, &file},
         out);
-    /* A machine that does not answer at the moment may or may not take the unit. */
-    if (host == NULL && !waits_for_its_turn(scheduler, unit))
+    /* A machine that does not answer at the moment may or may not take the unit. One that has not called
+     * this leader yet may run what a queued job needs. */
+    if (host == NULL && (scheduler->index.expected_count > 0 || !waits_for_its_turn(scheduler, unit)))
         findings_add_unknown(out, PROBLEM_UNIT_UNPLACED, "");
 }
 

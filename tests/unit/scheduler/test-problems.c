@@ -417,6 +417,22 @@ static void test_long_jobs_and_their_queue_are_no_problem(void **state)
     world_done(&w);
 }
 
+/* A new leader does not know at first that the needed service runs. */
+static void test_an_election_ends_no_problem_of_a_queued_job(void **state)
+{
+    struct world w;
+
+    runs_on_a(&w, PLAIN "[X-Fleet]\nAnnounce=80\n");
+    user_submits(&w, "j.service", JOB "MachineMetadata=role=web\nNeeds=x\n", LAUNCHED);
+    advance(&w, 3000);
+    assert_problems(&w, "unit-unplaced j.service");
+    leads(&w);
+    assert_problems_for(&w, TTL_MS / 2, "unit-unplaced j.service");
+    all_call(&w);
+    assert_problems_for(&w, QUEUE_LATER_MS, "unit-unplaced j.service");
+    world_done(&w);
+}
+
 static void test_failed_job(void **state)
 {
     struct world w;
@@ -728,6 +744,7 @@ int main(void)
         cmocka_unit_test(test_waiting_for_a_service),
         cmocka_unit_test(test_machine_that_retries),
         cmocka_unit_test(test_long_jobs_and_their_queue_are_no_problem),
+        cmocka_unit_test(test_an_election_ends_no_problem_of_a_queued_job),
         cmocka_unit_test(test_failed_job),
         cmocka_unit_test(test_failed_run_of_a_timer_lasts_until_a_run_succeeds),
         cmocka_unit_test(test_healthy_rollout_and_planned_pauses_are_no_problem),
