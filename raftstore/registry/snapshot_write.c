@@ -578,7 +578,8 @@ static uint8_t *make_header(const struct registry *registry, bool for_backup, co
     Fleet__SnapshotAuthorities authorities = FLEET__SNAPSHOT_AUTHORITIES__INIT;
     Fleet__Authority issuing = authority_message(&known->issuing), next = authority_message(&known->next),
                      old = authority_message(&known->old);
-    _cleanup_(freep) Fleet__SnapshotUpload **uploads = fill_files(registry, for_backup, &message);
+    _cleanup_(freep) Fleet__SnapshotUpload **uploads __attribute__((unused)) =
+        fill_files(registry, for_backup, &message);
     struct event_queue_messages event_queues;
     uint8_t sum[SHA256_DIGEST_SIZE];
 
