@@ -209,12 +209,14 @@ static void fill_share_unit(const struct leader *leader, const char *machine_id,
 
     scheduler_part(leader->scheduler, machine_id, unit, &part);
     if (ahead != NULL)
-        part = (struct scheduler_part){
-            .content = ahead, .hash = ahead->hash, .requirements = registry_requirements(unit, ahead)};
+        part = (struct scheduler_part){.content = ahead,
+                                       .hash = ahead->hash,
+                                       .desired = unit->desired,
+                                       .requirements = registry_requirements(unit, ahead)};
     fleet__share_unit__init(ret);
     ret->name = unit->name;
     ret->hash = (char *)part.hash;
-    ret->desired = wire_state(unit->desired);
+    ret->desired = wire_state(part.desired);
     ret->generation = part.generation;
     ret->restart = part.restart;
     ret->stop_ms = part.stop_ms;

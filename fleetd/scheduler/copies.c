@@ -110,6 +110,10 @@ static void describe_previous(const struct scheduler *scheduler, const struct ho
     const struct scheduler_report *report = host_report(host, unit->name);
     const bool is_job_running = report != NULL && report->launched && report_has_run(report);
 
+    /* Outside a handover, the machine may only finish what runs there. It must start nothing. */
+    if (report != NULL && unit->desired == UNIT_STATE_LAUNCHED && !registry_in_handover(unit) &&
+        (!report->launched || report_is_down(report)))
+        part->desired = UNIT_STATE_LOADED;
     if (report != NULL)
         part->generation = is_job_running ? report->asked : scheduler_reported_generation(copy, report);
     if (report != NULL && report->hash[0] != '\0' &&
@@ -128,7 +132,8 @@ void scheduler_part(const struct scheduler *scheduler, const char *machine_id,
 {
     const struct host *host = host_find(scheduler->hosts, machine_id);
 
-    *ret = (struct scheduler_part){.generation = unit->generation, .restart = unit->restart};
+    *ret = (struct scheduler_part){
+        .desired = unit->desired, .generation = unit->generation, .restart = unit->restart};
     set_content(unit, unit->content, ret);
     if (host != NULL && unit->requirements->global)
         describe_global(scheduler, host, unit, ret);

@@ -214,6 +214,7 @@ struct scheduler_part {
     const char *hash;
     const struct registry_content *content; /* That with the hash; NULL: only the machine has it. */
     const struct requirements *requirements;
+    enum unit_state desired;
     uint64_t generation, restart, stop_ms;
 };
 void scheduler_part(const struct scheduler *scheduler, const char *machine_id,

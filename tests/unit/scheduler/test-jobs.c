@@ -449,6 +449,31 @@ static void a_drain_lets_a_running_job_finish(void **state)
 }
 
 /* Between the end of the run and its note, neither of them is said to fit nowhere else. */
+static enum unit_state desired_on(struct world *w, const char *name)
+{
+    struct scheduler_part part;
+
+    scheduler_part(w->scheduler, machine_of(w, name)->id, job_of(w), &part);
+    return part.desired;
+}
+
+/* A new leader lets "a" finish its run, and does not know that it was told to stop. */
+static void a_previous_machine_does_not_start_the_job_again(void **state)
+{
+    struct world w;
+
+    running(&w, JOB);
+    user_destroys(&w, "job.service");
+    item_of(machine_of(&w, "a"), "job.service")->launched = false;
+    user_submits(&w, "job.service", JOB "MachineID=bbbbbbbb\n", LAUNCHED);
+    leads(&w);
+    opens_session(&w, "a");
+    opens_session(&w, "b");
+    assert_int_equal(desired_on(&w, "a"), UNIT_STATE_LOADED);
+    assert_int_equal(desired_on(&w, "b"), UNIT_STATE_LAUNCHED);
+    world_done(&w);
+}
+
 static void a_drain_waits_for_the_note_of_a_run(void **state)
 {
     static const char text[] = "the run of job.service has ended; recording its result";
@@ -662,6 +687,7 @@ int main(void)
         cmocka_unit_test(a_restart_of_fleetd_interrupts_no_job),
         cmocka_unit_test(nothing_is_decided_before_the_runs_are_stored),
         cmocka_unit_test(a_drain_lets_a_running_job_finish),
+        cmocka_unit_test(a_previous_machine_does_not_start_the_job_again),
         cmocka_unit_test(a_drain_waits_for_the_note_of_a_run),
         cmocka_unit_test(a_timer_and_its_job_leave_when_that_ends),
         cmocka_unit_test(a_timers_service_may_finish),
