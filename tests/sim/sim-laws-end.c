@@ -194,7 +194,8 @@ static const char *check_unit(const struct sim_host *leader, const struct regist
     const char *fault = NULL;
 
     if (status->outcome == OUTCOME_WAITING &&
-        (no_voter_may_place(leader) || may_wait(unit, 0) || is_triggered(unit)))
+        (no_voter_may_place(leader) || may_wait(unit, 0) || is_triggered(unit) ||
+         (unit->requirements->timer_starts != NULL && awaits_preparation(unit, NULL, 0))))
         return NULL;
     if (sim_is_job(unit->name) && unit->desired == UNIT_STATE_LAUNCHED && unit->target[0] != '\0')
         return UNLIKE("the job %s does not end", unit->name);
