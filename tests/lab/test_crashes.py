@@ -25,7 +25,7 @@ def test_an_exit_status_at_a_requested_stop_is_no_crash(cluster: Cluster) -> Non
     for seconds in (1000, 1001):
         cluster.ctl(one, "apply", write_service(one, "jvm.service", {"UpdateWatchSec": "200ms"},
                                                 f"/bin/sh -c \"trap 'exit 143' TERM; sleep {seconds} & wait\""))
-    for verb in ("restart", "stop", "start"):
+    for verb in ["restart", "stop", "start"] * 15:  # What the host reports depends on when it reads systemd's signals.
         cluster.ctl(one, verb, "jvm")
     one.systemctl("kill", "--signal=KILL", "jvm.service")
     seen = wait_until(lambda: crashes(cluster, "jvm"), 15, "the real crash", accept=lambda lines: "KILL" in "".join(lines))

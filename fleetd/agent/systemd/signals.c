@@ -224,6 +224,14 @@ static void excuse_container_stop(struct agent *agent, struct local_unit *unit, 
     c->sub = "dead";
 }
 
+/* systemd announces the InvocationID of a start while the unit still has its old state. Together they would
+ * say that the new run has failed. The next signal repeats the id. */
+static bool is_run_ahead_of_state(const struct local_unit *unit, const struct changes *c)
+{
+    return c->sub != NULL && streq(c->sub, unit->sub_state) &&
+           (streq(c->sub, "failed") || str_has_prefix(c->sub, "auto-restart"));
+}
+
 static int on_properties(sd_bus_message *m, void *data, sd_bus_error *ret_error)
 {
     _cleanup_(freep) char *name = NULL;
@@ -248,6 +256,8 @@ static int on_properties(sd_bus_message *m, void *data, sd_bus_error *ret_error)
         return 0;
     }
     excuse_container_stop(agent, unit, &c);
+    if (is_run_ahead_of_state(unit, &c))
+        c.run = 0;
     if (c.active != NULL) {
         agent_edit_note_start(agent, unit, c.active);
         agent_unit_set_state(agent, unit, unit->active_state, c.active);
