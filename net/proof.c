@@ -36,20 +36,23 @@ int proof_check(const Fleet__Proof *proof, const struct tls_stream *tls, bool by
                 struct pki_info *ret, struct err *err)
 {
     struct pki_blob others[PROOF_AUTHORITIES_MAX];
-    const struct pki_blob *roots;
+    const struct pki_blob *pinned;
     uint8_t text[PROOF_TEXT_SIZE];
-    size_t root_count = 1;
 
     if (proof == NULL || proof->n_authorities > PROOF_AUTHORITIES_MAX)
         return err_set(err, -EKEYREJECTED, "it does not prove that it has the CA's key");
     for (size_t i = 0; i < proof->n_authorities; i++)
         others[i] = (struct pki_blob){.data = proof->authorities[i].data, .size = proof->authorities[i].len};
-    roots = pin != NULL ? find_pinned(others, proof->n_authorities, pin)
-                        : tls_credentials_roots(credentials, &root_count);
-    if (roots == NULL)
+    pinned = pin != NULL ? find_pinned(others, proof->n_authorities, pin) : NULL;
+    if (pin != NULL && pinned == NULL)
         return err_set(err, -EKEYREJECTED, "it does not present the expected certificate authority");
     if (proof_text(tls, by_dialler, text) < 0)
         return err_set(err, -EKEYREJECTED, "its proof cannot be checked");
-    return pki_verify_proof(proof->signature.data, proof->signature.len, text, sizeof(text), others,
-                            proof->n_authorities, roots, root_count, now_ms, ret, err);
+    if (pinned != NULL)
+        return pki_verify_proof(proof->signature.data, proof->signature.len, text, sizeof(text), others,
+                                proof->n_authorities, pinned, 1, now_ms, ret, err);
+    return pki_roots_verify_proof(tls_credentials_parsed_roots(credentials),
+                                  &(struct pki_blob){proof->signature.data, proof->signature.len},
+                                  &(struct pki_blob){text, sizeof(text)}, others, proof->n_authorities,
+                                  now_ms, ret, err);
 }

@@ -19,6 +19,7 @@ struct tls_credentials {
     struct pki_blob roots[PKI_ROOTS_MAX];
     uint8_t root_keys[PKI_ROOTS_MAX][PKI_KEY_ID_SIZE];
     size_t root_count;
+    struct pki_roots *parsed_roots;
 };
 
 /* The certificates in the order in which they are sent. GnuTLS must not sort them into one chain, because the
@@ -101,7 +102,7 @@ static int set_roots(struct tls_credentials *credentials, const struct pki_blob 
         memcpy(credentials->root_keys[credentials->root_count], info.key_id, PKI_KEY_ID_SIZE);
         credentials->root_count++;
     }
-    return 0;
+    return pki_roots_new(credentials->roots, count, &credentials->parsed_roots, err);
 }
 
 static struct tls_credentials *credentials_alloc(void)
@@ -160,6 +161,7 @@ void tls_credentials_unref(struct tls_credentials *credentials)
     if (credentials == NULL || atomic_fetch_sub(&credentials->refs, 1) > 1)
         return;
     gnutls_certificate_free_credentials(credentials->gnutls);
+    pki_roots_free(credentials->parsed_roots);
     pki_blobs_done(credentials->roots, credentials->root_count);
     free(credentials);
 }
@@ -173,6 +175,11 @@ const struct pki_blob *tls_credentials_roots(const struct tls_credentials *crede
 {
     *ret_count = credentials->root_count;
     return credentials->roots;
+}
+
+const struct pki_roots *tls_credentials_parsed_roots(const struct tls_credentials *credentials)
+{
+    return credentials->parsed_roots;
 }
 
 bool tls_credentials_vouch(const struct tls_credentials *credentials, const struct pki_info *verified)

@@ -7,6 +7,7 @@
 #include <gnutls/gnutls.h>
 
 #include "pki/pki.h"
+#include "pki/roots.h"
 
 struct tls_credentials;
 
@@ -35,6 +36,8 @@ static inline void tls_credentials_unrefp(struct tls_credentials **credentials)
  * reference. */
 const struct pki_info *tls_credentials_own(const struct tls_credentials *credentials);
 const struct pki_blob *tls_credentials_roots(const struct tls_credentials *credentials, size_t *ret_count);
+/* The same authorities, parsed; NULL: there are none. */
+const struct pki_roots *tls_credentials_parsed_roots(const struct tls_credentials *credentials);
 
 /* Whether these roots still trust a certificate or an authority that was verified before, maybe with other
  * roots: a root has issued it, or it led to a root. The issuer may have become a root only later, because an

@@ -22,8 +22,6 @@ static int verify_chain(struct tls_handshake *handshake, const gnutls_datum_t *c
 {
     const struct tls_options *options = &handshake->options;
     struct pki_blob chain[PKI_CHAIN_MAX];
-    const struct pki_blob *roots;
-    size_t root_count;
     int r;
 
     if (count > PKI_CHAIN_MAX)
@@ -31,11 +29,11 @@ static int verify_chain(struct tls_handshake *handshake, const gnutls_datum_t *c
                        PKI_CHAIN_MAX);
     for (unsigned i = 0; i < count; i++)
         chain[i] = (struct pki_blob){.data = certificates[i].data, .size = certificates[i].size};
-    roots = tls_credentials_roots(options->credentials, &root_count);
     if (options->pinned)
         r = pki_verify_pinned(chain, count, options->pin, wall_ms(), &handshake->peer, NULL, err);
     else
-        r = pki_verify(chain, count, roots, root_count, wall_ms(), &handshake->peer, err);
+        r = pki_roots_verify(tls_credentials_parsed_roots(options->credentials), chain, count, wall_ms(),
+                             &handshake->peer, err);
     if (r < 0)
         return r;
     if (handshake->peer.name.kind == PKI_MACHINE ? !(options->take & TLS_TAKE_MACHINES)

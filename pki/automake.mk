@@ -11,5 +11,6 @@ pki_libpki_a_SOURCES = \
 	pki/proof.c \
 	pki/read.c \
 	pki/request.c \
+	pki/roots.c pki/roots.h \
 	pki/token.c \
 	pki/verify.c

@@ -7,6 +7,7 @@
 #include <gnutls/x509.h>
 
 #include "pki/pki.h"
+#include "pki/roots.h"
 
 struct pki_key {
     gnutls_x509_privkey_t key;
@@ -47,6 +48,28 @@ int pki_check_key_kind(gnutls_pubkey_t key, struct err *err);
 /* Opens a certificate and does all checks of pki_read(). Freed by certificate_freep(). */
 int pki_certificate_open(const void *der, size_t size, gnutls_x509_crt_t *ret, struct pki_info *ret_info,
                          struct err *err);
+
+struct pki_link {
+    gnutls_x509_crt_t certificate;
+    struct pki_info info;
+};
+
+struct pki_links {
+    struct pki_link items[PKI_CHAIN_MAX];
+    size_t count;
+};
+
+/* Opens at most PKI_CHAIN_MAX certificates. pki_links_done() frees them, also after a failure. */
+int pki_links_open(struct pki_links *links, const struct pki_blob *blobs, size_t count, struct err *err);
+void pki_links_done(struct pki_links *links);
+
+struct pki_roots {
+    struct pki_links links;
+    const struct pki_blob *blobs;
+};
+
+/* -EINVAL: a host cannot trust that many authorities. */
+int pki_check_root_count(size_t count, struct err *err);
 
 /* Whether 'authority' has signed 'certificate' directly. Does not check when they end. */
 bool pki_is_signed_by(gnutls_x509_crt_t certificate, gnutls_x509_crt_t authority);

@@ -37,65 +37,24 @@ bool pki_is_signed_by(gnutls_x509_crt_t certificate, gnutls_x509_crt_t authority
     return check_below(&certificate, 1, authority) == 0;
 }
 
-struct link {
-    gnutls_x509_crt_t certificate;
-    struct pki_info info;
-};
-
-struct links {
-    struct link items[PKI_CHAIN_MAX];
-    size_t count;
-};
-
-static void links_done(struct links *links)
-{
-    for (size_t i = 0; i < links->count; i++)
-        gnutls_x509_crt_deinit(links->items[i].certificate);
-}
-
-static int links_open(struct links *links, const struct pki_blob *blobs, size_t count, struct err *err)
-{
-    for (size_t i = 0; i < count; i++) {
-        struct link *link = &links->items[i];
-        int r = pki_certificate_open(blobs[i].data, blobs[i].size, &link->certificate, &link->info, err);
-
-        if (r < 0)
-            return r;
-        links->count++;
-    }
-    return 0;
-}
-
-static bool same_cluster(const struct link *a, const struct link *b)
+static bool same_cluster(const struct pki_link *a, const struct pki_link *b)
 {
     return memcmp(a->info.name.cluster_id, b->info.name.cluster_id, PKI_CLUSTER_ID_SIZE) == 0;
 }
 
-static bool signs(const struct link *above, const struct link *below)
+static bool signs(const struct pki_link *above, const struct pki_link *below)
 {
     return memcmp(below->info.issuer, above->info.key_id, PKI_KEY_ID_SIZE) == 0;
 }
 
-static int open_roots(struct links *roots, const struct pki_blob *blobs, size_t count, struct err *err)
-{
-    if (count == 0 || count > PKI_ROOTS_MAX)
-        return err_set(err, -EINVAL, "this host trusts %zu CAs; 1 to %u are allowed", count, PKI_ROOTS_MAX);
-    if (links_open(roots, blobs, count, err) < 0)
-        return err_prefix(err, -EINVAL, "a trusted CA");
-    for (size_t i = 0; i < count; i++)
-        if (roots->items[i].info.name.kind != PKI_AUTHORITY)
-            return err_set(err, -EINVAL, "a trusted certificate is not a CA certificate");
-    return 0;
-}
-
-static int open_chain(struct links *chain, const struct pki_blob *blobs, size_t count, struct err *err)
+static int open_chain(struct pki_links *chain, const struct pki_blob *blobs, size_t count, struct err *err)
 {
     if (count == 0)
         return err_set(err, -EKEYREJECTED, "there is no certificate");
     if (count > PKI_CHAIN_MAX)
         return err_set(err, -EKEYREJECTED, "there are %zu certificates, the limit is %u", count,
                        PKI_CHAIN_MAX);
-    if (links_open(chain, blobs, count, err) < 0)
+    if (pki_links_open(chain, blobs, count, err) < 0)
         return -EKEYREJECTED;
     if (chain->items[0].info.name.kind == PKI_AUTHORITY)
         return err_set(err, -EKEYREJECTED, "the certificate is a CA's, not a machine's or client's");
@@ -111,18 +70,18 @@ static int open_chain(struct links *chain, const struct pki_blob *blobs, size_t 
 #define PATHS_MAX 16u
 
 struct search {
-    const struct links *chain, *roots;
+    const struct pki_links *chain, *roots;
     uint64_t now_ms;
     unsigned paths;
-    const struct link *path[PKI_CHAIN_MAX + 1];
-    const struct link *root; /* The end of the path if r is 0. */
-    int r;                   /* The best result so far: 0, -EKEYEXPIRED or -EKEYREJECTED. */
-    uint64_t ended_ms;       /* For -EKEYEXPIRED: how long ago the path expired. */
+    const struct pki_link *path[PKI_CHAIN_MAX + 1];
+    const struct pki_link *root; /* The end of the path if r is 0. */
+    int r;                       /* The best result so far: 0, -EKEYEXPIRED or -EKEYREJECTED. */
+    uint64_t ended_ms;           /* For -EKEYEXPIRED: how long ago the path expired. */
     bool authority_ended;
     unsigned status; /* Why GnuTLS refused the path. */
 };
 
-static unsigned check_path(const struct search *search, size_t count, const struct link *root)
+static unsigned check_path(const struct search *search, size_t count, const struct pki_link *root)
 {
     gnutls_x509_crt_t path[PKI_CHAIN_MAX];
 
@@ -131,9 +90,9 @@ static unsigned check_path(const struct search *search, size_t count, const stru
     return check_below(path, count, root->certificate);
 }
 
-static void try_path(struct search *search, size_t count, const struct link *root)
+static void try_path(struct search *search, size_t count, const struct pki_link *root)
 {
-    const struct link *ended = NULL;
+    const struct pki_link *ended = NULL;
     unsigned status;
 
     search->paths++;
@@ -159,13 +118,13 @@ static void try_path(struct search *search, size_t count, const struct link *roo
 
 static void search_from(struct search *search, size_t count)
 {
-    const struct link *last = search->path[count - 1];
+    const struct pki_link *last = search->path[count - 1];
 
     for (size_t i = 0; i < search->roots->count && search->r != 0 && search->paths < PATHS_MAX; i++)
         if (signs(&search->roots->items[i], last) && same_cluster(&search->roots->items[i], last))
             try_path(search, count, &search->roots->items[i]);
     for (size_t i = 1; i < search->chain->count && search->r != 0 && search->paths < PATHS_MAX; i++) {
-        const struct link *next = &search->chain->items[i];
+        const struct pki_link *next = &search->chain->items[i];
         bool used = !signs(next, last);
 
         for (size_t j = 1; j < count && !used; j++)
@@ -191,7 +150,7 @@ static int report_expired(const struct search *search, struct err *err)
 
 static int report_rejected(const struct search *search, struct err *err)
 {
-    const struct link *leaf = &search->chain->items[0];
+    const struct pki_link *leaf = &search->chain->items[0];
     char cluster[2 * PKI_CLUSTER_ID_SIZE + 1];
     bool known = false;
 
@@ -210,8 +169,8 @@ static int report_rejected(const struct search *search, struct err *err)
                    "longer trusts");
 }
 
-static int verify(const struct links *chain, const struct links *roots, uint64_t now_ms, struct pki_info *ret,
-                  struct err *err)
+static int verify(const struct pki_links *chain, const struct pki_links *roots, uint64_t now_ms,
+                  struct pki_info *ret, struct err *err)
 {
     struct search search = {.chain = chain, .roots = roots, .now_ms = now_ms, .r = -EKEYREJECTED};
 
@@ -234,26 +193,35 @@ static bool is_among(const struct pki_blob *blob, const struct pki_blob *others,
     return false;
 }
 
+int pki_roots_verify(const struct pki_roots *roots, const struct pki_blob *chain, size_t chain_count,
+                     uint64_t now_ms, struct pki_info *ret, struct err *err)
+{
+    _cleanup_(pki_links_done) struct pki_links links = {0};
+    int r;
+
+    if (roots == NULL)
+        return pki_check_root_count(0, err);
+    /* A machine sends its roots last. No path needs a copy of a trusted root, and parsing it is expensive. */
+    while (chain_count > 1 && chain_count <= PKI_CHAIN_MAX &&
+           is_among(&chain[chain_count - 1], roots->blobs, roots->links.count))
+        chain_count--;
+    r = open_chain(&links, chain, chain_count, err);
+    return r < 0 ? r : verify(&links, &roots->links, now_ms, ret, err);
+}
+
 int pki_verify(const struct pki_blob *chain, size_t chain_count, const struct pki_blob *roots,
                size_t root_count, uint64_t now_ms, struct pki_info *ret, struct err *err)
 {
-    _cleanup_(links_done) struct links chain_links = {0}, root_links = {0};
-    int r;
+    _cleanup_(pki_roots_freep) struct pki_roots *opened = NULL;
+    const int r = pki_roots_new(roots, root_count, &opened, err);
 
-    r = open_roots(&root_links, roots, root_count, err);
-    /* A machine sends its roots last. No path needs a copy of a trusted root, and parsing it is expensive. */
-    while (r == 0 && chain_count > 1 && chain_count <= PKI_CHAIN_MAX &&
-           is_among(&chain[chain_count - 1], roots, root_count))
-        chain_count--;
-    if (r == 0)
-        r = open_chain(&chain_links, chain, chain_count, err);
-    return r < 0 ? r : verify(&chain_links, &root_links, now_ms, ret, err);
+    return r < 0 ? r : pki_roots_verify(opened, chain, chain_count, now_ms, ret, err);
 }
 
 int pki_verify_pinned(const struct pki_blob *chain, size_t chain_count, const uint8_t pin[PKI_PIN_SIZE],
                       uint64_t now_ms, struct pki_info *ret, size_t *ret_root, struct err *err)
 {
-    _cleanup_(links_done) struct links links = {0};
+    _cleanup_(pki_links_done) struct pki_links links = {0};
     int r;
 
     r = open_chain(&links, chain, chain_count, err);
@@ -262,7 +230,7 @@ int pki_verify_pinned(const struct pki_blob *chain, size_t chain_count, const ui
     for (size_t i = 1; i < links.count; i++) {
         if (memcmp(links.items[i].info.fingerprint, pin, PKI_PIN_SIZE) != 0)
             continue;
-        const struct links root = {.items = {links.items[i]}, .count = 1};
+        const struct pki_links root = {.items = {links.items[i]}, .count = 1};
 
         r = verify(&links, &root, now_ms, ret, err);
         if (r == 0 && ret_root != NULL)
