@@ -196,7 +196,7 @@ void conn_shut(struct conn *conn, const char *reason)
     conn->handshake = NULL;
     conn_drop_queue(conn);
     if (conn->dirty)
-        LL_DELETE2(conn->port->dirty, conn, next_dirty);
+        DL_DELETE2(conn->port->dirty, conn, prev_dirty, next_dirty);
     conn->dirty = false;
     if (conn->addresses != NULL)
         uv_freeaddrinfo(conn->addresses);

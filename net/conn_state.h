@@ -68,7 +68,7 @@ struct block {
 struct conn {
     struct port *port;
     struct conn *prev, *next;               /* In port->conns. */
-    struct conn *next_dirty;                /* In port->dirty. */
+    struct conn *prev_dirty, *next_dirty;   /* In port->dirty. */
     const struct conn_callbacks *callbacks; /* NULL until the connection is accepted. */
     void *data;
     enum conn_state state;
@@ -150,7 +150,7 @@ struct port {
 
     uv_prepare_t flush; /* Runs just before the loop sleeps, if 'dirty' is not empty. */
     uv_idle_t awake;    /* Keeps the loop from sleeping before 'flush' has run. */
-    struct conn *dirty;
+    struct conn *dirty; /* In the order in which they are flushed. */
 
     uint64_t next_probe_ms; /* Of port_probe_history(). */
     uint64_t stranger_log_ms;

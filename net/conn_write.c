@@ -6,14 +6,20 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <utlist.h>
+
 #include "base/alloc.h"
 #include "net/conn_state.h"
 
 #define BLOCK_SIZE       (16u * 1024) /* Small frames share a block. A full block fills a TLS record. */
+#define FIRST_BLOCK_SIZE 960u         /* Mostly a turn sends no more. malloc() keeps such blocks at hand. */
 #define BLOCKS_PER_WRITE 64u
 #define SMALL_SIZE       1024u
 #define TLS_FLUSH_SIZE   (256u * 1024)
 #define TLS_PENDING_MAX  (64u * 1024)
+
+/* A change of a global unit goes to all hosts, and each write takes some 20 microseconds. */
+#define FLUSHES_IN_ONE_TURN 1000u
 
 static bool is_writing(const struct conn *conn)
 {
@@ -185,8 +191,10 @@ static void on_flush(uv_prepare_t *handle)
     struct port *port = handle->data;
     struct conn *conn;
 
-    while ((conn = port->dirty) != NULL) {
-        port->dirty = conn->next_dirty;
+    for (unsigned count = 0; (conn = port->dirty) != NULL; count++) {
+        if (count == FLUSHES_IN_ONE_TURN)
+            return;
+        DL_DELETE2(port->dirty, conn, prev_dirty, next_dirty);
         conn->dirty = false;
         conn_flush(conn);
     }
@@ -199,8 +207,10 @@ static void port_mark_dirty(struct port *port, struct conn *conn)
     if (conn->dirty || port->closing)
         return;
     conn->dirty = true;
-    conn->next_dirty = port->dirty;
-    port->dirty = conn;
+    if (conn->rank == CONN_RANK_CONSENSUS)
+        DL_PREPEND2(port->dirty, conn, prev_dirty, next_dirty);
+    else
+        DL_APPEND2(port->dirty, conn, prev_dirty, next_dirty);
     uv_prepare_start(&port->flush, on_flush);
     /* If another prepare callback calls this, 'flush' may have run already in this turn. So the loop must not
      * sleep before the next turn. */
@@ -217,9 +227,8 @@ void conn_send_pending(struct conn *conn)
         port_mark_dirty(conn->port, conn);
 }
 
-static struct block *block_new(size_t need)
+static struct block *block_new(size_t capacity)
 {
-    size_t capacity = need > BLOCK_SIZE ? need : BLOCK_SIZE;
     struct block *block = xmalloc(sizeof(*block) + capacity);
 
     block->next = NULL;
@@ -235,7 +244,9 @@ static uint8_t *conn_queue_room(struct conn *conn, size_t size)
     uint8_t *room;
 
     if (block == NULL || block->capacity - block->size < size) {
-        block = block_new(size);
+        const size_t usual = block == NULL && size <= FIRST_BLOCK_SIZE ? FIRST_BLOCK_SIZE : BLOCK_SIZE;
+
+        block = block_new(size > usual ? size : usual);
         if (conn->queue_last != NULL)
             conn->queue_last->next = block;
         else

@@ -86,7 +86,9 @@ int tls_stream_read(struct tls_stream *stream, void *to, size_t size, struct err
     size_t before;
     ssize_t r;
 
-    do { /* A record without data (KeyUpdate) also ends the call. */
+    if (stream->in_size == 0 && gnutls_record_check_pending(stream->session) == 0)
+        return -EAGAIN; /* GnuTLS would allocate a buffer to find that out. */
+    do {                /* A record without data (KeyUpdate) also ends the call. */
         before = stream->in_size;
         r = gnutls_record_recv(stream->session, to, size < INT_MAX ? size : INT_MAX);
     } while (r == GNUTLS_E_AGAIN && stream->in_size > 0 && stream->in_size < before);
