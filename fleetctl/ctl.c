@@ -70,10 +70,15 @@ int ctl_read(struct ctl *ctl, const char *path, json_t **ret, struct err *err)
     return r < 0 ? err_set(err, r, "%s", err_text(&first, r)) : 0;
 }
 
-static int read_pages(struct ctl *ctl, const char *resource, const char *key, json_t *items, struct err *err)
+/* Returns 1 if 'take' has switched to this host's registry. */
+static int read_pages(struct ctl *ctl, const char *resource, const char *key, ctl_page_fn *take, void *data,
+                      struct err *err)
 {
+    const bool was_stale = ctl->stale;
     _cleanup_(freep) char *token = xstrdup("");
+    const json_t *items;
     const char *next;
+    size_t count = 0;
     int r;
 
     do {
@@ -82,39 +87,59 @@ static int read_pages(struct ctl *ctl, const char *resource, const char *key, js
             token[0] == '\0'
                 ? xstrdup(resource)
                 : xasprintf("%s%snextPageToken=%s%s", resource, strchr(resource, '?') != NULL ? "&" : "?",
-                            escaped, json_array_size(items) >= LONG_LIST_ITEMS ? LONG_LIST_QUERY : "");
+                            escaped, count >= LONG_LIST_ITEMS ? LONG_LIST_QUERY : "");
         _cleanup_(json_decrefp) json_t *page = NULL;
 
         r = read_now(ctl, path, &page, err);
         if (r < 0)
             return r;
-        if (json_object_get(page, key) != NULL && json_array_extend(items, json_object_get(page, key)) < 0)
+        items = json_object_get(page, key);
+        if (items != NULL && !json_is_array(items))
             return err_set(err, -EBADMSG, "fleetd's response to GET /fleet/v1/%s has no list of %s", path,
                            key);
         next = ctl_api_text(page, "nextPageToken");
         if (next[0] != '\0' && streq(next, token))
             return err_set(err, -EBADMSG, "fleetd repeats the same page of /fleet/v1/%s", resource);
-        if (json_array_size(items) > LIST_ITEMS_MAX)
+        count += json_array_size(items);
+        if (count > LIST_ITEMS_MAX)
             return err_set(err, -EBADMSG, "fleetd's list /fleet/v1/%s is too long", resource);
+        take(items, token[0] == '\0', data);
+        if (next[0] != '\0' && ctl->stale != was_stale)
+            return 1;
         free(token);
         token = xstrdup(next);
     } while (token[0] != '\0');
     return 0;
 }
 
+int ctl_read_pages(struct ctl *ctl, const char *resource, const char *key, bool may_be_stale,
+                   ctl_page_fn *take, void *data, struct err *err)
+{
+    struct err first = {0};
+    int r = read_pages(ctl, resource, key, take, data, &first);
+
+    /* Pages of the leader and of this host do not fit together. */
+    if (r > 0 || (may_be_stale && turn_stale(ctl, r, &first)))
+        r = read_pages(ctl, resource, key, take, data, &first);
+    return r < 0 ? err_set(err, r, "%s", err_text(&first, r)) : 0;
+}
+
+static void keep_page(const json_t *items, bool is_first, void *all)
+{
+    if (is_first)
+        json_array_clear(all);
+    if (items != NULL)
+        json_array_extend(all, (json_t *)items);
+}
+
 int ctl_read_all(struct ctl *ctl, const char *resource, const char *key, bool may_be_stale, json_t **ret,
                  struct err *err)
 {
     _cleanup_(json_decrefp) json_t *items = json_array();
-    struct err first = {0};
-    int r = read_pages(ctl, resource, key, items, &first);
+    const int r = ctl_read_pages(ctl, resource, key, may_be_stale, keep_page, items, err);
 
-    if (may_be_stale && turn_stale(ctl, r, &first)) {
-        json_array_clear(items); /* Pages of the leader and of this host do not fit together. */
-        r = read_pages(ctl, resource, key, items, &first);
-    }
     if (r < 0)
-        return err_set(err, r, "%s", err_text(&first, r));
+        return r;
     *ret = TAKE_PTR(items);
     return 0;
 }

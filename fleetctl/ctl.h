@@ -45,6 +45,12 @@ int ctl_read(struct ctl *ctl, const char *path, json_t **ret, struct err *err);
 int ctl_read_all(struct ctl *ctl, const char *resource, const char *key, bool may_be_stale, json_t **ret,
                  struct err *err);
 
+/* The same without keeping the items: 'take' gets the array of each page, which may be NULL. 'is_first': the
+ * reading begins, or begins again, and earlier pages do not count. 'take' may call the API. */
+typedef void ctl_page_fn(const json_t *items, bool is_first, void *data);
+int ctl_read_pages(struct ctl *ctl, const char *resource, const char *key, bool may_be_stale,
+                   ctl_page_fn *take, void *data, struct err *err);
+
 /* Returns a machine's legend (tests/COMPATIBILITY.md §1.6.1): "1234abcd.../10.0.0.1"; with --full the whole
  * id; without the address if 'ip' is "". The caller owns it. */
 char *ctl_id_legend(const struct ctl *ctl, const char *machine_id, const char *ip);

@@ -160,47 +160,70 @@ static char *omit_columns(const struct ctl *ctl, const struct listing *l, struct
     return strlist_join(&omitted, ", ");
 }
 
-static void print_table(struct ctl *ctl, const struct listing *l, const json_t *entities)
-{
-    const struct listing_field *field;
-    struct table t = {.is_for_programs = ctl->options.no_legend && !isatty(STDOUT_FILENO)};
-    _cleanup_(freep) char *omitted = NULL;
-    const json_t *entity;
-    size_t i;
-
-    for (const char *p = chosen(ctl, l); *p != '\0' && (field = next_field(l, &p)) != NULL; t.column_count++)
-        if (!ctl->options.no_legend)
-            add_header(&t, field->name);
-    json_array_foreach (entities, i, entity)
-        for (const char *p = chosen(ctl, l); *p != '\0' && (field = next_field(l, &p)) != NULL;) {
-            _cleanup_(freep) char *cell = field->cell(ctl, entity);
-
-            table_add(&t, cell[0] != '\0' ? cell : "-");
-        }
-    omitted = omit_columns(ctl, l, &t);
-    print_fitted(ctl, &t, omitted);
-    table_done(&t);
-}
-
 void listing_print_json(const struct ctl *ctl, const json_t *value)
 {
     print_json(value, ctl->options.output == OUTPUT_JSON_PRETTY ? JSON_INDENT(2) : JSON_COMPACT);
 }
 
+void listing_rows_init(struct listing_rows *rows, const struct ctl *ctl, const struct listing *l)
+{
+    const struct listing_field *field;
+
+    *rows = (struct listing_rows){.listing = l};
+    if (ctl->options.output != OUTPUT_TEXT) {
+        rows->array = json_array();
+        return;
+    }
+    rows->table.is_for_programs = ctl->options.no_legend && !isatty(STDOUT_FILENO);
+    for (const char *p = chosen(ctl, l); *p != '\0' && (field = next_field(l, &p)) != NULL;) {
+        rows->columns = xrealloc(rows->columns, (rows->table.column_count + 1) * sizeof *rows->columns);
+        rows->columns[rows->table.column_count++] = *field;
+        if (!ctl->options.no_legend)
+            add_header(&rows->table, field->name);
+    }
+}
+
+void listing_rows_add(struct listing_rows *rows, struct ctl *ctl, const json_t *entity)
+{
+    if (rows->array != NULL)
+        json_array_append_new(rows->array, rows->listing->to_json(ctl, entity));
+    for (size_t i = 0; i < rows->table.column_count; i++) {
+        _cleanup_(freep) char *cell = rows->columns[i].cell(ctl, entity);
+
+        table_add(&rows->table, cell[0] != '\0' ? cell : "-");
+    }
+}
+
+void listing_rows_print(struct listing_rows *rows, const struct ctl *ctl)
+{
+    _cleanup_(freep) char *omitted = NULL;
+
+    if (rows->array != NULL) {
+        listing_print_json(ctl, rows->array);
+        return;
+    }
+    omitted = omit_columns(ctl, rows->listing, &rows->table);
+    print_fitted(ctl, &rows->table, omitted);
+}
+
+void listing_rows_done(struct listing_rows *rows)
+{
+    table_done(&rows->table);
+    free(rows->columns);
+    json_decref(rows->array);
+}
+
 int listing_print(struct ctl *ctl, const struct listing *l, const json_t *entities)
 {
-    _cleanup_(json_decrefp) json_t *array = NULL;
+    struct listing_rows rows;
     const json_t *entity;
     size_t i;
 
-    if (ctl->options.output == OUTPUT_TEXT) {
-        print_table(ctl, l, entities);
-        return CTL_EXIT_DONE;
-    }
-    array = json_array();
+    listing_rows_init(&rows, ctl, l);
     json_array_foreach (entities, i, entity)
-        json_array_append_new(array, l->to_json(ctl, entity));
-    listing_print_json(ctl, array);
+        listing_rows_add(&rows, ctl, entity);
+    listing_rows_print(&rows, ctl);
+    listing_rows_done(&rows);
     return CTL_EXIT_DONE;
 }
 

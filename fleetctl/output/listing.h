@@ -33,6 +33,19 @@ int listing_check(const struct ctl *ctl, const struct listing *l);
 /* Prints the array 'entities' according to the options. Returns an enum ctl_exit. */
 int listing_print(struct ctl *ctl, const struct listing *l, const json_t *entities);
 
+/* The same for a long list, whose items need not be kept. */
+struct listing_rows {
+    const struct listing *listing;
+    struct listing_field *columns;
+    struct table table;
+    json_t *array; /* NULL: the output is text. */
+};
+
+void listing_rows_init(struct listing_rows *rows, const struct ctl *ctl, const struct listing *l);
+void listing_rows_add(struct listing_rows *rows, struct ctl *ctl, const json_t *entity);
+void listing_rows_print(struct listing_rows *rows, const struct ctl *ctl);
+void listing_rows_done(struct listing_rows *rows);
+
 /* Prints a table: on a terminal so that it fits, unless --full is given. */
 void listing_print_table(const struct ctl *ctl, const struct table *t);
 

@@ -6,6 +6,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/name_set.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/labels.h"
 #include "fleetctl/output/listing.h"
@@ -30,6 +31,8 @@ static bool has_state(const struct ctl *ctl, const json_t *entity)
                                        "desiredState"};
     _cleanup_(strlist_done) struct strlist wanted = {0};
 
+    if (ctl->options.state == NULL && !ctl->options.failed)
+        return true;
     if (ctl->options.state != NULL)
         strlist_add_split(&wanted, ctl->options.state, ',');
     if (ctl->options.failed) {
@@ -46,23 +49,15 @@ static bool has_state(const struct ctl *ctl, const json_t *entity)
 }
 
 /* Prints the silent machines, whose reports in the list are outdated. */
-static void say_silent(struct ctl *ctl, const json_t *states)
+static void say_silent(struct ctl *ctl, const struct name_set *machine_ids)
 {
-    _cleanup_(strlist_done) struct strlist said = {0};
-    const json_t *entity;
-    size_t i;
-
-    json_array_foreach (states, i, entity) {
-        const char *id = ctl_api_text(entity, "machineID");
-        const json_t *machine = id[0] != '\0' ? ctl_machine(ctl, id) : NULL;
+    NAME_SET_FOREACH (id, machine_ids) {
+        const json_t *machine = id->name[0] != '\0' ? ctl_machine(ctl, id->name) : NULL;
         const char *state = ctl_api_text(machine, "state");
 
-        if ((!streq(state, "missing") && !streq(state, "hung") && !streq(state, "stopped")) ||
-            strlist_has(&said, id))
-            continue;
-        strlist_add(&said, id);
-        print_error("WARNING: %s is %s: its units are shown as last reported",
-                    ctl_api_text(machine, "hostname"), state);
+        if (streq(state, "missing") || streq(state, "hung") || streq(state, "stopped"))
+            print_error("WARNING: %s is %s: its units are shown as last reported",
+                        ctl_api_text(machine, "hostname"), state);
     }
 }
 
@@ -92,29 +87,63 @@ static void say_left_out(const json_t *left_out)
             ctl_api_text(json_array_get(left_out, 0), "name"), more);
 }
 
+/* The rows so far. They are made page by page: all items together would need several times the memory. */
+struct gathered {
+    struct ctl *ctl;
+    const struct strlist *args;
+    struct listing_rows rows;
+    struct name_set machine_ids; /* Of the rows. */
+    json_t *left_out;
+};
+
+static void gathered_done(struct gathered *gathered)
+{
+    listing_rows_done(&gathered->rows);
+    name_set_done(&gathered->machine_ids);
+    json_decref(gathered->left_out);
+}
+
+static void gather(const json_t *items, bool is_first, void *data)
+{
+    struct gathered *gathered = data;
+    json_t *entity;
+    size_t i;
+
+    if (is_first) {
+        gathered_done(gathered);
+        listing_rows_init(&gathered->rows, gathered->ctl, gathered->rows.listing);
+        gathered->left_out = json_array();
+    }
+    json_array_foreach (items, i, entity) {
+        if (!is_wanted(gathered->ctl, gathered->args, entity))
+            continue;
+        if (is_left_out(gathered->ctl, entity)) {
+            json_array_append(gathered->left_out, entity);
+            continue;
+        }
+        listing_rows_add(&gathered->rows, gathered->ctl, entity);
+        name_set_add(&gathered->machine_ids, ctl_api_text(entity, "machineID"));
+    }
+}
+
 /* Prints the items at 'path' that the arguments and options choose. */
 static int list(struct ctl *ctl, const struct listing *l, const struct strlist *args, const char *path,
                 const char *key)
 {
-    _cleanup_(json_decrefp) json_t *all = NULL, *wanted = json_array(), *left_out = json_array();
+    _cleanup_(gathered_done) struct gathered gathered = {.ctl = ctl, .args = args, .rows.listing = l};
     struct err err = {0};
-    json_t *entity;
-    size_t i;
-    int r = listing_check(ctl, l), code;
+    int r = listing_check(ctl, l);
 
     if (r != CTL_EXIT_DONE)
         return r;
-    r = ctl_read_all(ctl, path, key, true, &all, &err);
+    r = ctl_read_pages(ctl, path, key, true, gather, &gathered, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error retrieving list of units from repository");
-    json_array_foreach (all, i, entity)
-        if (is_wanted(ctl, args, entity))
-            json_array_append(is_left_out(ctl, entity) ? left_out : wanted, entity);
-    code = listing_print(ctl, l, wanted);
+    listing_rows_print(&gathered.rows, ctl);
     if (streq(key, "states") && ctl->machines != NULL) /* The list has read the machines already. */
-        say_silent(ctl, wanted);
-    say_left_out(left_out);
-    return code;
+        say_silent(ctl, &gathered.machine_ids);
+    say_left_out(gathered.left_out);
+    return CTL_EXIT_DONE;
 }
 
 /* ---- list-units ---- */

@@ -1174,6 +1174,21 @@ def test_stale_reads(b: Bench) -> None:
     b.expect(["stop", "a"], 1, "", "Error stopping units: no leader: x\n")
 
 
+def test_a_list_begins_again_when_the_leader_goes(b: Bench) -> None:
+    """The leader goes before the second page, or before the machines are read for the first one."""
+    for name in "abc":
+        b.fake.add(f"{name}.service", OTHER, "launched", "launched", "1" * 32)
+    b.fake.page = 2
+    for path in ("/units", "/machines"):
+        b.fake.rules = []
+        old = {"name": "old.service", "desiredState": "launched", "machineID": "1" * 32}
+        b.fake.on("GET", "/units", times=1, json={"units": [old], "nextPageToken": "1="})
+        b.fake.on("GET", path, stale=False, status=503, message="no leader: x")
+        code, out, err = b.run("list-unit-files", "--no-legend", "--fields=unit,target")
+        assert code == 0 and out.split()[::2] == ["a.service", "b.service", "c.service"], (path, out, err)
+        assert err.count("WARNING: no leader") == 1, err
+
+
 def test_no_cluster(b: Bench) -> None:
     b.fake.on("GET", "/units", status=503, message="this host belongs to no cluster yet: fleetctl init or join")
     b.expect(["list-unit-files"], 1, "", ""
