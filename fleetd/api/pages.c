@@ -200,11 +200,16 @@ bool api_page_wants(struct api_page *page, const char *key)
     return true;
 }
 
-void api_page_add(struct api_page *page, json_t *item)
+struct strbuf *api_page_next(struct api_page *page)
 {
     if (page->count++ > 0)
         strbuf_add(&page->items, ",");
-    http_json_append(&page->items, item);
+    return &page->items;
+}
+
+void api_page_add(struct api_page *page, json_t *item)
+{
+    http_json_append(api_page_next(page), item);
     json_decref(item);
 }
 

@@ -51,6 +51,9 @@ bool api_page_wants(struct api_page *page, const char *key);
  * which the caller may begin, instead of with the first item. The caller owns it. */
 char *api_page_skip(struct api_page *page);
 
+/* Returns the text to which the caller appends one printed item. */
+struct strbuf *api_page_next(struct api_page *page);
+
 /* Takes over 'item'. */
 void api_page_add(struct api_page *page, json_t *item);
 

@@ -208,6 +208,8 @@ struct printer {
 /* A string that begins with this byte, which UTF-8 does not have, holds the values of a printed array. */
 #define PRINTED_ARRAY "\xff"
 
+#define MEMBERS_FEW 24u /* The members of such an object are sorted on the stack. */
+
 struct member {
     const char *key;
     const json_t *value;
@@ -261,7 +263,10 @@ static int compare_members(const void *a, const void *b)
 
 static void print_object(struct printer *p, const json_t *object)
 {
-    _cleanup_(freep) struct member *members = xcalloc(json_object_size(object), sizeof *members);
+    struct member few[MEMBERS_FEW];
+    _cleanup_(freep) struct member *many =
+        json_object_size(object) > MEMBERS_FEW ? xcalloc(json_object_size(object), sizeof *many) : NULL;
+    struct member *members = many != NULL ? many : few;
     size_t count = 0;
 
     for (void *at = json_object_iter((json_t *)object); at != NULL;
@@ -343,6 +348,47 @@ char *http_json_print(const json_t *json, size_t *ret_size)
     http_json_append(&text, json);
     *ret_size = text.size;
     return strbuf_take(&text);
+}
+
+static void write_key(struct http_json_writer *writer, const char *key)
+{
+    strbuf_add(writer->to, writer->member_count++ == 0 ? "{\"" : ",\"");
+    strbuf_add(writer->to, key);
+    strbuf_add(writer->to, "\":");
+}
+
+void http_json_write_value(struct http_json_writer *writer, const char *key, const json_t *value)
+{
+    write_key(writer, key);
+    http_json_append(writer->to, value);
+}
+
+void http_json_write_text(struct http_json_writer *writer, const char *key, const char *text)
+{
+    size_t size = 0;
+    json_t *mended;
+
+    while (text[size] != '\0' && (unsigned char)text[size] < 0x80)
+        size++;
+    if (text[size] == '\0') {
+        write_key(writer, key);
+        print_string(&(struct printer){.text = writer->to}, text, size);
+        return;
+    }
+    mended = http_json_text(text);
+    http_json_write_value(writer, key, mended);
+    json_decref(mended);
+}
+
+void http_json_write_count(struct http_json_writer *writer, const char *key, uint64_t count)
+{
+    write_key(writer, key);
+    strbuf_addf(writer->to, "%" JSON_INTEGER_FORMAT, (json_int_t)count);
+}
+
+void http_json_write_end(struct http_json_writer *writer)
+{
+    strbuf_add(writer->to, writer->member_count == 0 ? "{}" : "}");
 }
 
 /* ---- errors ---- */

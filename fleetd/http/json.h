@@ -60,6 +60,18 @@ size_t http_json_size(const json_t *json);
  * owns the text. */
 char *http_json_print(const json_t *json, size_t *ret_size);
 
+/* Prints an object without building it, for the items of long lists. The caller adds the members in the order
+ * of their keys, and these need no escapes. The text is then that of http_json_print(). */
+struct http_json_writer {
+    struct strbuf *to;
+    size_t member_count;
+};
+
+void http_json_write_text(struct http_json_writer *writer, const char *key, const char *text);
+void http_json_write_count(struct http_json_writer *writer, const char *key, uint64_t count);
+void http_json_write_value(struct http_json_writer *writer, const char *key, const json_t *value);
+void http_json_write_end(struct http_json_writer *writer);
+
 /* The body of an error: {"error":{"code":STATUS,"message":TEXT}}. */
 json_t *json_error(unsigned status, const char *text);
 

@@ -20,61 +20,73 @@ static bool wants(const struct strlist *fields, const char *key)
     return fields->count == 0 || strlist_has(fields, key);
 }
 
-static void set_text(json_t *json, const struct strlist *fields, const char *key, const char *text)
+struct state_writer {
+    struct http_json_writer json;
+    const struct strlist *fields;
+};
+
+static void write_text(struct state_writer *writer, const char *key, const char *text)
 {
-    if (wants(fields, key))
-        http_json_set_text(json, key, text);
+    if (text[0] != '\0' && wants(writer->fields, key))
+        http_json_write_text(&writer->json, key, text);
 }
 
-static void set_count(json_t *json, const struct strlist *fields, const char *key, uint64_t count)
+static void write_count(struct state_writer *writer, const char *key, uint64_t count)
 {
-    if (wants(fields, key))
-        http_json_set_count(json, key, count);
+    if (wants(writer->fields, key))
+        http_json_write_count(&writer->json, key, count);
 }
 
-/* Why the machine has the unit, and which revision it reports. */
-static void set_copy(json_t *json, const struct strlist *fields, const struct registry *registry,
-                     const struct registry_unit *unit, const char *machine_id,
-                     const struct scheduler_report *report)
+static void write_labels(struct state_writer *writer, const struct registry_unit *unit)
 {
-    const struct registry_copy *copy = registry_copy_on(unit, machine_id);
-    const struct registry_revision *revision =
-        registry_revision_with(registry, unit, registry_find_content(registry, unit, report->hash));
+    _cleanup_(json_decrefp) json_t *object = json_object();
 
-    set_text(json, fields, "copy", copy_role_to_string(copy != NULL ? copy->role : COPY_STOPPING));
-    if (revision != NULL)
-        set_count(json, fields, "revision", revision->number);
+    api_labels_set(object, unit);
+    if (json_object_get(object, "labels") != NULL)
+        http_json_write_value(&writer->json, "labels", json_object_get(object, "labels"));
 }
 
-static json_t *state_json(const struct registry *registry, const struct strlist *fields, const char *unit,
-                          const char *machine_id, const struct scheduler_report *report)
+static void write_restarts(struct state_writer *writer, const struct scheduler_report *report)
+{
+    const int64_t ago_ms = (int64_t)wall_ms() - (int64_t)(report->restarted_wall_ms & INT64_MAX);
+
+    if (report->restarted_wall_ms != 0)
+        write_count(writer, "restartedSecondsAgo", ago_ms > 0 ? (uint64_t)ago_ms / 1000 : 0);
+    write_count(writer, "restarts", report->restarts);
+}
+
+/* Appends the state as a JSON object. */
+static void write_state(struct strbuf *to, const struct registry *registry, const struct strlist *fields,
+                        const char *name, const char *machine_id, const struct scheduler_report *report)
 {
     const bool needs_unit = wants(fields, "copy") || wants(fields, "revision") || wants(fields, "labels");
-    const struct registry_unit *known = needs_unit ? registry_unit(registry, unit) : NULL;
-    json_t *json = json_object();
+    const struct registry_unit *unit = needs_unit ? registry_unit(registry, name) : NULL;
+    const struct registry_copy *copy = unit != NULL ? registry_copy_on(unit, machine_id) : NULL;
+    const struct registry_revision *revision =
+        unit != NULL
+            ? registry_revision_with(registry, unit, registry_find_content(registry, unit, report->hash))
+            : NULL;
+    struct state_writer writer = {.json.to = to, .fields = fields};
 
-    set_text(json, fields, "name", unit);
-    set_text(json, fields, "machineID", machine_id);
-    set_text(json, fields, "hash", report->hash);
-    set_text(json, fields, "systemdLoadState", report->load_state);
-    set_text(json, fields, "systemdActiveState", report->active_state);
-    set_text(json, fields, "systemdSubState", report->sub_state);
-    set_count(json, fields, "generation", report->generation);
-    set_text(json, fields, "result", report->result);
-    set_text(json, fields, "error", report->error);
-    set_text(json, fields, "skipped", report->skipped);
-    if (report->restarts > 0) {
-        const int64_t ago_ms = (int64_t)wall_ms() - (int64_t)(report->restarted_wall_ms & INT64_MAX);
-
-        set_count(json, fields, "restarts", report->restarts);
-        if (report->restarted_wall_ms != 0)
-            set_count(json, fields, "restartedSecondsAgo", ago_ms > 0 ? (uint64_t)ago_ms / 1000 : 0);
-    }
-    if (known != NULL)
-        set_copy(json, fields, registry, known, machine_id, report);
-    if (wants(fields, "labels"))
-        api_labels_set(json, known);
-    return json;
+    if (unit != NULL)
+        write_text(&writer, "copy", copy_role_to_string(copy != NULL ? copy->role : COPY_STOPPING));
+    write_text(&writer, "error", report->error);
+    write_count(&writer, "generation", report->generation);
+    write_text(&writer, "hash", report->hash);
+    if (needs_unit && wants(fields, "labels"))
+        write_labels(&writer, unit);
+    write_text(&writer, "machineID", machine_id);
+    write_text(&writer, "name", name);
+    if (report->restarts > 0)
+        write_restarts(&writer, report);
+    write_text(&writer, "result", report->result);
+    if (revision != NULL)
+        write_count(&writer, "revision", revision->number);
+    write_text(&writer, "skipped", report->skipped);
+    write_text(&writer, "systemdActiveState", report->active_state);
+    write_text(&writer, "systemdLoadState", report->load_state);
+    write_text(&writer, "systemdSubState", report->sub_state);
+    http_json_write_end(&writer.json);
 }
 
 struct listing {
@@ -104,8 +116,8 @@ static bool list_report(const char *unit, const char *machine_id, const struct s
     /* In unit names no character sorts before the space, so the list has the order of these keys. */
     snprintf(key, sizeof key, "%s %s", unit, machine_id);
     if (api_page_wants(&listing->page, key))
-        api_page_add(&listing->page,
-                     state_json(listing->registry, listing->fields, unit, machine_id, report));
+        write_state(api_page_next(&listing->page), listing->registry, listing->fields, unit, machine_id,
+                    report);
     return !listing->page.full;
 }
 
@@ -241,6 +253,7 @@ void api_state_get(struct api_request *request)
     const struct scheduler *scheduler = api_scheduler(request);
     const struct scheduler_report *report =
         machine_id[0] != '\0' ? report_of(scheduler, machine_id, request->name) : NULL;
+    _cleanup_(strbuf_done) struct strbuf text = {0};
     size_t count;
     const struct registry_machine *const *machines = registry_machines(api_registry(request), &count);
 
@@ -248,8 +261,8 @@ void api_state_get(struct api_request *request)
         machine_id = machines[i]->id;
         report = report_of(scheduler, machine_id, request->name);
     }
+    if (report != NULL)
+        write_state(&text, api_registry(request), &(struct strlist){0}, request->name, machine_id, report);
     /* Without a report the answer is not 404: the first fleet's client crashes on it (§0.7). */
-    api_answer_json(request, report != NULL ? state_json(api_registry(request), &(struct strlist){0},
-                                                         request->name, machine_id, report)
-                                            : json_object());
+    api_answer_json(request, report != NULL ? json_loadb(text.text, text.size, 0, NULL) : json_object());
 }

@@ -156,12 +156,15 @@ void api_wait_check(struct api *api, const char *unit)
 /* ---- answering ---- */
 
 /* Lists the machines while there is room; the first one always. */
-static json_t *machines_json(const struct scheduler *scheduler, const struct machine_reasons *machines,
-                             size_t *room, size_t *left_out)
+static void set_machines(json_t *object, const char *key, const struct scheduler *scheduler,
+                         const struct machine_reasons *machines, size_t *room, size_t *left_out)
 {
-    json_t *list = json_array();
+    json_t *list;
     size_t i;
 
+    if (machines->count == 0)
+        return;
+    list = json_array();
     for (i = 0; i < machines->count && (i == 0 || *room > 0); i++) {
         const struct machine_reason *machine = &machines->items[i];
         json_t *json = json_object();
@@ -175,7 +178,7 @@ static json_t *machines_json(const struct scheduler *scheduler, const struct mac
         json_array_append_new(list, json);
     }
     *left_out += machines->count - i;
-    return list;
+    http_json_set_array(object, key, list);
 }
 
 /* The leader loads a timer's job again as soon as it has finished (scheduler/jobs/timer_jobs.h). A request
@@ -236,10 +239,10 @@ static json_t *entry_json(const struct entry *entry, size_t *room)
     if (status->outcome == OUTCOME_WAITING && unit != NULL && unit->requirements->prepare.needed)
         http_json_set_count(json, "prepareTimeoutMs", prepare_timeout_ms(&unit->requirements->prepare));
     http_json_set_text(json, "scheduler", status->awaited != NULL ? status->awaited : "");
-    http_json_set_array(json, "machines", machines_json(scheduler, &status->machines, room, &left_out));
-    http_json_set_array(json, "unheard", machines_json(scheduler, &status->unheard, room, &left_out));
-    http_json_set_array(json, "skipped", machines_json(scheduler, &status->skipped, room, &left_out));
-    http_json_set_array(json, "unfit", machines_json(scheduler, &status->unfit, room, &left_out));
+    set_machines(json, "machines", scheduler, &status->machines, room, &left_out);
+    set_machines(json, "unheard", scheduler, &status->unheard, room, &left_out);
+    set_machines(json, "skipped", scheduler, &status->skipped, room, &left_out);
+    set_machines(json, "unfit", scheduler, &status->unfit, room, &left_out);
     if (left_out > 0)
         http_json_set_count(json, "machinesLeftOut", left_out);
     if (unit != NULL && unit->requirements->global) {
