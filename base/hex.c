@@ -9,8 +9,13 @@
 
 void id_to_hex(const uint8_t *id, size_t size, char *hex)
 {
-    for (size_t i = 0; i < size; i++)
-        sprintf(hex + 2 * i, "%02x", id[i]);
+    static const char digits[] = "0123456789abcdef";
+
+    for (size_t i = 0; i < size; i++) {
+        hex[2 * i] = digits[id[i] >> 4];
+        hex[2 * i + 1] = digits[id[i] & 15];
+    }
+    hex[2 * size] = '\0';
 }
 
 bool id_from_hex(const char *hex, uint8_t *id, size_t size)

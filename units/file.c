@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/hex.h"
 #include "base/str.h"
 #include "units/text.h"
 
@@ -543,6 +544,5 @@ void unit_hash(const char *text, size_t size, char ret[static UNIT_HASH_SIZE])
     sha1_init(&ctx);
     sha1_update(&ctx, size, (const uint8_t *)text);
     sha1_digest(&ctx, sizeof digest, digest);
-    for (size_t i = 0; i < sizeof digest; i++)
-        snprintf(ret + 2 * i, 3, "%02x", digest[i]);
+    id_to_hex(digest, sizeof digest, ret);
 }
