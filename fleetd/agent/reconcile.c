@@ -136,7 +136,10 @@ static void write_dropin(struct agent *agent, struct local_unit *unit)
     if (agent_dropin_notes(&wanted) && !agent_dropin_notes(&unit->dropin))
         systemd_runs_add_recorder(unit);
     unit->dropin = wanted;
-    unit->stale = AGENT_STALE_UNKNOWN; /* systemd may still have the older drop-in loaded. */
+    /* systemd may still have the older drop-in loaded. If the unit is yet to be linked, systemd_link_units()
+     * finds that out, and does not make systemd load a new unit for it. */
+    if (unit->linked)
+        unit->stale = AGENT_STALE_UNKNOWN;
 }
 
 static void write_one(struct agent *agent, struct local_unit *unit)
