@@ -418,3 +418,20 @@ def test_a_backslash_swallows_no_option(cluster: Cluster) -> None:
                                   "-d", json.dumps({"desiredState": "inactive", "options": options}),
                                   "http://fleet/fleet/v1/units/swallow.service"]).stdout
     assert "ends in a backslash" in reply, reply
+
+
+@lab_test(long=True)
+def test_a_new_job_costs_systemd_no_needless_work(cluster: Cluster) -> None:
+    """systemd does not load the job before its start, and is not asked for all its properties."""
+    host = cluster.hosts[0]
+    host.systemctl("log-level", "debug")
+    try:
+        assert run(cluster, "--unit=cheap", "true").returncode == 0
+    finally:
+        host.run(["kill", "-s", "RTMIN+23", "1"])  # The usual log level.
+    host.run(["journalctl", "--sync"])
+    log = host.run(["journalctl", "-b", "-o", "cat", "_PID=1"]).stdout
+    before, start, after = log.partition("cheap.service: Trying to enqueue job cheap.service/start")
+    assert start and "cheap.service: Collecting" not in before
+    calls = [line for line in after.splitlines() if line.startswith("Got message") and "cheap_2eservice" in line]
+    assert calls and not [line for line in calls if "member=GetAll" in line]

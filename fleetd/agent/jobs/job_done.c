@@ -25,15 +25,27 @@
 #include "base/times.h"
 #include "fleetd/agent/jobs/run_note.h"
 
-#define SYSTEMD "org.freedesktop.systemd1"
+#define SYSTEMD   "org.freedesktop.systemd1"
+#define UNIT      SYSTEMD ".Unit"
+#define SERVICE   SYSTEMD ".Service"
+#define WORD_SIZE 32
 
-/* The job's properties (org.freedesktop.systemd1(5)). The texts are valid as long as the reply. */
+/* The job's properties (org.freedesktop.systemd1(5)). */
 struct job {
-    const char *active_state, *result;
+    char active_state[WORD_SIZE], result[WORD_SIZE];
     int conditions_met;
     uint32_t control_pid;
-    uint64_t begin_us, cpu_ns, memory_peak; /* UINT64_MAX: unknown. */
-    char invocation[RUN_INVOCATION_SIZE];   /* "": it has not run. */
+    uint64_t begin_us, cpu_ns, memory_peak;    /* UINT64_MAX: unknown. */
+    char invocation[RUN_INVOCATION_SIZE];      /* "": it has not run. */
+    char last_invocation[RUN_INVOCATION_SIZE]; /* Another one: the properties are of different runs. */
+};
+
+/* A question to systemd. */
+struct property {
+    const char *interface, *name, *type;
+    void *value;
+    bool is_optional, is_answered;
+    int error;
 };
 
 /* Uses systemd's private socket, which works without D-Bus. */
@@ -61,52 +73,83 @@ static int read_invocation(sd_bus_message *m, char ret[static RUN_INVOCATION_SIZ
         r = sd_bus_message_read_array(m, 'y', &id, &size);
     if (r >= 0 && size == RUN_INVOCATION_SIZE / 2)
         id_to_hex(id, size, ret);
-    return r < 0 ? r : sd_bus_message_exit_container(m);
+    return r;
 }
 
-static int read_property(sd_bus_message *m, struct job *job)
+static int read_word(sd_bus_message *m, char ret[static WORD_SIZE])
 {
-    const struct {
-        const char *name, *type;
-        void *value;
-    } wanted[] = {
-        {"ActiveState", "s", &job->active_state},       {"Result", "s", &job->result},
-        {"ConditionResult", "b", &job->conditions_met}, {"ControlPID", "u", &job->control_pid},
-        {"InactiveExitTimestamp", "t", &job->begin_us}, {"CPUUsageNSec", "t", &job->cpu_ns},
-        {"MemoryPeak", "t", &job->memory_peak},
+    const char *word;
+    const int r = sd_bus_message_read(m, "v", "s", &word);
+
+    if (r >= 0)
+        snprintf(ret, WORD_SIZE, "%s", word);
+    return r;
+}
+
+static int on_property(sd_bus_message *m, void *data, sd_bus_error *ret_error)
+{
+    struct property *property = data;
+
+    property->is_answered = true;
+    if (sd_bus_message_is_method_error(m, NULL))
+        property->error = -sd_bus_message_get_errno(m);
+    else if (streq(property->type, "ay"))
+        property->error = read_invocation(m, property->value);
+    else if (streq(property->type, "s"))
+        property->error = read_word(m, property->value);
+    else
+        property->error = sd_bus_message_read(m, "v", property->type, property->value);
+    return 0;
+}
+
+static int await_property(sd_bus *bus, const struct property *property)
+{
+    int r = 0;
+
+    while (r >= 0 && !property->is_answered) {
+        r = sd_bus_process(bus, NULL);
+        if (r == 0)
+            r = sd_bus_wait(bus, UINT64_MAX); /* The call has a time limit. */
+    }
+    return r < 0 || property->is_optional ? r : property->error;
+}
+
+/* GetAll would take systemd several times as long, because some properties make it search the unit
+ * directories. systemd answers in this order, and may do other work in between. So the state comes before
+ * the result, and the run's id is read first and last. */
+static int read_job(const char *unit, struct job *job)
+{
+    struct property properties[] = {
+        {.interface = UNIT, .name = "InvocationID", .type = "ay", .value = job->invocation},
+        {.interface = UNIT, .name = "ActiveState", .type = "s", .value = job->active_state},
+        {.interface = UNIT, .name = "ConditionResult", .type = "b", .value = &job->conditions_met},
+        {.interface = UNIT, .name = "InactiveExitTimestamp", .type = "t", .value = &job->begin_us},
+        {.interface = SERVICE, .name = "Result", .type = "s", .value = job->result},
+        {.interface = SERVICE, .name = "ControlPID", .type = "u", .value = &job->control_pid},
+        {.interface = SERVICE,
+         .name = "CPUUsageNSec",
+         .type = "t",
+         .value = &job->cpu_ns,
+         .is_optional = true},
+        {.interface = SERVICE,
+         .name = "MemoryPeak",
+         .type = "t",
+         .value = &job->memory_peak,
+         .is_optional = true},
+        {.interface = UNIT, .name = "InvocationID", .type = "ay", .value = job->last_invocation},
     };
-    const char *name;
-    int r = sd_bus_message_read(m, "s", &name);
-
-    if (r < 0)
-        return r;
-    if (streq(name, "InvocationID"))
-        return read_invocation(m, job->invocation);
-    for (size_t i = 0; i < sizeof wanted / sizeof wanted[0]; i++)
-        if (streq(name, wanted[i].name))
-            return sd_bus_message_read(m, "v", wanted[i].type, wanted[i].value);
-    return sd_bus_message_skip(m, "v");
-}
-
-/* One call reads all properties, so that they belong to one run. */
-static int read_job(const char *unit, sd_bus_message **ret_reply, struct job *job)
-{
     _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;
     _cleanup_(freep) char *path = NULL;
     int r = connect_to_systemd(&bus);
 
     if (r >= 0)
         r = sd_bus_path_encode("/org/freedesktop/systemd1/unit", unit, &path);
-    if (r >= 0)
-        r = sd_bus_call_method(bus, SYSTEMD, path, "org.freedesktop.DBus.Properties", "GetAll", NULL,
-                               ret_reply, "s", "");
-    if (r >= 0)
-        r = sd_bus_message_enter_container(*ret_reply, 'a', "{sv}");
-    while (r >= 0 && (r = sd_bus_message_enter_container(*ret_reply, 'e', "sv")) > 0) {
-        r = read_property(*ret_reply, job);
-        if (r >= 0)
-            r = sd_bus_message_exit_container(*ret_reply);
-    }
+    for (size_t i = 0; i < ARRAY_SIZE(properties) && r >= 0; i++)
+        r = sd_bus_call_method_async(bus, NULL, SYSTEMD, path, "org.freedesktop.DBus.Properties", "Get",
+                                     on_property, &properties[i], "ss", properties[i].interface,
+                                     properties[i].name);
+    for (size_t i = 0; i < ARRAY_SIZE(properties) && r >= 0; i++)
+        r = await_property(bus, &properties[i]);
     return r;
 }
 
@@ -119,7 +162,7 @@ static bool has_succeeded(const struct job *job)
     const bool has_ended = streq(job->active_state, "inactive") || streq(job->active_state, "active");
 
     return (has_ended || is_last_step) && job->conditions_met && streq(job->result, "success") &&
-           job->invocation[0] != '\0';
+           job->invocation[0] != '\0' && streq(job->invocation, job->last_invocation);
 }
 
 /* Writes the file under another name first, so that it is never incomplete. It is not synced: that would
@@ -168,15 +211,14 @@ static int note_success(const char *directory, const char *unit, const struct jo
 
 int main(int argc, char **argv)
 {
-    _cleanup_(sd_bus_message_unrefp) sd_bus_message *reply = NULL;
-    struct job job = {.active_state = "", .result = ""};
+    struct job job = {0};
     int r;
 
     if (argc != 5 && argc != 8) {
         fprintf(stderr, "usage: %s DIRECTORY UNIT GENERATION HASH [EARLIER_RUN GENERATION HASH]\n", argv[0]);
         return 2;
     }
-    r = read_job(argv[2], &reply, &job);
+    r = read_job(argv[2], &job);
     if (r < 0) {
         fprintf(stderr, "cannot ask systemd for the result of %s: %s\n", argv[2], strerror(-r));
         return 1;
