@@ -32,6 +32,7 @@
 #define PAUSE_MS       300
 #define QUICK_MAX      5    /* Answers without news, one after the other, before it pauses. */
 #define GATHER_MS      20   /* With several jobs: lets more of them end for one answer. */
+#define GATHER_JOB_MS  2    /* In addition for each job that is left, if the jobs print nothing. */
 #define LOST_MS        3000 /* Between two looks for lost machines. */
 #define NAMES_MAX      10   /* Of failed jobs. */
 
@@ -422,11 +423,21 @@ static json_t *name_launch(const struct follow *f)
     return json_pack("{s:s, s:I}", "hash", f->run->launch->hash, "launchedBy", f->run->launch->version);
 }
 
+/* Each request names all jobs that are left, and reads the journals of their machines. */
+static uint64_t gather_ms(const struct follow *f, bool has_output)
+{
+    const uint64_t ms = GATHER_MS + (has_output ? 0 : GATHER_JOB_MS * f->left.count);
+
+    return ms < PAUSE_MS ? ms : PAUSE_MS;
+}
+
 static int journal_round(struct follow *f, struct err *err)
 {
     const uint64_t start = now_ms(), wait_ms = round_ms(f);
     _cleanup_(json_decrefp) json_t *body = name_launch(f), *reply = NULL;
+    const size_t left = f->left.count;
     struct err why = {0};
+    bool has_output;
     int r;
 
     json_object_update_new(body, json_pack("{s:s, s:s, s:I, s:[]}", "identifier", f->run->label, "cursor",
@@ -439,13 +450,14 @@ static int journal_round(struct follow *f, struct err *err)
     if (r < 0)
         return retry_request(f, r, &why, err);
     retry_reset(&f->retry);
-    f->quick = json_array_size(json_object_get(reply, "entries")) > 0 ? 0 : f->quick + 1;
+    has_output = json_array_size(json_object_get(reply, "entries")) > 0;
     take_answer(f, reply);
+    f->quick = has_output || f->left.count < left ? 0 : f->quick + 1;
     if (now_ms() >= f->lost_ms)
         take_lost(f);
     if (f->quick > QUICK_MAX && now_ms() - start < PAUSE_MS)
         return pause_ms(PAUSE_MS); /* A machine does not answer, for example. */
-    return f->several && f->left.count > 0 ? pause_ms(GATHER_MS) : 0;
+    return f->several && f->left.count > 0 ? pause_ms(gather_ms(f, has_output)) : 0;
 }
 
 static int pipe_round(struct follow *f, struct err *err)
