@@ -15,9 +15,9 @@ LAB = Path(__file__).resolve().parents[1] / "lab"
 sys.path[1:1] = [str(LAB), str(LAB / "harness")]
 
 from fleet import Cluster  # type: ignore[import]  # noqa: E402
-from lab import Host, Lab, wait_until  # type: ignore[import]  # noqa: E402
+from lab import Host, Lab, LabError, wait_until  # type: ignore[import]  # noqa: E402
 
-__all__ = ["Cluster", "Fleet", "Host", "Lab", "Nomad", "System", "wait_until"]
+__all__ = ["Cluster", "Fleet", "Host", "Lab", "LabError", "Nomad", "System", "wait_until"]
 
 CLIENT = "/root/peer_client.py"
 DEADLINE_S = 600

@@ -49,9 +49,21 @@ class Systemd:
         return timed(run, "systemctl", "start", f"alone-{name}.service")
 
     def jobs(self, name: str, count: int, at_once: int) -> float:
+        """Instances of one template: the cheapest way, because systemd searches its unit directories only once."""
         write_unit(self.DIRECTORY, f"alone-{name}@.service", JOB)
         units = [f"alone-{name}@{number}.service" for number in range(count)]
         return sum(timed(run, "systemctl", "start", *units[first:first + at_once]) for first in range(0, count, at_once))
+
+    def job_files(self, name: str, count: int, at_once: int) -> float:
+        """Each job is a new unit file, as in fleet."""
+        def run_group(units: list[str]) -> None:
+            paths = [Path(write_unit(self.DIRECTORY, unit, JOB)) for unit in units]
+            run("systemctl", "start", *units)
+            for path in paths:
+                path.unlink()
+
+        units = [f"alone-{name}-{number}.service" for number in range(count)]
+        return sum(timed(run_group, units[first:first + at_once]) for first in range(0, count, at_once))
 
     def clear(self) -> None:
         run("sh", "-c", f"systemctl stop 'alone-*'; rm -f {self.DIRECTORY}/alone-*")

@@ -8,25 +8,45 @@ import argparse
 import os
 import shutil
 import statistics
+import subprocess
 import sys
 import time
 from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
-from lab_systems import Cluster, Fleet, Host, Lab, Nomad, System
+from lab_systems import Cluster, Fleet, Host, Lab, LabError, Nomad, System
 
 ROWS = ("one", "jobs", "rollout", "idle", "kill")
 STARTS = 15
 IDLE_S = 10
+QUIET_S, QUIET_CORES, QUIET_DEADLINE_S = 0.25, 0.2, 30
 
 
-def alternate(systems: list[System], rounds: int, measure: Callable[[System, int], float]) -> dict[str, list[float]]:
+def hosts_cpu_s(hosts: list[Host]) -> float:
+    """The processor time of all processes of the hosts."""
+    return sum(int((host.cgroup / "cpu.stat").read_text().split()[1]) for host in hosts) / 1e6
+
+
+def wait_quiet(hosts: list[Host]) -> None:
+    """A system goes on working after its client has ended. That must not slow down the next measurement."""
+    for _ in range(int(QUIET_DEADLINE_S / QUIET_S)):
+        before_s = hosts_cpu_s(hosts)
+        time.sleep(QUIET_S)
+        if hosts_cpu_s(hosts) - before_s < QUIET_CORES * QUIET_S:
+            return
+    print(f"    (the hosts are still busy after {QUIET_DEADLINE_S} s)", flush=True)
+
+
+def alternate(measures: dict[str, Callable[[int], float]], rounds: int) -> dict[str, list[float]]:
     """Each round begins with another system."""
-    times: dict[str, list[float]] = {system.name: [] for system in systems}
+    names = list(measures)
+    times: dict[str, list[float]] = {name: [] for name in names}
     for number in range(rounds):
-        first = number % len(systems)
-        for system in systems[first:] + systems[:first]:
-            times[system.name].append(measure(system, number))
+        first = number % len(names)
+        for name in names[first:] + names[:first]:
+            times[name].append(measures[name](number))
     return times
 
 
@@ -36,7 +56,11 @@ def report(title: str, times: dict[str, list[float]]) -> None:
     print(title)
     for name, values in times.items():
         median = statistics.median(values)
-        print(f"    {name:8}{median:8.3f} s ({min(values):.3f} to {max(values):.3f}), {median / base:.2f} times", flush=True)
+        print(f"    {name:24}{median:8.3f} s ({min(values):.3f} to {max(values):.3f}), {median / base:.2f} times", flush=True)
+
+
+def for_each(systems: list[System], measure: Callable[[System, int], float]) -> dict[str, Callable[[int], float]]:
+    return {system.name: partial(measure, system) for system in systems}
 
 
 def daemon_usage(host: Host, pid: int) -> tuple[float, float]:
@@ -55,38 +79,51 @@ class Bench:
         for host in hosts:
             self.systemd.install_client(host)
 
+    def start_one(self, system: System, number: int) -> float:
+        wait_quiet(self.hosts)
+        return float(system.work("one", f"one{number}"))
+
     def one(self) -> None:
         systems = [self.systemd, *self.clusters]
-        report("start one new unit", alternate(systems, STARTS, lambda system, number: system.work("one", f"one{number}")))
+        report("start one new unit", alternate(for_each(systems, self.start_one), STARTS))
         for system in systems:
             system.work("clear")
 
+    def run_jobs_alone(self, work: str, number: int) -> float:
+        """fleet runs one job for each processor on each host."""
+        at_once = len(os.sched_getaffinity(0))
+        shares = {host: len(range(index, self.count, len(self.hosts))) for index, host in enumerate(self.hosts)}
+        wait_quiet(self.hosts)
+        running = [self.systemd.start_work(host, work, f"jobs{number}", share, at_once) for host, share in shares.items()]
+        return float(max(self.systemd.finish_work(process) for process in running))
+
     def run_jobs(self, system: System, number: int) -> float:
-        if system is self.systemd:  # fleet runs one job for each processor on each host.
-            share, at_once = self.count // len(self.hosts), len(os.sched_getaffinity(0))
-            running = [system.start_work(host, "jobs", f"jobs{number}", share, at_once) for host in self.hosts]
-            return float(max(system.finish_work(process) for process in running))
+        wait_quiet(self.hosts)
         took_s: float = system.work("jobs", f"jobs{number}", self.count)
         system.work("clear")
         return took_s
 
     def jobs(self) -> None:
-        report(f"{self.count} short jobs", alternate([self.systemd, *self.clusters], self.rounds, self.run_jobs))
+        alone: dict[str, Callable[[int], float]] = {"systemd, one template": partial(self.run_jobs_alone, "jobs"),
+                                                    "systemd, a file each": partial(self.run_jobs_alone, "job_files")}
+        report(f"{self.count} short jobs", alternate(alone | for_each(self.clusters, self.run_jobs), self.rounds))
 
     def roll_out(self, system: System, number: int) -> float:
         at_once = max(1, self.count // 10)
         system.work("deploy", self.count, at_once, 2 * number)
+        wait_quiet(self.hosts)
         took_s: float = system.work("deploy", self.count, at_once, 2 * number + 1)
         system.work("clear")
         return took_s
 
     def rollout(self) -> None:
-        report(f"rollout of {self.count}, a tenth at a time", alternate(self.clusters, self.rounds, self.roll_out))
+        report(f"rollout of {self.count}, a tenth at a time", alternate(for_each(self.clusters, self.roll_out), self.rounds))
 
     def idle(self) -> None:
         print(f"idle with {self.count // 3} units; the daemon of each host, without helper processes")
         for system in self.clusters:
             system.work("deploy", self.count // 3, self.count // 3, 1000)
+            wait_quiet(self.hosts)
             pids = {host: host.main_pid(system.service) for host in self.hosts}
             before = {host: (daemon_usage(host, pid)[0], time.monotonic()) for host, pid in pids.items()}
             time.sleep(IDLE_S)
@@ -102,7 +139,19 @@ class Bench:
             return took_s
 
     def kill(self) -> None:
-        report("the leader's process is killed: next write", alternate(self.clusters, self.rounds, self.kill_leader))
+        report("the leader's process is killed: next write", alternate(for_each(self.clusters, self.kill_leader), self.rounds))
+
+    def run(self, row: str) -> bool:
+        """A row that fails does not end the others."""
+        try:
+            getattr(self, row)()
+        except (subprocess.SubprocessError, LabError) as error:
+            print(f"tools/bench: the row '{row}' has failed: {error}", file=sys.stderr, flush=True)
+            for system in self.clusters:
+                with suppress(subprocess.SubprocessError):
+                    system.work("clear")
+            return False
+        return True
 
 
 def main() -> int:
@@ -129,9 +178,8 @@ def main() -> int:
             nomad.start(Path(program))
             clusters.append(nomad)
         bench = Bench(lab.hosts, clusters, options)
-        for row in options.rows.split(","):
-            getattr(bench, row)()
-    return 0
+        passed = [bench.run(row) for row in options.rows.split(",")]
+    return 0 if all(passed) else 1
 
 
 if __name__ == "__main__":
