@@ -10,6 +10,7 @@ constraints_libconstraints_a_SOURCES = \
 	constraints/forecast.c constraints/forecast.h \
 	constraints/index/cycles.c constraints/index/cycles.h \
 	constraints/index/patterns.c constraints/index/patterns.h \
+	constraints/index/prospect.c constraints/index/prospect.h \
 	constraints/index/ties.c constraints/index/ties.h \
 	constraints/kept/compare.c \
 	constraints/kept/facts.c constraints/kept/facts.h \

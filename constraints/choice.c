@@ -114,14 +114,22 @@ static void search_heap(struct search *s, const struct ranking_group *group)
 }
 
 /* The searches return whether any machine may have the right state, id and metadata. */
-static bool search_ranking(struct search *s)
+static bool search_ranking(struct search *s, struct prospect *prospect)
 {
-    const struct ranking *ranking = ranking_get(s->planner, s->unit);
+    const struct ranking *ranking;
 
-    for (size_t i = 0; i < ranking->group_count; i++)
-        if (ranking->groups[i].count > 0 && spread_fits_values(s->planner, ranking->groups[i].heap[0]))
+    if (prospect_update(s->planner, s->unit, prospect) != PROSPECT_ROOM)
+        return prospect->level != PROSPECT_NONE;
+    ranking = ranking_get(s->planner, s->unit);
+    *prospect = (struct prospect){ranking->allowed_count > 0 ? PROSPECT_FULL : PROSPECT_NONE, ranking->seen};
+    for (size_t i = 0; i < ranking->group_count; i++) {
+        if (ranking->groups[i].count == 0)
+            continue;
+        prospect->level = PROSPECT_ROOM;
+        if (spread_fits_values(s->planner, ranking->groups[i].heap[0]))
             search_heap(s, &ranking->groups[i]);
-    return ranking->allowed_count > 0;
+    }
+    return prospect->level != PROSPECT_NONE;
 }
 
 static bool search_list(struct search *s, const struct id_list *machines)
@@ -160,7 +168,7 @@ bool choice_confines(const struct planner *p, uint32_t id, struct id_list *ret)
     return unit->facts->requirements->has_machine_id;
 }
 
-uint32_t choice_machine(struct planner *p, uint32_t id, bool *ret_dormant)
+uint32_t choice_machine(struct planner *p, uint32_t id, struct prospect *prospect, bool *ret_dormant)
 {
     const uint32_t origin = p->places[id].origin;
     _cleanup_(id_list_done) struct id_list confines = {0};
@@ -177,6 +185,6 @@ uint32_t choice_machine(struct planner *p, uint32_t id, bool *ret_dormant)
     else if (p->reference || p->packing || p->cluster.units[id].facts->copy_count > 0)
         search_list(&search, &p->cluster.by_id);
     else
-        *ret_dormant = !search_ranking(&search);
+        *ret_dormant = !search_ranking(&search, prospect);
     return search.best;
 }

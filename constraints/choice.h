@@ -2,6 +2,7 @@
 /* Chooses among the machines where a unit fits (docs/design/placement.md). Internal to constraints/. */
 #pragma once
 
+#include "constraints/index/prospect.h"
 #include "constraints/planner_state.h"
 
 #define CHOICE_SPREAD 2 /* The first item of a score that is about SpreadBy=. */
@@ -26,8 +27,8 @@ void choice_score(const struct planner *p, uint32_t id, uint32_t machine, struct
 
 /* Returns the unit's own machine if it fits there again; otherwise the best one, or NONE. After
  * planner_mark(). *ret_dormant: it is certain that no machine has the right state, id and metadata, or that a
- * peer has no machine. */
-uint32_t choice_machine(struct planner *p, uint32_t id, bool *ret_dormant);
+ * peer has no machine. 'prospect' is that of the unit's class, and is updated. */
+uint32_t choice_machine(struct planner *p, uint32_t id, struct prospect *prospect, bool *ret_dormant);
 
 /* Lists the machines to which a MachineOf= or MachineID= confines the unit. False: it has no such option. */
 bool choice_confines(const struct planner *p, uint32_t id, struct id_list *ret);

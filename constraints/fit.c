@@ -162,6 +162,14 @@ static enum fit fit_credentials(const struct plan_machine *m, const struct requi
     return denied != NULL ? FIT_CREDENTIAL : FIT_YES;
 }
 
+bool fit_has_metadata(const struct plan_machine *m, const struct requirements *r)
+{
+    for (size_t i = 0; i < r->metadata_count; i++)
+        if (!fit_value(&r->metadata[i], fit_find_label(m, r->metadata[i].key)))
+            return false;
+    return true;
+}
+
 enum fit fit_machine(const struct cluster *c, const struct requirements *r, uint32_t machine, bool placed,
                      struct strbuf *why)
 {

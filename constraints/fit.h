@@ -44,6 +44,9 @@ const char *fit_to_string(enum fit fit);
 enum fit fit_machine(const struct cluster *c, const struct requirements *r, uint32_t machine, bool placed,
                      struct strbuf *why);
 
+/* Checks only MachineMetadata. */
+bool fit_has_metadata(const struct plan_machine *m, const struct requirements *r);
+
 /* The name of a credential that the unit needs and the machine may not get; or NULL. */
 const char *fit_denied_credential(const struct plan_machine *m, const struct requirements *r);
 

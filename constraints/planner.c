@@ -74,6 +74,7 @@ static void place_unit(struct planner *p, uint32_t id)
 {
     struct place *place = &p->places[id];
     _cleanup_(id_list_done) struct id_list confines = {0};
+    struct prospect unknown = {0}, *prospect;
     bool dormant = false;
     uint32_t machine;
 
@@ -85,21 +86,24 @@ static void place_unit(struct planner *p, uint32_t id)
         waiting_park(p, id, false, NULL);
         return;
     }
+    prospect = place->class != NULL ? &place->class->prospect : &unknown;
     machine = machine_of_service(p, id);
     if (machine == NONE)
         machine = machine_at_home(p, id);
     if (machine == NONE)
         machine = machine_of_timer(p, id, false);
     if (machine == NONE)
-        machine = choice_machine(p, id, &dormant);
+        machine = choice_machine(p, id, prospect, &dormant);
     if (machine == NONE)
         machine = machine_before(p, id);
     if (machine == NONE) /* A cordon keeps the timer there, so it must not end the timer's runs. */
         machine = machine_of_timer(p, id, true);
     if (machine == NONE) {
         if (p->cluster.units[id].job && !dormant)
-            queue_add_waiting(p, id);
+            queue_add_waiting(p, id, prospect);
         waiting_park(p, id, dormant, choice_confines(p, id, &confines) ? &confines : NULL);
+        if (place->class != NULL) /* It may be new. */
+            place->class->prospect = *prospect;
         return;
     }
     place->tries++;

@@ -41,10 +41,16 @@ static void keep_machine(struct planner *p, uint32_t id)
     }
 }
 
-void queue_add_waiting(struct planner *p, uint32_t id)
+void queue_add_waiting(struct planner *p, uint32_t id, struct prospect *prospect)
 {
-    if (p->queue.kept == NONE && p->cluster.units[id].reserves)
-        keep_machine(p, id);
+    if (p->queue.kept != NONE || !p->cluster.units[id].reserves)
+        return;
+    /* The job's own machine counts even if it takes no new units. */
+    if (p->places[id].origin == NONE && prospect_update(p, id, prospect) >= PROSPECT_TOO_SMALL)
+        return;
+    keep_machine(p, id);
+    if (p->queue.kept == NONE)
+        *prospect = prospect_measure(p, id);
 }
 
 bool queue_keeps_in_vain(struct planner *p)

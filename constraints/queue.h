@@ -9,13 +9,15 @@
  * Internal to constraints/. */
 #pragma once
 
+#include "constraints/index/prospect.h"
 #include "constraints/planner_state.h"
 
 /* The queue is gone through from its beginning: no machine is kept. */
 void queue_begin(struct planner *p);
 
-/* The job has found nothing. Called at once, when planner_mark() still holds for it. */
-void queue_add_waiting(struct planner *p, uint32_t id);
+/* The job has found nothing. Called at once, when planner_mark() still holds for it. 'prospect' is that of
+ * its class, and is updated. */
+void queue_add_waiting(struct planner *p, uint32_t id, struct prospect *prospect);
 
 /* Whether the job for which a machine is kept cannot go there any more, because of a later one that was
  * placed since (MaxPer=). Then the queue must be gone through again. */

@@ -117,7 +117,6 @@ static struct ranking *ranking_new(struct planner *p, uint32_t id, struct groupi
 {
     const struct cluster *c = &p->cluster;
     const struct requirements *r = c->units[id].facts->requirements;
-    const struct requirements metadata = {.metadata = r->metadata, .metadata_count = r->metadata_count};
     struct ranking *ranking = NEW0(struct ranking);
     size_t capacity = 0;
 
@@ -139,7 +138,7 @@ static struct ranking *ranking_new(struct planner *p, uint32_t id, struct groupi
             .unmet = spread_unmet(p, m),
             .group = (uint32_t)ranking->group_count - 1,
             .position = NONE,
-            .matches = fit_machine(c, &metadata, m, false, NULL) == FIT_YES,
+            .matches = fit_has_metadata(c->machines[m], r),
         };
     }
     return ranking;

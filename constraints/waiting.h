@@ -11,6 +11,7 @@
  * one has got a machine. A unit with ties to certain other units has a class of its own. */
 #pragma once
 
+#include "constraints/index/prospect.h"
 #include "constraints/planner_state.h"
 
 struct unit_class {
@@ -21,6 +22,7 @@ struct unit_class {
     bool dormant;     /* No machine has the right state, id and metadata. */
     unsigned events;  /* Those that wake it, besides WAKE_ALL. */
     uint32_t machine; /* For WAKE_OWN. */
+    struct prospect prospect;
     /* Why its units wait, for the planner's version 'reason_version' (reasons.h); NULL: not known. */
     char *reason;
     bool comes;

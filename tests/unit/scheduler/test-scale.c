@@ -501,6 +501,107 @@ static void test_a_start_costs_the_same_after_a_large_loss(void **state)
     assert_in_range(start_cost_after_loss(200), 1, 2 * start_cost_after_loss(10));
 }
 
+/* ---- what has overloaded other schedulers ---- */
+
+/* Each blocked unit reserves another amount, so no two are in one class. They are more than the planner has
+ * rankings. */
+static void add_blocked_units(struct cluster *c, const char *kind)
+{
+    scheduler_set_placing(c->scheduler, false, c->now_ms, &c->effects);
+    for (size_t i = 0; i < 270; i++) {
+        _cleanup_(freep) char *text = xasprintf("%sReserveMemory=%zuM\n", kind, 100000 + i);
+
+        change_units(c, "blocked", i, 1, text);
+    }
+    scheduler_set_placing(c->scheduler, true, c->now_ms, &c->effects);
+}
+
+static void add_blocked_services(struct cluster *c)
+{
+    add_blocked_units(c, SERVICE);
+}
+
+static void add_blocked_jobs(struct cluster *c)
+{
+    add_blocked_units(c, JOB);
+}
+
+static void add_globals(struct cluster *c)
+{
+    change_units(c, "global", 0, 10, SERVICE "Global=true\nReserveMemory=10M\n");
+}
+
+static void add_crashing_units(struct cluster *c)
+{
+    change_units(c, "crashing", 0, 4 * c->machine_count, SERVICE "FailureLimitBurst=1000\n");
+}
+
+static void start_plain_unit(struct cluster *c, unsigned i)
+{
+    start_units(c, &kinds[0], i);
+}
+
+static void break_session(struct cluster *c, unsigned i)
+{
+    scheduler_session_closed(c->scheduler, id_of(i), i + 1, c->now_ms, &c->effects);
+    settle(c);
+    open_session(c, i);
+}
+
+static void crash_unit(struct cluster *c, unsigned i)
+{
+    _cleanup_(freep) char *name = xasprintf("crashing@%u.service", i);
+
+    report(c, registry_unit(c->registry, name)->target, name, "failed", 0);
+    settle(c);
+}
+
+static const struct overload {
+    const char *name;
+    void (*prepare)(struct cluster *c);
+    void (*make)(struct cluster *c, unsigned i);
+} overloads[] = {
+    {"a heartbeat beside blocked services", add_blocked_services, send_heartbeat},
+    {"more memory beside blocked services", add_blocked_services, gain_memory},
+    {"a destroyed unit beside blocked services", add_blocked_services, destroy_unit},
+    {"a broken session beside blocked services", add_blocked_services, break_session},
+    {"a start beside blocked jobs", add_blocked_jobs, start_plain_unit},
+    {"a destroyed unit beside blocked jobs", add_blocked_jobs, destroy_unit},
+    {"a broken session beside global units", add_globals, break_session},
+    {"a crash", add_crashing_units, crash_unit},
+};
+
+static uint64_t overload_cost(size_t machines, const struct overload *overload)
+{
+    struct cluster c;
+    uint64_t begin, cost;
+
+    begin_cluster(&c, machines);
+    change_units(&c, "reserving0", 0, 2 * machines, SERVICE "ReserveMemory=100M\n");
+    overload->prepare(&c);
+    advance(&c, 2);
+    overload->make(&c, REPEATS); /* The first one may look at each machine. */
+    begin = steps;
+    for (unsigned i = 0; i < REPEATS; i++)
+        overload->make(&c, i);
+    cost = (steps - begin) / REPEATS;
+    end_cluster(&c);
+    return cost;
+}
+
+static void test_an_overload_costs_the_same_in_a_large_cluster(void **state)
+{
+    size_t growing = 0;
+
+    for (size_t i = 0; i < ARRAY_SIZE(overloads); i++) {
+        const uint64_t small = overload_cost(20, &overloads[i]), large = overload_cost(160, &overloads[i]);
+
+        print_message("%s: %ju and %ju steps\n", overloads[i].name, (uintmax_t)small, (uintmax_t)large);
+        growing += large > 2 * small;
+    }
+    assert_int_equal(growing, 0);
+}
+
 /* The most steps of one call of a new leader, until it has moved the units of the machines that do not call.
  */
 static uint64_t longest_call_of_new_leader(size_t machines)
@@ -708,6 +809,7 @@ int main(void)
         cmocka_unit_test(test_a_change_costs_the_same_in_a_large_cluster),
         cmocka_unit_test(test_a_session_costs_the_same_in_a_large_cluster),
         cmocka_unit_test(test_a_start_costs_the_same_after_a_large_loss),
+        cmocka_unit_test(test_an_overload_costs_the_same_in_a_large_cluster),
         cmocka_unit_test(test_no_call_of_a_new_leader_grows_with_the_cluster),
         cmocka_unit_test(test_waiting_units_wake_up),
         cmocka_unit_test(test_a_new_leader_reads_its_plan_in_slices),
