@@ -151,7 +151,7 @@ void http_server_remove(struct http_server *server, int fd)
     struct listener *l = find_listener(server, fd);
 
     assert(!server->closing && server->run_depth == 0);
-    http_run(l); /* Clients that are connected already are served. */
+    http_accept(l); /* Clients that are connected already are served. */
     if (!server->closing)
         http_stop_accepting(l);
 }

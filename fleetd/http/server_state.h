@@ -87,10 +87,19 @@ struct adoption {
     UT_hash_handle hh;
 };
 
+/* Watches a listening socket. Freed when libuv has closed the handle. */
+struct acceptor {
+    uv_poll_t poll;
+    struct http_server *server;
+    struct listener *listener;
+};
+
 struct listener {
     struct http_server *server;
     struct MHD_Daemon *daemon;
     int fd;                     /* -1: it does not listen, or not any more. */
+    struct acceptor *acceptor;  /* For 'fd', or NULL. */
+    uint64_t paused_until_ms;   /* accept() has lacked resources; 0: not since its last success. */
     enum pki_role role;         /* Of all clients over TCP. */
     bool adopts;                /* Its connections come from http_server_adopt(). */
     struct adoption *adoptions; /* Those that are no connection yet, by descriptor. */
@@ -143,6 +152,8 @@ void http_maybe_done(struct http_server *server);
 struct listener *http_listener_new(struct http_server *server, int fd, struct err *err);
 /* Lets libmicrohttpd work. This may close the server, and free the listener. */
 void http_run(struct listener *l);
+/* Accepts some of the clients that wait. This may close the server, too. */
+void http_accept(struct listener *l);
 /* Runs just before the loop sleeps: sets the timers as libmicrohttpd needs them. */
 void http_on_prepare(uv_prepare_t *prepare);
 /* Closes the listening socket. Connected clients are still served. */

@@ -29,6 +29,7 @@
 #include "fleetd/http/sockets.h"
 #include "protocol/limits.h"
 #include "tests/unit/support/deadline.h"
+#include "tests/unit/support/under-valgrind.h"
 
 struct world {
     uv_loop_t loop;
@@ -952,6 +953,36 @@ static void test_idle_server_sleeps(void **state)
     WAIT_FOR(w, w->gone_count == 1);
 }
 
+/* Lets a client call while the server can open no descriptor. */
+static void call_without_descriptors(struct world *w, struct client *c)
+{
+    struct rlimit usual;
+    unsigned turns = 0;
+
+    client_open(c, w->path);
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &usual), 0);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){3, usual.rlim_max}), 0);
+    for (const uint64_t until = now_ms() + 200; now_ms() < until; turns++)
+        uv_run(&w->loop, UV_RUN_ONCE);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &usual), 0);
+    assert_in_range(turns, 1, 20);
+    client_send(w, c, "GET /again HTTP/1.1\r\nHost: x\r\n\r\n");
+    expect(w, c, "HTTP/1.1 200", "GET /again");
+}
+
+static void test_server_recovers_from_a_lack_of_descriptors(void **state)
+{
+    struct world *w = *state;
+    struct client first, second;
+
+    if (RUNNING_ON_VALGRIND) /* It accepts the connection before it applies the limit. */
+        skip();
+    call_without_descriptors(w, &first);
+    call_without_descriptors(w, &second); /* Beside a client that stays. */
+    client_close(&first);
+    client_close(&second);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -985,6 +1016,7 @@ int main(void)
         TEST(test_close_inside_a_request),
         TEST(test_close_inside_a_request_that_waits),
         TEST(test_idle_server_sleeps),
+        TEST(test_server_recovers_from_a_lack_of_descriptors),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
