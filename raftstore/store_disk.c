@@ -23,7 +23,6 @@
 /* When libraft opens a log, it allocates three segments of 8 MiB and some more. */
 #define ROOM_TO_OPEN_BYTES (32 * DISK_WATCH_MIB)
 #define SEGMENT_BYTES      (8 * DISK_WATCH_MIB)
-#define STUCK_MS           5000u
 
 /* ---- while the store runs ---- */
 
@@ -78,7 +77,7 @@ static void stop_if_full(struct store *store)
 {
     _cleanup_(freep) char *why = NULL;
 
-    if (store->disk.free_bytes >= SEGMENT_BYTES || guard_stuck_ms(&store->guard) < STUCK_MS)
+    if (store->disk.free_bytes >= SEGMENT_BYTES || guard_stuck_ms(&store->guard) < GUARD_STUCK_MS)
         return;
     why = xasprintf("cannot write to the log in %s: %s", store->directory, store_raft_text(RAFT_NOSPACE));
     store_fatal(store, why);
@@ -151,6 +150,19 @@ static bool record_progress(struct store *store)
     return true;
 }
 
+static void log_hanging(struct store *store)
+{
+    const bool hangs = guard_stuck_ms(&store->guard) >= GUARD_STUCK_MS;
+
+    if (hangs && !store->disk.hangs)
+        log_error(
+            "The disk of %s has not finished a write for %u s: another voter leads if it can. Check the disk",
+            store->directory, GUARD_STUCK_MS / 1000);
+    else if (!hangs && store->disk.hangs)
+        log_notice("The disk of %s writes again", store->directory);
+    store->disk.hangs = hangs;
+}
+
 /* Measures the free space every second while the log grows or the disk is nearly full, otherwise every ten
  * seconds. */
 static void on_timer(uv_timer_t *timer)
@@ -161,6 +173,7 @@ static void on_timer(uv_timer_t *timer)
 
     if ((++disk->turn % IDLE_TURNS == 0 || is_new || disk->level != DISK_LEVEL_OK) && !disk->space.busy)
         begin(store, &disk->space, measure_space, on_space_measured);
+    log_hanging(store);
     store_compact_turn(store);
 }
 

@@ -94,6 +94,7 @@ struct store_disk {
     /* Leadership is not handed over before this time because of the disk. */
     uint64_t next_handover_ms;
     bool had_metadata, had_log;
+    bool hangs; /* As it was logged last. */
     unsigned turn;
 
     /* There are two jobs, because fsync() may take very long on a faulty disk, and the free space is most

@@ -228,6 +228,28 @@ static void tell_own_term(struct guard *guard, struct raft_request_vote_result *
     result->term = term;
 }
 
+/* Whether this leader's disk hangs, while a majority of the voters has written entries that it has not.
+ * libraft commits only what the leader has written, and the leader's heartbeats keep the others from electing
+ * a successor. So such a leader falls silent. If the others are no better off, it stays. */
+static bool is_in_the_way(struct guard *guard)
+{
+    const struct raft_configuration *members = &guard->raft->configuration;
+    unsigned voters = 0, ahead = 0;
+
+    if (guard_stuck_ms(guard) < GUARD_STUCK_MS)
+        return false;
+    for (unsigned i = 0; i < members->n; i++) {
+        const struct raft_server *server = &members->servers[i];
+
+        if (server->role != RAFT_VOTER)
+            continue;
+        voters++;
+        ahead += server->id != guard->raft->id &&
+                 !raft_compat_has_stored(guard->raft, raft_compat_match_index(guard->raft, server->id));
+    }
+    return 2 * ahead > voters;
+}
+
 static int guard_send(struct raft_io *io, struct raft_io_send *request, const struct raft_message *message,
                       raft_io_send_cb cb)
 {
@@ -243,6 +265,10 @@ static int guard_send(struct raft_io *io, struct raft_io_send *request, const st
     }
     if (message->type == RAFT_IO_REQUEST_VOTE && guard->retired) {
         guard_fire(guard, GUARD_RULE_RETIRED);
+        return report_lost(guard, request, message, cb);
+    }
+    if (message->type == RAFT_IO_APPEND_ENTRIES && is_in_the_way(guard)) {
+        guard_fire(guard, GUARD_RULE_LEADER_STUCK);
         return report_lost(guard, request, message, cb);
     }
     if (message->type == RAFT_IO_APPEND_ENTRIES)

@@ -50,6 +50,7 @@ enum guard_rule {
     GUARD_RULE_RETIRED,            /* Did not campaign or ask for votes: see guard_retire(). */
     GUARD_RULE_LEADER_FORGOTTEN,   /* This server does not vote, and forgot a silent leader. */
     GUARD_RULE_LEADER_GONE,        /* This server campaigned early: see guard_server_gone(). */
+    GUARD_RULE_LEADER_STUCK,       /* Not sent: AppendEntries of a leader whose disk hangs. */
     GUARD_RULE_VOTE_LENT,          /* This server voted, although it is no voter in its own log. */
     GUARD_RULE_CHANGE_HELD,        /* Not sent yet: a membership change, see hold_change(). */
     /* Removed from a message: a membership change behind other entries (0.22). */
@@ -199,6 +200,7 @@ bool guard_is_writing(const struct guard *guard);
 
 /* For how long no entry has reached the disk although some are being written; 0: none are being written. */
 raft_time guard_stuck_ms(const struct guard *guard);
+#define GUARD_STUCK_MS 5000u /* From then on the disk hangs. */
 
 /* The last entry of the log on the disk, for raftstore/progress_file.h. It is never ahead of the disk.
  * Compare the term before the index, because a new leader may replace entries of an older term, and then the

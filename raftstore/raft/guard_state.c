@@ -33,6 +33,7 @@ static const char *const rule_names[GUARD_RULE_COUNT] = {
     [GUARD_RULE_RETIRED] = "retired",
     [GUARD_RULE_LEADER_FORGOTTEN] = "leader-forgotten",
     [GUARD_RULE_LEADER_GONE] = "leader-gone",
+    [GUARD_RULE_LEADER_STUCK] = "leader-stuck",
     [GUARD_RULE_VOTE_LENT] = "vote-lent",
     [GUARD_RULE_CHANGE_HELD] = "change-held",
     [GUARD_RULE_CHANGE_ALONE] = "change-alone",

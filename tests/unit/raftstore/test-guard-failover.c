@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Elections that begin because the leader's connections have closed, in virtual time. */
+/* Elections that begin because the leader's connections have closed or its disk hangs, in virtual time. */
 #include <config.h>
 
 #include <setjmp.h>
@@ -102,6 +102,39 @@ static void test_the_loss_of_a_follower_is_no_signal(void **state)
     raft_cluster_done(&c);
 }
 
+/* The leader's disk does not finish the write of "b". */
+static void hang_leaders_disk(void)
+{
+    cluster_catch_writes(&c, 0);
+    cluster_apply(&c, 0, 'b');
+    cluster_run(&c, GUARD_STUCK_MS - 100);
+    assert_true(cluster_leads(&c, 0));
+    cluster_run(&c, 5 * cluster_raft(&c, 0)->election_timeout);
+}
+
+static void test_a_leader_whose_disk_hangs_is_replaced(void **state)
+{
+    begin(3);
+    hang_leaders_disk();
+    assert_false(cluster_leads(&c, 0));
+    assert_true(cluster_elect(&c, 1));
+    assert_true(cluster_run_until_applied(&c, 1, "ab"));
+    cluster_answer_writes(&c, 0, 0);
+    assert_true(cluster_run_until_applied(&c, 0, "ab"));
+    raft_cluster_done(&c);
+}
+
+static void test_a_leader_whose_disk_hangs_stays_if_it_is_needed(void **state)
+{
+    begin(3);
+    cluster_kill(&c, 2);
+    hang_leaders_disk();
+    assert_true(cluster_leads(&c, 0));
+    cluster_answer_writes(&c, 0, 0);
+    assert_true(cluster_run_until_applied(&c, 0, "ab"));
+    raft_cluster_done(&c);
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
@@ -109,6 +142,8 @@ int main(void)
         cmocka_unit_test(test_a_voter_with_a_shorter_log_gives_way),
         cmocka_unit_test(test_one_broken_connection_deposes_no_leader),
         cmocka_unit_test(test_the_loss_of_a_follower_is_no_signal),
+        cmocka_unit_test(test_a_leader_whose_disk_hangs_is_replaced),
+        cmocka_unit_test(test_a_leader_whose_disk_hangs_stays_if_it_is_needed),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
