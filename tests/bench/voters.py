@@ -110,10 +110,13 @@ class Voter:
                 "voters": "3"} | conf
         (self.directory / "fleet.conf").write_text("".join(f"{key} = {value}\n" for key, value in keys.items()))
         (self.directory / "machine-id").write_text(self.machine_id + "\n")
-        with open(self.directory / "log", "w") as log:
+        self.start()
+
+    def start(self) -> None:
+        with open(self.directory / "log", "a") as log:
             self.process = subprocess.Popen(
                 ["unshare", "--mount", "--uts", "sh", "-c", START_VOTER, "sh", self.directory, self.name,
-                 build / "fleetd/fleetd"],
+                 self.build / "fleetd/fleetd"],
                 env={"PATH": os.environ["PATH"]}, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         CHILDREN.append(self.process)
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A leader's process ends: how the voters elect the next one, and how all hosts find it."""
+"""A leader's process ends: how the voters elect the next one, and how all hosts find it. And other overloads."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ import re
 import subprocess
 import sys
 
+import faults
 from fleet import PORT, TOP, Cluster, write_service
 from lab import Host, wait_until
 from testing import Needs, lab_test
@@ -14,6 +15,7 @@ from testing import Needs, lab_test
 SHARED = True
 ALONE = True
 NEEDS = Needs(hosts=3)
+HANG_S = 120
 
 
 def dialled(host: Host) -> set[str]:
@@ -43,3 +45,66 @@ def test_a_thousand_hosts_lose_their_leader(cluster: Cluster) -> None:
     counts = r"([\d.]+) connections for each host, (\d+) elections, (\d+) units moved"
     [(calls, elections, moved)] = re.findall(counts, done.stdout)
     assert float(calls) < 8 and (elections, moved) == ("1", "0"), done.stdout
+
+
+def survive(cluster: Cluster, incident: str) -> None:
+    done = subprocess.run([sys.executable, "-B", TOP / "tests/bench/incidents.py", "--build", cluster.build, incident],
+                          capture_output=True, text=True, timeout=280)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+@lab_test(deadline_s=300, long=True)
+def test_a_leader_stands_still_and_returns(cluster: Cluster) -> None:
+    survive(cluster, "standstill")
+
+
+@lab_test(deadline_s=300, long=True)
+def test_all_voters_restart_together(cluster: Cluster) -> None:
+    survive(cluster, "restart")
+
+
+@lab_test(deadline_s=300, long=True)
+def test_a_slow_leader_keeps_its_sessions(cluster: Cluster) -> None:
+    survive(cluster, "slow")
+
+
+@lab_test(deadline_s=300, long=True)
+def test_the_leader_is_killed_while_it_places(cluster: Cluster) -> None:
+    survive(cluster, "filling")
+
+
+@lab_test(deadline_s=300, long=True)
+def test_many_clients_depose_no_leader(cluster: Cluster) -> None:
+    survive(cluster, "clients")
+
+
+@lab_test(deadline_s=300, long=True)
+def test_a_follower_catches_up_during_writes(cluster: Cluster) -> None:
+    survive(cluster, "behind")
+
+
+@lab_test(deadline_s=300, long=True)
+def test_the_leader_runs_out_of_descriptors(cluster: Cluster) -> None:
+    survive(cluster, "descriptors")
+
+
+@lab_test(deadline_s=240, long=True)
+def test_writes_go_on_while_the_leaders_disk_hangs(cluster: Cluster) -> None:
+    faults.install(cluster)
+    for host in cluster.hosts:
+        host.systemctl("restart", "fleetd")
+        cluster.wait_ready(3)
+    cluster.wait_voters(3)
+    leader = cluster.wait_leader()
+    other = cluster.others_of(leader)[0]
+    faults.set_faults(leader, sync_ms=HANG_S * 1000)
+    try:
+        for name in ("first.service", "second.service"):
+            unit = write_service(other, name, {"MachineID": other.machine_id})
+            wait_until(lambda: cluster.ctl(other, "start", unit, check=False, timeout=HANG_S / 2).returncode == 0, HANG_S / 4,
+                       f"{name} to start")
+    finally:
+        faults.set_faults(leader)
+        leader.power_cut()
+        leader.boot()
+    cluster.wait_ready(3)
