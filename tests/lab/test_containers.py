@@ -62,6 +62,7 @@ def wait_idle(host: Host) -> None:
 
 
 def restart_fleetd(cluster: Cluster, host: Host) -> None:
+    wait_idle(host)  # The next fleetd would keep a temporary service for a while, in case a unit still waits for it.
     host.systemctl("restart", "fleetd")
     cluster.wait_ready()
     ctl(cluster, "start", write_service(cluster.hosts[0], "after.service", {"MachineID": host.name}))  # It has its share.
