@@ -92,8 +92,9 @@ static enum unit_outcome outcome_of(const struct instance *instance)
         instance->host != NULL ? host_report(instance->host, unit->name) : NULL;
     const bool held = unit->requirements->global && instance->outdated;
 
-    if (unit->desired == UNIT_STATE_INACTIVE)
-        return OUTCOME_INACTIVE;
+    if (unit->desired == UNIT_STATE_INACTIVE) /* A job is inactive after a failure, too. */
+        return unit->runs.finished == RUN_NONE || unit->runs.finished == RUN_SUCCEEDED ? OUTCOME_INACTIVE
+                                                                                       : OUTCOME_FAILED;
     if (report == NULL || report->generation < (held ? 1 : instance->generation) ||
         (!held && report->asked < unit->restart))
         return OUTCOME_WAITING;

@@ -449,6 +449,21 @@ static void a_drain_lets_a_running_job_finish(void **state)
 }
 
 /* Between the end of the run and its note, neither of them is said to fit nowhere else. */
+/* Otherwise "fleetctl rollback" would report a success. */
+static void a_rollout_fails_with_its_job(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    raise_level(&w);
+    user_applies(&w, "job.service", JOB);
+    job_ends(&w, "a", "job.service", FAILED);
+    advance(&w, 15000);
+    assert_int_equal(job_of(&w)->runs.finished, RUN_FAILED);
+    assert_int_equal(registry_newest_revision(job_of(&w))->state, ROLLOUT_PAUSED);
+    world_done(&w);
+}
+
 static enum unit_state desired_on(struct world *w, const char *name)
 {
     struct scheduler_part part;
@@ -687,6 +702,7 @@ int main(void)
         cmocka_unit_test(a_restart_of_fleetd_interrupts_no_job),
         cmocka_unit_test(nothing_is_decided_before_the_runs_are_stored),
         cmocka_unit_test(a_drain_lets_a_running_job_finish),
+        cmocka_unit_test(a_rollout_fails_with_its_job),
         cmocka_unit_test(a_previous_machine_does_not_start_the_job_again),
         cmocka_unit_test(a_drain_waits_for_the_note_of_a_run),
         cmocka_unit_test(a_timer_and_its_job_leave_when_that_ends),
