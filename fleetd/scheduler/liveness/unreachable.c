@@ -82,3 +82,11 @@ void scheduler_add_unreachable(const struct scheduler *scheduler, const char *un
         machine_reasons_add(list, scheduler, host->id, text);
     }
 }
+
+bool scheduler_awaits_machines(const struct scheduler *scheduler)
+{
+    HOST_FOREACH (host, &scheduler->index.silent)
+        if (host->state == MACHINE_EXPECTED || host->state == MACHINE_SUSPECTED)
+            return true;
+    return false;
+}

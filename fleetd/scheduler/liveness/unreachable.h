@@ -15,3 +15,5 @@ char *scheduler_unreachable_text(const struct scheduler *scheduler, const struct
 bool scheduler_daemon_was_stopped(const struct scheduler *scheduler, const struct host *host);
 /* Why the machine cannot be reached, as the end of a sentence that begins with its name. Static. */
 const char *scheduler_silence_text(const struct scheduler *scheduler, const struct host *host);
+/* Whether any machine is silent only for the moment: soon it answers, or counts as missing or hung. */
+bool scheduler_awaits_machines(const struct scheduler *scheduler);

@@ -8,6 +8,7 @@
 #include "fleetd/scheduler/discovery/needs.h"
 #include "fleetd/scheduler/discovery/records.h"
 #include "fleetd/scheduler/jobs/dependents.h"
+#include "fleetd/scheduler/liveness/unreachable.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/replicas.h"
@@ -157,8 +158,10 @@ bool rollout_may_continue(const struct scheduler *scheduler, const struct regist
 
     if (paused == 0 || registry_wanted_state(unit) != UNIT_STATE_LAUNCHED)
         return false;
-    /* A need that was coming for too long has caused the pause, and must not end it. */
+    /* A need that was coming for too long has caused the pause, and must not end it. A failed need seems
+     * to be coming while machines are silent, as all are to a new leader. */
     return cause->state == NEED_MET ||
            (cause->state == NEED_COMING &&
-            (cause->is_running || is_retried(scheduler->registry, cause->unit, paused)));
+            (cause->is_running || (!scheduler_awaits_machines(scheduler) &&
+                                   is_retried(scheduler->registry, cause->unit, paused))));
 }

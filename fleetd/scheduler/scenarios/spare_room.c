@@ -4,6 +4,7 @@
 #include "fleetd/scheduler/scenarios/spare_room.h"
 
 #include "base/alloc.h"
+#include "fleetd/scheduler/liveness/unreachable.h"
 #include "fleetd/scheduler/problems/subjects.h"
 #include "fleetd/scheduler/scenarios/scenario.h"
 #include "fleetd/scheduler/state.h"
@@ -140,10 +141,7 @@ static void step(struct scheduler *scheduler)
 /* Whether machines are away only for the moment. */
 static bool is_untypical(const struct scheduler *scheduler)
 {
-    HOST_FOREACH (host, &scheduler->index.silent)
-        if (host->state == MACHINE_EXPECTED || host->state == MACHINE_SUSPECTED)
-            return true;
-    return registry_reboots_active(scheduler->registry) > 0;
+    return scheduler_awaits_machines(scheduler) || registry_reboots_active(scheduler->registry) > 0;
 }
 
 void spare_room_review(struct scheduler *scheduler)

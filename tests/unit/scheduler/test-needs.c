@@ -14,6 +14,7 @@
 #include "fleetd/scheduler/rollouts/needs_gate.h"
 #include "raftstore/registry/job_state.h"
 #include "tests/unit/support/rollout-world.h"
+#include "tests/unit/support/scheduler-world-parts.h"
 
 #define MIGRATE      "migrate.service"
 #define APP          "app.service"
@@ -436,6 +437,31 @@ static void a_rollout_without_its_service_pauses_and_continues(void **state)
     world_done(&w);
 }
 
+/* To the new leader, the failed service seems to wait for one that a user has restarted since the pause. */
+static void an_election_continues_no_rollout(void **state)
+{
+    struct item *db;
+    struct world w;
+
+    begin(&w);
+    deploys(&w, APP, PLAIN);
+    deploys(&w, "cache.service", PLAIN "[X-Fleet]\nAnnounce=6379\n");
+    user_submits(&w, "db.service", PLAIN ANNOUNCES "Needs=cache\n", LAUNCHED);
+    db = item_of(machine_of(&w, "a"), "db.service"); /* It cannot be prepared, and has never been launched. */
+    db->carried_out = db->wanted;
+    strcpy(db->result, "error");
+    send_report(&w, machine_of(&w, "a"), db, false);
+    user_applies(&w, APP, OTHER NEEDS_DB);
+    advance(&w, WATCH_MS);
+    user_restarts(&w, "cache.service");
+    comes_up(&w, "cache.service");
+    assert_int_equal(revision_of(&w, APP)->state, ROLLOUT_PAUSED);
+    leads(&w);
+    advance(&w, 1000);
+    assert_int_equal(revision_of(&w, APP)->state, ROLLOUT_PAUSED);
+    world_done(&w);
+}
+
 static void a_global_rollout_waits(void **state)
 {
     struct world w;
@@ -567,6 +593,7 @@ int main(void)
         cmocka_unit_test(only_the_job_releases_a_rollout),
         cmocka_unit_test(a_rollback_does_not_wait),
         cmocka_unit_test(a_rollout_without_its_service_pauses_and_continues),
+        cmocka_unit_test(an_election_continues_no_rollout),
         cmocka_unit_test(a_global_rollout_waits),
         cmocka_unit_test(a_global_revision_that_never_ran_keeps_waiting),
         cmocka_unit_test(co_located_units_wait_together),
