@@ -95,7 +95,8 @@ static void add_unit(struct review *r, const struct registry_unit *unit)
     if (unplaced && watch->state == INSTANCE_STARTING)
         name_set_add(&r->scheduler->rollouts->placing, r->unit->name);
     added->name = added->target = unit->name;
-    added->outdated = instance.outdated || wants_another_try(r, watch, unit->generation);
+    added->retried = !instance.outdated && wants_another_try(r, watch, unit->generation);
+    added->outdated = instance.outdated || added->retried;
     added->foreign =
         unit->content != r->rollout->content && before != NULL && unit->content != before->content;
 }
@@ -126,7 +127,8 @@ static void add_machines(struct review *r)
         added = add_instance(r, watch);
         added->name = scheduler_hostname(r->scheduler, host->id);
         added->target = host->id;
-        added->outdated = held || wants_another_try(r, watch, instance.generation);
+        added->retried = !held && wants_another_try(r, watch, instance.generation);
+        added->outdated = held || added->retried;
         added->foreign =
             held && before != NULL && report != NULL && !streq(report->hash, before->content->hash);
     }

@@ -136,12 +136,14 @@ static char *waiting_reason(const struct rollout_facts *facts)
     return xstrdup("");
 }
 
-/* Chooses among the instances of one rank: 0, those that are away; 1, foreign ones; 2, the others. */
-static unsigned rank_of(const struct rollout_instance *instance)
-{
-    const bool up = instance->state == INSTANCE_GOOD || instance->state == INSTANCE_UNHEARD;
+/* The order of updates. Another try comes first, so that no further instance gets an unproven content. */
+enum rank { RANK_RETRIED, RANK_AWAY, RANK_FOREIGN, RANK_OTHER, RANK_COUNT };
 
-    return !up ? 0 : instance->foreign ? 1 : 2;
+static enum rank rank_of(const struct rollout_instance *instance)
+{
+    if (instance->state != INSTANCE_GOOD && instance->state != INSTANCE_UNHEARD)
+        return instance->retried ? RANK_RETRIED : RANK_AWAY;
+    return instance->foreign ? RANK_FOREIGN : RANK_OTHER;
 }
 
 static void choose(const struct rollout_facts *facts, const struct tally *n, size_t room,
@@ -151,7 +153,7 @@ static void choose(const struct rollout_facts *facts, const struct tally *n, siz
     size_t away = n->away;
 
     ret->update = xcalloc(facts->count, sizeof *ret->update);
-    for (unsigned rank = 0; rank <= 2; rank++)
+    for (enum rank rank = 0; rank < RANK_COUNT; rank++)
         for (size_t i = 0; i < facts->count; i++) {
             const struct rollout_instance *instance = &facts->instances[i];
 
@@ -159,9 +161,9 @@ static void choose(const struct rollout_facts *facts, const struct tally *n, siz
                 instance->state == INSTANCE_AWAY || rank_of(instance) != rank)
                 continue;
             if (n->trying + ret->update_count >= parallel || ret->update_count >= room ||
-                (rank > 0 && away >= parallel))
+                (rank > RANK_AWAY && away >= parallel))
                 return;
-            away += rank > 0;
+            away += rank > RANK_AWAY;
             ret->update[ret->update_count++] = i;
         }
 }

@@ -20,7 +20,8 @@
 #define COUNT_MAX 12
 
 /* One instance for each word: its state ("good", "starting", "failed", "away", "unheard"), in capital letters
- * if it has the new content. With a '*', it has a third content. */
+ * if it has the new content. With a '*', it has a third content. With a '!', it has failed with
+ * the new one, and is to be tried again. */
 static size_t read_instances(const char *text, struct rollout_instance *ret)
 {
     static const char *const words[] = {"good", "starting", "failed", "away", "unheard"};
@@ -32,14 +33,14 @@ static size_t read_instances(const char *text, struct rollout_instance *ret)
 
     strlist_add_split(&list, text, ' ');
     for (size_t i = 0; i < list.count; i++) {
-        const bool foreign = str_has_suffix(list.items[i], "*");
+        const bool foreign = str_has_suffix(list.items[i], "*"), retried = str_has_suffix(list.items[i], "!");
         int state;
 
-        if (foreign)
+        if (foreign || retried)
             list.items[i][strlen(list.items[i]) - 1] = '\0';
         state = STR_INDEX(words, list.items[i]);
         ret[i] = (struct rollout_instance){
-            .name = names[i], .outdated = state >= 0, .foreign = foreign, .why = "why"};
+            .name = names[i], .outdated = state >= 0, .foreign = foreign, .retried = retried, .why = "why"};
         ret[i].state = (enum instance_state)(state >= 0 ? state : STR_INDEX(capitals, list.items[i]));
     }
     count = list.count;
@@ -98,6 +99,8 @@ static void what_is_away_counts(void **state)
     assert_step(with(&policy), "GOOD good away away", "waits: w3: why");
     /* What is down is updated first, and takes no other one away. */
     assert_step(with(&policy), "good good failed starting good", "updates w3 w4");
+    assert_step(with(&policy), "failed failed failed! good",
+                "updates w3 w1");                                         /* Another try is before that. */
     assert_step(with(&policy), "good good* good good*", "updates w2 w4"); /* Then what has a third content. */
 }
 
