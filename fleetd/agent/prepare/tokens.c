@@ -28,6 +28,8 @@ static bool may_run_earlier_file(const struct local_unit *unit)
         return unit->file_missing;
     if (unit->stale != AGENT_STALE_NO)
         return true;
+    if (unit->has_unknown_tokens && unit->was_found_unloaded && streq(unit->active_state, "activating"))
+        return true; /* The run may have begun before the reload. */
     if (!is_down && unit->retired_tokens.count > 0 && unit->run == unit->retired_run)
         return true;
     return !is_down && (unit->record.restart || unit->busy ||

@@ -387,14 +387,32 @@ static bool is_only_linked(const struct agent *agent, const struct local_unit *u
     return agent->links != NULL && unit->install == AGENT_INSTALL_NONE && !unit->disable;
 }
 
+/* Whether a timer that is leaving may still start the unit. systemd would run it without its files. */
+static bool awaits_timer(const struct agent *agent, const struct local_unit *unit)
+{
+    for (const struct local_unit *timer = agent->timers; timer != NULL; timer = timer->timer.next) {
+        struct agent_facts facts;
+
+        if (timer == unit || timer->desired != AGENT_DESIRED_ABSENT ||
+            !streq(timer->timer.starts, unit->name))
+            continue;
+        agent_facts(timer, &facts);
+        if (facts.file != AGENT_FILE_NONE && (!facts.known || agent_facts_up(&facts)))
+            return true;
+    }
+    return false;
+}
+
 void systemd_remove_units(struct agent *agent, struct local_unit **units, size_t count)
 {
     _cleanup_(freep) struct local_unit **linked = xcalloc(count, sizeof *linked),
                                        **enabled = xcalloc(count, sizeof *enabled);
     size_t linked_count = 0, enabled_count = 0;
 
-    agent_units_set_busy(agent, units, count, false);
     for (size_t i = 0; i < count; i++) {
+        if (awaits_timer(agent, units[i]))
+            continue; /* It stays dirty. */
+        agent_unit_set_busy(agent, units[i], false);
         if (streq(units[i]->active_state, "failed"))
             systemd_reset_failed(agent, units[i]->name);
         if (is_only_linked(agent, units[i]))

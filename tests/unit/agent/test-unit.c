@@ -14,8 +14,10 @@
 #include "fleetd/agent/jobs/systemd_runs.h"
 #include "fleetd/agent/local_unit.h"
 #include "fleetd/agent/plan.h"
+#include "fleetd/agent/prepare/tokens.h"
 #include "fleetd/agent/systemd/bus.h"
 #include "fleetd/agent/systemd/jobs.h"
+#include "fleetd/agent/systemd/link.h"
 #include "fleetd/agent/systemd/unload.h"
 
 struct world {
@@ -252,6 +254,41 @@ static void test_a_loaded_unit_recovers_from_an_error(void **state)
     assert_int_equal(agent_plan_unit(&facts), AGENT_OP_NONE);
 }
 
+static void test_a_service_is_removed_after_its_timer_has_stopped(void **state)
+{
+    struct world *w = *state;
+    struct local_unit *timer = agent_unit_new(&w->agent, "x.timer");
+
+    timer->desired = w->unit->desired = AGENT_DESIRED_ABSENT;
+    timer->known = true;
+    timer->timer.starts = xstrdup("x.service");
+    DL_APPEND2(w->agent.timers, timer, timer.prev, timer.next);
+    strcpy(timer->file_hash, "first");
+    strcpy(timer->active_state, "active");
+    strcpy(w->unit->active_state, "inactive");
+    systemd_remove_units(&w->agent, &w->unit, 1);
+    assert_false(w->agent.removing);
+    strcpy(timer->active_state, "inactive");
+    systemd_remove_units(&w->agent, &w->unit, 1);
+    assert_true(w->agent.removing);
+    agent_unit_free(&w->agent, timer);
+}
+
+/* The last fleetd was killed before the reload, and a timer has started the earlier file. */
+static void test_a_run_keeps_the_files_of_an_earlier_revision(void **state)
+{
+    struct world *w = *state;
+
+    w->unit->record.restart = false;
+    w->unit->has_unknown_tokens = w->unit->was_found_unloaded = true;
+    strcpy(w->unit->active_state, "activating");
+    prepare_review_tokens(&w->agent, w->unit);
+    assert_false(w->agent.prepare.collect_due);
+    strcpy(w->unit->active_state, "inactive");
+    prepare_review_tokens(&w->agent, w->unit);
+    assert_true(w->agent.prepare.collect_due);
+}
+
 /* The last fleetd was killed after it had recorded the start, and before the note of the run was written. */
 static void test_a_failed_run_that_nobody_has_told_is_told(void **state)
 {
@@ -314,6 +351,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_what_fleetd_starts_at_its_end_is_not_restarted, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_a_pause_does_not_hide_its_state, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_run_keeps_the_files_of_an_earlier_revision, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_service_is_removed_after_its_timer_has_stopped, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(test_a_loaded_unit_recovers_from_an_error, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_failed_run_that_nobody_has_told_is_told, set_up, tear_down),
     };
