@@ -68,6 +68,11 @@ static bool awaits_preparation(const struct registry_unit *unit, const struct si
     return is_unprepared(unit, host);
 }
 
+bool sim_awaits_preparation(const struct registry_unit *unit)
+{
+    return !unit->requirements->global && awaits_preparation(unit, NULL, 0);
+}
+
 /* Whether the host has the unit as it should: NULL, or what is wrong. */
 static const char *check_unit_on(const struct registry_unit *unit, const struct sim_host *host)
 {
@@ -78,7 +83,7 @@ static const char *check_unit_on(const struct registry_unit *unit, const struct 
     /* The unit fails on its new host, so the old host keeps it. */
     if (!here && registry_in_handover(unit) && registry_previous_on(unit, host->machine_id) != NULL)
         return NULL;
-    if (unit->requirements->global ? here && is_unprepared(unit, host) : awaits_preparation(unit, NULL, 0))
+    if (unit->requirements->global ? here && is_unprepared(unit, host) : sim_awaits_preparation(unit))
         return NULL;
     if (!here)
         return there != NULL && is_there(there) ? UNLIKE("%s is still on %s", unit->name, host->name) : NULL;
@@ -193,9 +198,8 @@ static const char *check_unit(const struct sim_host *leader, const struct regist
         scheduler_status_new(leader->scheduler, unit->name);
     const char *fault = NULL;
 
-    if (status->outcome == OUTCOME_WAITING &&
-        (no_voter_may_place(leader) || may_wait(unit, 0) || is_triggered(unit) ||
-         (unit->requirements->timer_starts != NULL && awaits_preparation(unit, NULL, 0))))
+    if (status->outcome == OUTCOME_WAITING && (no_voter_may_place(leader) || may_wait(unit, 0) ||
+                                               is_triggered(unit) || sim_awaits_preparation(unit)))
         return NULL;
     if (sim_is_job(unit->name) && unit->desired == UNIT_STATE_LAUNCHED && unit->target[0] != '\0')
         return UNLIKE("the job %s does not end", unit->name);

@@ -25,7 +25,7 @@ static enum condition condition_on(const struct registry_unit *unit, const struc
     if (there == NULL || there->text == NULL)
         return NOT_AS_WANTED;
     if (sim_cannot_prepare(unit->requirements, host) ||
-        sim_surge_fails(unit, host)) /* An older revision runs. */
+        sim_awaits_preparation(unit)) /* An older revision runs. */
         return UNCLEAR;
     /* Its runs decide. But those of a launched service are from an earlier unit file, or from a timer. */
     if (unit->requirements->job.ends || (unit->runs.count > 0 && unit->desired == UNIT_STATE_LOADED))

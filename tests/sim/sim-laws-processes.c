@@ -276,6 +276,16 @@ static bool ends_process(const struct version *version, const struct sim_host *h
            brings_new_value(version, unit);
 }
 
+/* The rolling restart of a global unit restarts it on each machine, also on one that has booted since. */
+static bool is_reached_by_restart(const struct sim_host *host, const struct sim_unit *process)
+{
+    const struct registry_unit *unit = registry_unit(laws.truth, process->name);
+    const struct registry_copy *copy = unit != NULL ? registry_reached_copy(unit, host->machine_id) : NULL;
+
+    return copy != NULL && copy->generation > process->since_generation &&
+           registry_rollout(unit)->restart > 0;
+}
+
 void sim_law_stopping(struct sim_host *host, struct sim_unit *unit, bool restart)
 {
     const struct history *history = sim_history_of(unit->name);
@@ -292,7 +302,8 @@ void sim_law_stopping(struct sim_host *host, struct sim_unit *unit, bool restart
      * (docs/design/leases.md). */
     if (unit->leased && host->bus_away_ms > BUS_PATIENCE_MS && sim.now_ms - host->bus_back_ms < TTL_MS_MAX)
         return;
-    if (!unit->running || unit->state == SIM_DEACTIVATING || repeats || !is_of_its_generation(history, unit))
+    if (!unit->running || unit->state == SIM_DEACTIVATING || repeats ||
+        !is_of_its_generation(history, unit) || is_reached_by_restart(host, unit))
         return;
     for (size_t i = 0; i < history->count; i++)
         if (history->versions[i].version > unit->since_generation &&

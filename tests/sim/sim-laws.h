@@ -107,6 +107,11 @@ bool sim_surge_fails(const struct registry_unit *unit, const struct sim_host *ho
 /* The index of the host that has this machine id and is no copy. */
 unsigned sim_original_index(const struct sim_host *host);
 
+/* ---- sim-laws-end.c ---- */
+
+/* Whether the placed unit, or one that is tied to it, cannot be prepared on its machine. */
+bool sim_awaits_preparation(const struct registry_unit *unit);
+
 /* ---- sim-laws-problems.c ---- */
 
 /* NULL, or what is wrong with the problems of a cluster that has settled. */

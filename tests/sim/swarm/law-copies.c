@@ -358,6 +358,16 @@ static void check_budget(const struct instance *moved)
         sim_fail("law 21: planned moves have taken %u replicas of %s away", away, template->name);
 }
 
+/* A rollout updates an instance in place if it is not active. That copy may become active afterwards, and run
+ * until the new revision is prepared. */
+static bool is_replaced_already(const struct sim_host *host, const struct sim_unit *process)
+{
+    const struct registry_unit *unit = registry_unit(sim_truth(), process->name);
+
+    return unit != NULL && streq(unit->target, host->machine_id) &&
+           !streq(unit->content->hash, swarm_revision_of(process));
+}
+
 void swarm_copies_changed(const struct sim_host *host, const struct sim_unit *unit, enum sim_state before)
 {
     struct instance *instance =
@@ -365,6 +375,8 @@ void swarm_copies_changed(const struct sim_host *host, const struct sim_unit *un
 
     if (instance != NULL && !instance->is_owed && unit->state == SIM_ACTIVE && !has_copy(instance, host))
         instance->copy_host = host;
+    if (instance != NULL && before != SIM_ACTIVE && is_replaced_already(host, unit))
+        instance->cramped_version = sim_truth_version();
     if (instance == NULL || before != SIM_ACTIVE)
         return;
     if (!host->powered || unit->meddled || unit->kill_ms != 0) {

@@ -35,10 +35,11 @@ static bool has_failed_to_move(const struct registry_unit *unit)
            sim_cannot_prepare(unit->requirements, sim_host_by_id(unit->target));
 }
 
-/* Whether the unit's preparation takes too long. A new fleetd on its machine begins to count again. */
-static bool times_out(const struct registry_unit *unit)
+/* Whether a new fleetd on the unit's machine may come to another result of a failed preparation. It begins to
+ * count the time again, and does not know that a user has stopped the unit since. */
+static bool may_be_prepared_anew(const struct registry_unit *unit)
 {
-    return strstr(unit->content->text, SIM_SLOW) != NULL &&
+    return (strstr(unit->content->text, SIM_SLOW) != NULL || unit->desired == UNIT_STATE_LOADED) &&
            sim_cannot_prepare(unit->requirements, sim_leader());
 }
 
@@ -55,7 +56,7 @@ static bool is_something_due(void)
                                 rules->failure_burst > 0 || laws.has_failure_limit || rebalances;
 
         if ((is_retried && has_failed_somewhere(units[i])) || has_failed_to_move(units[i]) ||
-            times_out(units[i]))
+            may_be_prepared_anew(units[i]))
             return true;
     }
     for (unsigned i = 0; i < swarm.app_count; i++)
