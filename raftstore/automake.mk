@@ -14,6 +14,7 @@ raftstore_libraftstore_a_SOURCES = \
 	raftstore/store_handover.c \
 	raftstore/store_members.c \
 	raftstore/store_propose.c \
+	raftstore/store_snapshot.c \
 	raftstore/store_state.c raftstore/store_state.h \
 	raftstore/store_text.c raftstore/store_text.h \
 	raftstore/voters.c raftstore/voters.h \
@@ -79,6 +80,8 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/settings.c raftstore/registry/settings.h \
 	raftstore/registry/snapshot_write.c \
 	raftstore/registry/snapshot_restore.c \
+	raftstore/registry/snapshots/sealing.c raftstore/registry/snapshots/sealing.h \
+	raftstore/registry/snapshots/unit_records.c raftstore/registry/snapshots/unit_records.h \
 	raftstore/registry/state.c raftstore/registry/state.h \
 	raftstore/registry/stored_settings.c \
 	raftstore/registry/surplus.c raftstore/registry/surplus.h \

@@ -139,6 +139,7 @@ static void on_check(uv_check_t *check)
         return;
     guard_observe(&store->guard);
     report_changes(store);
+    store_snapshot_turn(store);
     store_members_turn(store);
     store_handover_turn(store);
     store_tend_connections(store);
@@ -236,6 +237,7 @@ static int open_raft(struct store *store, const struct store_config *config)
     raft_uv_set_auto_recovery(&store->io, false);
     (void)raft_uv_set_snapshot_compression(&store->io, false);
     transport_install(store->net, &store->io);
+    store_snapshot_install(store);
     guard_init(&store->guard, &store->raft, &store->io, &guard_callbacks, store);
     r = raft_init(&store->raft, guard_io(&store->guard), &store->fsm, config->server_id, config->address);
     if (r == 0) {
@@ -439,6 +441,7 @@ static void on_raft_closed(struct raft *raft)
 
 static void close_raft(struct store *store)
 {
+    store_snapshot_cancel(store);
     store->raft.data = store;
     raft_close(&store->raft, on_raft_closed);
     report_changes(store); /* The owner must learn that this host no longer leads. */

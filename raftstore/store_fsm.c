@@ -83,7 +83,7 @@ static int fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsign
 
     if (store->snapshot != NULL)
         return RAFT_BUSY;
-    store->snapshot = registry_snapshot_new(store->registry);
+    store->snapshot = registry_snapshot_begin(store->registry); /* store_snapshot.c completes it. */
     *n_bufs = (unsigned)store->snapshot->count;
     *bufs = raft_malloc(*n_bufs * sizeof **bufs);
     if (*bufs == NULL)

@@ -4,6 +4,7 @@
  *      store_state.c      leadership, servers, fatal errors
  *      store_compact.c    takes old values of credentials off the disk
  *      store_fsm.c        the registry as libraft's state machine; when a snapshot is due
+ *      store_snapshot.c   completes a large snapshot in slices, before libraft writes it
  *      store_propose.c    proposals and barriers
  *      store_members.c    changes of the Raft configuration
  *      store_handover.c   handing leadership over
@@ -116,6 +117,17 @@ struct store_compaction {
     bool failed;               /* The last one was not written. */
 };
 
+/* libraft's request to write a snapshot that is not complete yet. */
+struct held_put {
+    struct raft_io_snapshot_put *request; /* NULL: there is none. */
+    unsigned trailing;
+    const struct raft_snapshot *snapshot;
+    raft_io_snapshot_put_cb done;
+    /* The function of raft_uv. */
+    int (*write)(struct raft_io *io, unsigned trailing, struct raft_io_snapshot_put *request,
+                 const struct raft_snapshot *snapshot, raft_io_snapshot_put_cb done);
+};
+
 struct store {
     uv_loop_t *loop;
     struct store_callbacks callbacks;
@@ -142,6 +154,7 @@ struct store {
     uint64_t snapshot_log_bytes;        /* A snapshot is due when log_bytes exceeds this. */
     uint64_t log_bytes;                 /* The size of the log since the last snapshot. */
     unsigned log_entries;               /* The number of commands since the last snapshot. */
+    struct held_put put;
     struct store_compaction compaction;
     struct err restore_error;
     int restore_status;
@@ -208,6 +221,15 @@ void store_remove_older_snapshots(const struct store *store);
 void store_fsm_init(struct store *store);
 /* After raft_init(). */
 void store_fsm_start(struct store *store);
+
+/* ---- store_snapshot.c ---- */
+
+/* After raft_uv_init(). */
+void store_snapshot_install(struct store *store);
+/* Called in each turn of the loop: lets libraft write a held snapshot that is complete. */
+void store_snapshot_turn(struct store *store);
+/* Before raft_close(). The log still has all that the snapshot would have had. */
+void store_snapshot_cancel(struct store *store);
 
 /* ---- store_propose.c ---- */
 

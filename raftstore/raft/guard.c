@@ -295,6 +295,11 @@ static int guard_send(struct raft_io *io, struct raft_io_send *request, const st
     return report_lost(guard, request, message, cb);
 }
 
+bool guard_is_truncating(const struct guard *guard)
+{
+    return guard->truncating;
+}
+
 struct guard_position guard_stored(const struct guard *guard)
 {
     return guard->stored;

@@ -143,6 +143,7 @@ struct guard {
 
     raft_index next_index;        /* The index of the next append. */
     unsigned truncations;         /* How often the log was truncated since the start. */
+    bool truncating;              /* See guard_is_truncating(). */
     struct guard_members members; /* The membership according to the log. */
     struct guard_position stored; /* See guard_stored(). */
 
@@ -197,6 +198,9 @@ bool guard_step_failover(struct guard *guard);
 
 /* Whether log entries are being written. Then this server would refuse leadership. */
 bool guard_is_writing(const struct guard *guard);
+
+/* Whether the log was truncated, and no later write has reached the disk yet. */
+bool guard_is_truncating(const struct guard *guard);
 
 /* For how long no entry has reached the disk although some are being written; 0: none are being written. */
 raft_time guard_stuck_ms(const struct guard *guard);

@@ -95,8 +95,10 @@ static void on_appended(struct raft_io_append *inner, int status)
         return;
     }
     /* If the log was truncated meanwhile, these entries may be gone. */
-    if (append->truncations == guard->truncations)
+    if (append->truncations == guard->truncations) {
         guard->stored = append->last;
+        guard->truncating = false;
+    }
     append_complete(append, 0);
     guard_observe(guard);
 }
@@ -263,6 +265,7 @@ int guard_disk_truncate(struct raft_io *io, raft_index index)
 
     if (index < guard->next_index) { /* 0.22 truncates before every append. */
         guard->truncations++;
+        guard->truncating = true;
         guard->next_index = index;
         restore_members(guard, index);
     }

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "base/sparse_hash.h"
+#include "base/name_hash.h"
 #include "raftstore/registry/peers.h"
 #include "raftstore/registry/state.h"
 
@@ -72,7 +72,7 @@ struct registry_machine *registry_machine_get(struct registry *registry, const c
 {
     struct registry_machine *machine;
 
-    HASH_FIND_STR(registry->machines, id, machine);
+    NAME_HASH_FIND(registry->machines, id, machine);
     if (machine != NULL)
         return machine;
     machine = NEW0(struct registry_machine);
@@ -82,7 +82,7 @@ struct registry_machine *registry_machine_get(struct registry *registry, const c
     machine->cluster_address = xstrdup("");
     machine->boot_id = xstrdup("");
     machine->version = xstrdup("");
-    HASH_ADD_STR(registry->machines, id, machine);
+    NAME_HASH_ADD(registry->machines, id, machine);
     return machine;
 }
 
@@ -201,7 +201,7 @@ int registry_apply_remove_machine(struct registry *registry, const Fleet__Remove
 {
     struct registry_machine *machine;
 
-    HASH_FIND_STR(registry->machines, command->machine_id, machine);
+    NAME_HASH_FIND(registry->machines, command->machine_id, machine);
     if (machine == NULL || !machine->registered)
         return registry_refuse(registry, -ENOENT, "machine %s does not exist", command->machine_id);
     registry->version++;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/name_hash.h"
 #include "raftstore/registry/state.h"
 
 /* Forgets what was true only of a member of the old cluster. Metadata and availability stay, because they are
@@ -53,7 +54,7 @@ void registry_renew(struct registry *registry, const struct registry_renewal *re
     registry->history = renewal->history;
     if (renewal->cluster_id != NULL)
         begin_cluster(registry, renewal->cluster_id, renewal->authority);
-    HASH_FIND_STR(registry->machines, renewal->machine_id, own);
+    NAME_HASH_FIND(registry->machines, renewal->machine_id, own);
     if (own != NULL)
         begin_machine(own, renewal->server_id);
     registry->wall_ms = renewal->wall_ms;

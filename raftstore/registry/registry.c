@@ -258,6 +258,7 @@ struct registry *registry_new(void)
     struct registry *registry = NEW0(struct registry);
 
     registry->last.text = xstrdup("");
+    registry->unit_records = unit_records_new();
     registry_settings_init(registry);
     return registry;
 }
@@ -266,6 +267,7 @@ void registry_clear(struct registry *registry)
 {
     while (registry->units != NULL)
         registry_unit_remove(registry, registry->units);
+    unit_records_free(TAKE_PTR(registry->unit_records));
     registry_reboots_clear(registry);
     while (registry->machines != NULL)
         registry_machine_remove(registry, registry->machines);

@@ -110,10 +110,10 @@ struct registry_unit {
     size_t revision_count, revision_capacity;
     struct registry_unit *rollout_prev, *rollout_next; /* The next unit with a rollout. */
     struct registry_listings listings;
-    /* The unit as a snapshot record. NULL only during a command that has looked the unit up. */
-    uint8_t *record;
-    size_t record_size;
-    struct registry_unit *opened_prev, *opened_next; /* The next unit without a record. */
+    /* Of its snapshot record (snapshots/unit_records.h). A command that has looked the unit up renews that.
+     */
+    size_t record_slot;
+    struct registry_unit *opened_prev, *opened_next; /* The next unit whose record is renewed. */
     UT_hash_handle hh;
 };
 
@@ -295,13 +295,19 @@ struct registry_snapshot {
     struct registry_piece *pieces;
     size_t count, capacity;
     /* The pieces before and after the contents, made for this snapshot. */
-    uint8_t *head, *tail;
+    uint8_t *head, *units, *tail;
+    struct sealing *sealing;            /* NULL: the pieces are complete. */
     struct registry_content **contents; /* The snapshot pins these, and the files. */
     size_t content_count;
     struct registry_file **files;
     size_t file_count;
 };
 struct registry_snapshot *registry_snapshot_new(struct registry *registry);
+/* The same in slices. The places and sizes of the pieces are final at once, but their bytes only when
+ * registry_snapshot_continue() has returned true. That handles about 'max_size' bytes. Commands may be
+ * applied meanwhile, and are not in the snapshot. */
+struct registry_snapshot *registry_snapshot_begin(struct registry *registry);
+bool registry_snapshot_continue(struct registry_snapshot *snapshot, size_t max_size);
 void registry_snapshot_free(struct registry *registry, struct registry_snapshot *snapshot);
 
 /* For tests: the name of a unit whose indexes or snapshot record are outdated; NULL: there is none. */

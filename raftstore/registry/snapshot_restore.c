@@ -13,6 +13,7 @@
 #include "raftstore/registry/images/digests.h"
 #include "raftstore/registry/registry.h"
 #include "raftstore/registry/replicas.h"
+#include "raftstore/registry/snapshots/sealing.h"
 #include "raftstore/registry/state.h"
 
 struct reader {
@@ -379,7 +380,7 @@ static int check_sum(Fleet__SnapshotHeader *header, const struct reader *reader,
 {
     uint8_t sum[FINGERPRINT_SIZE];
 
-    registry_snapshot_checksum(header, reader->at, (size_t)(reader->end - reader->at), sum);
+    sealing_checksum(header, reader->at, (size_t)(reader->end - reader->at), sum);
     if (header->sha256.len != sizeof sum || memcmp(sum, header->sha256.data, sizeof sum) != 0)
         return err_set(err, -EBADMSG, "the snapshot's checksum does not match: it is damaged");
     return 0;

@@ -5,12 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include <nettle/sha2.h>
 #include <utlist.h>
 
 #include "base/alloc.h"
 #include "raftstore/registry/file_state.h"
 #include "raftstore/registry/registry.h"
+#include "raftstore/registry/snapshots/sealing.h"
 #include "raftstore/registry/state.h"
 
 static void add_record(struct strbuf *to, const Fleet__SnapshotRecord *record)
@@ -211,10 +211,12 @@ void registry_close_units(struct registry *registry)
 {
     while (registry->opened != NULL) {
         struct registry_unit *unit = registry->opened;
+        size_t size;
+        uint8_t *record = pack_unit(registry, unit, &size);
 
         DL_DELETE2(registry->opened, unit, opened_prev, opened_next);
         unit->opened_prev = NULL;
-        unit->record = pack_unit(registry, unit, &unit->record_size);
+        unit_records_set(registry->unit_records, unit->record_slot, record, size);
     }
 }
 
@@ -225,11 +227,12 @@ const char *registry_find_outdated(struct registry *registry)
         _cleanup_(freep) void *lists = count > 0 ? xmemdup(unit->listings.items, bytes) : NULL;
         size_t size;
         _cleanup_(freep) uint8_t *record = pack_unit(registry, unit, &size);
+        const struct unit_record *kept = unit_records_get(registry->unit_records, unit->record_slot);
 
         registry_index_update(registry, unit);
         if (lists == NULL || unit->listings.count != count ||
-            memcmp(lists, unit->listings.items, bytes) != 0 || size != unit->record_size ||
-            memcmp(record, unit->record, size) != 0)
+            memcmp(lists, unit->listings.items, bytes) != 0 || size != kept->size ||
+            memcmp(record, kept->bytes, size) != 0)
             return unit->name;
     }
     return NULL;
@@ -492,26 +495,6 @@ static void add_unit_credentials(struct strbuf *to, const struct registry *regis
     }
 }
 
-void registry_snapshot_checksum(Fleet__SnapshotHeader *header, const void *tail, size_t tail_size,
-                                uint8_t ret[FINGERPRINT_SIZE])
-{
-    const ProtobufCBinaryData sum = header->sha256;
-    size_t size;
-    _cleanup_(freep) uint8_t *bytes = NULL;
-    struct sha256_ctx ctx;
-
-    header->sha256 = (ProtobufCBinaryData){0};
-    size = fleet__snapshot_header__get_packed_size(header);
-    bytes = xmalloc(size + 1);
-    fleet__snapshot_header__pack(header, bytes);
-    header->sha256 = sum;
-
-    sha256_init(&ctx);
-    sha256_update(&ctx, size, bytes);
-    sha256_update(&ctx, tail_size, tail);
-    sha256_digest(&ctx, SHA256_DIGEST_SIZE, ret);
-}
-
 /* Lists all explicitly set settings except the number of voters, which has a field of its own. The caller
  * frees the array, which includes the messages. */
 static Fleet__Setting **list_settings(const struct registry *registry, size_t *ret_count)
@@ -568,20 +551,54 @@ static Fleet__SnapshotUpload **fill_files(const struct registry *registry, bool 
     return header->uploads;
 }
 
-static uint8_t *make_header(const struct registry *registry, bool for_backup, const struct strbuf *tail,
-                            size_t *ret_size)
+static void add_piece(struct registry_snapshot *snapshot, const void *base, size_t size)
+{
+    if (size == 0)
+        return;
+    GROW(snapshot->pieces, snapshot->capacity, snapshot->count + 1);
+    snapshot->pieces[snapshot->count++] = (struct registry_piece){.base = base, .size = size};
+}
+
+/* Encodes the header with 'filler' in each byte of its checksum. */
+static uint8_t *pack_header(Fleet__SnapshotHeader header, uint8_t filler, size_t *ret_size)
+{
+    Fleet__SnapshotRecord record = FLEET__SNAPSHOT_RECORD__INIT;
+    uint8_t sum[FINGERPRINT_SIZE];
+
+    memset(sum, filler, sizeof sum);
+    header.sha256 = (ProtobufCBinaryData){.len = sizeof sum, .data = sum};
+    record.record_case = FLEET__SNAPSHOT_RECORD__RECORD_HEADER;
+    record.header = &header;
+    return registry_pack_record(&record, ret_size);
+}
+
+/* Adds the header as the first piece, and returns the place of its checksum. */
+static uint8_t *add_header(struct registry_snapshot *snapshot, const Fleet__SnapshotHeader *header)
+{
+    size_t size, at = 0;
+    _cleanup_(freep) uint8_t *other = pack_header(*header, UINT8_MAX, &size);
+
+    snapshot->head = pack_header(*header, 0, &size);
+    add_piece(snapshot, snapshot->head, size);
+    while (snapshot->head[at] == other[at])
+        at++;
+    return snapshot->head + at;
+}
+
+/* Makes the header, and begins the sealing of 'view' and the tail. */
+static void make_header(struct registry_snapshot *snapshot, const struct registry *registry, bool for_backup,
+                        const struct unit_records_view *view, size_t tail_size)
 {
     _cleanup_(freep) Fleet__Setting **settings = NULL;
     const struct registry_authorities *known = &registry->authorities;
     Fleet__SnapshotHeader message = FLEET__SNAPSHOT_HEADER__INIT;
-    Fleet__SnapshotRecord record = FLEET__SNAPSHOT_RECORD__INIT;
     Fleet__SnapshotAuthorities authorities = FLEET__SNAPSHOT_AUTHORITIES__INIT;
     Fleet__Authority issuing = authority_message(&known->issuing), next = authority_message(&known->next),
                      old = authority_message(&known->old);
     _cleanup_(freep) Fleet__SnapshotUpload **uploads __attribute__((unused)) =
         fill_files(registry, for_backup, &message);
     struct event_queue_messages event_queues;
-    uint8_t sum[SHA256_DIGEST_SIZE];
+    struct sealing_places places = {.units = snapshot->units, .tail = snapshot->tail, .tail_size = tail_size};
 
     message.format = registry->level > 0 ? SNAPSHOT_FORMAT : 1;
     message.level = registry->level;
@@ -621,17 +638,8 @@ static uint8_t *make_header(const struct registry *registry, bool for_backup, co
     authorities.old_trusted = known->old_trusted;
     authorities.since_wall_ms = known->since_wall_ms;
     message.authorities = registry_is_secure(registry) && !for_backup ? &authorities : NULL;
-    registry_snapshot_checksum(&message, tail->text, tail->size, sum);
-    message.sha256 = (ProtobufCBinaryData){.len = sizeof sum, .data = sum};
-    record.record_case = FLEET__SNAPSHOT_RECORD__RECORD_HEADER;
-    record.header = &message;
-    return registry_pack_record(&record, ret_size);
-}
-
-static void add_piece(struct registry_snapshot *snapshot, const void *base, size_t size)
-{
-    GROW(snapshot->pieces, snapshot->capacity, snapshot->count + 1);
-    snapshot->pieces[snapshot->count++] = (struct registry_piece){.base = base, .size = size};
+    places.checksum = add_header(snapshot, &message);
+    snapshot->sealing = sealing_new(&message, view, &places);
 }
 
 static void add_files(struct registry_snapshot *snapshot, const struct registry *registry, bool for_backup)
@@ -647,14 +655,13 @@ static void add_files(struct registry_snapshot *snapshot, const struct registry 
 
 /* A backup must not give power over this cluster (docs/guide/recovery.md). So 'for_backup' leaves out every
  * key and token. 'with_values' is about the credentials of units. */
-static struct registry_snapshot *snapshot_take(struct registry *registry, bool for_backup, bool with_values)
+static struct registry_snapshot *snapshot_begin(struct registry *registry, bool for_backup, bool with_values)
 {
     struct registry_snapshot *snapshot = NEW0(struct registry_snapshot);
     struct strbuf tail = {0};
-    size_t head_size, tail_size;
+    struct unit_records_view view;
+    size_t tail_size;
 
-    for (struct registry_unit *unit = registry->units; unit != NULL; unit = unit->hh.next)
-        strbuf_add_bytes(&tail, unit->record, unit->record_size);
     for (struct registry_machine *machine = registry->machines; machine != NULL; machine = machine->hh.next)
         add_machine(&tail, machine);
     for (struct request *request = registry->requests; request != NULL && !for_backup;
@@ -682,10 +689,11 @@ static struct registry_snapshot *snapshot_take(struct registry *registry, bool f
          address = address->hh.next)
         add_address(&tail, address);
     tail_size = tail.size;
-    snapshot->head = make_header(registry, for_backup, &tail, &head_size);
     snapshot->tail = (uint8_t *)strbuf_take(&tail);
+    unit_records_view_init(&view, registry->unit_records);
+    snapshot->units = xmalloc(view.size);
 
-    add_piece(snapshot, snapshot->head, head_size);
+    make_header(snapshot, registry, for_backup, &view, tail_size);
     add_files(snapshot, registry, for_backup);
     snapshot->contents = xcalloc(HASH_COUNT(registry->contents), sizeof *snapshot->contents);
     for (struct registry_content *content = registry->contents; content != NULL; content = content->hh.next) {
@@ -693,8 +701,28 @@ static struct registry_snapshot *snapshot_take(struct registry *registry, bool f
         snapshot->contents[snapshot->content_count++] = content;
         add_piece(snapshot, content->record, content->record_size);
     }
-    if (tail_size > 0)
-        add_piece(snapshot, snapshot->tail, tail_size);
+    add_piece(snapshot, snapshot->units, view.size);
+    add_piece(snapshot, snapshot->tail, tail_size);
+    return snapshot;
+}
+
+struct registry_snapshot *registry_snapshot_begin(struct registry *registry)
+{
+    return snapshot_begin(registry, false, true);
+}
+
+bool registry_snapshot_continue(struct registry_snapshot *snapshot, size_t max_size)
+{
+    if (snapshot->sealing != NULL && sealing_continue(snapshot->sealing, max_size))
+        sealing_free(TAKE_PTR(snapshot->sealing));
+    return snapshot->sealing == NULL;
+}
+
+static struct registry_snapshot *snapshot_take(struct registry *registry, bool for_backup, bool with_values)
+{
+    struct registry_snapshot *snapshot = snapshot_begin(registry, for_backup, with_values);
+
+    registry_snapshot_continue(snapshot, SIZE_MAX);
     return snapshot;
 }
 
@@ -733,7 +761,9 @@ void registry_snapshot_free(struct registry *registry, struct registry_snapshot 
     free(snapshot->files);
     free(snapshot->contents);
     free(snapshot->pieces);
+    sealing_free(snapshot->sealing);
     free(snapshot->head);
+    free(snapshot->units);
     free(snapshot->tail);
     free(snapshot);
 }

@@ -10,6 +10,7 @@
 #include <utlist.h>
 
 #include "base/alloc.h"
+#include "base/name_hash.h"
 
 void registry_copy_id(char to[MACHINE_ID_SIZE], const char *from)
 {
@@ -140,17 +141,15 @@ uint64_t registry_lease_ms(const struct registry *registry)
 
 void registry_unit_open(struct registry *registry, struct registry_unit *unit)
 {
-    if (unit->opened_prev != NULL)
-        return;
-    free(TAKE_PTR(unit->record));
-    DL_APPEND2(registry->opened, unit, opened_prev, opened_next);
+    if (unit->opened_prev == NULL)
+        DL_APPEND2(registry->opened, unit, opened_prev, opened_next);
 }
 
 const struct registry_unit *registry_unit(const struct registry *registry, const char *name)
 {
     struct registry_unit *unit;
 
-    HASH_FIND_STR(registry->units, name, unit);
+    NAME_HASH_FIND(registry->units, name, unit);
     if (unit != NULL && registry->applying)
         registry_unit_open((struct registry *)registry, unit);
     return unit;
@@ -160,7 +159,7 @@ const struct registry_machine *registry_machine(const struct registry *registry,
 {
     struct registry_machine *machine;
 
-    HASH_FIND_STR(registry->machines, id, machine);
+    NAME_HASH_FIND(registry->machines, id, machine);
     return machine;
 }
 

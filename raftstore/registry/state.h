@@ -13,6 +13,7 @@
 #include "raftstore/registry/reboots/reboots.h"
 #include "raftstore/registry/registry.h"
 #include "raftstore/registry/security.h"
+#include "raftstore/registry/snapshots/unit_records.h"
 
 struct request {
     uint8_t id[REQUEST_ID_SIZE];
@@ -99,6 +100,7 @@ struct registry {
     /* A command may change any unit that it looks up. These are opened, and get a new record at its end. */
     bool applying;
     struct registry_unit *opened;
+    struct unit_records *unit_records;
     size_t indexed_count;                      /* That many of changes.units are indexed. */
     const struct registry_unit **sorted_units; /* A cache; NULL: must be made again. */
     const struct registry_machine **sorted_machines;
@@ -461,7 +463,3 @@ void registry_clear(struct registry *registry);
 
 /* Makes the records of the opened units. So a snapshot only has to copy them. */
 void registry_close_units(struct registry *registry);
-
-/* SHA-256 of the header without its own checksum, and of all records behind the contents. */
-void registry_snapshot_checksum(Fleet__SnapshotHeader *header, const void *tail, size_t tail_size,
-                                uint8_t ret[FINGERPRINT_SIZE]);

@@ -8,7 +8,7 @@
 #include <utlist.h>
 
 #include "base/alloc.h"
-#include "base/sparse_hash.h"
+#include "base/name_hash.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/replicas.h"
@@ -29,14 +29,14 @@ static void unit_read_content(struct registry_unit *unit)
 struct registry_unit *registry_unit_add(struct registry *registry, const char *name,
                                         struct registry_content *content)
 {
-    struct registry_unit *unit = NEW0(struct registry_unit);
+    struct registry_unit *unit = NEW_NAMED(struct registry_unit, name, name);
 
-    unit->name = xstrdup(name);
     unit->content = content;
     unit->reason = xstrdup("");
     unit_read_content(unit);
     unit->stop_ms = unit->requirements->stop_ms;
-    HASH_ADD_KEYPTR(hh, registry->units, unit->name, strlen(unit->name), unit);
+    NAME_HASH_ADD(registry->units, name, unit);
+    unit_records_add(registry->unit_records, &unit->record_slot);
     registry_unit_open(registry, unit);
     free(registry->sorted_units);
     registry->sorted_units = NULL;
@@ -48,6 +48,7 @@ void registry_unit_remove(struct registry *registry, struct registry_unit *unit)
     registry_index_remove(registry, unit);
     registry_unit_open(registry, unit);
     DL_DELETE2(registry->opened, unit, opened_prev, opened_next);
+    unit_records_remove(registry->unit_records, unit->record_slot);
     HASH_DEL(registry->units, unit);
     free(registry->sorted_units);
     registry->sorted_units = NULL;
@@ -59,7 +60,6 @@ void registry_unit_remove(struct registry *registry, struct registry_unit *unit)
     free(unit->replicas.numbers);
     registry_runs_done(&unit->runs);
     free(unit->reason);
-    free(unit->name);
     free(unit);
 }
 

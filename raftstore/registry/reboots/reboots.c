@@ -7,6 +7,7 @@
 #include <errno.h>
 
 #include "base/alloc.h"
+#include "base/name_hash.h"
 #include "raftstore/registry/state.h"
 
 /* ---- states ---- */
@@ -89,7 +90,7 @@ static void detach(struct registry *registry, const struct registry_reboot *rebo
     registry->reboots.open_count -= reboot_is_open(reboot);
     registry->reboots.active_count -= reboot_is_active(reboot);
     registry->reboots.halting_count -= reboot->halts;
-    HASH_FIND_STR(registry->machines, reboot->machine_id, machine);
+    NAME_HASH_FIND(registry->machines, reboot->machine_id, machine);
     if (machine != NULL)
         machine->reboot = NULL;
 }
@@ -101,7 +102,7 @@ static void attach(struct registry *registry, const struct registry_reboot *rebo
     registry->reboots.open_count += reboot_is_open(reboot);
     registry->reboots.active_count += reboot_is_active(reboot);
     registry->reboots.halting_count += reboot->halts;
-    HASH_FIND_STR(registry->machines, reboot->machine_id, machine);
+    NAME_HASH_FIND(registry->machines, reboot->machine_id, machine);
     if (machine != NULL && reboot_is_open(reboot))
         machine->reboot = reboot;
 }

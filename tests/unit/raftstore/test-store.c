@@ -663,6 +663,26 @@ static void test_late_joiner_gets_the_snapshot(void **state)
     assert_equal_everywhere(w, 51);
 }
 
+/* With so small a log, each snapshot takes many slices. Commands arrive meanwhile, and the store closes. */
+static void test_snapshots_in_slices(void **state)
+{
+    struct world *w = *state;
+    struct node *node = add_node(w);
+
+    node->snapshot_log_bytes = 2048;
+    open_node(node);
+    propose_many(w, 0, 100, NODE_TEXT_SMALL);
+    WAIT(w, has_file(node, "snapshot-"));
+    for (unsigned first = 100; first < 250; first += 50) {
+        propose_many(w, first, 50, NODE_TEXT_SMALL);
+        world_close(w, node);
+        open_node(node);
+    }
+    WAIT(w, leader(w) != NULL);
+    join(w, true);
+    assert_equal_everywhere(w, 250);
+}
+
 /* ---- old values of credentials ---- */
 
 /* The number of files of the server that have the text. */
@@ -1184,6 +1204,7 @@ int main(void)
         TEST(test_server_is_removed_and_joins_anew),
         TEST(test_bad_members_are_refused),
         TEST(test_late_joiner_gets_the_snapshot),
+        TEST(test_snapshots_in_slices),
         TEST(test_old_credentials_leave_the_disks),
         TEST(test_the_only_voter_moves),
         TEST(test_the_only_voter_moves_to_where_its_standby_was),

@@ -1319,6 +1319,48 @@ static void test_snapshot_is_frozen(void **state)
     assert_same(registry, bytes, size);
 }
 
+static void assert_pieces(const struct registry_snapshot *taken, const uint8_t *bytes, size_t size)
+{
+    size_t at = 0;
+
+    assert_int_equal(registry_snapshot_size(taken), size);
+    for (size_t i = 0; i < taken->count; at += taken->pieces[i++].size)
+        assert_memory_equal(taken->pieces[i].base, bytes + at, taken->pieces[i].size);
+}
+
+/* Between the slices, units change and go on both sides of those that were copied, and others come. */
+static void test_a_snapshot_in_slices_has_the_same_bytes(void **state)
+{
+    static const char *const names[] = {"r.service", "a.service", "empty.service", "b.service"};
+    _cleanup_(registry_freep) struct registry *registry = full_registry();
+    size_t size, later_size, slices = 0;
+    _cleanup_(freep) uint8_t *bytes = snapshot(registry, &size), *later = NULL;
+    struct registry_snapshot *taken = registry_snapshot_begin(registry), *second;
+
+    for (; !registry_snapshot_continue(taken, 16); slices++) {
+        const char *name = names[slices % ARRAY_SIZE(names)];
+
+        change_unit(registry, &(struct change){.name = name, .text = OTHER, .desired = LOADED});
+        change_unit(registry, &(struct change){.name = name, .destroy = true});
+        change_unit(registry, &(struct change){.name = name, .text = PLAIN});
+        assert_null(registry_find_outdated(registry));
+        free(later);
+        later = snapshot(registry, &later_size);
+    }
+    assert_in_range(slices, 2 * ARRAY_SIZE(names), SIZE_MAX);
+    assert_pieces(taken, bytes, size);
+    registry_snapshot_free(registry, taken);
+
+    /* One is given up, and one outlives the units that it has. */
+    registry_snapshot_free(registry, registry_snapshot_begin(registry));
+    second = registry_snapshot_begin(registry);
+    assert_int_equal(registry_restore(registry, later, later_size, NULL), 0);
+    assert_same(registry, later, later_size);
+    assert_true(registry_snapshot_continue(second, SIZE_MAX));
+    assert_pieces(second, later, later_size);
+    registry_snapshot_free(registry, second);
+}
+
 /* Restores a damaged copy. It must be refused without any change, or mean the same. */
 static void try_damaged(struct registry *registry, const uint8_t *damaged, size_t damaged_size,
                         const uint8_t *bytes, size_t size)
@@ -1588,6 +1630,7 @@ int main(void)
         cmocka_unit_test(test_snapshot_round_trip),
         cmocka_unit_test(test_empty_snapshot),
         cmocka_unit_test(test_snapshot_is_frozen),
+        cmocka_unit_test(test_a_snapshot_in_slices_has_the_same_bytes),
         cmocka_unit_test(test_damaged_snapshots),
         cmocka_unit_test(test_later_format),
         cmocka_unit_test(test_recovered),
