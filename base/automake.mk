@@ -12,6 +12,7 @@ base_libbase_a_SOURCES = \
 	base/ini_limits.c base/ini_limits.h \
 	base/listen.c base/listen.h \
 	base/log.c base/log.h \
+	base/name_hash.h \
 	base/name_set.c base/name_set.h \
 	base/network.c base/network.h \
 	base/numbering.c base/numbering.h \
@@ -19,7 +20,6 @@ base_libbase_a_SOURCES = \
 	base/origin.c base/origin.h \
 	base/pattern.c base/pattern.h \
 	base/size.c base/size.h \
-	base/sparse_hash.h \
 	base/str.c base/str.h \
 	base/times.c base/times.h \
 	base/utf8.c base/utf8.h

@@ -7,12 +7,13 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/name_hash.h"
 
 static struct name_entry *find(const struct name_set *set, const char *name)
 {
     struct name_entry *entry;
 
-    HASH_FIND_STR(set->first, name, entry);
+    NAME_HASH_FIND(set->first, name, entry);
     return entry;
 }
 
@@ -30,7 +31,7 @@ bool name_set_add(struct name_set *set, const char *name)
         return false;
     entry = xmalloc(sizeof *entry + size + 1);
     memcpy(entry->name, name, size + 1);
-    HASH_ADD_KEYPTR(hh, set->first, entry->name, size, entry);
+    NAME_HASH_ADD(set->first, name, entry);
     return true;
 }
 

@@ -358,6 +358,14 @@ static bool changes_most(uint64_t before, uint64_t now, uint64_t most)
     return now != before && (now > most || before == most);
 }
 
+/* Whether room_find_largest() may have another result. It ignores unknown capacities. */
+static bool changes_largest(const struct planner *p, const struct plan_capacity *had,
+                            const struct plan_capacity *has)
+{
+    return changes_most(had->known ? had->memory : 0, has->known ? has->memory : 0, p->most_memory) ||
+           changes_most(had->known ? had->cpu : 0, has->known ? has->cpu : 0, p->most_cpu);
+}
+
 /* A machine comes, goes, or is another one to the units' options. */
 static void forget_machines(struct planner *p)
 {
@@ -428,8 +436,7 @@ static void change_machine(struct planner *p, uint32_t machine, const struct pla
     if (resized || has->known != had->known || has->memory > had->memory || has->cpu > had->cpu ||
         has->cpus > had->cpus)
         p->waiting.events |= WAKE_ROOM;
-    p->sizes_changed |= has->known != had->known || changes_most(had->memory, has->memory, p->most_memory) ||
-                        changes_most(had->cpu, has->cpu, p->most_cpu);
+    p->sizes_changed |= changes_largest(p, had, has);
     cluster_set_machine(&p->cluster, machine, facts);
 }
 

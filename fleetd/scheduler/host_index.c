@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "base/sparse_hash.h"
+#include "base/name_hash.h"
 #include "fleetd/scheduler/machines.h"
 
 /* ---- lists ---- */
@@ -75,7 +75,7 @@ static struct holding *find_holding(const struct host_index *index, const char *
 {
     struct holding *holding;
 
-    HASH_FIND_STR(index->holdings, unit, holding);
+    NAME_HASH_FIND(index->holdings, unit, holding);
     return holding;
 }
 
@@ -84,9 +84,8 @@ void host_index_set_holder(struct host_index *index, struct host *host, const ch
     struct holding *holding = find_holding(index, unit);
 
     if (holding == NULL && holds) {
-        holding = NEW0(struct holding);
-        holding->unit = xstrdup(unit);
-        HASH_ADD_KEYPTR(hh, index->holdings, holding->unit, strlen(unit), holding);
+        holding = NEW_NAMED(struct holding, unit, unit);
+        NAME_HASH_ADD(index->holdings, unit, holding);
         ordered_add(&index->sorted_holdings, compare_holding, unit, (union ordered_item){.pointer = holding});
     }
     if (holding == NULL)
@@ -100,7 +99,6 @@ void host_index_set_holder(struct host_index *index, struct host *host, const ch
     ordered_remove(&index->sorted_holdings, compare_holding, unit);
     HASH_DEL(index->holdings, holding);
     host_list_done(&holding->hosts);
-    free(holding->unit);
     free(holding);
 }
 

@@ -45,6 +45,7 @@ struct host_index {
 
     /* While there is a kept plan: what it must read again (placement/plan.h). */
     bool tracks;
+    const struct registry *registry;
     struct name_set stale_units, stale_machines;
     bool hosts_changed; /* A host was added or removed. */
 };

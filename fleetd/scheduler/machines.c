@@ -10,7 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "base/sparse_hash.h"
+#include "base/name_hash.h"
 #include "units/name.h"
 #include "units/requirements.h"
 
@@ -18,7 +18,7 @@ struct host *host_find(struct host *hosts, const char *id)
 {
     struct host *host;
 
-    HASH_FIND_STR(hosts, id, host);
+    NAME_HASH_FIND(hosts, id, host);
     return host;
 }
 
@@ -41,9 +41,9 @@ struct host *host_get(struct host **hosts, struct host_index *index, const char 
     host->drain_due_ms = UINT64_MAX;
     host->index = index;
     if (last == NULL || compare_hosts(last, host) < 0)
-        HASH_ADD_STR(*hosts, id, host);
+        NAME_HASH_ADD(*hosts, id, host);
     else
-        HASH_ADD_INORDER(hh, *hosts, id, strlen(host->id), host, compare_hosts);
+        NAME_HASH_ADD_INORDER(*hosts, id, host, compare_hosts);
     host_list_add(&index->silent, host);
     index->expected_count++;
     index->hosts_changed = true;
@@ -73,16 +73,25 @@ void host_outdate(struct host *host)
         name_set_add(&host->index->stale_machines, host->id);
 }
 
+bool host_is_in_plan(const struct host *host, const struct registry_unit *unit)
+{
+    const struct registry_copy *copy = unit != NULL ? registry_copy_on(unit, host->id) : NULL;
+
+    return copy != NULL && unit->desired != UNIT_STATE_INACTIVE && copy->role != COPY_STOPPING;
+}
+
 void host_outdate_unit(struct host *host, const char *unit)
 {
     if (!host->index->tracks)
         return;
-    host_outdate(host);
     name_set_add(&host->index->stale_units, unit);
-    if (host_may_have(host, unit))
+    if (!host_is_in_plan(host, registry_unit(host->index->registry, unit)) && host_may_have(host, unit))
         name_set_add(&host->uncounted, unit);
-    else
+    else if (name_set_has(&host->uncounted, unit))
         name_set_remove(&host->uncounted, unit);
+    else
+        return;
+    host_outdate(host);
 }
 
 /* The host's report or assignment of the unit has come or gone. */
@@ -134,7 +143,7 @@ const struct scheduler_report *host_report(const struct host *host, const char *
 {
     struct host_report *entry;
 
-    HASH_FIND_STR(host->reports, unit, entry);
+    NAME_HASH_FIND(host->reports, unit, entry);
     return entry != NULL ? &entry->report : NULL;
 }
 
@@ -142,7 +151,7 @@ uint64_t host_report_since_ms(const struct host *host, const char *unit)
 {
     struct host_report *entry;
 
-    HASH_FIND_STR(host->reports, unit, entry);
+    NAME_HASH_FIND(host->reports, unit, entry);
     return entry != NULL ? entry->since_ms : 0;
 }
 
@@ -154,7 +163,6 @@ static void report_remove(struct host *host, struct host_report *entry)
     host->trigger_count -= entry->triggers;
     host->stray_count -= entry->stray;
     report_done(&entry->report);
-    free(entry->unit);
     free(entry);
 }
 
@@ -181,13 +189,12 @@ static struct host_report *report_add(struct host *host, const char *unit, bool 
 
     if (!exists && host->unknown_count >= REPORTS_UNKNOWN_MAX)
         return NULL;
-    entry = NEW0(struct host_report);
-    entry->unit = xstrdup(unit);
+    entry = NEW_NAMED(struct host_report, unit, unit);
     entry->unknown = !exists;
     host->unknown_count += entry->unknown;
     entry->stray = stray;
     host->stray_count += stray;
-    HASH_ADD_KEYPTR(hh, host->reports, entry->unit, strlen(entry->unit), entry);
+    NAME_HASH_ADD(host->reports, unit, entry);
     index_unit(host, unit);
     return entry;
 }
@@ -196,7 +203,7 @@ static struct assignment *assignment_find(const struct host *host, const char *u
 {
     struct assignment *assignment;
 
-    HASH_FIND_STR(host->assignments, unit, assignment);
+    NAME_HASH_FIND(host->assignments, unit, assignment);
     return assignment;
 }
 
@@ -214,7 +221,6 @@ static void assignment_remove(struct host *host, struct assignment *assignment)
     set_leaves(host, assignment, false);
     strlist_done(&assignment->conflicts);
     free(assignment->ports);
-    free(assignment->unit);
     free(assignment);
 }
 
@@ -240,7 +246,7 @@ bool host_set_report(struct host *host, const struct checked_report *report, boo
 
     if (message == NULL)
         return false;
-    HASH_FIND_STR(host->reports, message->name, entry);
+    NAME_HASH_FIND(host->reports, message->name, entry);
     if (message->gone)
         return set_gone(host, message, entry);
     if (entry != NULL && report_equals(&entry->report, message))
@@ -265,7 +271,7 @@ bool host_has_stray(const struct host *host, const char *unit)
     struct host_report *entry = NULL;
 
     if (host->stray_count > 0)
-        HASH_FIND_STR(host->reports, unit, entry);
+        NAME_HASH_FIND(host->reports, unit, entry);
     return entry != NULL && entry->stray;
 }
 
@@ -273,7 +279,7 @@ void host_adopt_stray(struct host *host, const char *unit)
 {
     struct host_report *entry;
 
-    HASH_FIND_STR(host->reports, unit, entry);
+    NAME_HASH_FIND(host->reports, unit, entry);
     if (entry == NULL)
         return;
     host->stray_count -= entry->stray;
@@ -285,7 +291,7 @@ void host_forget_unit(struct host *host, const char *unit)
     struct assignment *assignment = assignment_find(host, unit);
     struct host_report *entry;
 
-    HASH_FIND_STR(host->reports, unit, entry);
+    NAME_HASH_FIND(host->reports, unit, entry);
     if (assignment != NULL)
         assignment_remove(host, assignment);
     if (entry != NULL)
@@ -322,9 +328,8 @@ static struct assignment *assignment_get(struct host *host, const char *unit)
     struct assignment *assignment = assignment_find(host, unit);
 
     if (assignment == NULL) {
-        assignment = NEW0(struct assignment);
-        assignment->unit = xstrdup(unit);
-        HASH_ADD_KEYPTR(hh, host->assignments, assignment->unit, strlen(assignment->unit), assignment);
+        assignment = NEW_NAMED(struct assignment, unit, unit);
+        NAME_HASH_ADD(host->assignments, unit, assignment);
     }
     index_unit(host, unit);
     return assignment;

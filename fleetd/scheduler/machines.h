@@ -160,7 +160,11 @@ struct host *host_get(struct host **hosts, struct host_index *index, const char 
 void host_set_state(struct host *host, enum machine_state state);
 /* The turn must look at the host: adds it to the busy ones. */
 void host_attend(struct host *host);
-/* The kept plan must read the facts of the machine again, or also those of a unit there. */
+/* Whether the plan counts what the unit needs on the host. It counts all copies but those that stop. 'unit'
+ * may be NULL. */
+bool host_is_in_plan(const struct host *host, const struct registry_unit *unit);
+/* The kept plan must read the facts of the machine again, or those of a unit there. Such a unit concerns the
+ * machine's facts only while it is leaving. */
 void host_outdate(struct host *host);
 void host_outdate_unit(struct host *host, const char *unit);
 void host_remove(struct host **hosts, struct host *host);

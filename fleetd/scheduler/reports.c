@@ -80,19 +80,9 @@ enum unit_outcome report_outcome(enum unit_state desired, const struct scheduler
 void report_done(struct scheduler_report *report)
 {
     free(report->load_state);
-    free(report->active_state);
-    free(report->sub_state);
-    free(report->hash);
-    free(report->result);
-    free(report->error);
-    free(report->skipped);
-    free(report->preparing);
     free(report->ports.items);
     free(report->surge_hash);
     free(report->surge_ports.items);
-    free(report->last_exit);
-    free(report->absent_credentials);
-    free(report->warning);
 }
 
 static bool text_equals(const char *kept, const char *reported, size_t max)
@@ -187,21 +177,45 @@ bool report_equals(const struct scheduler_report *report, const Fleet__UnitRepor
            run_equals(&report->present_run, &run) && timer_equals(report, message->timer);
 }
 
-static char *text_keep(const char *reported, size_t max)
+/* A leader keeps a report for each unit, and most texts are empty. So they share one allocation. */
+static void keep_texts(struct scheduler_report *report, const Fleet__UnitReport *message)
 {
-    return xstrndup(reported, strnlen(reported, max));
+    const struct {
+        char **kept;
+        const char *reported;
+        size_t max;
+    } texts[] = {
+        {&report->load_state, message->load_state, REPORT_WORD_MAX},
+        {&report->active_state, message->active_state, REPORT_WORD_MAX},
+        {&report->sub_state, message->sub_state, REPORT_WORD_MAX},
+        {&report->result, message->result, REPORT_WORD_MAX},
+        {&report->error, message->error, REPORT_ERROR_MAX},
+        {&report->skipped, message->skipped, REPORT_ERROR_MAX},
+        {&report->preparing, message->preparing, REPORT_ERROR_MAX},
+        {&report->last_exit, message->last_exit, REPORT_EXIT_MAX},
+        {&report->absent_credentials, message->absent_credentials, REPORT_ERROR_MAX},
+        {&report->warning, message->warning, REPORT_ERROR_MAX},
+        {&report->hash, message->hash, REPORT_WORD_MAX},
+    };
+    size_t sizes[ARRAY_SIZE(texts)], total = 0;
+    char *at;
+
+    for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
+        sizes[i] = strnlen(texts[i].reported, texts[i].max);
+        total += sizes[i] + 1;
+    }
+    at = xmalloc(total);
+    for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
+        *texts[i].kept = memcpy(at, texts[i].reported, sizes[i]);
+        at += sizes[i];
+        *at++ = '\0';
+    }
 }
 
 void report_set(struct scheduler_report *report, const Fleet__UnitReport *message)
 {
     report_done(report);
     *report = (struct scheduler_report){
-        .load_state = text_keep(message->load_state, REPORT_WORD_MAX),
-        .active_state = text_keep(message->active_state, REPORT_WORD_MAX),
-        .sub_state = text_keep(message->sub_state, REPORT_WORD_MAX),
-        .hash = text_keep(message->hash, REPORT_WORD_MAX),
-        .result = text_keep(message->result, REPORT_WORD_MAX),
-        .error = text_keep(message->error, REPORT_ERROR_MAX),
         .generation = message->generation,
         .asked = message->asked,
         .deferred = message->deferred,
@@ -209,17 +223,13 @@ void report_set(struct scheduler_report *report, const Fleet__UnitReport *messag
         .run = message->run,
         .restarts = message->restarts,
         .restarted_wall_ms = message->restarted_wall_ms,
-        .skipped = text_keep(message->skipped, REPORT_ERROR_MAX),
-        .preparing = text_keep(message->preparing, REPORT_ERROR_MAX),
-        .last_exit = text_keep(message->last_exit, REPORT_EXIT_MAX),
         .credentials_since = message->credentials_since,
-        .absent_credentials = text_keep(message->absent_credentials, REPORT_ERROR_MAX),
-        .warning = text_keep(message->warning, REPORT_ERROR_MAX),
         .present_run = run_of(message),
         .ports = ports_keep(message->ports, message->n_ports),
     };
+    keep_texts(report, message);
     if (message->surge != NULL) {
-        report->surge_hash = text_keep(message->surge->hash, REPORT_WORD_MAX);
+        report->surge_hash = xstrndup(message->surge->hash, REPORT_WORD_MAX);
         report->surge_ports = ports_keep(message->surge->ports, message->surge->n_ports);
     }
     if (message->timer == NULL)

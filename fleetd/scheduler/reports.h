@@ -31,6 +31,7 @@ struct reported_ports {
 /* The machine's port for an announced one; 0: it is not known. */
 unsigned reported_port(const struct reported_ports *ports, unsigned announced);
 
+/* All texts but 'surge_hash' share one allocation, which 'load_state' owns. */
 struct scheduler_report {
     char *load_state, *active_state, *sub_state, *hash, *result, *error; /* Never NULL. */
     uint64_t generation;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/name_hash.h"
 #include "fleetd/scheduler/problems/subjects.h"
 #include "fleetd/scheduler/rollouts/state.h"
 #include "raftstore/registry/reboots/reboots.h"
@@ -33,12 +34,11 @@ static struct mark *get_mark(struct scheduler *scheduler, const char *unit)
 
     scheduler_outdate(scheduler, unit);
 
-    HASH_FIND_STR(scheduler->marks, unit, mark);
+    NAME_HASH_FIND(scheduler->marks, unit, mark);
     if (mark != NULL)
         return mark;
-    mark = NEW0(struct mark);
-    mark->unit = xstrdup(unit);
-    HASH_ADD_KEYPTR(hh, scheduler->marks, mark->unit, strlen(mark->unit), mark);
+    mark = NEW_NAMED(struct mark, unit, unit);
+    NAME_HASH_ADD(scheduler->marks, unit, mark);
     return mark;
 }
 
@@ -153,7 +153,6 @@ void scheduler_clear_marks(struct scheduler *scheduler)
 
         HASH_DEL(scheduler->marks, mark);
         host_list_done(&mark->hosts);
-        free(mark->unit);
         free(mark);
     }
 }

@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/name_hash.h"
 #include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/discovery/needs.h"
 #include "fleetd/scheduler/jobs/dependents.h"
@@ -52,14 +53,6 @@ static const char *unavailable_text(const struct scheduler *scheduler, const str
                                    : "the machine does not respond at the moment";
 }
 
-/* Whether the plan counts what the unit needs on the machine. It counts all copies but those that stop. */
-static bool is_in_plan(const struct registry_unit *unit, const char *machine_id)
-{
-    const struct registry_copy *copy = unit != NULL ? registry_copy_on(unit, machine_id) : NULL;
-
-    return copy != NULL && unit->desired != UNIT_STATE_INACTIVE && copy->role != COPY_STOPPING;
-}
-
 /* Takes away what a unit still uses that the machine has to stop. Returns whether that may be anything, until
  * its assignment, its report or the registry's unit changes. */
 static bool take_leaving(const struct scheduler *scheduler, const struct host *host, const char *name,
@@ -71,8 +64,8 @@ static bool take_leaving(const struct scheduler *scheduler, const struct host *h
     const struct assignment *old;
     uint64_t memory;
 
-    HASH_FIND_STR(host->assignments, name, old);
-    if (old == NULL || is_in_plan(unit, host->id) || (report != NULL && report_is_down(report)) ||
+    NAME_HASH_FIND(host->assignments, name, old);
+    if (old == NULL || host_is_in_plan(host, unit) || (report != NULL && report_is_down(report)) ||
         (unit != NULL && unit->runs.finished != RUN_NONE))
         return false;
     if (host->state != MACHINE_READY)

@@ -143,6 +143,7 @@ static void begin_plan(struct scheduler *scheduler)
     scheduler->read_from = xstrdup("");
     scheduler->plan_level = registry_level(scheduler->registry);
     scheduler->index.tracks = true;
+    scheduler->index.registry = scheduler->registry;
     for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
         for (const struct assignment *old = host->assignments; old != NULL; old = old->hh.next)
             name_set_add(&host->uncounted, old->unit);
@@ -252,7 +253,7 @@ void scheduler_catch_up(struct scheduler *scheduler)
     if (name_set_count(&scheduler->index.stale_units) <= STALE_MAX)
         return;
     scheduler_forget_plan(scheduler);
-    scheduler_plan(scheduler);
+    scheduler_load_plan(scheduler); /* A plan would be outdated before anything asks for it. */
 }
 
 void scheduler_mark_regrouped(struct scheduler *scheduler)

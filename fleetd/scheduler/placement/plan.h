@@ -14,8 +14,7 @@ void scheduler_refresh_plan(const struct scheduler *scheduler);
 void scheduler_note_changes(struct scheduler *scheduler, const struct registry_changes *changes);
 /* While scheduler_is_loading(): reads some more units. scheduler_plan() would read them all. */
 void scheduler_load_plan(struct scheduler *scheduler);
-/* Updates the plan if many facts are outdated, so that no later update is long. Called at the end of a turn.
- */
+/* Reads the facts if many are outdated, so that no later update is long. Called at the end of a turn. */
 void scheduler_catch_up(struct scheduler *scheduler);
 /* Marks the global units on the machines where the plan has changed which of them apply. */
 void scheduler_mark_regrouped(struct scheduler *scheduler);

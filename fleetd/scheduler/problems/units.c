@@ -361,6 +361,9 @@ static void find_unplaced(const struct scheduler *scheduler, const struct regist
 
 /* ---- units ---- */
 
+/* A look at one copy of a global unit takes as long as that many looks at a machine: it reads a report. */
+#define COPY_COST 7u
+
 static struct scheduler_status *examine(const struct scheduler *scheduler, const char *name,
                                         struct findings *out)
 {
@@ -390,7 +393,7 @@ static void find_in_global(const struct scheduler *scheduler, const struct regis
             .host = host, .advice = status->advice, .blocked = status->blocked, .file = &file};
         _cleanup_(freep) char *why = NULL;
 
-        out->machines_examined++;
+        out->machines_examined += COPY_COST;
         if (host->state != MACHINE_LOST && (host->state != MACHINE_READY || is_rebooting(scheduler, host))) {
             add_unknown(host, out);
             is_everywhere_known = false;

@@ -8,6 +8,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -20,6 +21,7 @@
 #include "base/file.h"
 #include "base/hostname.h"
 #include "base/log.h"
+#include "base/name_hash.h"
 #include "base/origin.h"
 #include "base/str.h"
 #include "base/times.h"
@@ -391,6 +393,23 @@ static void test_origin_of_crowd(void **state)
     }
 }
 
+/* Names differ in few bytes, at any place. A table takes the lowest bits of the hash. */
+static void test_similar_names_get_different_buckets(void **state)
+{
+    for (int before = 0; before < 18; before++)
+        for (int behind = 0; behind < 10; behind += 3) {
+            uint8_t buckets[1024] = {0};
+
+            for (unsigned i = 0; i < ARRAY_SIZE(buckets); i++) {
+                char name[32];
+                const int size = snprintf(name, sizeof name, "%.*s%u%.*s", before, "an-application-of@", i,
+                                          behind, ".service.x");
+
+                assert_in_range(++buckets[name_hash(name, (size_t)size) % ARRAY_SIZE(buckets)], 1, 10);
+            }
+        }
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
@@ -407,6 +426,7 @@ int main(void)
         cmocka_unit_test(test_strlist_split),
         cmocka_unit_test(test_strlist_copy),
         cmocka_unit_test(test_strlist_remove),
+        cmocka_unit_test(test_similar_names_get_different_buckets),
         cmocka_unit_test(test_file_replace),
         cmocka_unit_test(test_origin),
         cmocka_unit_test(test_origin_of_crowd),

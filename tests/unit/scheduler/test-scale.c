@@ -15,6 +15,7 @@
 #include <cmocka.h>
 
 #include "base/alloc.h"
+#include "fleetd/scheduler/liveness/failure_detector.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/scenarios/scenario.h"
 #include "fleetd/scheduler/scheduler.h"
@@ -703,6 +704,39 @@ static void test_loading_is_no_silence_of_the_machines(void **state)
     end_cluster(&c);
 }
 
+static size_t count_lost(const struct cluster *c)
+{
+    size_t count = 0;
+
+    for (size_t m = 0; m < c->machine_count; m++)
+        count += scheduler_machine_state(c->scheduler, id_of(m)) == MACHINE_LOST;
+    return count;
+}
+
+/* A tick gives up the machines with 500 units, and the next one follows at once. */
+static void test_machines_that_fall_silent_together_are_lost_in_slices(void **state)
+{
+    struct cluster c;
+
+    begin_cluster(&c, 80);
+    change_units(&c, "a", 0, 50 * c.machine_count, SERVICE);
+    advance(&c, 1);
+    c.silent_count = 25;
+    advance(&c, TTL_MS / 1000 - 1);
+    assert_int_equal(count_lost(&c), 0);
+    c.now_ms += 1000;
+    for (size_t lost = 0; lost < c.silent_count;) {
+        assert_in_range(scheduler_detection_ms(c.scheduler), 0, c.now_ms);
+        scheduler_tick(c.scheduler, c.now_ms, &c.effects);
+        lost = lost + 10 < c.silent_count ? lost + 10 : c.silent_count;
+        assert_int_equal(count_lost(&c), lost);
+    }
+    assert_true(scheduler_detection_ms(c.scheduler) > c.now_ms);
+    settle(&c);
+    assert_int_equal(c.placements, 50 * (c.machine_count + c.silent_count));
+    end_cluster(&c);
+}
+
 /* Other schedulers have let such units sleep for ever. Nomad did when only CPU became free. */
 static void test_waiting_units_wake_up(void **state)
 {
@@ -814,6 +848,7 @@ int main(void)
         cmocka_unit_test(test_waiting_units_wake_up),
         cmocka_unit_test(test_a_new_leader_reads_its_plan_in_slices),
         cmocka_unit_test(test_loading_is_no_silence_of_the_machines),
+        cmocka_unit_test(test_machines_that_fall_silent_together_are_lost_in_slices),
         cmocka_unit_test(test_a_large_plan_is_finished),
     };
     const char *machines = getenv("FLEET_TEST_MACHINES");
