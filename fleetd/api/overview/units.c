@@ -40,7 +40,9 @@ static struct tally tally_of(const struct overview_view *view, const struct surv
 {
     struct tally tally = {.condition = CONDITION_COUNT};
 
-    for (const struct survey_instance *one = row->instances; one < row->instances + row->count; one++) {
+    for (size_t i = 0; i < row->count; i++) {
+        const struct survey_instance *one = &row->instances[i];
+
         if (!chooses(view, row, one->name, one->machine_id))
             continue;
         if (one->condition < tally.condition) {

@@ -63,7 +63,8 @@ static void compare_state(struct item *item, const char *name, const struct strl
 /* The first replica stands for all. A home has the names with which its unit has last started. */
 void batch_find_renamed_state(struct batch *batch)
 {
-    for (struct item *item = batch->items; item < batch->items + batch->count; item++) {
+    for (size_t n = 0; n < batch->count; n++) {
+        struct item *item = &batch->items[n];
         const struct registry_unit *unit;
         const struct registry_home *home;
 
