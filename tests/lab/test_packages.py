@@ -13,7 +13,7 @@ from pathlib import Path
 import patience
 from fleet import TOP, Cluster, write_service
 from lab import Host, Lab, wait_until
-from packages import like_a_server
+from packages import like_a_server, package_of
 from pages import Reader
 from test_ledger import start_clients, stop_clients
 from test_versions import LEVEL_1, VERSION, check_alike, check_ledger, unpack, waits_for
@@ -113,7 +113,7 @@ def test_packages_from_the_first_to_the_last(lab: Lab) -> None:
     three.write("/etc/fleet/fleet.conf.d/site.conf", "metadata = region=eu\n")
     run(three, "apt-get -y purge fleetd fleetctl")
     assert three.main_pid(unit) == pid
-    assert files_of_fleet(three) == before
+    assert files_of_fleet(three) == before, files_of_fleet(three) ^ before
     assert "fleet" not in three.read("/etc/nsswitch.conf")
     assert run(three, "find /var/lib/fleet /etc/fleet -mindepth 1", check=False).stdout == ""
     for listing in ("systemctl list-units --state=active,failed --no-legend 'fleet*'", "pgrep -l '^fleet'", "nft list tables | grep fleet",
@@ -127,7 +127,8 @@ def test_upgrade_of_a_cluster_of_packages(lab: Lab) -> None:
     configured is kept."""
     one, two, three = lab.hosts
     with tempfile.TemporaryDirectory() as folder:
-        old, new = Path(folder) / "old", Path(folder) / "new"
+        assert lab.build is not None
+        old, new = Path(folder) / "old", package_of(lab.build).parent
         # That version had no packages: they are made of its sources by what makes them today.
         source = Path(folder) / "fleet"
         unpack(LEVEL_1, source)
@@ -140,7 +141,6 @@ def test_upgrade_of_a_cluster_of_packages(lab: Lab) -> None:
         for name in ("package", "setup", "sources"):
             shutil.copy2(TOP / "tools" / name, source / "tools" / name)
         build_packages(old, source)
-        build_packages(new)
         for host in lab.hosts:
             bring_packages(host, old)
             apt_install(host, "./fleetd_2.1.0_*.deb")
