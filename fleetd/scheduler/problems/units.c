@@ -305,8 +305,8 @@ static bool prepares_again(const struct scheduler *scheduler, const struct regis
     const struct scheduler_report *report = copy->host != NULL ? host_report(copy->host, unit->name) : NULL;
 
     return copy->host != NULL && copy->outcome == OUTCOME_WAITING &&
-           unit->requirements->prepare.commands.count > 0 && subject != NULL &&
-           subject->generation == unit->generation &&
+           scheduler_requirements_on(scheduler, copy->host, unit)->prepare.commands.count > 0 &&
+           subject != NULL && subject->generation == unit->generation &&
            (report == NULL || report->generation < scheduler_generation_on(copy->host, unit));
 }
 

@@ -17,6 +17,7 @@
 #include "fleetd/scheduler/problems/units.h"
 #include "fleetd/scheduler/rollouts/deadline.h"
 #include "tests/unit/support/rollout-world.h"
+#include "tests/unit/support/scheduler-world-parts.h"
 
 #define X         "x.service"
 #define RESTARTS  PLAIN "Restart=always\n"
@@ -433,6 +434,25 @@ static void test_an_election_ends_no_problem_of_a_queued_job(void **state)
     world_done(&w);
 }
 
+/* "c" is held back with a revision that it cannot prepare, and forgets that when its fleetd restarts. */
+static void test_a_held_back_copy_keeps_its_problem_while_it_prepares_again(void **state)
+{
+    struct item *item;
+    struct world w;
+
+    begin(&w);
+    w.hashes = true;
+    user_applies(&w, X, GLOBAL "ExecPrepare=/bin/false\n");
+    user_applies(&w, X, GLOBAL);
+    has_no_room(&w, "c", X);
+    assert_problems(&w, "unit-failed x.service c");
+    item = item_of(machine_of(&w, "c"), X);
+    item->carried_out = 0;
+    send_report(&w, machine_of(&w, "c"), item, false);
+    assert_problems_for(&w, 1000, "unit-failed x.service c");
+    world_done(&w);
+}
+
 static void test_failed_job(void **state)
 {
     struct world w;
@@ -744,6 +764,7 @@ int main(void)
         cmocka_unit_test(test_waiting_for_a_service),
         cmocka_unit_test(test_machine_that_retries),
         cmocka_unit_test(test_long_jobs_and_their_queue_are_no_problem),
+        cmocka_unit_test(test_a_held_back_copy_keeps_its_problem_while_it_prepares_again),
         cmocka_unit_test(test_an_election_ends_no_problem_of_a_queued_job),
         cmocka_unit_test(test_failed_job),
         cmocka_unit_test(test_failed_run_of_a_timer_lasts_until_a_run_succeeds),
