@@ -4,6 +4,7 @@
 #include "tests/fuzz/snapshot.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -36,7 +37,8 @@ void fuzz_snapshot_round_trip(struct registry *registry)
 
     take(registry, &bytes);
     r = registry_restore(restored, bytes.text, bytes.size, &err);
-    assert(r == 0);
-    fuzz_same_snapshots(registry, restored);
+    assert(r == (registry_level(registry) > FEATURE_LEVEL ? -EPROTONOSUPPORT : 0));
+    if (r == 0)
+        fuzz_same_snapshots(registry, restored);
     registry_free(restored);
 }
