@@ -447,6 +447,14 @@ static bool has_not_taken_over(const struct scheduler *scheduler, const struct r
             scheduler_avoids(scheduler, unit, unit->target) != NULL);
 }
 
+/* Whether a planned move takes the unit elsewhere, and no failed replica holds that move back. */
+static bool moves_soon(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct move_wait *wait = scheduler_move_wait(scheduler, unit->name);
+
+    return scheduler_drain_move(scheduler, unit->name) != NULL && (wait == NULL || !wait->stuck);
+}
+
 /* Sets the status of a unit whose old copy runs on until the new machine is prepared. Returns false if it is
  * no such unit. */
 static bool status_unprepared(struct scheduler_status *status, const struct scheduler *scheduler,
@@ -466,9 +474,7 @@ static bool status_unprepared(struct scheduler_status *status, const struct sche
                ? xasprintf("failed on %s (%s)", scheduler_hostname(scheduler, awaited->target), request->text)
                : prepare_request_progress(scheduler, awaited->target, request);
     status->names_machine = true;
-    set_outcome(status,
-                failed && scheduler_drain_move(scheduler, unit->name) == NULL ? OUTCOME_FAILED
-                                                                              : OUTCOME_WAITING,
+    set_outcome(status, failed && !moves_soon(scheduler, unit) ? OUTCOME_FAILED : OUTCOME_WAITING,
                 xasprintf("%s%s%s; the old copy still runs on %s", awaited != unit ? awaited->name : "",
                           awaited != unit ? ", which moves with it: " : "", text,
                           scheduler_hostname(scheduler, old->id)));
@@ -517,7 +523,7 @@ static void status_placed(struct scheduler_status *status, const struct schedule
         set_outcome(status, OUTCOME_WAITING,
                     xasprintf("failed on %s; waiting to see whether systemd restarts it",
                               scheduler_hostname(scheduler, host->id)));
-    else if (outcome == OUTCOME_FAILED && scheduler_drain_move(scheduler, unit->name) != NULL)
+    else if (outcome == OUTCOME_FAILED && moves_soon(scheduler, unit))
         set_outcome(status, OUTCOME_WAITING,
                     xasprintf("failed on %s; about to move to another machine",
                               scheduler_hostname(scheduler, host->id)));

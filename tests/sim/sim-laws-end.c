@@ -73,6 +73,12 @@ bool sim_awaits_preparation(const struct registry_unit *unit)
     return !unit->requirements->global && awaits_preparation(unit, NULL, 0);
 }
 
+/* A unit that cannot be prepared itself has failed, and does not wait. */
+static bool awaits_other_preparation(const struct registry_unit *unit)
+{
+    return sim_awaits_preparation(unit) && !is_unprepared(unit, sim_host_by_id(unit->target));
+}
+
 /* Whether the host has the unit as it should: NULL, or what is wrong. */
 static const char *check_unit_on(const struct registry_unit *unit, const struct sim_host *host)
 {
@@ -199,7 +205,7 @@ static const char *check_unit(const struct sim_host *leader, const struct regist
     const char *fault = NULL;
 
     if (status->outcome == OUTCOME_WAITING && (no_voter_may_place(leader) || may_wait(unit, 0) ||
-                                               is_triggered(unit) || sim_awaits_preparation(unit)))
+                                               is_triggered(unit) || awaits_other_preparation(unit)))
         return NULL;
     if (sim_is_job(unit->name) && unit->desired == UNIT_STATE_LAUNCHED && unit->target[0] != '\0')
         return UNLIKE("the job %s does not end", unit->name);

@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/jobs/jobs.h"
+#include "fleetd/scheduler/moves/drain.h"
 #include "fleetd/scheduler/moves/failure_limit.h"
 #include "fleetd/scheduler/moves/start_result.h"
 #include "fleetd/scheduler/need_cause.h"
@@ -310,12 +311,24 @@ static bool prepares_again(const struct scheduler *scheduler, const struct regis
            (report == NULL || report->generation < scheduler_generation_on(copy->host, unit));
 }
 
+/* A planned move ends no problem before it is made: a new leader may find that it is held back. */
+static bool has_failed_and_may_move(const struct scheduler *scheduler, const struct registry_unit *unit,
+                                    const struct copy_status *copy)
+{
+    const struct scheduler_report *report = host_report(copy->host, unit->name);
+
+    return copy->outcome == OUTCOME_WAITING && report->generation >= unit->generation &&
+           report_outcome(unit->desired, report) == OUTCOME_FAILED &&
+           scheduler_drain_move(scheduler, unit->name) != NULL;
+}
+
 static void find_in_copy(const struct scheduler *scheduler, const struct registry_unit *unit,
                          const struct copy_status *copy, struct findings *out)
 {
     const bool has_report = copy->host != NULL && host_report(copy->host, unit->name) != NULL;
 
-    if (prepares_again(scheduler, unit, copy))
+    if (prepares_again(scheduler, unit, copy) ||
+        (has_report && has_failed_and_may_move(scheduler, unit, copy)))
         findings_add_unknown(out, PROBLEM_UNIT_FAILED, copy->host->id);
     if (has_report && find_flapping(scheduler, unit, copy->host, out) && !copy->blocked)
         return;

@@ -139,6 +139,30 @@ static void a_failed_replica_holds_the_others_until_the_deadline(void **state)
     world_done(&w);
 }
 
+/* Its old revision still runs, so it is not down. */
+static void a_failed_update_that_is_held_is_not_about_to_move(void **state)
+{
+    uint64_t since_ms;
+    struct world w;
+
+    five_machines(&w, FIRST APART);
+    fails(&w, "c", THREE, "exit-code");
+    advance(&w, TTL_MS);
+    drains_until(&w, "b", 60000);
+    refuses(&w, "b", TWO, "active");
+    advance(&w, TTL_MS);
+    assert_string_equal(placed_on(&w, TWO), "b");
+    assert_string_equal(outcome_of(&w, TWO), "failed");
+    since_ms = registry_problem(w.registry, "unit-failed", TWO, machine_of(&w, "b")->id)->since_wall_ms;
+    leads(&w);
+    for (const char *name = "bdeac"; *name != '\0'; name++)
+        opens_session(&w, (char[]){*name, '\0'});
+    advance(&w, TTL_MS);
+    assert_int_equal(registry_problem(w.registry, "unit-failed", TWO, machine_of(&w, "b")->id)->since_wall_ms,
+                     since_ms);
+    world_done(&w);
+}
+
 static void a_replica_that_is_down_moves_at_once(void **state)
 {
     struct world w;
@@ -208,6 +232,7 @@ int main(void)
         cmocka_unit_test(a_handover_takes_nothing_away),
         cmocka_unit_test(a_new_leader_waits_too),
         cmocka_unit_test(a_failed_replica_holds_the_others_until_the_deadline),
+        cmocka_unit_test(a_failed_update_that_is_held_is_not_about_to_move),
         cmocka_unit_test(a_replica_that_is_down_moves_at_once),
         cmocka_unit_test(a_shutdown_keeps_the_budget_for_half_of_its_time),
         cmocka_unit_test(a_rollout_and_a_drain_share_the_budget),
