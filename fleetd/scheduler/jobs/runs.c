@@ -326,6 +326,23 @@ static void find_forgotten_of_timer(struct scheduler *scheduler, struct host *ho
     add_run(scheduler, host, job->name, &run);
 }
 
+/* Whether the job's attempt has a run, and its machine has not started it again. A machine does that after
+ * each reboot. The registry does not have the present reboot yet. */
+static bool has_waited_since_run(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct registry_run *run = scheduler_run_of_try(unit);
+    const struct registry_event *event;
+    struct event_reader reader;
+
+    if (run == NULL || run->end_wall_ms == 0)
+        return run != NULL;
+    event_reader_init(&reader, scheduler->registry, registry_last_event_number(scheduler->registry));
+    while ((event = event_reader_previous(&reader)) != NULL && event->wall_ms >= run->end_wall_ms)
+        if (event->kind == EVENT_MACHINE_REBOOTED && streq(event->machine_id, unit->target))
+            return false;
+    return true;
+}
+
 void scheduler_find_forgotten(struct scheduler *scheduler, struct host *host)
 {
     const char *boot_id = registry_machine(scheduler->registry, host->id)->boot_id;
@@ -345,7 +362,7 @@ void scheduler_find_forgotten(struct scheduler *scheduler, struct host *host)
             find_forgotten_of_timer(scheduler, host, unit, boot_id);
         if (!streq(unit->target, host->id) || !scheduler_is_job(unit) ||
             unit->desired != UNIT_STATE_LAUNCHED || host_report(host, unit->name) != NULL ||
-            scheduler_has_open_run(scheduler, unit->name) || scheduler_run_of_try(unit) != NULL)
+            scheduler_has_open_run(scheduler, unit->name) || has_waited_since_run(scheduler, unit))
             continue;
         make_invocation(unit, boot_id, run.invocation);
         add_run(scheduler, host, unit->name, &run);

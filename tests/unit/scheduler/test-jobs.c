@@ -357,6 +357,34 @@ static void a_reboot_interrupts_a_job_under_a_new_leader(void **state)
     world_done(&w);
 }
 
+/* The first reboot comes between two attempts, and starts the job again. */
+static void a_second_reboot_interrupts_a_job_again(void **state)
+{
+    Fleet__RegisterMachine body = FLEET__REGISTER_MACHINE__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    struct world w;
+
+    running(&w, JOB);
+    job_ends(&w, "a", "job.service", INTERRUPTED);
+    loses_power(&w, "a");
+    opens_session(&w, "a");
+    assert_int_equal(job_of(&w)->runs.count, 1);
+    body.machine_id = machine_of(&w, "a")->id;
+    body.hostname = (char *)"host-a";
+    body.server_id = registry_machine(w.registry, body.machine_id)->server_id;
+    body.boot_id = (char *)"b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1";
+    body.level = w.level;
+    command.body_case = FLEET__COMMAND__BODY_REGISTER_MACHINE;
+    command.register_machine = &body;
+    command.wall_ms = registry_last_run(job_of(&w))->end_wall_ms + 1000;
+    applies(&w, &command);
+    loses_power(&w, "a");
+    leads(&w);
+    opens_session(&w, "a");
+    assert_int_equal(job_of(&w)->runs.count, 2);
+    world_done(&w);
+}
+
 /* The job has ended while fleetd did not run there. The next fleetd is about to say how. */
 static void a_run_that_ends_without_fleetd_is_told_once(void **state)
 {
@@ -698,6 +726,7 @@ int main(void)
         cmocka_unit_test(a_job_of_a_lost_machine_was_interrupted),
         cmocka_unit_test(a_reboot_interrupts_a_job),
         cmocka_unit_test(a_reboot_interrupts_a_job_under_a_new_leader),
+        cmocka_unit_test(a_second_reboot_interrupts_a_job_again),
         cmocka_unit_test(a_run_that_ends_without_fleetd_is_told_once),
         cmocka_unit_test(a_restart_of_fleetd_interrupts_no_job),
         cmocka_unit_test(nothing_is_decided_before_the_runs_are_stored),

@@ -365,6 +365,7 @@ void reports_last_run(struct world *w, const char *name, const char *unit, Fleet
     run->unit = xstrdup(unit);
     run->invocation = (ProtobufCBinaryData){sizeof invocation, xmemdup(invocation, sizeof invocation)};
     run->result = result;
+    run->end_wall_ms = w->now_ms;
     run->machine_id = xstrdup("");
     run->hash = xstrdup(known != NULL ? known->content->hash : "");
     run->reason = xstrdup(result == FLEET__RUN_RESULT__RUN_RESULT_SUCCEEDED ? "" : "exit status 3");
