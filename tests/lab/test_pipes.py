@@ -46,12 +46,12 @@ def end(running: subprocess.Popen[str]) -> tuple[int, str]:
     return code, running.communicate()[1]
 
 
-def nothing_is_left(cluster: Cluster) -> None:
+def nothing_is_left(cluster: Cluster, deadline_s: float = 20) -> None:
     assert cluster.ctl(cluster.hosts[0], "list-unit-files", "--no-legend").stdout == ""
     for host in cluster.hosts:
         wait_until(lambda: shell(host, "systemctl list-units --all --no-legend 'fleet-pipe*' 'system-run*' 'system-fleet*'; "
                                        "ls /run/fleet-pipe").stdout,
-                   20, f"no relay and no slice on {host.name}", accept=lambda text: text == "")
+                   deadline_s, f"no relay and no slice on {host.name}", accept=lambda text: text == "")
 
 
 def ran_once_without_eof(cluster: Cluster, home: Host) -> None:
@@ -247,7 +247,7 @@ def test_wait_fails_only_for_omitted_lines_that_may_be_the_jobs(cluster: Cluster
         assert (done.returncode, done.stdout) == (code, "") and "journalctl -t" in done.stderr, done
 
 
-@lab_test(long=True)
+@lab_test(long=True, deadline_s=240)
 def test_a_drain_waits_for_the_command_until_its_deadline(cluster: Cluster) -> None:
     client, home = followers(cluster)
     there = f"Prefer=hostname={home.name}"
@@ -261,6 +261,7 @@ def test_a_drain_waits_for_the_command_until_its_deadline(cluster: Cluster) -> N
     code, err = end(running)
     cluster.ctl(client, "uncordon", home.name)
     assert code == 125 and "The output is incomplete" in err, err
+    nothing_is_left(cluster, 150)  # If the retry has begun, its relay may wait two minutes for a client.
     ran_once_without_eof(cluster, home)
 
 
