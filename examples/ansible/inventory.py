@@ -40,7 +40,10 @@ def inventory(machines: list[dict[str, Any]]) -> dict[str, Any]:
 def main() -> None:
     if sys.argv[1:] != ["--list"]:  # With "_meta", Ansible does not ask for single hosts.
         sys.exit(f"usage: {sys.argv[0]} --list")
-    listed = subprocess.run(["fleetctl", "list-machines", "--output=json"], stdout=subprocess.PIPE)
+    try:
+        listed = subprocess.run(["fleetctl", "list-machines", "--output=json"], stdout=subprocess.PIPE)
+    except FileNotFoundError:
+        sys.exit(f"{sys.argv[0]}: fleetctl is not in PATH: install the package fleetctl")
     if listed.returncode != 0:
         sys.exit(listed.returncode)
     print(json.dumps(inventory(json.loads(listed.stdout)), indent=2))

@@ -99,7 +99,8 @@ def test_a_timer_applies_a_repository(cluster: Cluster) -> None:
     commit(host, "broken", {"shop/web@.service": web("/bin/false"), "shop/db.service": PLAIN})
     assert not tick(host) and results(host)["web@.service"] == ("changed", "rolled-back")
     running, history = lives(cluster.hosts, *units), revisions(cluster)
-    assert not tick(host) and "have failed before" in host.journal(SERVICE)
+    assert not tick(host) and "broken have failed before" in host.journal(SERVICE)
+    assert "web@.service: rolled-back: " in host.journal(SERVICE)
     assert lives(cluster.hosts, *units) == running and revisions(cluster) == history
 
     # A commit that has not reached the cluster is tried again.
@@ -110,3 +111,15 @@ def test_a_timer_applies_a_repository(cluster: Cluster) -> None:
     cluster.wait_ready()
     assert tick(host) and results(host)["web@.service"] == ("changed", "ok")
     assert lives(cluster.hosts, "db.service")["db.service"] == running["db.service"]
+
+    # A rollback stays, too, if the script has not seen the end of the rollout.
+    count = len(revisions(cluster))
+    commit(host, "cut off", {"shop/web@.service": web("/bin/sleep 4d")})
+    host.systemctl("start", "--no-block", SERVICE)
+    wait_until(lambda: len(revisions(cluster)) > count, 60, "the new revision")
+    host.systemctl("kill", "--signal=KILL", SERVICE)
+    cluster.ctl(host, "rollback", "web@.service", timeout=120)
+    history = revisions(cluster)
+    assert not tick(host) and "cut off was interrupted" in host.journal(SERVICE) and revisions(cluster) == history
+    host.run(["rm", f"{STATE}/pending"])
+    assert tick(host) and revisions(cluster) != history
