@@ -87,7 +87,11 @@ components:
     Base64: {type: string, contentEncoding: base64}
     PageToken: {type: string, description: "If a response has this token, pass it unchanged to get the next page."}
     Labels: {type: object, additionalProperties: {type: string}, description: "The unit's labels. In a template, values may contain %i."}
-    UnitStage: {type: string, enum: [inactive, loaded, launched]}
+    UnitStage:
+      type: string
+      enum: [inactive, loaded, launched]
+      description: >-
+        inactive: only stored (fleetctl submit). loaded: placed on a machine, and stopped (load, stop). launched: started (start).
     MachineState:
       type: string
       enum: [ready, joining, suspected, lost, hung, stopped, shutting-down, rebooting, missing]

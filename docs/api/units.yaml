@@ -55,7 +55,7 @@ paths:
         3. A unit that does not exist needs options (409).
         4. A new unit file needs valid options, and its MachineOf= must not form a cycle (400).
         5. An unchanged unit file needs a desiredState (409).
-        6. The state is one of the three states, and inactive for a template (400).
+        6. The state is one of the three states, and inactive for a template without Replicas= (400).
       x-role: operator
       x-retries: true
       requestBody:
@@ -192,7 +192,7 @@ components:
         name: {type: string}
         options: {type: array, items: {$ref: UnitOption}}
         desiredState: {$ref: UnitStage}
-        currentState: {$ref: UnitStage, description: "The state on the unit's machine."}
+        currentState: {$ref: UnitStage, description: "The state on the unit's machine. A template is always inactive: see its instances."}
         machineID: {type: string, description: "The machine on which the unit is placed."}
         hash: {type: string, description: "The hash of the unit file."}
         quadletFile: {type: string, description: "Of a container or pod: the name of its Quadlet file."}

@@ -85,9 +85,9 @@ static int check_pruned(const struct batch *batch, const char *name, const struc
     for (size_t i = 0; i < missing->count; i++)
         strbuf_addf(&names, " %s", missing->items[i]);
     return err_set(err, -EINVAL,
-                   "pruning would destroy %zu units, but directory %s still has only %zu of its units. To "
-                   "destroy them anyway: fleetctl destroy%s",
-                   missing->count, name, left, names.text);
+                   "pruning would destroy %zu of the %zu units of directory %s, and never destroys more than "
+                   "half. To destroy them anyway: fleetctl destroy%s",
+                   missing->count, missing->count + left, name, names.text);
 }
 
 static int prune(struct batch *batch, const char *name, uint64_t set, bool at_origin, struct err *err)

@@ -278,9 +278,10 @@ static void most_units_of_a_folder_are_never_pruned(void **state)
 
     apply_folder(world, "units", "common a1 a2", "/bin/true", "");
     apply_folder(world, "units", "common b1", "/bin/true", PRUNE); /* Another folder of this name. */
-    assert_error(world, 400,
-                 "pruning would destroy 2 units, but directory units still has only 1 of its units. To "
-                 "destroy them anyway: fleetctl destroy a1.service a2.service\"");
+    assert_error(
+        world, 400,
+        "pruning would destroy 2 of the 3 units of directory units, and never destroys more than half. To "
+        "destroy them anyway: fleetctl destroy a1.service a2.service\"");
     assert_units(world, "a1 a2 common");
 }
 
