@@ -337,6 +337,7 @@ fleetd_machine_libmachine_a_SOURCES = \
 	fleetd/machine/data_lock.c fleetd/machine/data_lock.h \
 	fleetd/machine/identity.c fleetd/machine/identity.h \
 	fleetd/machine/known_members.c fleetd/machine/known_members.h \
+	fleetd/machine/last_ip.c fleetd/machine/last_ip.h \
 	fleetd/machine/learn_members.c \
 	fleetd/machine/local_machine.c fleetd/machine/local_machine.h \
 	fleetd/machine/member_file.c fleetd/machine/member_file.h \

@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/times.h"
 #include "fleetd/debug_dump.h"
+#include "fleetd/machine/last_ip.h"
 #include "fleetd/membership/moved_address.h"
 #include "fleetd/membership/removal.h"
 #include "fleetd/membership/renewal.h"
@@ -111,9 +112,14 @@ static void refresh_identity(struct daemon *daemon)
     struct err err = {0};
     int r = identity_read(daemon->config.public_ip, &fresh, &err);
 
-    if (r < 0)
+    if (r < 0) {
         log_warn("Unable to refresh machine state: %s", err_text(&err, r));
-    else if (local_machine_refresh(daemon->parts.machine, &fresh))
+        return;
+    }
+    last_ip_restore(&daemon->config, &fresh);
+    if (local_machine_is_member(daemon->parts.machine))
+        last_ip_save(&daemon->config, &fresh);
+    if (local_machine_refresh(daemon->parts.machine, &fresh))
         worker_announce(daemon->parts.worker);
 }
 
@@ -157,6 +163,7 @@ static int on_member(struct err *err, void *data)
 {
     struct daemon *daemon = data;
 
+    last_ip_save(&daemon->config, local_machine_identity(daemon->parts.machine));
     return cluster_enter(daemon->parts.cluster, err);
 }
 
@@ -396,8 +403,10 @@ static int make_parts(struct daemon *daemon, struct err *err)
     struct identity identity;
     int r = identity_read(config->public_ip, &identity, err);
 
-    if (r >= 0)
-        r = local_machine_new(config, &identity, &parts->machine, err);
+    if (r < 0)
+        return r;
+    last_ip_restore(config, &identity);
+    r = local_machine_new(config, &identity, &parts->machine, err);
     if (r < 0)
         return r;
     local_machine_refresh_podman(parts->machine);

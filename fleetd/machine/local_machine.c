@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/log.h"
 #include "base/times.h"
+#include "fleetd/machine/last_ip.h"
 #include "fleetd/machine/state.h"
 
 /* ---- life ---- */
@@ -25,8 +26,7 @@ int local_machine_new(const struct config *config, struct identity *identity, st
     machine->address = config_cluster_address(config, machine->identity.public_ip);
     if (machine->address[0] == '\0') {
         local_machine_free(machine);
-        return err_set(err, -EADDRNOTAVAIL,
-                       "this host has no address that others could reach: set cluster_address in fleet.conf");
+        return err_set(err, -EADDRNOTAVAIL, NO_ADDRESS_TEXT);
     }
     local_machine_describe(machine);
     *ret = machine;

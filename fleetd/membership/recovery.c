@@ -18,6 +18,7 @@
 #include "base/times.h"
 #include "fleetd/machine/data_lock.h"
 #include "fleetd/machine/identity.h"
+#include "fleetd/machine/last_ip.h"
 #include "fleetd/machine/member_file.h"
 #include "fleetd/membership/founding.h"
 #include "protocol/backup_file.h"
@@ -46,6 +47,7 @@ static int self_read(const struct config *config, struct self *ret, struct err *
 
     if (r < 0)
         return r;
+    last_ip_restore(config, &self.identity);
     self.address = config_cluster_address(config, self.identity.public_ip);
     r = member_load(config->data_dir, &self.member, err);
     self.is_member = r >= 0;
@@ -64,8 +66,7 @@ static int need_address(const struct self *self, struct err *err)
 {
     if (self->address[0] != '\0')
         return 0;
-    return err_set(err, -EADDRNOTAVAIL,
-                   "this host has no address that others could reach: set cluster_address in fleet.conf");
+    return err_set(err, -EADDRNOTAVAIL, NO_ADDRESS_TEXT);
 }
 
 /* Steps 2 to 4 of offline.h. What the member file says afterwards is 'self->member'. */

@@ -268,6 +268,34 @@ def test_public_ip_is_looked_for_every_minute(cluster: Cluster) -> None:
     reload(cluster, three)
 
 
+@lab_test(deadline_s=90, long=True)
+def test_a_member_keeps_its_address_without_a_default_route(cluster: Cluster) -> None:
+    one, _, three = cluster.hosts
+    saved, detected = "/var/lib/fleet/last-ip", {"public_ip": None}
+    try:
+        three.run(["ip", "route", "add", "default", "via", one.ip])
+        cluster.configure(three, detected)
+        three.systemctl("restart", "fleetd")
+        wait_until(lambda: three.run(["cat", saved], check=False).stdout == three.ip + "\n", 20, "the address to be saved")
+        three.run(["ip", "route", "delete", "default"])
+        three.systemctl("restart", "fleetd")
+        cluster.wait_ready(3)
+        assert not [line for line in reload(cluster, three, detected) if "This host is" in line]
+        assert listed(cluster, three, three)[0] == three.ip
+
+        three.write(saved, "192.0.2.1\n")  # No interface has it.
+        since = now_in_journal(three)
+        three.run(["systemctl", "restart", "--no-block", "fleetd"])
+        lines = wait_until(lambda: said(three, "no default route", since=since), 20, "the refusal")
+        assert "set public_ip in fleet.conf" in lines[0], lines
+    finally:
+        three.run(["rm", "-f", saved])
+        cluster.configure(three)
+        three.systemctl("reset-failed", "fleetd")
+        three.systemctl("restart", "fleetd")
+    cluster.wait_ready(3)
+
+
 @lab_test(deadline_s=60)
 def test_what_needs_a_restart_says_so(cluster: Cluster) -> None:
     one = cluster.hosts[0]

@@ -24,6 +24,7 @@
 #include "fleetd/http/sockets.h"
 #include "fleetd/machine/credentials.h"
 #include "fleetd/machine/identity.h"
+#include "fleetd/machine/last_ip.h"
 #include "fleetd/machine/podman_version.h"
 #include "fleetd/startup_timeout.h"
 #include "fleetd/worker/shutdown/logind.h"
@@ -477,6 +478,14 @@ int identity_read(const char *public_ip, struct identity *ret, struct err *err)
     snprintf(ret->machine_id, sizeof ret->machine_id, "%s", host->machine_id);
     memcpy(ret->boot_id, host->boot_id, sizeof ret->boot_id);
     return 0;
+}
+
+void last_ip_save(const struct config *config, const struct identity *identity)
+{
+}
+
+void last_ip_restore(const struct config *config, struct identity *identity)
+{
 }
 
 bool podman_version_refresh(struct podman_version *version)
