@@ -253,6 +253,14 @@ static int say_known(const struct outcome_goal *aim, const json_t *unit, bool *r
     return CTL_EXIT_DONE;
 }
 
+/* For a unit that a silent machine may still run. "Destroyed NAME" on stdout would tell scripts that it runs
+ * nowhere. */
+static void say_destroyed_elsewhere(const struct outcome_goal *aim, const json_t *unit)
+{
+    if (aim->what == WAIT_DESTROY && !aim->quiet && is_good(aim, unit))
+        print_error("Unit %s is destroyed, and no reachable machine runs it", ctl_api_text(unit, "name"));
+}
+
 int outcome_report(const struct outcome_goal *aim, const json_t *unit, bool *ret_arrived)
 {
     const bool unheard = say_unheard(aim, unit);
@@ -263,6 +271,8 @@ int outcome_report(const struct outcome_goal *aim, const json_t *unit, bool *ret
     *ret_arrived = false;
     if (!unheard || aim->what == WAIT_RESTART)
         code = say_known(aim, unit, ret_arrived);
+    else
+        say_destroyed_elsewhere(aim, unit);
     return unheard && !moved ? CTL_EXIT_UNKNOWN : code;
 }
 

@@ -780,7 +780,8 @@ def test_a_machine_that_is_not_heard(b: Bench) -> None:
     for verb, state in (("stop", "unplaced"), ("unload", "inactive"), ("destroy", "gone")):
         b.fake.add("x.service", SERVICE, "launched")
         b.fake.fates["x.service"] = {"state": state, "machineID": "", **unheard("lost", "is lost")}
-        b.expect([verb, "x"], 5, "", lost + stored)
+        done = "Unit x.service is destroyed, and no reachable machine runs it\n" if verb == "destroy" else ""
+        b.expect([verb, "x"], 5, "", lost + done + stored)
     # One that has moved is restarted where it is now, a global one is not where nobody hears of it.
     b.fake.add("x.service", SERVICE, "launched")
     b.fake.fates["x.service"] = unheard("lost", "is lost")
