@@ -119,6 +119,19 @@ def test_a_failure_pauses(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@")
 
 
+@lab_test(long=True)
+def test_a_rollback_does_not_tell_the_failure_again(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    cluster.ctl(one, "apply", write(cluster, {"Replicas": "2"}))
+    for fix in (["rollback", "web@"], ["apply", "/root/units/web@.service"]):
+        failed = cluster.ctl(one, "apply", write(cluster, {"Replicas": "2"}, "/bin/shh"), check=False)
+        assert failed.returncode == 1 and "/bin/shh" in failed.stderr, failed
+        write(cluster, {"Replicas": "2"})
+        fixed = cluster.ctl(one, *fix)
+        assert "/bin/shh" not in fixed.stderr and "retrying" not in fixed.stderr, fixed
+    cluster.ctl(one, "destroy", "web@")
+
+
 def test_a_failure_goes_back(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     options = {"Replicas": "4", "UpdateOnFailure": "rollback"}

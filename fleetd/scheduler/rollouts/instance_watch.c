@@ -17,6 +17,10 @@
 #include "fleetd/scheduler/rollouts/rollouts.h"
 #include "fleetd/scheduler/rollouts/state.h"
 
+/* For this long after an update, an error in a report about the earlier generation is taken for that
+ * generation's. Later it may be the reason why the machine cannot carry out the update. */
+#define EARLIER_ERROR_MS 5000u
+
 static char *key_of(const char *unit, const char *machine_id)
 {
     return machine_id[0] != '\0' ? xasprintf("%s %s", unit, machine_id) : xstrdup(unit);
@@ -181,6 +185,18 @@ static void fail_by_attempts(struct instance_watch *watch, const char *why)
                         why[0] != '\0' ? "; " : "", why));
 }
 
+/* Whether the error that the instance's machine reports is that of the copy which the update replaces. */
+static bool has_earlier_error(const struct scheduler *scheduler, const struct instance *instance,
+                              const struct instance_watch *watch, const char *why)
+{
+    const struct scheduler_report *report =
+        instance->host != NULL ? host_report(instance->host, instance->unit->name) : NULL;
+
+    return report != NULL && !instance->outdated && report->generation < instance->generation &&
+           scheduler->now_ms < watch->updated_ms + EARLIER_ERROR_MS && report->error[0] != '\0' &&
+           str_has_suffix(why, report->error);
+}
+
 static void observe_trouble(const struct scheduler *scheduler, const struct instance *instance,
                             struct instance_watch *watch)
 {
@@ -190,6 +206,12 @@ static void observe_trouble(const struct scheduler *scheduler, const struct inst
                failed = outcome == OUTCOME_FAILED || outcome == OUTCOME_UNPLACED || ended;
 
     watch->up_ms = 0;
+    if (outcome == OUTCOME_WAITING && has_earlier_error(scheduler, instance, watch, why)) {
+        free(why);
+        why = xasprintf("waiting for %s to replace the failed copy",
+                        scheduler_hostname(scheduler, instance->host->id));
+        watch->due_ms = watch->updated_ms + EARLIER_ERROR_MS;
+    }
     if (ended) {
         free(why);
         why = ended_text(scheduler, instance);
@@ -271,6 +293,8 @@ static void observe_updated(const struct scheduler *scheduler, uint64_t watch_ms
     const enum unit_outcome outcome = outcome_of(instance);
 
     watch->placed = watch->placed || (instance->host != NULL && outcome != OUTCOME_WAITING);
+    if (watch->generation != instance->generation)
+        watch->updated_ms = scheduler->now_ms;
     /* An instance without a machine is about to get another one, and a new generation. */
     if (unit->target[0] != '\0' || unit->requirements->global)
         count_attempts(instance, watch);

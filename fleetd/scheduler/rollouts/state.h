@@ -28,6 +28,7 @@ struct instance_watch {
     /* With the new content, since the rollout began or was resumed: */
     uint64_t since;      /* registry_revision.since. */
     uint64_t generation; /* The watched one; 0: none. */
+    uint64_t updated_ms; /* When the watch of that generation began. */
     uint64_t run;        /* Its start; 0: unknown. */
     uint64_t up_ms;      /* It is up since then; 0: it is not. */
     unsigned attempts;   /* Further starts and machines. */

@@ -55,6 +55,25 @@ static void a_failure_pauses(void **state)
     world_done(&w);
 }
 
+static void an_update_does_not_tell_the_failure_that_it_replaces(void **state)
+{
+    struct scheduler_progress progress;
+    struct world w;
+
+    three_replicas(&w, FIRST);
+    user_applies(&w, WEB, SECOND);
+    item_of(machine_of(&w, "a"), "web@1.service")->error = "no such program";
+    start_fails(&w, "a", "web@1.service");
+    advance(&w, 2000);
+    user_changes_rollout(&w, WEB, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK);
+    assert_true(scheduler_rollout_progress(w.scheduler, WEB, &progress));
+    assert_string_equal(progress.waits_for, "web@1.service: waiting for host-a to replace the failed copy");
+    advance(&w, 5000); /* An error that lasts may keep the machine from carrying out the update. */
+    assert_true(scheduler_rollout_progress(w.scheduler, WEB, &progress));
+    assert_string_equal(progress.waits_for, "web@1.service: retrying on host-a: no such program");
+    world_done(&w);
+}
+
 static void a_failure_goes_back(void **state)
 {
     struct world w;
@@ -575,6 +594,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_after_the_other),
         cmocka_unit_test(a_failure_pauses),
+        cmocka_unit_test(an_update_does_not_tell_the_failure_that_it_replaces),
         cmocka_unit_test(a_failure_goes_back),
         cmocka_unit_test(a_new_leader_goes_on),
         cmocka_unit_test(every_rollout_ends),
