@@ -143,8 +143,9 @@ static void print_unreserved(struct ctl *ctl, const json_t *unreserved)
     size_t i;
 
     if (count > 0)
-        print_line("%" JSON_INTEGER_FORMAT " of the placed units reserve%s no memory, and so always fit%s%s",
-                   count, count == 1 ? "s" : "", count == 1 ? "s" : "", note);
+        print_line("The plan places %" JSON_INTEGER_FORMAT
+                   " unit%s without checking for free memory, because %s no ReserveMemory=%s",
+                   count, count == 1 ? "" : "s", count == 1 ? "it has" : "they have", note);
     fflush(stdout);
     json_array_foreach (json_object_get(unreserved, "overfilled"), i, machine) {
         _cleanup_(freep) char *needed = amount_bytes_cell(machine, "neededMemory"),

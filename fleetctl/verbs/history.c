@@ -66,6 +66,17 @@ static char *cell_reason(struct ctl *ctl, const json_t *entity)
     return xstrdup(waits[0] != '\0' ? waits : ctl_api_text(entity, "reason"));
 }
 
+/* The reason for a move ends with the user who asked for it. It names root as cell_user() does. */
+static char *cell_event_reason(struct ctl *ctl, const json_t *entity)
+{
+    static const char root[] = "(uid 0 on ";
+    const char *reason = ctl_api_text(entity, "reason"), *user = strrchr(reason, '(');
+
+    if (!isatty(STDOUT_FILENO) || user == NULL || !str_has_prefix(user, root))
+        return xstrdup(reason);
+    return xasprintf("%.*s(root on %s", (int)(user - reason), reason, user + strlen(root));
+}
+
 static char *cell_progress(struct ctl *ctl, const json_t *entity)
 {
     _cleanup_(freep) char *healthy = listing_number(entity, "healthyInstances"),
@@ -121,7 +132,7 @@ static char *cell_machine(struct ctl *ctl, const json_t *entity)
 
 static const struct listing_field event_fields[] = {
     {"at", cell_at},           {"unit", cell_unit}, {"event", cell_event},
-    {"machine", cell_machine}, {"user", cell_user}, {"reason", cell_reason},
+    {"machine", cell_machine}, {"user", cell_user}, {"reason", cell_event_reason},
 };
 
 static const struct listing events = {event_fields, ARRAY_SIZE(event_fields),

@@ -112,3 +112,13 @@ def test_history_shows_the_whole_time_in_80_columns(b: Bench) -> None:
                     "reason": "least loaded machine that fits"}]})
     lines = on_terminal(b, "history", "web")[0]
     assert max(map(len, lines)) <= 80 and "1970-01-01 00:01:01" in lines[1] and "1970-01-01 00:01:02" in "".join(lines), lines
+
+
+def test_history_has_one_name_for_root_on_a_terminal(b: Bench) -> None:
+    b.fake.add("web.service", "[Service]\nExecStart=/bin/true\n")
+    b.fake.on("GET", "/history/web.service", json={"revisions": [], "events": [
+        {"name": "web.service", "event": "moved", "at": 62000, "machineID": ONE, "user": "uid 0 on node1",
+         "reason": "rebalanced (uid 0 on node1)"}]})
+    row = on_terminal(b, "history", "web", columns=200)[0][-1]
+    assert row.endswith("root on node1  rebalanced (root on node1)"), row
+    b.expect(["history", "web"], 0, ["uid 0 on node1\trebalanced (uid 0 on node1)\n"], "")

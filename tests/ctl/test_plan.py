@@ -47,7 +47,7 @@ def test_plan_with_changes_exits_0(b: Bench) -> None:
              "Unit a.service would move from node1 to node2\n"
              "Unit p.service has an unknown outcome: its scheduler, packer, decides\n"
              "Unit a.service would be down meanwhile: no other instance is active\n"
-             "1 of the placed units reserves no memory, and so always fits\n"
+             "The plan places 1 unit without checking for free memory, because it has no ReserveMemory=\n"
              "The fullest machine would be node2: 75% reserved (3.0G of 4.0G memory, 0.5 of 2 CPUs)\n"
              "The voters would keep their majority (2 of 3 left)\n", ["WARNING: node2 would need 5.0G of its 4.0G memory"])
     assert asked(b) == {"lose": ["zone=a,b", ONE], "drain": [TWO]} and b.fake.keys == []

@@ -45,7 +45,7 @@ static const char *unavailable_text(const struct scheduler *scheduler, const str
     if (machine->availability == MACHINE_CORDONED)
         return "the machine is cordoned";
     if (machine->availability == MACHINE_DRAINING)
-        return "the machine is being drained";
+        return "the machine is drained or being drained";
     if (machine_has_reboot_mark(machine))
         return "the machine is being rebooted";
     return state == MACHINE_READY  ? NULL

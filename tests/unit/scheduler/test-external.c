@@ -265,7 +265,7 @@ static void test_machines_that_are_lost_silent_or_drained(void **state)
     reports(&w, "b", "x.service", "active");
     lets_go(&w, "a", "x.service");
     packer_places(&w, now(&w), "x.service", "host-a");
-    assert_answer(&w, "the machine is being drained");
+    assert_answer(&w, "the machine is drained or being drained");
     falls_silent(&w, "b");
     advance(&w, TTL_MS / 2);
     packer_places(&w, now(&w), "x.service", "host-c");
