@@ -183,7 +183,8 @@ static void handle(struct world *world, struct api *api, const Fleet__ApiRequest
         while (world->answers == 0 && api_deadline_ms(api) != UINT64_MAX);
     }
     assert(world->answers == 1);
-    assert(api_deadline_ms(api) == UINT64_MAX);
+    api_tick(api, UINT64_MAX); /* The overview is cached for a while. */
+    assert(world->answers == 1 && api_deadline_ms(api) == UINT64_MAX);
 }
 
 static void apply(struct registry *registry, Fleet__Command *command)

@@ -824,9 +824,7 @@ static void test_a_lost_voter_is_replaced_after_the_grace_time(void **state)
     f.life[1] = LIFE_LOST;
     says(&f, 3, VOTERS_NOTHING,
          "two has been down for 3 min: after 5 min another machine gets its vote, if there is one; 2 of 3 "
-         "voters "
-         "answer: "
-         "if one more is lost, the cluster accepts no changes until one is back");
+         "voters respond: if one more is lost, the cluster accepts no changes until one is back");
     f.life[1] = LIFE_GONE;
     f.ready[3] = false;
     becomes(&f, 3, 5, SERVER_STANDBY); /* The next standby is added meanwhile. */
