@@ -81,5 +81,6 @@ int voters_may_promote(const struct voters_facts *facts, const uint64_t *server_
                        struct err *err);
 
 /* Whether this machine may be removed, and so lose its vote if it has one. -EBUSY with a text: it answers,
- * and too few of the other voters do; -EAGAIN: too few of them have its files so far. */
+ * and too few of the other voters do; -EAGAIN: too few of them have its files, or have responded to a new
+ * leader, so far. */
 int voters_may_remove(const struct voters_facts *facts, uint64_t server_id, struct err *err);

@@ -352,6 +352,19 @@ int voters_may_demote(const struct voters_facts *facts, const uint64_t *server_i
     return r;
 }
 
+/* Whether a voter has had no time to respond, as to a leader that has just taken over. */
+static bool awaits_response(const struct voters_view *view)
+{
+    for (size_t i = 0; i < view->count; i++) {
+        const struct candidate *candidate = &view->candidates[i];
+
+        if (candidate->voter && !candidate_answers(candidate) && candidate->machine != NULL &&
+            !candidate->machine->lost && candidate->machine->away_ms < VOTERS_ANSWER_MS)
+            return true;
+    }
+    return false;
+}
+
 int voters_may_remove(const struct voters_facts *facts, uint64_t server_id, struct err *err)
 {
     struct voters_view view;
@@ -362,7 +375,7 @@ int voters_may_remove(const struct voters_facts *facts, uint64_t server_id, stru
         const struct candidate *candidate = &view.candidates[i];
 
         if (candidate->voter && candidate->server->id == server_id && !voters_can_spare(&view, candidate))
-            r = err_set(err, -EBUSY,
+            r = err_set(err, awaits_response(&view) ? -EAGAIN : -EBUSY,
                         "%s votes, and of the %zu other voters only %zu respond%s: without it the cluster "
                         "would lose its quorum. Bring the others back first, or wait until they are replaced "
                         "(fleetctl list-members)",

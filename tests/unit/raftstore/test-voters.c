@@ -1196,6 +1196,11 @@ static void test_a_removed_machine_keeps_a_vote_that_is_needed(void **state)
     assert_refused(voters_may_remove(&facts.facts, 3, &err), &err,
                    "three votes, and of the 2 other voters only 1 responds");
     assert_int_equal(voters_may_remove(&facts.facts, 2, &err), 0);
+    facts.machines[1].lost = false; /* A new leader has waited for it only briefly. */
+    facts.machines[1].away_ms = 50;
+    assert_int_equal(voters_may_remove(&facts.facts, 3, NULL), -EAGAIN);
+    facts.machines[1].away_ms = VOTERS_ANSWER_MS;
+    assert_int_equal(voters_may_remove(&facts.facts, 3, NULL), -EBUSY);
     f.life[2] = LIFE_LEFT;
     becomes(&f, 3, 2, SERVER_STANDBY); /* The silent voter is removed first. */
     becomes(&f, 3, 3, SERVER_REMOVED);
