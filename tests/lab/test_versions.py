@@ -21,6 +21,7 @@ from testing import NotHere, lab_test
 from witness import Life, lives, wait_once_each
 
 VERSION = re.findall(r"AC_INIT\(\[fleet\], \[([0-9.]+)\]", (TOP / "configure.ac").read_text())[0]
+NEWEST_LEVEL = VERSION.rpartition(".")[0] + ".0"  # A patch release adds no feature level.
 BEFORE_LEVELS = "8130dfb"  # 2.0.0, which knows no feature levels and no TLS.
 LEVEL_1 = "065ffde"  # 2.1.0
 LEVEL_6 = "e162bde8"  # 2.6.0
@@ -131,7 +132,7 @@ def test_what_is_new_waits_for_the_last_host(cluster: Cluster) -> None:
     cluster.install(three)
     three.systemctl("start", "fleetd")
     wait_until(lambda: three.journal("fleetd.service", 50), 15, "three to say why it may not join",
-               accept=lambda text: "Cannot join yet" in text and f"fleet {VERSION} or newer is needed there" in text)
+               accept=lambda text: "Cannot join yet" in text and f"fleet {NEWEST_LEVEL} or newer is needed there" in text)
     assert len(cluster.machines(one)) == 2
     cluster.configure(three, {"feature_level": None})
     three.systemctl("reload", "fleetd")
