@@ -71,7 +71,7 @@ static inline unsigned name_hash(const char *name, size_t size)
 #define NEW_NAMED(type, field, text)                                      \
     ({                                                                    \
         const size_t size_ = strlen(text) + 1;                            \
-        type *item_ = xcalloc(1, sizeof(type) + size_);                   \
+        __typeof__(type) *item_ = xcalloc(1, sizeof(type) + size_);       \
                                                                           \
         item_->field = memcpy((char *)item_ + sizeof(type), text, size_); \
         item_;                                                            \

@@ -75,19 +75,20 @@ def test_a_failed_preparation_stops_nothing(cluster: Cluster) -> None:
 def test_a_failed_preparation_prints_no_journal_of_the_old_revision(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     here = f"MachineID={one.name}"
-    for name, options, xfleet in (("back", [], [here, "UpdateOnFailure=rollback"]),
-                                  ("pause", [], [here, "UpdateOnFailure=pause"]),
-                                  ("once", ["--all-at-once"], [here, "UpdateOnFailure=pause"]),
-                                  ("all", [], ["Global=yes", "UpdateOnFailure=pause"]),
-                                  ("two@", [], ["Replicas=2", "UpdateOnFailure=continue"])):
+    for name, options, xfleet in (("back", "", [here, "UpdateOnFailure=rollback"]),
+                                  ("pause", "", [here, "UpdateOnFailure=pause"]),
+                                  ("once", "--all-at-once", [here, "UpdateOnFailure=pause"]),
+                                  ("all", "", ["Global=yes", "UpdateOnFailure=pause"]),
+                                  ("two@", "", ["Replicas=2", "UpdateOnFailure=continue"])):
         path = write(one, f"{name}.service", *service(1, "true", *xfleet))
         assert apply(cluster, path).returncode == 0
-        failed = apply(cluster, write(one, f"{name}.service", *service(2, "echo no such tag; exit 3", *xfleet)), *options)
+        failed = apply(cluster, write(one, f"{name}.service", *service(2, "echo no such tag; exit 3", *xfleet)),
+                       *options.split())
         assert failed.returncode == 1 and "no such tag" in failed.stdout + failed.stderr, failed
         assert "journal entries" not in failed.stdout, failed
 
         failed = apply(cluster, write(one, f"{name}.service", "[Service]", "ExecStart=/bin/false", "[X-Fleet]",
-                                      "ExecPrepare=/bin/true", *xfleet), *options)
+                                      "ExecPrepare=/bin/true", *xfleet), *options.split())
         assert failed.returncode == 1 and "journal entries" in failed.stdout, failed
         cluster.ctl(one, "destroy", f"{name}.service")
 
