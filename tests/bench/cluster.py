@@ -18,7 +18,7 @@ from contextlib import ExitStack, contextmanager
 from multiprocessing.connection import Connection
 from pathlib import Path
 
-from voters import Api, Cluster, Failure, Voter, accepted_connections, cpu_s, end_children, enter_namespaces, wait_for
+from voters import Api, Cluster, Failure, Voter, accepted_connections, cpu_s, end_children, enter_namespaces, print_logs, wait_for
 
 PHASES = ("start", "idle", "list", "kill", "lose")
 OPTIONS = [{"section": "Service", "name": "ExecStart", "value": "/bin/sleep infinity"}]
@@ -267,8 +267,7 @@ def main() -> int:
             Bench(cluster, options).run()
         except Failure as failure:
             print(f"tools/bench: {failure}", file=sys.stderr)
-            for log in sorted(directory.glob("*/log")):
-                print(f"--- {log.parent.name}", *log.read_text().splitlines()[-8:], sep="\n", file=sys.stderr)
+            print_logs(directory, 8)
             return 1
         finally:
             end_children()

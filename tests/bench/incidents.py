@@ -18,7 +18,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from voters import Cluster, Failure, Voter, cpu_s, end_children, enter_namespaces, wait_for
+from voters import Cluster, Failure, Voter, cpu_s, end_children, enter_namespaces, print_logs, wait_for
 
 OPTIONS = [{"section": "Service", "name": "ExecStart", "value": "/bin/sleep infinity"}]
 TTL_S = 10
@@ -192,8 +192,7 @@ def main() -> int:
             incidents.check()
         except Failure as failure:
             print(f"{options.incident}: {failure}", file=sys.stderr)
-            for log in sorted(Path(scratch).glob("*/log")):
-                print(f"--- {log.parent.name}", *log.read_text().splitlines()[-12:], sep="\n", file=sys.stderr)
+            print_logs(Path(scratch), 12)
             return 1
         finally:
             end_children()

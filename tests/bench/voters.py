@@ -41,6 +41,12 @@ def enter_namespaces() -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
 
 
+def print_logs(directory: Path, lines: int) -> None:
+    """Prints the end of each voter's log to standard error."""
+    for log in sorted(directory.glob("*/log")):
+        print(f"--- {log.parent.name}", *log.read_text().splitlines()[-lines:], sep="\n", file=sys.stderr)
+
+
 def end_children() -> None:
     for child in CHILDREN:
         child.kill()
