@@ -34,7 +34,7 @@ struct rollout_instance {
     bool blocked;       /* It cannot be updated now, and 'why' says why. */
     bool halted;        /* The same, and only a user can change that. */
     bool foreign;       /* It has neither the new content nor the one before: it is updated before others. */
-    bool retried;       /* It has failed with the new content, and counts as outdated for another try. */
+    bool retried;       /* The instance failed on the new revision, and is outdated again for a retry. */
     enum instance_state state;
     const char *why; /* Of its state, for people; "": it is good. */
 };

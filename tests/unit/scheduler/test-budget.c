@@ -139,7 +139,7 @@ static void a_failed_replica_holds_the_others_until_the_deadline(void **state)
     world_done(&w);
 }
 
-/* Its old revision still runs, so it is not down. */
+/* An instance whose old revision still runs is available. */
 static void a_failed_update_that_is_held_is_not_about_to_move(void **state)
 {
     uint64_t since_ms;

@@ -105,7 +105,7 @@ static void test_a_timer_does_not_wait_for_a_service_that_has_lost_the_machine(v
     gets_metadata(&w, "b", "role", "db");
     user_submits(&w, "x.timer", TIMER, LAUNCHED);
     assert_string_equal(placed_on(&w, "x.timer"), "c");
-    assert_false(is_assigned(&w, "c", "x.timer")); /* "b" has not let go of the service yet. */
+    assert_false(is_assigned(&w, "c", "x.timer")); /* "b" has not stopped the service yet. */
     user_submits(&w, "x.service", PLAIN "[X-Fleet]\nMachineMetadata=role=none\n", LOADED);
     assert_string_equal(placed_on(&w, "x.service"), "");
     assert_true(is_assigned(&w, "c", "x.timer")); /* As by a new leader. */

@@ -20,8 +20,8 @@
 #define COUNT_MAX 12
 
 /* One instance for each word: its state ("good", "starting", "failed", "away", "unheard"), in capital letters
- * if it has the new content. With a '*', it has a third content. With a '!', it has failed with
- * the new one, and is to be tried again. */
+ * if the instance has the new revision. '*' means a third revision. '!' means that the instance failed on
+ * the new revision, and is due for a retry. */
 static size_t read_instances(const char *text, struct rollout_instance *ret)
 {
     static const char *const words[] = {"good", "starting", "failed", "away", "unheard"};
