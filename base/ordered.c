@@ -15,19 +15,27 @@ struct ordered_block { /* Never empty. */
     size_t count, capacity;
 };
 
+static union ordered_item last_of(const struct ordered_block *block)
+{
+    return block->items[block->count - 1];
+}
+
 /* Unless the set is empty, the cursor is in a block. It is behind that block's last item only if 'key' comes
- * after all items. */
+ * after all items. The ends are tried first, because many sets are queues. */
 struct ordered_cursor ordered_seek(const struct ordered *set, ordered_compare *compare, const void *key)
 {
     struct ordered_cursor at = {.set = set};
     size_t end;
 
-    if (set->count == 0)
+    if (set->count == 0 || compare(key, set->blocks[0].items[0]) <= 0)
         return at;
-    for (end = set->block_count - 1; at.block < end;) {
+    end = set->block_count - 1;
+    if (compare(key, last_of(&set->blocks[end])) > 0)
+        return (struct ordered_cursor){set, end, set->blocks[end].count};
+    while (at.block < end) {
         const size_t middle = (at.block + end) / 2;
 
-        if (compare(key, set->blocks[middle].items[set->blocks[middle].count - 1]) > 0)
+        if (compare(key, last_of(&set->blocks[middle])) > 0)
             at.block = middle + 1;
         else
             end = middle;

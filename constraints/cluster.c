@@ -51,6 +51,8 @@ static size_t position_of(const struct cluster *c, const struct id_list *list, t
 {
     size_t low = 0, high = list->count;
 
+    if (high > 0 && strcmp(of(c, list->items[high - 1]), text) < 0) /* Items mostly come in order. */
+        return high;
     while (low < high) {
         const size_t middle = low + (high - low) / 2;
 
