@@ -250,6 +250,7 @@ class Jobs:
         self.took_s: dict[str, float] = {}
         self._to_repeat: list[File] = []
         self._patience = 1
+        self._interrupted = False
         self._lock = threading.Lock()
         self._running: set[subprocess.Popen[str]] = set()
 
@@ -280,13 +281,15 @@ class Jobs:
                 list(pool.map(lambda file: self._run_file(file, may_repeat), files))
             except BaseException:
                 pool.shutdown(wait=False, cancel_futures=True)
-                for process in self._running:
-                    process.terminate()  # It removes its hosts.
+                with self._lock:
+                    self._interrupted = True
+                    for process in self._running:
+                        process.terminate()  # It removes its hosts.
                 raise
 
     def _run_file(self, file: File, may_repeat: bool) -> None:
         with self._lock:
-            if self.failed and not self.keep_going:
+            if self._interrupted or (self.failed and not self.keep_going):
                 return
             process = subprocess.Popen([sys.executable, __file__, *self.options, *file.tests], text=True,
                                        stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
