@@ -6,6 +6,7 @@ base_libbase_a_SOURCES = \
 	base/cleanup.h \
 	base/err.c base/err.h \
 	base/file.c base/file.h \
+	base/hash_free.h \
 	base/heap.c base/heap.h \
 	base/hex.c base/hex.h \
 	base/hostname.c base/hostname.h \

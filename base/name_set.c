@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/hash_free.h"
 #include "base/name_hash.h"
 
 static struct name_entry *find(const struct name_set *set, const char *name)
@@ -46,11 +47,5 @@ void name_set_remove(struct name_set *set, const char *name)
 
 void name_set_done(struct name_set *set)
 {
-    struct name_entry *entry = set->first, *next;
-
-    HASH_CLEAR(hh, set->first);
-    for (; entry != NULL; entry = next) {
-        next = entry->hh.next;
-        free(entry);
-    }
+    HASH_FREE_ALL(set->first, free);
 }

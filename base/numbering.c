@@ -9,6 +9,7 @@
 #include <uthash.h>
 
 #include "base/alloc.h"
+#include "base/hash_free.h"
 
 struct numbered_text {
     UT_hash_handle hh;
@@ -33,12 +34,6 @@ uint32_t numbering_intern(struct numbering *numbering, const char *text)
 
 void numbering_done(struct numbering *numbering)
 {
-    struct numbered_text *one = numbering->table, *next;
-
-    HASH_CLEAR(hh, numbering->table);
-    for (; one != NULL; one = next) {
-        next = one->hh.next;
-        free(one);
-    }
+    HASH_FREE_ALL(numbering->table, free);
     numbering->count = 0;
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/hash_free.h"
 #include "constraints/planner.h"
 #include "constraints/queue.h"
 #include "constraints/reasons.h"
@@ -220,17 +221,16 @@ void changes_detach(struct plan *plan)
     plan->planner = NULL;
 }
 
+static void known_free(struct known_pending *known)
+{
+    free(known->pending.reason);
+    free(known->name);
+    free(known);
+}
+
 void changes_forget(struct plan *plan)
 {
-    struct known_pending *known = plan->known, *next;
-
-    HASH_CLEAR(hh, plan->known);
-    for (; known != NULL; known = next) {
-        next = known->hh.next;
-        free(known->pending.reason);
-        free(known->name);
-        free(known);
-    }
+    HASH_FREE_ALL(plan->known, known_free);
     for (size_t i = 0; i < plan->change_count; i++)
         free(plan->changes[i].reason);
     free(plan->changes);

@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/hash_free.h"
 #include "base/numbering.h"
 #include "constraints/planner_state.h"
 
@@ -109,19 +110,19 @@ void domains_count(struct planner *p, uint32_t unit, uint32_t machine, int by)
             count_instance(p, domain, unit, machine, by);
 }
 
+static void domain_free(struct domain *domain)
+{
+    free(domain->value_of);
+    free(domain->instances);
+    free(domain->outdated);
+    for (uint32_t i = 0; i < domain->value_count; i++)
+        free(domain->texts[i]);
+    free(domain->texts);
+    free(domain->key);
+    free(domain);
+}
+
 void domains_done(struct domains *d)
 {
-    struct domain *domain, *next;
-
-    HASH_ITER (hh, d->table, domain, next) {
-        HASH_DEL(d->table, domain);
-        free(domain->value_of);
-        free(domain->instances);
-        free(domain->outdated);
-        for (uint32_t i = 0; i < domain->value_count; i++)
-            free(domain->texts[i]);
-        free(domain->texts);
-        free(domain->key);
-        free(domain);
-    }
+    HASH_FREE_ALL(d->table, domain_free);
 }

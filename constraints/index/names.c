@@ -6,6 +6,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/hash_free.h"
 #include "base/name_hash.h"
 
 struct numbered_name {
@@ -51,11 +52,5 @@ void names_remove(struct names *names, const char *name)
 
 void names_done(struct names *names)
 {
-    struct numbered_name *entry = names->table, *next;
-
-    HASH_CLEAR(hh, names->table);
-    for (; entry != NULL; entry = next) {
-        next = entry->hh.next;
-        free(entry);
-    }
+    HASH_FREE_ALL(names->table, free);
 }

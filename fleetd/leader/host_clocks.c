@@ -12,6 +12,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/hash_free.h"
 #include "base/log.h"
 #include "base/times.h"
 
@@ -39,14 +40,9 @@ struct host_clocks *host_clocks_new(void)
 
 void host_clocks_free(struct host_clocks *clocks)
 {
-    struct host_clock *clock, *next;
-
     if (clocks == NULL)
         return;
-    HASH_ITER (hh, clocks->items, clock, next) {
-        HASH_DEL(clocks->items, clock);
-        free(clock);
-    }
+    HASH_FREE_ALL(clocks->items, free);
     free(clocks);
 }
 

@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/hash_free.h"
 #include "base/name_hash.h"
 #include "units/name.h"
 #include "units/requirements.h"
@@ -109,21 +110,16 @@ void ended_run_done(struct ended_run *run)
     free(run->run.reason);
 }
 
-static void forget_global_runs(struct host *host)
+static void host_run_free(struct host_run *run)
 {
-    while (host->global_runs != NULL) {
-        struct host_run *run = host->global_runs;
-
-        HASH_DEL(host->global_runs, run);
-        ended_run_done(&run->last);
-        free(run);
-    }
+    ended_run_done(&run->last);
+    free(run);
 }
 
 void host_remove(struct host **hosts, struct host *host)
 {
     HASH_DEL(*hosts, host);
-    forget_global_runs(host);
+    HASH_FREE_ALL(host->global_runs, host_run_free);
     host_forget_reports(host);
     host_forget_assignments(host);
     host_forget_units(host);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/hash_free.h"
 #include "base/name_hash.h"
 #include "fleetd/scheduler/problems/subjects.h"
 #include "fleetd/scheduler/rollouts/state.h"
@@ -146,15 +147,15 @@ void scheduler_mark_more(struct scheduler *scheduler)
         scheduler->mark_from = xstrdup(unit->name);
 }
 
+static void mark_free(struct mark *mark)
+{
+    host_list_done(&mark->hosts);
+    free(mark);
+}
+
 void scheduler_clear_marks(struct scheduler *scheduler)
 {
-    while (scheduler->marks != NULL) {
-        struct mark *mark = scheduler->marks;
-
-        HASH_DEL(scheduler->marks, mark);
-        host_list_done(&mark->hosts);
-        free(mark);
-    }
+    HASH_FREE_ALL(scheduler->marks, mark_free);
 }
 
 /* ---- changes ---- */

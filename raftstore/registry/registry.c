@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/hash_free.h"
 #include "protocol/decode.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/file_state.h"
@@ -146,6 +147,12 @@ static int apply_body(struct registry *registry, const Fleet__Command *command)
     }
 }
 
+static void request_free(struct request *request)
+{
+    free(request->result.text);
+    free(request);
+}
+
 void registry_request_remember(struct registry *registry, const void *id,
                                const struct registry_result *result)
 {
@@ -159,20 +166,13 @@ void registry_request_remember(struct registry *registry, const void *id,
         struct request *oldest = registry->requests;
 
         HASH_DEL(registry->requests, oldest);
-        free(oldest->result.text);
-        free(oldest);
+        request_free(oldest);
     }
 }
 
 void registry_requests_forget(struct registry *registry)
 {
-    while (registry->requests != NULL) {
-        struct request *request = registry->requests;
-
-        HASH_DEL(registry->requests, request);
-        free(request->result.text);
-        free(request);
-    }
+    HASH_FREE_ALL(registry->requests, request_free);
 }
 
 const struct registry_result *registry_request(const struct registry *registry, const void *request_id)

@@ -12,6 +12,7 @@
 #include <nettle/sha2.h>
 
 #include "base/alloc.h"
+#include "base/hash_free.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/state.h"
 
@@ -459,16 +460,11 @@ bool registry_machine_trusts(const struct registry_machine *machine,
 
 void registry_security_clear(struct registry *registry)
 {
-    struct registry_join_token *token, *next;
-
     registry_authority_done(&registry->authorities.issuing);
     registry_authority_done(&registry->authorities.next);
     registry_authority_done(&registry->authorities.old);
     registry->authorities = (struct registry_authorities){0};
-    HASH_ITER (hh, registry->join_tokens, token, next) {
-        HASH_DEL(registry->join_tokens, token);
-        free(token);
-    }
+    HASH_FREE_ALL(registry->join_tokens, free);
     while (registry->removed != NULL)
         removed_forget(registry, registry->removed);
 }

@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/hash_free.h"
 #include "raftstore/registry/replicas.h"
 
 struct value { /* Of the key, as a zone. */
@@ -68,7 +69,7 @@ static void find_by_spread(const struct registry *registry, const struct registr
     const struct registry_replicas *replicas = &template->replicas;
     _cleanup_(freep) struct value **places = xcalloc(replicas->number_count, sizeof *places);
     _cleanup_(freep) bool *gone = xcalloc(replicas->number_count, sizeof *gone);
-    struct value *values = NULL, *value, *next;
+    struct value *values = NULL;
 
     for (size_t i = 0; i < replicas->number_count; i++) {
         _cleanup_(freep) char *name = registry_replica_name(template->name, replicas->numbers[i]);
@@ -86,10 +87,7 @@ static void find_by_spread(const struct registry *registry, const struct registr
         if (places[chosen] != NULL)
             places[chosen]->count--;
     }
-    HASH_ITER (hh, values, value, next) {
-        HASH_DEL(values, value);
-        free(value);
-    }
+    HASH_FREE_ALL(values, free);
 }
 
 void registry_find_surplus(const struct registry *registry, const struct registry_unit *template,

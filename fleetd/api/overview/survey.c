@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/hash_free.h"
 #include "fleetd/api/monitoring/instances.h"
 #include "units/name.h"
 
@@ -152,19 +153,10 @@ static void row_free(struct survey_row *row)
 
 void unit_survey_free(struct unit_survey *survey)
 {
-    struct survey_machine *machine, *next_machine;
-    struct survey_row *row, *next_row;
-
     if (survey == NULL)
         return;
-    HASH_ITER (hh, survey->rows, row, next_row) {
-        HASH_DEL(survey->rows, row);
-        row_free(row);
-    }
-    HASH_ITER (hh, survey->machines, machine, next_machine) {
-        HASH_DEL(survey->machines, machine);
-        free(machine);
-    }
+    HASH_FREE_ALL(survey->rows, row_free);
+    HASH_FREE_ALL(survey->machines, free);
     free(survey->next);
     free(survey);
 }

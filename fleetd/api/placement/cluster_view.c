@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/hash_free.h"
 #include "fleetd/api/machines/machines.h"
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
@@ -158,12 +159,17 @@ static void add_item(struct view *view, struct strbuf *to, json_t *json)
     strbuf_add_bytes(to, text, size);
 }
 
+static void known_options_free(struct known_options *known)
+{
+    json_decref(known->json);
+    free(known);
+}
+
 void api_cluster_print(const struct api_request *request, const char *only, const char *id,
                        struct strlist *ret)
 {
     struct view view = {
         .registry = api_registry(request), .scheduler = api_scheduler(request), .id = id, .pages = ret};
-    struct known_options *known, *next;
     size_t machine_count, unit_count;
     const struct registry_machine *const *machines = registry_machines(view.registry, &machine_count);
     const struct registry_unit *const *units = registry_units(view.registry, &unit_count);
@@ -177,9 +183,5 @@ void api_cluster_print(const struct api_request *request, const char *only, cons
             add_item(&view, &view.units, unit_json(&view, units[i]));
     }
     end_page(&view, 0);
-    HASH_ITER (hh, view.options, known, next) {
-        HASH_DEL(view.options, known);
-        json_decref(known->json);
-        free(known);
-    }
+    HASH_FREE_ALL(view.options, known_options_free);
 }

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/hash_free.h"
 #include "base/str.h"
 #include "fleetd/api/units/rules.h"
 
@@ -78,12 +79,9 @@ static int search(const char *option, struct visit **visits, const char *name, a
 
 int api_cycle_check(const char *option, const char *name, api_peers *peers, void *data, struct err *err)
 {
-    struct visit *visits = NULL, *visit, *next;
+    struct visit *visits = NULL;
     int r = search(option, &visits, name, peers, data, err);
 
-    HASH_ITER (hh, visits, visit, next) {
-        HASH_DEL(visits, visit);
-        free(visit);
-    }
+    HASH_FREE_ALL(visits, free);
     return r;
 }

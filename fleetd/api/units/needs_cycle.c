@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/hash_free.h"
 #include "fleetd/api/units/rules.h"
 #include "raftstore/registry/contents.h"
 
@@ -101,10 +102,17 @@ static void add_units(struct node **nodes, const struct registry *registry,
         add_unit(nodes, changed[i].name, changed[i].requirements);
 }
 
+static void node_free(struct node *node)
+{
+    strlist_done(&node->needs);
+    free(node->service);
+    free(node);
+}
+
 int api_needs_check_cycles(const struct registry *registry, const struct api_unit_after *changed,
                            size_t count, struct err *err)
 {
-    struct node *nodes = NULL, *node, *next;
+    struct node *nodes = NULL;
     bool any = false;
     int r = 0;
 
@@ -124,11 +132,6 @@ int api_needs_check_cycles(const struct registry *registry, const struct api_uni
         if (r < 0)
             err_prefix(err, r, "unit %s", changed[i].name);
     }
-    HASH_ITER (hh, nodes, node, next) {
-        HASH_DEL(nodes, node);
-        strlist_done(&node->needs);
-        free(node->service);
-        free(node);
-    }
+    HASH_FREE_ALL(nodes, node_free);
     return r;
 }

@@ -4,6 +4,7 @@
 #include "fleetd/filestore/catalog/uses.h"
 
 #include "base/alloc.h"
+#include "base/hash_free.h"
 #include "raftstore/registry/files.h"
 
 /* Thousands of replicas share one manifest, which may have thousands of files. */
@@ -59,14 +60,11 @@ void file_uses_visit(const struct registry *registry, void (*visit)(const struct
                      void *data)
 {
     const struct registry_unit *unit;
-    struct used_manifest *all = NULL, *used;
+    struct used_manifest *all = NULL;
 
     REGISTRY_FOREACH (unit, registry, INDEX_WITH_FILES, "")
         note_unit(&all, unit);
-    used = all;
-    HASH_CLEAR(hh, all);
-    while (used != NULL) {
-        struct used_manifest *next = used->hh.next;
+    for (const struct used_manifest *used = all; used != NULL; used = used->hh.next) {
         struct file_use use = {.unit = used->unit, .needed = used->needed, .wall_ms = used->wall_ms};
 
         for (size_t i = 0; i < used->manifest->count; i++) {
@@ -76,7 +74,6 @@ void file_uses_visit(const struct registry *registry, void (*visit)(const struct
             if (entry->is_large && file_id_make(entry->hash, entry->size, &use.id))
                 visit(&use, data);
         }
-        free(used);
-        used = next;
     }
+    HASH_FREE_ALL(all, free);
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/hash_free.h"
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/moves/drain.h"
 #include "fleetd/scheduler/moves/handover.h"
@@ -40,16 +41,9 @@ struct move_budget *move_budget_new(const struct scheduler *scheduler, bool sett
 
 void move_budget_free(struct move_budget *budget)
 {
-    struct account *account, *next;
-
     if (budget == NULL)
         return;
-    account = budget->accounts;
-    HASH_CLEAR(hh, budget->accounts);
-    for (; account != NULL; account = next) {
-        next = account->hh.next;
-        free(account);
-    }
+    HASH_FREE_ALL(budget->accounts, free);
     free(budget);
 }
 
@@ -275,17 +269,11 @@ static const struct account **spend(struct move_budget *budget, const struct dra
     return waits;
 }
 
-static void free_waits(struct move_wait *table)
+static void wait_free(struct move_wait *wait)
 {
-    struct move_wait *wait = table, *next;
-
-    HASH_CLEAR(hh, table);
-    for (; wait != NULL; wait = next) {
-        next = wait->hh.next;
-        free(wait->unit);
-        free(wait->reason);
-        free(wait);
-    }
+    free(wait->unit);
+    free(wait->reason);
+    free(wait);
 }
 
 static struct move_wait *wait_new(const char *unit, const struct account *account)
@@ -319,7 +307,7 @@ static void replace_waits(struct scheduler *scheduler, struct move_wait *table)
         if (other == NULL)
             scheduler_mark(scheduler, wait->unit);
     }
-    free_waits(old);
+    HASH_FREE_ALL(old, wait_free);
     scheduler->move_waits = table;
 }
 
@@ -355,7 +343,7 @@ void scheduler_review_budget(struct scheduler *scheduler)
 
 void scheduler_forget_budget(struct scheduler *scheduler)
 {
-    free_waits(TAKE_PTR(scheduler->move_waits));
+    HASH_FREE_ALL(scheduler->move_waits, wait_free);
     scheduler->budget_due_ms = UINT64_MAX;
     scheduler->budget_spent = false;
 }

@@ -10,6 +10,7 @@
 #include <utlist.h>
 
 #include "base/alloc.h"
+#include "base/hash_free.h"
 
 /* ---- subjects ---- */
 
@@ -39,12 +40,7 @@ static void subject_free(struct problems *problems, struct subject *subject)
 {
     while (subject->tracked != NULL)
         tracked_remove(problems, subject, subject->tracked);
-    while (subject->restarts != NULL) {
-        struct restarts *restarts = subject->restarts;
-
-        HASH_DEL(subject->restarts, restarts);
-        free(restarts);
-    }
+    HASH_FREE_ALL(subject->restarts, free);
     HASH_DEL(problems->subjects[subject->type], subject);
     free(subject->name);
     free(subject);
