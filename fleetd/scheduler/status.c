@@ -651,17 +651,20 @@ static void status_homeless(struct scheduler_status *status, const struct schedu
 /* ---- global units ---- */
 
 enum unit_outcome scheduler_outcome_on(const struct scheduler *scheduler, const struct registry_unit *unit,
-                                       const struct host *host, char **ret_why)
+                                       const struct host *host, char **ret_why, bool *ret_retries)
 {
     const struct scheduler_report *report = host_report(host, unit->name);
     enum unit_outcome outcome = OUTCOME_WAITING;
+    bool retries = false;
 
     if (report != NULL && report->generation >= scheduler_generation_on(host, unit) &&
         !lacks_restart(unit, report))
         outcome = report_outcome(unit->desired, report);
-    *ret_why = outcome == OUTCOME_WAITING  ? waiting_text(scheduler, unit, host, report, &(bool){false})
+    *ret_why = outcome == OUTCOME_WAITING  ? waiting_text(scheduler, unit, host, report, &retries)
                : outcome == OUTCOME_FAILED ? scheduler_failure_text(scheduler, host->id, unit, report)
                                            : xstrdup("");
+    if (ret_retries != NULL)
+        *ret_retries = retries;
     return outcome;
 }
 
@@ -670,7 +673,7 @@ static bool add_global(struct scheduler_status *status, const struct scheduler *
                        const struct registry_unit *unit, const struct host *host)
 {
     _cleanup_(freep) char *why = NULL;
-    const enum unit_outcome outcome = scheduler_outcome_on(scheduler, unit, host, &why);
+    const enum unit_outcome outcome = scheduler_outcome_on(scheduler, unit, host, &why, NULL);
     const struct scheduler_report *report = host_report(host, unit->name);
 
     status->wanted_count++;

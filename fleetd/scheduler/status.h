@@ -34,11 +34,12 @@ struct scheduler_status {
     struct machine_reasons unfit;
 };
 
-/* What became of a global unit on one machine, and the reason if it waits or has failed. */
+/* What became of a global unit on one machine, and the reason if it waits or has failed. *ret_retries: the
+ * unit waits, and the reason is the error that the machine reports. That pointer may be NULL. */
 struct host;
 struct registry_unit;
 enum unit_outcome scheduler_outcome_on(const struct scheduler *scheduler, const struct registry_unit *unit,
-                                       const struct host *host, char **ret_why);
+                                       const struct host *host, char **ret_why, bool *ret_retries);
 
 /* Why the unit has failed on the machine that reports it so, without naming that machine. The caller owns the
  * text. */

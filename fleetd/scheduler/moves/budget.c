@@ -299,7 +299,7 @@ static void replace_waits(struct scheduler *scheduler, struct move_wait *table)
 
     for (const struct move_wait *wait = table; wait != NULL; wait = wait->hh.next) {
         HASH_FIND_STR(old, wait->unit, other);
-        if (other == NULL || !streq(other->reason, wait->reason))
+        if (other == NULL || other->stuck != wait->stuck || !streq(other->reason, wait->reason))
             scheduler_mark(scheduler, wait->unit);
     }
     for (const struct move_wait *wait = old; wait != NULL; wait = wait->hh.next) {

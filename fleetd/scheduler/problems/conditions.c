@@ -49,7 +49,7 @@ static enum unit_outcome outcome_of(const struct scheduler *scheduler, const str
     _cleanup_(scheduler_status_freep) struct scheduler_status *status = NULL;
 
     if (host != NULL)
-        return scheduler_outcome_on(scheduler, unit, host, ret_why);
+        return scheduler_outcome_on(scheduler, unit, host, ret_why, NULL);
     status = scheduler_status_brief(scheduler, unit->name);
     *ret_why = TAKE_PTR(status->reason);
     return status->outcome;

@@ -411,7 +411,7 @@ static void find_in_global(const struct scheduler *scheduler, const struct regis
             add_unknown(host, out);
             is_everywhere_known = false;
         } else if (host->state == MACHINE_READY && scheduler_machine_wants(scheduler, host->id, unit)) {
-            copy.outcome = scheduler_outcome_on(scheduler, unit, host, &why);
+            copy.outcome = scheduler_outcome_on(scheduler, unit, host, &why, NULL);
             copy.reason = why;
             find_in_copy(scheduler, unit, &copy, out);
         }

@@ -146,16 +146,17 @@ static char *with_machine(const struct scheduler *scheduler, const struct schedu
     return xasprintf("on %s: %s", scheduler_hostname(scheduler, status->machine_id), status->reason);
 }
 
-/* What became of the instance, and why. */
+/* What became of the instance, and why. *ret_retries: it waits, and the reason is its machine's error. */
 static enum unit_outcome find_trouble(const struct scheduler *scheduler, const struct instance *instance,
-                                      char **ret_why)
+                                      char **ret_why, bool *ret_retries)
 {
     _cleanup_(scheduler_status_freep) struct scheduler_status *status = NULL;
 
     if (instance->unit->requirements->global)
-        return scheduler_outcome_on(scheduler, instance->unit, instance->host, ret_why);
+        return scheduler_outcome_on(scheduler, instance->unit, instance->host, ret_why, ret_retries);
     status = scheduler_status_brief(scheduler, instance->unit->name);
     *ret_why = with_machine(scheduler, status);
+    *ret_retries = status->outcome == OUTCOME_WAITING && status->includes_error;
     return status->outcome;
 }
 
@@ -187,26 +188,26 @@ static void fail_by_attempts(struct instance_watch *watch, const char *why)
 
 /* Whether the error that the instance's machine reports is that of the copy which the update replaces. */
 static bool has_earlier_error(const struct scheduler *scheduler, const struct instance *instance,
-                              const struct instance_watch *watch, const char *why)
+                              const struct instance_watch *watch)
 {
     const struct scheduler_report *report =
         instance->host != NULL ? host_report(instance->host, instance->unit->name) : NULL;
 
     return report != NULL && !instance->outdated && report->generation < instance->generation &&
-           scheduler->now_ms < watch->updated_ms + EARLIER_ERROR_MS && report->error[0] != '\0' &&
-           str_has_suffix(why, report->error);
+           scheduler->now_ms < watch->updated_ms + EARLIER_ERROR_MS && report->error[0] != '\0';
 }
 
 static void observe_trouble(const struct scheduler *scheduler, const struct instance *instance,
                             struct instance_watch *watch)
 {
     _cleanup_(freep) char *why = NULL;
-    const enum unit_outcome outcome = find_trouble(scheduler, instance, &why);
+    bool retries;
+    const enum unit_outcome outcome = find_trouble(scheduler, instance, &why, &retries);
     const bool ended = outcome == OUTCOME_FINISHED && has_ended(instance, watch),
                failed = outcome == OUTCOME_FAILED || outcome == OUTCOME_UNPLACED || ended;
 
     watch->up_ms = 0;
-    if (outcome == OUTCOME_WAITING && has_earlier_error(scheduler, instance, watch, why)) {
+    if (retries && has_earlier_error(scheduler, instance, watch)) {
         free(why);
         why = xasprintf("waiting for %s to replace the failed copy",
                         scheduler_hostname(scheduler, instance->host->id));

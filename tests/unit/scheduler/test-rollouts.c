@@ -14,6 +14,7 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/rollouts/deadline.h"
 #include "tests/unit/support/rollout-world.h"
+#include "tests/unit/support/scheduler-world-parts.h"
 
 static void one_after_the_other(void **state)
 {
@@ -71,6 +72,38 @@ static void an_update_does_not_tell_the_failure_that_it_replaces(void **state)
     advance(&w, 5000); /* An error that lasts may keep the machine from carrying out the update. */
     assert_true(scheduler_rollout_progress(w.scheduler, WEB, &progress));
     assert_string_equal(progress.waits_for, "web@1.service: retrying on host-a: no such program");
+    world_done(&w);
+}
+
+/* A machine reports a wait without a deadline both as the progress and as the error. */
+static void a_preparation_that_waits_is_no_earlier_failure(void **state)
+{
+    struct scheduler_progress progress;
+    struct item *item;
+    struct world w;
+
+    three_replicas(&w, FIRST);
+    user_applies(&w, WEB, SECOND);
+    item = item_of(machine_of(&w, "a"), "web@1.service");
+    item->preparing = item->error = "credential db is missing";
+    send_report(&w, machine_of(&w, "a"), item, false);
+    assert_true(scheduler_rollout_progress(w.scheduler, WEB, &progress));
+    assert_string_equal(progress.waits_for, "web@1.service: preparing: credential db is missing");
+    world_done(&w);
+}
+
+static void a_global_update_does_not_tell_the_failure_that_it_replaces(void **state)
+{
+    struct scheduler_progress progress;
+    struct world w;
+
+    three_machines(&w);
+    raise_level(&w);
+    user_applies(&w, "g.service", GLOBAL);
+    has_no_room(&w, "a", "g.service");
+    user_applies(&w, "g.service", "[Unit]\nDescription=second\n" GLOBAL);
+    assert_true(scheduler_rollout_progress(w.scheduler, "g.service", &progress));
+    assert_string_equal(progress.waits_for, "host-a: waiting for host-a to replace the failed copy");
     world_done(&w);
 }
 
@@ -595,6 +628,8 @@ int main(void)
         cmocka_unit_test(one_after_the_other),
         cmocka_unit_test(a_failure_pauses),
         cmocka_unit_test(an_update_does_not_tell_the_failure_that_it_replaces),
+        cmocka_unit_test(a_global_update_does_not_tell_the_failure_that_it_replaces),
+        cmocka_unit_test(a_preparation_that_waits_is_no_earlier_failure),
         cmocka_unit_test(a_failure_goes_back),
         cmocka_unit_test(a_new_leader_goes_on),
         cmocka_unit_test(every_rollout_ends),

@@ -111,6 +111,7 @@ Fleet__UnitReport *report_new(const struct item *item, bool gone, uint64_t share
     report->hash = xstrdup(item->hash);
     report->result = xstrdup(item->result);
     report->error = xstrdup(item->error != NULL ? item->error : "");
+    report->preparing = xstrdup(item->preparing != NULL ? item->preparing : "");
     report->last_exit = xstrdup(item->last_exit != NULL ? item->last_exit : "");
     report->generation = item->carried_out;
     report->run = item->run;
