@@ -52,10 +52,8 @@ static void check_later_failure(struct agent *agent, struct local_unit *unit)
     const uint64_t now_us = uv_hrtime() / 1000;
 
     if (!streq(unit->sub_state, "failed")) {
-        if (unit->error_kind == AGENT_ERROR_AFTER_START) {
-            unit->reason_pending = false;
+        if (unit->error_kind == AGENT_ERROR_AFTER_START)
             agent_unit_set_error(agent, unit, NULL);
-        }
         return;
     }
     if (unit->error != NULL || unit->watch != NULL || unit->desired != AGENT_DESIRED_LAUNCHED || unit->busy ||

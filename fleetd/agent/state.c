@@ -183,6 +183,7 @@ void agent_unit_set_error(struct agent *agent, struct local_unit *unit, const ch
     free(unit->error);
     unit->error = xstrdup(error);
     unit->error_kind = AGENT_ERROR_OTHER;
+    unit->reason_pending = false; /* That search is about the earlier error. */
     free(TAKE_PTR(unit->bare_error));
     agent_unit_mark_unreported(agent, unit);
 }

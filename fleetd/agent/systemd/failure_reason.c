@@ -173,20 +173,19 @@ static void explain(struct agent *agent, const struct question *q)
     struct local_unit *unit = agent_find(agent, q->unit);
     char *error;
 
-    if (unit == NULL || !unit->reason_pending)
-        return;
+    if (unit == NULL || !unit->reason_pending || !streq(unit->error, q->error))
+        return; /* The unit has another error now, or none. */
     unit->reason_pending = false;
     agent_unit_mark_unreported(agent, unit);
-    if (q->reason == NULL || unit->error == NULL || strstr(unit->error, q->error) == NULL)
-        return; /* The unit has another error now. */
+    if (q->reason == NULL)
+        return;
     if (strstr(unit->error, without_name(q->reason, q->unit)) != NULL)
-        return; /* The error has the reason already. */
+        return; /* The error quotes systemd's words already. */
     if (unit->error_kind == AGENT_ERROR_UNEXPLAINED)
         error = xstrdup(without_name(q->reason, q->unit));
     else /* The reason continues the error's sentence. */
         error = xasprintf("%.*s: %s", (int)(strlen(unit->error) - str_has_suffix(unit->error, ".")),
                           unit->error, without_name(q->reason, q->unit));
-    free(unit->bare_error);
     unit->bare_error = unit->error; /* It is the same error, so it keeps its kind. */
     unit->error = error;
 }

@@ -16,6 +16,7 @@
 #include "fleetd/agent/plan.h"
 #include "fleetd/agent/prepare/tokens.h"
 #include "fleetd/agent/systemd/bus.h"
+#include "fleetd/agent/systemd/failure_reason.h"
 #include "fleetd/agent/systemd/jobs.h"
 #include "fleetd/agent/systemd/link.h"
 #include "fleetd/agent/systemd/unload.h"
@@ -329,10 +330,28 @@ static void test_only_the_error_of_a_later_failure_ends_with_it(void **state)
     assert_string_equal(w->unit->error, "another error");
 }
 
+/* While a search is pending, failure_reason_ask() begins no other one. */
+static void test_a_new_error_does_not_wait_for_the_reason_of_the_last_one(void **state)
+{
+    struct world *w = *state;
+
+    w->agent.why_works = true; /* So no thread starts. */
+    w->unit->file_text = xstrdup("");
+    agent_unit_set_error(&w->agent, w->unit, "first error");
+    failure_reason_ask(&w->agent, w->unit, 0);
+    agent_unit_set_error(&w->agent, w->unit, "first error");
+    assert_true(w->unit->reason_pending);
+    agent_unit_set_error(&w->agent, w->unit, "second error");
+    assert_false(w->unit->reason_pending);
+    failure_reason_drop(&w->agent);
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_only_the_error_of_a_later_failure_ends_with_it, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(test_a_new_error_does_not_wait_for_the_reason_of_the_last_one, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_nothing_has_changed, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_it_has_ended_by_itself, set_up, tear_down),
