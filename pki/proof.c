@@ -96,8 +96,7 @@ int pki_verify_proof(const void *proof, size_t proof_size, const void *text, siz
 
     if (r < 0)
         return r;
-    /* A joining host finds its root among the peer's certificates. One that is no authority proves nothing.
-     */
+    /* A joining host takes its root from the peer's certificates, so that root may be no authority. */
     for (size_t i = 0; i < root_count; i++) {
         struct pki_link *link = &links.items[links.count];
 

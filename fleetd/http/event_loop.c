@@ -62,9 +62,9 @@ void http_accept(struct listener *l)
         if (fd < 0)
             return;
         l->paused_until_ms = 0;
-        (void)MHD_add_connection(l->daemon, fd, (struct sockaddr *)&from,
-                                 size); /* On failure it closes 'fd'. */
-        http_run(l);                    /* Now the connection is counted. */
+        /* On failure it closes 'fd'. */
+        (void)MHD_add_connection(l->daemon, fd, (struct sockaddr *)&from, size);
+        http_run(l); /* Now the connection is counted. */
     }
 }
 

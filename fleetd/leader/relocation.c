@@ -56,11 +56,9 @@ static void log_copy(struct relocation *relocation)
     relocation->complaint_ms = now;
     log_error(
         "This host is at %s, but another host responds as the same server at %s, the address in the Raft "
-        "log, "
-        "or has done so since fleetd started: was the disk copied? No host can join this one. If this is the "
-        "copy, stop "
-        "fleetd here, move %s away, and let the host join; if that is the copy, switch it off, and restart "
-        "fleetd here",
+        "log, or has done so since fleetd started: was the disk copied? No host can join this one. If this "
+        "is the copy, stop fleetd here, move %s away, and let the host join; if that is the copy, switch it "
+        "off, and restart fleetd here",
         local_machine_address(leader->machine), relocation->from, leader->config->data_dir);
 }
 

@@ -279,7 +279,9 @@ void registry_copies_update(struct registry *registry, struct registry_unit *uni
 {
     const char *machine_id = unit->requirements->global ? "" : unit->target[0] != '\0' ? unit->target : NULL;
 
-    if (unit->copies.parsed != NULL) /* Those who keep these requirements must read them again. */
+    /* The kept plan borrows these requirements, and must read them again. The cache differs between hosts, so
+     * no command may depend on this entry. */
+    if (unit->copies.parsed != NULL)
         strlist_add(&registry->changes.units, unit->name);
     forget_parsed(&unit->copies);
     if (presumed != NULL) {

@@ -566,7 +566,6 @@ static void a_held_back_copy_reserves_what_its_revision_says(void **state)
     world_done(&w);
 }
 
-/* The canary keeps its revision when another rollout replaces the paused one. */
 /* The world compares each kept plan with a plan from scratch. */
 static void the_same_file_again_leaves_the_plan_current(void **state)
 {
@@ -581,6 +580,7 @@ static void the_same_file_again_leaves_the_plan_current(void **state)
     world_done(&w);
 }
 
+/* The canary keeps its revision when another rollout replaces the paused one. */
 static void a_held_back_copy_starts_with_its_revision(void **state)
 {
     struct world w;

@@ -476,7 +476,6 @@ static void a_drain_lets_a_running_job_finish(void **state)
     world_done(&w);
 }
 
-/* Between the end of the run and its note, neither of them is said to fit nowhere else. */
 /* Otherwise "fleetctl rollback" would report a success. */
 static void a_rollout_fails_with_its_job(void **state)
 {
@@ -517,6 +516,7 @@ static void a_previous_machine_does_not_start_the_job_again(void **state)
     world_done(&w);
 }
 
+/* Between the end of the run and its note, neither of them is said to fit nowhere else. */
 static void a_drain_waits_for_the_note_of_a_run(void **state)
 {
     static const char text[] = "the run of job.service has ended; recording its result";

@@ -99,8 +99,8 @@ static void what_is_away_counts(void **state)
     assert_step(with(&policy), "GOOD good away away", "waits: w3: why");
     /* What is down is updated first, and takes no other one away. */
     assert_step(with(&policy), "good good failed starting good", "updates w3 w4");
-    assert_step(with(&policy), "failed failed failed! good",
-                "updates w3 w1");                                         /* Another try is before that. */
+    /* A retry comes even before that. */
+    assert_step(with(&policy), "failed failed failed! good", "updates w3 w1");
     assert_step(with(&policy), "good good* good good*", "updates w2 w4"); /* Then what has a third content. */
 }
 
