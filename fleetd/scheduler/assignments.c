@@ -370,7 +370,7 @@ static void mark_waiting_timers(struct scheduler *scheduler, const char *service
  * services: they may have waited for the marked units. */
 static void mark_peers(struct scheduler *scheduler)
 {
-    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next) {
+    for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, mark->unit);
 
         for (size_t i = 0; unit != NULL && i < unit->requirements->machine_of.count; i++) {
@@ -465,8 +465,8 @@ void scheduler_update_shares(struct scheduler *scheduler, struct effects *out)
     _cleanup_(host_list_done) struct host_list marked = {0};
 
     mark_peers(scheduler);
-    HASH_SORT(scheduler->marks, compare_marks);
-    for (struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next) {
+    HASH_SORT(scheduler->marks.table, compare_marks);
+    for (struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next) {
         mark->found = registry_unit(scheduler->registry, mark->unit);
         distribute_mark(scheduler, mark, &marked);
     }

@@ -335,7 +335,7 @@ void gate_review_strays(struct scheduler *scheduler, struct effects *out)
         if (host->conflict_waits)
             scheduler_mark_unassigned(scheduler, host);
         scheduler_forget_plan(scheduler); /* It has counted what the strays reserve. */
-        scheduler->plan_wanted = true;
+        scheduler->placing.wanted = true;
         log_rejections(scheduler, host, out);
     }
 }

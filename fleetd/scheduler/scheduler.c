@@ -54,9 +54,10 @@ struct scheduler *scheduler_new(const struct registry *registry, uint64_t ttl_ms
     scheduler->services = NEW0(struct services);
     scheduler->notes = notes_new();
     scheduler->reboots = NEW0(struct reboot_watches);
-    scheduler->failures_due_ms = UINT64_MAX;
-    scheduler->updates_due_ms = scheduler->rollouts->due_ms = scheduler->own_move_ms = UINT64_MAX;
-    scheduler->handovers_due_ms = scheduler->budget_due_ms = UINT64_MAX;
+    scheduler->failures.due_ms = UINT64_MAX;
+    scheduler->placing.updates_due_ms = scheduler->rollouts->due_ms = scheduler->own_moves.next_ms =
+        UINT64_MAX;
+    scheduler->moves.handovers_due_ms = scheduler->budget.due_ms = UINT64_MAX;
     return scheduler;
 }
 
@@ -67,11 +68,11 @@ void scheduler_step_down(struct scheduler *scheduler)
         proposal_reset(&scheduler->proposals[i]);
     scheduler_drop_plan(scheduler);
     name_set_done(&scheduler->jobs->timer_jobs);
-    scheduler->plan_wanted = false;
-    scheduler->updates_due_ms = UINT64_MAX;
-    scheduler->braking = scheduler->shutdown_brake = false;
-    scheduler->expecting = scheduler->silence_ended = false;
-    scheduler->unjoined = 0;
+    scheduler->placing.wanted = false;
+    scheduler->placing.updates_due_ms = UINT64_MAX;
+    scheduler->brakes.mass_failure = scheduler->brakes.shutdown = false;
+    scheduler->detector.expecting = scheduler->detector.silence_ended = false;
+    scheduler->brakes.unjoined = 0;
     scheduler_forget_runs(scheduler);
     scheduler_forget_tries(scheduler);
     while (scheduler->hosts != NULL)
@@ -91,12 +92,12 @@ void scheduler_step_down(struct scheduler *scheduler)
     scheduler_forget_digests(scheduler);
     reboot_watches_clear(scheduler->reboots);
     scheduler_clear_marks(scheduler);
-    free(TAKE_PTR(scheduler->mark_from));
-    name_set_done(&scheduler->blocked);
-    name_set_done(&scheduler->moved);
-    scheduler->loading_since_ms = scheduler->detector_next_ms = 0;
-    scheduler->blocked_due = scheduler->unplaced_due = false;
-    scheduler->blocked_next_ms = 0;
+    free(TAKE_PTR(scheduler->marks.rest_from));
+    name_set_done(&scheduler->blocked.units);
+    name_set_done(&scheduler->moves.moved);
+    scheduler->planning.loading_since_ms = scheduler->detector.next_ms = 0;
+    scheduler->blocked.due = scheduler->marks.unplaced_due = false;
+    scheduler->blocked.next_ms = 0;
 }
 
 void scheduler_free(struct scheduler *scheduler)
@@ -131,9 +132,9 @@ void scheduler_set_ttl(struct scheduler *scheduler, uint64_t ttl_ms, uint64_t no
 
 void scheduler_set_placing(struct scheduler *scheduler, bool placing, uint64_t now_ms, struct effects *out)
 {
-    if (scheduler->placing_off == !placing)
+    if (scheduler->placing.off == !placing)
         return;
-    scheduler->placing_off = !placing;
+    scheduler->placing.off = !placing;
     if (!scheduler->leads)
         return;
     scheduler_begin_turn(scheduler, now_ms, 0);
@@ -216,8 +217,8 @@ void scheduler_lead(struct scheduler *scheduler, uint64_t term, uint64_t now_ms,
     scheduler->level = registry_level(scheduler->registry);
     scheduler->first_version = registry_version(scheduler->registry);
     scheduler->now_ms = now_ms;
-    scheduler->gather_until_ms = now_ms + SCHEDULER_GATHER_MS;
-    scheduler->detector_due_ms = UINT64_MAX;
+    scheduler->placing.gather_until_ms = now_ms + SCHEDULER_GATHER_MS;
+    scheduler->detector.due_ms = UINT64_MAX;
     expect_members(scheduler, now_ms);
     expect_targets(scheduler, now_ms);
     read_machines(scheduler);
@@ -247,11 +248,11 @@ void scheduler_tick(struct scheduler *scheduler, uint64_t now_ms, struct effects
 {
     if (!scheduler->leads)
         return;
-    scheduler->may_mark_more = true;
+    scheduler->marks.may_add_rest = true;
     if (scheduler_is_loading(scheduler)) {
         scheduler_begin_turn(scheduler, now_ms, 0);
         scheduler_load_plan(scheduler);
-    } else if (now_ms >= scheduler_detection_ms(scheduler) || scheduler->braking) {
+    } else if (now_ms >= scheduler_detection_ms(scheduler) || scheduler->brakes.mass_failure) {
         scheduler_begin_turn(scheduler, now_ms, scheduler_detector_late_ms(scheduler, now_ms));
         scheduler_detect_failures(scheduler, out);
     } else {
@@ -327,7 +328,7 @@ void scheduler_registry_changed(struct scheduler *scheduler, const struct regist
                                 uint64_t now_ms, struct effects *out)
 {
     scheduler_note_changes(scheduler, changes);
-    scheduler->seen_units = scheduler->seen_machines = 0;
+    scheduler->planning.seen_units = scheduler->planning.seen_machines = 0;
     if (!scheduler->leads)
         return;
     scheduler_begin_turn(scheduler, now_ms, 0);
@@ -355,7 +356,7 @@ void scheduler_registry_changed(struct scheduler *scheduler, const struct regist
         prepare_requests_repeat(scheduler);
     scheduler_mark_templates(scheduler, changes);
     if (changes->units.count > 0)
-        scheduler->plan_wanted = true;
+        scheduler->placing.wanted = true;
     scheduler_end_turn(scheduler, now_ms, out);
 }
 

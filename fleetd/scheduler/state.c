@@ -35,11 +35,11 @@ static struct mark *get_mark(struct scheduler *scheduler, const char *unit)
 
     scheduler_outdate(scheduler, unit);
 
-    NAME_HASH_FIND(scheduler->marks, unit, mark);
+    NAME_HASH_FIND(scheduler->marks.table, unit, mark);
     if (mark != NULL)
         return mark;
     mark = NEW_NAMED(struct mark, unit, unit);
-    NAME_HASH_ADD(scheduler->marks, unit, mark);
+    NAME_HASH_ADD(scheduler->marks.table, unit, mark);
     return mark;
 }
 
@@ -69,12 +69,12 @@ void scheduler_mark_globals(struct scheduler *scheduler, struct host *host)
 
 void scheduler_mark_unplaced(struct scheduler *scheduler)
 {
-    scheduler->unplaced_due = scheduler->rollouts->machines_changed = true;
+    scheduler->marks.unplaced_due = scheduler->rollouts->machines_changed = true;
 }
 
 void scheduler_mark_needing_lease(struct scheduler *scheduler)
 {
-    scheduler->blocked_due = true;
+    scheduler->blocked.due = true;
 }
 
 void scheduler_mark_held(struct scheduler *scheduler, struct host *host)
@@ -99,44 +99,44 @@ void scheduler_mark_host(struct scheduler *scheduler, struct host *host)
     scheduler->rollouts->machines_changed = true;
     scheduler_mark_held(scheduler, host);
     problems_note_machine(scheduler->problems, host->id);
-    scheduler->plan_wanted = true;
+    scheduler->placing.wanted = true;
 }
 
 void scheduler_mark_all(struct scheduler *scheduler)
 {
-    free(scheduler->mark_from);
-    scheduler->mark_from = xstrdup("");
-    scheduler->may_mark_more = true;
+    free(scheduler->marks.rest_from);
+    scheduler->marks.rest_from = xstrdup("");
+    scheduler->marks.may_add_rest = true;
     /* No instance may change before its rollout watches it. */
     for (const struct registry_unit *unit = registry_first_rollout(scheduler->registry); unit != NULL;
          unit = registry_next_rollout(unit))
         scheduler_mark(scheduler, unit->name);
-    scheduler->plan_wanted = true;
+    scheduler->placing.wanted = true;
 }
 
 static void mark_blocked(struct scheduler *scheduler)
 {
-    const size_t count = name_set_count(&scheduler->blocked) +
+    const size_t count = name_set_count(&scheduler->blocked.units) +
                          registry_index_count(scheduler->registry, INDEX_LEASED_OPEN, "");
     const struct registry_unit *unit;
 
-    scheduler->blocked_due = false;
-    scheduler->blocked_next_ms = count > BLOCKED_FEW ? scheduler->now_ms + count / BLOCKED_IN_ONE_MS : 0;
-    NAME_SET_FOREACH (entry, &scheduler->blocked)
+    scheduler->blocked.due = false;
+    scheduler->blocked.next_ms = count > BLOCKED_FEW ? scheduler->now_ms + count / BLOCKED_IN_ONE_MS : 0;
+    NAME_SET_FOREACH (entry, &scheduler->blocked.units)
         scheduler_mark(scheduler, entry->name);
-    name_set_done(&scheduler->blocked);
+    name_set_done(&scheduler->blocked.units);
     REGISTRY_FOREACH (unit, scheduler->registry, INDEX_LEASED_OPEN, "")
         scheduler_mark(scheduler, unit->name);
 }
 
 void scheduler_mark_more(struct scheduler *scheduler)
 {
-    _cleanup_(freep) char *from = scheduler->may_mark_more ? TAKE_PTR(scheduler->mark_from) : NULL;
+    _cleanup_(freep) char *from = scheduler->marks.may_add_rest ? TAKE_PTR(scheduler->marks.rest_from) : NULL;
     const struct registry_unit *unit;
     struct ordered_cursor at;
 
-    scheduler->may_mark_more = false;
-    if (scheduler->blocked_due && scheduler->now_ms >= scheduler->blocked_next_ms)
+    scheduler->marks.may_add_rest = false;
+    if (scheduler->blocked.due && scheduler->now_ms >= scheduler->blocked.next_ms)
         mark_blocked(scheduler);
     if (from == NULL)
         return;
@@ -144,7 +144,7 @@ void scheduler_mark_more(struct scheduler *scheduler)
     for (size_t i = 0; (unit = ordered_next_pointer(&at)) != NULL && i < MARKS_AT_ONCE; i++)
         scheduler_mark(scheduler, unit->name);
     if (unit != NULL)
-        scheduler->mark_from = xstrdup(unit->name);
+        scheduler->marks.rest_from = xstrdup(unit->name);
 }
 
 static void mark_free(struct mark *mark)
@@ -155,7 +155,7 @@ static void mark_free(struct mark *mark)
 
 void scheduler_clear_marks(struct scheduler *scheduler)
 {
-    HASH_FREE_ALL(scheduler->marks, mark_free);
+    HASH_FREE_ALL(scheduler->marks.table, mark_free);
 }
 
 /* ---- changes ---- */
@@ -184,17 +184,17 @@ void scheduler_free_drain(struct drain *drain)
 
 void scheduler_forget_plan(struct scheduler *scheduler)
 {
-    scheduler->plan = NULL;
-    scheduler_free_decision(TAKE_PTR(scheduler->all_facts));
-    scheduler_free_drain(TAKE_PTR(scheduler->drain));
-    scheduler->drain_known = false;
+    scheduler->planning.plan = NULL;
+    scheduler_free_decision(TAKE_PTR(scheduler->planning.all_facts));
+    scheduler_free_drain(TAKE_PTR(scheduler->moves.drain));
+    scheduler->moves.drain_known = false;
 }
 
 void scheduler_drop_plan(struct scheduler *scheduler)
 {
     scheduler_forget_plan(scheduler);
-    kept_plan_free(TAKE_PTR(scheduler->kept));
-    free(TAKE_PTR(scheduler->read_from));
+    kept_plan_free(TAKE_PTR(scheduler->planning.kept));
+    free(TAKE_PTR(scheduler->planning.read_from));
     scheduler->index.tracks = false;
     name_set_done(&scheduler->index.stale_units);
     name_set_done(&scheduler->index.stale_machines);
@@ -206,7 +206,7 @@ void scheduler_set_host_state(struct scheduler *scheduler, struct host *host, en
         return;
     /* The last machine that calls a new leader ends the waiting for all (turn.c). */
     if (host->state == MACHINE_SUSPECTED || (host->state == MACHINE_EXPECTED && state != MACHINE_READY))
-        scheduler->silence_ended = true;
+        scheduler->detector.silence_ended = true;
     host_set_state(host, state);
     scheduler_forget_plan(scheduler);
     scheduler_mark_host(scheduler, host);
@@ -320,8 +320,8 @@ const char *scheduler_drain_cause(const struct scheduler *scheduler, const struc
         return "is being drained";
     if (machine_has_reboot_mark(machine))
         return "is being rebooted";
-    return host != NULL && host->shutdown > SHUTDOWN_BEGUN && !scheduler->shutdown_brake ? "is shutting down"
-                                                                                         : NULL;
+    return host != NULL && host->shutdown > SHUTDOWN_BEGUN && !scheduler->brakes.shutdown ? "is shutting down"
+                                                                                          : NULL;
 }
 
 bool scheduler_is_drained(const struct scheduler *scheduler, const struct registry_unit *unit)

@@ -57,11 +57,90 @@ struct drain {
     bool *leaves;      /* For each change of that plan: whether the unit can move now. */
 };
 
+struct marks {
+    struct mark *table; /* By unit. */
+    char *rest_from;    /* The units from this name on are yet to be marked; NULL: none is. */
+    bool may_add_rest;  /* This turn marks some of the rest. */
+    bool unplaced_due;  /* The status of any unit without a machine may have changed. */
+};
+
+/* The units with OnDisconnect=stop that wait for another machine. */
+struct blocked_units {
+    struct name_set units;
+    bool due;         /* The units are to be marked. */
+    uint64_t next_ms; /* The units are not marked before this time. */
+};
+
+/* liveness/failure_detector.h */
+struct detector {
+    uint64_t due_ms;    /* No host changes its state by silence before. */
+    uint64_t next_ms;   /* The failure detector pauses until then, and is not late before. */
+    bool expecting;     /* Some machine has not called this leader yet. */
+    bool silence_ended; /* Some machine has answered again, or is given up. */
+};
+
+/* Why units stay on machines that they would otherwise leave. */
+struct brakes {
+    bool mass_failure; /* The mass-failure brake is on, and was logged. */
+    size_t unjoined;   /* Machines of a restored cluster that have not joined this one, as last logged. */
+    bool shutdown;     /* Most machines are being shut down together: no unit is moved off them. */
+};
+
+/* The kept plan, and how much of the registry it knows (placement/plan.h). */
+struct planning {
+    struct kept_plan *kept;    /* NULL: made when it is needed. */
+    const struct plan *plan;   /* The result of 'kept'; NULL: the facts are read again when it is needed. */
+    char *read_from;           /* The plan lacks the units from this name on; NULL: it has all. */
+    uint64_t loading_since_ms; /* Since when the plan is being loaded; 0: it is not. */
+    unsigned level;            /* The feature level that the plan was begun with. */
+    size_t seen_units, seen_machines; /* The plan knows of that many of the registry's present changes. */
+    struct decision *all_facts;       /* scheduler_facts(); NULL: made when they are needed. */
+};
+
+/* When the leader proposes placements (placement/decide.h). */
+struct placing {
+    bool off;                 /* scheduler_set_placing(false) holds. */
+    bool wanted;              /* Something that placement depends on has changed. */
+    uint64_t gather_until_ms; /* Until then, units are placed only if every machine has called. */
+    uint64_t updates_due_ms;  /* When the registry gets the collected updates; UINT64_MAX: there are none. */
+    struct external_request *external; /* What other schedulers ask for, the oldest first. */
+};
+
+/* moves/drain.h, moves/handover.h */
+struct moves {
+    struct drain *drain; /* The present planned moves; NULL: there are none, or 'drain_known' is false. */
+    bool drain_known;
+    /* The moved units whose previous machines the registry may be able to forget. Those that wait for a lost
+     * machine are left out until they are marked again. */
+    struct name_set moved;
+    uint64_t handovers_due_ms; /* When the handovers must be reviewed. */
+};
+
+/* moves/budget.h */
+struct budget_state {
+    struct move_wait *waits; /* The planned moves that wait for the budget, by unit. */
+    uint64_t due_ms;         /* When the waits must be reviewed. */
+    bool spent;              /* The last decision has moved replicas. */
+};
+
+/* moves/failure_limit.h */
+struct failures {
+    struct failing_unit *units; /* In the order of their first failure. */
+    size_t avoided_count;       /* All pairs of a unit and a machine that the unit avoids. */
+    uint64_t due_ms;            /* When the failures must be reviewed. */
+};
+
+/* The moves that the leader makes by itself (moves/rebalance.h). */
+struct own_moves {
+    uint64_t next_ms;     /* When the leader may move the next unit; UINT64_MAX: never. */
+    struct strlist units; /* The moved units, the last one at the end. */
+    uint64_t forget_ms;   /* When 'units' is forgotten. */
+};
+
 struct scheduler {
     const struct registry *registry;
     uint64_t ttl_ms;
     bool leads;
-    bool placing_off;       /* scheduler_set_placing(false) holds. */
     uint64_t now_ms;        /* The time of the latest input. */
     int64_t wall_offset_ms; /* This host's wall clock, less its monotonic one. */
     uint64_t term;
@@ -71,52 +150,18 @@ struct scheduler {
 
     struct host *hosts; /* Sorted by id. */
     struct host_index index;
-    uint64_t detector_due_ms;  /* No host changes its state by silence before. */
-    uint64_t detector_next_ms; /* The failure detector pauses until then, and is not late before. */
-    struct mark *marks;
-    char *mark_from;          /* The units from this name on are yet to be marked; NULL: none is. */
-    bool may_mark_more;       /* This turn marks some of them. */
-    struct name_set blocked;  /* Units with OnDisconnect=stop that wait for another machine. */
-    bool blocked_due;         /* They are to be marked, */
-    uint64_t blocked_next_ms; /* but not before this time. */
-    bool unplaced_due;        /* The status of any unit without a machine may have changed. */
-    bool expecting;           /* Some machine has not called this leader yet. */
-    bool silence_ended;       /* Some machine has answered again, or is given up. */
+    struct detector detector;
+    struct brakes brakes;
 
-    bool braking;        /* The mass-failure brake is on, and was logged. */
-    size_t unjoined;     /* Machines of a restored cluster that have not joined this one, as last logged. */
-    bool shutdown_brake; /* Most machines are being shut down together: no unit is moved off them. */
+    struct marks marks;
+    struct blocked_units blocked;
 
-    struct kept_plan *kept;           /* NULL: made when it is needed. */
-    char *read_from;                  /* It lacks units from this name on; NULL: it has all. */
-    uint64_t loading_since_ms;        /* Since when it is being loaded; 0: it is not. */
-    const struct plan *plan;          /* Its result; NULL: the facts are read again when it is needed. */
-    unsigned plan_level;              /* The feature level that it was begun with. */
-    size_t seen_units, seen_machines; /* The plan knows of that many of the registry's present changes. */
-
-    struct decision *all_facts; /* scheduler_facts(); NULL: made when they are needed. */
-    struct drain *drain; /* The present planned moves; NULL: there are none, or 'drain_known' is false. */
-    bool drain_known;
-    bool plan_wanted;         /* Something that placement depends on has changed. */
-    uint64_t gather_until_ms; /* Until then, units are placed only if every machine has called. */
-    uint64_t updates_due_ms;  /* When the registry gets the collected updates; UINT64_MAX: there are none. */
-    /* The moved units whose previous machines the registry may be able to forget. Those that wait for a lost
-     * machine are left out until they are marked again. */
-    struct name_set moved;
-    struct external_request *external; /* What other schedulers ask for, the oldest first. */
-    uint64_t handovers_due_ms;         /* When the handovers must be reviewed. */
-
-    struct move_wait *move_waits; /* The planned moves that wait for the budget (budget.h), by unit. */
-    uint64_t budget_due_ms;       /* When they must be reviewed. */
-    bool budget_spent;            /* The last decision has moved replicas. */
-
-    struct failing_unit *failing; /* In the order of their first failure. */
-    size_t avoided_count;         /* All pairs of a unit and a machine that the unit avoids. */
-    uint64_t failures_due_ms;     /* When the failures must be reviewed. */
-
-    uint64_t own_move_ms; /* When the leader may move a unit by itself (rebalance.h); UINT64_MAX: never. */
-    struct strlist own_moves;  /* The units that it has moved so, the last one at the end. */
-    uint64_t own_moves_due_ms; /* When this list is forgotten. */
+    struct planning planning;
+    struct placing placing;
+    struct moves moves;
+    struct budget_state budget;
+    struct failures failures;
+    struct own_moves own_moves;
 
     struct prepare_requests *requests;  /* prepare/requests.h */
     struct rollouts *rollouts;          /* rollouts/state.h */

@@ -499,7 +499,7 @@ static void status_placed(struct scheduler_status *status, const struct schedule
     if (host == NULL || host->state == MACHINE_LOST) {
         set_outcome(status, OUTCOME_WAITING,
                     xasprintf("%s is lost; %s", scheduler_hostname(scheduler, unit->target),
-                              scheduler->placing_off
+                              scheduler->placing.off
                                   ? "scheduling is disabled: the leader has disable_engine set"
                                   : "rescheduling the unit"));
         return;
@@ -597,7 +597,7 @@ static void status_unplaced(struct scheduler_status *status, const struct schedu
     char *at_home;
 
     status->wanted_count = 1;
-    if (scheduler->leads && scheduler->placing_off) {
+    if (scheduler->leads && scheduler->placing.off) {
         set_outcome(status, OUTCOME_WAITING,
                     xstrdup("scheduling is disabled: the leader has disable_engine set, and no other machine "
                             "can become the leader"));
@@ -613,7 +613,7 @@ static void status_unplaced(struct scheduler_status *status, const struct schedu
         return;
     }
     registry_machines(scheduler->registry, &count);
-    if (pending == NULL || (scheduler->plan_wanted && count == 0)) {
+    if (pending == NULL || (scheduler->placing.wanted && count == 0)) {
         set_outcome(status, OUTCOME_WAITING, xstrdup("about to be placed"));
         return;
     }
@@ -774,7 +774,7 @@ struct scheduler_status *scheduler_status_with(const struct scheduler *scheduler
         status_global(status, scheduler, unit, machines_max == 0);
     else if (scheduler_home_is_gone(scheduler, unit))
         status_homeless(status, scheduler, unit);
-    else if (scheduler->leads && !scheduler->placing_off && scheduler_must_fall_back(scheduler, unit))
+    else if (scheduler->leads && !scheduler->placing.off && scheduler_must_fall_back(scheduler, unit))
         set_outcome(status, OUTCOME_WAITING, xstrdup("about to roll back to its old revision"));
     else if (unit->target[0] != '\0')
         status_placed(status, scheduler, unit);

@@ -110,18 +110,19 @@ static uint64_t decision_due_ms(const struct scheduler *scheduler)
     const uint64_t retry_ms = scheduler->proposals[PROPOSAL_SCHEDULE].retry_ms;
     const bool all_called = scheduler_first_expected(scheduler) == NULL;
 
-    return all_called || retry_ms > scheduler->gather_until_ms ? retry_ms : scheduler->gather_until_ms;
+    return all_called || retry_ms > scheduler->placing.gather_until_ms ? retry_ms
+                                                                       : scheduler->placing.gather_until_ms;
 }
 
 /* An external scheduler may move any unit. */
 static bool may_move(const struct scheduler *scheduler, const char *unit)
 {
-    return scheduler->external != NULL || plan_find_change(scheduler_plan(scheduler), unit) != NULL;
+    return scheduler->placing.external != NULL || plan_find_change(scheduler_plan(scheduler), unit) != NULL;
 }
 
 static bool may_decide(const struct scheduler *scheduler)
 {
-    return scheduler->plan_wanted && !scheduler->placing_off &&
+    return scheduler->placing.wanted && !scheduler->placing.off &&
            !scheduler->proposals[PROPOSAL_SCHEDULE].in_flight &&
            !scheduler_move_awaits_run(scheduler, may_move);
 }
@@ -137,11 +138,11 @@ static void announce_all_called(struct scheduler *scheduler, struct effects *out
                               0;
 
     /* Units without a place may have waited for a silent machine (status.c). */
-    if ((scheduler->expecting && !expecting) ||
-        ((scheduler->silence_ended || scheduler->unplaced_due) && has_unplaced))
+    if ((scheduler->detector.expecting && !expecting) ||
+        ((scheduler->detector.silence_ended || scheduler->marks.unplaced_due) && has_unplaced))
         strlist_add(&effects_add(out, EFFECT_SETTLED)->names, "");
-    scheduler->expecting = expecting;
-    scheduler->silence_ended = scheduler->unplaced_due = false;
+    scheduler->detector.expecting = expecting;
+    scheduler->detector.silence_ended = scheduler->marks.unplaced_due = false;
 }
 
 /* Much of a turn may ask the plan, which would then be read at once. So the turn lasts until the plan is
@@ -149,16 +150,16 @@ static void announce_all_called(struct scheduler *scheduler, struct effects *out
 static bool awaits_plan(struct scheduler *scheduler, uint64_t now_ms)
 {
     if (scheduler_is_loading(scheduler)) {
-        if (scheduler->loading_since_ms == 0)
-            scheduler->loading_since_ms = now_ms;
+        if (scheduler->planning.loading_since_ms == 0)
+            scheduler->planning.loading_since_ms = now_ms;
         return true;
     }
-    if (scheduler->loading_since_ms == 0)
+    if (scheduler->planning.loading_since_ms == 0)
         return false;
-    scheduler_excuse_silence(scheduler, now_ms - scheduler->loading_since_ms);
-    if (scheduler->gather_until_ms > scheduler->loading_since_ms)
-        scheduler->gather_until_ms += now_ms - scheduler->loading_since_ms;
-    scheduler->loading_since_ms = 0;
+    scheduler_excuse_silence(scheduler, now_ms - scheduler->planning.loading_since_ms);
+    if (scheduler->placing.gather_until_ms > scheduler->planning.loading_since_ms)
+        scheduler->placing.gather_until_ms += now_ms - scheduler->planning.loading_since_ms;
+    scheduler->planning.loading_since_ms = 0;
     return false;
 }
 
@@ -170,7 +171,8 @@ void scheduler_end_turn(struct scheduler *scheduler, uint64_t now_ms, struct eff
     }
     if (awaits_plan(scheduler, now_ms))
         return;
-    if (scheduler->braking || scheduler->unjoined > 0) /* A machine that has just called may have ended it. */
+    if (scheduler->brakes.mass_failure ||
+        scheduler->brakes.unjoined > 0) /* A machine that has just called may have ended it. */
         scheduler_detect_given_up(scheduler, out);
     gate_review_strays(scheduler, out);
     scheduler_shutdown_update(scheduler, out);
@@ -181,14 +183,14 @@ void scheduler_end_turn(struct scheduler *scheduler, uint64_t now_ms, struct eff
     scheduler_review_budget(scheduler);
     scheduler_review_tries(scheduler, out);
     scheduler_propose_runs(scheduler, out);
-    if (now_ms >= scheduler->updates_due_ms) {
-        scheduler->updates_due_ms = UINT64_MAX;
-        scheduler->plan_wanted = true;
+    if (now_ms >= scheduler->placing.updates_due_ms) {
+        scheduler->placing.updates_due_ms = UINT64_MAX;
+        scheduler->placing.wanted = true;
     }
-    if (now_ms >= scheduler->own_move_ms)
-        scheduler->plan_wanted = true;
+    if (now_ms >= scheduler->own_moves.next_ms)
+        scheduler->placing.wanted = true;
     if (may_decide(scheduler) && now_ms >= decision_due_ms(scheduler)) {
-        scheduler->plan_wanted = false;
+        scheduler->placing.wanted = false;
         scheduler_decide(scheduler, out);
     }
     scheduler_answer_external(scheduler, out);
@@ -214,7 +216,7 @@ void scheduler_end_turn(struct scheduler *scheduler, uint64_t now_ms, struct eff
     forget_removed_hosts(scheduler, out);
     scheduler_review_problems(scheduler);
     keep_busy_hosts(scheduler);
-    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
+    for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next)
         strlist_add(&effects_add(out, EFFECT_SETTLED)->names, mark->unit);
     announce_all_called(scheduler, out);
     scheduler_propose_notes(scheduler, out);
@@ -228,22 +230,23 @@ uint64_t scheduler_deadline_ms(const struct scheduler *scheduler)
 
     if (!scheduler->leads)
         return UINT64_MAX;
-    if (scheduler->rollouts->has_proven || scheduler->mark_from != NULL || scheduler_is_loading(scheduler) ||
-        (scheduler->blocked_due && scheduler->now_ms >= scheduler->blocked_next_ms))
+    if (scheduler->rollouts->has_proven || scheduler->marks.rest_from != NULL ||
+        scheduler_is_loading(scheduler) ||
+        (scheduler->blocked.due && scheduler->now_ms >= scheduler->blocked.next_ms))
         return scheduler->now_ms;
     deadline_ms = scheduler_detector_deadline_ms(scheduler);
-    if (scheduler->blocked_due)
-        deadline_ms = earlier_ms(deadline_ms, scheduler->blocked_next_ms);
+    if (scheduler->blocked.due)
+        deadline_ms = earlier_ms(deadline_ms, scheduler->blocked.next_ms);
     deadline_ms = earlier_ms(deadline_ms, gate_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_shutdown_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_failures_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_drains_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_tries_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_runs_deadline_ms(scheduler));
-    deadline_ms = earlier_ms(deadline_ms, scheduler->budget_due_ms);
-    deadline_ms = earlier_ms(deadline_ms, scheduler->updates_due_ms);
+    deadline_ms = earlier_ms(deadline_ms, scheduler->budget.due_ms);
+    deadline_ms = earlier_ms(deadline_ms, scheduler->placing.updates_due_ms);
     deadline_ms = earlier_ms(deadline_ms, scheduler_rollouts_deadline_ms(scheduler));
-    deadline_ms = earlier_ms(deadline_ms, scheduler->handovers_due_ms);
+    deadline_ms = earlier_ms(deadline_ms, scheduler->moves.handovers_due_ms);
     deadline_ms = earlier_ms(deadline_ms, scheduler_timer_jobs_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_services_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_starts_deadline_ms(scheduler));
@@ -251,8 +254,8 @@ uint64_t scheduler_deadline_ms(const struct scheduler *scheduler)
     deadline_ms = earlier_ms(deadline_ms, scheduler_notes_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_home_uses_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_digests_deadline_ms(scheduler));
-    if (!scheduler->plan_wanted)
-        deadline_ms = earlier_ms(deadline_ms, scheduler->own_move_ms);
+    if (!scheduler->placing.wanted)
+        deadline_ms = earlier_ms(deadline_ms, scheduler->own_moves.next_ms);
     deadline_ms = earlier_ms(deadline_ms, scheduler_lease_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_lease_awaited_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, forget_due_ms(scheduler));

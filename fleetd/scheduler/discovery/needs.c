@@ -300,7 +300,7 @@ void scheduler_note_needs(struct scheduler *scheduler)
     }
     if (services->units == NULL)
         return;
-    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next) {
+    for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next) {
         struct service_unit *unit = service_unit_find(scheduler, mark->unit);
 
         if (unit != NULL)

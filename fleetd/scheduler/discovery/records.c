@@ -256,7 +256,7 @@ bool service_is_unknown(const struct scheduler *scheduler, const struct service 
 
         if (known == NULL)
             continue;
-        if (is_everywhere(known) && scheduler->expecting)
+        if (is_everywhere(known) && scheduler->detector.expecting)
             return true;
         for (const struct registry_copy *copy = registry_first_copy(known); copy != NULL;
              copy = registry_next_copy(copy))

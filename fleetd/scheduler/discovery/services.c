@@ -36,7 +36,7 @@ static void mark_services(struct scheduler *scheduler)
 {
     if (scheduler->services->units == NULL)
         return;
-    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
+    for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next)
         service_mark_served(scheduler, mark->unit);
 }
 
@@ -51,7 +51,7 @@ static void note_needers(struct scheduler *scheduler, const struct service *serv
         if (unit != NULL && unit->requirements->job.run_once && unit->target[0] == '\0') {
             scheduler_outdate(scheduler, unit->name);
             scheduler_forget_plan(scheduler);
-            scheduler->plan_wanted = true;
+            scheduler->placing.wanted = true;
         }
     }
 }
@@ -61,7 +61,7 @@ void scheduler_note_services(struct scheduler *scheduler)
     struct service *service;
 
     /* A machine may have reported another revision, with other names. */
-    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
+    for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next)
         service_index_mark(scheduler, mark);
     scheduler_note_withdrawals(scheduler);
     scheduler_note_needs(scheduler);
@@ -273,9 +273,9 @@ static uint64_t held_until_ms(const struct scheduler *scheduler, const struct se
 
     if (scheduler->now_ms < service->paced_until_ms)
         return service->paced_until_ms;
-    return scheduler->now_ms < scheduler->gather_until_ms && behind != NULL &&
+    return scheduler->now_ms < scheduler->placing.gather_until_ms && behind != NULL &&
                    service_is_unknown(scheduler, behind)
-               ? scheduler->gather_until_ms
+               ? scheduler->placing.gather_until_ms
                : 0;
 }
 

@@ -47,7 +47,7 @@ void scheduler_record_starts(struct scheduler *scheduler, struct effects *out)
     struct name_set *due = &scheduler->services->starts;
     Fleet__Command *command;
 
-    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
+    for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next)
         if (must_record(scheduler, registry_unit(scheduler->registry, mark->unit)))
             name_set_add(due, mark->unit);
     if (scheduler->now_ms < scheduler_starts_deadline_ms(scheduler))

@@ -68,7 +68,7 @@ void scheduler_record_home_uses(struct scheduler *scheduler, struct effects *out
     Fleet__ChangeHomes body = FLEET__CHANGE_HOMES__INIT;
     Fleet__Command *command;
 
-    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
+    for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next)
         if (find_user(scheduler, registry_unit(scheduler->registry, mark->unit)) != NULL)
             watch_unit(scheduler, mark->unit);
     while (scheduler->home_uses != NULL && scheduler_home_uses_deadline_ms(scheduler) <= scheduler->now_ms &&

@@ -240,7 +240,7 @@ static void mark_dependents_of(struct scheduler *scheduler, const char *job)
 
 void scheduler_mark_dependents(struct scheduler *scheduler)
 {
-    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next) {
+    for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next) {
         const struct registry_unit *template;
 
         if (!may_be_job(scheduler, mark->unit))

@@ -472,7 +472,7 @@ void scheduler_end_runs(struct scheduler *scheduler, bool applied, struct effect
     if (applied)
         scheduler_end_timers(scheduler);
     scheduler_forget_plan(scheduler); /* Units whose runs are stored may leave their machines now. */
-    scheduler->plan_wanted = true;
+    scheduler->placing.wanted = true;
 }
 
 uint64_t scheduler_runs_deadline_ms(const struct scheduler *scheduler)

@@ -72,7 +72,7 @@ void scheduler_review_timer_jobs(struct scheduler *scheduler, struct effects *ou
 
     if (registry_level(scheduler->registry) < FEATURE_LEVEL_JOBS)
         return;
-    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
+    for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next)
         if ((job = registry_unit(scheduler->registry, mark->unit)) != NULL &&
             (must_load(job) || must_start(scheduler, job)))
             name_set_add(due, job->name);

@@ -136,7 +136,7 @@ void scheduler_review_tries(struct scheduler *scheduler, struct effects *out)
 {
     struct job_try *next, *after;
 
-    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next) {
+    for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, mark->unit);
 
         if (needs_try(scheduler, unit)) {
@@ -167,7 +167,7 @@ void scheduler_review_tries(struct scheduler *scheduler, struct effects *out)
         } else if (scheduler->now_ms >= next->due_ms && !next->due) {
             next->due = true;
             name_set_add(&scheduler->jobs->due_tries, next->unit);
-            scheduler->plan_wanted = true;
+            scheduler->placing.wanted = true;
             scheduler_mark(scheduler, next->unit);
         }
     }

@@ -167,18 +167,18 @@ static void log_brake(struct scheduler *scheduler, struct effects *out)
 {
     size_t of, missing = scheduler_count_missing(scheduler, NULL), unjoined = count_unjoined(scheduler);
 
-    if (unjoined > 0 && unjoined != scheduler->unjoined)
+    if (unjoined > 0 && unjoined != scheduler->brakes.unjoined)
         effects_add_log(out, NEWS_BRAKE_ON, LOG_NOTICE, "", NULL, "",
                         "%zu machines from the backup have not joined the restored cluster: their units are "
                         "not rescheduled until they join or are confirmed lost (fleetctl confirm-lost)",
                         unjoined);
-    scheduler->unjoined = unjoined;
+    scheduler->brakes.unjoined = unjoined;
     missing -= unjoined;
-    if ((missing > 0) == scheduler->braking)
+    if ((missing > 0) == scheduler->brakes.mass_failure)
         return;
-    scheduler->braking = missing > 0;
+    scheduler->brakes.mass_failure = missing > 0;
     scheduler_count_missing(scheduler, &of);
-    if (scheduler->braking)
+    if (scheduler->brakes.mass_failure)
         effects_add_log(
             out, NEWS_BRAKE_ON, LOG_CRIT, "", NULL, "",
             "%zu of %zu machines became unreachable at the same time: their units are not rescheduled until "
@@ -330,15 +330,15 @@ void scheduler_detect_failures(struct scheduler *scheduler, struct effects *out)
             host->long_lost = true;
     braking = brake_holds(scheduler); /* Checked once, before any state changes: machines that fall silent
                                          together get the same state. */
-    for (; next != NULL && HASH_COUNT(scheduler->marks) < PASS_MARKS_MAX; next = next->hh.next)
+    for (; next != NULL && HASH_COUNT(scheduler->marks.table) < PASS_MARKS_MAX; next = next->hh.next)
         if (next->state != MACHINE_LOST)
             update_state(scheduler, next, braking, out);
-    scheduler->detector_next_ms = scheduler->now_ms;
+    scheduler->detector.next_ms = scheduler->now_ms;
     if (next != NULL) {
-        scheduler->detector_due_ms = scheduler->now_ms;
+        scheduler->detector.due_ms = scheduler->now_ms;
         return;
     }
-    scheduler->detector_next_ms += HASH_COUNT(scheduler->hosts) / HOSTS_IN_ONE_MS;
+    scheduler->detector.next_ms += HASH_COUNT(scheduler->hosts) / HOSTS_IN_ONE_MS;
     log_brake(scheduler, out);
     scheduler_plan_detection(scheduler);
 }
@@ -486,8 +486,9 @@ static uint64_t state_ends_ms(const struct scheduler *scheduler, const struct ho
     if (host->state == MACHINE_READY)
         return half_ms;
     if (host->state == MACHINE_LOST) /* When it stops to count for the brake. */
-        return scheduler->braking && lost_lately(host) ? host->heard_ms + BRAKE_WINDOW_MS(scheduler->ttl_ms)
-                                                       : UINT64_MAX;
+        return scheduler->brakes.mass_failure && lost_lately(host)
+                   ? host->heard_ms + BRAKE_WINDOW_MS(scheduler->ttl_ms)
+                   : UINT64_MAX;
     if (host->state == MACHINE_SUSPECTED && host->session_id != 0 && scheduler->now_ms < half_ms)
         return scheduler->now_ms; /* It was heard again, and is READY at once. */
     silent_ends_ms = silent_state_ends_ms(scheduler, host);
@@ -508,25 +509,25 @@ uint64_t scheduler_detector_late_ms(const struct scheduler *scheduler, uint64_t 
         if (host->state != MACHINE_LOST && host->state != MACHINE_MISSING &&
             state_ends_ms(scheduler, host) < first_ms && !is_given_up(scheduler, host))
             first_ms = state_ends_ms(scheduler, host);
-    if (first_ms < scheduler->detector_next_ms)
-        first_ms = scheduler->detector_next_ms;
+    if (first_ms < scheduler->detector.next_ms)
+        first_ms = scheduler->detector.next_ms;
     return now_ms > first_ms ? now_ms - first_ms : 0;
 }
 
 uint64_t scheduler_detection_ms(const struct scheduler *scheduler)
 {
-    return scheduler->detector_due_ms > scheduler->detector_next_ms ? scheduler->detector_due_ms
-                                                                    : scheduler->detector_next_ms;
+    return scheduler->detector.due_ms > scheduler->detector.next_ms ? scheduler->detector.due_ms
+                                                                    : scheduler->detector.next_ms;
 }
 
 void scheduler_watch_silence(struct scheduler *scheduler, const struct host *host)
 {
-    scheduler->detector_due_ms = earlier_ms(scheduler->detector_due_ms, state_ends_ms(scheduler, host));
+    scheduler->detector.due_ms = earlier_ms(scheduler->detector.due_ms, state_ends_ms(scheduler, host));
 }
 
 void scheduler_plan_detection(struct scheduler *scheduler)
 {
-    scheduler->detector_due_ms = UINT64_MAX;
+    scheduler->detector.due_ms = UINT64_MAX;
     for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
         scheduler_watch_silence(scheduler, host);
 }

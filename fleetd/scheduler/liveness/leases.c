@@ -73,7 +73,7 @@ void scheduler_lease_await(struct scheduler *scheduler, struct host *host, const
     uint64_t end_ms = scheduler_lease_end_ms(scheduler, holder, unit);
 
     if (scheduler_needs_lease(unit))
-        name_set_add(&scheduler->blocked, unit->name);
+        name_set_add(&scheduler->blocked.units, unit->name);
     if (end_ms == 0 || (host->awaited_ms != 0 && end_ms >= host->awaited_ms))
         return;
     host->awaited_ms = end_ms;

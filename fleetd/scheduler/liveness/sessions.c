@@ -159,15 +159,15 @@ static void handle_report(struct scheduler *scheduler, struct host *host, const 
     /* The unit may have waited for the end of the change, or of its run, to leave. */
     if (was_busy && !is_busy(scheduler, unit)) {
         scheduler_forget_plan(scheduler);
-        scheduler->plan_wanted = true;
+        scheduler->placing.wanted = true;
     }
     if ((report == NULL || report_is_down(report)) && may_free_awaited_room(scheduler, host)) {
         scheduler_forget_plan(scheduler); /* Perhaps for what the unit has used. */
-        scheduler->plan_wanted = true;
+        scheduler->placing.wanted = true;
     }
     if (unit != NULL && may_return_to(scheduler, host, unit)) {
         scheduler_forget_plan(scheduler);
-        scheduler->plan_wanted = true;
+        scheduler->placing.wanted = true;
     }
     if (report == NULL)
         spare_room_note_change(scheduler);
@@ -178,9 +178,9 @@ static void handle_report(struct scheduler *scheduler, struct host *host, const 
     if (registry_in_handover(unit) &&
         somebody_waits(scheduler)) { /* Perhaps for the memory of the old copy. */
         scheduler_forget_plan(scheduler);
-        scheduler->plan_wanted = true;
-    } else if (scheduler->updates_due_ms == UINT64_MAX) {
-        scheduler->updates_due_ms = scheduler->now_ms + SCHEDULER_UPDATES_MS;
+        scheduler->placing.wanted = true;
+    } else if (scheduler->placing.updates_due_ms == UINT64_MAX) {
+        scheduler->placing.updates_due_ms = scheduler->now_ms + SCHEDULER_UPDATES_MS;
     }
 }
 
@@ -315,7 +315,7 @@ void scheduler_set_capacity(struct scheduler *scheduler, const char *machine_id,
         return;
     scheduler_begin_turn(scheduler, now_ms, 0);
     scheduler_forget_plan(scheduler);
-    scheduler->plan_wanted = true;
+    scheduler->placing.wanted = true;
     if (scheduler_plan(scheduler)->change_count > 0)
         scheduler_mark_unplaced(scheduler);
     scheduler_end_turn(scheduler, now_ms, out);

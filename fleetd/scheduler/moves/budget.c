@@ -295,7 +295,7 @@ static struct move_wait *wait_new(const char *unit, const struct account *accoun
 /* Takes over the table, and marks the units whose status changes. */
 static void replace_waits(struct scheduler *scheduler, struct move_wait *table)
 {
-    struct move_wait *old = scheduler->move_waits, *other;
+    struct move_wait *old = scheduler->budget.waits, *other;
 
     for (const struct move_wait *wait = table; wait != NULL; wait = wait->hh.next) {
         HASH_FIND_STR(old, wait->unit, other);
@@ -308,7 +308,7 @@ static void replace_waits(struct scheduler *scheduler, struct move_wait *table)
             scheduler_mark(scheduler, wait->unit);
     }
     HASH_FREE_ALL(old, wait_free);
-    scheduler->move_waits = table;
+    scheduler->budget.waits = table;
 }
 
 bool scheduler_spend_budget(struct scheduler *scheduler, const struct drain *drain)
@@ -328,30 +328,30 @@ bool scheduler_spend_budget(struct scheduler *scheduler, const struct drain *dra
         HASH_ADD_KEYPTR(hh, table, wait->unit, strlen(wait->unit), wait);
     }
     replace_waits(scheduler, table);
-    scheduler->budget_due_ms = table != NULL ? budget->due_ms : UINT64_MAX;
-    scheduler->budget_spent = any && budget->accounts != NULL;
+    scheduler->budget.due_ms = table != NULL ? budget->due_ms : UINT64_MAX;
+    scheduler->budget.spent = any && budget->accounts != NULL;
     return any;
 }
 
 void scheduler_review_budget(struct scheduler *scheduler)
 {
-    if (scheduler->move_waits != NULL &&
-        (scheduler->marks != NULL || scheduler->now_ms >= scheduler->budget_due_ms) &&
+    if (scheduler->budget.waits != NULL &&
+        (scheduler->marks.table != NULL || scheduler->now_ms >= scheduler->budget.due_ms) &&
         scheduler_spend_budget(scheduler, scheduler_drain(scheduler)))
-        scheduler->plan_wanted = true;
+        scheduler->placing.wanted = true;
 }
 
 void scheduler_forget_budget(struct scheduler *scheduler)
 {
-    HASH_FREE_ALL(scheduler->move_waits, wait_free);
-    scheduler->budget_due_ms = UINT64_MAX;
-    scheduler->budget_spent = false;
+    HASH_FREE_ALL(scheduler->budget.waits, wait_free);
+    scheduler->budget.due_ms = UINT64_MAX;
+    scheduler->budget.spent = false;
 }
 
 const struct move_wait *scheduler_move_wait(const struct scheduler *scheduler, const char *unit)
 {
     struct move_wait *wait;
 
-    HASH_FIND_STR(scheduler->move_waits, unit, wait);
+    HASH_FIND_STR(scheduler->budget.waits, unit, wait);
     return wait;
 }

@@ -40,5 +40,5 @@ void scheduler_forget_budget(struct scheduler *scheduler);
 /* Whether a command in flight may take replicas away. A rollout must not take others meanwhile. */
 static inline bool scheduler_budget_is_in_flight(const struct scheduler *scheduler)
 {
-    return scheduler->budget_spent && scheduler->proposals[PROPOSAL_SCHEDULE].in_flight;
+    return scheduler->budget.spent && scheduler->proposals[PROPOSAL_SCHEDULE].in_flight;
 }

@@ -156,7 +156,8 @@ static void find_failing(const struct scheduler *scheduler, struct name_set *ret
 {
     const struct registry_unit *unit;
 
-    for (const struct failing_unit *known = scheduler->avoided_count > 0 ? scheduler->failing : NULL;
+    for (const struct failing_unit *known = scheduler->failures.avoided_count > 0 ? scheduler->failures.units
+                                                                                  : NULL;
          known != NULL; known = known->hh.next) {
         unit = registry_unit(scheduler->registry, known->unit);
         if (unit != NULL && scheduler_leaves_failing(scheduler, unit))
@@ -261,10 +262,10 @@ const struct drain *scheduler_drain(const struct scheduler *borrowed)
 {
     struct scheduler *scheduler = (struct scheduler *)borrowed; /* Only a cache changes. */
 
-    if (!scheduler->drain_known)
-        scheduler->drain = drain_new(scheduler);
-    scheduler->drain_known = true;
-    return scheduler->drain;
+    if (!scheduler->moves.drain_known)
+        scheduler->moves.drain = drain_new(scheduler);
+    scheduler->moves.drain_known = true;
+    return scheduler->moves.drain;
 }
 
 const struct plan_change *scheduler_drain_move(const struct scheduler *scheduler, const char *unit)

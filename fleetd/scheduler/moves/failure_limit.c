@@ -38,7 +38,7 @@ static struct failing_unit *find_unit(const struct scheduler *scheduler, const c
 {
     struct failing_unit *found;
 
-    HASH_FIND_STR(scheduler->failing, unit, found);
+    HASH_FIND_STR(scheduler->failures.units, unit, found);
     return found;
 }
 
@@ -55,13 +55,13 @@ static struct failing *find_record(const struct failing_unit *unit, const char *
 static void forget_record(struct scheduler *scheduler, struct failing_unit *unit, struct failing *failing)
 {
     scheduler_outdate(scheduler, unit->unit);
-    scheduler->avoided_count -= failing->avoided;
+    scheduler->failures.avoided_count -= failing->avoided;
     DL_DELETE(unit->machines, failing);
     free(failing->other);
     free(failing);
     if (unit->machines != NULL)
         return;
-    HASH_DEL(scheduler->failing, unit);
+    HASH_DEL(scheduler->failures.units, unit);
     free(unit->unit);
     free(unit);
 }
@@ -75,7 +75,7 @@ static struct failing *get_record(struct scheduler *scheduler, const struct regi
         known = NEW0(struct failing_unit);
         known->unit = xstrdup(unit->name);
         memcpy(known->hash, unit->content->hash, sizeof known->hash);
-        HASH_ADD_KEYPTR(hh, scheduler->failing, known->unit, strlen(known->unit), known);
+        HASH_ADD_KEYPTR(hh, scheduler->failures.units, known->unit, strlen(known->unit), known);
     }
     failing = find_record(known, unit->target);
     if (failing == NULL) {
@@ -102,8 +102,8 @@ static void prolong(struct scheduler *scheduler, struct failing *failing, uint64
 {
     if (scheduler->now_ms + ms > failing->until_ms)
         failing->until_ms = scheduler->now_ms + ms;
-    if (failing->until_ms < scheduler->failures_due_ms)
-        scheduler->failures_due_ms = failing->until_ms;
+    if (failing->until_ms < scheduler->failures.due_ms)
+        scheduler->failures.due_ms = failing->until_ms;
 }
 
 char *scheduler_failing_text(const struct scheduler *scheduler, const struct failing *failing)
@@ -138,9 +138,9 @@ static void avoid(struct scheduler *scheduler, const struct registry_unit *unit,
     failing->avoided = true;
     failing->avoid_ms = ms > failing->limit.interval_ms ? ms : failing->limit.interval_ms;
     prolong(scheduler, failing, failing->avoid_ms);
-    scheduler->avoided_count++;
+    scheduler->failures.avoided_count++;
     scheduler_forget_plan(scheduler);
-    scheduler->plan_wanted = true;
+    scheduler->placing.wanted = true;
     scheduler_mark(scheduler, unit->name);
     effects_add_log(out, NEWS_UNIT_FAILS, LOG_WARNING, failing->machine_id, unit->name, why,
                     "%s %s: moving it to another machine if one fits", unit->name, why);
@@ -173,8 +173,8 @@ static void count_failure(struct scheduler *scheduler, const struct registry_uni
     if (report_has_failed(report)) {
         failing->judge_ms = scheduler->now_ms + FAILED_FOR_GOOD_MS;
         prolong(scheduler, failing, FAILED_FOR_GOOD_MS);
-        if (failing->judge_ms < scheduler->failures_due_ms)
-            scheduler->failures_due_ms = failing->judge_ms;
+        if (failing->judge_ms < scheduler->failures.due_ms)
+            scheduler->failures.due_ms = failing->judge_ms;
     }
 }
 
@@ -251,7 +251,8 @@ const struct failing *scheduler_failures(const struct scheduler *scheduler, cons
 const struct failing *scheduler_avoids(const struct scheduler *scheduler, const struct registry_unit *unit,
                                        const char *machine_id)
 {
-    const struct failing_unit *known = scheduler->avoided_count > 0 ? find_unit(scheduler, unit->name) : NULL;
+    const struct failing_unit *known =
+        scheduler->failures.avoided_count > 0 ? find_unit(scheduler, unit->name) : NULL;
     const struct failing *failing = known != NULL ? find_record(known, machine_id) : NULL;
 
     return failing != NULL && failing->avoided ? failing : NULL;
@@ -292,7 +293,7 @@ bool scheduler_leaves_failing(const struct scheduler *scheduler, const struct re
 {
     unsigned left = FOLLOWED_MAX;
 
-    return scheduler->avoided_count > 0 && !unit->requirements->global &&
+    return scheduler->failures.avoided_count > 0 && !unit->requirements->global &&
            registry_binding(scheduler->registry, unit) == NULL && fails_above(scheduler, unit, &left) != NULL;
 }
 
@@ -350,7 +351,7 @@ static bool end_period(struct scheduler *scheduler, const struct registry_unit *
         return false;
     }
     failing->avoided = false;
-    scheduler->avoided_count--;
+    scheduler->failures.avoided_count--;
     scheduler_outdate(scheduler, unit->name);
     prolong(scheduler, failing, failing->avoid_ms);
     return false;
@@ -369,44 +370,44 @@ static void review_unit(struct scheduler *scheduler, struct failing_unit *known,
             forget_record(scheduler, known, failing); /* The last record frees the unit's entry, too. */
             continue;
         }
-        if (failing->until_ms < scheduler->failures_due_ms)
-            scheduler->failures_due_ms = failing->until_ms;
-        if (failing->judge_ms > 0 && failing->judge_ms < scheduler->failures_due_ms)
-            scheduler->failures_due_ms = failing->judge_ms;
+        if (failing->until_ms < scheduler->failures.due_ms)
+            scheduler->failures.due_ms = failing->until_ms;
+        if (failing->judge_ms > 0 && failing->judge_ms < scheduler->failures.due_ms)
+            scheduler->failures.due_ms = failing->judge_ms;
     }
 }
 
 void scheduler_review_failures(struct scheduler *scheduler, struct effects *out)
 {
     struct failing_unit *unit, *next;
-    size_t avoided = scheduler->avoided_count;
+    size_t avoided = scheduler->failures.avoided_count;
 
-    if (scheduler->now_ms < scheduler->failures_due_ms)
+    if (scheduler->now_ms < scheduler->failures.due_ms)
         return;
-    scheduler->failures_due_ms = UINT64_MAX;
-    HASH_ITER (hh, scheduler->failing, unit, next)
+    scheduler->failures.due_ms = UINT64_MAX;
+    HASH_ITER (hh, scheduler->failures.units, unit, next)
         review_unit(scheduler, unit, out);
-    if (scheduler->avoided_count >= avoided)
+    if (scheduler->failures.avoided_count >= avoided)
         return;
     scheduler_forget_plan(scheduler);
-    scheduler->plan_wanted = true;
+    scheduler->placing.wanted = true;
 }
 
 void scheduler_want_review(struct scheduler *scheduler)
 {
-    scheduler->failures_due_ms = 0;
+    scheduler->failures.due_ms = 0;
 }
 
 uint64_t scheduler_failures_deadline_ms(const struct scheduler *scheduler)
 {
-    return scheduler->failures_due_ms;
+    return scheduler->failures.due_ms;
 }
 
 void scheduler_forget_unlimited(struct scheduler *scheduler)
 {
     struct failing_unit *unit, *next_unit;
 
-    HASH_ITER (hh, scheduler->failing, unit, next_unit) {
+    HASH_ITER (hh, scheduler->failures.units, unit, next_unit) {
         const struct registry_unit *known = registry_unit(scheduler->registry, unit->unit);
         struct failing *failing, *next;
 
@@ -419,7 +420,7 @@ void scheduler_forget_unlimited(struct scheduler *scheduler)
 
 void scheduler_forget_failures(struct scheduler *scheduler)
 {
-    while (scheduler->failing != NULL)
-        forget_record(scheduler, scheduler->failing, scheduler->failing->machines);
-    scheduler->failures_due_ms = UINT64_MAX;
+    while (scheduler->failures.units != NULL)
+        forget_record(scheduler, scheduler->failures.units, scheduler->failures.units->machines);
+    scheduler->failures.due_ms = UINT64_MAX;
 }

@@ -103,7 +103,7 @@ static bool has_taken_over(const struct scheduler *borrowed, const struct regist
 
     if (fate == FATE_DOWN && must_avoid(scheduler, unit, host))
         due_ms = scheduler->now_ms;
-    scheduler->handovers_due_ms = earlier_ms(scheduler->handovers_due_ms, due_ms);
+    scheduler->moves.handovers_due_ms = earlier_ms(scheduler->moves.handovers_due_ms, due_ms);
     return fate == FATE_GOOD && !scheduler_is_unproven(scheduler, unit->name);
 }
 
@@ -156,11 +156,11 @@ bool scheduler_cannot_take_over(const struct scheduler *scheduler, const struct 
 
 void scheduler_review_handovers(struct scheduler *scheduler)
 {
-    const bool is_due = scheduler->now_ms >= scheduler->handovers_due_ms;
+    const bool is_due = scheduler->now_ms >= scheduler->moves.handovers_due_ms;
     const struct registry_unit *unit;
 
     if (is_due)
-        scheduler->handovers_due_ms = UINT64_MAX;
+        scheduler->moves.handovers_due_ms = UINT64_MAX;
     if (scheduler->rollouts->has_proven || is_due)
         REGISTRY_FOREACH (unit, scheduler->registry, INDEX_HANDOVER, "")
             scheduler_mark(scheduler, unit->name);

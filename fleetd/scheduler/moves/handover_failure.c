@@ -21,10 +21,10 @@ void scheduler_review_takeovers(struct scheduler *scheduler, struct effects *out
 {
     const struct registry_unit *unit;
 
-    for (const struct mark *mark = scheduler->marks; mark != NULL && scheduler->avoided_count > 0;
-         mark = mark->hh.next)
+    for (const struct mark *mark = scheduler->marks.table;
+         mark != NULL && scheduler->failures.avoided_count > 0; mark = mark->hh.next)
         scheduler_forget_unable(scheduler, mark->unit);
-    if (scheduler->now_ms < scheduler->handovers_due_ms)
+    if (scheduler->now_ms < scheduler->moves.handovers_due_ms)
         return;
     REGISTRY_FOREACH (unit, scheduler->registry, INDEX_HANDOVER, "")
         if (scheduler_cannot_take_over(scheduler, unit))

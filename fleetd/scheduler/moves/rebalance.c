@@ -74,8 +74,8 @@ static char *unit_obstacle(const struct scheduler *scheduler)
 /* About the unit that the leader has moved by itself last. */
 static char *own_obstacle(const struct scheduler *scheduler)
 {
-    const size_t count = scheduler->own_moves.count;
-    const char *unit = count > 0 ? scheduler->own_moves.items[count - 1] : NULL;
+    const size_t count = scheduler->own_moves.units.count;
+    const char *unit = count > 0 ? scheduler->own_moves.units.items[count - 1] : NULL;
     _cleanup_(scheduler_status_freep) struct scheduler_status *status =
         unit != NULL ? scheduler_status_brief(scheduler, unit) : NULL;
 
@@ -92,7 +92,7 @@ char *scheduler_move_obstacle(const struct scheduler *scheduler)
 
     if (!scheduler->leads)
         return xstrdup("this host does not lead");
-    if (scheduler->placing_off)
+    if (scheduler->placing.off)
         return xstrdup("scheduling is disabled: the leader has disable_engine set");
     text = machine_obstacle(scheduler);
     if (text == NULL)
@@ -130,7 +130,7 @@ static struct decision *plan_moves(const struct scheduler *scheduler, bool own)
     for (size_t i = 0; i < count; i++)
         decision->units[i].pinned |= !may_move(scheduler, units[i]) ||
                                      !move_budget_allows(budget, units[i]) ||
-                                     (own && strlist_has(&scheduler->own_moves, units[i]->name));
+                                     (own && strlist_has(&scheduler->own_moves.units, units[i]->name));
     decision->plan = plan_new(&decision->facts);
     return decision;
 }
@@ -199,15 +199,15 @@ void scheduler_pace_own_moves(struct scheduler *scheduler)
 {
     const uint64_t interval = interval_ms(scheduler);
 
-    scheduler->own_move_ms = interval != UINT64_MAX
-                                 ? earlier_ms(scheduler->own_move_ms, scheduler->now_ms + interval)
-                                 : UINT64_MAX;
+    scheduler->own_moves.next_ms =
+        interval != UINT64_MAX ? earlier_ms(scheduler->own_moves.next_ms, scheduler->now_ms + interval)
+                               : UINT64_MAX;
 }
 
 void scheduler_forget_own_moves(struct scheduler *scheduler)
 {
-    strlist_done(&scheduler->own_moves);
-    scheduler->own_move_ms = UINT64_MAX;
+    strlist_done(&scheduler->own_moves.units);
+    scheduler->own_moves.next_ms = UINT64_MAX;
 }
 
 /* Returns false if there is an obstacle, or no unit is worth a move. */
@@ -229,17 +229,17 @@ bool scheduler_take_own_move(struct scheduler *scheduler, struct scheduler_move 
 {
     const uint64_t now_ms = scheduler->now_ms;
 
-    if (now_ms < scheduler->own_move_ms)
+    if (now_ms < scheduler->own_moves.next_ms)
         return false;
-    if (now_ms >= scheduler->own_moves_due_ms) {
-        strlist_done(&scheduler->own_moves);
-        scheduler->own_moves_due_ms = now_ms + DAY_MS;
+    if (now_ms >= scheduler->own_moves.forget_ms) {
+        strlist_done(&scheduler->own_moves.units);
+        scheduler->own_moves.forget_ms = now_ms + DAY_MS;
     }
     if (!find_own_move(scheduler, ret)) {
-        scheduler->own_move_ms = now_ms + RETRY_MS;
+        scheduler->own_moves.next_ms = now_ms + RETRY_MS;
         return false;
     }
-    scheduler->own_move_ms = now_ms + interval_ms(scheduler);
-    strlist_add(&scheduler->own_moves, ret->unit);
+    scheduler->own_moves.next_ms = now_ms + interval_ms(scheduler);
+    strlist_add(&scheduler->own_moves.units, ret->unit);
     return true;
 }

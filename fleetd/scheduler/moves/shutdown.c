@@ -63,12 +63,12 @@ static void update_brake(struct scheduler *scheduler, struct effects *out)
 {
     size_t down, of;
 
-    if (are_most_shut_down(scheduler, &down, &of) == scheduler->shutdown_brake)
+    if (are_most_shut_down(scheduler, &down, &of) == scheduler->brakes.shutdown)
         return;
-    scheduler->shutdown_brake = !scheduler->shutdown_brake;
+    scheduler->brakes.shutdown = !scheduler->brakes.shutdown;
     scheduler_forget_plan(scheduler);
-    scheduler->plan_wanted = true;
-    if (scheduler->shutdown_brake)
+    scheduler->placing.wanted = true;
+    if (scheduler->brakes.shutdown)
         effects_add_log(out, NEWS_SHUTDOWN, LOG_NOTICE, "", NULL, "",
                         "%zu of %zu machines are shutting down at the same time: their units are not moved",
                         down, of);
@@ -144,21 +144,21 @@ static bool is_done(const struct scheduler *scheduler, const struct host *host)
     /* The command in flight may still place units on this host. */
     if (any_is_moving(scheduler, host) || scheduler->proposals[PROPOSAL_SCHEDULE].in_flight)
         return false;
-    if (scheduler->placing_off || scheduler->shutdown_brake || !has_units(scheduler, host))
+    if (scheduler->placing.off || scheduler->brakes.shutdown || !has_units(scheduler, host))
         return true;
-    return host->shutdown == SHUTDOWN_MOVING && !scheduler->plan_wanted &&
+    return host->shutdown == SHUTDOWN_MOVING && !scheduler->placing.wanted &&
            !scheduler_runs_any_job(scheduler, host) && !scheduler_drain_goes_on(scheduler, host->id);
 }
 
 static char *staying_reason(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
     const struct drain *drain =
-        scheduler->placing_off || scheduler->shutdown_brake ? NULL : scheduler_drain(scheduler);
+        scheduler->placing.off || scheduler->brakes.shutdown ? NULL : scheduler_drain(scheduler);
     const char *why = drain != NULL ? scheduler_pending_reason(drain->plan, unit->name) : "";
 
-    if (scheduler->placing_off)
+    if (scheduler->placing.off)
         return xstrdup("scheduling is disabled: the leader has disable_engine set");
-    if (scheduler->shutdown_brake)
+    if (scheduler->brakes.shutdown)
         return xstrdup("most machines are shutting down at the same time");
     if (registry_binding(scheduler->registry, unit) != NULL)
         return xasprintf("it is the home of %s (Sticky=)", registry_binding(scheduler->registry, unit)->unit);

@@ -26,7 +26,8 @@ struct machine_capacity scheduler_capacity(const struct scheduler *scheduler, co
 
 bool capacity_is_awaited(const struct scheduler *scheduler)
 {
-    if (registry_index_count(scheduler->registry, INDEX_UNPLACED, "") > 0 || scheduler->avoided_count > 0)
+    if (registry_index_count(scheduler->registry, INDEX_UNPLACED, "") > 0 ||
+        scheduler->failures.avoided_count > 0)
         return true;
     HOST_FOREACH (host, &scheduler->index.busy) {
         const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);

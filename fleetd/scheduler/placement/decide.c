@@ -69,7 +69,7 @@ static Fleet__Placement *add_placement(struct scheduler *scheduler, struct sched
 
     schedule->bytes += PLACEMENT_BYTES + strlen(unit->name) + strlen(reason);
     if (schedule->bytes > SCHEDULE_BYTES && schedule->body.n_placements > 0) {
-        scheduler->plan_wanted = true;
+        scheduler->placing.wanted = true;
         return NULL;
     }
     placement = NEW0(Fleet__Placement);
@@ -149,7 +149,7 @@ static bool add_moves(struct scheduler *scheduler, struct schedule *schedule)
                       continues_handover(scheduler, unit)))
             return false;
     }
-    scheduler->budget_spent = false;
+    scheduler->budget.spent = false;
     if (plan->incomplete)
         return false;
     drain = plan->change_count == 0 ? scheduler_drain(scheduler) : NULL;
@@ -204,14 +204,14 @@ static bool has_moved(const struct registry_unit *unit)
 
 void scheduler_review_kept_copies(struct scheduler *scheduler)
 {
-    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next) {
+    for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, mark->unit);
 
         if (has_moved(unit))
-            name_set_add(&scheduler->moved, unit->name);
+            name_set_add(&scheduler->moves.moved, unit->name);
         if (unit != NULL && (scheduler_must_fall_back(scheduler, unit) ||
                              (unit->target[0] != '\0' && scheduler_kept_copy_has_changed(scheduler, unit))))
-            scheduler->plan_wanted = true;
+            scheduler->placing.wanted = true;
     }
 }
 
@@ -224,13 +224,13 @@ static bool add_external(struct scheduler *scheduler, struct schedule *schedule)
     struct external_placement next;
     bool has_room = true;
 
-    if (scheduler->external == NULL)
+    if (scheduler->placing.external == NULL)
         return true;
     if (schedule->body.n_placements > scheduler_plan(scheduler)->change_count) {
-        scheduler->plan_wanted = true;
+        scheduler->placing.wanted = true;
         return true;
     }
-    trial = kept_plan_begin_trial(scheduler->kept, &no_changes);
+    trial = kept_plan_begin_trial(scheduler->planning.kept, &no_changes);
     while (has_room && scheduler_next_external(scheduler, trial, &next)) {
         const bool handover =
             continues_handover(scheduler, next.unit) || (scheduler_may_hand_over(scheduler, next.unit) &&
@@ -239,7 +239,7 @@ static bool add_external(struct scheduler *scheduler, struct schedule *schedule)
         has_room = add_placement(scheduler, schedule, next.unit, next.to, next.reason,
                                  handover && next.to != NULL) != NULL;
     }
-    kept_plan_end_trial(scheduler->kept, trial);
+    kept_plan_end_trial(scheduler->planning.kept, trial);
     plan_free(trial);
     return has_room;
 }
@@ -268,20 +268,21 @@ static bool add_update(struct scheduler *scheduler, struct schedule *schedule, s
 /* After the loss of a rack, thousands of units wait for their previous machines, perhaps for days. */
 static void review_moved(struct scheduler *scheduler)
 {
-    _cleanup_(name_set_done) struct name_set names = name_set_take(&scheduler->moved);
+    _cleanup_(name_set_done) struct name_set names = name_set_take(&scheduler->moves.moved);
     const struct registry_unit *unit;
 
-    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
+    for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next)
         name_set_add(&names, mark->unit);
     NAME_SET_FOREACH (entry, &names) {
         unit = registry_unit(scheduler->registry, entry->name);
         if (has_moved(unit) && !scheduler_previous_is_lost(scheduler, unit))
-            name_set_add(&scheduler->moved, unit->name);
+            name_set_add(&scheduler->moves.moved, unit->name);
     }
-    if (!scheduler_checks_plans() || scheduler->mark_from != NULL)
+    if (!scheduler_checks_plans() || scheduler->marks.rest_from != NULL)
         return;
     REGISTRY_FOREACH (unit, scheduler->registry, INDEX_MOVED, "")
-        assert(name_set_has(&scheduler->moved, unit->name) || scheduler_previous_is_lost(scheduler, unit));
+        assert(name_set_has(&scheduler->moves.moved, unit->name) ||
+               scheduler_previous_is_lost(scheduler, unit));
 }
 
 static void add_updates(struct scheduler *scheduler, struct schedule *schedule)
@@ -302,7 +303,7 @@ static void add_updates(struct scheduler *scheduler, struct schedule *schedule)
             if (!add_update(scheduler, schedule, &seen, unit))
                 return;
     review_moved(scheduler);
-    NAME_SET_FOREACH (entry, &scheduler->moved)
+    NAME_SET_FOREACH (entry, &scheduler->moves.moved)
         if (!add_update(scheduler, schedule, &seen, registry_unit(scheduler->registry, entry->name)))
             return;
 }
@@ -330,7 +331,7 @@ static void mark_rechecked(struct scheduler *scheduler)
     _cleanup_(strlist_done) struct strlist names = {0};
 
     scheduler_plan(scheduler);
-    kept_plan_add_rechecked(scheduler->kept, &names);
+    kept_plan_add_rechecked(scheduler->planning.kept, &names);
     for (size_t i = 0; i < names.count; i++)
         scheduler_mark(scheduler, names.items[i]);
 }
@@ -338,11 +339,11 @@ static void mark_rechecked(struct scheduler *scheduler)
 /* The next turn goes on with an incomplete plan, or the one after this command. */
 static void continue_plan(struct scheduler *scheduler, const struct schedule *schedule)
 {
-    scheduler->plan_wanted = true;
+    scheduler->placing.wanted = true;
     if (schedule->body.n_placements > 0)
         return;
     scheduler_forget_plan(scheduler);
-    kept_plan_continue(scheduler->kept);
+    kept_plan_continue(scheduler->planning.kept);
 }
 
 void scheduler_decide(struct scheduler *scheduler, struct effects *out)
@@ -393,5 +394,5 @@ void scheduler_end_decision(struct scheduler *scheduler, bool applied, struct ef
             effects_move(out, &log->items[i]);
     effects_done(log);
     if (!applied)
-        scheduler->plan_wanted = true;
+        scheduler->placing.wanted = true;
 }

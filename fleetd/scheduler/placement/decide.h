@@ -15,7 +15,7 @@ bool scheduler_needs_update(const struct scheduler *scheduler, const struct regi
  * Notes the marked units that have moved, for the next decision. */
 void scheduler_review_kept_copies(struct scheduler *scheduler);
 
-/* Proposes a command if there is anything to change. Sets plan_wanted if one command could not hold all
+/* Proposes a command if there is anything to change. Sets placing.wanted if one command could not hold all
  * of it. */
 void scheduler_decide(struct scheduler *scheduler, struct effects *out);
 

@@ -65,8 +65,8 @@ void scheduler_forget_external(struct scheduler *scheduler)
 {
     struct external_request *request, *next;
 
-    DL_FOREACH_SAFE (scheduler->external, request, next) {
-        DL_DELETE(scheduler->external, request);
+    DL_FOREACH_SAFE (scheduler->placing.external, request, next) {
+        DL_DELETE(scheduler->placing.external, request);
         request_free(request);
     }
 }
@@ -75,8 +75,8 @@ void scheduler_add_external(struct scheduler *scheduler, const struct scheduler_
 {
     struct external_request *copy = request_new(request);
 
-    DL_APPEND(scheduler->external, copy);
-    scheduler->plan_wanted = true;
+    DL_APPEND(scheduler->placing.external, copy);
+    scheduler->placing.wanted = true;
 }
 
 /* Takes over 'refusal'. */
@@ -201,7 +201,7 @@ bool scheduler_next_external(struct scheduler *scheduler, struct plan *plan, str
 {
     struct external_request *request;
 
-    DL_FOREACH (scheduler->external, request) {
+    DL_FOREACH (scheduler->placing.external, request) {
         while (request->at < request->count) {
             struct wanted *item = &request->items[request->at++];
 
@@ -221,7 +221,7 @@ void scheduler_end_external(struct scheduler *scheduler)
 {
     struct external_request *request;
 
-    DL_FOREACH (scheduler->external, request) {
+    DL_FOREACH (scheduler->placing.external, request) {
         request->at = 0;
         for (size_t i = 0; i < request->count; i++) {
             struct wanted *item = &request->items[i];
@@ -233,7 +233,7 @@ void scheduler_end_external(struct scheduler *scheduler)
             if (unit != NULL && streq(unit->target, item->to))
                 decide(request, item, xstrdup(""));
         }
-        scheduler->plan_wanted = scheduler->plan_wanted || request->undecided > 0;
+        scheduler->placing.wanted = scheduler->placing.wanted || request->undecided > 0;
     }
 }
 
@@ -241,10 +241,10 @@ void scheduler_answer_external(struct scheduler *scheduler, struct effects *out)
 {
     struct external_request *request, *next;
 
-    DL_FOREACH_SAFE (scheduler->external, request, next) {
+    DL_FOREACH_SAFE (scheduler->placing.external, request, next) {
         struct effect *answer;
 
-        for (size_t i = 0; i < request->count && scheduler->placing_off; i++)
+        for (size_t i = 0; i < request->count && scheduler->placing.off; i++)
             if (request->items[i].state == WANTED_OPEN)
                 decide(request, &request->items[i],
                        xstrdup("scheduling is disabled: the leader has disable_engine set"));
@@ -254,7 +254,7 @@ void scheduler_answer_external(struct scheduler *scheduler, struct effects *out)
         answer->request = request->id;
         for (size_t i = 0; i < request->count; i++)
             strlist_take(&answer->names, TAKE_PTR(request->items[i].refusal));
-        DL_DELETE(scheduler->external, request);
+        DL_DELETE(scheduler->placing.external, request);
         request_free(request);
     }
 }

@@ -313,7 +313,7 @@ const struct plan_facts *scheduler_facts(const struct scheduler *borrowed)
 {
     struct scheduler *scheduler = (struct scheduler *)borrowed; /* Only a cache changes. */
 
-    scheduler_free_decision(scheduler->all_facts);
-    scheduler->all_facts = scheduler_gather_facts(scheduler);
-    return &scheduler->all_facts->facts;
+    scheduler_free_decision(scheduler->planning.all_facts);
+    scheduler->planning.all_facts = scheduler_gather_facts(scheduler);
+    return &scheduler->planning.all_facts->facts;
 }

@@ -43,7 +43,7 @@ static void note_unit(struct scheduler *scheduler, const char *name)
 {
     const struct registry_unit *unit = registry_unit(scheduler->registry, name), *instance;
     const struct host_list *holders = host_index_holders(&scheduler->index, name);
-    const struct plan_unit *before = kept_plan_unit(scheduler->kept, name);
+    const struct plan_unit *before = kept_plan_unit(scheduler->planning.kept, name);
     _cleanup_(freep) char *template = NULL;
 
     scheduler_outdate(scheduler, name);
@@ -68,24 +68,25 @@ void scheduler_note_changes(struct scheduler *scheduler, const struct registry_c
 {
     scheduler_forget_plan(scheduler);
     if (!scheduler->leads || changes->everything ||
-        scheduler->plan_level != registry_level(scheduler->registry))
+        scheduler->planning.level != registry_level(scheduler->registry))
         scheduler_drop_plan(scheduler);
-    for (size_t i = scheduler->seen_units; i < changes->units.count && scheduler->kept != NULL; i++)
+    for (size_t i = scheduler->planning.seen_units;
+         i < changes->units.count && scheduler->planning.kept != NULL; i++)
         note_unit(scheduler, changes->units.items[i]);
-    for (size_t i = scheduler->seen_machines; i < changes->machine_ids.count && scheduler->kept != NULL;
-         i++) {
+    for (size_t i = scheduler->planning.seen_machines;
+         i < changes->machine_ids.count && scheduler->planning.kept != NULL; i++) {
         name_set_add(&scheduler->index.stale_machines, changes->machine_ids.items[i]);
         outdate_index(scheduler, INDEX_ON_MACHINE, changes->machine_ids.items[i]);
     }
-    scheduler->seen_units = changes->units.count;
-    scheduler->seen_machines = changes->machine_ids.count;
+    scheduler->planning.seen_units = changes->units.count;
+    scheduler->planning.seen_machines = changes->machine_ids.count;
 }
 
 /* A job that has ended prefers the machine of the units that name it in MachineOf=. */
 static void outdate_ended_peers(struct scheduler *scheduler, const struct requirements *r)
 {
     for (size_t i = 0; i < r->machine_of.count; i++) {
-        const struct plan_unit *peer = kept_plan_unit(scheduler->kept, r->machine_of.items[i]);
+        const struct plan_unit *peer = kept_plan_unit(scheduler->planning.kept, r->machine_of.items[i]);
 
         if (peer != NULL && peer->has_ended)
             scheduler_outdate(scheduler, peer->name);
@@ -119,9 +120,9 @@ static void read_machine(struct scheduler *scheduler, const char *id)
     struct decision *facts = NEW0(struct decision);
 
     if (machine != NULL && machine->registered)
-        kept_plan_set_machine(scheduler->kept, facts_add_machine(scheduler, machine, facts));
+        kept_plan_set_machine(scheduler->planning.kept, facts_add_machine(scheduler, machine, facts));
     else
-        kept_plan_remove_machine(scheduler->kept, id);
+        kept_plan_remove_machine(scheduler->planning.kept, id);
     scheduler_free_decision(facts);
 }
 
@@ -129,7 +130,7 @@ static void read_unit(struct scheduler *scheduler, const struct registry_unit *u
 {
     struct decision *facts = NEW0(struct decision);
 
-    kept_plan_set_unit(scheduler->kept, facts_add_unit(scheduler, unit, facts));
+    kept_plan_set_unit(scheduler->planning.kept, facts_add_unit(scheduler, unit, facts));
     scheduler_free_decision(facts);
 }
 
@@ -139,9 +140,9 @@ static void begin_plan(struct scheduler *scheduler)
     size_t count;
     const struct registry_machine *const *machines = registry_machines(scheduler->registry, &count);
 
-    scheduler->kept = kept_plan_new(KEPT_PLAN_WORK);
-    scheduler->read_from = xstrdup("");
-    scheduler->plan_level = registry_level(scheduler->registry);
+    scheduler->planning.kept = kept_plan_new(KEPT_PLAN_WORK);
+    scheduler->planning.read_from = xstrdup("");
+    scheduler->planning.level = registry_level(scheduler->registry);
     scheduler->index.tracks = true;
     scheduler->index.registry = scheduler->registry;
     for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
@@ -153,14 +154,14 @@ static void begin_plan(struct scheduler *scheduler)
 
 static void read_more(struct scheduler *scheduler, size_t max)
 {
-    _cleanup_(freep) char *from = TAKE_PTR(scheduler->read_from);
+    _cleanup_(freep) char *from = TAKE_PTR(scheduler->planning.read_from);
     struct ordered_cursor at = registry_index_seek(scheduler->registry, INDEX_ALL, "", from);
     const struct registry_unit *unit;
 
     for (size_t i = 0; (unit = ordered_next_pointer(&at)) != NULL && i < max; i++)
         read_unit(scheduler, unit);
     if (unit != NULL)
-        scheduler->read_from = xstrdup(unit->name);
+        scheduler->planning.read_from = xstrdup(unit->name);
 }
 
 static void read_outdated(struct scheduler *scheduler)
@@ -175,13 +176,13 @@ static void read_outdated(struct scheduler *scheduler)
         read_machine(scheduler, entry->name);
     NAME_SET_FOREACH (entry, &index->stale_units) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, entry->name);
-        const struct plan_unit *before = kept_plan_unit(scheduler->kept, entry->name);
+        const struct plan_unit *before = kept_plan_unit(scheduler->planning.kept, entry->name);
 
         outdate_needers(scheduler, entry->name, &services);
         if (before != NULL)
             outdate_ended_peers(scheduler, before->requirements);
         if (unit == NULL) {
-            kept_plan_remove_unit(scheduler->kept, entry->name);
+            kept_plan_remove_unit(scheduler->planning.kept, entry->name);
             continue;
         }
         outdate_ended_peers(scheduler, unit->requirements);
@@ -194,7 +195,7 @@ static void read_outdated(struct scheduler *scheduler)
 static void check_plan(struct scheduler *scheduler)
 {
     struct decision *all = scheduler_gather_facts(scheduler);
-    const char *difference = kept_plan_compare(scheduler->kept, &all->facts);
+    const char *difference = kept_plan_compare(scheduler->planning.kept, &all->facts);
 
     if (difference != NULL) {
         fprintf(stderr, "%s\n", difference);
@@ -205,11 +206,11 @@ static void check_plan(struct scheduler *scheduler)
 
 static void read_facts(struct scheduler *scheduler, size_t max)
 {
-    if (scheduler->kept == NULL)
+    if (scheduler->planning.kept == NULL)
         begin_plan(scheduler);
     else
         read_outdated(scheduler);
-    if (scheduler->read_from != NULL)
+    if (scheduler->planning.read_from != NULL)
         read_more(scheduler, max);
     scheduler->index.hosts_changed = false;
 }
@@ -218,19 +219,19 @@ const struct plan *scheduler_plan(const struct scheduler *borrowed)
 {
     struct scheduler *scheduler = (struct scheduler *)borrowed; /* Only a cache changes. */
 
-    if (scheduler->plan != NULL)
-        return scheduler->plan;
+    if (scheduler->planning.plan != NULL)
+        return scheduler->planning.plan;
     read_facts(scheduler, SIZE_MAX);
-    kept_plan_set_destroyed_jobs(scheduler->kept, registry_destroyed_jobs(scheduler->registry));
-    scheduler->plan = kept_plan_get(scheduler->kept);
+    kept_plan_set_destroyed_jobs(scheduler->planning.kept, registry_destroyed_jobs(scheduler->registry));
+    scheduler->planning.plan = kept_plan_get(scheduler->planning.kept);
     if (checks_plans)
         check_plan(scheduler);
-    return scheduler->plan;
+    return scheduler->planning.plan;
 }
 
 void scheduler_refresh_plan(const struct scheduler *borrowed)
 {
-    ((struct scheduler *)borrowed)->plan = NULL; /* Only a cache changes. */
+    ((struct scheduler *)borrowed)->planning.plan = NULL; /* Only a cache changes. */
     scheduler_plan(borrowed);
 }
 
@@ -238,14 +239,15 @@ bool scheduler_is_loading(const struct scheduler *scheduler)
 {
     if (!scheduler->leads)
         return false;
-    return scheduler->kept != NULL ? scheduler->read_from != NULL
-                                   : registry_index_count(scheduler->registry, INDEX_ALL, "") > READ_MAX;
+    return scheduler->planning.kept != NULL
+               ? scheduler->planning.read_from != NULL
+               : registry_index_count(scheduler->registry, INDEX_ALL, "") > READ_MAX;
 }
 
 void scheduler_load_plan(struct scheduler *scheduler)
 {
     read_facts(scheduler, READ_MAX);
-    kept_plan_prepare(scheduler->kept);
+    kept_plan_prepare(scheduler->planning.kept);
 }
 
 void scheduler_catch_up(struct scheduler *scheduler)
@@ -260,10 +262,10 @@ void scheduler_mark_regrouped(struct scheduler *scheduler)
 {
     _cleanup_(strlist_done) struct strlist ids = {0};
 
-    if (registry_index_count(scheduler->registry, INDEX_GLOBAL, "") == 0 || scheduler->marks == NULL)
+    if (registry_index_count(scheduler->registry, INDEX_GLOBAL, "") == 0 || scheduler->marks.table == NULL)
         return;
     scheduler_plan(scheduler);
-    kept_plan_take_regrouped(scheduler->kept, &ids);
+    kept_plan_take_regrouped(scheduler->planning.kept, &ids);
     for (size_t i = 0; i < ids.count; i++) {
         struct host *host = host_find(scheduler->hosts, ids.items[i]);
 
@@ -277,8 +279,8 @@ struct plan *scheduler_try_plan(const struct scheduler *scheduler, const struct 
     struct plan *trial;
 
     scheduler_plan(scheduler);
-    trial = kept_plan_begin_trial(scheduler->kept, &changed->facts);
-    kept_plan_end_trial(scheduler->kept, trial);
+    trial = kept_plan_begin_trial(scheduler->planning.kept, &changed->facts);
+    kept_plan_end_trial(scheduler->planning.kept, trial);
     return trial;
 }
 

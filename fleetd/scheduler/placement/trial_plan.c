@@ -17,7 +17,7 @@ static const struct plan_unit *find_unit(const struct scheduler *scheduler, cons
     for (size_t i = changed->facts.unit_count; i-- > 0;)
         if (streq(changed->units[i].name, name))
             return &changed->units[i];
-    return kept_plan_unit(scheduler->kept, name);
+    return kept_plan_unit(scheduler->planning.kept, name);
 }
 
 /* Whether the change stops a unit for lack of a machine. The plan cannot tell for another scheduler, or if a

@@ -145,7 +145,7 @@ static void review_unit(struct scheduler *scheduler, const char *name, struct ef
             mark_group(scheduler, unit);
         if (had_request) { /* Other units may wait for the old copy's reservation. */
             scheduler_forget_plan(scheduler);
-            scheduler->plan_wanted = true;
+            scheduler->placing.wanted = true;
         }
         return;
     }
@@ -161,6 +161,6 @@ static void review_unit(struct scheduler *scheduler, const char *name, struct ef
 
 void scheduler_review_successors(struct scheduler *scheduler, struct effects *out)
 {
-    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
+    for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next)
         review_unit(scheduler, mark->unit, out);
 }

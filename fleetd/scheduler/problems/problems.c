@@ -88,11 +88,11 @@ bool scheduler_is_settled(const struct scheduler *scheduler)
          unit = registry_next_rollout(unit))
         if (registry_rollout(unit)->state == ROLLOUT_RUNNING)
             return false;
-    return !scheduler->expecting && problems->pending_count == 0 && problems->queues[QUEUE_NOW] == NULL &&
-           problems->queues[QUEUE_SOON] == NULL;
+    return !scheduler->detector.expecting && problems->pending_count == 0 &&
+           problems->queues[QUEUE_NOW] == NULL && problems->queues[QUEUE_SOON] == NULL;
 }
 
 bool scheduler_is_gathering(const struct scheduler *scheduler, uint64_t now_ms)
 {
-    return scheduler->expecting && now_ms < scheduler->gather_until_ms;
+    return scheduler->detector.expecting && now_ms < scheduler->placing.gather_until_ms;
 }

@@ -191,7 +191,7 @@ static bool awaits_plan(const struct scheduler *scheduler, const char *name)
     const struct registry_unit *unit = registry_unit(scheduler->registry, name);
 
     return unit != NULL && unit->desired != UNIT_STATE_INACTIVE && unit->target[0] == '\0' &&
-           (scheduler->plan_wanted || scheduler->proposals[PROPOSAL_SCHEDULE].in_flight);
+           (scheduler->placing.wanted || scheduler->proposals[PROPOSAL_SCHEDULE].in_flight);
 }
 
 /* Whether the unit was just sent to its machine. Mostly the next report shows that it is well. */
@@ -242,7 +242,7 @@ void scheduler_review_problems(struct scheduler *scheduler)
     if (problems->level != registry_level(scheduler->registry))
         store_all(scheduler);
     spare_room_review(scheduler);
-    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
+    for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next)
         note_unit(scheduler, mark->unit);
     while ((subject = subject_next_due(problems)) != NULL && subject->due_ms <= scheduler->now_ms &&
            budget_ready_ms(&problems->budget, examination_rate, 1) <= scheduler->now_ms)

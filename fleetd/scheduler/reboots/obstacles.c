@@ -68,7 +68,7 @@ char *reboot_cluster_obstacle(const struct scheduler *scheduler, const struct re
          unit = registry_next_rollout(unit))
         if (registry_rollout(unit)->state == ROLLOUT_RUNNING)
             return xasprintf("the rollout of %s is running", unit->name);
-    if (scheduler->placing_off)
+    if (scheduler->placing.off)
         return xstrdup("scheduling is disabled: the leader has disable_engine set");
     return consensus->is_changing ? xstrdup("the voters are being changed") : NULL;
 }

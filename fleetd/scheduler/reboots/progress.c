@@ -110,7 +110,7 @@ char *reboot_drain_progress(const struct scheduler *scheduler, const struct regi
     if (unit != NULL)
         return status_text(scheduler, unit);
     /* The command in flight may still place units on the machine, or take replicas away. */
-    if (goes_on || scheduler->plan_wanted || scheduler->proposals[PROPOSAL_SCHEDULE].in_flight)
+    if (goes_on || scheduler->placing.wanted || scheduler->proposals[PROPOSAL_SCHEDULE].in_flight)
         return xstrdup("units are being placed");
     return units_trouble(scheduler, reboot, ret_failed);
 }

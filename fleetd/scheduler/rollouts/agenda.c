@@ -136,9 +136,9 @@ void agenda_take_due(struct scheduler *scheduler, struct name_set *ret)
 
     if (rollouts->views == NULL && registry_first_rollout(scheduler->registry) == NULL)
         return;
-    for (const struct mark *mark = scheduler->marks; mark != NULL; mark = mark->hh.next)
+    for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next)
         read_mark(scheduler, mark, ret);
-    if (scheduler->marks != NULL || agenda_deadline_ms(scheduler) <= now_ms)
+    if (scheduler->marks.table != NULL || agenda_deadline_ms(scheduler) <= now_ms)
         agenda_add_all(scheduler, &rollouts->linked, now_ms);
     if (rollouts->machines_changed)
         review_unplaced(scheduler, &rollouts->unplaced);

@@ -620,7 +620,7 @@ void scheduler_drive_rollouts(struct scheduler *scheduler, struct effects *out)
     struct rollouts *rollouts = scheduler->rollouts;
     Fleet__Command *command;
 
-    if (!scheduler->placing_off)
+    if (!scheduler->placing.off)
         agenda_take_due(scheduler, &due);
     rollouts->due_ms = UINT64_MAX;
     rollouts->machines_changed = rollouts->decided = false;
@@ -641,7 +641,7 @@ void scheduler_end_rollout_steps(struct scheduler *scheduler, bool applied, stru
 
 uint64_t scheduler_rollouts_deadline_ms(const struct scheduler *scheduler)
 {
-    if (scheduler->placing_off)
+    if (scheduler->placing.off)
         return UINT64_MAX;
     return scheduler->rollouts->machines_changed
                ? scheduler->now_ms

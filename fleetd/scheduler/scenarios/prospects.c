@@ -40,7 +40,7 @@ struct search {
 static bool is_drained(const struct search *search, const char *machine_id)
 {
     const struct plan_machine *machine =
-        machine_id != NULL ? kept_plan_machine(search->scheduler->kept, machine_id) : NULL;
+        machine_id != NULL ? kept_plan_machine(search->scheduler->planning.kept, machine_id) : NULL;
 
     return machine != NULL && machine->drain_cause != NULL;
 }
@@ -90,7 +90,7 @@ static char *sticky_text(const struct scheduler *scheduler, const struct plan_un
 static bool has_lost_home(const struct search *search, const struct plan_unit *unit)
 {
     const struct plan_machine *home =
-        unit->bound_to != NULL ? kept_plan_machine(search->scheduler->kept, unit->bound_to) : NULL;
+        unit->bound_to != NULL ? kept_plan_machine(search->scheduler->planning.kept, unit->bound_to) : NULL;
 
     return unit->bound_to != NULL && (home == NULL || home->lost);
 }
@@ -143,14 +143,14 @@ static bool add_kept_by_drain(struct search *search, const struct plan_unit *uni
 static bool is_on_machine(const struct search *search, const struct plan_unit *unit)
 {
     const struct plan_machine *machine =
-        unit->target != NULL ? kept_plan_machine(search->scheduler->kept, unit->target) : NULL;
+        unit->target != NULL ? kept_plan_machine(search->scheduler->planning.kept, unit->target) : NULL;
 
     return machine != NULL && !machine->lost && plan_find_pending(search->drain.plan, unit->name) == NULL;
 }
 
 static void examine(struct search *search, const char *name, enum prospect_kind without_machine)
 {
-    const struct plan_unit *unit = kept_plan_unit(search->scheduler->kept, name);
+    const struct plan_unit *unit = kept_plan_unit(search->scheduler->planning.kept, name);
     const struct plan_change *change = plan_find_change(search->drain.plan, name);
 
     if (unit == NULL || unit->desired == UNIT_STATE_INACTIVE || unit->requirements->global ||

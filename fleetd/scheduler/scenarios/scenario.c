@@ -18,7 +18,7 @@
 static void take_machine(const struct scheduler *scheduler, const char *id, const char *drain_cause,
                          struct decision *changed)
 {
-    const struct plan_machine *now = kept_plan_machine(scheduler->kept, id);
+    const struct plan_machine *now = kept_plan_machine(scheduler->planning.kept, id);
     struct plan_machine *facts;
 
     if (now == NULL || now->lost)
@@ -100,7 +100,7 @@ static void add_units(const struct scheduler *scheduler, const struct scenario *
 
     for (size_t i = 0; scenario->units != NULL && i < scenario->units->count; i++) {
         const struct forecast_unit *change = &scenario->units->units[i];
-        const struct plan_unit *now = kept_plan_unit(scheduler->kept, change->name);
+        const struct plan_unit *now = kept_plan_unit(scheduler->planning.kept, change->name);
 
         if ((now != NULL || change->requirements != NULL) && name_set_add(&added, change->name))
             add_unit(scheduler, scenario, forecast_facts(change, now, scenario->rechecks), changed);
@@ -110,7 +110,7 @@ static void add_units(const struct scheduler *scheduler, const struct scenario *
             if ((registry_first_previous(unit) != NULL || would_stay_lost(scheduler, unit) ||
                  scheduler_failures(scheduler, unit->name) != NULL) &&
                 name_set_add(&added, unit->name))
-                add_unit(scheduler, scenario, *kept_plan_unit(scheduler->kept, unit->name), changed);
+                add_unit(scheduler, scenario, *kept_plan_unit(scheduler->planning.kept, unit->name), changed);
 }
 
 static struct decision *change_facts(const struct scheduler *scheduler, const struct scenario *scenario)
@@ -144,7 +144,7 @@ static void find_fullest(const struct scheduler *scheduler, const struct plan *t
         unsigned memory, cpu, percent;
 
         if (!plan_room(trial, machines[i]->id, &room) || room.memory + room.cpu == 0 ||
-            room.capacity.memory == 0 || kept_plan_machine(scheduler->kept, machines[i]->id)->lost)
+            room.capacity.memory == 0 || kept_plan_machine(scheduler->planning.kept, machines[i]->id)->lost)
             continue;
         memory = percent_of(room.memory, room.capacity.memory);
         cpu = percent_of(room.cpu, room.capacity.cpu);
@@ -177,10 +177,10 @@ struct scenario_outcome *scheduler_try_scenario(const struct scheduler *schedule
     outcome = NEW0(struct scenario_outcome);
     scenario_find_held(scheduler, scenario, outcome);
     changed = change_facts(scheduler, scenario);
-    changed->plan = kept_plan_begin_trial(scheduler->kept, &changed->facts);
+    changed->plan = kept_plan_begin_trial(scheduler->planning.kept, &changed->facts);
     scenario_find_prospects(scheduler, scenario, changed->plan, outcome);
     find_fullest(scheduler, changed->plan, outcome);
-    kept_plan_end_trial(scheduler->kept, changed->plan);
+    kept_plan_end_trial(scheduler->planning.kept, changed->plan);
     scheduler_free_decision(changed);
     scenario_find_outages(scheduler, scenario, outcome);
     outcome->brakes =

@@ -305,7 +305,7 @@ static void test_files_are_planned_together_with_a_loss(void **state)
     assert_outcome(try(&w, "b", "", &units), "x.service a, new.service c, down x.service");
     add_file(&units, "x.service", ON_A);
     assert_outcome(try(&w, "", "", &units), "new.service b, x.service a");
-    assert_null(kept_plan_unit(w.scheduler->kept, "new.service"));
+    assert_null(kept_plan_unit(w.scheduler->planning.kept, "new.service"));
     world_done(&w);
 }
 
