@@ -185,6 +185,31 @@ static void limit_acknowledgement(struct guard *guard, struct raft_append_entrie
     result->last_log_index = guard->proven_index;
 }
 
+/* The response to a request of an older term only tells the sender the present term. But the sender may lead
+ * that term by now, and then takes the response for one to its present requests. So it must acknowledge
+ * nothing.
+ *
+ * libraft reports success if the request begins at the first entry, and 0.22 also for InstallSnapshot. 0.22
+ * then sends an uninitialised index (cowsql e0928710). The leader counts entries as copied that this server
+ * does not have, commits them, and never sends them. */
+static void acknowledge_nothing(struct guard *guard, struct raft_append_entries_result *result)
+{
+    guard_fire(guard, GUARD_RULE_ACK_OLD_REQUEST);
+    result->rejected = 0;
+    result->last_log_index = 0;
+}
+
+/* 0.22 notes the index and the term of its latest snapshot, and then reads the snapshot. If a newer one is on
+ * the disk by then, it corrects only the index. The receiver would store the snapshot with a wrong term, and
+ * could never append the next entry. */
+static void correct_snapshot_term(struct guard *guard, struct raft_install_snapshot *snapshot)
+{
+    if (snapshot->last_index != guard->read.index || snapshot->last_term == guard->read.term)
+        return;
+    guard_fire(guard, GUARD_RULE_SNAPSHOT_TERM);
+    snapshot->last_term = guard->read.term;
+}
+
 /* Holds back an uncommitted membership change until it is on this leader's disk, and then sends it only to
  * voters.
  *
@@ -281,8 +306,12 @@ static int guard_send(struct raft_io *io, struct raft_io_send *request, const st
             guard_fire(guard, GUARD_RULE_ACK_OUTDATED);
             return report_lost(guard, request, message, cb);
         }
+        if (guard->handling_old_request)
+            acknowledge_nothing(guard, &copy.append_entries_result);
         limit_acknowledgement(guard, &copy.append_entries_result);
     }
+    if (message->type == RAFT_IO_INSTALL_SNAPSHOT)
+        correct_snapshot_term(guard, &copy.install_snapshot);
     if (message->type == RAFT_IO_REQUEST_VOTE_RESULT)
         tell_own_term(guard, &copy.request_vote_result);
     if (message->type == RAFT_IO_TIMEOUT_NOW && cb == NULL)
@@ -306,14 +335,6 @@ struct guard_position guard_stored(const struct guard *guard)
 }
 
 /* ---- operations without a rule ---- */
-
-static int guard_snapshot_get(struct raft_io *io, struct raft_io_snapshot_get *request,
-                              raft_io_snapshot_get_cb cb)
-{
-    struct guard *guard = io->impl;
-
-    return guard_pass_error(guard, guard->inner->snapshot_get(guard->inner, request, cb));
-}
 
 static int guard_io_init(struct raft_io *io, raft_id id, const char *address)
 {
@@ -410,7 +431,7 @@ void guard_init(struct guard *guard, struct raft *raft, struct raft_io *inner,
                 .append = guard_disk_append,
                 .truncate = guard_disk_truncate,
                 .snapshot_put = guard_disk_snapshot_put,
-                .snapshot_get = guard_snapshot_get,
+                .snapshot_get = guard_disk_snapshot_get,
                 .time = guard_time,
                 .random = guard_random,
             },

@@ -33,6 +33,8 @@ enum guard_rule {
     GUARD_RULE_ACK_CLIPPED,
     /* Not sent: an acknowledgement to a new leader for the old leader's entries. */
     GUARD_RULE_ACK_OUTDATED,
+    GUARD_RULE_ACK_OLD_REQUEST, /* The response to a request of an older term acknowledged nothing. */
+    GUARD_RULE_ACK_BEYOND_LOG,  /* Dropped: an acknowledgement of entries that this leader does not have. */
     /* Dropped: a request to campaign, while the log is not on the disk yet, or because this server is the
      * only voter (GUARD_RULE_TERM_BEGUN). */
     GUARD_RULE_TIMEOUT_NOW_HELD,
@@ -46,7 +48,8 @@ enum guard_rule {
     GUARD_RULE_TWO_LEADERS,           /* Refused: a second leader in one term. */
     /* Dropped: a vote request of a server that is no voter, while there is a leader. */
     GUARD_RULE_STRANGER_VOTE,
-    GUARD_RULE_SNAPSHOT_COLLISION, /* Dropped: InstallSnapshot while a snapshot is taken (0.22). */
+    GUARD_RULE_SNAPSHOT_COLLISION, /* Dropped: InstallSnapshot while a snapshot is written (0.22). */
+    GUARD_RULE_SNAPSHOT_TERM,      /* InstallSnapshot got the term of the snapshot that it carries (0.22). */
     GUARD_RULE_RETIRED,            /* Did not campaign or ask for votes: see guard_retire(). */
     GUARD_RULE_LEADER_FORGOTTEN,   /* This server does not vote, and forgot a silent leader. */
     GUARD_RULE_LEADER_GONE,        /* This server campaigned early: see guard_server_gone(). */
@@ -137,6 +140,7 @@ struct guard {
     struct guard_append *held;  /* Completions that wait for raft_close(), newest first. */
     bool handling_append;       /* libraft is handling an AppendEntries message. */
     raft_index proven_index;    /* The highest index that this message proves. */
+    bool handling_old_request;  /* libraft is handling a message of an older term. */
     bool completing_old_append; /* An append of an older term is being completed. */
     bool dead;                  /* on_fatal was called. */
     bool closing;
@@ -146,6 +150,7 @@ struct guard {
     bool truncating;              /* See guard_is_truncating(). */
     struct guard_members members; /* The membership according to the log. */
     struct guard_position stored; /* See guard_stored(). */
+    struct guard_position read;   /* Of the snapshot that was last read to be sent. */
 
     uint64_t fired[GUARD_RULE_COUNT];
 };

@@ -31,6 +31,14 @@ struct guard_install {
     struct raft_io_snapshot_put inner;
 };
 
+/* A snapshot that is being read for another server. */
+struct guard_read {
+    struct guard *guard;
+    struct raft_io_snapshot_get *request;
+    raft_io_snapshot_get_cb cb;
+    struct raft_io_snapshot_get inner;
+};
+
 int guard_store_own_term(struct guard *guard, raft_term term)
 {
     int r = guard->inner->set_term(guard->inner, term);
@@ -238,6 +246,31 @@ int guard_disk_snapshot_put(struct raft_io *io, unsigned trailing, struct raft_i
     if (!RAFT_COMPAT_IS_015)
         cb(request, r);
     return guard_pass_fatal_error(guard, r);
+}
+
+/* libraft sends the snapshot in its callback. See correct_snapshot_term() in guard.c. */
+static void on_snapshot_read(struct raft_io_snapshot_get *inner, struct raft_snapshot *snapshot, int status)
+{
+    struct guard_read *read = inner->data;
+
+    if (status == 0)
+        read->guard->read = (struct guard_position){.index = snapshot->index, .term = snapshot->term};
+    read->cb(read->request, snapshot, status);
+    free(read);
+}
+
+int guard_disk_snapshot_get(struct raft_io *io, struct raft_io_snapshot_get *request,
+                            raft_io_snapshot_get_cb cb)
+{
+    struct guard *guard = io->impl;
+    struct guard_read *read = NEW0(struct guard_read);
+    int r;
+
+    *read = (struct guard_read){.guard = guard, .request = request, .cb = cb, .inner.data = read};
+    r = guard->inner->snapshot_get(guard->inner, &read->inner, on_snapshot_read);
+    if (r != 0)
+        free(read);
+    return guard_pass_error(guard, r);
 }
 
 /* Returns to the membership change before the one that is being removed from the log. See

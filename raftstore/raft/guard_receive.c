@@ -95,20 +95,29 @@ static bool must_drop_vote(struct guard *guard, const struct raft_request_vote *
     return false;
 }
 
+static bool must_drop_result(struct guard *guard, const struct raft_append_entries_result *result)
+{
+    if (raft_state(guard->raft) != RAFT_LEADER)
+        return false;
+    /* A leader may count copies only for entries of its own term (figure 8 of the Raft paper, dissertation
+     * §3.6.2). 0.15 counts them for all entries (canonical/raft #220, 524f735), but only up to the highest
+     * index on its own disk. So the count is right once the barrier of the term is on the disk. */
+    if (RAFT_COMPAT_IS_015 && (guard->barrier_term != raft_compat_term(guard->raft) ||
+                               !raft_compat_has_stored(guard->raft, guard->barrier_index)))
+        return guard_fire(guard, GUARD_RULE_ACK_BEFORE_BARRIER);
+    /* Versions of fleet without acknowledge_nothing() of guard.c send such an index. libraft would take it
+     * for an acknowledgement of its whole log. */
+    if (result->term == raft_compat_term(guard->raft) && result->rejected == 0 &&
+        result->last_log_index > raft_last_index(guard->raft))
+        return guard_fire(guard, GUARD_RULE_ACK_BEYOND_LOG);
+    return false;
+}
+
 /* Whether the message is correct, but would trigger a fault of libraft at this moment. */
 static bool must_drop(struct guard *guard, const struct raft_message *message)
 {
     switch (message->type) {
-    case RAFT_IO_APPEND_ENTRIES_RESULT:
-        /* A leader may count copies only for entries of its own term (figure 8 of the Raft paper,
-         * dissertation §3.6.2). 0.15 counts them for all entries (canonical/raft #220, 524f735), but only up
-         * to the highest index on its own disk. So the count is right once the barrier of the term is on the
-         * disk. */
-        if (RAFT_COMPAT_IS_015 && raft_state(guard->raft) == RAFT_LEADER &&
-            (guard->barrier_term != raft_compat_term(guard->raft) ||
-             !raft_compat_has_stored(guard->raft, guard->barrier_index)))
-            return guard_fire(guard, GUARD_RULE_ACK_BEFORE_BARRIER);
-        return false;
+    case RAFT_IO_APPEND_ENTRIES_RESULT: return must_drop_result(guard, &message->append_entries_result);
     case RAFT_IO_REQUEST_VOTE: return must_drop_vote(guard, &message->request_vote);
     case RAFT_IO_TIMEOUT_NOW:
         /* A candidate's log must be on its disk (canonical/raft a54636b, 634cb11). */
@@ -119,8 +128,10 @@ static bool must_drop(struct guard *guard, const struct raft_message *message)
             return guard_fire(guard, GUARD_RULE_TIMEOUT_NOW_HELD);
         return false;
     case RAFT_IO_INSTALL_SNAPSHOT:
-        /* 0.22.1 dereferences NULL in takeSnapshotCb() (docs/design/consensus.md §1). */
-        if (raft_compat_is_taking_snapshot(guard->raft))
+        /* 0.22.1 dereferences NULL in takeSnapshotCb() (docs/design/consensus.md §1). While it installs a
+         * snapshot, it ignores another one, and never frees it. */
+        if (raft_compat_is_taking_snapshot(guard->raft) ||
+            (!RAFT_COMPAT_IS_015 && raft_compat_is_installing(guard->raft)))
             return guard_fire(guard, GUARD_RULE_SNAPSHOT_COLLISION);
         return false;
     default: return false;
@@ -209,6 +220,7 @@ void guard_receive(struct raft_io *inner, struct raft_message *message)
         return;
     }
     raft_compat_copy_capacity(&guard->io, guard->inner);
+    guard->handling_old_request = guard_message_term(message) < raft_compat_term(guard->raft);
     if (!RAFT_COMPAT_IS_015 && message->type == RAFT_IO_APPEND_ENTRIES)
         remove_change_behind_entries(guard, &message->append_entries);
     if (RAFT_COMPAT_IS_015 && message->type == RAFT_IO_APPEND_ENTRIES)
@@ -218,5 +230,6 @@ void guard_receive(struct raft_io *inner, struct raft_message *message)
     else
         guard->recv(&guard->io, message);
     guard->handling_append = false;
+    guard->handling_old_request = false;
     guard_observe(guard);
 }

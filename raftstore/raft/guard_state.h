@@ -41,6 +41,8 @@ int guard_disk_set_term(struct raft_io *io, raft_term term);
 int guard_disk_set_vote(struct raft_io *io, raft_id id);
 int guard_disk_snapshot_put(struct raft_io *io, unsigned trailing, struct raft_io_snapshot_put *request,
                             const struct raft_snapshot *snapshot, raft_io_snapshot_put_cb cb);
+int guard_disk_snapshot_get(struct raft_io *io, struct raft_io_snapshot_get *request,
+                            raft_io_snapshot_get_cb cb);
 
 /* Stores a new term and this server's vote for itself. Returns a RAFT_* code. */
 int guard_store_own_term(struct guard *guard, raft_term term);

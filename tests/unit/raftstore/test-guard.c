@@ -435,6 +435,86 @@ static void guarded_dead_is_deaf_and_mute(void **state)
     raft_cluster_done(&c);
 }
 
+/* ---- a request of an older term, whose sender leads again ---- */
+
+/* Only the leader S1 has X. It hears S3, but S3 does not hear it. */
+static void lead_alone(bool guarded)
+{
+    raft_cluster_init(&c, 3, guarded);
+    assert_true(cluster_elect(&c, 0));
+    cluster_run(&c, 300);
+    cluster_cut(&c, 0, 1);
+    raft_fixture_saturate(&c.fixture, 0, 2);
+    assert_int_equal(cluster_apply(&c, 0, 'X'), 0);
+    cluster_run(&c, 100);
+}
+
+static void assert_x_waits_for_a_copy(void)
+{
+    cluster_run(&c, 100);
+    assert_string_equal(c.servers[0].acknowledged, "");
+    cluster_heal(&c, 0, 2);
+    assert_true(cluster_run_until_applied(&c, 2, "X"));
+    assert_string_equal(c.servers[0].acknowledged, "X");
+}
+
+static void old_request(bool guarded, bool is_snapshot)
+{
+    struct raft_message message;
+
+    lead_alone(guarded);
+    message = is_snapshot ? cluster_snapshot_message(&c, 1, 1, 1, "") : cluster_append_message(1, 0, 0, 0, 8);
+    cluster_receive(&c, 0, 2, &message);
+    assert_int_equal(c.servers[2].ack.term, cluster_term(&c, 0));
+}
+
+static void guarded_old_request(void **state)
+{
+    for (int is_snapshot = 0; is_snapshot <= 1; is_snapshot++) {
+        old_request(true, is_snapshot);
+        assert_int_equal(c.servers[2].ack.last_log_index, 0);
+        assert_x_waits_for_a_copy();
+        assert_int_equal(cluster_fired(&c, 2, GUARD_RULE_ACK_OLD_REQUEST), 1);
+        raft_cluster_done(&c);
+    }
+}
+
+static void bare_old_request(void **state)
+{
+    old_request(false, !RAFT_COMPAT_IS_015);
+    assert_int_equal(c.servers[2].ack.rejected, 0); /* The refusal looks like a success. */
+    raft_cluster_done(&c);
+}
+
+/* S3 has no such rule, and sends an uninitialised index. */
+static void ack_beyond_log(bool guarded)
+{
+    struct raft_message message = {.type = RAFT_IO_APPEND_ENTRIES_RESULT};
+
+    lead_alone(guarded);
+    message.append_entries_result.term = cluster_term(&c, 0);
+    message.append_entries_result.last_log_index = raft_last_index(cluster_raft(&c, 0)) + 1;
+    cluster_receive(&c, 2, 0, &message);
+}
+
+static void guarded_ack_beyond_log(void **state)
+{
+    ack_beyond_log(true);
+    assert_x_waits_for_a_copy();
+    assert_int_equal(cluster_fired(&c, 0, GUARD_RULE_ACK_BEYOND_LOG), 1);
+    raft_cluster_done(&c);
+}
+
+static void bare_ack_beyond_log(void **state)
+{
+    ack_beyond_log(false);
+    assert_string_equal(cluster_applied(&c, 0), "X"); /* It is on one disk of three. */
+    cluster_run(&c, 50);
+    cluster_heal(&c, 0, 2);
+    assert_false(cluster_run_until_applied(&c, 2, "X")); /* S3 stays behind. */
+    raft_cluster_done(&c);
+}
+
 /* ---- installing a snapshot ---- */
 
 #define SNAPSHOT_INDEX 10
@@ -531,6 +611,53 @@ static void bare_vote_while_installing(void **state)
     vote_while_installing(false);
     assert_true(c.servers[1].vote.vote_granted);
     cluster_answer_writes(&c, 1, 0);
+    raft_cluster_done(&c);
+}
+
+/* 0.22 would never free the second snapshot. */
+static void guarded_snapshot_while_installing(void **state)
+{
+    struct raft_message message;
+
+    begin_install(true);
+    message = cluster_snapshot_message(&c, 2, SNAPSHOT_INDEX, 1, "ABC");
+    cluster_receive(&c, 0, 1, &message);
+    assert_int_equal(cluster_fired(&c, 1, GUARD_RULE_SNAPSHOT_COLLISION), !RAFT_COMPAT_IS_015);
+    cluster_answer_writes(&c, 1, 0);
+    assert_string_equal(cluster_applied(&c, 1), "ABC");
+    raft_cluster_done(&c);
+}
+
+/* S3 needs a snapshot. S2 has one of the term before, and is writing one of its own term. */
+static void guarded_snapshot_overtaken(void **state)
+{
+    if (RAFT_COMPAT_IS_015) /* It has no such fault, and its fixture reads snapshots incompletely. */
+        skip();
+    raft_cluster_init(&c, 3, true);
+    raft_set_snapshot_threshold(cluster_raft(&c, 1), 1);
+    raft_set_snapshot_trailing(cluster_raft(&c, 1), 1);
+    cluster_isolate(&c, 2);
+    assert_true(cluster_elect(&c, 0));
+    for (const char *p = "ABC"; *p != '\0'; p++) {
+        cluster_run(&c, 300);
+        cluster_apply(&c, 0, *p);
+    }
+    cluster_run(&c, 500);
+    raft_set_snapshot_threshold(cluster_raft(&c, 1), 1000);
+    assert_int_equal(cluster_transfer(&c, 0, 1), 0);
+    c.favourite = 1;
+    assert_true(cluster_run_until_state(&c, 1, RAFT_LEADER));
+    cluster_run(&c, 300);
+
+    raft_set_snapshot_threshold(cluster_raft(&c, 1), 1);
+    raft_fixture_set_disk_latency(&c.fixture, 1, 800);
+    cluster_apply(&c, 1, 'D');
+    cluster_heal(&c, 1, 2);
+    assert_true(cluster_run_until_applied(&c, 2, "ABCD"));
+    assert_int_equal(guard_stored(&c.servers[2].guard).term, cluster_term(&c, 1));
+    assert_true(cluster_fired(&c, 1, GUARD_RULE_SNAPSHOT_TERM) > 0);
+    cluster_apply(&c, 1, 'E');
+    assert_true(cluster_run_until_applied(&c, 2, "ABCDE"));
     raft_cluster_done(&c);
 }
 
@@ -1112,9 +1239,13 @@ int main(void)
         TWINS_015(failed_vote),
         CLUSTER_ON_015("guarded_unavailable", guarded_unavailable),
         cmocka_unit_test(guarded_dead_is_deaf_and_mute),
+        TWINS(old_request),
+        TWINS(ack_beyond_log),
         TWINS_015(failed_install),
         TWINS(failed_restore),
         TWINS_015(vote_while_installing),
+        cmocka_unit_test(guarded_snapshot_while_installing),
+        cmocka_unit_test(guarded_snapshot_overtaken),
         TWINS_015(election_while_installing),
         TWINS_015(election_while_writing),
         TWINS_015(timeout_now_while_writing),
