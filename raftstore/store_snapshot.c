@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Completes a large snapshot in slices, one in each turn of the loop. libraft asks its io to write a snapshot
- * as soon as it has the buffers. This file holds that request until the buffers are filled. To libraft, the
- * disk is only slow. */
+ * as soon as it has the buffers. This file holds that request until the buffers are filled, and while the log
+ * is truncated. To libraft, the disk is only slow. */
 #include <config.h>
 
 #include <assert.h>
@@ -58,7 +58,7 @@ static int hold_put(struct raft_io *io, unsigned trailing, struct raft_io_snapsh
     struct held_put *put = &store->put;
 
     /* Without trailing entries, it is the leader's snapshot. */
-    if (trailing == 0 || continue_snapshot(store))
+    if (trailing == 0 || (continue_snapshot(store) && !guard_is_truncating(&store->guard)))
         return put->write(io, trailing, request, snapshot, done);
     assert(put->request == NULL);
     put->request = request;

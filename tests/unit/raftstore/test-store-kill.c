@@ -46,14 +46,15 @@ enum word {
     SAY_PROPOSE,
     SAY_BARRIER, /* The answer repeats 'number'. */
     SAY_CHANGE,  /* Uses 'id', 'text' (the address) and 'role'. */
-    SAY_LOOK,
+    SAY_LOOK,    /* 'number': whether to compute the hash. */
     SAY_CLOSE,
     TELL_ADDRESS,
     TELL_LEADS, /* 'number': whether it leads. */
     TELL_PROPOSED,
     TELL_BARRIER,
     TELL_CHANGED,
-    TELL_LOOK, /* 'id': a hash of the registry; 'number': its units; 'size': its version. */
+    TELL_LOOK, /* 'id': a hash of the registry; 'number': its units; 'size': its version; 'text':
+                  node_describe(). */
     TELL_FATAL,
 };
 
@@ -139,6 +140,18 @@ static void on_closed(void *data)
     _exit(0);
 }
 
+static void look(const struct node *node, bool hashes)
+{
+    _cleanup_(freep) char *text = node_describe(node);
+    struct message message = {.word = TELL_LOOK,
+                              .id = hashes ? node_registry_hash(node) : 0,
+                              .number = (unsigned)registry_unit_count(store_registry(node->store)),
+                              .size = registry_version(store_registry(node->store))};
+
+    snprintf(message.text, sizeof message.text, "%s", text);
+    tell(&message);
+}
+
 static void obey(const struct message *message)
 {
     struct node *node = &the_child.node;
@@ -162,12 +175,7 @@ static void obey(const struct message *message)
         store_change_server(node->store, message->id, message->text, (enum server_role)message->role,
                             on_changed, NULL);
         break;
-    case SAY_LOOK:
-        tell(&(struct message){.word = TELL_LOOK,
-                               .id = node_registry_hash(node),
-                               .number = (unsigned)registry_unit_count(store_registry(node->store)),
-                               .size = registry_version(store_registry(node->store))});
-        break;
+    case SAY_LOOK: look(node, message->number); break;
     case SAY_CLOSE: node_close(node, on_closed, NULL); break;
     default: abort();
     }
@@ -218,7 +226,7 @@ struct server {
     bool leads, looked;
     unsigned units;
     uint64_t hash, version;
-    char fatal[TEXT_MAX];
+    char fatal[TEXT_MAX], state[TEXT_MAX];
 };
 
 struct cluster {
@@ -299,6 +307,9 @@ static void handle(struct cluster *c, struct server *s, const struct message *m)
         s->units = m->number;
         s->hash = m->id;
         s->version = m->size;
+        if (getenv("VERBOSE") != NULL && strcmp(s->state, m->text) != 0)
+            fprintf(stderr, "server %d: %s\n", (int)(s - c->servers) + 1, m->text);
+        memcpy(s->state, m->text, sizeof s->state);
         break;
     case TELL_FATAL:
         memcpy(s->fatal, m->text, sizeof s->fatal);
@@ -443,26 +454,36 @@ static bool all_look_alike(struct cluster *c, unsigned units)
     return true;
 }
 
-/* All servers have the same registry, and no command is missing or applied twice. */
+static void look_at_all(struct cluster *c, bool hashes)
+{
+    for (unsigned i = 0; i < c->count; i++) {
+        struct server *s = &c->servers[i];
+
+        s->looked = false;
+        say(s, &(struct message){.word = SAY_LOOK, .number = hashes});
+        WAIT(c, s->looked || s->pid == 0);
+        if (s->pid == 0)
+            fail_msg("server %u is gone: %s", i + 1, s->fatal);
+    }
+}
+
+/* All servers have the same registry, and no command is missing or applied twice. The hashes are computed
+ * last: with a large registry, that stops a server for longer than an election timeout, and each new leader
+ * begins to send its snapshot anew. */
 static void assert_equal_everywhere(struct cluster *c, unsigned units)
 {
     uint64_t until = now_ms() + DEADLINE_MS;
 
     do {
-        for (unsigned i = 0; i < c->count; i++) {
-            struct server *s = &c->servers[i];
-
-            s->looked = false;
-            say(s, &(struct message){.word = SAY_LOOK});
-            WAIT(c, s->looked || s->pid == 0);
-            if (s->pid == 0)
-                fail_msg("server %u is gone: %s", i + 1, s->fatal);
-        }
+        listen_to_servers(c, 10);
+        look_at_all(c, false);
     } while (!all_look_alike(c, units) && now_ms() < until);
+    look_at_all(c, true);
     if (!all_look_alike(c, units)) {
         for (unsigned i = 0; i < c->count; i++)
-            print_error("server %u: %u units, version %llu, hash %016llx\n", i + 1, c->servers[i].units,
-                        (unsigned long long)c->servers[i].version, (unsigned long long)c->servers[i].hash);
+            print_error("server %u: %u units, version %llu, hash %016llx; %s\n", i + 1, c->servers[i].units,
+                        (unsigned long long)c->servers[i].version, (unsigned long long)c->servers[i].hash,
+                        c->servers[i].state);
         fail_msg("not all have the same %u units", units);
     }
     for (unsigned i = 0; i < c->count; i++)

@@ -21,8 +21,12 @@
 #include "base/log.h"
 #include "base/str.h"
 #include "raftstore/progress_file.h"
+#include "raftstore/raft/guard_message.h"
+#include "raftstore/raft/guard_state.h"
 #include "raftstore/registry/credentials.h"
+#include "raftstore/store_state.h"
 #include "tests/unit/support/deadline.h"
+#include "tests/unit/support/raft-cluster.h"
 #include "tests/unit/support/store-node.h"
 #include "tests/unit/support/under-valgrind.h"
 
@@ -61,16 +65,31 @@ static void on_deadline(uv_timer_t *timer)
     ((struct world *)timer->data)->expired = true;
 }
 
-#define WAIT(w, condition)                                                     \
-    do {                                                                       \
-        (w)->expired = false;                                                  \
-        uv_update_time((w)->deadline.loop);                                    \
-        uv_timer_start(&(w)->deadline, on_deadline, DEADLINE_MS, 0);           \
-        while (!(condition) && !(w)->expired)                                  \
-            uv_run(&(w)->loop, UV_RUN_ONCE);                                   \
-        uv_timer_stop(&(w)->deadline);                                         \
-        if (!(condition))                                                      \
-            fail_msg("never came true in %u ms: %s", DEADLINE_MS, #condition); \
+static void print_nodes(const struct world *w)
+{
+    for (unsigned i = 0; i < w->count; i++) {
+        _cleanup_(freep) char *text = node_describe(&w->nodes[i]);
+
+        print_error("server %u: %s\n", i + 1, text);
+    }
+}
+
+#define FAIL(w, ...)           \
+    do {                       \
+        print_nodes(w);        \
+        fail_msg(__VA_ARGS__); \
+    } while (0)
+
+#define WAIT(w, condition)                                                    \
+    do {                                                                      \
+        (w)->expired = false;                                                 \
+        uv_update_time((w)->deadline.loop);                                   \
+        uv_timer_start(&(w)->deadline, on_deadline, DEADLINE_MS, 0);          \
+        while (!(condition) && !(w)->expired)                                 \
+            uv_run(&(w)->loop, UV_RUN_ONCE);                                  \
+        uv_timer_stop(&(w)->deadline);                                        \
+        if (!(condition))                                                     \
+            FAIL(w, "never came true in %u ms: %s", DEADLINE_MS, #condition); \
     } while (0)
 
 static void sink(int priority, const char *message, const char *const *fields)
@@ -184,31 +203,41 @@ static void let_another_lead(struct world *w, const struct node *node)
     for (unsigned i = 0; i < w->count; i++)
         if (&w->nodes[i] != node && w->nodes[i].store != NULL)
             others[count++] = w->nodes[i].id;
-    store_hand_over(node->store, others, count);
-    WAIT(w, leader(w) != NULL && leader(w) != node);
+    /* On a busy machine no server may take over in time, so leadership is offered again. */
+    WAIT(w, (node->leads ? store_hand_over(node->store, others, count) : (void)0,
+             leader(w) != NULL && leader(w) != node));
 }
 
-/* Changes a server. On a busy machine leadership may be lost before the change is committed. Then the outcome
- * is unknown, and the next leader gets the same request. If that leader is the server itself, another one
- * must lead first, because no leader takes its own vote away. A server that is slow to catch up gets a few
- * more tries, as from fleetd. */
+static bool leads_in(const struct node *node, uint64_t term)
+{
+    return store_leads(node->store) && store_term(node->store) == term;
+}
+
+/* Changes a server. On a busy machine leadership may be lost before the change is committed. Then the change
+ * is refused or its outcome is unknown, and the next leader gets the same request. If that leader is the
+ * server itself, another one must lead first, because no leader takes its own vote away. A server that is
+ * slow to catch up gets a few more tries, as from fleetd. */
 static void change(struct world *w, const struct node *node, enum server_role role)
 {
+    const struct node *asked;
     struct answer answer;
     unsigned slow = 0;
+    uint64_t term;
 
     do {
         answer = (struct answer){0};
         WAIT(w, leader(w) != NULL);
         if (leader(w) == node)
             let_another_lead(w, node);
-        store_change_server(leader(w)->store, node->id, node->address, role, on_answer, &answer);
+        asked = leader(w);
+        term = store_term(asked->store);
+        store_change_server(asked->store, node->id, node->address, role, on_answer, &answer);
         assert_false(answer.came);
         WAIT(w, answer.came);
-    } while (answer.outcome == STORE_UNKNOWN ||
+    } while (answer.outcome == STORE_UNKNOWN || (answer.outcome == STORE_REFUSED && !leads_in(asked, term)) ||
              (strstr(answer.reason, "does not catch up") != NULL && ++slow < 5));
     if (answer.outcome != STORE_APPLIED)
-        fail_msg("%s", answer.reason);
+        FAIL(w, "%s", answer.reason);
 }
 
 static void barrier(struct world *w)
@@ -264,8 +293,8 @@ static void propose_many(struct world *w, unsigned first, unsigned count, size_t
             break;
         /* On a busy machine the leader may change. The new one remembers the applied requests and does not
          * repeat them. */
-        if (leader(w) == node && store_term(node->store) == term)
-            fail_msg("%s", w->reason);
+        if (leads_in(node, term))
+            FAIL(w, "%s", w->reason);
     }
     assert_false(w->out_of_order);
 }
@@ -683,6 +712,79 @@ static void test_snapshots_in_slices(void **state)
     assert_equal_everywhere(w, 250);
 }
 
+/* The standby hears from a leader that exists only in this message. The entry, if any, is a barrier. */
+static void hear_append(struct store *store, raft_term term, struct guard_position previous,
+                        raft_index commit, bool has_entry)
+{
+    struct raft_message message = cluster_append_message(term, previous.index, previous.term, commit, 8);
+
+    message.append_entries.entries[0].type = RAFT_BARRIER;
+    if (!has_entry) {
+        guard_message_drop(&message);
+        message.append_entries.entries = NULL;
+        message.append_entries.n_entries = 0;
+    }
+    message.server_id = 100 + term;
+    message.server_address = "leader.invalid:1";
+    guard_receive(&store->io, &message);
+}
+
+static struct {
+    struct held_put real;
+    unsigned count, while_truncating;
+} writes;
+
+static int count_write(struct raft_io *io, unsigned trailing, struct raft_io_snapshot_put *request,
+                       const struct raft_snapshot *snapshot, raft_io_snapshot_put_cb done)
+{
+    writes.count++;
+    writes.while_truncating += guard_is_truncating(guard_of(io));
+    return writes.real.write(io, trailing, request, snapshot, done);
+}
+
+/* A new leader replaces the standby's last entry, and commits the one before it, at which a snapshot is due.
+ */
+static void test_a_snapshot_waits_for_a_truncation(void **state)
+{
+    struct world *w = *state;
+    struct guard_position kept;
+    struct node *node;
+    struct store *store;
+
+    found(w);
+    node = join(w, false);
+    store = node->store;
+    propose_many(w, 0, 10, NODE_TEXT_SMALL);
+    WAIT(w, all_have(w, 10) && !guard_is_writing(&store->guard));
+    world_close(w, &w->nodes[0]);
+    writes.real = store->put;
+    store->put.write = count_write;
+
+    kept = guard_stored(&store->guard);
+    hear_append(store, kept.term + 1, kept, 0, true);
+    kept = (struct guard_position){.index = kept.index + 1, .term = kept.term + 1};
+    hear_append(store, kept.term, kept, 0, true);
+    WAIT(w, guard_stored(&store->guard).index == kept.index + 1);
+
+    hear_append(store, kept.term + 1, kept, 0, true);
+    raft_set_snapshot_threshold(&store->raft, 1);
+    for (unsigned i = 0; i < 2; i++) /* 0.22 takes the snapshot at the next message. */
+        hear_append(store, kept.term + 1, kept, kept.index, false);
+    assert_true(guard_is_truncating(&store->guard));
+    assert_non_null(store->snapshot);
+
+    WAIT(w, store->snapshot == NULL);
+    assert_true(has_file(node, "snapshot-"));
+    world_close(w, node);
+    open_node(node);
+    assert_int_equal(raft_last_applied(&node->store->raft), kept.index);
+    assert_int_equal(guard_stored(&node->store->guard).index, kept.index + 1);
+    assert_int_equal(guard_stored(&node->store->guard).term, kept.term + 1);
+    assert_equal_everywhere(w, 10);
+    assert_int_equal(writes.count, 1);
+    assert_int_equal(writes.while_truncating, 0);
+}
+
 /* ---- old values of credentials ---- */
 
 /* The number of files of the server that have the text. */
@@ -787,7 +889,7 @@ static void move_self(struct world *w, const struct node *node)
     store_move_self(node->store, on_answer, &answer);
     WAIT(w, answer.came);
     if (answer.outcome != STORE_APPLIED)
-        fail_msg("%s", answer.reason);
+        FAIL(w, "%s", answer.reason);
 }
 
 /* Runs the loop for several election timeouts. */
@@ -1205,6 +1307,7 @@ int main(void)
         TEST(test_bad_members_are_refused),
         TEST(test_late_joiner_gets_the_snapshot),
         TEST(test_snapshots_in_slices),
+        TEST(test_a_snapshot_waits_for_a_truncation),
         TEST(test_old_credentials_leave_the_disks),
         TEST(test_the_only_voter_moves),
         TEST(test_the_only_voter_moves_to_where_its_standby_was),
@@ -1222,5 +1325,7 @@ int main(void)
         TEST(test_cluster_is_not_founded_twice),
     };
 
+    if (getenv("FILTER") != NULL)
+        cmocka_set_test_filter(getenv("FILTER"));
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -14,6 +14,7 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "net/cluster_port.h"
+#include "raftstore/store_state.h"
 
 /* ---- port ---- */
 
@@ -183,6 +184,37 @@ uint64_t node_registry_hash(const struct node *node)
     for (size_t i = 0; i < size; i++)
         hash = (hash ^ bytes[i]) * UINT64_C(0x100000001b3);
     return hash;
+}
+
+char *node_describe(const struct node *node)
+{
+    _cleanup_(strbuf_done) struct strbuf text = {0};
+    struct store *store = node->store;
+    struct raft *raft;
+
+    if (store == NULL || store->closing)
+        return xstrdup("closed");
+    raft = &store->raft;
+    strbuf_addf(&text, "term %llu, leader %llu%s; log %llu, stored %llu, committed %llu, applied %llu",
+                raft_compat_term(raft), (raft_id)store->leader_id, node->leads ? " (ready)" : "",
+                raft_last_index(raft), guard_stored(&store->guard).index, raft_compat_commit_index(raft),
+                raft_last_applied(raft));
+    strbuf_addf(&text, "%s%s%s%s", store->snapshot != NULL ? "; takes a snapshot" : "",
+                raft_compat_is_installing(raft) ? "; installs a snapshot" : "",
+                store->handover.wanted ? "; hands over" : "",
+                store->change.active ? "; changes a server" : "");
+    for (unsigned i = 0; i < raft->configuration.n; i++) {
+        const struct raft_server *server = &raft->configuration.servers[i];
+
+        strbuf_addf(&text, "; %s %llu", server->role == RAFT_VOTER ? "voter" : "no voter", server->id);
+        if (store->role == STORE_LEADER)
+            strbuf_addf(&text, " has %llu", raft_compat_match_index(raft, server->id));
+    }
+    for (enum guard_rule rule = 0; rule < GUARD_RULE_COUNT; rule++)
+        if (guard_fired(&store->guard, rule) > 0)
+            strbuf_addf(&text, "; %s %ju", guard_rule_name(rule),
+                        (uintmax_t)guard_fired(&store->guard, rule));
+    return strbuf_take(&text);
 }
 
 char *node_find_file(const struct node *node, const char *prefix)

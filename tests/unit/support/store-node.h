@@ -48,6 +48,10 @@ void node_propose(struct node *node, unsigned number, size_t text_size, store_do
 void node_registry(const struct node *node, uint8_t **ret, size_t *ret_size);
 uint64_t node_registry_hash(const struct node *node);
 
+/* The server's state in Raft and the guard's rules that were applied, in one line, for the message of a
+ * failed test. The caller frees it. */
+char *node_describe(const struct node *node);
+
 /* Finds a file in the node's raft directory whose name begins with 'prefix'. Returns its path, which the
  * caller frees, or NULL. */
 char *node_find_file(const struct node *node, const char *prefix);
