@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The cluster port when more peers call than it can serve: who gets a handshake, and who must call again. */
+/* The cluster port with more peers than it can serve at once: who gets a handshake, who must call again, and
+ * whose message is written first. */
 #include <config.h>
 
 #include <arpa/inet.h>
@@ -8,6 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -196,6 +198,75 @@ static void test_a_caller_that_has_left_gets_no_handshake(void **state)
     assert_int_equal(call_with(*state, hello, size, false), 1);
 }
 
+/* ---- a message to each of many peers ---- */
+
+#define WRITES_IN_A_TURN 1000u
+#define PEERS            (WRITES_IN_A_TURN + 10)
+
+static unsigned received;
+
+static void count_message(struct conn *conn, const uint8_t *bytes, size_t size, void *data)
+{
+    received++;
+}
+
+static void ignore_close(struct conn *conn, const char *reason, const Fleet__Welcome *refusal, void *data)
+{
+}
+
+static int accept_all(struct conn *conn, const Fleet__Hello *hello, const struct conn_callbacks **ret,
+                      void **ret_data, char *leader_address, struct err *err, void *data)
+{
+    static const struct conn_callbacks callbacks = {.on_message = count_message, .on_close = ignore_close};
+
+    *ret = &callbacks;
+    return 0;
+}
+
+static void need_descriptors(rlim_t count)
+{
+    struct rlimit limit;
+
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &limit), 0);
+    if (limit.rlim_cur >= count)
+        return;
+    limit.rlim_cur = count;
+    if (setrlimit(RLIMIT_NOFILE, &limit) < 0) {
+        print_message("this test needs %u file descriptors\n", (unsigned)count);
+        skip();
+    }
+}
+
+/* The connection for consensus gets its message last, and is written in the first turn all the same. */
+static void test_one_turn_writes_to_a_limited_number_of_peers(void **state)
+{
+    static struct end ends[PEERS];
+    struct fixture *f = *state;
+    struct end *voter = &ends[PEERS - 1];
+
+    need_descriptors(2 * PEERS + 100);
+    f->server->callbacks.on_accept = accept_all;
+    for (struct end *end = ends; end <= voter; end++) {
+        end->conn = port_dial(f->client, port_listening(f->server),
+                              end == voter ? FLEET__PURPOSE__PURPOSE_RAFT : FLEET__PURPOSE__PURPOSE_SESSION,
+                              1, &end_callbacks, end);
+        WAIT(f, end->opened);
+    }
+    for (size_t i = 0; i < PEERS; i++)
+        assert_int_equal(conn_send(ends[i].conn, "x", 1), 0);
+
+    uv_run(&f->loop, UV_RUN_NOWAIT);
+    for (size_t i = 0; i < PEERS; i++)
+        assert_int_equal(conn_queued(ends[i].conn) == 0, i < WRITES_IN_A_TURN - 1 || &ends[i] == voter);
+    assert_int_equal(uv_backend_timeout(&f->loop),
+                     0); /* The loop does not sleep before it writes the rest. */
+
+    uv_run(&f->loop, UV_RUN_NOWAIT);
+    for (size_t i = 0; i < PEERS; i++)
+        assert_int_equal(conn_queued(ends[i].conn), 0);
+    WAIT(f, received == PEERS);
+}
+
 static int end_world(void **state)
 {
     port_world_done();
@@ -216,6 +287,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_one_address_cannot_hold_the_lane, setup_secure, teardown),
         cmocka_unit_test_setup_teardown(test_a_caller_that_has_left_gets_no_handshake, setup_secure,
                                         teardown),
+        cmocka_unit_test_setup_teardown(test_one_turn_writes_to_a_limited_number_of_peers, setup, teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, end_world);
