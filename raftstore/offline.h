@@ -23,6 +23,11 @@
 
 #define OFFLINE_NEW_LOG "raft.new" /* In the data directory. */
 
+/* Follows the path in each message about a log that was moved aside. */
+#define OFFLINE_OLD_LOG_ADVICE                                                                               \
+    "That directory keeps the cluster's credentials and the CA's private key, even after you replace them. " \
+    "Delete it when the cluster works and you have a new backup"
+
 /* Everything in a log. Entries that may not be committed are included, because no other server can be
  * asked. */
 struct offline_log {

@@ -302,8 +302,9 @@ static int finish_recovery(const struct store_config *config, struct err *err)
     int r = offline_finish(config->directory, config->cluster_id, config->server_id, &aside, err);
 
     if (r > 0)
-        log_notice("The new log in %s is now in use%s%s", config->directory,
-                   aside != NULL ? "; the old one is " : "", aside != NULL ? aside : "");
+        log_notice("The new log in %s is now in use", config->directory);
+    if (aside != NULL)
+        log_warn("The old log is in %s. " OFFLINE_OLD_LOG_ADVICE, aside);
     return r;
 }
 

@@ -238,6 +238,13 @@ static void print_prospect(const struct config *config, const struct self *self,
         printf("Recovery:       %s\n", err.text);
 }
 
+/* 'aside' NULL: there was no old log. */
+static void print_old_log(const char *words, const char *aside)
+{
+    if (aside != NULL)
+        printf("\n%s %s.\n" OFFLINE_OLD_LOG_ADVICE ".\n", words, aside);
+}
+
 /* Completes an earlier recovery that was interrupted after its decisive step. */
 static int finish(const struct config *config, const struct self *self, struct err *err)
 {
@@ -246,9 +253,9 @@ static int finish(const struct config *config, const struct self *self, struct e
 
     if (r <= 0)
         return r;
-    printf("Done: the recovery of this host that was interrupted is finished.%s%s\n"
-           "Start fleetd here (systemctl start fleetd).\n",
-           aside != NULL ? " The old log is in " : "", aside != NULL ? aside : "");
+    printf("Done: the recovery of this host that was interrupted is finished.\n"
+           "Start fleetd here (systemctl start fleetd).\n");
+    print_old_log("The old log is in", aside);
     return 1;
 }
 
@@ -277,11 +284,12 @@ static int recover_log(const struct config *config, const struct recovery *how, 
         r = renew(config, self, log, &aside, err);
     if (r < 0)
         return r;
-    printf("\nDone: recovery number %" PRIu64 ". The old log is in %s.\n"
+    printf("\nDone: recovery number %" PRIu64 ".\n"
            "Start fleetd here (systemctl start fleetd), then check: fleetctl list-members, list-machines.\n"
            "Machines that are gone stay missing until you run \"fleetctl confirm-lost\"; then their units "
            "are rescheduled.\n",
-           self->member.history.recoveries, aside != NULL ? aside : "?");
+           self->member.history.recoveries);
+    print_old_log("The old log is in", aside);
     return 0;
 }
 
@@ -434,12 +442,12 @@ static int restore(const struct config *config, const char *path, struct self *s
     if (r < 0)
         return r;
     id_to_hex(self->member.cluster_id, sizeof self->member.cluster_id, cluster);
-    printf("\nDone: this host is the only member of the new cluster %s.%s%s\n"
+    printf("\nDone: this host is the only member of the new cluster %s.\n"
            "Start fleetd here (systemctl start fleetd), then let the other hosts join this cluster%s.\n"
            "Units stay with the machine that had them, and are not started elsewhere until it has joined or\n"
            "\"fleetctl confirm-lost\" says that it will not.\n",
-           cluster, aside != NULL ? "\nA leftover log that belonged to no cluster was moved to " : "",
-           aside != NULL ? aside : "", config->insecure ? "" : " (fleetctl join-token)");
+           cluster, config->insecure ? "" : " (fleetctl join-token)");
+    print_old_log("A leftover log that belonged to no cluster was moved to", aside);
     return 0;
 }
 

@@ -230,7 +230,8 @@ static void test_looking_at_an_interrupted_recovery(void **state)
     assert_int_not_equal(access(aside, F_OK), 0);
 
     assert_int_equal(recover(), 0);
-    assert_says("was interrupted is finished. The old log is in ");
+    assert_says("was interrupted is finished");
+    assert_says("/raft.old1.\nThat directory keeps the cluster's credentials");
     assert_int_equal(access(aside, F_OK), 0);
     assert_looking_changes_nothing(w.data_dir);
     assert_null(strstr(w.said, "INTERRUPTED"));
