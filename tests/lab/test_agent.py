@@ -211,13 +211,13 @@ def test_new_content_without_a_reload(lab: Lab) -> None:
     probe, names = Probe(lab), ["alone.service", "in@1.service", "exits.service"]
     before, pids = 0, [0]
     for generation in range(1, 5):
-        text = sleeps(generation, "After=network.target\nWants=network-online.target")
+        text = sleeps(9000 + generation, "After=network.target\nWants=network-online.target")
         probe.share({"alone.service": (text, "launched", generation), "in@1.service": (text, "launched", generation),
-                     "exits.service": (exits.format(generation), "launched", generation)})
+                     "exits.service": (exits.format(9000 + generation), "launched", generation)})
         probe.wait(names, active="active", generation=generation, result="done")
         now = probe.pids(names)
         assert not set(now) & {0, *pids}
-        assert [probe.host.read(f"/proc/{pid}/cmdline").split("\0")[-2] for pid in now] == [str(generation)] * 3
+        assert [probe.host.read(f"/proc/{pid}/cmdline").split("\0")[-2] for pid in now] == [str(9000 + generation)] * 3
         pids = now
         if generation == 2:  # systemd may have missed the first trial, which came with its file.
             before = reloads(probe.host)

@@ -45,6 +45,7 @@ def write_counting(host: Host, name: str, xfleet: dict[str, str]) -> str:
 def test_status_of_a_unit_elsewhere(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     cluster.ctl(one, "start", write_service(one, "web.service", on(two), execstart=SPEAKS))
+    wait_until(lambda: "web.service speaks" in two.journal("web.service"), 10, "the unit's line in the journal")
     for asked in cluster.hosts:
         text = cluster.ctl(asked, "status", "web").stdout
         assert text.startswith("● web.service - web.service\n"), text

@@ -422,6 +422,7 @@ static void test_all_bodies_together_are_bounded(void **state)
     _cleanup_(freep) char *whole = xasprintf("body=%d:bbb", SIZE);
     unsigned refused = 0;
 
+    http_server_set_timeout(w->server, DEADLINE_MS / 1000);
     for (unsigned i = 0; i < COUNT; i++) {
         client_open(&clients[i], w->path);
         client_send(w, &clients[i], head);
@@ -569,6 +570,7 @@ static void test_body_of_the_largest_size(void **state)
     _cleanup_(freep) char *whole = xasprintf("body=%u:bbb", API_BODY_MAX);
     struct client c;
 
+    http_server_set_timeout(w->server, DEADLINE_MS / 1000);
     client_open(&c, w->path);
     client_send(w, &c, head);
     expect(w, &c, "HTTP/1.1 100", "");

@@ -185,6 +185,8 @@ static void test_crowd(void **state)
     struct end end = {0}, late = {0};
     size_t memory;
 
+    port_set_greeting_ms(f->server, patient_ms(PORT_GREETING_MS));
+    port_set_greeting_ms(f->client, patient_ms(PORT_GREETING_MS));
     dial(f, &end);
     WAIT(f, end.opened && f->accepted_count == 1);
     f->accepted[0].echo = true;
@@ -197,7 +199,7 @@ static void test_crowd(void **state)
     while (!atomic_load(&crowd->done)) {
         ping(f, &end, &loud);
         atomic_fetch_add(&crowd->pings, 1);
-        if (late.conn == NULL && late.opened == 0 && atomic_load(&crowd->came) > CROWD / 2)
+        if (late.conn == NULL && late.closed == 0 && atomic_load(&crowd->came) > CROWD / 2)
             dial(f, &late); /* A real host gets through all this. */
     }
     uv_thread_join(&crowd->thread);

@@ -228,13 +228,19 @@ static void test_nothing_to_read(void **state)
     assert_int_equal(read_log(&w->one, &log, &err), -ENOENT);
 }
 
+static bool has_snapshot(const struct node *node)
+{
+    _cleanup_(freep) char *path = node_find_file(node, "snapshot-");
+
+    return path != NULL;
+}
+
 /* With and without a snapshot, and with entries before and behind it. */
 static void test_all_is_read(void **state)
 {
     struct world *w = *state;
     struct offline_log log;
     struct err err = {0};
-    _cleanup_(freep) char *snapshot = NULL;
     unsigned written = 0;
     uint64_t last = 0, now = wall_ms();
 
@@ -244,6 +250,7 @@ static void test_all_is_read(void **state)
         WAIT(w, w->one.leads);
         write_units(w, &w->one, written, 100);
         written += 100;
+        WAIT(w, round < 2 || has_snapshot(&w->one)); /* It is written in the background. */
         close_node(w, &w->one);
         w->one.leads = false;
         if (read_log(&w->one, &log, &err) < 0)
@@ -259,8 +266,7 @@ static void test_all_is_read(void **state)
         offline_log_done(&log);
         node_listen(&w->one);
     }
-    snapshot = node_find_file(&w->one, "snapshot-");
-    assert_non_null(snapshot);
+    assert_true(has_snapshot(&w->one));
 }
 
 /* Simulates a power cut of a young server: its whole log is in a segment that was never closed. Server 'two'

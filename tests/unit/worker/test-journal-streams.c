@@ -7,6 +7,7 @@
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -69,13 +70,21 @@ static int accepts(const struct world *w)
 
 static int waits(const struct world *w, uint64_t ms)
 {
-    int r = journal_streams_wait(w->directory, "run-1", now_ms() + ms);
+    return journal_streams_wait(w->directory, "run-1", now_ms() + ms);
+}
 
-    if (r < 0 && r != -EAGAIN) {
+/* Under qemu-user, for example, there are no socket diagnostics. */
+static bool kernel_tells(void)
+{
+    struct world w;
+    int r;
+
+    begin(&w);
+    r = waits(&w, MOMENT_MS);
+    end(&w);
+    if (r < 0 && r != -EAGAIN)
         print_message("this kernel does not tell (%s)\n", strerror(-r));
-        skip();
-    }
-    return r;
+    return r >= 0 || r == -EAGAIN;
 }
 
 static void *accept_one(void *data)
@@ -173,5 +182,5 @@ int main(void)
         cmocka_unit_test(what_goes_on_is_not_awaited),
     };
 
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return kernel_tells() ? cmocka_run_group_tests(tests, NULL, NULL) : 77; /* automake: skipped. */
 }
