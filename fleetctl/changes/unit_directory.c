@@ -3,6 +3,7 @@
 
 #include "fleetctl/changes/unit_directory.h"
 
+#include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -96,6 +97,13 @@ static char *why_directory_is_unused(const char *path)
                                      : NULL;
 }
 
+static bool is_missing_directory(const char *path)
+{
+    _cleanup_(freep) char *stem = dropin_stem_of(local_file_name(path));
+
+    return stem != NULL && access(path, F_OK) < 0 && errno == ENOENT;
+}
+
 char *unit_directory_why_unused(const char *path)
 {
     const char *type = unit_like_type(local_file_name(path));
@@ -103,6 +111,8 @@ char *unit_directory_why_unused(const char *path)
 
     if (stat(path, &st) == 0 && S_ISDIR(st.st_mode))
         return why_directory_is_unused(path);
+    if (is_missing_directory(path))
+        return xstrdup("it is a link to a missing directory");
     if (!unit_like_file(path))
         return NULL;
     if (quadlet_kind_of(path) != QUADLET_NONE)

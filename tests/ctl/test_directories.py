@@ -152,7 +152,7 @@ def test_what_is_left_out_is_named(b: Bench) -> None:
         "app.conf": env("x"), "web.kube": "[Kube]\nYaml=x.yaml\n", "gone.service.d/a.conf": env("x"),
         "a.d/a.conf": env("x"),
         "more/deep/b.service": SERVICE, "multi-user.target.wants/a.service": "-> ../a.service", "a.service.d/user.cnf": env("x"),
-        "web@2.service.d/a.conf": env("x")}
+        "web@2.service.d/a.conf": env("x"), "service.d": "-> ../common/service.d"}
     silent = {"README.md": "# Units\n" + SERVICE, "deploy.sh": "#!/bin/sh\n", "fix.patch": "--- a\n", "a.service~": SERVICE,
               ".hidden.service": SERVICE, "nginx.conf": "events {}\n", "conf.d/my.cnf": "[mysqld]\n", ".git/x.service": SERVICE}
     make(b, {"a.service": SERVICE, "web@.service": SERVICE + "[X-Fleet]\nReplicas=2\n", **named, **silent})
