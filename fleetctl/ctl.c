@@ -55,7 +55,7 @@ static bool turn_stale(struct ctl *ctl, int r, const struct err *err)
 {
     if (r != -EAGAIN || ctl->stale || !streq(ctl_api_reason(ctl->api), API_REASON_NO_LEADER))
         return false;
-    print_error("WARNING: %s; showing this machine's local data, which may be out of date", err->text);
+    print_warning("%s; showing this machine's local data, which may be out of date", err->text);
     ctl->stale = true;
     return true;
 }

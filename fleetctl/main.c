@@ -12,7 +12,10 @@
 
 static void sink_stderr(int priority, const char *message, const char *const *fields)
 {
-    print_error("%s: %s", priority == LOG_DEBUG ? "DEBUG" : "WARNING", message);
+    if (priority == LOG_DEBUG)
+        print_error("DEBUG: %s", message);
+    else
+        print_warning("%s", message);
 }
 
 static int usage(const struct verb *verb, const char *text)

@@ -110,6 +110,9 @@ static const struct row {
      "destroy units whose files were removed from these directories"},
     {"pull", 0, BOOL, OPTION_APPLY, FIELD(pull), NULL,
      "resolve image tags again, and update the containers whose image has changed"},
+    {"fatal-warnings", 0, BOOL, OPTION_FATAL_WARNINGS, FIELD(fatal_warnings), NULL,
+     "exit with 1 if there is a warning"},
+    {"fa", 0, BOOL, OPTION_STATES, FIELD(failed), NULL, NULL}, /* An abbreviation from before that option. */
     {"message", 'm', TEXT, OPTION_MESSAGE, FIELD(message), "TEXT", "record this message in the history"},
     {"to", 0, INT, OPTION_TO, FIELD(to), "REVISION",
      "roll back to this revision (default: the last healthy one)"},
@@ -352,8 +355,8 @@ static int set_value(struct ctl_options *o, const struct row *row, const char *v
     int r;
 
     if (row->kind == TEXT && str_has_prefix(row->name, "etcd-"))
-        print_error("WARNING: --%s is deprecated, use --%.*s-file", row->name,
-                    (int)(strlen(row->name) - strlen("etcd-file")), row->name + strlen("etcd-"));
+        print_warning("--%s is deprecated, use --%.*s-file", row->name,
+                      (int)(strlen(row->name) - strlen("etcd-file")), row->name + strlen("etcd-"));
     switch (row->kind) {
     case BOOL: return parse_bool(value, field, err);
     case TRISTATE:
@@ -363,9 +366,7 @@ static int set_value(struct ctl_options *o, const struct row *row, const char *v
         return r;
     case PORT: return parse_port(value, field, err);
     case IGNORED_BOOL: return parse_bool(value, &yes, err);
-    case IGNORED_TEXT:
-        print_error("WARNING: --%s has no effect: fleetd does not use etcd", row->name);
-        return 0;
+    case IGNORED_TEXT: print_warning("--%s has no effect: fleetd does not use etcd", row->name); return 0;
     case INT: return parse_int(value, field, err);
     case LINES: return parse_lines(value, field, err);
     case SECONDS: return parse_seconds(value, field, err);
@@ -411,7 +412,7 @@ static void read_environment(struct ctl_options *o)
             continue;
         r = set_value(o, &rows[i], value, &err);
         if (r < 0)
-            print_error("WARNING: %s is ignored: %s", variable, err_text(&err, r));
+            print_warning("%s is ignored: %s", variable, err_text(&err, r));
     }
 }
 

@@ -67,8 +67,9 @@ enum option_bit {
     OPTION_MAX_MOVES = 1ull << 43,
     OPTION_RUN = 1ull << 44, /* Only run. */
     OPTION_VALUE = 1ull << 45,
-    OPTION_PAST_RUN = 1ull << 46,     /* Only journal. */
-    OPTION_WAIT_RUNNING = 1ull << 49, /* Only is-system-running. */
+    OPTION_PAST_RUN = 1ull << 46,       /* Only journal. */
+    OPTION_FATAL_WARNINGS = 1ull << 47, /* Only verify. */
+    OPTION_WAIT_RUNNING = 1ull << 49,   /* Only is-system-running. */
     OPTION_REVISION = 1ull << 50,
     OPTION_GENERATED = 1ull << 51,        /* Only cat. */
     OPTION_DASHBOARD = 1ull << 55,        /* Only dashboard. */
@@ -161,7 +162,7 @@ struct ctl_options {
     char *ttl, *revoke, *token_file, *role, *file; /* NULL: not given. */
     int uses, voters;                              /* 0: not given. */
     bool list, force, show_status, cancel;
-    bool dry_run, at_once, prune, pull;
+    bool dry_run, at_once, prune, pull, fatal_warnings;
     char *message, *if_unchanged; /* NULL: not given. */
     int to;                       /* A revision; 0: not given. */
     struct strlist revisions;     /* --revision */

@@ -330,7 +330,8 @@ const struct verb verbs[] = {
      "Changes nothing. Prints the errors and warnings of \"apply\" with the same options. Exits with 1 if a "
      "file has an error. Needs no cluster; if one responds, also lists the units that \"apply\" would "
      "restart.",
-     1, ANY, "No units given", OPTION_APPLY | OPTION_AT_ONCE | OPTION_MESSAGE, true, verb_verify},
+     1, ANY, "No units given", OPTION_APPLY | OPTION_AT_ONCE | OPTION_MESSAGE | OPTION_FATAL_WARNINGS, true,
+     verb_verify},
     {"version", VERBS_OWN, "", "Show the version of fleetctl", NULL, 0, ANY, NULL, 0, true, verb_version},
 };
 

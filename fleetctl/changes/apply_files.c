@@ -61,7 +61,7 @@ static bool has_too_many(const struct apply_files *files)
 
 static void leave_out(const char *path, const char *why)
 {
-    print_error("WARNING: %s: ignored: %s", path, why);
+    print_warning("%s: ignored: %s", path, why);
 }
 
 static void mark_used(struct reader *rd, const char *path)
@@ -441,7 +441,7 @@ void apply_files_place(struct apply_files *files, bool may_add)
 
         local_file_update_hash(file->local);
         if (file->start.problem != NULL)
-            print_error("WARNING: %s: %s", file->local->path, file->start.problem);
+            print_warning("%s: %s", file->local->path, file->start.problem);
     }
 }
 

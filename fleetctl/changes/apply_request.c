@@ -196,7 +196,7 @@ void apply_request_print_warnings(struct apply_request *request, const json_t *r
 
             if (line == NULL || json_object_get(request->warned, line) != NULL)
                 continue;
-            print_error("WARNING: %s", line);
+            print_warning("%s", line);
             json_object_set_new_nocheck(request->warned, line, json_true());
         }
 }
@@ -293,7 +293,7 @@ void apply_request_preview(struct apply_request *request, struct ctl *ctl, json_
     if (r == 0)
         r = apply_request_send(request, ctl, true, &err);
     if (r < 0)
-        print_error("WARNING: a dry run of apply fails: %s", err_text(&err, r));
+        print_warning("a dry run of apply fails: %s", err_text(&err, r));
     json_array_foreach (request->change.replies, i, unit)
         apply_request_print_unplaced(request, unit);
 }

@@ -126,7 +126,7 @@ void local_file_print_warnings(const struct local_file *s, const struct unit_war
         text = unit_warning_text(&warning);
         line = xasprintf("%s: %s", part > 0 ? s->parts.items[part - 1] : subject, text);
         if (json_object_get(said, line) == NULL)
-            print_error("WARNING: %s", line);
+            print_warning("%s", line);
         json_object_set_new_nocheck(said, line, json_true());
     }
 }

@@ -40,7 +40,7 @@ static bool check_needs(const char *unit, const struct strlist *needs, const jso
                                           : service_not_a_job_text(needs->items[i]);
 
         if (provider == NULL && warns)
-            print_error("WARNING: %s: %s", unit, text);
+            print_warning("%s: %s", unit, text);
         if (json_is_false(provider))
             print_error("%s: %s", unit, text);
         good = good && !json_is_false(provider);

@@ -134,7 +134,7 @@ static void warn_of_item(const struct unit_plan_item *item, json_t *said)
     if (source != NULL)
         local_file_warn(source, subject, name, said);
     else if (access(dropins, F_OK) == 0)
-        print_error("WARNING: %s: ignored: the unit's file is not beside it", dropins);
+        print_warning("%s: ignored: the unit's file is not beside it", dropins);
 }
 
 static const struct unit_plan_item *find_item(const struct unit_plan *c, const char *name)

@@ -173,7 +173,7 @@ static int check_cluster(const char *path, const struct pki_blob *certificate, c
 static void warn_readable(const char *path, const struct file *key)
 {
     if ((key->mode & 077) != 0)
-        print_error("WARNING: the private key in %s is readable by other users (chmod 600 %s)", path, path);
+        print_warning("the private key in %s is readable by other users (chmod 600 %s)", path, path);
 }
 
 /* ---- loading ---- */

@@ -124,7 +124,7 @@ int endpoint_parse(const char *text, struct endpoint *ret, struct err *err)
 
     *ret = (struct endpoint){0};
     if (strlen(first) != strlen(text))
-        print_error("WARNING: multiple endpoints provided but only the first (%s) is used", first);
+        print_warning("multiple endpoints provided but only the first (%s) is used", first);
     size = strcspn(first, ":/");
     if (first[size] == ':' && first[size + 1] != '/')
         return err_set(err, -EINVAL,

@@ -51,7 +51,7 @@ static int add_value(const struct ctl *ctl, const char *name, json_t *body, stru
     if (value.size == 0 && !ctl->options.force)
         return err_set(err, -EINVAL, "the value is empty (to store it anyway: --force)");
     if (value.size > 0 && memchr(value.text, '\n', value.size) == value.text + value.size - 1)
-        print_error("WARNING: the value ends in a newline, which is part of it (without one: printf %%s)");
+        print_warning("the value ends in a newline, which is part of it (without one: printf %%s)");
     text.capacity = BASE64_ENCODE_RAW_LENGTH(value.size) + 1;
     text.text = xcalloc(text.capacity, 1);
     base64_encode_raw(text.text, value.size, (const uint8_t *)value.text);
@@ -68,7 +68,7 @@ static void print_outcome(const json_t *answer)
 
     json_array_foreach (json_object_get(answer, "warnings"), i, warning)
         if (json_is_string(warning))
-            print_error("WARNING: %s", json_string_value(warning));
+            print_warning("%s", json_string_value(warning));
     if (json_is_true(json_object_get(answer, "valueChanged")))
         print_line("Credential %s is set (version %" JSON_INTEGER_FORMAT ")", name, version);
     else if (json_is_true(json_object_get(answer, "machinesChanged")))

@@ -73,7 +73,7 @@ static int follow(const struct reading *reading, const char *path, json_t **ret,
             continue;
         if (!reading->answered)
             return err_set(err, r, "%s", err_text(&why, r));
-        print_error("WARNING: %s; still trying", err_text(&why, r));
+        print_warning("%s; still trying", err_text(&why, r));
         retry.limit_ms = UINT64_MAX;
     }
 }
@@ -85,7 +85,7 @@ static void warn_of_reach(const struct reading *reading, const json_t *page)
 
     if (reading->ctl->options.since != NULL && kept_ms > 0 &&
         reading->query.since_wall_ms <= (uint64_t)kept_ms)
-        print_error("WARNING: the cluster has all events only since %s; some earlier ones are missing", kept);
+        print_warning("the cluster has all events only since %s; some earlier ones are missing", kept);
 }
 
 /* The cursor is saved only when the events before it have been delivered. */
@@ -125,7 +125,7 @@ static int read_page(struct reading *reading, struct err *err)
 
     if (r < 0 && streq(ctl_api_reason(ctl->api), API_REASON_EVENTS_MISSED) &&
         !streq(ctl_api_detail(ctl->api), reading->cursor)) {
-        print_error("WARNING: some events were missed: %s; continuing with those that are kept", why.text);
+        print_warning("some events were missed: %s; continuing with those that are kept", why.text);
         set_cursor(reading, ctl_api_detail(ctl->api));
         reading->missed = true;
         return 1;

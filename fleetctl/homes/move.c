@@ -51,10 +51,10 @@ static void print_move(struct ctl *ctl, const char *name, const json_t *reply)
 static void warn_of_old_state(const struct ctl *ctl, const char *name, const json_t *reply)
 {
     if (ctl->options.copied && streq(ctl_api_text(reply, "desiredState"), "launched"))
-        print_error("WARNING: %s was not stopped before the move, so the copy may be outdated: changes since "
-                    "the copy stay on the old home. To keep all changes, stop a unit, copy its state, and "
-                    "then move it",
-                    name);
+        print_warning("%s was not stopped before the move, so the copy may be outdated: changes since "
+                      "the copy stay on the old home. To keep all changes, stop a unit, copy its state, and "
+                      "then move it",
+                      name);
     print_error("Any old state of %s stays on the machine that it has left; do not mistake it for a current "
                 "copy in a later move",
                 name);

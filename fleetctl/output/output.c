@@ -196,6 +196,25 @@ void print_error(const char *format, ...)
         remember_error(&diversion.errors, text);
 }
 
+static size_t warning_count;
+
+void print_warning(const char *format, ...)
+{
+    _cleanup_(freep) char *text = NULL;
+    va_list ap;
+
+    va_start(ap, format);
+    text = xvasprintf(format, ap);
+    va_end(ap);
+    print_error("WARNING: %s", text);
+    warning_count++;
+}
+
+size_t output_warning_count(void)
+{
+    return warning_count;
+}
+
 bool output_is_seen_together(void)
 {
     struct stat out, errors;

@@ -51,6 +51,10 @@ void print_json(const json_t *value, size_t flags);
 /* Prints one line of plain text on stderr. */
 void print_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
+/* The same, after "WARNING: ". output_warning_count() counts these lines. */
+void print_warning(const char *format, ...) __attribute__((format(printf, 1, 2)));
+size_t output_warning_count(void);
+
 /* Between these two calls, whatever is written to stdout goes to stderr, so that stdout stays free for JSON.
  * 'ret_errors' gets the last OUTPUT_ERRORS_MAX lines of print_error(). */
 #define OUTPUT_ERRORS_MAX 1000

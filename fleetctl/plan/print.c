@@ -151,10 +151,9 @@ static void print_unreserved(struct ctl *ctl, const json_t *unreserved)
         _cleanup_(freep) char *needed = amount_bytes_cell(machine, "neededMemory"),
                               *memory = amount_bytes_cell(machine, "memory");
 
-        print_error(
-            "WARNING: %s would need %s of its %s memory, with what units without a reservation use now: "
-            "give them ReserveMemory=",
-            machine_at(ctl, machine, "machineID"), needed, memory);
+        print_warning("%s would need %s of its %s memory, with what units without a reservation use now: "
+                      "give them ReserveMemory=",
+                      machine_at(ctl, machine, "machineID"), needed, memory);
     }
 }
 

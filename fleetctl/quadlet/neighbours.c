@@ -59,9 +59,9 @@ static void check_shared(const struct apply_files *files, const struct apply_fil
         json_object_set_new_nocheck(firsts, thing, json_string(file->name));
     if (other == NULL || !may_be_apart(files, file, other))
         return;
-    print_error("WARNING: %s: it shares %s with %s, but each machine has its own: add MachineOf=%s to "
-                "[X-Fleet]%s",
-                file->local->path, thing, local_file_name(other->local->path), other->name, remedy);
+    print_warning("%s: it shares %s with %s, but each machine has its own: add MachineOf=%s to "
+                  "[X-Fleet]%s",
+                  file->local->path, thing, local_file_name(other->local->path), other->name, remedy);
     json_object_set_new_nocheck(firsts, thing, json_null());
 }
 
@@ -75,9 +75,9 @@ static void check_name(const struct apply_file *file, json_t *owners)
     const char *owner = json_string_value(json_object_get(owners, name));
 
     if (owner != NULL)
-        print_error("WARNING: %s: it has the same ContainerName= as %s, so on one machine each removes the "
-                    "other's container: choose another name, or remove the line",
-                    file->local->path, owner);
+        print_warning("%s: it has the same ContainerName= as %s, so on one machine each removes the "
+                      "other's container: choose another name, or remove the line",
+                      file->local->path, owner);
     else if (name[0] != '\0')
         json_object_set_new_nocheck(owners, name, json_string_nocheck(local_file_name(file->local->path)));
 }
@@ -97,9 +97,9 @@ static void check_required(const struct apply_files *files, const struct apply_f
             other != NULL ? requirements_new(other->local->file, other->name) : NULL;
 
         if (other != NULL && !r->job.run_once && may_be_apart(files, file, other))
-            print_error("WARNING: %s: it requires %s, and does not start on a machine without it: add "
-                        "MachineOf=%s to [X-Fleet], or use Announce= and Needs= instead",
-                        file->local->path, other->name, other->name);
+            print_warning("%s: it requires %s, and does not start on a machine without it: add "
+                          "MachineOf=%s to [X-Fleet], or use Announce= and Needs= instead",
+                          file->local->path, other->name, other->name);
     }
 }
 
@@ -131,9 +131,8 @@ static void check_instances(const struct apply_files *files, const struct apply_
 
         if (template != NULL && quadlet_stored_name(template->local->file) != NULL &&
             !has_replicas(template) && apply_files_find(files, instances.items[i]) == NULL)
-            print_error(
-                "WARNING: %s: systemd cannot make %s from %s: add that instance as a link to the template",
-                file->local->path, instances.items[i], local_file_name(template->local->path));
+            print_warning("%s: systemd cannot make %s from %s: add that instance as a link to the template",
+                          file->local->path, instances.items[i], local_file_name(template->local->path));
     }
 }
 

@@ -53,8 +53,8 @@ int pull_images(struct apply_files *files, struct ctl *ctl, struct err *err)
         if (image == NULL) {
             if (r->quadlet != NULL && (r->quadlet->image_kind == QUADLET_IMAGE_VARYING ||
                                        r->quadlet->image_kind == QUADLET_IMAGE_LOCAL))
-                print_error("WARNING: %s: --pull has no effect: the cluster keeps no digest for %s",
-                            file->name, r->quadlet->image);
+                print_warning("%s: --pull has no effect: the cluster keeps no digest for %s", file->name,
+                              r->quadlet->image);
             continue;
         }
         if (json_object_get(digests, image) == NULL) {

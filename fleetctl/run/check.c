@@ -118,9 +118,9 @@ static int judge(char *messages, const char *path, const char *text, struct err 
 
         /* fleetctl has checked the name, and the machines may have a newer systemd than this host. */
         if (words != NULL && str_has_prefix(words, "Unknown key")) {
-            print_error("WARNING: systemd on this host does not know %.*s=; a machine with the same version "
-                        "ignores it",
-                        (int)strcspn(line, "="), line);
+            print_warning("systemd on this host does not know %.*s=; a machine with the same version "
+                          "ignores it",
+                          (int)strcspn(line, "="), line);
             continue;
         }
         why = words != NULL ? words : why;

@@ -43,7 +43,7 @@ static int explain(struct ctl *ctl, const char *probe, const struct unit_file *f
         return r;
     r = ctl_api_get(ctl->api, "explain", probe, ret, err);
     if (change_post(ctl->api, destroy, generations, NULL) < 0)
-        print_error("WARNING: the inactive unit %s may be left over: remove it with fleetctl destroy", probe);
+        print_warning("the inactive unit %s may be left over: remove it with fleetctl destroy", probe);
     return r;
 }
 

@@ -123,8 +123,8 @@ static void name_left_out(const json_t *answer)
 static void say_credentials(const json_t *answer)
 {
     if (count_of(answer, "credentials") > 0)
-        print_error("WARNING: the backup has the unencrypted values of all credentials (%" PRIu64 ")",
-                    count_of(answer, "credentials"));
+        print_warning("the backup has the unencrypted values of all credentials (%" PRIu64 ")",
+                      count_of(answer, "credentials"));
     if (count_of(answer, "credentialsLeftOut") > 0)
         print_error("The values of credentials (%" PRIu64 ") are left out: "
                     "after a restore, set them again (to include them: --with-credentials)",

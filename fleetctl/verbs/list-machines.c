@@ -129,8 +129,8 @@ static void say_missing(const json_t *list)
     json_array_foreach (list, i, machine)
         missing += streq(ctl_api_text(machine, "state"), "missing");
     if (missing > 0)
-        print_error(
-            "WARNING: %zu of %zu machines became unreachable together: their units are not rescheduled until "
+        print_warning(
+            "%zu of %zu machines became unreachable together: their units are not rescheduled until "
             "enough of them return, or you mark them as lost (fleetctl confirm-lost MACHINE...)",
             missing, json_array_size(list));
 }

@@ -123,8 +123,8 @@ int verb_list_services(struct ctl *ctl, const struct strlist *args)
         return listing_print(ctl, &services, wanted);
     r = listing_print(ctl, &addressed, wanted);
     if (count_addresses(wanted) < json_array_size(wanted))
-        print_error(
-            "WARNING: a service has no address if it is very new or if service_network is exhausted; its DNS "
+        print_warning(
+            "a service has no address if it is very new or if service_network is exhausted; its DNS "
             "name then resolves to an instance. To use a larger network: fleetctl set service_network=...");
     return r;
 }

@@ -56,8 +56,8 @@ static void say_silent(struct ctl *ctl, const struct name_set *machine_ids)
         const char *state = ctl_api_text(machine, "state");
 
         if (streq(state, "missing") || streq(state, "hung") || streq(state, "stopped"))
-            print_error("WARNING: %s is %s: its units are shown as last reported",
-                        ctl_api_text(machine, "hostname"), state);
+            print_warning("%s is %s: its units are shown as last reported", ctl_api_text(machine, "hostname"),
+                          state);
     }
 }
 
@@ -81,10 +81,9 @@ static void say_left_out(const json_t *left_out)
     _cleanup_(freep) char *more = count > 1 ? xasprintf(" and %zu more", count - 1) : xstrdup("");
 
     if (count > 0)
-        print_error(
-            "WARNING: left out, because the machine is lost: %s%s (fleetctl list-units --state=" STATE_LOST
-            ")",
-            ctl_api_text(json_array_get(left_out, 0), "name"), more);
+        print_warning("left out, because the machine is lost: %s%s (fleetctl list-units --state=" STATE_LOST
+                      ")",
+                      ctl_api_text(json_array_get(left_out, 0), "name"), more);
 }
 
 /* The rows so far. They are made page by page: all items together would need several times the memory. */
@@ -308,6 +307,6 @@ int verb_list_unit_files(struct ctl *ctl, const struct strlist *args)
     _cleanup_(freep) char *path = labels_path(ctl, "units");
 
     if (ctl->options.fields != NULL && strstr(ctl->options.fields, "tmachine") != NULL)
-        print_error("WARNING: The \"tmachine\" field is deprecated. Use \"target\" instead");
+        print_warning("The \"tmachine\" field is deprecated. Use \"target\" instead");
     return list(ctl, &files, args, path, "units");
 }

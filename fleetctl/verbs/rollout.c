@@ -134,7 +134,7 @@ static int change(struct ctl *ctl, const struct strlist *names, enum step step)
     r = ctl_api_call(ctl->api, "POST", "rollouts", body, 0, &reply, &err);
     json_array_foreach (json_object_get(reply, "warnings"), i, warning)
         if (json_is_string(warning))
-            print_error("WARNING: %s", json_string_value(warning));
+            print_warning("%s", json_string_value(warning));
     if (r == 0)
         return CTL_EXIT_DONE;
     print_error("Error: %s: %s%s", step_words[step], err_text(&err, r), r == -EINVAL ? advice(step) : "");

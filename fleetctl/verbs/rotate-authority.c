@@ -130,7 +130,7 @@ static int follow(struct ctl *ctl, json_t *authority)
             return CTL_EXIT_FAILED;
         }
         if (ctl_api_call(ctl->api, "GET", "authority", NULL, 0, &fresh, &err) < 0 || fresh == NULL) {
-            print_error("WARNING: %s", err.text);
+            print_warning("%s", err.text);
             continue;
         }
         json_decref(now);

@@ -163,11 +163,11 @@ static bool has_values(const struct ctl_options *o)
 static void warn_of_journal(const char *why, bool stores_input)
 {
     if (!isatty(STDOUT_FILENO))
-        print_error("WARNING: %s: the output goes through the journal, which drops empty lines and trailing "
-                    "blanks, and mixes in standard error",
-                    why);
+        print_warning("%s: the output goes through the journal, which drops empty lines and trailing "
+                      "blanks, and mixes in standard error",
+                      why);
     if (stores_input)
-        print_error("WARNING: %s: the input is stored in the unit file, which other users can read", why);
+        print_warning("%s: the input is stored in the unit file, which other users can read", why);
 }
 
 /* Gives the job a relay, if that is possible. Returns 0 and why it is not, or fails like ctl_api_call(). */

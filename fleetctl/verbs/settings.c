@@ -98,9 +98,9 @@ static void warn_of_public_network(const char *text)
     struct network network;
 
     if (network_parse(text, &network, NULL) == 0 && !network_is_private(&network))
-        print_error("WARNING: %s is not a private network, so the machines can no longer reach public hosts "
-                    "in it; unless you own it, choose a network such as 10.96.0.0/16 or fd00:96::/112",
-                    text);
+        print_warning("%s is not a private network, so the machines can no longer reach public hosts "
+                      "in it; unless you own it, choose a network such as 10.96.0.0/16 or fd00:96::/112",
+                      text);
 }
 
 int verb_set(struct ctl *ctl, const struct strlist *args)

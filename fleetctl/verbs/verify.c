@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* verify: checks whether fleet will accept unit files, like "systemd-analyze verify" for systemd. The exit
- * status depends only on the files. (The first fleet's verb of this name checked signatures, and later only
- * printed that it no longer did.) */
+/* verify: checks whether fleet will accept unit files, like "systemd-analyze verify" for systemd. Without
+ * --fatal-warnings, the exit status depends only on the files. (The first fleet's verb of this name checked
+ * signatures, and later only printed that it no longer did.) */
 #include <config.h>
 
 #include "fleetctl/changes/apply_request.h"
 #include "fleetctl/changes/missing_needs.h"
+#include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
 
 #define PROBE_MS           2000u
@@ -52,5 +53,5 @@ int verb_verify(struct ctl *ctl, const struct strlist *args)
     apply_request_preview(&request, ctl, level);
     json_array_foreach (request.change.replies, i, unit)
         apply_request_print_effect(unit);
-    return CTL_EXIT_DONE;
+    return ctl->options.fatal_warnings && output_warning_count() > 0 ? CTL_EXIT_FAILED : CTL_EXIT_DONE;
 }

@@ -266,6 +266,18 @@ def test_misspelt_names_warn(b: Bench) -> None:
             assert code == (words == ["diff"]) and says in err and err.count("\n") == 1, (words, code, err)
 
 
+def test_verify_can_fail_on_warnings(b: Bench) -> None:
+    words = ["verify", "--fatal-warnings", "d"]
+    for files in (*({"a.service": text} for text, _ in MISTAKES), {"a.service": SERVICE + "[X-Fleet]\nGlobl=true\n"},
+                  {"a.service": SERVICE, "b.servcie": SERVICE}, {"a.service": SERVICE + "[X-Fleet]\nNeeds=db\n"}):
+        make(b, files)
+        b.expect(["--endpoint=unix:///nonexistent", *words], 1, "", ["WARNING: "])
+    make(b, {"a.service": SERVICE}, reply=[{"name": "a.service", "action": "created", "warnings": ["it is odd"]}])
+    b.expect(words, 1, "", "WARNING: a.service: it is odd\n")
+    b.expect(["--endpoint=unix:///nonexistent", *words], 0, "", "")
+    b.expect(["verify", "--fa", "d"], 2, "", ["there is no option --fa"])  # It still means --failed.
+
+
 def test_a_port_out_of_range_is_refused(b: Bench) -> None:
     make(b, {"p@.service": SERVICE + fleet("Replicas=9", "Announce=http:808%i")})
     b.expect(["verify", "d"], 0, "", "")
