@@ -5,6 +5,7 @@ requests and responses (harness/api_recorder.py)."""
 from __future__ import annotations
 
 import json
+import re
 
 from fleet import TOP
 from lab import Host, Lab, wait_until
@@ -106,4 +107,5 @@ def test_real_requests_and_responses_match_the_description(lab: Lab) -> None:
                  for method, operation in methods.items() if method != "parameters"}
     unused = described - NEEDS_A_REGISTRY - {found["operation"] for found in records if found["status"] < 300}
     assert not faults and not unused, "\n".join([*sorted(faults), *(f"{name} has not succeeded" for name in sorted(unused))])
+    assert not re.search(r'"type": "integer"(?![^{}]*"format": "int64")', DESCRIPTION.read_text())
     print(f"       {len(records)} requests for {len(described)} operations")

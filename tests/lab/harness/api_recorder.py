@@ -38,6 +38,13 @@ def closed(value: dict[str, Any]) -> dict[str, Any]:
     return {"additionalProperties": False, **value} if value.get("type") == "object" else value
 
 
+def inexact_numbers(text: bytes) -> list[str]:
+    """JavaScript and jq read every number as a double."""
+    numbers: list[str] = []
+    json.loads(text, parse_int=numbers.append)
+    return [number for number in numbers if abs(int(number)) > 2 ** 53]
+
+
 class Description:
     def __init__(self, text: bytes) -> None:
         self.document = json.loads(text, object_hook=closed)
@@ -65,6 +72,7 @@ class Description:
             validator = jsonschema.Draft202012Validator({**schema, "components": self.document["components"]})
             for error in validator.iter_errors(json.loads(text)):
                 yield f"{'.'.join(map(str, error.absolute_path))}: {error.message[:300]}"
+            yield from (f"a double cannot hold {number}" for number in inexact_numbers(text))
 
     def check(self, operation: Any, query: str, request: bytes, status: int, response: bytes) -> Iterator[str]:
         names = {self.resolve(parameter)["name"] for parameter in operation.get("parameters", [])}
