@@ -20,8 +20,11 @@ write_files:
 runcmd:
   - set -e
   - curl --fail --silent --show-error --location --retry 5 --output /var/cache/fleetd.deb "PACKAGE_URL"
-  - DEBIAN_FRONTEND=noninteractive apt-get install --yes /var/cache/fleetd.deb
+  # At the first boot, automatic upgrades may hold the lock of dpkg.
+  - DEBIAN_FRONTEND=noninteractive apt-get -o DPkg::Lock::Timeout=600 install --yes /var/cache/fleetd.deb
   - rm /var/cache/fleetd.deb
-  # fleetd tries to join until it succeeds. "systemctl status fleetd" shows the last error.
-  - curl --fail --silent --show-error --retry 120 --retry-delay 1 --retry-all-errors --unix-socket /run/fleet.sock http://fleet/readyz
+  # fleetd tries to join until it succeeds. Its status has the last error.
+  - >-
+    curl --fail --silent --retry 120 --retry-delay 1 --retry-all-errors --unix-socket /run/fleet.sock http://fleet/readyz ||
+    { systemctl status --full fleetd >&2 || true; exit 1; }
   - rm /etc/fleet/join-token

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from fleet import TOP, Cluster
 from lab import Host, wait_until
-from packages import like_a_server, package_of
+from packages import hold_dpkg_lock, like_a_server, package_of
 from testing import NotHere, lab_test
 
 USER_DATA = (TOP / "examples/cloud-init/user-data.yaml").read_text()
@@ -70,13 +70,22 @@ def test_user_data_joins_a_new_host(cluster: Cluster) -> None:
     like_a_server(new)
 
     assert carry_out(new, text.replace("PACKAGE_URL", f"http://{member.ip}:8000/absent.deb")).returncode != 0
-    result = carry_out(new, text.replace("PACKAGE_URL", f"http://{member.ip}:8000/fleetd.deb"))
+    text = text.replace("PACKAGE_URL", f"http://{member.ip}:8000/fleetd.deb")
+
+    # The installation waits for dpkg. If the host cannot join, the output says why.
+    expired = cluster.ctl(member, "join-token", "--ttl=1s").stdout.strip()
+    hold_dpkg_lock(new)
+    result = carry_out(new, text.replace(token, expired).replace("--retry 120", "--retry 5"))
+    assert result.returncode != 0 and re.search("Status: .*expired", result.stderr), result.stderr
+    assert expired not in result.stdout + result.stderr
+
+    result = carry_out(new, text)
     assert result.returncode == 0, f"{result.stderr[-500:]}{new.journal(lines=30)}"
     assert [machine.state for machine in cluster.machines(new)] == ["ready", "ready"]
 
     # The user data is of no use any more, and the host needs it no more.
-    [listed] = json.loads(cluster.ctl(member, "join-token", "--list", "-o", "json").stdout)
-    assert listed["state"] == "used up"
+    listed = json.loads(cluster.ctl(member, "join-token", "--list", "-o", "json").stdout)
+    assert [entry["state"] for entry in listed if entry["state"] != "expired"] == ["used up"], listed
     assert token not in result.stdout + result.stderr + new.journal(lines=10000)
     assert new.run(["test", "-e", "/etc/fleet/join-token"], check=False).returncode != 0
     new.systemctl("restart", "fleetd")

@@ -9,9 +9,14 @@ import subprocess
 from pathlib import Path
 
 from fleet import TOP
-from lab import Host
+from lab import Host, wait_until
 
 DEFAULT_ROUTE = "ip route add default dev $(ip -o -4 route | sed -n 's/.* dev \\([^ ]*\\).*/\\1/p' | head -n 1)"
+HOLD_LOCK = """import fcntl, os
+fcntl.lockf(os.open("/var/lib/dpkg/lock-frontend", os.O_RDWR | os.O_CREAT), fcntl.LOCK_EX)
+print("locked", flush=True)
+os.system("timeout 900 sh -c 'until pgrep --older 3 --exact apt-get; do sleep 1; done'")
+"""
 
 
 def package_of(build: Path) -> Path:
@@ -30,3 +35,9 @@ def package_of(build: Path) -> Path:
 def like_a_server(host: Host) -> None:
     """A machine that builds forbids packages to start services; a server does not. And a server has a default route."""
     host.run(["sh", "-c", f"rm -f /usr/sbin/policy-rc.d; ip route show default | grep -q . || {DEFAULT_ROUTE}"])
+
+
+def hold_dpkg_lock(host: Host) -> None:
+    """Like an automatic upgrade. It ends when apt-get has waited for three seconds."""
+    host.run(["systemd-run", "--quiet", "--collect", "--unit=dpkg-lock", "/usr/bin/python3", "-c", HOLD_LOCK])
+    wait_until(lambda: "locked" in host.journal("dpkg-lock.service"), 30, "the lock of dpkg")
