@@ -11,14 +11,15 @@ import uuid
 from pathlib import Path
 
 from fleet import TOP, Cluster, write_service
-from lab import Host, Lab
-from packages import like_a_server, package_of
+from lab import Host, Lab, wait_until
+from packages import hold_dpkg_lock, like_a_server, package_of
 from test_remote import FOLDER, serve_ssh, start_sshd
 from testing import NotHere, lab_test
-from witness import fleetd_pid
+from witness import fleetd_pid, lives
 
 EXAMPLE = TOP / "examples" / "ansible"
 HERE = "/root/ansible"
+WAIT_FOR_GO = "/bin/sh -c 'until [ -e /run/go ]; do sleep 1; done'"
 TOKEN = re.compile(r"fleet1\.\w")
 
 
@@ -35,7 +36,7 @@ def prepare(lab: Lab) -> tuple[Host, list[Host]]:
                   "ConnectTimeout 10\n", 0o600)
     for host in hosts:
         like_a_server(host)
-        host.run(["sh", "-c", "rm -rf /var/lib/apt/lists/*_*"])  # Reading them takes most of a play's time.
+        host.run(["sh", "-c", "rm -rf /var/lib/apt/lists/*_* /etc/apt/sources.list /etc/apt/sources.list.d/*"])
         host.write(f"{FOLDER}/authorized", control.read(f"{HERE}/key.pub"))
     return control, hosts
 
@@ -123,3 +124,109 @@ def test_ansible_installs_and_repairs_a_cluster(lab: Lab) -> None:
     logs = [control.read(f"{HERE}/log"), old_journal, *(host.journal(lines=100000) for host in lab.hosts)]
     assert "Create a token for this host" in logs[0] and "ansible-ansible.legacy.command" in logs[1]
     assert [line for log in logs for line in log.splitlines() if TOKEN.search(line)] == []
+
+
+def repack(control: Host, suffix: str, change: str = ":") -> str:
+    """Makes a later version of the package, after the shell command 'change' in its tree. Returns the argument for a play."""
+    control.run(["sh", "-ec", f"cd {HERE}; dpkg-deb --raw-extract fleetd.deb tree; (cd tree; {change}); "
+                 f"sed -i '/^Version:/s/$/+{suffix}/' tree/DEBIAN/control; dpkg-deb -Znone --build tree {suffix}.deb; "
+                 "rm -r tree"], timeout=120)
+    return f"--extra-vars=fleet_package={suffix}.deb"
+
+
+def offer_dependency(host: Host) -> None:
+    """The package "needed", in a repository whose list apt has not read yet."""
+    host.write("/srv/apt/tree/DEBIAN/control",
+               "Package: needed\nVersion: 1\nArchitecture: all\nMaintainer: test\nDescription: -\n")
+    host.run(["sh", "-ec", "cd /srv/apt; dpkg-deb --build tree needed.deb; dpkg-scanpackages . >Packages"])
+    host.write("/etc/apt/sources.list", "deb [trusted=yes] file:/srv/apt ./\n")
+
+
+def reverse_inventory(control: Host) -> None:
+    lines = control.read(f"{HERE}/hosts.ini").splitlines(keepends=True)
+    control.write(f"{HERE}/hosts.ini", "".join([lines[0], *reversed(lines[1:4]), *lines[4:]]))
+
+
+def with_variables(**variables: object) -> str:
+    return f"--extra-vars={json.dumps(variables)}"
+
+
+def running(hosts: list[Host]) -> list[Host]:
+    return [host for host in hosts if host.show("fleetd.service", "ActiveState") == "active"]
+
+
+def check_new_servers(control: Host, hosts: list[Host], package: str) -> None:
+    assert all(changes(play(control, package, "--check")).values())
+    assert [host for host in hosts if host.run(["test", "-e", "/var/cache/fleet-package"], check=False).returncode == 0] == []
+    for host in hosts:
+        offer_dependency(host)
+    hold_dpkg_lock(hosts[1])
+    play(control, package)
+    [founded] = {cluster_of(host) for host in hosts}
+    assert founded != ""
+
+
+def check_broken_package(control: Host, hosts: list[Host]) -> None:
+    """It reaches one host, however often the play runs."""
+    broken = repack(control, "2", "cp /bin/false usr/sbin/fleetd")
+    for _ in range(2):
+        assert play(control, broken, check=False).returncode != 0
+        assert len(running(hosts)) == 2, running(hosts)
+        reverse_inventory(control)
+
+
+def check_upgrade(cluster: Cluster, control: Host, package: str) -> None:
+    """With a drained machine, a job and a rollout. The play also repairs the host with the broken package."""
+    one, two, three = cluster.hosts
+    asked = running(cluster.hosts)[0]
+    unit = write_service(asked, "web@.service", {"Replicas": "2", "UpdateWatchSec": "1s", "ExecPrepare": WAIT_FOR_GO},
+                         "/bin/sleep 2d")
+    cluster.ctl(asked, "apply", "--no-block", unit)
+    before, pids = lives(cluster.hosts, "job.service", "web@*"), [fleetd_pid(host) for host in cluster.hosts]
+    play(control, package, with_variables(fleet_allow_downgrade=True))
+    assert not {fleetd_pid(host) for host in cluster.hosts} & {0, *pids}
+    assert lives(cluster.hosts, "job.service", "web@*") == before and len(before) == 3, before
+    assert changes(play(control, package)) == {host.name: 0 for host in cluster.hosts}
+    for host in (one, two):
+        host.write("/run/go", "")
+    cluster.ctl(asked, "apply", unit, timeout=120)
+    assert lives([three], "web@*") == {}
+
+
+def check_configuration(host: Host, control: Host, package: str) -> None:
+    arguments = (package, f"--limit={host.name}")
+    for conf, says in (({"agent_ttl": "soon"}, "The configuration stays as it was"), ({"agent_tll": "20s"}, "agent_tll")):
+        result = play(control, *arguments, with_variables(fleet_conf=conf), check=False)
+        assert result.returncode != 0 and re.search(f'"stdout": ".*{says}', result.stdout), result.stdout[-2000:]
+    play(control, *arguments, with_variables(fleet_conf={"cluster_listen": f"{host.ip}:7390"},
+                                             fleet_metadata={"rack": "#7; top"}))
+    assert f"{host.ip}:7390" in host.run(["ss", "-Hltn"]).stdout  # This key needs a restart.
+    assert "rack=#7; top" in host.run(["fleetctl", "list-machines", "--full"]).stdout
+    assert "has a comma" in play(control, *arguments, with_variables(fleet_metadata={"rack": "1,2"}), check=False).stdout
+
+
+def check_removed_host(cluster: Cluster, control: Host, package: str) -> None:
+    one, _, three = cluster.hosts
+    cluster.ctl(one, "remove-machine", "--force", three.machine_id)
+    readiness = ["curl", "-sf", "--unix-socket", "/run/fleet.sock", "http://fleet/readyz"]
+    wait_until(lambda: three.run(readiness, check=False).returncode != 0, 30, "the host to learn of its removal")
+    assert changes(play(control, package, f"--limit={three.name}", "--check")) == {three.name: 1}
+    play(control, package, f"--limit={three.name}")
+    cluster.wait_ready(3)
+
+
+@lab_test(hosts=4, deadline_s=2400, long=True)
+def test_ansible_updates_one_host_at_a_time(lab: Lab) -> None:
+    control, hosts = prepare(lab)
+    one, two, three = hosts
+    cluster = Cluster(lab, hosts=hosts)
+    check_new_servers(control, hosts, repack(control, "0", "sed -i 's/^Depends:/& needed,/' DEBIAN/control"))
+    cluster.wait_voters(3)
+    cluster.ctl(one, "drain", three.name)
+    cluster.ctl(one, "run", "--unit=job", "sleep", "infinity")
+    cluster.ctl(one, "apply", write_service(one, "web@.service", {"Replicas": "2", "UpdateWatchSec": "1s"}), timeout=120)
+    check_broken_package(control, hosts)
+    package = repack(control, "1")
+    check_upgrade(cluster, control, package)
+    check_removed_host(cluster, control, package)
+    check_configuration(two, control, package)

@@ -1,6 +1,9 @@
 # The package from tools/package, on the computer that runs Ansible. It has no default.
 # fleet_package: fleetd_amd64.deb
 
+# Whether the package may replace a newer one.
+fleet_allow_downgrade: false
+
 # The inventory group that has all hosts of the cluster.
 fleet_group: fleet
 

@@ -8,6 +8,7 @@
   delegate_to: "{{ item }}"
   loop: "{{ groups[fleet_group] }}"
   run_once: true
+  check_mode: false
   register: fleet_survey
   failed_when: false
   ignore_unreachable: true
@@ -28,13 +29,19 @@
     msg: "The hosts belong to different clusters: {{ fleet_clusters | join(', ') }}. Give each cluster its own group."
   when: fleet_clusters | length > 1
 
+- name: Report a host that would join
+  ansible.builtin.debug:
+    msg: The host belongs to no cluster.
+  changed_when: true
+  when: ansible_check_mode and inventory_hostname not in fleet_members
+
 - name: Refuse to create a cluster while one may exist
   ansible.builtin.fail:
     msg: "No cluster is created, because fleetd does not respond on: {{ fleet_silent | join(', ') }}. Run the play for these hosts, too."
-  when: fleet_members | length == 0 and fleet_silent | length > 0
+  when: not ansible_check_mode and fleet_members | length == 0 and fleet_silent | length > 0
 
 - name: Create the cluster
-  when: fleet_members | length == 0
+  when: not ansible_check_mode and fleet_members | length == 0
   block:
     - name: Run fleetctl init
       ansible.builtin.command: fleetctl init
@@ -46,7 +53,7 @@
         fleet_members: ["{{ ansible_play_batch[0] }}"]
 
 - name: Join the cluster
-  when: inventory_hostname not in fleet_members
+  when: not ansible_check_mode and inventory_hostname not in fleet_members
   block:
     - name: Find the leader
       ansible.builtin.uri: *status
@@ -84,3 +91,4 @@
   until: fleet_ready.status == 200
   retries: 30
   delay: 1
+  when: not ansible_check_mode

@@ -1,3 +1,9 @@
+- name: Check the metadata
+  ansible.builtin.assert:
+    that: fleet_metadata | dictsort | flatten | map('string') | select('search', '[,\n]') | list | length == 0
+    fail_msg: "A key or value of fleet_metadata has a comma or a line break, which fleet.conf cannot express."
+    quiet: true
+
 - name: Create the directories
   ansible.builtin.file:
     path: "{{ item }}"
@@ -5,29 +11,45 @@
     mode: "0755"
   loop: [/etc/fleet/fleet.conf.d, /var/cache/fleet-package]
 
-- name: Write the configuration
-  ansible.builtin.template:
-    src: ansible.conf.j2
-    dest: /etc/fleet/fleet.conf.d/50-ansible.conf
-    mode: "0644"
-  register: fleet_configured
-
 - name: Copy the package
   ansible.builtin.copy:
     src: "{{ fleet_package }}"
     dest: /var/cache/fleet-package/fleetd.deb
     mode: "0644"
-  register: fleet_copied
 
-# With --check, a new package has not arrived on the host.
+# update.yml writes the file, so that a mistake reaches only one member.
+- name: Compare the configuration
+  ansible.builtin.template:
+    src: ansible.conf.j2
+    dest: /etc/fleet/fleet.conf.d/50-ansible.conf
+    mode: "0644"
+  check_mode: true
+  register: fleet_configuration
+
+- name: Inspect the installation
+  ansible.builtin.shell: |
+    installed=$(dpkg-query --show --showformat='${db:Status-Status} ${Version}' fleetd) || echo new
+    [ "$installed" = "installed $(dpkg-deb --field /var/cache/fleet-package/fleetd.deb Version)" ] || echo outdated
+    [ ! -e /var/cache/fleet-package/unfinished ] || echo unfinished
+  check_mode: false
+  register: fleet_found
+  changed_when: fleet_found.stdout != ""
+
 - name: Run fleetd
-  when: not (ansible_check_mode and fleet_copied is changed)
+  when: not (ansible_check_mode and 'new' in fleet_found.stdout_lines)
+  vars:
+    # A host whose update has failed must recover before the next member is touched.
+    first: "{{ fleet_found.stdout_lines | intersect(['new', 'unfinished']) | length > 0 }}"
   block:
-    # An upgrade restarts fleetd, so the hosts take turns. Their units keep running.
-    - name: Install the package
-      ansible.builtin.apt:
-        deb: /var/cache/fleet-package/fleetd.deb
-      throttle: 1
+    - name: Set up new hosts, and finish earlier updates
+      ansible.builtin.include_tasks: update.yml
+      when: not ansible_check_mode and first
+
+    # Ansible runs includes with different items one after the other.
+    - name: Update the other hosts in turn
+      ansible.builtin.include_tasks: update.yml
+      loop: ["{{ inventory_hostname }}"]
+      when: not ansible_check_mode and not first and (fleet_found is changed or fleet_configuration is changed)
 
     - name: Start fleetd
       ansible.builtin.systemd:
@@ -35,13 +57,5 @@
         state: started
         enabled: true
 
-    # This is no handler, because the host needs its configuration before it joins.
-    - name: Reload fleetd
-      ansible.builtin.systemd:
-        name: fleetd
-        state: reloaded
-      when: fleet_configured is changed
-
 - name: Form the cluster
   ansible.builtin.import_tasks: cluster.yml
-  when: not ansible_check_mode
