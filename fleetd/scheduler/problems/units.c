@@ -322,11 +322,22 @@ static bool has_failed_and_may_move(const struct scheduler *scheduler, const str
            scheduler_drain_move(scheduler, unit->name) != NULL;
 }
 
+/* The systemd of a machine that is shutting down stops all units while fleetd still reports them. */
+static bool has_ended_with_shutdown(const struct copy_status *copy)
+{
+    return copy->host != NULL && copy->host->shutdown != SHUTDOWN_NONE && !copy->blocked &&
+           (copy->outcome == OUTCOME_FINISHED || copy->outcome == OUTCOME_FAILED);
+}
+
 static void find_in_copy(const struct scheduler *scheduler, const struct registry_unit *unit,
                          const struct copy_status *copy, struct findings *out)
 {
     const bool has_report = copy->host != NULL && host_report(copy->host, unit->name) != NULL;
 
+    if (has_ended_with_shutdown(copy)) {
+        add_unknown(copy->host, out);
+        return;
+    }
     if (prepares_again(scheduler, unit, copy) ||
         (has_report && has_failed_and_may_move(scheduler, unit, copy)))
         findings_add_unknown(out, PROBLEM_UNIT_FAILED, copy->host->id);

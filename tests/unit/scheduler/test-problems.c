@@ -224,6 +224,25 @@ static void test_restart_no_is_like_no_restart(void **state)
     }
 }
 
+static void test_a_unit_that_a_shutdown_stops_is_no_problem(void **state)
+{
+    static const char *const texts[] = {PLAIN "[X-Fleet]\nGlobal=yes\n", PLAIN "[X-Fleet]\nMachineID=a\n"};
+
+    for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
+        struct world w;
+
+        begin(&w);
+        user_submits(&w, X, texts[i], LAUNCHED);
+        reports(&w, "a", X, "active");
+        is_shut_down(&w, "a", true);
+        reports(&w, "a", X, "inactive");
+        assert_problems(&w, "");
+        is_shut_down(&w, "a", false);
+        assert_problems(&w, "unit-failed x.service a");
+        world_done(&w);
+    }
+}
+
 static void test_loaded_service_that_fails(void **state)
 {
     struct world w;
@@ -753,6 +772,7 @@ int main(void)
         cmocka_unit_test(test_socket_that_was_stopped_on_its_host),
         cmocka_unit_test(test_timer_that_was_stopped_on_its_host),
         cmocka_unit_test(test_restart_no_is_like_no_restart),
+        cmocka_unit_test(test_a_unit_that_a_shutdown_stops_is_no_problem),
         cmocka_unit_test(test_loaded_service_that_fails),
         cmocka_unit_test(test_unit_that_fits_nowhere),
         cmocka_unit_test(test_global_unit_has_a_problem_for_each_machine),
