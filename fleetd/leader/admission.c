@@ -139,7 +139,7 @@ int admission_check_machine(const struct leader *leader, const Fleet__RegisterMa
 /* Two hosts may have the same machine id, if a disk was copied. The host with the session stays, until it has
  * been silent for half a ttl, or for the time of a restart of fleetd if its connection is closed. So a host
  * that has lost its power is soon let in again: its old connection is still open here, because its kernel has
- * forgotten it. */
+ * forgotten it. A host that has announced its shutdown and closed its connection is not waited for. */
 int admission_check_alone(struct leader *leader, const struct registry_machine *known, struct err *err)
 {
     uint64_t now = now_ms(), silent_ms = scheduler_machine_silent_ms(leader->scheduler, known->id, now);
@@ -148,7 +148,7 @@ int admission_check_alone(struct leader *leader, const struct registry_machine *
     uint64_t wanted_ms = connected || half_ms < RECONNECT_MS ? half_ms : RECONNECT_MS;
     int r;
 
-    if (silent_ms >= wanted_ms)
+    if (silent_ms >= wanted_ms || (!connected && scheduler_machine_shuts_down(leader->scheduler, known->id)))
         return 0;
     r = err_set(
         err, -EEXIST,

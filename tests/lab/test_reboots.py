@@ -104,6 +104,7 @@ def test_a_machine_that_asks_for_it_is_drained_and_rebooted_once(cluster: Cluste
     assert [event["kind"] for event in events(cluster, "--kind=reboot")] == [
         "reboot.queued", "reboot.draining", "reboot.rebooting", "reboot.settling", "reboot.done"]
     assert not events(cluster, "-p", "err")
+    assert "is in use by" not in host.journal("fleetd", 2000)  # It is no clone, however fast it is back.
 
     # The flag has survived the reboot.
     result = cluster.ctl(first, "reboot", "--required")
