@@ -205,16 +205,41 @@ static void add_resources(struct strbuf *out, const struct scheduler *scheduler,
     }
 }
 
+static bool is_ready(const struct scheduler *scheduler, const struct registry_machine *machine)
+{
+    return streq(api_machine_state(scheduler, machine), "ready");
+}
+
+/* Beyond the limit, ready machines are left out first: the alerts ask for the state of the others. */
+static size_t choose_machines(const struct scheduler *scheduler,
+                              const struct registry_machine *const *machines, size_t count,
+                              const struct registry_machine **ret)
+{
+    size_t unready = 0, chosen = 0;
+
+    for (size_t i = 0; i < count; i++)
+        unready += !is_ready(scheduler, machines[i]);
+    for (size_t i = 0; i < count && chosen < CLUSTER_METRICS_MACHINES_MAX; i++) {
+        const bool ready = is_ready(scheduler, machines[i]);
+
+        unready -= !ready;
+        if (!ready || chosen + unready < CLUSTER_METRICS_MACHINES_MAX)
+            ret[chosen++] = machines[i];
+    }
+    return chosen;
+}
+
 static void add_machines(struct strbuf *out, const struct registry *registry,
                          const struct scheduler *scheduler, struct left_out *left_out)
 {
     size_t count;
     const struct registry_machine *const *machines = registry_machines(registry, &count);
-    const size_t shown = count < CLUSTER_METRICS_MACHINES_MAX ? count : CLUSTER_METRICS_MACHINES_MAX;
+    const struct registry_machine *chosen[CLUSTER_METRICS_MACHINES_MAX];
+    const size_t shown = choose_machines(scheduler, machines, count, chosen);
 
     left_out->machines = count - shown;
-    add_machine_states(out, scheduler, machines, shown);
-    add_resources(out, scheduler, machines, shown);
+    add_machine_states(out, scheduler, chosen, shown);
+    add_resources(out, scheduler, chosen, shown);
 }
 
 /* ---- the cluster ---- */

@@ -146,6 +146,23 @@ static void test_instances(void **state)
     assert_has(w, "\nfleet_machine_state{machine=\"beta\",state=\"ready\"} 0\n");
 }
 
+static void test_ready_machines_are_left_out_first(void **state)
+{
+    struct world *w = *state;
+
+    two_machines(w);
+    for (unsigned i = 0; i < CLUSTER_METRICS_MACHINES_MAX; i++) {
+        _cleanup_(freep) char *id = xasprintf("%032x", i + 1), *name = xasprintf("node%u", i),
+                              *ip = xasprintf("10.1.%u.%u", i / 256, i % 256);
+
+        add_machine(w, id, name, ip, 3 + i);
+    }
+    w->scheduler.missing = ID_B; /* Its id is the last one. */
+    scrape(w);
+    assert_has(w, "\nfleet_machine_state{machine=\"beta\",state=\"missing\"} 1\n");
+    assert_has(w, "\nfleet_metrics_left_out{type=\"machines\"} 2\n");
+}
+
 static void test_runs_add_no_series(void **state)
 {
     const struct problem failed = problem_of(PROBLEM_RUN_FAILED, "run-00000007.service", "");
@@ -428,6 +445,7 @@ int main(void)
         NEWEST(test_many_problems_are_counted),
         NEWEST(test_new_cluster_has_every_kind_at_zero),
         NEWEST(test_instances),
+        NEWEST(test_ready_machines_are_left_out_first),
         NEWEST(test_runs_add_no_series),
         NEWEST(test_scrapes_share_a_text_only_under_one_leader),
         NEWEST(test_any_text_is_a_valid_label),
