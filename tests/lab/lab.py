@@ -322,8 +322,7 @@ def main() -> int:
         print_hosts(lab)
     elif arguments.verb == "enter":
         host = Lab.attach(arguments.state).host(arguments.name)
-        command = host.command(arguments.argv or ["/bin/bash", "-l"])
-        os.execvpe(command[0], command, HOST_ENVIRONMENT)
+        return enter_host(host.command(arguments.argv or ["/bin/bash", "-l"]))
     elif arguments.verb in HOST_VERBS:
         method, _ = HOST_VERBS[arguments.verb]
         method(Lab.attach(arguments.state).host(arguments.name))
@@ -336,6 +335,19 @@ def main() -> int:
     else:
         parser.error("what shall it be?")
     return 0
+
+
+def enter_host(command: list[str]) -> int:
+    """nsenter stops when its child does, and a shutdown stops all processes for a moment. The host ends only after nsenter
+    has reaped that child, so nsenter is continued."""
+    pid = os.posix_spawnp(command[0], command, HOST_ENVIRONMENT, setsigdef=[signal.SIGPIPE])
+    for number in (signal.SIGINT, signal.SIGQUIT):  # The terminal sends them to the command, too.
+        signal.signal(number, signal.SIG_IGN)
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, lambda received, _: os.kill(pid, received))
+    while os.WIFSTOPPED(status := os.waitpid(pid, os.WUNTRACED)[1]):
+        os.kill(pid, signal.SIGCONT)
+    return os.WEXITSTATUS(status) if os.WIFEXITED(status) else 128 + os.WTERMSIG(status)
 
 
 def print_hosts(lab: Lab) -> None:
