@@ -446,7 +446,8 @@ static void adopt_files(struct agent *agent)
         unit->stale = unit->linked && !unit->record.halfway ? AGENT_STALE_NO : AGENT_STALE_UNKNOWN;
         if (agent_dropin_notes(&unit->dropin)) /* systemd may still have the command of an older form. */
             unit->stale = AGENT_STALE_UNKNOWN;
-        unit->untried = unit->was_found_unloaded = !unit->linked;
+        unit->untried = !unit->linked;
+        unit->record.earlier_run |= !unit->linked;
         unit->disable = !unit->linked; /* An older content may have been enabled. */
         /* Running units get the same drop-in as those that are started from now on. */
         if (unit->dropin.old)

@@ -193,6 +193,7 @@ void agent_unit_prepared(struct agent *agent, struct local_unit *unit)
 {
     unit->edit_loaded = false;
     unit->retired_run = unit->run;
+    unit->record.earlier_run |= unit->retired_tokens.count > 0;
     memcpy(unit->record.hash, unit->file_hash, sizeof unit->record.hash);
     agent_unit_save_record(agent, unit);
 }

@@ -111,7 +111,6 @@ struct local_unit {
     uint64_t retired_run;          /* The last 'run' that may be of such a file. */
     uint64_t fixed_ports_run;      /* The last 'run' of a replaced file without dynamic ports. */
     bool has_unknown_tokens;       /* An earlier fleetd may have replaced the file of a running process. */
-    bool was_found_unloaded; /* An earlier fleetd has replaced its file, and has not reloaded systemd. */
 
     /* The files on this host. */
     char file_hash[UNIT_HASH_SIZE]; /* "": there is no file. */

@@ -17,8 +17,9 @@
 #include "base/log.h"
 #include "units/name.h"
 
-#define HEADER "fleet-agent 1\n"
-#define BOOT   "boot-id " /* The second line. fleetd 2.0 skips it, and writes none. */
+#define HEADER      "fleet-agent 1\n"
+#define BOOT        "boot-id " /* The second line. fleetd 2.0 skips it, and writes none. */
+#define EARLIER_RUN " earlier-run\n"
 
 struct last_line {
     char name[UNIT_NAME_MAX + 1]; /* "": it has no record. */
@@ -37,6 +38,17 @@ static bool parse_restarts(const char *line, struct last_line *last)
         return false;
     last->record.restarts = count;
     last->record.restarted_wall_ms = time_ms;
+    return true;
+}
+
+/* So does "NAME earlier-run", which versions before 2.10.1 skip. */
+static bool parse_earlier_run(const char *line, struct last_line *last)
+{
+    const size_t size = strlen(last->name);
+
+    if (size == 0 || strncmp(line, last->name, size) != 0 || !streq(line + size, EARLIER_RUN))
+        return false;
+    last->record.earlier_run = true;
     return true;
 }
 
@@ -105,7 +117,7 @@ static void read_lines(struct agent_records *records,
         if (!str_has_suffix(line, "\n"))
             continue;
         records->lines++;
-        if (parse_restarts(line, &last))
+        if (parse_restarts(line, &last) || parse_earlier_run(line, &last))
             each(last.name, &last.record, data);
         else
             parse_line(line, &last, each, data);
@@ -134,6 +146,8 @@ void agent_records_note(struct agent_records *records, const char *name, const s
     if (r->restarts > 0)
         strbuf_addf(&records->pending, "%s restarts %" PRIu32 " %" PRIu64 "\n", name, r->restarts,
                     r->restarted_wall_ms);
+    if (r->earlier_run)
+        strbuf_addf(&records->pending, "%s" EARLIER_RUN, name);
 }
 
 static void records_failed(struct agent_records *records, int error)

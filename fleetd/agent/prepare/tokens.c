@@ -28,7 +28,7 @@ static bool may_run_earlier_file(const struct local_unit *unit)
         return unit->file_missing;
     if (unit->stale != AGENT_STALE_NO)
         return true;
-    if (unit->has_unknown_tokens && unit->was_found_unloaded && streq(unit->active_state, "activating"))
+    if (unit->has_unknown_tokens && unit->record.earlier_run && streq(unit->active_state, "activating"))
         return true; /* The run may have begun before the reload. */
     if (!is_down && unit->retired_tokens.count > 0 && unit->run == unit->retired_run)
         return true;
@@ -44,6 +44,11 @@ void prepare_review_tokens(struct agent *agent, struct local_unit *unit)
     unit->retired_tokens = (struct strlist){0};
     unit->has_unknown_tokens = false;
     agent->prepare.collect_due = true;
+    if (!unit->record.earlier_run)
+        return;
+    unit->record.earlier_run = false;
+    if (unit->record.hash[0] != '\0')
+        agent_unit_save_record(agent, unit);
 }
 
 void prepare_select_tokens(const struct strlist *all, const char *step, struct strlist *tokens)

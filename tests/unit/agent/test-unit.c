@@ -275,19 +275,23 @@ static void test_a_service_is_removed_after_its_timer_has_stopped(void **state)
     agent_unit_free(&w->agent, timer);
 }
 
-/* The last fleetd was killed before the reload, and a timer has started the earlier file. */
+/* A timer has started the earlier file just before the reload, and then fleetd was killed. */
 static void test_a_run_keeps_the_files_of_an_earlier_revision(void **state)
 {
     struct world *w = *state;
 
     w->unit->record.restart = false;
-    w->unit->has_unknown_tokens = w->unit->was_found_unloaded = true;
+    strlist_add(&w->unit->retired_tokens, "files:first");
+    agent_unit_prepared(&w->agent, w->unit);
+    strlist_done(&w->unit->retired_tokens); /* The next fleetd has only the record. */
+    w->unit->has_unknown_tokens = true;
     strcpy(w->unit->active_state, "activating");
     prepare_review_tokens(&w->agent, w->unit);
     assert_false(w->agent.prepare.collect_due);
     strcpy(w->unit->active_state, "inactive");
     prepare_review_tokens(&w->agent, w->unit);
     assert_true(w->agent.prepare.collect_due);
+    assert_false(w->unit->record.earlier_run);
 }
 
 /* The last fleetd was killed after it had recorded the start, and before the note of the run was written. */
