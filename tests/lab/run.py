@@ -50,7 +50,6 @@ JOURNAL_LINES = 150
 DISTURBED_S = 1.0  # Of a test's time: then its failure is not taken for the product's.
 REPEATED_MAX = 2  # Files that may fail beside others. With more of them the product is at fault, unless the machine is busy.
 POSTPONED_MAX = 10  # Whether it has become busy shows only when no test runs. So many failed files wait for that.
-BUSY_FRACTION = 0.25  # The machine is busy if other programs use this much of its processors before a run.
 SLOWEST_SHOWN = 10
 NEVER_EXCUSED = re.compile(r"A sanitizer has found|Assertion .* failed")  # Such a fault may well show only once.
 
@@ -245,7 +244,7 @@ class Jobs:
         self.keep_going = keep_going
         self.passed = 0
         self.failed = 0
-        self.is_busy = patience.busy_fraction() > BUSY_FRACTION
+        self.is_busy = patience.is_busy()
         self.retried: list[str] = []
         self.took_s: dict[str, float] = {}
         self._to_repeat: list[File] = []
@@ -261,7 +260,7 @@ class Jobs:
             if not repeated:
                 return
             names = ", ".join(file.name for file in repeated)
-            is_busy = patience.busy_fraction() > BUSY_FRACTION
+            is_busy = patience.is_busy()
             self.is_busy = self.is_busy or is_busy
             if len(repeated) > (REPEATED_MAX if width > 1 else 0) and not self.is_busy:
                 print(f"Failed on an idle machine: {names}", flush=True)

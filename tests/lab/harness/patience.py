@@ -24,6 +24,7 @@ from pathlib import Path
 INTERVAL_S = 0.05
 USUAL_S = 0.5  # A nap of INTERVAL_S and the sync of one byte that take longer are a stall.
 SMOOTH_S = 0.2  # What is between is a disturbance: others have the machine's disk, or its processors.
+BUSY_FRACTION = 0.25  # The machine is busy if other programs use this much of its processors.
 FACTOR = max(1, int(os.environ.get("FLEET_TEST_PATIENCE", "1")))  # On a busy machine, waits and time limits grow by this factor.
 
 
@@ -117,3 +118,8 @@ def busy_fraction() -> float:
     time.sleep(0.5)
     busy, everything = ticks()
     return (busy - busy_before) / max(1, everything - all_before)
+
+
+def is_busy() -> bool:
+    """Programs of low priority count if they slow this one down, as they do from another cgroup or session."""
+    return busy_fraction() > BUSY_FRACTION or slowdown() > 1
