@@ -13,7 +13,7 @@ base_libbase_a_SOURCES = \
 	base/ini_limits.c base/ini_limits.h \
 	base/listen.c base/listen.h \
 	base/log.c base/log.h \
-	base/name_hash.h \
+	base/name_hash.c base/name_hash.h \
 	base/name_set.c base/name_set.h \
 	base/network.c base/network.h \
 	base/numbering.c base/numbering.h \

@@ -14,6 +14,13 @@
 #undef HASH_BKT_CAPACITY_THRESH
 #define HASH_BKT_CAPACITY_THRESH 6U
 
+/* A table with NAME_HASH_LARGE items gets its final size at once. uthash visits all items when it doubles a
+ * table, which takes 20 ms for 100,000 of them, and the tables of units would all do so in the same turn. */
+#define NAME_HASH_LARGE       (1u << 14)
+#define NAME_HASH_BUCKETS_MAX (1u << 18) /* More than UNITS_MAX. */
+
+void name_hash_fix_size(UT_hash_table *table);
+
 static inline uint64_t name_hash_mix(uint64_t hash)
 {
     hash *= UINT64_C(0x9e3779b97f4a7c15); /* 2^64 divided by the golden ratio. */
@@ -56,6 +63,8 @@ static inline unsigned name_hash(const char *name, size_t size)
         const size_t size_ = strlen((item)->field);                                                         \
                                                                                                             \
         HASH_ADD_KEYPTR_BYHASHVALUE(hh, head, (item)->field, size_, name_hash((item)->field, size_), item); \
+        if (HASH_COUNT(head) == NAME_HASH_LARGE)                                                            \
+            name_hash_fix_size((head)->hh.tbl);                                                             \
     } while (0)
 
 #define NAME_HASH_ADD_INORDER(head, field, item, compare)                                                    \

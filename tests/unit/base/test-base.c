@@ -19,6 +19,7 @@
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/file.h"
+#include "base/hash_free.h"
 #include "base/hostname.h"
 #include "base/log.h"
 #include "base/name_hash.h"
@@ -393,6 +394,30 @@ static void test_origin_of_crowd(void **state)
     }
 }
 
+static void test_a_large_table_is_not_doubled_again(void **state)
+{
+    struct item {
+        char *name;
+        UT_hash_handle hh;
+    } *table = NULL, *item;
+    unsigned bucket_count = 0;
+
+    for (unsigned i = 1; i <= 8 * NAME_HASH_LARGE; i++) {
+        char name[32];
+
+        snprintf(name, sizeof name, "app@%u.service", i);
+        item = NEW_NAMED(struct item, name, name);
+        NAME_HASH_ADD(table, name, item);
+        if (i == NAME_HASH_LARGE)
+            bucket_count = table->hh.tbl->num_buckets;
+    }
+    assert_int_equal(table->hh.tbl->num_buckets, bucket_count);
+    assert_in_range(bucket_count, HASH_COUNT(table), UINT32_MAX);
+    NAME_HASH_FIND(table, "app@1.service", item);
+    assert_ptr_equal(item, table);
+    HASH_FREE_ALL(table, free);
+}
+
 /* Names differ in few bytes, at any place. A table takes the lowest bits of the hash. */
 static void test_similar_names_get_different_buckets(void **state)
 {
@@ -426,6 +451,7 @@ int main(void)
         cmocka_unit_test(test_strlist_split),
         cmocka_unit_test(test_strlist_copy),
         cmocka_unit_test(test_strlist_remove),
+        cmocka_unit_test(test_a_large_table_is_not_doubled_again),
         cmocka_unit_test(test_similar_names_get_different_buckets),
         cmocka_unit_test(test_file_replace),
         cmocka_unit_test(test_origin),
