@@ -216,14 +216,6 @@ void api_machines_confirm_lost(struct api_request *request, const Fleet__ApiRequ
     decide(request, message, set_lost, NULL, api_answer_done);
 }
 
-static bool is_of(const Fleet__ChangeMachines *changes, const char *machine_id)
-{
-    for (size_t i = 0; i < changes->n_changes; i++)
-        if (streq(changes->changes[i]->machine_id, machine_id))
-            return true;
-    return false;
-}
-
 /* Whether a copy that is to stop has not ended yet. The last run of a job may take long. */
 static bool still_runs(const struct scheduler *scheduler, const struct registry_copy *copy)
 {
@@ -233,22 +225,34 @@ static bool still_runs(const struct scheduler *scheduler, const struct registry_
            !streq(report->active_state, "failed");
 }
 
-/* Whether the unit is placed on one of the machines, or still runs on one. */
-static bool is_on_any(const struct api_request *request, const struct registry_unit *unit)
+/* Whether the unit is placed on the machine, or still runs there. */
+static bool is_on(const struct api_request *request, const struct registry_unit *unit, const char *machine_id)
 {
-    for (const struct registry_copy *copy = registry_first_copy(unit); copy != NULL;
-         copy = registry_next_copy(copy))
-        if (!unit->requirements->global && is_of(request->work, copy->machine_id) &&
+    for (const struct registry_copy *copy = unit->requirements->global ? NULL : registry_first_copy(unit);
+         copy != NULL; copy = registry_next_copy(copy))
+        if (streq(copy->machine_id, machine_id) &&
             (copy->role != COPY_STOPPING || still_runs(api_scheduler(request), copy)))
             return true;
     return false;
 }
 
+/* The names are sorted. A unit in a handover may be there twice. */
+static void find_units(const struct api_request *request, struct strlist *ret)
+{
+    const Fleet__ChangeMachines *changes = request->work;
+    const struct registry_unit *unit;
+
+    for (size_t i = 0; i < changes->n_changes; i++)
+        REGISTRY_FOREACH (unit, api_registry(request), INDEX_ON_MACHINE, changes->changes[i]->machine_id)
+            if (is_on(request, unit, changes->changes[i]->machine_id))
+                strlist_add(ret, unit->name);
+    strlist_sort(ret);
+}
+
 /* Answers with the units on the machines, for clients that wait until a machine is empty. */
 static void made_available(struct api_request *request, const struct registry_result *result)
 {
-    size_t count;
-    const struct registry_unit *const *units = registry_units(api_registry(request), &count);
+    _cleanup_(strlist_done) struct strlist units = {0};
     json_t *answer, *names, *jobs;
 
     if (result->status < 0) {
@@ -257,12 +261,14 @@ static void made_available(struct api_request *request, const struct registry_re
     }
     names = json_array();
     jobs = json_array();
-    for (size_t i = 0; i < count; i++) {
-        if (!is_on_any(request, units[i]))
+    find_units(request, &units);
+    for (size_t i = 0; i < units.count; i++) {
+        if (i > 0 && streq(units.items[i], units.items[i - 1]))
             continue;
-        json_array_append_new(names, http_json_text(units[i]->name));
-        if (scheduler_is_at_work(api_scheduler(request), units[i]))
-            json_array_append_new(jobs, http_json_text(units[i]->name));
+        json_array_append_new(names, http_json_text(units.items[i]));
+        if (scheduler_is_at_work(api_scheduler(request),
+                                 registry_unit(api_registry(request), units.items[i])))
+            json_array_append_new(jobs, http_json_text(units.items[i]));
     }
     answer = json_object();
     http_json_set_array(answer, "units", names);

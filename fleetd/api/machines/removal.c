@@ -14,11 +14,11 @@
 /* Counts the units that a drain would move. Global units run on every machine, and just stop. */
 static size_t count_placed(const struct api_request *request, const char *machine_id)
 {
-    size_t unit_count, placed = 0;
-    const struct registry_unit *const *units = registry_units(api_registry(request), &unit_count);
+    const struct registry_unit *unit;
+    size_t placed = 0;
 
-    for (size_t i = 0; i < unit_count; i++)
-        placed += !units[i]->requirements->global && streq(units[i]->target, machine_id);
+    REGISTRY_FOREACH (unit, api_registry(request), INDEX_ON_MACHINE, machine_id)
+        placed += !unit->requirements->global && streq(unit->target, machine_id);
     return placed;
 }
 
