@@ -71,7 +71,9 @@ static int check_change(struct registry *registry, const Fleet__RolloutChange *c
     return check_state(registry, unit, change);
 }
 
-static void update_global(struct registry *registry, struct registry_unit *unit, const char *machine_id)
+/* Updates the step's machine number 'index'. */
+static void update_global(struct registry *registry, struct registry_unit *unit,
+                          const Fleet__RolloutChange *step, size_t index)
 {
     Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT;
 
@@ -81,8 +83,9 @@ static void update_global(struct registry *registry, struct registry_unit *unit,
         registry_unit_change(registry, &change);
         return;
     }
-    registry_copies_reach(registry, unit, machine_id, registry->version);
-    strlist_add(&registry->changes.units, unit->name);
+    registry_copies_reach(registry, unit, step->instances[index], registry->version);
+    if (index + 1 == step->n_instances) /* Each mention costs a look at all machines. */
+        strlist_add(&registry->changes.units, unit->name);
 }
 
 static void give_content(struct registry *registry, struct registry_unit *instance,
@@ -193,7 +196,7 @@ static void apply_change(struct registry *registry, const Fleet__RolloutChange *
     newest->good = change->good;
     for (size_t i = 0; i < change->n_instances && registry_rollout(unit) != NULL; i++) {
         if (unit->requirements->global)
-            update_global(registry, unit, change->instances[i]);
+            update_global(registry, unit, change, i);
         else
             update_instance(registry, unit, change, i);
     }
