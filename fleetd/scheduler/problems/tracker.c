@@ -16,6 +16,7 @@
  * the loop for about 10 ms at a time, and take about 4 % of the leader's time at most. Others wait in their
  * queues. */
 static const struct budget_rate examination_rate = {.burst = 20000, .refill_ms = 250};
+#define BACKLOG_UNITS    1000u /* See would_waste_plan(). */
 #define EXAMINATION_COST 20u
 #define BATCH_COST       10000u /* After a pause, examinations continue when this much is available. */
 
@@ -194,6 +195,25 @@ static bool awaits_plan(const struct scheduler *scheduler, const char *name)
            (scheduler->placing.wanted || scheduler->proposals[PROPOSAL_SCHEDULE].in_flight);
 }
 
+/* While many units are being placed, the command in flight outdates any plan. */
+static bool would_waste_plan(const struct scheduler *scheduler, const struct subject *subject)
+{
+    return scheduler->planning.plan == NULL && scheduler->proposals[PROPOSAL_SCHEDULE].in_flight &&
+           subject->type == SUBJECT_UNIT &&
+           registry_index_count(scheduler->registry, INDEX_UNPLACED, "") > BACKLOG_UNITS &&
+           awaits_plan(scheduler, subject->name);
+}
+
+/* Returns what it has cost. */
+static size_t examine_or_postpone(struct scheduler *scheduler, struct subject *subject)
+{
+    if (!would_waste_plan(scheduler, subject))
+        return examine(scheduler, subject);
+    subject_dequeue(scheduler->problems, subject);
+    subject_enqueue(scheduler->problems, subject, QUEUE_SOON, scheduler->now_ms);
+    return EXAMINATION_COST;
+}
+
 /* Whether the unit was just sent to its machine. Mostly the next report shows that it is well. */
 static bool awaits_report(const struct scheduler *scheduler, const char *name)
 {
@@ -246,7 +266,7 @@ void scheduler_review_problems(struct scheduler *scheduler)
         note_unit(scheduler, mark->unit);
     while ((subject = subject_next_due(problems)) != NULL && subject->due_ms <= scheduler->now_ms &&
            budget_ready_ms(&problems->budget, examination_rate, 1) <= scheduler->now_ms)
-        budget_charge(&problems->budget, examination_rate, (uint32_t)examine(scheduler, subject),
+        budget_charge(&problems->budget, examination_rate, (uint32_t)examine_or_postpone(scheduler, subject),
                       scheduler->now_ms);
 }
 
