@@ -420,12 +420,13 @@ static void change_machine(struct planner *p, uint32_t machine, const struct pla
 {
     const struct plan_machine *before = p->cluster.machines[machine];
     const struct plan_capacity *had = &before->capacity, *has = &facts->capacity;
+    const struct id_list *copies = &p->rooms[machine].copies;
     const bool relabeled = !fit_has_same_labels(before, facts), resized = had->installed != has->installed;
 
     if (relabeled)
         forget_machines(p);
-    else if (resized) /* Reservations in percent depend on it. */
-        detach_set(p, &p->with_copies);
+    while (resized && copies->count > 0) /* Reservations in percent depend on it. */
+        detach(p, copies->items[copies->count - 1]);
     if (relabeled || resized || before->lost != facts->lost)
         vacate(p, machine);
     if (facts->lost)

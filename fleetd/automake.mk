@@ -416,6 +416,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/moves/failure_limit.c fleetd/scheduler/moves/failure_limit.h \
 	fleetd/scheduler/moves/handover.c fleetd/scheduler/moves/handover.h \
 	fleetd/scheduler/moves/handover_failure.c fleetd/scheduler/moves/handover_failure.h \
+	fleetd/scheduler/moves/handover_times.c fleetd/scheduler/moves/handover_times.h \
 	fleetd/scheduler/moves/kept_copy.c fleetd/scheduler/moves/kept_copy.h \
 	fleetd/scheduler/moves/rebalance.c fleetd/scheduler/moves/rebalance.h \
 	fleetd/scheduler/moves/shutdown.c fleetd/scheduler/moves/shutdown.h \

@@ -85,6 +85,25 @@ void kept_plan_set_unit(struct kept_plan *kept, const struct plan_unit *facts)
         facts_free_unit(planner_set_unit(change(kept), facts_copy_unit(facts)));
 }
 
+bool kept_plan_renew_held(struct kept_plan *kept, const char *name, const struct plan_copy *copy)
+{
+    const struct planner *p = kept->plan.planner;
+    const uint32_t unit = cluster_find_unit(&p->cluster, name),
+                   machine = cluster_find_machine(&p->cluster, copy->machine);
+    struct plan_copy *held;
+
+    if (unit == NONE || machine == NONE || p->places[unit].globals == NULL)
+        return false;
+    held = (struct plan_copy *)planner_held(p, unit, machine); /* The facts are this plan's own. */
+    if (copy->requirements != (held != NULL ? held->requirements : NULL))
+        return false;
+    if (held != NULL && held->present != copy->present) {
+        planner_unsettle(change(kept), machine);
+        held->present = copy->present;
+    }
+    return true;
+}
+
 void kept_plan_remove_machine(struct kept_plan *kept, const char *id)
 {
     if (kept_plan_machine(kept, id) != NULL)

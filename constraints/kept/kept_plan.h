@@ -23,6 +23,10 @@ void kept_plan_set_unit(struct kept_plan *kept, const struct plan_unit *facts);
 void kept_plan_remove_machine(struct kept_plan *kept, const char *id);
 void kept_plan_remove_unit(struct kept_plan *kept, const char *name);
 void kept_plan_set_destroyed_jobs(struct kept_plan *kept, const struct strlist *names);
+/* Says whether the held back copy of a global unit is present, at a cost that does not depend on the number
+ * of machines. A 'copy' without requirements stands for none. Returns false if the plan needs all facts of
+ * the unit instead. */
+bool kept_plan_renew_held(struct kept_plan *kept, const char *name, const struct plan_copy *copy);
 
 /* The facts that the plan has; NULL: none. Borrowed until they change. */
 const struct plan_machine *kept_plan_machine(const struct kept_plan *kept, const char *id);

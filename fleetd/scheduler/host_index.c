@@ -120,6 +120,7 @@ void host_index_done(struct host_index *index)
     ordered_done(&index->sorted_holdings);
     host_list_done(&index->silent);
     host_list_done(&index->busy);
+    host_list_done(&index->drained);
     name_set_done(&index->stale_units);
     name_set_done(&index->stale_machines);
 }

@@ -39,15 +39,16 @@ struct host_index {
     struct ordered sorted_holdings;
     struct host_list silent; /* The hosts that are not READY, */
     size_t expected_count;   /* and how many of them are EXPECTED. */
-    /* The hosts that a turn must look at (turn.c): those that are being drained or shut down, have strays,
+    /* The hosts that a turn must look at (turn.c): those that are shut down, have strays,
      * and so on. Others may be among them until the end of the turn. */
     struct host_list busy;
+    struct host_list drained; /* Those that are drained or shut down. Most without units are left out. */
 
     /* While there is a kept plan: what it must read again (placement/plan.h). */
     bool tracks;
     const struct registry *registry;
     struct name_set stale_units, stale_machines;
-    bool hosts_changed; /* A host was added or removed. */
+    bool globals_stale; /* A host was added or removed, or a global unit has changed. */
 };
 
 /* 'holds': whether the host is to be among the unit's holders. */

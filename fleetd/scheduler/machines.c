@@ -47,7 +47,7 @@ struct host *host_get(struct host **hosts, struct host_index *index, const char 
         NAME_HASH_ADD_INORDER(*hosts, id, host, compare_hosts);
     host_list_add(&index->silent, host);
     index->expected_count++;
-    index->hosts_changed = true;
+    index->globals_stale = true;
     host_attend(host);
     return host;
 }
@@ -83,10 +83,15 @@ bool host_is_in_plan(const struct host *host, const struct registry_unit *unit)
 
 void host_outdate_unit(struct host *host, const char *unit)
 {
+    const struct registry_unit *known;
+
     if (!host->index->tracks)
         return;
+    known = registry_unit(host->index->registry, unit);
     name_set_add(&host->index->stale_units, unit);
-    if (!host_is_in_plan(host, registry_unit(host->index->registry, unit)) && host_may_have(host, unit))
+    if (known != NULL && registry_is_held_back(known, "")) /* The plan reads only this host's copy again. */
+        host_outdate(host);
+    if (!host_is_in_plan(host, known) && host_may_have(host, unit))
         name_set_add(&host->uncounted, unit);
     else if (name_set_has(&host->uncounted, unit))
         name_set_remove(&host->uncounted, unit);
@@ -125,7 +130,8 @@ void host_remove(struct host **hosts, struct host *host)
     host_forget_units(host);
     host_set_state(host, MACHINE_READY);
     host_list_remove(&host->index->busy, host);
-    host->index->hosts_changed = true;
+    host_list_remove(&host->index->drained, host);
+    host->index->globals_stale = true;
     name_set_done(&host->uncounted);
     free(host->marks);
     strlist_done(&host->gate.unwanted);

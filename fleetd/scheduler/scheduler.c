@@ -57,7 +57,7 @@ struct scheduler *scheduler_new(const struct registry *registry, uint64_t ttl_ms
     scheduler->failures.due_ms = UINT64_MAX;
     scheduler->placing.updates_due_ms = scheduler->rollouts->due_ms = scheduler->own_moves.next_ms =
         UINT64_MAX;
-    scheduler->moves.handovers_due_ms = scheduler->budget.due_ms = UINT64_MAX;
+    scheduler->moves.jobs_due_ms = scheduler->budget.due_ms = UINT64_MAX;
     return scheduler;
 }
 
@@ -93,6 +93,10 @@ void scheduler_step_down(struct scheduler *scheduler)
     reboot_watches_clear(scheduler->reboots);
     scheduler_clear_marks(scheduler);
     free(TAKE_PTR(scheduler->marks.rest_from));
+    name_set_done(&scheduler->marks.rest_hosts);
+    handover_times_done(&scheduler->moves.handovers);
+    scheduler->moves.was_incomplete = scheduler->marks.drained_due = false;
+    scheduler->moves.next_ms = scheduler->moves.doublings = 0;
     name_set_done(&scheduler->blocked.units);
     name_set_done(&scheduler->moves.moved);
     scheduler->planning.loading_since_ms = scheduler->detector.next_ms = 0;
@@ -157,6 +161,7 @@ static void read_machine(struct scheduler *scheduler, struct host *host)
 
     host_attend(host);
     scheduler_read_drain(scheduler, host);
+    scheduler_index_drained(scheduler, host);
     gate_note_machine(scheduler, host);
     if (!host->called)
         host->unlisted = machine != NULL && machine->unlisted;
@@ -299,7 +304,7 @@ static bool machine_changed(struct scheduler *scheduler, const char *id)
     if (host == NULL)
         return false;
     read_machine(scheduler, host);
-    scheduler_mark_host(scheduler, host);
+    scheduler_mark_host_soon(scheduler, host);
     return host->state != MACHINE_LOST && scheduler->now_ms - host->heard_ms >= scheduler->ttl_ms;
 }
 
@@ -324,6 +329,20 @@ static void machines_changed(struct scheduler *scheduler, const struct registry_
         scheduler_detect_given_up(scheduler, out);
 }
 
+static void unit_changed(struct scheduler *scheduler, const char *name)
+{
+    const struct registry_unit *unit = registry_unit(scheduler->registry, name);
+    struct host *target =
+        unit != NULL && unit->target[0] != '\0' ? host_find(scheduler->hosts, unit->target) : NULL;
+
+    if (scheduler_failures(scheduler, name) != NULL)
+        scheduler_want_review(scheduler);
+    if (target != NULL) /* A command that was under way may give a unit to a drained machine. */
+        scheduler_index_drained(scheduler, target);
+    service_index_unit(scheduler, name);
+    scheduler_mark(scheduler, name);
+}
+
 void scheduler_registry_changed(struct scheduler *scheduler, const struct registry_changes *changes,
                                 uint64_t now_ms, struct effects *out)
 {
@@ -344,12 +363,8 @@ void scheduler_registry_changed(struct scheduler *scheduler, const struct regist
         settings_changed(scheduler, out);
     scheduler_note_addresses(scheduler, &changes->services);
 
-    for (size_t i = 0; i < changes->units.count; i++) {
-        if (scheduler_failures(scheduler, changes->units.items[i]) != NULL)
-            scheduler_want_review(scheduler);
-        service_index_unit(scheduler, changes->units.items[i]);
-        scheduler_mark(scheduler, changes->units.items[i]);
-    }
+    for (size_t i = 0; i < changes->units.count; i++)
+        unit_changed(scheduler, changes->units.items[i]);
     for (size_t i = 0; i < changes->credential_users.count; i++)
         scheduler_mark(scheduler, changes->credential_users.items[i])->environment = true;
     if (changes->credential_users.count > 0)

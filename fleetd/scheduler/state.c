@@ -14,7 +14,7 @@
 #include "raftstore/registry/reboots/reboots.h"
 #include "raftstore/registry/security.h"
 
-#define MARKS_AT_ONCE 1000u /* Of scheduler_mark_all(), in one turn. */
+#define MARKS_AT_ONCE 1000u /* Of scheduler_mark_all(), and of scheduler_mark_host_soon(), in one turn. */
 
 /* Each session of a new leader concerns all units that wait for a lease. If there are more than BLOCKED_FEW,
  * a pause follows each time that they are marked. */
@@ -102,6 +102,25 @@ void scheduler_mark_host(struct scheduler *scheduler, struct host *host)
     scheduler->placing.wanted = true;
 }
 
+void scheduler_mark_host_soon(struct scheduler *scheduler, struct host *host)
+{
+    if (HASH_COUNT(scheduler->marks.table) < MARKS_AT_ONCE)
+        scheduler_mark_host(scheduler, host);
+    else
+        name_set_add(&scheduler->marks.rest_hosts, host->id);
+}
+
+static void mark_more_hosts(struct scheduler *scheduler)
+{
+    while (scheduler->marks.rest_hosts.first != NULL && HASH_COUNT(scheduler->marks.table) < MARKS_AT_ONCE) {
+        struct host *host = host_find(scheduler->hosts, scheduler->marks.rest_hosts.first->name);
+
+        name_set_remove(&scheduler->marks.rest_hosts, scheduler->marks.rest_hosts.first->name);
+        if (host != NULL)
+            scheduler_mark_host(scheduler, host);
+    }
+}
+
 void scheduler_mark_all(struct scheduler *scheduler)
 {
     free(scheduler->marks.rest_from);
@@ -135,6 +154,8 @@ void scheduler_mark_more(struct scheduler *scheduler)
     const struct registry_unit *unit;
     struct ordered_cursor at;
 
+    if (scheduler->marks.may_add_rest)
+        mark_more_hosts(scheduler);
     scheduler->marks.may_add_rest = false;
     if (scheduler->blocked.due && scheduler->now_ms >= scheduler->blocked.next_ms)
         mark_blocked(scheduler);
@@ -145,6 +166,11 @@ void scheduler_mark_more(struct scheduler *scheduler)
         scheduler_mark(scheduler, unit->name);
     if (unit != NULL)
         scheduler->marks.rest_from = xstrdup(unit->name);
+}
+
+bool scheduler_has_more_to_mark(const struct scheduler *scheduler)
+{
+    return scheduler->marks.rest_from != NULL || scheduler->marks.rest_hosts.first != NULL;
 }
 
 static void mark_free(struct mark *mark)
@@ -196,6 +222,7 @@ void scheduler_drop_plan(struct scheduler *scheduler)
     kept_plan_free(TAKE_PTR(scheduler->planning.kept));
     free(TAKE_PTR(scheduler->planning.read_from));
     scheduler->index.tracks = false;
+    name_set_done(&scheduler->planning.unsteady);
     name_set_done(&scheduler->index.stale_units);
     name_set_done(&scheduler->index.stale_machines);
 }
@@ -210,6 +237,18 @@ void scheduler_set_host_state(struct scheduler *scheduler, struct host *host, en
     host_set_state(host, state);
     scheduler_forget_plan(scheduler);
     scheduler_mark_host(scheduler, host);
+}
+
+void scheduler_index_drained(struct scheduler *scheduler, struct host *host)
+{
+    const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
+
+    if (machine != NULL &&
+        (machine_availability_in_effect(machine) == MACHINE_DRAINING || host->shutdown != SHUTDOWN_NONE) &&
+        scheduler_has_units(scheduler, host->id))
+        host_list_add(&scheduler->index.drained, host);
+    else
+        host_list_remove(&scheduler->index.drained, host);
 }
 
 void scheduler_drop_session(struct host *host, struct effects *out)
@@ -322,6 +361,16 @@ const char *scheduler_drain_cause(const struct scheduler *scheduler, const struc
         return "is being rebooted";
     return host != NULL && host->shutdown > SHUTDOWN_BEGUN && !scheduler->brakes.shutdown ? "is shutting down"
                                                                                           : NULL;
+}
+
+bool scheduler_has_units(const struct scheduler *scheduler, const char *machine_id)
+{
+    const struct registry_unit *unit;
+
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, machine_id)
+        if (streq(unit->target, machine_id))
+            return true;
+    return false;
 }
 
 bool scheduler_is_drained(const struct scheduler *scheduler, const struct registry_unit *unit)

@@ -9,6 +9,7 @@
 #include "constraints/plan.h"
 #include "fleetd/scheduler/effects.h"
 #include "fleetd/scheduler/machines.h"
+#include "fleetd/scheduler/moves/handover_times.h"
 #include "fleetd/scheduler/proposals.h"
 #include "fleetd/scheduler/scheduler.h"
 
@@ -55,13 +56,16 @@ struct decision {
 struct drain {
     struct plan *plan; /* Only the changes of a plan that was made as if those machines were lost. */
     bool *leaves;      /* For each change of that plan: whether the unit can move now. */
+    size_t unit_count; /* The units that the plan was made for. */
 };
 
 struct marks {
-    struct mark *table; /* By unit. */
-    char *rest_from;    /* The units from this name on are yet to be marked; NULL: none is. */
-    bool may_add_rest;  /* This turn marks some of the rest. */
-    bool unplaced_due;  /* The status of any unit without a machine may have changed. */
+    struct mark *table;         /* By unit. */
+    char *rest_from;            /* The units from this name on are yet to be marked; NULL: none is. */
+    struct name_set rest_hosts; /* The ids of changed machines whose units are yet to be marked. */
+    bool may_add_rest;          /* This turn marks some of the rest. */
+    bool unplaced_due;          /* The status of any unit without a machine may have changed. */
+    bool drained_due;           /* The status of any unit on a drained machine may have changed. */
 };
 
 /* The units with OnDisconnect=stop that wait for another machine. */
@@ -94,6 +98,7 @@ struct planning {
     uint64_t loading_since_ms; /* Since when the plan is being loaded; 0: it is not. */
     unsigned level;            /* The feature level that the plan was begun with. */
     size_t seen_units, seen_machines; /* The plan knows of that many of the registry's present changes. */
+    struct name_set unsteady;         /* The plan's units whose facts may change without a mark. */
     struct decision *all_facts;       /* scheduler_facts(); NULL: made when they are needed. */
 };
 
@@ -110,10 +115,14 @@ struct placing {
 struct moves {
     struct drain *drain; /* The present planned moves; NULL: there are none, or 'drain_known' is false. */
     bool drain_known;
-    /* The moved units whose previous machines the registry may be able to forget. Those that wait for a lost
-     * machine are left out until they are marked again. */
+    bool was_incomplete; /* The latest plan of moves was incomplete. */
+    unsigned doublings;  /* Of the number of units that such a plan is made for. */
+    uint64_t next_ms;    /* Decisions leave planned moves out until then. */
+    /* The moved units for which the registry may need an update. Most that need none are left out until they
+     * are marked again. */
     struct name_set moved;
-    uint64_t handovers_due_ms; /* When the handovers must be reviewed. */
+    struct handover_times handovers;
+    uint64_t jobs_due_ms; /* No host has an earlier 'drain_due_ms'. */
 };
 
 /* moves/budget.h */
@@ -205,14 +214,18 @@ void scheduler_mark_needing_lease(struct scheduler *scheduler);
 void scheduler_mark_held(struct scheduler *scheduler, struct host *host);
 /* Marks every unit that the host has, may have or is to have, and wants a new plan. */
 void scheduler_mark_host(struct scheduler *scheduler, struct host *host);
-/* In a large cluster, scheduler_mark_more() goes on with this in the following ticks. */
+/* In a large cluster, scheduler_mark_more() goes on with these two in the following ticks. */
+void scheduler_mark_host_soon(struct scheduler *scheduler, struct host *host);
 void scheduler_mark_all(struct scheduler *scheduler);
 void scheduler_mark_more(struct scheduler *scheduler);
+bool scheduler_has_more_to_mark(const struct scheduler *scheduler);
 void scheduler_clear_marks(struct scheduler *scheduler);
 
 /* ---- changes ---- */
 
 void scheduler_set_host_state(struct scheduler *scheduler, struct host *host, enum machine_state state);
+/* Updates the index of drained hosts: the host's shutdown, its availability or its units have changed. */
+void scheduler_index_drained(struct scheduler *scheduler, struct host *host);
 void scheduler_drop_session(struct host *host, struct effects *out);
 /* A fact that the plan depends on has changed: the next scheduler_plan() reads the facts of the outdated
  * units and machines again. Marked units are outdated, and so are those whose reports or assignments change.
@@ -239,6 +252,8 @@ const char *scheduler_hostname(const struct scheduler *scheduler, const char *ma
 /* Why units that fit elsewhere leave the machine: "is being drained", "is being rebooted", "is shutting
  * down"; NULL: they stay. */
 const char *scheduler_drain_cause(const struct scheduler *scheduler, const struct registry_machine *machine);
+/* Whether a unit is placed on the machine. */
+bool scheduler_has_units(const struct scheduler *scheduler, const char *machine_id);
 /* Whether there is such a cause for the machine where the unit is placed. */
 bool scheduler_is_drained(const struct scheduler *scheduler, const struct registry_unit *unit);
 

@@ -390,6 +390,10 @@ static void status_settled(struct scheduler_status *status, const struct schedul
         set_outcome(status, outcome, scheduler_home_stays_text(scheduler, unit));
     else if (kept != NULL)
         set_outcome(status, OUTCOME_WAITING, TAKE_PTR(kept));
+    else if (scheduler_is_drained(scheduler, unit) && scheduler_may_leave(scheduler, unit))
+        set_outcome(status, OUTCOME_WAITING,
+                    xasprintf("waiting to leave %s: other units are placed first",
+                              scheduler_hostname(scheduler, unit->target)));
     else if (scheduler_is_drained(scheduler, unit))
         set_outcome(
             status, outcome,
@@ -452,7 +456,7 @@ static bool moves_soon(const struct scheduler *scheduler, const struct registry_
 {
     const struct move_wait *wait = scheduler_move_wait(scheduler, unit->name);
 
-    return scheduler_drain_move(scheduler, unit->name) != NULL && (wait == NULL || !wait->stuck);
+    return scheduler_may_leave(scheduler, unit) && (wait == NULL || !wait->stuck);
 }
 
 /* Sets the status of a unit whose old copy runs on until the new machine is prepared. Returns false if it is
@@ -686,6 +690,26 @@ static bool add_global(struct scheduler_status *status, const struct scheduler *
     else
         set_outcome(status, OUTCOME_WAITING, TAKE_PTR(why));
     return outcome == OUTCOME_WAITING;
+}
+
+bool scheduler_global_waits(const struct scheduler *scheduler, const struct registry_unit *unit,
+                            char machine_id[MACHINE_ID_SIZE])
+{
+    const struct host *host = host_find(scheduler->hosts, machine_id);
+
+    if (!unit->requirements->global || unit->desired == UNIT_STATE_INACTIVE)
+        return false;
+    for (host = host != NULL ? host : scheduler->hosts; host != NULL; host = host->hh.next) {
+        _cleanup_(freep) char *why = NULL;
+
+        if (host->state != MACHINE_LOST && scheduler_machine_wants(scheduler, host->id, unit) &&
+            scheduler_outcome_on(scheduler, unit, host, &why, NULL) == OUTCOME_WAITING) {
+            memcpy(machine_id, host->id, MACHINE_ID_SIZE);
+            return true;
+        }
+    }
+    machine_id[0] = '\0';
+    return false;
 }
 
 /* Adds the machines to which a global unit does not apply. */

@@ -41,6 +41,11 @@ struct registry_unit;
 enum unit_outcome scheduler_outcome_on(const struct scheduler *scheduler, const struct registry_unit *unit,
                                        const struct host *host, char **ret_why, bool *ret_retries);
 
+/* True if the unit is global, and its outcome is OUTCOME_WAITING because of this machine or a later one; then
+ * 'machine_id' is set to that. Begins with "". So all calls together look at each machine about once. */
+bool scheduler_global_waits(const struct scheduler *scheduler, const struct registry_unit *unit,
+                            char machine_id[MACHINE_ID_SIZE]);
+
 /* Why the unit has failed on the machine that reports it so, without naming that machine. The caller owns the
  * text. */
 char *scheduler_failure_text(const struct scheduler *scheduler, const char *machine_id,

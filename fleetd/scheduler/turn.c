@@ -30,7 +30,6 @@
 #include "fleetd/scheduler/problems/tracker.h"
 #include "fleetd/scheduler/rollouts/rollouts.h"
 #include "fleetd/scheduler/rollouts/state.h"
-#include "raftstore/registry/reboots/reboots.h"
 
 /* If no input came for longer than this, this host stood still, not the others: a tick is due half a ttl
  * after the latest input at the latest. */
@@ -70,12 +69,8 @@ static void forget_removed_hosts(struct scheduler *scheduler, struct effects *ou
 
 static bool is_busy(const struct scheduler *scheduler, const struct host *host)
 {
-    const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
-
     return host->removed || host->stray_count > 0 || host->shutdown != SHUTDOWN_NONE || host->share_held ||
-           host->awaited_ms != 0 || host->drain_due_ms != UINT64_MAX ||
-           (machine != NULL && machine_availability_in_effect(machine) == MACHINE_DRAINING) ||
-           scheduler_lacks_verdict(scheduler, host);
+           host->awaited_ms != 0 || scheduler_lacks_verdict(scheduler, host);
 }
 
 /* The next turn need not look at the other hosts. */
@@ -86,6 +81,8 @@ static void keep_busy_hosts(struct scheduler *scheduler)
 
     HOST_FOREACH (host, busy) {
         scheduler_watch_silence(scheduler, host);
+        if (scheduler->index.drained.count > 0) /* Its last unit may have left. */
+            scheduler_index_drained(scheduler, host);
         if (is_busy(scheduler, host))
             busy->items[kept++] = host;
     }
@@ -138,11 +135,11 @@ static void announce_all_called(struct scheduler *scheduler, struct effects *out
                               0;
 
     /* Units without a place may have waited for a silent machine (status.c). */
-    if ((scheduler->detector.expecting && !expecting) ||
+    if ((scheduler->detector.expecting && !expecting) || scheduler->marks.drained_due ||
         ((scheduler->detector.silence_ended || scheduler->marks.unplaced_due) && has_unplaced))
         strlist_add(&effects_add(out, EFFECT_SETTLED)->names, "");
     scheduler->detector.expecting = expecting;
-    scheduler->detector.silence_ended = scheduler->marks.unplaced_due = false;
+    scheduler->detector.silence_ended = scheduler->marks.unplaced_due = scheduler->marks.drained_due = false;
 }
 
 /* Much of a turn may ask the plan, which would then be read at once. So the turn lasts until the plan is
@@ -230,8 +227,7 @@ uint64_t scheduler_deadline_ms(const struct scheduler *scheduler)
 
     if (!scheduler->leads)
         return UINT64_MAX;
-    if (scheduler->rollouts->has_proven || scheduler->marks.rest_from != NULL ||
-        scheduler_is_loading(scheduler) ||
+    if (scheduler_has_more_to_mark(scheduler) || scheduler_is_loading(scheduler) ||
         (scheduler->blocked.due && scheduler->now_ms >= scheduler->blocked.next_ms))
         return scheduler->now_ms;
     deadline_ms = scheduler_detector_deadline_ms(scheduler);
@@ -240,13 +236,13 @@ uint64_t scheduler_deadline_ms(const struct scheduler *scheduler)
     deadline_ms = earlier_ms(deadline_ms, gate_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_shutdown_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_failures_deadline_ms(scheduler));
-    deadline_ms = earlier_ms(deadline_ms, scheduler_drains_deadline_ms(scheduler));
+    deadline_ms = earlier_ms(deadline_ms, scheduler->moves.jobs_due_ms);
     deadline_ms = earlier_ms(deadline_ms, scheduler_tries_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_runs_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler->budget.due_ms);
     deadline_ms = earlier_ms(deadline_ms, scheduler->placing.updates_due_ms);
     deadline_ms = earlier_ms(deadline_ms, scheduler_rollouts_deadline_ms(scheduler));
-    deadline_ms = earlier_ms(deadline_ms, scheduler->moves.handovers_due_ms);
+    deadline_ms = earlier_ms(deadline_ms, handover_times_deadline_ms(&scheduler->moves.handovers));
     deadline_ms = earlier_ms(deadline_ms, scheduler_timer_jobs_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_services_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_starts_deadline_ms(scheduler));

@@ -48,6 +48,7 @@ struct entry {
 struct api_wait_name {
     char *name;
     struct entry *entries;
+    char awaited[MACHINE_ID_SIZE]; /* For scheduler_global_waits(). */
     UT_hash_handle hh;
 };
 
@@ -120,16 +121,30 @@ static void wait_set_ready(struct api_wait *wait)
         DL_DELETE2(api->ready, wait, ready_prev, ready_next);
 }
 
+/* The status of a global unit looks at all machines, and each of them reports. NULL: no request needs the
+ * status, or it is known to be OUTCOME_WAITING. */
+static struct scheduler_status *status_if_needed(const struct api *api, struct api_wait_name *name)
+{
+    const struct scheduler *scheduler = api->backend.scheduler(api->data);
+    const struct registry_unit *unit = registry_unit(api_registry(name->entries->wait->request), name->name);
+    const struct entry *entry = name->entries;
+
+    while (entry != NULL && entry->wait->until == UNTIL_ROLLED_OUT)
+        entry = entry->next;
+    if (entry == NULL || (unit != NULL && scheduler_global_waits(scheduler, unit, name->awaited)))
+        return NULL;
+    return scheduler_status_brief(scheduler, name->name);
+}
+
 /* Checks a unit for all requests that wait for it. They are answered with the next tick, so that all
  * effects of one event are in one answer. */
 static void check_unit(struct api *api, struct api_wait_name *name)
 {
-    const struct scheduler *scheduler = api->backend.scheduler(api->data);
-    _cleanup_(scheduler_status_freep) struct scheduler_status *status =
-        scheduler_status_brief(scheduler, name->name);
+    static const struct scheduler_status waiting = {.outcome = OUTCOME_WAITING, .result = ""};
+    _cleanup_(scheduler_status_freep) struct scheduler_status *status = status_if_needed(api, name);
 
     for (struct entry *entry = name->entries; entry != NULL; entry = entry->next) {
-        bool settled = entry_settles(entry, status);
+        bool settled = entry_settles(entry, status != NULL ? status : &waiting);
 
         if (settled == entry->settled)
             continue;

@@ -122,25 +122,22 @@ void scheduler_read_drain(struct scheduler *scheduler, struct host *host)
         return;
     host->drain_until_wall_ms = until_ms;
     host->drain_due_ms = until_ms > 0 && left_ms > 0 ? scheduler->now_ms + (uint64_t)left_ms : UINT64_MAX;
+    scheduler->moves.jobs_due_ms = earlier_ms(scheduler->moves.jobs_due_ms, host->drain_due_ms);
     scheduler_forget_plan(scheduler);
 }
 
 void scheduler_review_drains(struct scheduler *scheduler)
 {
-    HOST_FOREACH (host, &scheduler->index.busy) {
-        if (host->drain_due_ms == UINT64_MAX || scheduler->now_ms < host->drain_due_ms)
+    if (scheduler->now_ms < scheduler->moves.jobs_due_ms)
+        return;
+    scheduler->moves.jobs_due_ms = UINT64_MAX;
+    for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
+        if (scheduler->now_ms < host->drain_due_ms) {
+            scheduler->moves.jobs_due_ms = earlier_ms(scheduler->moves.jobs_due_ms, host->drain_due_ms);
             continue;
+        }
         host->drain_due_ms = UINT64_MAX;
         scheduler_forget_plan(scheduler);
-        scheduler_mark_host(scheduler, host);
+        scheduler_mark_host_soon(scheduler, host);
     }
-}
-
-uint64_t scheduler_drains_deadline_ms(const struct scheduler *scheduler)
-{
-    uint64_t deadline_ms = UINT64_MAX;
-
-    HOST_FOREACH (host, &scheduler->index.busy)
-        deadline_ms = earlier_ms(deadline_ms, host->drain_due_ms);
-    return deadline_ms;
 }

@@ -20,4 +20,3 @@ bool scheduler_finishes_run(const struct scheduler *scheduler, const struct host
 void scheduler_read_drain(struct scheduler *scheduler, struct host *host);
 /* Jobs whose time is over leave their machines. */
 void scheduler_review_drains(struct scheduler *scheduler);
-uint64_t scheduler_drains_deadline_ms(const struct scheduler *scheduler); /* When to call it again. */

@@ -335,10 +335,15 @@ bool scheduler_spend_budget(struct scheduler *scheduler, const struct drain *dra
 
 void scheduler_review_budget(struct scheduler *scheduler)
 {
-    if (scheduler->budget.waits != NULL &&
-        (scheduler->marks.table != NULL || scheduler->now_ms >= scheduler->budget.due_ms) &&
-        scheduler_spend_budget(scheduler, scheduler_drain(scheduler)))
+    if (scheduler->budget.waits == NULL ||
+        (scheduler->marks.table == NULL && scheduler->now_ms < scheduler->budget.due_ms))
+        return;
+    if (scheduler->now_ms < scheduler->moves.next_ms)
+        scheduler->budget.due_ms = scheduler->moves.next_ms;
+    else if (scheduler_spend_budget(scheduler, scheduler_drain(scheduler)))
         scheduler->placing.wanted = true;
+    else
+        scheduler_drain_is_stuck(scheduler);
 }
 
 void scheduler_forget_budget(struct scheduler *scheduler)

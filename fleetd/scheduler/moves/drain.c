@@ -19,6 +19,12 @@
  * two. */
 #define ROUNDS_MAX 8u
 
+#define SLICE_UNITS 500u /* A plan takes no further machine when it has so many units. */
+
+/* A plan for more than STUCK_FEW units that cannot move is followed by a pause. */
+#define STUCK_FEW       100u
+#define STUCK_IN_ONE_MS 5u
+
 const struct plan_change *drain_find_move(const struct drain *drain, const char *unit)
 {
     const struct plan_change *change = drain != NULL ? plan_find_change(drain->plan, unit) : NULL;
@@ -129,17 +135,24 @@ static void add_machine(const struct scheduler *scheduler, const struct registry
             name_set_add(units, unit->name);
 }
 
-/* Adds the machines that are drained or shut down. */
-static void add_drained(const struct scheduler *scheduler, struct decision *changed, struct name_set *units)
+/* Adds the machines that are drained or shut down, and that units can leave now, until there are 'units_max'
+ * units. Returns whether these are all. */
+static bool add_drained(const struct scheduler *scheduler, size_t units_max, struct decision *changed,
+                        struct name_set *units)
 {
-    HOST_FOREACH (host, &scheduler->index.busy) {
-        const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
+    HOST_FOREACH (host, &scheduler->index.drained) {
+        const struct registry_machine *machine =
+            host->state == MACHINE_READY ? registry_machine(scheduler->registry, host->id) : NULL;
         const char *cause =
             machine != NULL && machine->registered ? scheduler_drain_cause(scheduler, machine) : NULL;
 
-        if (cause != NULL && host->state != MACHINE_LOST)
-            add_machine(scheduler, machine, cause, changed, units);
+        if (cause == NULL || !scheduler_has_units(scheduler, host->id))
+            continue;
+        if (name_set_count(units) >= units_max)
+            return false;
+        add_machine(scheduler, machine, cause, changed, units);
     }
+    return true;
 }
 
 static struct plan_unit *add_unit(const struct scheduler *scheduler, const struct registry_unit *unit,
@@ -174,9 +187,10 @@ static struct drain *plan_moves(const struct scheduler *scheduler, const struct 
 {
     _cleanup_(name_set_done) struct name_set units = {0};
     struct decision *changed = NEW0(struct decision);
+    const bool has_all =
+        add_drained(scheduler, (size_t)SLICE_UNITS << scheduler->moves.doublings, changed, &units);
     struct drain *drain = NULL;
 
-    add_drained(scheduler, changed, &units);
     NAME_SET_FOREACH (entry, failing)
         name_set_add(&units, entry->name);
     NAME_SET_FOREACH (entry, &units) {
@@ -190,6 +204,8 @@ static struct drain *plan_moves(const struct scheduler *scheduler, const struct 
     if (name_set_count(&units) > 0) {
         drain = NEW0(struct drain);
         drain->plan = scheduler_try_plan(scheduler, changed);
+        drain->plan->incomplete = drain->plan->incomplete || !has_all;
+        drain->unit_count = name_set_count(&units);
         drain->leaves = xcalloc(drain->plan->change_count, sizeof *drain->leaves);
         for (size_t i = 0; i < drain->plan->change_count; i++)
             drain->leaves[i] = can_leave(scheduler, &drain->plan->changes[i]);
@@ -227,7 +243,7 @@ struct drain *scheduler_try_drain(const struct scheduler *scheduler, const struc
     struct drain *drain = NEW0(struct drain);
 
     scheduler_refresh_plan(scheduler);
-    add_drained(scheduler, changed, &units);
+    add_drained(scheduler, SIZE_MAX, changed, &units);
     if (scheduler_drain_cause(scheduler, machine) == NULL)
         add_machine(scheduler, machine, "is being rebooted", changed, &units);
     NAME_SET_FOREACH (entry, &units)
@@ -258,14 +274,38 @@ static struct drain *drain_new(const struct scheduler *scheduler)
     return drain;
 }
 
+/* 'drain' may be NULL. */
+static bool is_incomplete(const struct drain *drain)
+{
+    return drain != NULL && drain->plan->incomplete;
+}
+
 const struct drain *scheduler_drain(const struct scheduler *borrowed)
 {
     struct scheduler *scheduler = (struct scheduler *)borrowed; /* Only a cache changes. */
 
-    if (!scheduler->moves.drain_known)
-        scheduler->moves.drain = drain_new(scheduler);
+    if (scheduler->moves.drain_known)
+        return scheduler->moves.drain;
+    scheduler->moves.drain = drain_new(scheduler);
     scheduler->moves.drain_known = true;
+    if (scheduler->moves.drain == NULL || scheduler->moves.drain->unit_count < SLICE_UNITS)
+        scheduler->moves.doublings = 0;
+    scheduler->marks.drained_due |= scheduler->moves.was_incomplete && !is_incomplete(scheduler->moves.drain);
+    scheduler->moves.was_incomplete = is_incomplete(scheduler->moves.drain);
     return scheduler->moves.drain;
+}
+
+void scheduler_drain_is_stuck(struct scheduler *scheduler)
+{
+    const struct drain *drain = scheduler_drain(scheduler);
+
+    if (is_incomplete(drain)) {
+        scheduler->moves.doublings += drain->unit_count >= (size_t)SLICE_UNITS << scheduler->moves.doublings;
+        scheduler_forget_plan(scheduler);
+        scheduler->placing.wanted = true;
+    } else if (drain != NULL && drain->unit_count > STUCK_FEW) {
+        scheduler->moves.next_ms = scheduler->now_ms + drain->unit_count / STUCK_IN_ONE_MS;
+    }
 }
 
 const struct plan_change *scheduler_drain_move(const struct scheduler *scheduler, const char *unit)
@@ -273,19 +313,29 @@ const struct plan_change *scheduler_drain_move(const struct scheduler *scheduler
     return drain_find_move(scheduler_drain(scheduler), unit);
 }
 
+bool scheduler_may_leave(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    return scheduler_drain_move(scheduler, unit->name) != NULL ||
+           (is_incomplete(scheduler_drain(scheduler)) && scheduler_is_drained(scheduler, unit));
+}
+
 bool scheduler_drain_goes_on(const struct scheduler *scheduler, const char *machine_id)
 {
     const struct drain *drain = scheduler_drain(scheduler);
+    const struct registry_unit *unit;
 
-    for (size_t i = 0; drain != NULL && i < drain->plan->change_count; i++) {
-        const struct plan_change *change = &drain->plan->changes[i];
-        const struct registry_unit *unit = registry_unit(scheduler->registry, change->unit);
+    if (drain == NULL)
+        return false;
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, machine_id) {
+        const struct plan_change *change = plan_find_change(drain->plan, unit->name);
 
-        if (streq(unit->target, machine_id) && change->to != NULL && !streq(change->to, machine_id) &&
-            (drain->leaves[i] || scheduler_is_being_changed(scheduler, unit)))
+        if (streq(unit->target, machine_id) &&
+            (scheduler_may_leave(scheduler, unit) ||
+             (change != NULL && change->to != NULL && !streq(change->to, machine_id) &&
+              scheduler_is_being_changed(scheduler, unit))))
             return true;
     }
-    return drain != NULL && drain->plan->incomplete;
+    return false;
 }
 
 char *scheduler_leave_reason(const struct scheduler *scheduler, const struct registry_unit *unit,

@@ -5,13 +5,19 @@
  *
  * Units that belong together (MachineOf) leave together or not at all. Units that fit nowhere else stay. A
  * machine that does not answer keeps its units until it does, and a unit that is just being changed stays
- * until that is done. */
+ * until that is done.
+ *
+ * If many units are to leave, the plan is incomplete: it is made for the first machines only. */
 #pragma once
 
 #include "fleetd/scheduler/state.h"
 
 /* All planned moves; NULL: none is needed. Borrowed until anything changes. */
 const struct drain *scheduler_drain(const struct scheduler *scheduler);
+
+/* None of these moves can be made now. An incomplete plan is made again for more machines. After a large
+ * complete one, decisions leave planned moves out for a moment. */
+void scheduler_drain_is_stuck(struct scheduler *scheduler);
 
 /* Cancels moves that would separate units that belong together, until none does. */
 void drain_keep_together(const struct scheduler *scheduler, struct drain *drain);
@@ -25,6 +31,9 @@ const struct plan_change *drain_find_move(const struct drain *drain, const char 
 
 /* The unit's planned move; NULL: the unit stays. Borrowed until anything changes. */
 const struct plan_change *scheduler_drain_move(const struct scheduler *scheduler, const char *unit);
+
+/* Whether the unit has a planned move, or may get one when the plan is complete. */
+bool scheduler_may_leave(const struct scheduler *scheduler, const struct registry_unit *unit);
 
 /* Whether a unit is about to leave the machine, or will be when it is not being changed any more. */
 bool scheduler_drain_goes_on(const struct scheduler *scheduler, const char *machine_id);

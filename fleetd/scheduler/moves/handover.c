@@ -103,7 +103,7 @@ static bool has_taken_over(const struct scheduler *borrowed, const struct regist
 
     if (fate == FATE_DOWN && must_avoid(scheduler, unit, host))
         due_ms = scheduler->now_ms;
-    scheduler->moves.handovers_due_ms = earlier_ms(scheduler->moves.handovers_due_ms, due_ms);
+    handover_times_add(&scheduler->moves.handovers, unit->name, due_ms);
     return fate == FATE_GOOD && !scheduler_is_unproven(scheduler, unit->name);
 }
 
@@ -154,17 +154,31 @@ bool scheduler_cannot_take_over(const struct scheduler *scheduler, const struct 
            scheduler_unit_fate(scheduler, host, unit, unit->generation, &due_ms) == FATE_DOWN;
 }
 
+bool scheduler_handover_is_unsteady(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    list_pod_units(scheduler->registry, unit, &names);
+    return scheduler_needs_lease(unit) || unit->was_global || names.count > 0;
+}
+
 void scheduler_review_handovers(struct scheduler *scheduler)
 {
-    const bool is_due = scheduler->now_ms >= scheduler->moves.handovers_due_ms;
-    const struct registry_unit *unit;
+    _cleanup_(strlist_done) struct strlist due = {0};
 
-    if (is_due)
-        scheduler->moves.handovers_due_ms = UINT64_MAX;
-    if (scheduler->rollouts->has_proven || is_due)
-        REGISTRY_FOREACH (unit, scheduler->registry, INDEX_HANDOVER, "")
-            scheduler_mark(scheduler, unit->name);
-    scheduler->rollouts->has_proven = false;
+    handover_times_list_due(&scheduler->moves.handovers, scheduler->now_ms, &due);
+    for (size_t i = 0; i < due.count; i++) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, due.items[i]);
+        _cleanup_(strlist_done) struct strlist names = {0};
+
+        handover_times_remove(&scheduler->moves.handovers, due.items[i]);
+        if (unit == NULL)
+            continue;
+        list_pod_units(scheduler->registry, unit, &names);
+        for (size_t j = 0; j < names.count; j++)
+            scheduler_mark(scheduler, names.items[j]);
+        scheduler_mark(scheduler, unit->name);
+    }
 }
 
 /* A recorded copy stops only when the registry says so. Otherwise the next leader would start it again. */

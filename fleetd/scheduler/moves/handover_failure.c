@@ -19,14 +19,16 @@ static void avoid_new_machine(struct scheduler *scheduler, const struct registry
 
 void scheduler_review_takeovers(struct scheduler *scheduler, struct effects *out)
 {
-    const struct registry_unit *unit;
+    _cleanup_(strlist_done) struct strlist due = {0};
 
     for (const struct mark *mark = scheduler->marks.table;
          mark != NULL && scheduler->failures.avoided_count > 0; mark = mark->hh.next)
         scheduler_forget_unable(scheduler, mark->unit);
-    if (scheduler->now_ms < scheduler->moves.handovers_due_ms)
-        return;
-    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_HANDOVER, "")
-        if (scheduler_cannot_take_over(scheduler, unit))
+    handover_times_list_due(&scheduler->moves.handovers, scheduler->now_ms, &due);
+    for (size_t i = 0; i < due.count; i++) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, due.items[i]);
+
+        if (unit != NULL && scheduler_cannot_take_over(scheduler, unit))
             avoid_new_machine(scheduler, unit, out);
+    }
 }

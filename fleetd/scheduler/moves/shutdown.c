@@ -35,6 +35,7 @@ void scheduler_shutdown_set(struct scheduler *scheduler, struct host *host, bool
         host->shutdown_ms = scheduler->now_ms;
         host->shutdown_half_ms = scheduler->now_ms + (wait_ms > 0 ? wait_ms : USUAL_WAIT_MS) / 2;
     }
+    scheduler_index_drained(scheduler, host);
     scheduler_forget_plan(scheduler);
 }
 

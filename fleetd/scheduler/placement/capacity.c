@@ -29,7 +29,7 @@ bool capacity_is_awaited(const struct scheduler *scheduler)
     if (registry_index_count(scheduler->registry, INDEX_UNPLACED, "") > 0 ||
         scheduler->failures.avoided_count > 0)
         return true;
-    HOST_FOREACH (host, &scheduler->index.busy) {
+    HOST_FOREACH (host, &scheduler->index.drained) {
         const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
 
         if (machine != NULL && scheduler_drain_cause(scheduler, machine) != NULL &&

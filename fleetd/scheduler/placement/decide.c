@@ -135,26 +135,14 @@ static bool add_move(struct scheduler *scheduler, struct schedule *schedule, con
     return add_placement(scheduler, schedule, unit, to, reason, handover) != NULL;
 }
 
-/* Adds the changes of the plan or, if there are none, the planned moves: those assume that the plan was
- * carried out. A plan names each unit once. */
-static bool add_moves(struct scheduler *scheduler, struct schedule *schedule)
+static bool add_planned_moves(struct scheduler *scheduler, struct schedule *schedule)
 {
-    const struct plan *plan = scheduler_plan(scheduler);
-    const struct drain *drain;
+    const struct drain *drain = scheduler_drain(scheduler);
 
-    for (size_t i = 0; i < plan->change_count; i++) {
-        const struct registry_unit *unit = registry_unit(scheduler->registry, plan->changes[i].unit);
-
-        if (!add_move(scheduler, schedule, unit, plan->changes[i].to, plan->changes[i].reason,
-                      continues_handover(scheduler, unit)))
-            return false;
-    }
-    scheduler->budget.spent = false;
-    if (plan->incomplete)
-        return false;
-    drain = plan->change_count == 0 ? scheduler_drain(scheduler) : NULL;
-    if (plan->change_count > 0 || !scheduler_spend_budget(scheduler, drain))
+    if (!scheduler_spend_budget(scheduler, drain)) {
+        scheduler_drain_is_stuck(scheduler);
         return true;
+    }
     for (size_t i = 0; i < drain->plan->change_count; i++) {
         const struct plan_change *change = &drain->plan->changes[i];
         const struct registry_unit *unit = registry_unit(scheduler->registry, change->unit);
@@ -167,6 +155,31 @@ static bool add_moves(struct scheduler *scheduler, struct schedule *schedule)
                       continues_handover(scheduler, unit) || scheduler_may_hand_over(scheduler, unit)))
             return false;
     }
+    return true;
+}
+
+/* Adds the changes of the plan or, if there are none, the planned moves: those assume that the plan was
+ * carried out. A plan names each unit once. */
+static bool add_moves(struct scheduler *scheduler, struct schedule *schedule)
+{
+    const struct plan *plan = scheduler_plan(scheduler);
+
+    for (size_t i = 0; i < plan->change_count; i++) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, plan->changes[i].unit);
+
+        if (!add_move(scheduler, schedule, unit, plan->changes[i].to, plan->changes[i].reason,
+                      continues_handover(scheduler, unit)))
+            return false;
+    }
+    scheduler->budget.spent = false;
+    if (plan->incomplete)
+        return false;
+    if (plan->change_count > 0)
+        return true;
+    if (scheduler->now_ms >= scheduler->moves.next_ms)
+        return add_planned_moves(scheduler, schedule);
+    scheduler->placing.updates_due_ms =
+        earlier_ms(scheduler->placing.updates_due_ms, scheduler->moves.next_ms);
     return true;
 }
 
@@ -198,8 +211,28 @@ bool scheduler_needs_update(const struct scheduler *scheduler, const struct regi
 /* 'unit' may be NULL. */
 static bool has_moved(const struct registry_unit *unit)
 {
-    return unit != NULL && unit->target[0] != '\0' &&
-           (registry_first_previous(unit) != NULL || unit->was_global);
+    return unit != NULL &&
+           (registry_in_handover(unit) ||
+            (unit->target[0] != '\0' && (registry_first_previous(unit) != NULL || unit->was_global)));
+}
+
+/* 'unit' may be NULL. Whether an instance falls back depends on the state of its template's rollout. */
+static void note_moved(struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct registry_revision *rollout;
+    const struct registry_unit *instance;
+
+    if (has_moved(unit))
+        name_set_add(&scheduler->moves.moved, unit->name);
+    if (unit == NULL || unit->replicas.number_count == 0 ||
+        registry_index_count(scheduler->registry, INDEX_HANDOVER, "") == 0)
+        return;
+    rollout = registry_rollout(unit);
+    if (rollout != NULL && rollout->state == ROLLOUT_RUNNING)
+        return;
+    for (size_t i = 0; (instance = registry_rollout_instance(scheduler->registry, unit, i)) != NULL; i++)
+        if (registry_in_handover(instance))
+            name_set_add(&scheduler->moves.moved, instance->name);
 }
 
 void scheduler_review_kept_copies(struct scheduler *scheduler)
@@ -207,8 +240,7 @@ void scheduler_review_kept_copies(struct scheduler *scheduler)
     for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, mark->unit);
 
-        if (has_moved(unit))
-            name_set_add(&scheduler->moves.moved, unit->name);
+        note_moved(scheduler, unit);
         if (unit != NULL && (scheduler_must_fall_back(scheduler, unit) ||
                              (unit->target[0] != '\0' && scheduler_kept_copy_has_changed(scheduler, unit))))
             scheduler->placing.wanted = true;
@@ -265,29 +297,50 @@ static bool add_update(struct scheduler *scheduler, struct schedule *schedule, s
     return placement != NULL;
 }
 
-/* After the loss of a rack, thousands of units wait for their previous machines, perhaps for days. */
-static void review_moved(struct scheduler *scheduler)
+static bool is_update_due(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    _cleanup_(name_set_done) struct name_set names = name_set_take(&scheduler->moves.moved);
+    return scheduler_must_fall_back(scheduler, unit) || scheduler_needs_update(scheduler, unit);
+}
+
+/* For tests: no unit that was left out needs an update. */
+static void check_moved(const struct scheduler *scheduler)
+{
+    static const enum registry_index indexes[] = {INDEX_HANDOVER, INDEX_MOVED};
     const struct registry_unit *unit;
 
+    for (size_t i = 0; i < ARRAY_SIZE(indexes); i++)
+        REGISTRY_FOREACH (unit, scheduler->registry, indexes[i], "")
+            assert(name_set_has(&scheduler->moves.moved, unit->name) || !is_update_due(scheduler, unit));
+}
+
+/* A drain has thousands of handovers. After the loss of a rack, thousands of units wait for their previous
+ * machines, perhaps for days. */
+static void review_moved(struct scheduler *scheduler)
+{
+    _cleanup_(name_set_done) struct name_set names = {0};
+    _cleanup_(strlist_done) struct strlist due = {0};
+
     for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next)
-        name_set_add(&names, mark->unit);
+        note_moved(scheduler, registry_unit(scheduler->registry, mark->unit));
+    names = name_set_take(&scheduler->moves.moved);
+    handover_times_list_due(&scheduler->moves.handovers, scheduler->now_ms, &due);
+    for (size_t i = 0; i < due.count; i++)
+        name_set_add(&names, due.items[i]);
     NAME_SET_FOREACH (entry, &names) {
-        unit = registry_unit(scheduler->registry, entry->name);
-        if (has_moved(unit) && !scheduler_previous_is_lost(scheduler, unit))
+        const struct registry_unit *unit = registry_unit(scheduler->registry, entry->name);
+
+        if (has_moved(unit) &&
+            (is_update_due(scheduler, unit) ||
+             (scheduler_handover_is_unsteady(scheduler, unit) &&
+              (registry_in_handover(unit) || !scheduler_previous_is_lost(scheduler, unit)))))
             name_set_add(&scheduler->moves.moved, unit->name);
     }
-    if (!scheduler_checks_plans() || scheduler->marks.rest_from != NULL)
-        return;
-    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_MOVED, "")
-        assert(name_set_has(&scheduler->moves.moved, unit->name) ||
-               scheduler_previous_is_lost(scheduler, unit));
+    if (scheduler_checks_plans() && !scheduler_has_more_to_mark(scheduler))
+        check_moved(scheduler);
 }
 
 static void add_updates(struct scheduler *scheduler, struct schedule *schedule)
 {
-    static const enum registry_index indexes[] = {INDEX_HANDOVER, INDEX_LEASED_OPEN};
     _cleanup_(name_set_done) struct name_set seen = {0};
     const struct registry_unit *unit;
 
@@ -298,10 +351,9 @@ static void add_updates(struct scheduler *scheduler, struct schedule *schedule)
         if (unit != NULL && !add_update(scheduler, schedule, &seen, unit))
             return;
     }
-    for (size_t i = 0; i < ARRAY_SIZE(indexes); i++)
-        REGISTRY_FOREACH (unit, scheduler->registry, indexes[i], "")
-            if (!add_update(scheduler, schedule, &seen, unit))
-                return;
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_LEASED_OPEN, "")
+        if (!add_update(scheduler, schedule, &seen, unit))
+            return;
     review_moved(scheduler);
     NAME_SET_FOREACH (entry, &scheduler->moves.moved)
         if (!add_update(scheduler, schedule, &seen, registry_unit(scheduler->registry, entry->name)))

@@ -155,16 +155,22 @@ struct copy_list {
     size_t count, capacity;
 };
 
+struct plan_copy facts_copy_on(const struct scheduler *scheduler, const struct host *host,
+                               const struct registry_unit *unit)
+{
+    return (struct plan_copy){
+        .machine = host->id,
+        .requirements = scheduler_requirements_on(scheduler, host, unit),
+        .present = host_may_have(host, unit->name) && !host_is_letting_go(host, unit->name),
+    };
+}
+
 static void add_copy(const struct scheduler *scheduler, const struct host *host,
                      const struct registry_unit *unit, bool stops, struct copy_list *list)
 {
     GROW(list->items, list->capacity, list->count + 1);
-    list->items[list->count++] = (struct plan_copy){
-        .machine = host->id,
-        .requirements = scheduler_requirements_on(scheduler, host, unit),
-        .present = host_may_have(host, unit->name) && !host_is_letting_go(host, unit->name),
-        .stops = stops,
-    };
+    list->items[list->count] = facts_copy_on(scheduler, host, unit);
+    list->items[list->count++].stops = stops;
 }
 
 /* Adds the unit's copies that are not current, the kept one first. */

@@ -5,6 +5,7 @@
 #include "constraints/plan.h"
 
 struct decision;
+struct host;
 struct registry_machine;
 struct registry_unit;
 struct scheduler;
@@ -15,6 +16,10 @@ const struct plan_facts *scheduler_facts(const struct scheduler *scheduler);
 
 /* All facts, in the registry's order. The caller frees them with scheduler_free_decision(). */
 struct decision *scheduler_gather_facts(const struct scheduler *scheduler);
+
+/* The host's copy of the unit, as the unit's facts have it. */
+struct plan_copy facts_copy_on(const struct scheduler *scheduler, const struct host *host,
+                               const struct registry_unit *unit);
 
 /* These append the facts of one unit or machine to the decision, and return them until the next call. */
 struct plan_unit *facts_add_unit(const struct scheduler *scheduler, const struct registry_unit *unit,

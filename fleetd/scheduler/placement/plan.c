@@ -7,7 +7,9 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/discovery/index.h"
+#include "fleetd/scheduler/moves/handover.h"
 #include "fleetd/scheduler/placement/facts.h"
 #include "raftstore/registry/job_state.h"
 #include "units/name.h"
@@ -47,6 +49,7 @@ static void note_unit(struct scheduler *scheduler, const char *name)
     _cleanup_(freep) char *template = NULL;
 
     scheduler_outdate(scheduler, name);
+    scheduler->index.globals_stale |= unit != NULL && unit->requirements->global;
     HOST_FOREACH (host, holders)
         host_outdate_unit(host, name);
     for (size_t i = 0; unit != NULL && unit->replicas.number_count > 0 &&
@@ -64,6 +67,19 @@ static void note_unit(struct scheduler *scheduler, const char *name)
     outdate_index(scheduler, INDEX_NAMING, template);
 }
 
+/* Only the facts of units with OnDisconnect=stop depend on what the registry has of their machines. */
+static void note_machine(struct scheduler *scheduler, const char *id)
+{
+    const struct registry_unit *unit;
+
+    name_set_add(&scheduler->index.stale_machines, id);
+    if (registry_index_count(scheduler->registry, INDEX_LEASED, "") == 0)
+        return;
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, id)
+        if (scheduler_needs_lease(unit))
+            scheduler_outdate(scheduler, unit->name);
+}
+
 void scheduler_note_changes(struct scheduler *scheduler, const struct registry_changes *changes)
 {
     scheduler_forget_plan(scheduler);
@@ -74,10 +90,8 @@ void scheduler_note_changes(struct scheduler *scheduler, const struct registry_c
          i < changes->units.count && scheduler->planning.kept != NULL; i++)
         note_unit(scheduler, changes->units.items[i]);
     for (size_t i = scheduler->planning.seen_machines;
-         i < changes->machine_ids.count && scheduler->planning.kept != NULL; i++) {
-        name_set_add(&scheduler->index.stale_machines, changes->machine_ids.items[i]);
-        outdate_index(scheduler, INDEX_ON_MACHINE, changes->machine_ids.items[i]);
-    }
+         i < changes->machine_ids.count && scheduler->planning.kept != NULL; i++)
+        note_machine(scheduler, changes->machine_ids.items[i]);
     scheduler->planning.seen_units = changes->units.count;
     scheduler->planning.seen_machines = changes->machine_ids.count;
 }
@@ -130,6 +144,8 @@ static void read_unit(struct scheduler *scheduler, const struct registry_unit *u
 {
     struct decision *facts = NEW0(struct decision);
 
+    if (registry_in_handover(unit) && scheduler_handover_is_unsteady(scheduler, unit))
+        name_set_add(&scheduler->planning.unsteady, unit->name);
     kept_plan_set_unit(scheduler->planning.kept, facts_add_unit(scheduler, unit, facts));
     scheduler_free_decision(facts);
 }
@@ -164,13 +180,45 @@ static void read_more(struct scheduler *scheduler, size_t max)
         scheduler->planning.read_from = xstrdup(unit->name);
 }
 
+/* The facts of a unit in a handover change with time. */
+static void outdate_handovers(struct scheduler *scheduler)
+{
+    _cleanup_(strlist_done) struct strlist due = {0};
+
+    handover_times_list_due(&scheduler->moves.handovers, scheduler->now_ms, &due);
+    for (size_t i = 0; i < due.count; i++)
+        scheduler_outdate(scheduler, due.items[i]);
+    NAME_SET_FOREACH (entry, &scheduler->planning.unsteady)
+        scheduler_outdate(scheduler, entry->name);
+    name_set_done(&scheduler->planning.unsteady);
+}
+
+/* During its rollout, a global unit has a copy for each host in its facts. Reads only those on outdated
+ * machines. Returns false if that is not enough. */
+static bool read_held_copies(struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    if (scheduler->index.globals_stale || !registry_is_held_back(unit, "") ||
+        unit->requirements->job.run_once || registry_first_previous(unit) != NULL || unit->target[0] != '\0')
+        return false;
+    NAME_SET_FOREACH (entry, &scheduler->index.stale_machines) {
+        const struct host *host = host_find(scheduler->hosts, entry->name);
+        struct plan_copy copy = {.machine = entry->name};
+
+        if (host != NULL && scheduler_holds_back(host, unit))
+            copy = facts_copy_on(scheduler, host, unit);
+        if (!kept_plan_renew_held(scheduler->planning.kept, unit->name, &copy))
+            return false;
+    }
+    return true;
+}
+
 static void read_outdated(struct scheduler *scheduler)
 {
     _cleanup_(name_set_done) struct name_set services = {0};
     struct host_index *index = &scheduler->index;
 
-    outdate_index(scheduler, INDEX_HANDOVER, ""); /* Their facts change with time. */
-    if (index->hosts_changed)                     /* Each host has a held back copy. */
+    outdate_handovers(scheduler);
+    if (index->globals_stale) /* Each host has a held back copy. */
         outdate_index(scheduler, INDEX_GLOBAL, "");
     NAME_SET_FOREACH (entry, &index->stale_machines)
         read_machine(scheduler, entry->name);
@@ -186,7 +234,8 @@ static void read_outdated(struct scheduler *scheduler)
             continue;
         }
         outdate_ended_peers(scheduler, unit->requirements);
-        read_unit(scheduler, unit);
+        if (!read_held_copies(scheduler, unit))
+            read_unit(scheduler, unit);
     }
     name_set_done(&index->stale_machines);
     name_set_done(&index->stale_units);
@@ -212,7 +261,7 @@ static void read_facts(struct scheduler *scheduler, size_t max)
         read_outdated(scheduler);
     if (scheduler->planning.read_from != NULL)
         read_more(scheduler, max);
-    scheduler->index.hosts_changed = false;
+    scheduler->index.globals_stale = false;
 }
 
 const struct plan *scheduler_plan(const struct scheduler *borrowed)

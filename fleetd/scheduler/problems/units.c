@@ -318,8 +318,7 @@ static bool has_failed_and_may_move(const struct scheduler *scheduler, const str
     const struct scheduler_report *report = host_report(copy->host, unit->name);
 
     return copy->outcome == OUTCOME_WAITING && report->generation >= unit->generation &&
-           report_outcome(unit->desired, report) == OUTCOME_FAILED &&
-           scheduler_drain_move(scheduler, unit->name) != NULL;
+           report_outcome(unit->desired, report) == OUTCOME_FAILED && scheduler_may_leave(scheduler, unit);
 }
 
 /* The systemd of a machine that is shutting down stops all units while fleetd still reports them. */

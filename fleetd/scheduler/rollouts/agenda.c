@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "fleetd/scheduler/moves/handover.h"
 #include "fleetd/scheduler/rollouts/instance_watch.h"
 #include "fleetd/scheduler/rollouts/state.h"
 
@@ -71,8 +72,15 @@ static void read_mark_of_global(struct scheduler *scheduler, const struct mark *
     }
 }
 
-/* A handover does not wait for the budget: the old copy would stop before its rollout has said that it must
- * not. */
+/* Such a review does not wait for the budget: the old copy would stop before its rollout has said that it
+ * must not. */
+static bool may_become_unproven(const struct scheduler *scheduler, const struct registry_unit *unit,
+                                const struct rollout_view *view, const struct registry_revision *rollout)
+{
+    return view->policy.start_first && scheduler_keeper(scheduler, unit) != NULL &&
+           !registry_is_outdated(rollout, unit) && !scheduler_is_unproven(scheduler, unit->name);
+}
+
 static void read_mark(struct scheduler *scheduler, const struct mark *mark, struct name_set *now)
 {
     const struct registry_unit *unit = registry_unit(scheduler->registry, mark->unit),
@@ -90,7 +98,7 @@ static void read_mark(struct scheduler *scheduler, const struct mark *mark, stru
     if (view == NULL && rollout == NULL)
         return;
     if (view == NULL || rollout == NULL || view->since != rollout->since || view->count <= INSTANCES_FEW ||
-        registry_in_handover(unit))
+        may_become_unproven(scheduler, unit, view, rollout))
         name_set_add(now, name);
     if (view == NULL)
         return;

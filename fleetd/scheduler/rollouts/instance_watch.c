@@ -51,13 +51,23 @@ struct instance_watch *instance_watch_get(struct scheduler *scheduler, const cha
     return watch;
 }
 
+void instance_watch_set_unproven(struct scheduler *scheduler, struct instance_watch *watch, bool unproven)
+{
+    if (watch->unproven == unproven)
+        return;
+    watch->unproven = unproven;
+    scheduler_outdate(scheduler, watch->key);
+    if (!unproven)
+        handover_times_add(&scheduler->moves.handovers, watch->key, scheduler->now_ms);
+}
+
 void instance_watch_remove(struct scheduler *scheduler, struct instance_watch *watch)
 {
     struct prepare_request *request = prepare_request_find(scheduler, watch->key, ""); /* It has that key. */
 
     if (request != NULL && request->since != 0)
         prepare_request_end(scheduler, request);
-    scheduler->rollouts->has_proven |= watch->unproven;
+    instance_watch_set_unproven(scheduler, watch, false);
     scheduler_outdate(scheduler, watch->key);
     DL_DELETE(watch->view->watches, watch);
     HASH_DEL(scheduler->rollouts->watches, watch);

@@ -24,6 +24,7 @@ struct instance_watch *instance_watch_get(struct scheduler *scheduler, const cha
                                           const char *machine_id);
 const struct instance_watch *instance_watch_find(const struct scheduler *scheduler, const char *unit,
                                                  const char *machine_id);
+void instance_watch_set_unproven(struct scheduler *scheduler, struct instance_watch *watch, bool unproven);
 void instance_watch_remove(struct scheduler *scheduler, struct instance_watch *watch);
 
 /* Whether some machine runs the unit: during a handover that need not be its own one. */

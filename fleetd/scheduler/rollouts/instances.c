@@ -88,8 +88,7 @@ static void add_unit(struct review *r, const struct registry_unit *unit)
                           watch->state != INSTANCE_GOOD;
     struct rollout_instance *added = add_instance(r, watch);
 
-    r->scheduler->rollouts->has_proven |= watch->unproven && !unproven;
-    watch->unproven = unproven;
+    instance_watch_set_unproven(r->scheduler, watch, unproven);
     if (unplaced)
         name_set_add(&r->scheduler->rollouts->unplaced, r->unit->name);
     if (unplaced && watch->state == INSTANCE_STARTING)

@@ -97,7 +97,6 @@ void scheduler_forget_rollouts(struct scheduler *scheduler)
     name_set_done(&scheduler->rollouts->unstepped);
     name_set_done(&scheduler->rollouts->unplaced);
     name_set_done(&scheduler->rollouts->placing);
-    scheduler->rollouts->has_proven = false;
     scheduler->rollouts->due_ms = UINT64_MAX;
 }
 

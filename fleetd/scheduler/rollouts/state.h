@@ -38,7 +38,6 @@ struct instance_watch {
 struct rollouts {
     struct rollout_view *views;     /* One for each rollout, by unit name (rollouts.h). */
     struct instance_watch *watches; /* The instances of all rollouts, by key. */
-    bool has_proven; /* An instance has ceased to be unproven since the handovers were reviewed. */
     /* Modules lower it while a rollout is reviewed, for its next review. At other times it is for all
      * rollouts. */
     uint64_t due_ms;

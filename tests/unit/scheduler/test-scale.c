@@ -17,9 +17,12 @@
 #include "base/alloc.h"
 #include "fleetd/scheduler/liveness/failure_detector.h"
 #include "fleetd/scheduler/placement/plan.h"
+#include "fleetd/scheduler/problems/problems.h"
+#include "fleetd/scheduler/reboots/queue.h"
 #include "fleetd/scheduler/scenarios/scenario.h"
 #include "fleetd/scheduler/scheduler.h"
 #include "fleetd/scheduler/status.h"
+#include "raftstore/registry/reboots/reboots.h"
 #include "tests/unit/support/steps.h"
 
 #define TTL_MS  10000u
@@ -88,22 +91,33 @@ static void apply(struct cluster *c, Fleet__Command *command)
     scheduler_registry_changed(c->scheduler, &changes, c->now_ms, &c->effects);
 }
 
+/* The machine has carried out what it is to have of the unit. */
+static void describe(const struct cluster *c, const char *id, const struct registry_unit *unit,
+                     const char *state, Fleet__UnitReport *message)
+{
+    struct scheduler_part part;
+
+    scheduler_part(c->scheduler, id, unit, &part);
+    message->active_state = (char *)(unit->requirements->job.run_once ? "activating" : state);
+    message->result = (char *)"done";
+    message->hash = (char *)part.hash;
+    message->generation = message->asked = part.generation;
+    message->launched = true;
+}
+
 static void report(struct cluster *c, const char *id, const char *name, const char *state,
                    uint64_t after_share)
 {
     const struct registry_unit *unit = registry_unit(c->registry, name);
     Fleet__UnitReport message = FLEET__UNIT_REPORT__INIT, *list[] = {&message};
+    _cleanup_(freep) char *hash = NULL; /* It may be that of the report which this one replaces. */
 
     message.name = (char *)name;
     message.gone = state == NULL;
     message.after_share = after_share;
-    if (state != NULL && unit != NULL) {
-        message.active_state = (char *)(unit->requirements->job.run_once ? "activating" : state);
-        message.result = (char *)"done";
-        message.hash = (char *)unit->content->hash;
-        message.generation = message.asked = unit->generation;
-        message.launched = true;
-    }
+    if (state != NULL && unit != NULL)
+        describe(c, id, unit, state, &message);
+    message.hash = hash = xstrdup(message.hash);
     scheduler_session_report(c->scheduler, id, session_of(id), list, 1, c->now_ms, &c->effects);
 }
 
@@ -173,9 +187,32 @@ static void open_session(struct cluster *c, size_t machine)
     settle(c);
 }
 
-static void join(struct cluster *c)
+/* The machine calls a new leader, and runs the units that the registry has for it. */
+static void reopen_session(struct cluster *c, size_t machine)
 {
-    const size_t machine = c->machine_count++;
+    const char *const keys[] = {[INDEX_GLOBAL] = "", [INDEX_ON_MACHINE] = id_of(machine)};
+    Fleet__UnitReport messages[100], *list[ARRAY_SIZE(messages)];
+    const struct registry_unit *unit;
+    size_t count = 0;
+
+    for (enum registry_index index = 0; index < ARRAY_SIZE(keys); index++) {
+        if (keys[index] == NULL)
+            continue;
+        REGISTRY_FOREACH (unit, c->registry, index, keys[index]) {
+            assert_in_range(count, 0, ARRAY_SIZE(messages) - 1);
+            fleet__unit_report__init(list[count] = &messages[count]);
+            messages[count].name = unit->name;
+            describe(c, id_of(machine), unit, "active", &messages[count++]);
+        }
+    }
+    report_capacity(c, machine, 500 + machine % 97);
+    scheduler_session_open(c->scheduler, id_of(machine), machine + 1, list, count, false, false, c->now_ms,
+                           &c->effects);
+    settle(c);
+}
+
+static void register_machine(struct cluster *c, size_t machine, const char *boot_id)
+{
     _cleanup_(freep) char *hostname = xasprintf("host%zu", machine), *zone = xasprintf("z%zu", machine % 3);
     Fleet__Label label = FLEET__LABEL__INIT, *labels[] = {&label};
     Fleet__RegisterMachine body = FLEET__REGISTER_MACHINE__INIT;
@@ -188,11 +225,17 @@ static void join(struct cluster *c)
     body.metadata = labels;
     body.n_metadata = 1;
     body.level = FEATURE_LEVEL;
-    body.joins = true;
+    body.boot_id = (char *)boot_id;
+    body.joins = registry_machine(c->registry, id_of(machine)) == NULL;
     command.body_case = FLEET__COMMAND__BODY_REGISTER_MACHINE;
     command.register_machine = &body;
     apply(c, &command);
     open_session(c, machine);
+}
+
+static void join(struct cluster *c)
+{
+    register_machine(c, c->machine_count++, "11111111111111111111111111111111");
 }
 
 /* Starts the units PREFIX@N.service for 'count' numbers N; without a text, destroys them. */
@@ -230,7 +273,7 @@ static void apply_template(struct cluster *c, const char *name, const char *text
     change.name = (char *)name;
     change.has_text = change.roll = true;
     change.text = (ProtobufCBinaryData){strlen(text), (uint8_t *)text};
-    change.file_replicas = replicas + 1;
+    change.file_replicas = replicas > 0 ? replicas + 1 : 0;
     change.desired = FLEET__DESIRED_STATE__DESIRED_LAUNCHED;
     body.changes = list;
     body.n_changes = 1;
@@ -240,20 +283,67 @@ static void apply_template(struct cluster *c, const char *name, const char *text
     settle(c);
 }
 
-static void set_availability(struct cluster *c, size_t machine, Fleet__Availability availability)
+/* Of the first 'count' machines. */
+static void set_availability(struct cluster *c, size_t count, Fleet__Availability availability)
 {
-    Fleet__MachineChange change = FLEET__MACHINE_CHANGE__INIT, *list[] = {&change};
+    _cleanup_(freep) Fleet__MachineChange *changes = xcalloc(count, sizeof *changes),
+                                          **list = xcalloc(count, sizeof(void *));
+    _cleanup_(strlist_done) struct strlist ids = {0};
     Fleet__ChangeMachines body = FLEET__CHANGE_MACHINES__INIT;
     Fleet__Command command = FLEET__COMMAND__INIT;
 
-    change.machine_id = (char *)id_of(machine);
-    change.availability = availability;
+    for (size_t i = 0; i < count; i++) {
+        strlist_add(&ids, id_of(i));
+        fleet__machine_change__init(list[i] = &changes[i]);
+        changes[i].machine_id = ids.items[i];
+        changes[i].availability = availability;
+    }
     body.changes = list;
-    body.n_changes = 1;
+    body.n_changes = count;
     command.body_case = FLEET__COMMAND__BODY_CHANGE_MACHINES;
     command.change_machines = &body;
     apply(c, &command);
     settle(c);
+}
+
+static void drain(struct cluster *c, size_t count)
+{
+    set_availability(c, count, FLEET__AVAILABILITY__AVAILABILITY_DRAINING);
+}
+
+static void queue_reboots(struct cluster *c, size_t count, unsigned parallel)
+{
+    _cleanup_(strlist_done) struct strlist ids = {0};
+    Fleet__ChangeReboots body = FLEET__CHANGE_REBOOTS__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    for (size_t i = 0; i < count; i++)
+        strlist_add(&ids, id_of(i));
+    body.action = FLEET__REBOOT_ACTION__REBOOT_ACTION_QUEUE;
+    body.machine_ids = ids.items;
+    body.n_machine_ids = count;
+    body.parallel = parallel;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_REBOOTS;
+    command.change_reboots = &body;
+    apply(c, &command);
+    settle(c);
+}
+
+/* A second of the rolling reboot. Machines boot at once. */
+static void drive_reboots(struct cluster *c)
+{
+    const Fleet__HostHealth health = FLEET__HOST_HEALTH__INIT;
+    struct reboot_orders orders;
+
+    scheduler_drive_reboots(c->scheduler, &(struct reboot_consensus){.leader = ""}, c->now_ms, &orders,
+                            &c->effects);
+    settle(c);
+    for (size_t i = 0; i < orders.machine_ids.count; i++) {
+        register_machine(c, session_of(orders.machine_ids.items[i]) - 1, "22222222222222222222222222222222");
+        scheduler_set_health(c->scheduler, orders.machine_ids.items[i], &health);
+    }
+    strlist_done(&orders.machine_ids);
+    advance(c, 1);
 }
 
 static void begin_cluster(struct cluster *c, size_t machines)
@@ -537,6 +627,17 @@ static void add_crashing_units(struct cluster *c)
     change_units(c, "crashing", 0, 4 * c->machine_count, SERVICE "FailureLimitBurst=1000\n");
 }
 
+static void add_drained_machines(struct cluster *c)
+{
+    drain(c, c->machine_count / 2);
+}
+
+static void finish_new_drain(struct cluster *c)
+{
+    add_drained_machines(c);
+    advance(c, 3);
+}
+
 static void start_plain_unit(struct cluster *c, unsigned i)
 {
     start_units(c, &kinds[0], i);
@@ -569,6 +670,7 @@ static const struct overload {
     {"a start beside blocked jobs", add_blocked_jobs, start_plain_unit},
     {"a destroyed unit beside blocked jobs", add_blocked_jobs, destroy_unit},
     {"a broken session beside global units", add_globals, break_session},
+    {"a start beside drained machines", finish_new_drain, start_plain_unit},
     {"a crash", add_crashing_units, crash_unit},
 };
 
@@ -751,16 +853,291 @@ static void test_waiting_units_wake_up(void **state)
         assert_false(is_placed(&c, "a@1.service"));
         change_units(&c, "a", 0, 1, NULL);
         assert_true(is_placed(&c, "a@1.service"));
-        set_availability(&c, 0, FLEET__AVAILABILITY__AVAILABILITY_CORDONED);
+        set_availability(&c, 1, FLEET__AVAILABILITY__AVAILABILITY_CORDONED);
         change_units(&c, "a", 1, 1, NULL);
         assert_false(is_placed(&c, "a@2.service"));
-        set_availability(&c, 0, FLEET__AVAILABILITY__AVAILABILITY_ACTIVE);
+        set_availability(&c, 1, FLEET__AVAILABILITY__AVAILABILITY_ACTIVE);
         assert_true(is_placed(&c, "a@2.service"));
         assert_false(is_placed(&c, "a@3.service"));
         join(&c);
         assert_true(is_placed(&c, "a@3.service"));
         end_cluster(&c);
     }
+}
+
+/* ---- drains, rollouts and reboots ---- */
+
+static size_t count_on_first(const struct cluster *c, size_t machines)
+{
+    size_t count = 0;
+
+    for (size_t m = 0; m < machines; m++)
+        count += registry_index_count(c->registry, INDEX_ON_MACHINE, id_of(m));
+    return count;
+}
+
+static void finish_drain(struct cluster *c)
+{
+    advance(c, 3);
+    assert_int_equal(count_on_first(c, c->machine_count / 2), 0);
+}
+
+static void add_handovers(struct cluster *c)
+{
+    change_units(c, "a", 0, 10 * c->machine_count, SERVICE);
+    advance(c, 2);
+    drain(c, c->machine_count / 2);
+    assert_in_range(registry_index_count(c->registry, INDEX_HANDOVER, ""), 5 * c->machine_count, SIZE_MAX);
+}
+
+static void add_staying_units(struct cluster *c)
+{
+    for (size_t i = 0; i < 6; i++) {
+        _cleanup_(freep) char *prefix = xasprintf("pinned%zu", i);
+
+        change_units(c, prefix, 0, c->machine_count / 2, SERVICE "MachineID=host%i\n");
+    }
+    add_drained_machines(c);
+}
+
+static void add_waiting_replicas(struct cluster *c)
+{
+    apply_template(c, "leased@.service", SERVICE "OnDisconnect=stop\nUpdateWatchSec=0\n",
+                   6 * (unsigned)c->machine_count);
+    advance(c, 2);
+    add_drained_machines(c);
+}
+
+static void roll_global(struct cluster *c, const char *options)
+{
+    _cleanup_(freep) char *text = xasprintf(SERVICE "Global=true\n%s", options);
+
+    apply_template(c, "global.service", SERVICE "Global=true\nUpdateWatchSec=0\n", 0);
+    advance(c, 1);
+    apply_template(c, "global.service", text, 0);
+}
+
+static void begin_global_rollout(struct cluster *c)
+{
+    roll_global(c, "UpdateWatchSec=1h\n");
+}
+
+/* The sessions open a millisecond apart, and so the handovers end. */
+static void change_leader(struct cluster *c)
+{
+    scheduler_lead(c->scheduler, 1, c->now_ms, &c->effects);
+    advance(c, 2);
+    for (size_t m = 0; m < c->machine_count; m++, c->now_ms++)
+        reopen_session(c, m);
+    for (unsigned i = 0; i < 1000; i++, c->now_ms++)
+        settle(c);
+}
+
+static void change_leader_and_finish_drain(struct cluster *c)
+{
+    change_leader(c);
+    finish_drain(c);
+}
+
+static void finish_rollout(struct cluster *c, const char *name)
+{
+    for (unsigned i = 0; i < 100 && registry_rollout(registry_unit(c->registry, name)) != NULL; i++)
+        advance(c, 1);
+    assert_null(registry_rollout(registry_unit(c->registry, name)));
+    assert_true(registry_newest_revision(registry_unit(c->registry, name))->healthy);
+}
+
+static void roll_global_in_tenths(struct cluster *c)
+{
+    roll_global(c, "UpdateWatchSec=0\nUpdateParallel=10%\n");
+    finish_rollout(c, "global.service");
+}
+
+static void roll_replicas_start_first(struct cluster *c)
+{
+    const unsigned count = c->machine_count < REPLICAS_MAX ? (unsigned)c->machine_count : REPLICAS_MAX;
+
+    apply_template(c, "web@.service", SERVICE "UpdateWatchSec=0\n", count);
+    finish_rollout(c, "web@.service");
+    apply_template(c, "web@.service",
+                   "[Service]\nExecStart=/bin/sleep "
+                   "1d\n[X-Fleet]\nUpdateWatchSec=2s\nUpdateParallel=50%\nUpdateOrder=start-first\n",
+                   count);
+    finish_rollout(c, "web@.service");
+}
+
+static void add_nothing(struct cluster *c)
+{
+}
+
+static const struct upheaval {
+    const char *name;
+    void (*prepare)(struct cluster *c);
+    void (*make)(struct cluster *c);
+} upheavals[] = {
+    {"a new leader during a drain", add_handovers, change_leader_and_finish_drain},
+    {"a new leader, and units that cannot leave", add_staying_units, change_leader},
+    {"a new leader, and replicas that wait to leave", add_waiting_replicas, change_leader},
+    {"a new leader during the rollout of a global unit", begin_global_rollout, change_leader},
+    {"the rollout of a global unit", add_nothing, roll_global_in_tenths},
+    {"a rollout that starts first", add_nothing, roll_replicas_start_first},
+};
+
+/* Steps for each machine. */
+static uint64_t upheaval_cost(size_t machines, const struct upheaval *upheaval)
+{
+    struct cluster c;
+    uint64_t begin, cost;
+
+    begin_cluster(&c, machines);
+    upheaval->prepare(&c);
+    begin = steps;
+    upheaval->make(&c);
+    cost = (steps - begin) / machines;
+    end_cluster(&c);
+    return cost;
+}
+
+static void test_an_upheaval_costs_the_same_for_each_machine(void **state)
+{
+    size_t growing = 0;
+
+    for (size_t i = 0; i < ARRAY_SIZE(upheavals); i++) {
+        const uint64_t small = upheaval_cost(50, &upheavals[i]), large = upheaval_cost(400, &upheavals[i]);
+
+        print_message("%s: %ju and %ju steps\n", upheavals[i].name, (uintmax_t)small, (uintmax_t)large);
+        growing += large > 2 * small;
+    }
+    assert_int_equal(growing, 0);
+}
+
+static void cordon_all(struct cluster *c)
+{
+    set_availability(c, c->machine_count, FLEET__AVAILABILITY__AVAILABILITY_CORDONED);
+}
+
+static void queue_all(struct cluster *c)
+{
+    queue_reboots(c, c->machine_count, 1);
+}
+
+static uint64_t longest_call(size_t machines, void (*make)(struct cluster *c))
+{
+    struct cluster c;
+
+    begin_cluster(&c, machines);
+    change_units(&c, "a", 0, 50 * machines, SERVICE);
+    advance(&c, 2);
+    end_call(&c);
+    c.most_steps = 0;
+    make(&c);
+    end_call(&c);
+    end_cluster(&c);
+    return c.most_steps;
+}
+
+static void test_no_call_grows_with_a_change_of_many_machines(void **state)
+{
+    static void (*const makes[])(struct cluster * c) = {add_drained_machines, cordon_all, queue_all};
+
+    for (size_t i = 0; i < ARRAY_SIZE(makes); i++) {
+        const uint64_t small = longest_call(40, makes[i]), large = longest_call(160, makes[i]);
+
+        print_message("%ju and %ju steps\n", (uintmax_t)small, (uintmax_t)large);
+        assert_in_range(large, 1, 2 * small);
+    }
+}
+
+static size_t count_waiting(const struct cluster *c, const char *prefix, size_t count)
+{
+    size_t waiting = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        _cleanup_(freep) char *name = xasprintf("%s@%zu.service", prefix, i);
+        _cleanup_(scheduler_status_freep) struct scheduler_status *status =
+            scheduler_status_brief(c->scheduler, name);
+
+        waiting += status->outcome == OUTCOME_WAITING;
+    }
+    return waiting;
+}
+
+/* The first slice of the drain has only units that cannot leave. Until the plan is complete, no unit counts
+ * as one that fits nowhere else. */
+static void test_a_drain_gets_past_units_that_stay(void **state)
+{
+    struct cluster c;
+
+    begin_cluster(&c, 3);
+    change_units(&c, "a", 0, 30, SERVICE);
+    change_units(&c, "pinned", 0, 600, SERVICE "MachineID=host0\n");
+    scheduler_set_placing(c.scheduler, false, c.now_ms, &c.effects);
+    drain(&c, 2);
+    assert_int_equal(count_waiting(&c, "a", 30), 20);
+    scheduler_set_placing(c.scheduler, true, c.now_ms, &c.effects);
+    advance(&c, 3);
+    assert_int_equal(count_on_first(&c, 2), 600);
+    assert_int_equal(count_waiting(&c, "a", 30) + count_waiting(&c, "pinned", 600), 0);
+    end_cluster(&c);
+}
+
+/* Steps for each rebooted machine. Each second also costs a look at all machines and at the queue. */
+static uint64_t reboot_cost(size_t machines)
+{
+    const size_t count = 5;
+    struct cluster c;
+    uint64_t begin, cost;
+
+    begin_cluster(&c, machines);
+    change_units(&c, "a", 0, 30 * machines, SERVICE);
+    advance(&c, 2);
+    queue_reboots(&c, count, count);
+    begin = steps;
+    for (unsigned i = 0; i < 30 && registry_reboots_open(c.registry) > 0; i++)
+        drive_reboots(&c);
+    cost = (steps - begin) / count;
+    for (size_t m = 0; m < count; m++)
+        assert_int_equal(registry_reboot(c.registry, id_of(m))->state, REBOOT_DONE);
+    end_cluster(&c);
+    return cost;
+}
+
+static void test_a_reboot_costs_the_same_in_a_large_cluster(void **state)
+{
+    const uint64_t small = reboot_cost(20), large = reboot_cost(160);
+
+    print_message("%ju and %ju steps\n", (uintmax_t)small, (uintmax_t)large);
+    assert_in_range(large, 1, 2 * small);
+}
+
+/* Steps for each machine, if a client waits for a global unit and the machines report one after the other. */
+static uint64_t global_wait_cost(size_t machines)
+{
+    char awaited[MACHINE_ID_SIZE] = "";
+    struct cluster c;
+    uint64_t cost = 0;
+
+    begin_cluster(&c, machines);
+    c.silent_count = machines;
+    change_units(&c, "global", 0, 1, SERVICE "Global=true\n");
+    for (size_t m = 0; m <= machines; m++) {
+        const uint64_t begin = steps;
+
+        assert_int_equal(
+            scheduler_global_waits(c.scheduler, registry_unit(c.registry, "global@0.service"), awaited),
+            m < machines);
+        cost += steps - begin;
+        if (m < machines)
+            report(&c, awaited, "global@0.service", "active", 0);
+        settle(&c);
+    }
+    end_cluster(&c);
+    return cost / machines;
+}
+
+static void test_a_wait_for_a_global_unit_looks_at_each_machine_once(void **state)
+{
+    assert_in_range(global_wait_cost(160), 1, 2 * global_wait_cost(20));
 }
 
 /* ---- processor time ---- */
@@ -822,7 +1199,7 @@ static void print_times(size_t machines)
     print_time(&c, "snapshot", 1);
     join(&c);
     print_time(&c, "one more machine", 1);
-    set_availability(&c, machines - 1, FLEET__AVAILABILITY__AVAILABILITY_DRAINING);
+    set_availability(&c, 1, FLEET__AVAILABILITY__AVAILABILITY_DRAINING);
     advance(&c, 3);
     print_time(&c, "drain", 1);
     c.silent_count = machines / 10;
@@ -850,6 +1227,11 @@ int main(void)
         cmocka_unit_test(test_loading_is_no_silence_of_the_machines),
         cmocka_unit_test(test_machines_that_fall_silent_together_are_lost_in_slices),
         cmocka_unit_test(test_a_large_plan_is_finished),
+        cmocka_unit_test(test_an_upheaval_costs_the_same_for_each_machine),
+        cmocka_unit_test(test_no_call_grows_with_a_change_of_many_machines),
+        cmocka_unit_test(test_a_drain_gets_past_units_that_stay),
+        cmocka_unit_test(test_a_reboot_costs_the_same_in_a_large_cluster),
+        cmocka_unit_test(test_a_wait_for_a_global_unit_looks_at_each_machine_once),
     };
     const char *machines = getenv("FLEET_TEST_MACHINES");
 

@@ -223,6 +223,12 @@ struct scheduler_status *scheduler_status_with(const struct scheduler *scheduler
     return scheduler_status_new(scheduler, unit);
 }
 
+bool scheduler_global_waits(const struct scheduler *scheduler, const struct registry_unit *unit,
+                            char machine_id[MACHINE_ID_SIZE])
+{
+    return false; /* The status tells. */
+}
+
 void scheduler_status_free(struct scheduler_status *status)
 {
     if (status == NULL)
