@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Plays many hosts of a cluster, for cluster.py. Each has its own key, joins with the token, and keeps a
- * session with fleetd's own port and uplink. It reports every assigned unit as started, and starts nothing.
+ * session with fleetd's own port and uplink. It reports every assigned unit as started and every job as
+ * succeeded, and starts nothing. Its metadata is simulated=yes.
  *
  *      bench-hosts ADDRESS TOKEN
  *
@@ -8,6 +9,9 @@
  *
  *      join N      lets N more hosts join
  *      lose N      ends the sessions of the last N hosts, which never call again
+ *      boot N      gives the first N hosts a new boot id, no units, and a new session
+ *      first N     lets the counter "first" be that of the units on the first N hosts
+ *      skip TEXT   lets "first", "removed" and "started" skip the units whose names begin with TEXT, if any
  *      count       does nothing else */
 #include <config.h>
 
@@ -23,12 +27,14 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/hex.h"
+#include "base/times.h"
 #include "fleetd/membership/join_client.h"
 #include "fleetd/worker/uplink.h"
 #include "net/conn_state.h"
 #include "protocol/decode.h"
 #include "protocol/report_pieces.h"
 #include "raftstore/registry/feature_level.h"
+#include "raftstore/registry/runs.h"
 
 #define JOINING_MAX 8u
 
@@ -54,6 +60,7 @@ struct host {
     struct uplink *uplink;
     struct unit *units;
     uint64_t share;
+    bool was_booted;
 };
 
 static struct {
@@ -64,7 +71,10 @@ static struct {
     struct host **hosts;
     size_t host_count, host_capacity;
     size_t wanted, joining, sessions, units;
-    uint64_t opened, removed; /* Sessions and units, since the start. */
+    size_t first_count;
+    char skipped[64];
+    /* Since the start: sessions, units that were removed, and units that were new or got another content. */
+    uint64_t opened, removed, started;
 } crowd;
 
 static void check(int r, const struct err *err)
@@ -92,6 +102,11 @@ struct reports {
     size_t count, capacity;
 };
 
+static bool counts(const struct unit *unit)
+{
+    return crowd.skipped[0] == '\0' || !str_has_prefix(unit->name, crowd.skipped);
+}
+
 static Fleet__UnitReport *add_report(struct reports *reports, const struct unit *unit, bool runs)
 {
     Fleet__UnitReport *report = NEW0(Fleet__UnitReport);
@@ -112,9 +127,27 @@ static Fleet__UnitReport *add_report(struct reports *reports, const struct unit 
     return report;
 }
 
+/* The run is reported once. A new leader would not hear of it. */
+static void add_success(Fleet__UnitReport *report)
+{
+    Fleet__Run *run = NEW0(Fleet__Run);
+
+    fleet__run__init(run);
+    run->invocation = (ProtobufCBinaryData){INVOCATION_SIZE, xcalloc(1, INVOCATION_SIZE)};
+    fill_random(run->invocation.data, INVOCATION_SIZE);
+    run->result = FLEET__RUN_RESULT__RUN_RESULT_SUCCEEDED;
+    run->begin_wall_ms = run->end_wall_ms = wall_ms();
+    run->hash = xstrdup(report->hash);
+    run->generation = report->asked = report->generation;
+    report->launched = true;
+    report->ended_runs = xmemdup(&run, sizeof(Fleet__Run *));
+    report->n_ended_runs = 1;
+}
+
 static void assign_unit(struct host *host, const Fleet__ShareUnit *wanted, struct reports *reports)
 {
     struct unit *unit;
+    bool is_new;
 
     HASH_FIND_STR(host->units, wanted->name, unit);
     if (unit == NULL) {
@@ -126,11 +159,24 @@ static void assign_unit(struct host *host, const Fleet__ShareUnit *wanted, struc
     unit->share = host->share;
     if (unit->generation == wanted->generation)
         return;
+    is_new = !streq(unit->hash, wanted->hash);
+    crowd.started += is_new && counts(unit);
+    unit->run += is_new;
     snprintf(unit->hash, sizeof unit->hash, "%s", wanted->hash);
     unit->generation = wanted->generation;
-    unit->launched = wanted->desired == FLEET__DESIRED_STATE__DESIRED_LAUNCHED;
-    unit->run++;
-    add_report(reports, unit, unit->launched);
+    unit->launched = wanted->desired == FLEET__DESIRED_STATE__DESIRED_LAUNCHED && !wanted->job;
+    if (wanted->job && is_new)
+        add_success(add_report(reports, unit, false));
+    else
+        add_report(reports, unit, unit->launched);
+}
+
+static void forget_unit(struct host *host, struct unit *unit)
+{
+    HASH_DEL(host->units, unit);
+    free(unit->name);
+    free(unit);
+    crowd.units--;
 }
 
 static void remove_unit(struct host *host, struct unit *unit, struct reports *reports)
@@ -139,11 +185,8 @@ static void remove_unit(struct host *host, struct unit *unit, struct reports *re
 
     report->gone = true;
     report->after_share = 1 + uplink_share_count(host->uplink);
-    HASH_DEL(host->units, unit);
-    free(unit->name);
-    free(unit);
-    crowd.units--;
-    crowd.removed++;
+    crowd.removed += counts(unit);
+    forget_unit(host, unit);
 }
 
 static bool send_piece(const Fleet__SessionUp *piece, void *data)
@@ -239,6 +282,10 @@ static void on_credentials(const Fleet__Credentials *message, void *data)
 {
 }
 
+static void on_runs_noted(const Fleet__RunsNoted *message, void *data)
+{
+}
+
 static void on_lost(const char *why, void *data)
 {
     crowd.sessions--;
@@ -246,7 +293,10 @@ static void on_lost(const char *why, void *data)
 
 static void on_refused(const char *why, void *data)
 {
-    fprintf(stderr, "bench-hosts: a session was refused: %s\n", why);
+    const struct host *host = data;
+
+    if (!host->was_booted) /* The leader refuses a new boot id for a moment. */
+        fprintf(stderr, "bench-hosts: a session was refused: %s\n", why);
 }
 
 /* The benchmark causes no other messages. */
@@ -258,6 +308,7 @@ static const struct uplink_callbacks uplink_callbacks = {
     .on_share = on_share,
     .on_heartbeat = on_heartbeat,
     .on_credentials = on_credentials,
+    .on_runs_noted = on_runs_noted,
     .on_lost = on_lost,
     .on_refused = on_refused,
 };
@@ -325,14 +376,20 @@ static void on_trouble(const char *why, bool final, void *data)
         check(err_set(&err, -1, "a host cannot join: %s", why), &err);
 }
 
+static void make_boot_id(struct host *host)
+{
+    fill_random(host->identity.boot_id, sizeof host->identity.boot_id);
+    id_to_hex(host->identity.boot_id, sizeof host->identity.boot_id, host->boot_id);
+}
+
 static void describe(struct host *host, size_t number)
 {
+    static Fleet__Label label = FLEET__LABEL__INIT, *labels[] = {&label};
     uint8_t id[16];
 
     fill_random(id, sizeof id);
     id_to_hex(id, sizeof id, host->identity.machine_id);
-    fill_random(host->identity.boot_id, sizeof host->identity.boot_id);
-    id_to_hex(host->identity.boot_id, sizeof host->identity.boot_id, host->boot_id);
+    make_boot_id(host);
     fill_random(&host->identity.server_id, sizeof host->identity.server_id);
     host->identity.level = FEATURE_LEVEL;
     snprintf(host->hostname, sizeof host->hostname, "host%u", (unsigned)number);
@@ -346,6 +403,10 @@ static void describe(struct host *host, size_t number)
     host->machine.hostname = host->hostname;
     host->machine.public_ip = host->ip;
     host->machine.cluster_address = host->address;
+    label.key = (char *)"simulated";
+    label.value = (char *)"yes";
+    host->machine.metadata = labels;
+    host->machine.n_metadata = 1;
     host->machine.version = (char *)PACKAGE_VERSION;
     host->machine.level = FEATURE_LEVEL;
     host->machine.no_store = true; /* So the leader does not make it a standby. */
@@ -382,6 +443,14 @@ static void join_next(void)
 
 /* ---- commands ---- */
 
+static void power_off(struct host *host)
+{
+    crowd.sessions -= uplink_is_open(host->uplink);
+    uplink_close(TAKE_PTR(host->uplink), on_closed, NULL);
+    while (host->units != NULL)
+        forget_unit(host, host->units);
+}
+
 static void lose(size_t count)
 {
     for (size_t i = crowd.host_count; i > 0 && count > 0; i--) {
@@ -389,11 +458,35 @@ static void lose(size_t count)
 
         if (host->uplink == NULL)
             continue;
-        crowd.sessions -= uplink_is_open(host->uplink);
-        crowd.units -= HASH_COUNT(host->units);
-        uplink_close(TAKE_PTR(host->uplink), on_closed, NULL);
+        power_off(host);
         count--;
     }
+}
+
+static void boot(size_t count)
+{
+    for (size_t i = 0; i < count && i < crowd.host_count && crowd.hosts[i]->uplink != NULL; i++) {
+        struct host *host = crowd.hosts[i];
+        _cleanup_(strlist_done) struct strlist leader = {0};
+
+        strlist_add(&leader, uplink_leader(host->uplink));
+        power_off(host);
+        make_boot_id(host);
+        port_set_identity(host->port, &host->identity);
+        host->was_booted = true;
+        host->uplink = uplink_new(&crowd.loop, host->port, &uplink_callbacks, host);
+        uplink_set_members(host->uplink, &leader);
+    }
+}
+
+static size_t count_first(void)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < crowd.first_count && i < crowd.host_count; i++)
+        for (const struct unit *unit = crowd.hosts[i]->units; unit != NULL; unit = unit->hh.next)
+            count += counts(unit);
+    return count;
 }
 
 /* The caller waits for each reply, so one read returns one line. */
@@ -407,9 +500,17 @@ static void on_command(uv_poll_t *poll, int status, int events)
         crowd.wanted += strtoul(line + strlen("join "), NULL, 10);
     else if (str_has_prefix(line, "lose "))
         lose(strtoul(line + strlen("lose "), NULL, 10));
+    else if (str_has_prefix(line, "boot "))
+        boot(strtoul(line + strlen("boot "), NULL, 10));
+    else if (str_has_prefix(line, "first "))
+        crowd.first_count = strtoul(line + strlen("first "), NULL, 10);
+    else if (str_has_prefix(line, "skip "))
+        snprintf(crowd.skipped, sizeof crowd.skipped, "%.*s", (int)strcspn(line + strlen("skip "), "\n"),
+                 line + strlen("skip "));
     join_next();
-    printf("{\"sessions\": %zu, \"units\": %zu, \"opened\": %" PRIu64 ", \"removed\": %" PRIu64 "}\n",
-           crowd.sessions, crowd.units, crowd.opened, crowd.removed);
+    printf("{\"sessions\": %zu, \"units\": %zu, \"first\": %zu, \"opened\": %" PRIu64
+           ", \"removed\": %" PRIu64 ", \"started\": %" PRIu64 "}\n",
+           crowd.sessions, crowd.units, count_first(), crowd.opened, crowd.removed, crowd.started);
     fflush(stdout);
 }
 

@@ -5,38 +5,24 @@
 from __future__ import annotations
 
 import argparse
-import multiprocessing
 import os
 import signal
 import statistics
-import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
-from multiprocessing.connection import Connection
+from contextlib import ExitStack
 from pathlib import Path
 
+from changes import REPLICAS_MAX, REPLICAS_OF_MANY, Changes
+from meter import Meter
 from voters import Api, Cluster, Failure, Voter, accepted_connections, cpu_s, end_children, enter_namespaces, print_logs, wait_for
 
-PHASES = ("start", "idle", "list", "kill", "lose")
+PHASES = ("start", "idle", "list", "kill", "lose", "rollout", "boot", "jobs", "drain", "failover")
 OPTIONS = [{"section": "Service", "name": "ExecStart", "value": "/bin/sleep infinity"}]
 BATCH = 1000  # Units in one request, as fleetctl sends them.
 EMPTY_HOSTS = 3
-PING_PAUSE_S = 0.02
-
-
-def ping(voter: Voter, owner: Connection) -> None:
-    """Sends requests that the voter's loop serves itself. Returns the longest wait, and the loop's most processor time in one."""
-    api, longest_s, busiest_s = voter.api(), 0.0, 0.0
-    schedstat = Path(f"/proc/{voter.process.pid}/schedstat")
-    while not owner.poll(PING_PAUSE_S):
-        before_ns, begin = int(schedstat.read_text().split()[0]), time.monotonic()
-        api.call("GET", "/status")
-        longest_s = max(longest_s, time.monotonic() - begin)
-        busiest_s = max(busiest_s, (int(schedstat.read_text().split()[0]) - before_ns) / 1e9)
-    owner.send((longest_s, busiest_s))
+UNITS_MAX = 200000
 
 
 class Bench:
@@ -47,44 +33,7 @@ class Bench:
         self.deadline_s: float = options.deadline
         self.unit_count = 0
         self.empty_p99_s = 0.0
-        self.stalls: dict[str, tuple[float, float]] = {}
-
-    @contextmanager
-    def stall_watch(self, name: str, voter: Voter) -> Iterator[None]:
-        ours, theirs = multiprocessing.Pipe()
-        pinger = multiprocessing.Process(target=ping, args=(voter, theirs), daemon=True)
-        pinger.start()
-        theirs.close()
-        yield
-        ours.send(None)
-        self.stalls[name] = ours.recv()
-        pinger.join()
-
-    @contextmanager
-    def profile(self, name: str) -> Iterator[None]:
-        if name not in self.options.perf:
-            yield
-            return
-        pids = ",".join(str(voter.process.pid) for voter in (self.cluster.voters if name == "kill" else [self.cluster.leader]))
-        perf = subprocess.Popen(["perf", "record", "-q", "-F", "499", "--call-graph=fp", "-p", pids, "-o", f"perf-{name}.data"])
-        try:
-            yield
-        finally:
-            perf.send_signal(signal.SIGINT)
-            perf.wait()
-
-    @contextmanager
-    def phase(self, name: str, watches_stalls: bool = True) -> Iterator[None]:
-        """Prints what the phase has cost the leader."""
-        leader = self.cluster.find_leader()
-        begin_s, hosts_begin_s = cpu_s(leader.process.pid), cpu_s(self.hosts.process.pid)
-        with ExitStack() as stack:
-            stack.enter_context(self.profile(name))
-            if watches_stalls:
-                stack.enter_context(self.stall_watch(name, leader))
-            yield
-        print(f"    processor time: leader {cpu_s(leader.process.pid) - begin_s:.2f} s, simulated hosts "
-              f"{cpu_s(self.hosts.process.pid) - hosts_begin_s:.2f} s; the leader has {leader.memory_mb('VmRSS'):.0f} MB")
+        self.meter = Meter(cluster, options.perf)
 
     def wait_active(self, api: Api, names: list[str]) -> None:
         left, end = set(names), time.monotonic() + self.deadline_s
@@ -114,7 +63,7 @@ class Bench:
         self.hosts.wait("sessions", EMPTY_HOSTS, self.deadline_s)
         if "start" in self.options.phases:
             self.empty_p99_s = self.starts("empty cluster")
-        with self.phase("join"):
+        with self.meter.phase("join"):
             begin = time.monotonic()
             self.hosts.command(f"join {self.options.hosts - EMPTY_HOSTS}")
             self.hosts.wait("sessions", self.options.hosts, self.deadline_s)
@@ -124,7 +73,7 @@ class Bench:
         each = self.options.instances
         names = [f"app{number // each}@{number % each}.service" for number in range(self.options.units)]
         batches = [names[first:first + BATCH] for first in range(0, len(names), BATCH)]
-        with self.phase("fill"):
+        with self.meter.phase("fill"):
             api, begin = self.cluster.leader.api(), time.monotonic()
             for batch in batches:
                 templates = [{"name": name.replace("@0.", "@."), "options": OPTIONS} for name in batch if "@0." in name]
@@ -139,18 +88,18 @@ class Bench:
                   f"reported as active after {time.monotonic() - begin:.1f} s")
 
     def start(self) -> None:
-        with self.phase("start", watches_stalls=False):
+        with self.meter.phase("start", watches_stalls=False):
             print(f"    p99 is {self.starts('full cluster') / self.empty_p99_s:.1f} times that of the empty cluster")
 
     def idle(self) -> None:
-        with self.phase("idle", watches_stalls=False):
+        with self.meter.phase("idle", watches_stalls=False):
             pid = self.cluster.leader.process.pid
             begin, begin_s = time.monotonic(), cpu_s(pid)
             time.sleep(self.options.idle)
             print(f"idle: the leader uses {(cpu_s(pid) - begin_s) / (time.monotonic() - begin) * 100:.1f} % of a core")
 
     def list_units(self) -> None:
-        with self.phase("list"):
+        with self.meter.phase("list"):
             begin = time.monotonic()
             done = self.cluster.leader.ctl("list-units", "--no-legend")
             took_s, lines = time.monotonic() - begin, done.stdout.count("\n")
@@ -162,7 +111,7 @@ class Bench:
         options = [*OPTIONS, {"section": "X-Fleet", "name": "Global", "value": "true"}]
         units = [{"name": f"global{number}.service", "options": options, "desiredState": "launched"}
                  for number in range(self.options.globals)]
-        with self.phase("globals"):
+        with self.meter.phase("globals"):
             begin = time.monotonic()
             self.cluster.leader.api().call("POST", "/units", {"units": units})
             self.hosts.wait("units", self.unit_count + len(units) * self.options.hosts, self.deadline_s)
@@ -181,9 +130,9 @@ class Bench:
         others = [voter for voter in cluster.voters if voter is not cluster.leader]
         begin_s = {pid: cpu_s(pid) for pid in [voter.process.pid for voter in others] + [self.hosts.process.pid]}
         with ExitStack() as stack:
-            stack.enter_context(self.profile("kill"))
+            stack.enter_context(self.meter.profile("kill", cluster.voters))
             for voter in others:
-                stack.enter_context(self.stall_watch(f"kill ({voter.name})", voter))
+                stack.enter_context(self.meter.stall_watch(f"kill ({voter.name})", voter))
             begin = time.monotonic()
             cluster.kill_leader()
             wait_for(lambda: self.write(others[0]), self.deadline_s, "a write")
@@ -200,7 +149,7 @@ class Bench:
               f"new leader {used_s.pop(leader.process.pid):.2f} s, other voter {sum(used_s.values()):.2f} s")
 
     def lose(self) -> None:
-        with self.phase("lose"):
+        with self.meter.phase("lose"):
             begin = time.monotonic()
             wanted = self.unit_count + self.options.globals * (self.options.hosts - self.options.lose)
             lost = wanted - self.hosts.command(f"lose {self.options.lose}")["units"]
@@ -212,15 +161,15 @@ class Bench:
         print("The hosts are simulated. They use the real protocol with TLS, and start no processes.")
         self.join()
         self.fill()
-        for name, measure in zip(PHASES, (self.start, self.idle, self.list_units, self.kill, self.lose)):
+        changes = Changes(self.cluster, self.meter, self.options)
+        for name, measure in zip(PHASES, (self.start, self.idle, self.list_units, self.kill, self.lose, changes.rollouts,
+                                          changes.boot, changes.jobs, changes.drains, changes.failover)):
             if name == "kill" and self.options.globals > 0:
                 self.start_globals()
             if name in self.options.phases:
                 measure()
         print(f"the present leader's memory: at most {self.cluster.leader.memory_mb('VmHWM'):.0f} MB")
-        print("longest stall of the loop (and most processor time in one stall):")
-        for name, (longest_s, busiest_s) in self.stalls.items():
-            print(f"    {name}: {longest_s * 1000:.0f} ms ({busiest_s * 1000:.0f} ms)")
+        self.meter.print_stalls()
 
 
 def parse_options() -> argparse.Namespace:
@@ -236,18 +185,31 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--instances", type=int, default=100, help="units of each template")
     parser.add_argument("--globals", type=int, default=0, help="global units, started before the leader is killed")
     parser.add_argument("--lose", type=int, help="hosts to lose (a tenth)")
+    parser.add_argument("--templates", type=int,
+                        help=f"templates of {REPLICAS_OF_MANY} replicas that are rolled out at once (one for each 25 hosts)")
+    parser.add_argument("--parallel", default="10%", help="UpdateParallel= of the rollouts")
+    parser.add_argument("--drain", type=int, help="hosts that are booted or drained together (a twentieth)")
+    parser.add_argument("--jobs", type=int, help="jobs (one for each host)")
     parser.add_argument("--starts", type=int, default=300, help="single starts in each cluster")
     parser.add_argument("--idle", type=float, default=10, help="seconds to idle")
     parser.add_argument("--ttl", type=int, default=10, help="agent_ttl in seconds")
     parser.add_argument("--deadline", type=float, default=300, help="seconds that each step may take")
     parser.add_argument("--phases", type=names, default=",".join(PHASES), help="the phases after join and fill")
-    parser.add_argument("--perf", type=names, default="", help="phases to profile, into perf-PHASE.data")
+    parser.add_argument("--perf", type=names, default="",
+                        help="steps to profile, as the list of stalls names them, into perf-NAME.data")
     parser.add_argument("--keep", type=Path, help="a new directory in which the voters' data and logs remain")
     options = parser.parse_args()
     options.units = 30 * options.hosts if options.units is None else options.units
     options.lose = options.hosts // 10 if options.lose is None else options.lose
+    options.drain = max(options.hosts // 20, 1) if options.drain is None else options.drain
+    room = max(UNITS_MAX - options.units - options.units // max(options.instances, 1) - 2 * options.starts - 2 * REPLICAS_MAX, 0)
+    options.jobs = min(options.hosts, room // 2) if options.jobs is None else options.jobs
+    if options.templates is None:
+        options.templates = min(options.hosts // 25, room // 2 // (REPLICAS_OF_MANY + 1))
     if options.hosts < EMPTY_HOSTS or options.starts < 2 or options.instances < 1 or 3 * options.lose >= options.hosts:
         parser.error("needs at least 3 hosts, 2 starts and 1 instance, and may lose less than a third of the hosts")
+    if {"drain", "failover"} & set(options.phases) and not 0 < 2 * options.drain + 1 < options.hosts - options.lose:
+        parser.error("the drains need more hosts, or a smaller --drain")
     if not set(options.phases) <= set(PHASES):
         parser.error(f"the phases are {', '.join(PHASES)}")
     return options

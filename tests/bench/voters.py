@@ -137,6 +137,9 @@ class Voter:
         lines = Path(f"/proc/{self.process.pid}/status").read_text().splitlines()
         return next(int(line.split()[1]) for line in lines if line.startswith(f"{field}:")) * 1024 / 1e6
 
+    def elections(self) -> int:
+        return (self.directory / "log").read_bytes().count(b"This host leads now")
+
     def kill(self) -> None:
         self.process.kill()
         self.process.wait()
@@ -169,6 +172,8 @@ class Cluster:
     """Three voters, and no simulated host yet. 'hosts_build' may be another version than 'build'."""
 
     def __init__(self, build: Path, hosts_build: Path, directory: Path, conf: dict[str, str]) -> None:
+        self.directory = directory
+        self.killed: list[Voter] = []
         self.leader = Voter(build, directory, 1, conf | {"bootstrap": "true"})
         wait_for(lambda: self.leader.ctl("list-machines").returncode == 0, 60, "the first voter", 0.1)
         token = self.leader.ctl("join-token", "--ttl=1d").stdout.strip()
@@ -189,8 +194,17 @@ class Cluster:
 
     def kill_leader(self) -> None:
         self.voters.remove(self.leader)
+        self.killed.append(self.leader)
         self.leader.kill()
+
+    def revive(self, deadline_s: float) -> None:
+        """Starts the killed leaders again, and waits until they have sessions."""
+        for voter in self.killed:
+            voter.start()
+        self.voters += self.killed
+        self.killed = []
+        wait_for(lambda: all(member["state"] == "ready" for member in self.members()), deadline_s, "the voters", 0.5)
 
     def elections(self) -> int:
         """How often a voter that still runs has become the leader."""
-        return sum((voter.directory / "log").read_bytes().count(b"This host leads now") for voter in self.voters)
+        return sum(voter.elections() for voter in self.voters)
