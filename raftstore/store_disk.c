@@ -15,8 +15,10 @@
 
 #define TURN_MS    1000u
 #define IDLE_TURNS 10u
-/* If the disks of all voters are nearly full, leadership changes no faster than this. */
-#define HANDOVER_AGAIN_MS 60000u
+/* A server whose disk is nearly full may win the next election, and refuses all writes until it hands over
+ * again. So the first pause is short. It doubles, because the disks of all voters may be nearly full. */
+#define HANDOVER_PAUSE_MIN_MS 1000u
+#define HANDOVER_PAUSE_MAX_MS 60000u
 /* It is outside of libraft's directory, so it survives the loss of that directory. */
 #define FOUNDED_NAME "founded"
 
@@ -33,7 +35,11 @@ void store_disk_hand_over(struct store *store)
     if (disk->level == DISK_LEVEL_OK || !store->leads || store->closing ||
         uv_now(store->loop) < disk->next_handover_ms)
         return;
-    disk->next_handover_ms = uv_now(store->loop) + HANDOVER_AGAIN_MS;
+    disk->handover_pause_ms =
+        disk->handover_pause_ms == 0 ? HANDOVER_PAUSE_MIN_MS : 2 * disk->handover_pause_ms;
+    if (disk->handover_pause_ms > HANDOVER_PAUSE_MAX_MS)
+        disk->handover_pause_ms = HANDOVER_PAUSE_MAX_MS;
+    disk->next_handover_ms = uv_now(store->loop) + disk->handover_pause_ms;
     store_handover_begin(store);
 }
 
@@ -48,7 +54,7 @@ static void set_level(struct store *store, uint64_t free_bytes)
         return;
     /* The disk had enough room in the meantime. */
     if (old == DISK_LEVEL_OK)
-        disk->next_handover_ms = 0;
+        disk->next_handover_ms = disk->handover_pause_ms = 0;
     if (disk->level == DISK_LEVEL_OK)
         log_notice("The disk of %s has free space again", store->directory);
     else

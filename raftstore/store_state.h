@@ -94,6 +94,7 @@ struct store_disk {
     struct err reason; /* Why writes are refused; empty at DISK_LEVEL_OK. */
     /* Leadership is not handed over before this time because of the disk. */
     uint64_t next_handover_ms;
+    uint64_t handover_pause_ms; /* The pause after the latest attempt; 0: there was none. */
     bool had_metadata, had_log;
     bool hangs; /* As it was logged last. */
     unsigned turn;

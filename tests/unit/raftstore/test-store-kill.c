@@ -44,9 +44,10 @@
 enum word {
     SAY_OPEN, /* 'number': whether it founds the cluster. */
     SAY_PROPOSE,
-    SAY_BARRIER, /* The answer repeats 'number'. */
-    SAY_CHANGE,  /* Uses 'id', 'text' (the address) and 'role'. */
-    SAY_LOOK,    /* 'number': whether to compute the hash. */
+    SAY_BARRIER,   /* The answer repeats 'number'. */
+    SAY_CHANGE,    /* Uses 'id', 'text' (the address) and 'role'. */
+    SAY_LOOK,      /* 'number': whether to compute the hash. */
+    SAY_HAND_OVER, /* To 'id'. */
     SAY_CLOSE,
     TELL_ADDRESS,
     TELL_LEADS, /* 'number': whether it leads. */
@@ -176,6 +177,7 @@ static void obey(const struct message *message)
                             on_changed, NULL);
         break;
     case SAY_LOOK: look(node, message->number); break;
+    case SAY_HAND_OVER: store_hand_over(node->store, &message->id, 1); break;
     case SAY_CLOSE: node_close(node, on_closed, NULL); break;
     default: abort();
     }
@@ -224,7 +226,7 @@ struct server {
     int fd;
     char directory[160], address[ADDRESS_MAX + 1];
     bool leads, looked;
-    unsigned units;
+    unsigned units, times_led;
     uint64_t hash, version;
     char fatal[TEXT_MAX], state[TEXT_MAX];
 };
@@ -292,7 +294,10 @@ static void handle(struct cluster *c, struct server *s, const struct message *m)
 {
     switch (m->word) {
     case TELL_ADDRESS: memcpy(s->address, m->text, sizeof s->address); break;
-    case TELL_LEADS: s->leads = m->number; break;
+    case TELL_LEADS:
+        s->times_led += m->number && !s->leads;
+        s->leads = m->number;
+        break;
     case TELL_PROPOSED: proposed(c, m); break;
     case TELL_BARRIER:
         c->barriers++;
@@ -719,6 +724,20 @@ static void test_low_disk_of_one(void **state)
     insist(c, next, NODE_TEXT_SMALL);
 }
 
+/* The server may have handed over again when this returns. */
+static void let_lead(struct cluster *c, struct server *s)
+{
+    const uint64_t until = now_ms() + DEADLINE_MS;
+    const unsigned before = s->times_led - s->leads;
+
+    while (s->times_led == before && now_ms() < until) {
+        if (leader(c) != NULL)
+            say(leader(c), &(struct message){.word = SAY_HAND_OVER, .id = (uint64_t)(s - c->servers) + 1});
+        listen_to_servers(c, 50);
+    }
+    assert_true(s->times_led > before);
+}
+
 static void test_full_disk_of_three(void **state)
 {
     struct cluster *c = *state;
@@ -736,6 +755,9 @@ static void test_full_disk_of_three(void **state)
     until = now_ms() + DEADLINE_MS;
     while (small->leads && now_ms() < until)
         ask_one(c, small, &next);
+    WAIT(c, leader(c) != NULL && leader(c) != small);
+    /* If it wins the next election, it soon hands over again. */
+    let_lead(c, small);
     WAIT(c, leader(c) != NULL && leader(c) != small);
     insist(c, next, NODE_TEXT_SMALL);
     assert_equal_everywhere(c, next);
