@@ -61,6 +61,9 @@ struct host {
     struct unit *units;
     uint64_t share;
     bool was_booted;
+    bool wants_lease;                  /* From its first unit with OnDisconnect=stop on. */
+    uint64_t asked_sequence, asked_ms; /* Of the latest heartbeat. */
+    uint64_t lease_until_ms;           /* 0: it has no lease. */
 };
 
 static struct {
@@ -71,6 +74,8 @@ static struct {
     struct host **hosts;
     size_t host_count, host_capacity;
     size_t wanted, joining, sessions, units;
+    size_t asking, leases; /* Hosts that want a lease, and those that have one. */
+    uint64_t expired;      /* Leases, since the start. */
     size_t first_count;
     char skipped[64];
     /* Since the start: sessions, units that were removed, and units that were new or got another content. */
@@ -157,6 +162,10 @@ static void assign_unit(struct host *host, const Fleet__ShareUnit *wanted, struc
         crowd.units++;
     }
     unit->share = host->share;
+    if (wanted->stop_ms > 0 && !host->wants_lease) {
+        host->wants_lease = true;
+        crowd.asking++;
+    }
     if (unit->generation == wanted->generation)
         return;
     is_new = !streq(unit->hash, wanted->hash);
@@ -260,8 +269,19 @@ static void set_members(struct host *host, char *const *addresses, size_t count)
     strlist_done(&members);
 }
 
+/* A real host would have stopped its units with OnDisconnect=stop. */
+static void check_lease(struct host *host)
+{
+    if (host->lease_until_ms == 0 || now_ms() <= host->lease_until_ms)
+        return;
+    host->lease_until_ms = 0;
+    crowd.leases--;
+    crowd.expired++;
+}
+
 static int on_accepted(const Fleet__SessionAccepted *accepted, void *data)
 {
+    check_lease(data);
     set_members(data, accepted->members, accepted->n_members);
     crowd.sessions++;
     crowd.opened++;
@@ -275,7 +295,22 @@ static void on_members(const Fleet__Members *members, void *data)
 
 static bool on_heartbeat(uint64_t sequence, void *data)
 {
-    return false;
+    struct host *host = data;
+
+    host->asked_sequence = sequence;
+    host->asked_ms = now_ms();
+    return host->wants_lease;
+}
+
+static void on_lease(uint64_t sequence, uint64_t lease_ms, void *data)
+{
+    struct host *host = data;
+
+    check_lease(host);
+    if (sequence != host->asked_sequence)
+        return;
+    crowd.leases += host->lease_until_ms == 0;
+    host->lease_until_ms = host->asked_ms + lease_ms;
 }
 
 static void on_credentials(const Fleet__Credentials *message, void *data)
@@ -307,6 +342,7 @@ static const struct uplink_callbacks uplink_callbacks = {
     .on_members = on_members,
     .on_share = on_share,
     .on_heartbeat = on_heartbeat,
+    .on_lease = on_lease,
     .on_credentials = on_credentials,
     .on_runs_noted = on_runs_noted,
     .on_lost = on_lost,
@@ -508,9 +544,11 @@ static void on_command(uv_poll_t *poll, int status, int events)
         snprintf(crowd.skipped, sizeof crowd.skipped, "%.*s", (int)strcspn(line + strlen("skip "), "\n"),
                  line + strlen("skip "));
     join_next();
-    printf("{\"sessions\": %zu, \"units\": %zu, \"first\": %zu, \"opened\": %" PRIu64
-           ", \"removed\": %" PRIu64 ", \"started\": %" PRIu64 "}\n",
-           crowd.sessions, crowd.units, count_first(), crowd.opened, crowd.removed, crowd.started);
+    printf("{\"sessions\": %zu, \"units\": %zu, \"first\": %zu, \"asking\": %zu, \"leases\": %zu, ",
+           crowd.sessions, crowd.units, count_first(), crowd.asking, crowd.leases);
+    printf("\"opened\": %" PRIu64 ", \"removed\": %" PRIu64 ", \"started\": %" PRIu64
+           ", \"expired\": %" PRIu64 "}\n",
+           crowd.opened, crowd.removed, crowd.started, crowd.expired);
     fflush(stdout);
 }
 

@@ -129,7 +129,9 @@ class Changes:
         others = [voter for voter in cluster.voters if voter is not cluster.leader]
         before, begin_s = self.hosts.command(), sum(cpu_s(voter.process.pid) for voter in others)
         elections = sum(voter.elections() for voter in others)
-        with ExitStack() as stack, ThreadPoolExecutor() as pool:
+        with ExitStack() as stack:
+            pool = ThreadPoolExecutor()
+            stack.callback(pool.shutdown, wait=False)  # After a failure, the clients end with this program.
             stack.enter_context(self.meter.profile("failover", others))
             for voter in others:
                 stack.enter_context(self.meter.stall_watch(f"failover ({voter.name})", voter))

@@ -6,11 +6,11 @@ from __future__ import annotations
 
 import argparse
 import os
-import signal
 import statistics
 import sys
 import tempfile
 import time
+from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -117,6 +117,24 @@ class Bench:
             self.hosts.wait("units", self.unit_count + len(units) * self.options.hosts, self.deadline_s)
             print(f"{len(units)} global units: sent after {time.monotonic() - begin:.1f} s")
 
+    def start_leased(self) -> None:
+        options = [*OPTIONS, {"section": "X-Fleet", "name": "OnDisconnect", "value": "stop"}]
+        names = [f"leased{number}.service" for number in range(self.options.leased)]
+        api = self.cluster.leader.api()
+        for first in range(0, len(names), BATCH):
+            batch = names[first:first + BATCH]
+            units = [{"name": name, "options": options, "desiredState": "launched"} for name in batch]
+            api.call("POST", "/units", {"units": units})
+            self.wait_active(api, batch)
+        self.unit_count += len(names)
+        wait_for(lambda: (counters := self.hosts.command())["leases"] == counters["asking"], self.deadline_s, "leases")
+
+    def print_sizes(self) -> None:
+        leader = self.cluster.find_leader()
+        print(f"    memory of the followers: at most "
+              f"{max(voter.memory_mb('VmHWM') for voter in self.cluster.voters if voter is not leader):.0f} MB; "
+              f"the largest data directory: {max(voter.data_mb() for voter in self.cluster.voters):.0f} MB")
+
     def write(self, voter: Voter) -> bool:
         try:
             voter.api().call("POST", "/units", {"units": [{"name": "written.service", "options": OPTIONS}]})
@@ -145,80 +163,101 @@ class Bench:
         print(f"leader killed: next write after {write_s:.2f} s, all sessions after {sessions_s:.1f} s")
         print(f"    {(accepted_connections() - connections) / self.options.hosts:.1f} connections for each host, "
               f"{cluster.elections()} elections, {after['removed'] - before['removed']} units moved")
+        if self.options.leased > 0:
+            print(f"    {after['expired'] - before['expired']} of {before['leases']} leases have expired")
         print(f"    processor time: simulated hosts {used_s.pop(self.hosts.process.pid):.2f} s, "
               f"new leader {used_s.pop(leader.process.pid):.2f} s, other voter {sum(used_s.values()):.2f} s")
 
     def lose(self) -> None:
+        if self.options.lose == 0:
+            return
         with self.meter.phase("lose"):
             begin = time.monotonic()
             wanted = self.unit_count + self.options.globals * (self.options.hosts - self.options.lose)
             lost = wanted - self.hosts.command(f"lose {self.options.lose}")["units"]
             self.hosts.wait("units", wanted, self.deadline_s)
             print(f"{self.options.lose} hosts lost: their {lost} units are on other hosts "
-                  f"{time.monotonic() - begin - self.options.ttl:.1f} s after agent_ttl ({self.options.ttl} s)")
+                  f"{max(time.monotonic() - begin - self.options.ttl, 0.0):.1f} s after agent_ttl ({self.options.ttl} s)")
 
     def run(self) -> None:
         print("The hosts are simulated. They use the real protocol with TLS, and start no processes.")
         self.join()
         self.fill()
+        self.print_sizes()
         changes = Changes(self.cluster, self.meter, self.options)
         for name, measure in zip(PHASES, (self.start, self.idle, self.list_units, self.kill, self.lose, changes.rollouts,
                                           changes.boot, changes.jobs, changes.drains, changes.failover)):
             if name == "kill" and self.options.globals > 0:
                 self.start_globals()
+            if name == "kill" and self.options.leased > 0:
+                self.start_leased()
             if name in self.options.phases:
                 measure()
         print(f"the present leader's memory: at most {self.cluster.leader.memory_mb('VmHWM'):.0f} MB")
         self.meter.print_stalls()
 
 
-def parse_options() -> argparse.Namespace:
+def at_least(least: int) -> Callable[[str], int]:
+    def count(text: str) -> int:
+        if int(text) < least:
+            raise argparse.ArgumentTypeError(f"must be at least {least}")
+        return int(text)
+
+    return count
+
+
+def make_parser() -> argparse.ArgumentParser:
     def names(text: str) -> list[str]:
         return [name for name in text.split(",") if name]
 
-    parser = argparse.ArgumentParser(prog="tools/bench cluster", description=__doc__,
-                                     formatter_class=argparse.ArgumentDefaultsHelpFormatter)
-    parser.add_argument("--build", type=Path, required=True, help="the build directory")
-    parser.add_argument("--hosts-build", type=Path, help="another build directory for the simulated hosts")
-    parser.add_argument("--hosts", type=int, default=5000, help="simulated hosts")
-    parser.add_argument("--units", type=int, help="units (30 for each host)")
-    parser.add_argument("--instances", type=int, default=100, help="units of each template")
-    parser.add_argument("--globals", type=int, default=0, help="global units, started before the leader is killed")
-    parser.add_argument("--lose", type=int, help="hosts to lose (a tenth)")
-    parser.add_argument("--templates", type=int,
-                        help=f"templates of {REPLICAS_OF_MANY} replicas that are rolled out at once (one for each 25 hosts)")
-    parser.add_argument("--parallel", default="10%", help="UpdateParallel= of the rollouts")
-    parser.add_argument("--drain", type=int, help="hosts that are booted or drained together (a twentieth)")
-    parser.add_argument("--jobs", type=int, help="jobs (one for each host)")
-    parser.add_argument("--starts", type=int, default=300, help="single starts in each cluster")
-    parser.add_argument("--idle", type=float, default=10, help="seconds to idle")
-    parser.add_argument("--ttl", type=int, default=10, help="agent_ttl in seconds")
-    parser.add_argument("--deadline", type=float, default=300, help="seconds that each step may take")
-    parser.add_argument("--phases", type=names, default=",".join(PHASES), help="the phases after join and fill")
-    parser.add_argument("--perf", type=names, default="",
-                        help="steps to profile, as the list of stalls names them, into perf-NAME.data")
-    parser.add_argument("--keep", type=Path, help="a new directory in which the voters' data and logs remain")
+    parser = argparse.ArgumentParser(prog="tools/bench cluster", description=__doc__)
+    add = parser.add_argument
+    add("--build", type=Path, required=True, help=argparse.SUPPRESS)  # tools/bench passes it.
+    add("--hosts-build", type=Path, help="another build directory for the simulated hosts")
+    add("--hosts", type=at_least(EMPTY_HOSTS), default=5000, help="simulated hosts (%(default)s)")
+    add("--units", type=at_least(0), help="units (30 for each host)")
+    add("--instances", type=at_least(1), default=100, help="units of each template (%(default)s)")
+    add("--globals", type=at_least(0), default=0, help="global units, started before the leader is killed (none)")
+    add("--leased", type=at_least(0), default=0, help="units with OnDisconnect=stop, started at the same time (none)")
+    add("--lose", type=at_least(0), help="hosts to lose (a tenth)")
+    add("--templates", type=at_least(0),
+        help=f"templates of {REPLICAS_OF_MANY} replicas that are rolled out at once (one for each 25 hosts)")
+    add("--parallel", default="10%", help="UpdateParallel= of the rollouts (%(default)s)")
+    add("--drain", type=at_least(1), help="hosts that are booted or drained together (a twentieth)")
+    add("--jobs", type=at_least(0), help="jobs (one for each host)")
+    add("--starts", type=at_least(2), default=300, help="single starts in each cluster (%(default)s)")
+    add("--idle", type=at_least(1), default=10, help="seconds to idle (%(default)s)")
+    add("--ttl", type=at_least(2), default=10, help="agent_ttl in seconds (%(default)s)")
+    add("--deadline", type=at_least(1), default=300, help="seconds that each step may take (%(default)s)")
+    add("--phases", type=names, default=",".join(PHASES), help=f"the phases after join and fill ({', '.join(PHASES)})")
+    add("--perf", type=names, default="", help="steps to profile, as the list of stalls names them, into perf-NAME.data")
+    add("--keep", type=Path, help="a new directory in which the voters' data and logs remain")
+    return parser
+
+
+def parse_options() -> argparse.Namespace:
+    parser = make_parser()
     options = parser.parse_args()
     options.units = 30 * options.hosts if options.units is None else options.units
     options.lose = options.hosts // 10 if options.lose is None else options.lose
     options.drain = max(options.hosts // 20, 1) if options.drain is None else options.drain
-    room = max(UNITS_MAX - options.units - options.units // max(options.instances, 1) - 2 * options.starts - 2 * REPLICAS_MAX, 0)
+    used = options.units + options.units // options.instances + options.leased + 2 * (options.starts + REPLICAS_MAX)
+    room = max(UNITS_MAX - used, 0)
     options.jobs = min(options.hosts, room // 2) if options.jobs is None else options.jobs
     if options.templates is None:
         options.templates = min(options.hosts // 25, room // 2 // (REPLICAS_OF_MANY + 1))
-    if options.hosts < EMPTY_HOSTS or options.starts < 2 or options.instances < 1 or 3 * options.lose >= options.hosts:
-        parser.error("needs at least 3 hosts, 2 starts and 1 instance, and may lose less than a third of the hosts")
-    if {"drain", "failover"} & set(options.phases) and not 0 < 2 * options.drain + 1 < options.hosts - options.lose:
-        parser.error("the drains need more hosts, or a smaller --drain")
+    if 3 * options.lose >= options.hosts:
+        parser.error("argument --lose: must be less than a third of the hosts")
+    if {"drain", "failover"} & set(options.phases) and 2 * options.drain + 1 >= options.hosts - options.lose:
+        parser.error("argument --drain: the drains would leave no host; use more --hosts, or other --phases")
     if not set(options.phases) <= set(PHASES):
-        parser.error(f"the phases are {', '.join(PHASES)}")
+        parser.error(f"argument --phases: the phases are {', '.join(PHASES)}")
     return options
 
 
 def main() -> int:
     options = parse_options()
     enter_namespaces()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     sys.stdout = os.fdopen(sys.stdout.fileno(), "w", buffering=1, closefd=False)
     with tempfile.TemporaryDirectory(prefix="fleet-bench.", dir="/var/tmp") as scratch:
         directory = Path(scratch) if options.keep is None else options.keep.resolve()

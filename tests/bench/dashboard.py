@@ -6,7 +6,6 @@ from __future__ import annotations
 
 import argparse
 import random
-import signal
 import statistics
 import sys
 import tempfile
@@ -129,7 +128,6 @@ def main() -> int:
     options = parser.parse_args()
     build = options.build.resolve()
     enter_namespaces()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     with tempfile.TemporaryDirectory(prefix="fleet-bench.", dir="/var/tmp") as scratch:
         try:
             cluster = Cluster(build, build, Path(scratch), {})

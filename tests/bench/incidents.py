@@ -183,7 +183,6 @@ def main() -> int:
     parser.add_argument("incident", choices=("standstill", "restart", "slow", "filling", "clients", "behind", "descriptors"))
     options = parser.parse_args()
     enter_namespaces()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     with tempfile.TemporaryDirectory(prefix="fleet-bench.", dir="/var/tmp") as scratch:
         try:
             build = options.build.resolve()

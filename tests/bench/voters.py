@@ -10,12 +10,14 @@ import http.client
 import json
 import os
 import resource
+import signal
 import socket
 import subprocess
 import sys
 import time
 import uuid
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -23,6 +25,7 @@ INSIDE = "FLEET_BENCH_INSIDE"
 # The empty /run hides the machine's own systemd and fleet from the voter.
 START_VOTER = """mount -t tmpfs tmpfs /run && mount --bind "$1/machine-id" /etc/machine-id && hostname "$2" &&
 exec "$3" --config "$1/fleet.conf" """
+ENDING_SIGNALS = (signal.SIGINT, signal.SIGTERM)
 CHILDREN: list[subprocess.Popen[Any]] = []
 
 
@@ -30,12 +33,35 @@ class Failure(Exception):
     """The cluster did not do what the benchmark waits for."""
 
 
+def run_in_namespaces() -> int:
+    """Runs this program again, and returns its exit status. unshare ignores signals, so they go to its child."""
+    as_root = [] if os.geteuid() == 0 else ["--map-root-user"]
+    unshare = subprocess.Popen(["setpriv", "--pdeathsig=KILL", "unshare", *as_root, "--net", "--pid", "--mount-proc",
+                                "--kill-child", sys.executable, "-B", *sys.argv], env=os.environ | {INSIDE: "1"})
+
+    def pass_on(number: int, _: object) -> None:
+        with suppress(OSError):  # It has ended already.
+            for pid in Path(f"/proc/{unshare.pid}/task/{unshare.pid}/children").read_text().split():
+                os.kill(int(pid), number)
+
+    for number in ENDING_SIGNALS:
+        signal.signal(number, pass_on)
+    return unshare.wait()
+
+
+def exit_once(number: int, _: object) -> None:
+    """A second signal must not interrupt the cleaning up."""
+    for other in ENDING_SIGNALS:
+        signal.signal(other, signal.SIG_IGN)
+    sys.exit(128 + number)
+
+
 def enter_namespaces() -> None:
-    """Runs this program again with its own network and process ids, so that nothing leaves it and no process outlives it."""
+    """Goes on with its own network and process ids, so that nothing leaves this program and no process outlives it."""
     if INSIDE not in os.environ:
-        as_root = [] if os.geteuid() == 0 else ["--map-root-user"]
-        os.execvpe("unshare", ["unshare", *as_root, "--net", "--pid", "--mount-proc", "--kill-child", sys.executable, "-B",
-                               *sys.argv], os.environ | {INSIDE: "1"})
+        sys.exit(run_in_namespaces())
+    for number in ENDING_SIGNALS:
+        signal.signal(number, exit_once)
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
@@ -136,6 +162,13 @@ class Voter:
     def memory_mb(self, field: str) -> float:
         lines = Path(f"/proc/{self.process.pid}/status").read_text().splitlines()
         return next(int(line.split()[1]) for line in lines if line.startswith(f"{field}:")) * 1024 / 1e6
+
+    def data_mb(self) -> float:
+        size = 0
+        for path in (self.directory / "data").rglob("*"):
+            with suppress(FileNotFoundError):  # The voter has just removed it.
+                size += path.stat().st_blocks * 512
+        return size / 1e6
 
     def elections(self) -> int:
         return (self.directory / "log").read_bytes().count(b"This host leads now")
