@@ -33,10 +33,14 @@
  * framing. A kept copy adds less than that, and so fits into the command's other half. */
 #define PLACEMENT_BYTES (2 * MACHINE_ID_SIZE + 32)
 
+/* Thousands of handovers may end together, and the turn after a command looks at each of its units. */
+#define UPDATES_MAX 500u
+
 /* A command that is being built. */
 struct schedule {
     Fleet__Schedule body;
     size_t bytes; /* Its estimated size. */
+    size_t update_count;
 };
 
 /* A previous machine may have reported a success. Until that is recorded, the next leader must wait for it.
@@ -288,6 +292,10 @@ static bool add_update(struct scheduler *scheduler, struct schedule *schedule, s
     if ((again == NULL && !falls_back && !scheduler_needs_update(scheduler, unit)) ||
         !name_set_add(seen, unit->name))
         return true;
+    if (schedule->update_count++ == UPDATES_MAX) {
+        scheduler->placing.wanted = true;
+        return false;
+    }
     if (falls_back)
         return add_fall_back(scheduler, schedule, unit);
     placement = add_placement(scheduler, schedule, unit, unit->target, again != NULL ? again : unit->reason,

@@ -38,7 +38,8 @@ struct cluster {
     uint64_t now_ms;
     size_t machine_count, silent_count; /* The first machines are silent. */
     size_t placements;
-    double longest_ms; /* Processor time of one call. */
+    uint64_t schedule_ms; /* How long a Schedule command takes. */
+    double longest_ms;    /* Processor time of one call. */
     double call_ms;
     uint64_t most_steps, call_steps; /* The same in steps. */
 };
@@ -124,8 +125,10 @@ static void report(struct cluster *c, const char *id, const char *name, const ch
 static void carry_out(struct cluster *c, struct effect *effect)
 {
     if (effect->kind == EFFECT_PROPOSE) {
-        if (effect->proposal == PROPOSAL_SCHEDULE)
+        if (effect->proposal == PROPOSAL_SCHEDULE) {
             c->placements += effect->command->schedule->n_placements;
+            c->now_ms += c->schedule_ms;
+        }
         apply(c, effect->command);
         if (effect->proposal != PROPOSAL_MACHINES)
             scheduler_proposal_done(c->scheduler, effect->proposal, 1, true, c->now_ms, &c->effects);
@@ -1030,6 +1033,7 @@ static uint64_t longest_call(size_t machines, void (*make)(struct cluster *c))
     advance(&c, 2);
     end_call(&c);
     c.most_steps = 0;
+    c.schedule_ms = 100; /* So the handovers of one slice end before those of the next. */
     make(&c);
     end_call(&c);
     end_cluster(&c);
@@ -1038,7 +1042,7 @@ static uint64_t longest_call(size_t machines, void (*make)(struct cluster *c))
 
 static void test_no_call_grows_with_a_change_of_many_machines(void **state)
 {
-    static void (*const makes[])(struct cluster * c) = {add_drained_machines, cordon_all, queue_all};
+    static void (*const makes[])(struct cluster * c) = {finish_new_drain, cordon_all, queue_all};
 
     for (size_t i = 0; i < ARRAY_SIZE(makes); i++) {
         const uint64_t small = longest_call(40, makes[i]), large = longest_call(160, makes[i]);
