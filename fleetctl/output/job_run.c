@@ -32,7 +32,7 @@ char *job_run_reason(const json_t *run)
     const char *reason = ctl_api_text(run, "reason");
 
     if (place > 0)
-        return xasprintf("position %" JSON_INTEGER_FORMAT " in the queue%s%s", place,
+        return xasprintf("place %" JSON_INTEGER_FORMAT " in the queue%s%s", place,
                          reason[0] != '\0' ? ": " : "", reason);
     if (reason[0] == '\0' && status != 0)
         return xasprintf("exit status %" JSON_INTEGER_FORMAT, status);
