@@ -118,7 +118,8 @@ static void report(struct cluster *c, const char *id, const char *name, const ch
     message.after_share = after_share;
     if (state != NULL && unit != NULL)
         describe(c, id, unit, state, &message);
-    message.hash = hash = xstrdup(message.hash);
+    hash = xstrdup(message.hash);
+    message.hash = hash;
     scheduler_session_report(c->scheduler, id, session_of(id), list, 1, c->now_ms, &c->effects);
 }
 
