@@ -24,6 +24,7 @@
 #include "fleetd/security/authority.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/peers.h"
+#include "raftstore/registry/reboots/reboots.h"
 
 #define REFUSED_LOG_MS 60000u /* How often the journal is told again of a refusal that goes on. */
 #define RECONNECT_MS   3000u  /* The time in which systemd has restarted a fleetd that was killed. */
@@ -139,16 +140,18 @@ int admission_check_machine(const struct leader *leader, const Fleet__RegisterMa
 /* Two hosts may have the same machine id, if a disk was copied. The host with the session stays, until it has
  * been silent for half a ttl, or for the time of a restart of fleetd if its connection is closed. So a host
  * that has lost its power is soon let in again: its old connection is still open here, because its kernel has
- * forgotten it. A host that has announced its shutdown and closed its connection is not waited for. */
+ * forgotten it. A host that has closed its connection for a known shutdown or reboot is not waited for. */
 int admission_check_alone(struct leader *leader, const struct registry_machine *known, struct err *err)
 {
     uint64_t now = now_ms(), silent_ms = scheduler_machine_silent_ms(leader->scheduler, known->id, now);
     uint64_t half_ms = leader->config->agent_ttl_ms / 2;
     bool connected = downlink_test(leader->downlink, known->id);
+    bool is_going_down =
+        scheduler_machine_shuts_down(leader->scheduler, known->id) || machine_is_down_as_planned(known);
     uint64_t wanted_ms = connected || half_ms < RECONNECT_MS ? half_ms : RECONNECT_MS;
     int r;
 
-    if (silent_ms >= wanted_ms || (!connected && scheduler_machine_shuts_down(leader->scheduler, known->id)))
+    if (silent_ms >= wanted_ms || (is_going_down && !connected))
         return 0;
     r = err_set(
         err, -EEXIST,
