@@ -191,7 +191,7 @@ static void test_crowd(void **state)
     struct fixture *f = *state;
     struct latency quiet = {0}, loud = {0};
     struct crowd *crowd = NEW0(struct crowd);
-    struct end end = {0}, late = {0};
+    static struct end end, late; /* After a failure, teardown() closes them. */
     size_t memory;
 
     port_set_greeting_ms(f->server, patient_ms(PORT_GREETING_MS));
