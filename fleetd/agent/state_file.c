@@ -41,7 +41,7 @@ static bool parse_restarts(const char *line, struct last_line *last)
     return true;
 }
 
-/* So does "NAME earlier-run", which versions before 2.10.1 skip. */
+/* So does "NAME earlier-run", which versions before 2.10.2 skip. */
 static bool parse_earlier_run(const char *line, struct last_line *last)
 {
     const size_t size = strlen(last->name);
