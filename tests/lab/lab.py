@@ -341,8 +341,8 @@ def enter_host(command: list[str]) -> int:
     """nsenter stops when its child does, and a shutdown stops all processes for a moment. The host ends only after nsenter
     has reaped that child, so nsenter is continued."""
     pid = os.posix_spawnp(command[0], command, HOST_ENVIRONMENT, setsigdef=[signal.SIGPIPE])
-    for number in (signal.SIGINT, signal.SIGQUIT):  # The terminal sends them to the command, too.
-        signal.signal(number, signal.SIG_IGN)
+    for ignored in (signal.SIGINT, signal.SIGQUIT):  # The terminal sends them to the command, too.
+        signal.signal(ignored, signal.SIG_IGN)
     for number in (signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, lambda received, _: os.kill(pid, received))
     while os.WIFSTOPPED(status := os.waitpid(pid, os.WUNTRACED)[1]):
