@@ -377,6 +377,7 @@ def test_a_former_voter_discards_its_data(cluster: Cluster) -> None:
         cluster.ctl(other, "demote", former.machine_id)
         wait_until(lambda: files_with(former, [value], "/var/lib/fleet"), 60, "the value to leave the disk",
                    accept=lambda files: files == [])
+        cluster.wait_ready(len(cluster.hosts))  # Its fleetd has restarted.
         cluster.ctl(other, "is-system-running", "--wait")
         cluster.ctl(other, "promote", former.machine_id)
     wait_until(lambda: cluster.leader() is former, 30, "the host to lead again")
