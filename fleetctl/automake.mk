@@ -19,6 +19,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/events/output.c fleetctl/events/output.h \
 	fleetctl/events/query.c fleetctl/events/query.h \
 	fleetctl/files/attach.c fleetctl/files/attach.h \
+	fleetctl/files/private_files.c fleetctl/files/private_files.h \
 	fleetctl/files/tree_checks.c fleetctl/files/tree_checks.h \
 	fleetctl/files/local_tree.c fleetctl/files/local_tree.h \
 	fleetctl/files/progress.c fleetctl/files/progress.h \
@@ -49,6 +50,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/changes/cluster_units.c fleetctl/changes/cluster_units.h \
 	fleetctl/changes/dropin_files.c fleetctl/changes/dropin_files.h \
 	fleetctl/changes/file_warnings.c fleetctl/changes/file_warnings.h \
+	fleetctl/changes/linked_files.c fleetctl/changes/linked_files.h \
 	fleetctl/changes/local_files.c fleetctl/changes/local_files.h \
 	fleetctl/changes/missing_needs.c fleetctl/changes/missing_needs.h \
 	fleetctl/changes/pattern_jobs.c fleetctl/changes/pattern_jobs.h \

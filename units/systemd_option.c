@@ -153,7 +153,7 @@ static const struct section *find_section(const char *name)
 
 static bool is_for(const struct section *section, const char *unit)
 {
-    return section->suffix == NULL || str_has_suffix(unit, section->suffix);
+    return section->suffix == NULL || unit == NULL || str_has_suffix(unit, section->suffix);
 }
 
 /* Finds the next word from 'p' on. Returns its end, or NULL if there is none. */

@@ -6,7 +6,7 @@
 
 #define SYSTEMD_OPTIONS_VERSION "262" /* The newest version whose options are known. */
 
-/* Whether a unit of this name can have the section. */
+/* Whether a unit of this name can have the section. 'unit' NULL: a unit of any type. */
 bool systemd_section_exists(const char *unit, const char *section);
 bool systemd_option_exists(const char *section, const char *name);
 

@@ -471,7 +471,6 @@ static bool is_continued(const struct unit_option *option)
            (line != NULL && strspn(line + 1 + strspn(line + 1, " \t"), "#;") > 0);
 }
 
-/* A section that has nothing of systemd's is meant for another program. */
 static void check_section(struct finder *f, const struct unit_option *option)
 {
     const char *meant = systemd_section_resembles(f->example, option->section);
@@ -483,8 +482,11 @@ static void check_section(struct finder *f, const struct unit_option *option)
         return;
     }
     if (meant == NULL && !systemd_option_exists(option->section, option->name) &&
-        systemd_option_home(f->example, option->name) == NULL)
+        systemd_option_home(f->example, option->name) == NULL) {
+        warn(f, option, xasprintf("the section [%s] is ignored", option->section),
+             xasprintf("remove it, or write [X-%s] if another program reads it", option->section));
         return;
+    }
     warn(f, option, xasprintf("the section [%s] is ignored", option->section),
          meant != NULL ? xasprintf("did you mean [%s]?", meant)
                        : xasprintf("a %s unit has no such section", strrchr(f->example, '.')));

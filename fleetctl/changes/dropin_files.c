@@ -90,7 +90,7 @@ static int merge_dropin(struct local_file *unit, const char *path, struct err *e
             leave_out(unit, path, "the name of a drop-in must end in .conf");
         return 0;
     }
-    r = local_file_read(path, &dropin, err);
+    r = local_file_read(path, unit->path, &dropin, err);
     if (r == -ENOENT)
         return err_set(err, -EIO, "%s: it is a link to a missing file", path);
     if (r < 0)
@@ -155,7 +155,7 @@ int dropin_files_read_quadlet(const char *path, const char *name, struct local_f
 {
     _cleanup_(local_file_freep) struct local_file *local = NULL;
     _cleanup_(strlist_done) struct strlist stems = {0};
-    int r = local_file_read(path, &local, err);
+    int r = local_file_read(path, path, &local, err);
 
     if (r < 0)
         return r;
@@ -193,7 +193,7 @@ int dropin_files_read_unit(const char *path, const char *name, const struct strl
     _cleanup_(local_file_freep) struct local_file *unit = NULL;
     _cleanup_(strlist_done) struct strlist aliases = {0}, stems = {0};
     int r = quadlet_is_scheduled(quadlet_kind_of(path)) ? read_stored_form(path, name, &unit, err)
-                                                        : local_file_read(path, &unit, err);
+                                                        : local_file_read(path, path, &unit, err);
 
     if (r < 0)
         return r;

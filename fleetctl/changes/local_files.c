@@ -13,6 +13,7 @@
 
 #include "base/alloc.h"
 #include "base/str.h"
+#include "fleetctl/changes/linked_files.h"
 #include "fleetctl/output/output.h"
 #include "units/check.h"
 #include "units/reading.h"
@@ -94,7 +95,7 @@ void local_file_update_hash(struct local_file *s)
     unit_hash(stored, size, s->hash);
 }
 
-int local_file_read(const char *path, struct local_file **ret, struct err *err)
+int local_file_read(const char *path, const char *unit_path, struct local_file **ret, struct err *err)
 {
     _cleanup_(local_file_freep) struct local_file *s = NULL;
     _cleanup_(freep) char *text = NULL;
@@ -104,6 +105,11 @@ int local_file_read(const char *path, struct local_file **ret, struct err *err)
     r = read_text(path, &text, &size, err);
     if (r < 0)
         return r;
+    if (linked_file_is_foreign(path, unit_path) && !linked_file_is_unit(text, size))
+        return err_set(
+            err, -EINVAL,
+            "a link leads out of the directory, or to a hidden file, and its target is no valid unit file, "
+            "drop-in or Quadlet file; remove the link, or copy the file here to see its errors");
     s = NEW0(struct local_file);
     s->path = xstrdup(path);
     r = unit_file_read(text, size, &s->file, &s->notes, err);

@@ -26,9 +26,9 @@ struct local_file {
     char hash[UNIT_HASH_SIZE];
 };
 
-/* Reads and parses the file. The caller owns *ret. Fails with -ENOENT if there is no such file; all other
- * errors have a text ("line N: why"). */
-int local_file_read(const char *path, struct local_file **ret, struct err *err);
+/* Reads and parses the file, which is the unit file 'unit_path' or one of its drop-ins. The caller owns *ret.
+ * Fails with -ENOENT if there is no such file; all other errors have a text ("line N: why"). */
+int local_file_read(const char *path, const char *unit_path, struct local_file **ret, struct err *err);
 
 /* Call it after a change of 'file'. */
 void local_file_update_hash(struct local_file *s);

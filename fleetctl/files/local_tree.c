@@ -54,11 +54,12 @@ static const char *text_of(const struct local_tree *tree, const struct manifest_
     return json_string_value(json_object_get(tree->texts, entry->path));
 }
 
-static bool is_within(const char *path, const char *directory)
+const char *local_tree_below(const char *path, const char *directory)
 {
     const size_t size = streq(directory, "/") ? 0 : strlen(directory);
 
-    return strncmp(path, directory, size) == 0 && (path[size] == '/' || path[size] == '\0');
+    return strncmp(path, directory, size) == 0 && (path[size] == '/' || path[size] == '\0') ? path + size
+                                                                                            : NULL;
 }
 
 /* ---- the named paths ---- */
@@ -142,7 +143,7 @@ static bool leads_upwards(const struct local_tree *tree, const char *path, const
 
     *strrchr(parent, '/') = '\0';
     real_parent = realpath(parent, NULL);
-    return real_parent != NULL && is_within(real_parent, real);
+    return real_parent != NULL && local_tree_below(real_parent, real) != NULL;
 }
 
 static int visit_directory(struct walk *walk, const char *path, const char *real, struct err *err)
@@ -182,7 +183,7 @@ static int resolve(const struct local_tree *tree, const char *path, char **ret, 
     if (real == NULL)
         return err_set(err, -EINVAL, "%s",
                        errno == ENOENT ? "it is a link to a missing file" : strerror(errno));
-    if (!is_within(real, tree->directory))
+    if (local_tree_below(real, tree->directory) == NULL)
         return err_set(err, -EINVAL,
                        "a link leads out of the unit's directory, to %s; copy the file into the directory",
                        real);
@@ -331,10 +332,15 @@ int local_tree_load(const struct local_tree *tree, const struct manifest_entry *
     return r < 0 ? err_prefix(err, r, "%s", path) : 0;
 }
 
+bool local_tree_load_small(const struct local_tree *tree, const struct manifest_entry *entry,
+                           struct strbuf *ret)
+{
+    return entry->size > 0 && manifest_entry_is_small(entry) && local_tree_load(tree, entry, ret, NULL) == 0;
+}
+
 /* ---- a unit ---- */
 
-/* Not the directory to which a link at 'path' leads: a link must not open other directories to a unit. */
-static char *directory_of(const char *path)
+char *local_tree_directory_of(const char *path)
 {
     const char *slash = strrchr(path, '/');
     _cleanup_(freep) char *directory =
@@ -360,7 +366,7 @@ static void add_texts(struct walk *walk)
 int local_tree_read(const char *path, const struct unit_file *file, json_t *hashes, json_t *texts,
                     struct local_tree *ret, struct err *err)
 {
-    _cleanup_(local_tree_done) struct local_tree tree = {.directory = directory_of(path),
+    _cleanup_(local_tree_done) struct local_tree tree = {.directory = local_tree_directory_of(path),
                                                          .texts = json_incref(texts)};
     _cleanup_(walk_done) struct walk walk = {.tree = &tree, .seen = json_object()};
     _cleanup_(strlist_done) struct strlist named = {0};

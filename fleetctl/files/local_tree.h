@@ -34,3 +34,15 @@ char *local_tree_path(const struct local_tree *tree, const struct manifest_entry
 /* Appends the bytes of a file to 'ret'. Fails if the file has changed since local_tree_read(). */
 int local_tree_load(const struct local_tree *tree, const struct manifest_entry *entry, struct strbuf *ret,
                     struct err *err);
+
+/* The same for checks of the text. Returns false for an empty or large file, and if the file cannot
+ * be read: the upload reports that. */
+bool local_tree_load_small(const struct local_tree *tree, const struct manifest_entry *entry,
+                           struct strbuf *ret);
+
+/* The real path of the directory that has the name 'path'; NULL with errno. Not the directory to which a link
+ * at 'path' leads: a link must not open other directories to a unit. The caller owns it. */
+char *local_tree_directory_of(const char *path);
+
+/* For two real paths: the rest of 'path' below 'directory', with its slash. NULL: it is elsewhere. */
+const char *local_tree_below(const char *path, const char *directory);

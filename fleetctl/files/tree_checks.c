@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetctl/files/private_files.h"
 #include "units/requirements.h"
 
 #define OWN_PREFIX "%Y/"
@@ -17,13 +18,6 @@ static const struct manifest_entry *find_entry(const struct local_file *unit, co
 {
     return str_has_prefix(word, OWN_PREFIX) ? manifest_find(&unit->tree.manifest, word + strlen(OWN_PREFIX))
                                             : NULL;
-}
-
-/* Returns false for a large file, and if it cannot be read: the upload reports that. */
-static bool load_small(const struct local_file *unit, const struct manifest_entry *entry, struct strbuf *ret)
-{
-    return entry != NULL && entry->size > 0 && manifest_entry_is_small(entry) &&
-           local_tree_load(&unit->tree, entry, ret, NULL) == 0;
 }
 
 static void warn(struct local_file *unit, char *what, const char *suggestion)
@@ -43,8 +37,8 @@ static int check_program(struct local_file *unit, const struct unit_option *opti
     if (entry != NULL && entry->kind == MANIFEST_FILE)
         return err_set(err, -EINVAL, "%s=: %s is not executable; run chmod +x on it", option->name,
                        entry->path);
-    if (load_small(unit, entry, &text) && str_has_prefix(text.text, "#!") &&
-        text.text[strcspn(text.text, "\r\n")] == '\r')
+    if (entry != NULL && local_tree_load_small(&unit->tree, entry, &text) &&
+        str_has_prefix(text.text, "#!") && text.text[strcspn(text.text, "\r\n")] == '\r')
         warn(unit,
              xasprintf("%s has Windows line endings, so its first line names no interpreter", entry->path),
              "convert it with dos2unix; fleet changes no bytes");
@@ -67,7 +61,7 @@ static void check_environment(struct local_file *unit, const struct unit_option 
         own ?: manifest_find(&unit->tree.manifest, path + (str_has_prefix(path, "./") ? 2 : 0));
     _cleanup_(strbuf_done) struct strbuf text = {0};
 
-    if (!load_small(unit, entry, &text))
+    if (entry == NULL || !local_tree_load_small(&unit->tree, entry, &text))
         return;
     /* systemd lets EnvironmentFile= override Environment=, which has the dynamic port. */
     if (own != NULL && (str_has_prefix(text.text, "PORT=") || strstr(text.text, "\nPORT=") != NULL) &&
@@ -78,22 +72,6 @@ static void check_environment(struct local_file *unit, const struct unit_option 
     if (str_has_prefix(text.text, "\xef\xbb\xbf"))
         warn(unit, xasprintf("%s begins with a byte order mark, so its first line is lost", entry->path),
              "convert it with dos2unix; fleet changes no bytes");
-}
-
-static void check_keys(struct local_file *unit)
-{
-    for (size_t i = 0; i < unit->tree.manifest.count; i++) {
-        const struct manifest_entry *entry = &unit->tree.manifest.entries[i];
-        _cleanup_(strbuf_done) struct strbuf text = {0};
-
-        if (load_small(unit, entry, &text) && strstr(text.text, "-----BEGIN ") != NULL &&
-            (strstr(text.text, " PRIVATE KEY-----\n") != NULL ||
-             strstr(text.text, " PRIVATE KEY-----\r") != NULL))
-            warn(unit,
-                 xasprintf("%s has a private key, and every user of the unit's machines can read it",
-                           entry->path),
-                 "use fleetctl set-credential and LoadCredential=");
-    }
 }
 
 static bool is_command(const struct unit_option *option)
@@ -124,6 +102,6 @@ int tree_check(struct local_file *unit, struct err *err)
         else if (streq(option->name, "EnvironmentFile") && !is_reset(unit->file, i))
             check_environment(unit, option);
     }
-    check_keys(unit);
+    private_files_check(unit);
     return r;
 }

@@ -1392,6 +1392,7 @@ def test_stdout_that_cannot_be_written(b: Bench) -> None:
 def main() -> int:
     # A shell's background commands ignore it, and so would the fleetctl that a test interrupts.
     signal.signal(signal.SIGINT, signal.default_int_handler)
+    os.umask(0o022)  # Files that others cannot read get a warning.
     bench = Bench(sys.argv[1])
     passed, failed = 0, 0
     modules = (test_access, test_apply_json,

@@ -253,7 +253,8 @@ MISTAKES = [
     (SERVICE + "Replcas=2\n", "did you mean Replicas= in [X-Fleet]?"),
     (SERVICE + "Frobnicate=1\nX-Own=1\n[X-Own]\nA=1\n", "Frobnicate= in [Service] is ignored: systemd 262 has no such option"),
     (SERVICE + "[Instal]\nWantedBy=a.target\nAlias=b.service\n", "the section [Instal] is ignored: did you mean [Install]?"),
-    (SERVICE + "[Extra]\nUser=nobody\n[Mine]\nKey=1\n", "the section [Extra] is ignored"),
+    (SERVICE + "[Extra]\nUser=nobody\n[X-Mine]\nKey=1\n", "the section [Extra] is ignored"),
+    (SERVICE + "[Mine]\nKey=1\nOther=2\n", "the section [Mine] is ignored: remove it, or write [X-Mine]"),
     (SERVICE + TIMER, "the section [Timer] is ignored: a .service unit has no such section"),
 ]
 

@@ -53,7 +53,7 @@ def test_files_are_sent_unchanged_and_once(b: Bench) -> None:
     manifest = manifest_of({**files, "conf/link": files["conf/crlf"]}, "conf/run")
     for verb in ("apply", "submit"):
         make(b, {"web.service": USES_CONF, "conf/link": "-> sub/same", "unnamed": "x", **files}, level=9)
-        os.chmod(f"{b.folder}/d/conf/run", 0o4700)
+        os.chmod(f"{b.folder}/d/conf/run", 0o4704)
         lack(b, manifest, *(data for data in files.values() if data != files["conf/run"]))
         b.expect([verb, *(["--no-block", "d"] if verb == "apply" else ["d/web.service"])], 0, None, "")
         assert sorted(uploaded(b)) == sorted({manifest, *files.values()} - {files["conf/run"]})
@@ -154,3 +154,60 @@ def test_diff_shows_changed_files(b: Bench) -> None:
         "--- %Y/conf/text of web.service (stored)\n+++ %Y/conf/text of d/web.service\n", " a\n-b\n+c\n",
     ], "")
     assert "same" not in out and "Manifest" not in out, out
+
+
+def test_files_that_are_probably_secret_get_a_warning(b: Bench) -> None:
+    service = "[Service]\nExecStart=/bin/true\n"
+    app = {"web.service": service + "WorkingDirectory=%Y/app\n", "app/main": "x"}
+    cases: list[tuple[dict[str, str], dict[str, int], list[str]]] = [
+        ({"web.service": service + "LoadCredential=key:%Y/key.txt\n", "key.txt": "x"}, {},
+         ["LoadCredential=key:%Y/key.txt is no secret", "set-credential"]),
+        ({"web.service": service + "EnvironmentFile=%Y/secret.env\n", "secret.env": "A=b"}, {"secret.env": 0o600},
+         ["others cannot read secret.env here", "set-credential"]),
+        ({"web.container": "[Container]\nImage=a.example/web:1\nEnvironmentFile=app.env\n", "app.env": "A=b"}, {"app.env": 0o640},
+         ["others cannot read app.env here"]),
+        ({**app, "app/in/a": "x"}, {"app/in": 0o750}, ["others cannot read app/in/a here"]),
+        ({**app, "app/a": "-> ../keys/a", "keys/a": "x"}, {"keys": 0o700}, ["others cannot read app/a here"]),
+        ({**app, "app/.env": "A=b", "app/.env.example": "A=", "app/.git/config": "x", "app/.git/HEAD": "x"}, {},
+         ["app/.env is sent", "app/.git/ is sent"]),
+        ({**app, **{f"app/in/{i:02}": "x" for i in range(25)}}, {"app/in": 0o700}, ["app/in/19 here", "5 more of its files"]),
+        ({**app, "unsent": "x"}, {"unsent": 0o600, ".": 0o700}, []),
+        ({"web.service": service + "LoadCredentialEncrypted=key:%Y/key.cred\n", "key.cred": "x"}, {}, []),
+    ]
+    for files, modes, warnings in cases:
+        make(b, files, level=10)
+        lack(b)
+        for name, mode in modes.items():
+            os.chmod(os.path.join(b.folder, "d", name), mode)
+        for verb in (["verify"], ["diff"], ["apply", "--no-block"]):
+            _, _, err = b.expect([*verb, "d"], 1 if verb == ["diff"] else 0, None, warnings or "")
+            assert err.count(".git") <= 1 and ".env.example" not in err and "app/main" not in err, err
+
+
+def test_a_link_out_of_the_directory_takes_only_unit_files(b: Bench) -> None:
+    service = "[Service]\nExecStart=/bin/true\n"
+    container = "[Container]\nImage=a.example/web:1\nVolume=data.volume:/data\n"
+    places = [{"x.service": service, "x.service.d/50-extra.conf": "-> ../../out/a.conf"},
+              {"x.service": service, "x.service.d": "-> ../out"},
+              {"x.service": service, "service.d/a.conf": "-> ../inside", "inside": "-> ../out/a.conf"},
+              {"x.service": "-> ../out/a.conf"},
+              {"x.container": "-> ../out/a.conf"},
+              {"x.container": container, "data.volume": "-> ../out/a.conf"},
+              {"x.service": service, "x.service.d/a.conf": "-> ../.git/config"}]
+    for secret in ("[default]\nhush_key = hush\n", "hush=hush\n", "hush\n[Service]\nUser=a\n", "[Service]\nhush\n",
+                   service + "[hush]\nhush=1\n"):
+        for files in places:
+            make(b, {**files, "../out/a.conf": secret, ".git/config": secret}, level=10)
+            for verb in (["verify"], ["diff"], ["apply"], ["submit"]):
+                _, out, err = b.expect([*verb, f"d/{next(iter(files))}"], 2 if verb == ["diff"] else 1, None, None)
+                assert "its target is no valid unit file" in err and "hush" not in out + err, (files, out, err)
+                assert b.posted() == []
+
+    shared = "\ufeff# Shared.\r\n[Service]\r\nUser=web\r\n[X-Fleet]\r\nLabels=a=b\r\n"
+    for files in (*places[:2], {"x.service": "-> ../out/a.conf", "x.service.d/run.conf": service}):
+        make(b, {**files, "../out/a.conf": shared, "../out/off.conf": "# Nothing.\n"})
+        b.expect(["apply", "--no-block", "d"], 0, None, "")
+        assert {"section": "Service", "name": "User", "value": "web"} in b.posted()[-1]["units"][0]["options"]
+
+    make(b, {"x.service": service, "x.service.d/a.conf": "[default]\nkey = value\n"})
+    b.expect(["verify", "d"], 0, None, ["d/x.service.d/a.conf: line 2: the section [default] is ignored"])

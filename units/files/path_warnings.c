@@ -73,6 +73,12 @@ static char *check_credential(const struct unit_option *option, const char **ret
     *ret_suggestion = USE_OWN_FILE;
     if (colon != NULL && is_relative(colon + 1) && strchr(colon, '/') != NULL)
         return xasprintf("systemd ignores %s=%s, because the path is relative", option->name, option->value);
+    *ret_suggestion = "store the value with fleetctl set-credential, and remove the path";
+    if (colon != NULL && streq(option->name, "LoadCredential") && str_has_prefix(colon + 1, "%Y/"))
+        return xasprintf(
+            "LoadCredential=%s is no secret: every viewer, and every user of the unit's machines, can "
+            "read the files below %%Y/",
+            option->value);
     *ret_suggestion = "write a colon between the file's name and the credential or path";
     if (colon == NULL && strchr(option->value, '=') != NULL)
         return xasprintf("systemd takes all of \"%s\" in %s= for the name of a credential", option->value,
