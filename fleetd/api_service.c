@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/times.h"
 #include "fleetd/http/json.h"
+#include "fleetd/http/own_names.h"
 #include "fleetd/http/sockets.h"
 #include "fleetd/metrics_source.h"
 #include "fleetd/monitoring.h"
@@ -23,6 +24,7 @@ struct api_service {
     struct http_server *http;
     struct listeners *listeners;
     struct router *router;
+    struct own_names names;
     void (*closed)(void *data);
     void *closed_data;
 };
@@ -129,6 +131,19 @@ static int router_admit(const struct access_caller *caller, enum pki_role needed
     return access_check(caller, &facts, needed, err);
 }
 
+static int router_check_host(const char *header, struct err *err, void *data)
+{
+    struct api_service *service = data;
+    const struct own_names_facts facts = {.hostname =
+                                              local_machine_identity(service->parts->machine)->hostname,
+                                          .cluster_address = service->parts->config->cluster_address,
+                                          .allowed = &service->parts->config->api_allowed_hosts,
+                                          .hosts_file = OWN_NAMES_HOSTS_FILE,
+                                          .now_ms = uv_now(service->parts->loop)};
+
+    return own_names_check(&service->names, &facts, header, err);
+}
+
 static char *router_metrics(void *data)
 {
     struct api_service *service = data;
@@ -223,6 +238,7 @@ int api_service_start(struct api_service *service, struct err *err)
         .version = router_version,
         .level = router_level,
         .admit = router_admit,
+        .check_host = router_check_host,
         .local = router_local,
         .status = router_status,
         .metrics = router_metrics,
@@ -268,6 +284,8 @@ void api_service_close(struct api_service *service, void (*done)(void *data), vo
 
 void api_service_free(struct api_service *service)
 {
+    if (service != NULL)
+        own_names_done(&service->names);
     free(service);
 }
 

@@ -224,6 +224,7 @@ fleetd_http_libhttp_a_SOURCES = \
 	fleetd/http/event_loop.c \
 	fleetd/http/json.c fleetd/http/json.h \
 	fleetd/http/listeners.c fleetd/http/listeners.h \
+	fleetd/http/own_names.c fleetd/http/own_names.h \
 	fleetd/http/peer.c fleetd/http/peer.h \
 	fleetd/http/request.c \
 	fleetd/http/response.c \

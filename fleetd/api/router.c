@@ -402,6 +402,8 @@ static int check_access(struct router *router, const struct http_request *reques
 
     if (r >= 0)
         r = access_check_origin(request->method, request->has_origin, err);
+    if (r >= 0 && request->caller->kind == ACCESS_OPEN && request->host != NULL)
+        r = router->callbacks.check_host(request->host, err, router->data);
     if (r >= 0)
         return 0;
     client = quota_client_of(request->caller, request->peer, NULL);

@@ -38,6 +38,8 @@ struct router_callbacks {
      * request itself, so the leader will not check. Returns -EACCES with the reason. */
     int (*admit)(const struct access_caller *caller, enum pki_role needed, bool here, struct err *err,
                  void *data);
+    /* Checks the header "Host" of a request on TCP without TLS. Returns -EACCES with the reason. */
+    int (*check_host)(const char *header, struct err *err, void *data);
     /* Answers from this host's registry, like api_handle(). */
     uint64_t (*local)(const Fleet__ApiRequest *request, api_done *done, void *done_data, void *data);
     char *(*status)(void *data);  /* The body of GET /status. The caller owns it. */

@@ -13,6 +13,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/hostname.h"
 #include "base/times.h"
 #include "protocol/limits.h"
 #include "protocol/metrics_port.h"
@@ -439,6 +440,23 @@ static int set_others(struct config *config, void *slot, const char *text, struc
     return 0;
 }
 
+static int set_allowed_hosts(struct config *config, void *slot, const char *text, struct err *err)
+{
+    _cleanup_(strlist_done) struct strlist fresh = {0};
+
+    strlist_add_split(&fresh, text, ',');
+    for (size_t i = 0; i < fresh.count; i++) {
+        const char *name = fresh.items[i] + (fresh.items[i][0] == '*');
+
+        if (name[0] != '\0' && (!hostname_or_address(name + (name[0] == '.')) || strchr(name, ':') != NULL))
+            return err_set(err, -EINVAL,
+                           "\"%s\" is not a name like host.example.org or *.example.org, without a port",
+                           fresh.items[i]);
+    }
+    strlist_copy(slot, &fresh);
+    return 0;
+}
+
 static int set_join(struct config *config, void *slot, const char *text, struct err *err)
 {
     struct strlist fresh = {0};
@@ -598,9 +616,9 @@ static char *get_others(const struct config *config, const void *slot)
     return xstrdup(*(const bool *)slot ? "read" : "none");
 }
 
-static char *get_join(const struct config *config, const void *slot)
+static char *get_list(const struct config *config, const void *slot)
 {
-    return strlist_join(&config->join, ",");
+    return strlist_join(slot, ",");
 }
 
 static char *get_moved(const struct config *config, const void *slot)
@@ -662,7 +680,7 @@ static const struct key {
      offsetof(struct config, cluster_address)},
     {{"cluster_moved", "", .live = false}, set_moved, get_moved, 0},
     {{"bootstrap", "false", .live = true}, set_bool, get_bool, offsetof(struct config, bootstrap)},
-    {{"join", "", .live = true}, set_join, get_join, 0},
+    {{"join", "", .live = true}, set_join, get_list, offsetof(struct config, join)},
     {{"join_token", "", .live = true, .secret = true},
      set_string,
      get_string,
@@ -675,6 +693,10 @@ static const struct key {
      get_string,
      offsetof(struct config, api_http_listen)},
     {{"api_http_role", "viewer", .live = true}, set_role, get_role, offsetof(struct config, api_http_role)},
+    {{"api_allowed_hosts", "", .live = true},
+     set_allowed_hosts,
+     get_list,
+     offsetof(struct config, api_allowed_hosts)},
     {{"metrics_listen", "", .live = true},
      set_metrics_listen,
      get_string,
@@ -777,6 +799,7 @@ void config_done(struct config *config)
     metadata_done(config);
     moved_done(config);
     strlist_done(&config->join);
+    strlist_done(&config->api_allowed_hosts);
     *config = (struct config){0};
 }
 

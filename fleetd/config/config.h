@@ -62,6 +62,7 @@ struct config {
     char *api_listen;                   /* An IP address and a port; "": no remote API. */
     char *api_http_listen;              /* An IP address and a port, without TLS; "": none. */
     enum pki_role api_http_role;        /* The role of all clients at 'api_http_listen'. */
+    struct strlist api_allowed_hosts;   /* Further names of this host, for listeners without TLS. */
     char *metrics_listen;               /* An IP address and a port, only for monitoring; "": none. */
     char *dns_listen;                   /* "IP:port,IP:port", for fleet-dns; "": nowhere. */
     char *api_socket;                   /* "": none. */

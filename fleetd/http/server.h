@@ -47,6 +47,7 @@ struct http_request {
     const char *content_type; /* The first such header, or NULL. */
     unsigned content_type_count;
     const char *user_agent; /* "" if there is none. */
+    const char *host;       /* The header "Host"; NULL: there is none. */
     bool has_origin;        /* The request has the header "Origin". */
     /* The headers of protocol/api_headers.h; NULL: the request has none. */
     const char *idempotency_key, *retry_since;

@@ -332,6 +332,25 @@ def test_web_pages_change_nothing(cluster: Cluster) -> None:
     assert refusal["FLEET_CALLER"] == "client admin" and refusal["FLEET_PATH"] == "/fleet/v1/units", refusal
 
 
+@lab_test(hosts=1, deadline_s=60, conf={"insecure": "true", "api_listen": "0.0.0.0:49153", "api_http_listen": "127.0.0.1:49154",
+                                        "metrics_listen": "127.0.0.1:7391"})
+def test_web_pages_read_nothing_by_their_own_name(cluster: Cluster) -> None:
+    [one] = cluster.hosts
+
+    def statuses(name: str) -> list[str]:
+        return [one.run(["curl", "-s", "-o", "/dev/null", "-w", "%{http_code}", "-H", f"Host: {name}", f"http://127.0.0.1:{place}"]).stdout
+                for place in ("49153/fleet/v1/units", "49154/fleet/v1/units", "49154/fleet/v1/status", "7391/metrics",
+                              "7391/metrics/units", "7391/targets")]
+
+    for name in (one.ip, "localhost:7391", one.name):
+        assert statuses(name) == ["200"] * 6, name
+    assert statuses("site.example") == ["403"] * 6
+    one.write("/etc/fleet/fleet.conf.d/names.conf", "api_allowed_hosts = site.example\n")
+    one.systemctl("reload", "fleetd")
+    wait_until(lambda: statuses("site.example") == ["200"] * 6, 10, "the name to be accepted")
+    assert statuses("other.example") == ["403"] * 6
+
+
 @lab_test(hosts=1, conf={"insecure": "true", "api_listen": "0.0.0.0:49153"}, deadline_s=60)
 def test_web_pages_change_nothing_without_tls(cluster: Cluster) -> None:
     [one] = cluster.hosts
