@@ -11,10 +11,11 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/hostname.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
+#include "fleetd/scheduler/discovery/machine_address.h"
 #include "fleetd/scheduler/problems/problems.h"
-#include "net/address.h"
 #include "protocol/limits.h"
 #include "protocol/metrics_port.h"
 
@@ -45,18 +46,36 @@ static json_t *add_target(json_t *list, const struct registry_machine *machine, 
     return labels;
 }
 
-static void add_machines(const struct registry *registry, unsigned port, json_t *list)
+/* Whether Prometheus may be sent to the host of the machine's cluster address. A name can lead to any
+ * address, so only a machine that may administer the cluster is listed by its name. */
+static bool is_usable(const struct api_request *request, const struct registry_machine *machine,
+                      const char *host)
+{
+    const struct api *api = request->api;
+    struct store_server servers[RAFT_SERVERS_MAX];
+
+    if (streq(host, "localhost"))
+        host = "127.0.0.1";
+    if (strchr(host, ':') != NULL || host[strspn(host, "0123456789.")] == '\0')
+        return service_address_is_usable(api_registry(request), machine, host);
+    return api_host_role(api_registry(request), servers,
+                         api->backend.servers(servers, RAFT_SERVERS_MAX, api->data),
+                         machine->id) == PKI_ROLE_ADMIN;
+}
+
+static void add_machines(const struct api_request *request, unsigned port, json_t *list)
 {
     size_t count;
-    const struct registry_machine *const *machines = registry_machines(registry, &count);
+    const struct registry_machine *const *machines = registry_machines(api_registry(request), &count);
 
     for (size_t i = 0; i < count; i++) {
-        struct address address;
+        _cleanup_(freep) char *host = hostname_of_address(machines[i]->cluster_address);
+        const char *address = is_usable(request, machines[i], host)
+                                  ? host
+                                  : service_machine_address(api_registry(request), machines[i]);
 
-        if (address_parse(machines[i]->cluster_address, &address, NULL) >= 0 && address.host[0] != '\0')
-            add_target(list, machines[i], address.host, port);
-        else
-            add_target(list, machines[i], machines[i]->public_ip, port);
+        if (address[0] != '\0')
+            add_target(list, machines[i], address, port);
     }
 }
 
@@ -124,7 +143,7 @@ void api_targets_get(struct api_request *request)
     if (service[0] != '\0')
         add_service(request, service, list);
     else
-        add_machines(api_registry(request), port, list);
+        add_machines(request, port, list);
     text = http_json_print(list, &size);
     if (size > API_BODY_MAX)
         api_answer_error(request, 500, "the list of targets is %zu bytes, the limit is %u", size,

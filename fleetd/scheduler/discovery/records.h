@@ -3,6 +3,7 @@
 #pragma once
 
 #include "fleetd/scheduler/discovery/index.h"
+#include "fleetd/scheduler/discovery/machine_address.h"
 
 #define MACHINE_NAMES ".machine" /* "node3.machine" is the name of a machine. */
 
@@ -25,7 +26,3 @@ bool service_is_unknown(const struct scheduler *scheduler, const struct service 
 
 /* "node3.machine"; NULL: the machine has no host name. The caller owns it. */
 char *service_machine_name(const struct registry_machine *machine);
-
-/* The machine's address in records; "": none. A machine chooses its own address, so it must not lead clients
- * to their own host, to their link, or to another service. */
-const char *service_machine_address(const struct registry *registry, const struct registry_machine *machine);

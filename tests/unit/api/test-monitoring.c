@@ -236,6 +236,49 @@ static void test_targets(void **state)
     }
 }
 
+static void test_no_target_leads_prometheus_to_its_own_host(void **state)
+{
+    static const struct {
+        const char *cluster_address, *public_ip, *target;
+    } cases[] = {
+        {"10.0.0.9:7390", "10.0.0.2", "10.0.0.9:7391"},
+        {"[fd00::9]:7390", "", "[fd00::9]:7391"},
+        {"127.0.0.1:7390", "10.0.0.2", "10.0.0.2:7391"},
+        {"any.example:7390", "10.0.0.2", "10.0.0.2:7391"},
+        {"127.0.0.1:7390", "127.0.0.1", NULL},
+        {"localhost:7390", "::1", NULL},
+        {"127.1:7390", "0.0.0.0", NULL},
+        {"0x7f000001:7390", "", NULL},
+        {"[::ffff:127.0.0.1]:7390", "169.254.0.1", NULL},
+    };
+    Fleet__RegisterMachine machine = FLEET__REGISTER_MACHINE__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    struct world *w = *state;
+
+    two_machines(w);
+    machine.machine_id = (char *)ID_B;
+    machine.hostname = (char *)"beta";
+    machine.server_id = 2;
+    command.body_case = FLEET__COMMAND__BODY_REGISTER_MACHINE;
+    command.register_machine = &machine;
+
+    machine.cluster_address = (char *)"beta.example:7390";
+    world_apply(w, &command);
+    ask(w, "GET", "/targets", NULL);
+    assert_has(w, "beta.example:7391");
+
+    ask(w, "PATCH", V1 "/settings", "{\"settings\":{\"host_role\":\"none\"}}");
+    assert_in_range(w->status, 200, 204);
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        machine.cluster_address = (char *)cases[i].cluster_address;
+        machine.public_ip = (char *)cases[i].public_ip;
+        world_apply(w, &command);
+        ask(w, "GET", "/targets", NULL);
+        assert_int_equal(count_in(w->body, ":7391\"]"), cases[i].target != NULL ? 2 : 1);
+        assert_has(w, cases[i].target ?: "10.0.0.1:7391");
+    }
+}
+
 /* Prometheus would drop the targets that a list lacks. */
 static void test_incomplete_targets_are_an_error(void **state)
 {
@@ -450,6 +493,7 @@ int main(void)
         NEWEST(test_scrapes_share_a_text_only_under_one_leader),
         NEWEST(test_any_text_is_a_valid_label),
         NEWEST(test_targets),
+        NEWEST(test_no_target_leads_prometheus_to_its_own_host),
         NEWEST(test_incomplete_targets_are_an_error),
         NEWEST(test_overview_has_a_row_for_each_template_worst_first),
         NEWEST(test_overview_refuses_bad_queries),
