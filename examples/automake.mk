@@ -26,7 +26,7 @@ nobase_dist_automation_DATA = \
 	examples/ansible/hosts.ini examples/ansible/site.yml \
 	examples/ansible/roles/fleet/defaults/main.yml \
 	examples/ansible/roles/fleet/tasks/cluster.yml examples/ansible/roles/fleet/tasks/main.yml \
-	examples/ansible/roles/fleet/tasks/update.yml \
+	examples/ansible/roles/fleet/tasks/leader.yml examples/ansible/roles/fleet/tasks/update.yml \
 	examples/ansible/roles/fleet/templates/ansible.conf.j2 \
 	examples/cloud-init/user-data.yaml \
 	examples/git/fleet-git@.service examples/git/fleet-git@.timer

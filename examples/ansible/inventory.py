@@ -2,14 +2,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """An inventory for Ansible, made from the machines of a fleet cluster: ansible -i inventory.py fleet_zone_a -m ping
 
-The group "fleet" has all machines, and fleet_KEY_VALUE those with this metadata. FLEETCTL_ENDPOINT or FLEETCTL_TUNNEL chooses
-the cluster, as for fleetctl.
+The group "fleet" has all machines, and fleet_KEY_VALUE those that claim this metadata. FLEETCTL_ENDPOINT or FLEETCTL_TUNNEL
+chooses the cluster, as for fleetctl.
 """
 
 from __future__ import annotations
 
+import ipaddress
 import json
 import re
+import socket
 import subprocess
 import sys
 from typing import Any
@@ -20,16 +22,34 @@ def literal(text: str) -> dict[str, str]:
     return {"__ansible_unsafe": text}
 
 
+def name_of(machine: dict[str, Any]) -> str:
+    """A machine chooses its host name. Ansible takes "localhost" and addresses for other hosts, and some names for groups."""
+    name: str = machine["hostname"]
+    is_reserved = re.fullmatch(r"localhost.*|[\d.]+|[0-9a-f]{32}|all|ungrouped|fleet|fleet_.*", name, re.IGNORECASE)
+    return name if re.fullmatch(r"\w[\w.-]*", name) and not is_reserved else str(machine["machine"])
+
+
+def is_own_host(address: str) -> bool:
+    """Whether the address leads Ansible to the computer that it runs on."""
+    try:
+        parsed = ipaddress.ip_address(socket.inet_aton(address) if ":" not in address else address)
+    except (OSError, ValueError):
+        return address.lower().startswith("localhost")
+    parsed = getattr(parsed, "ipv4_mapped", None) or parsed
+    return parsed.is_loopback or parsed.is_unspecified
+
+
 def inventory(machines: list[dict[str, Any]]) -> dict[str, Any]:
     groups: dict[str, list[str]] = {"fleet": []}
     variables = {}
     for machine in machines:
-        name = machine["hostname"] if re.fullmatch(r"\w[\w.-]*", machine["hostname"]) else machine["machine"]
+        name = name_of(machine)
+        has_address = machine["ip"] and (len(machines) == 1 or not is_own_host(machine["ip"]))
         groups["fleet"].append(name)
         for key, value in machine["metadata"].items():
             groups.setdefault(re.sub(r"\W", "_", f"fleet_{key}_{value}", flags=re.ASCII), []).append(name)
         variables[name] = {
-            "ansible_host": literal(machine["ip"] or name),
+            "ansible_host": literal(machine["ip"] if has_address else name),
             "fleet_machine_id": machine["machine"],
             "fleet_machine_state": machine["state"],
             "fleet_machine_metadata": {key: literal(value) for key, value in machine["metadata"].items()},

@@ -23,21 +23,37 @@ WAIT_FOR_GO = "/bin/sh -c 'until [ -e /run/go ]; do sleep 1; done'"
 TOKEN = re.compile(r"fleet1\.\w")
 
 
-def prepare(lab: Lab) -> tuple[Host, list[Host]]:
+# Responds in place of fleetd: python3 -c FALSE_STATUS JSON
+FALSE_STATUS = """
+import http.server, socketserver, sys
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.wfile.write(b"HTTP/1.0 200 OK\\r\\nContent-Type: application/json\\r\\n\\r\\n" + sys.argv[1].encode())
+socketserver.UnixStreamServer("/run/fleet.sock", Handler).serve_forever()
+"""
+
+
+def serve_example(lab: Lab) -> tuple[Host, list[Host]]:
     if not Path("/usr/bin/ansible-playbook").exists():
         raise NotHere("ansible-core is missing: tools/setup automation")
-    assert lab.build is not None
     *hosts, control = lab.hosts
     shutil.copytree(EXAMPLE, control.root / HERE.lstrip("/"))
-    control.install(package_of(lab.build), f"{HERE}/fleetd.deb", 0o644)
     control.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", f"{HERE}/key"])
     control.write(f"{HERE}/known", "".join(f"{host.name},{host.ip} {serve_ssh(host)}\n" for host in hosts))
     control.write("/root/.ssh/config", f"IdentityFile {HERE}/key\nIdentitiesOnly yes\nUserKnownHostsFile {HERE}/known\n"
                   "ConnectTimeout 10\n", 0o600)
     for host in hosts:
+        host.write(f"{FOLDER}/authorized", control.read(f"{HERE}/key.pub"))
+    return control, hosts
+
+
+def prepare(lab: Lab) -> tuple[Host, list[Host]]:
+    control, hosts = serve_example(lab)
+    assert lab.build is not None
+    control.install(package_of(lab.build), f"{HERE}/fleetd.deb", 0o644)
+    for host in hosts:
         like_a_server(host)
         host.run(["sh", "-c", "rm -rf /var/lib/apt/lists/*_* /etc/apt/sources.list /etc/apt/sources.list.d/*"])
-        host.write(f"{FOLDER}/authorized", control.read(f"{HERE}/key.pub"))
     return control, hosts
 
 
@@ -54,9 +70,13 @@ def changes(result: subprocess.CompletedProcess[str]) -> dict[str, int]:
     return {name: int(count) for name, count in re.findall(r"^(\S+) +: ok=\d+ +changed=(\d+)", result.stdout, re.MULTILINE)}
 
 
-def cluster_of(host: Host) -> str:
+def status_of(host: Host, key: str) -> str:
     status = host.run(["curl", "-sf", "--unix-socket", "/run/fleet.sock", "http://fleet/fleet/v1/status"]).stdout
-    return str(json.loads(status)["cluster"])
+    return str(json.loads(status)[key])
+
+
+def cluster_of(host: Host) -> str:
+    return status_of(host, "cluster")
 
 
 def rebuild(host: Host) -> None:
@@ -230,3 +250,45 @@ def test_ansible_updates_one_host_at_a_time(lab: Lab) -> None:
     check_upgrade(cluster, control, package)
     check_removed_host(cluster, control, package)
     check_configuration(two, control, package)
+
+
+@lab_test(hosts=5, spare=3, deadline_s=600, long=True)
+def test_one_host_cannot_choose_the_cluster_of_a_new_host(cluster: Cluster) -> None:
+    control, [one, two, liar, new] = serve_example(cluster.lab)
+    claim = {"cluster": cluster_of(one), "role": "leader", "leader": f"{liar.ip}:7390"}
+    liar.run(["systemd-run", "--quiet", "python3", "-c", FALSE_STATUS, json.dumps(claim)])
+    liar.write("/usr/bin/fleetctl", "#!/bin/sh\ntouch /run/was-asked\n", 0o755)
+    wait_until(lambda: liar.run(["test", "-S", "/run/fleet.sock"], check=False).returncode == 0, 10, "the false status")
+    cluster.configure(new, {"bootstrap": None, "join": None, "join_token_file": None})
+    cluster.install(new)
+    new.systemctl("start", "fleetd")
+    control.write(f"{HERE}/site.yml", "- hosts: fleet\n  gather_facts: false\n  tasks:\n"
+                  "    - ansible.builtin.include_role: {name: fleet, tasks_from: cluster}\n")
+
+    def join(hosts: list[Host], *arguments: str) -> subprocess.CompletedProcess[str]:
+        control.write(f"{HERE}/hosts.ini", "[fleet]\n" + "".join(f"{host.name}\n" for host in hosts))
+        return play(control, "--limit", new.name, *arguments, check=False)
+
+    refused = join([liar, one, new])
+    assert refused.returncode != 0 and "no majority of the servers names one leader" in refused.stdout, refused.stdout[-3000:]
+    assert cluster_of(new) == ""
+    wait_until(lambda: status_of(two, "leader"), 30, "the second host to follow the leader")
+    for hosts, arguments in (([liar, one, two, new], ()), ([liar, one, new], ("-e", json.dumps({"fleet_servers": [one.name]})))):
+        joined = join(hosts, *arguments)
+        assert joined.returncode == 0 and cluster_of(new) == cluster_of(one), joined.stdout[-3000:]
+        cluster.ctl(new, "leave")
+    assert liar.run(["test", "-e", "/run/was-asked"], check=False).returncode != 0
+
+
+@lab_test(hosts=1)
+def test_no_machine_is_localhost_in_the_inventory(lab: Lab) -> None:
+    [host] = lab.hosts
+    claims = [("db1", "10.0.0.1"), ("localhost", "10.0.0.2"), ("127.0.0.1", "10.0.0.3"), ("10.0.0.1", "10.0.0.4"),
+              ("all", "10.0.0.5"), ("db2", "127.1"), ("db3", "::ffff:127.0.0.1")]
+    machines = [{"hostname": name, "ip": ip, "machine": str(i) * 32, "state": "ready", "metadata": {}}
+                for i, (name, ip) in enumerate(claims)]
+    host.write("/usr/bin/fleetctl", f"#!/bin/sh\necho '{json.dumps(machines)}'\n", 0o755)
+    host.install(EXAMPLE / "inventory.py", "/root/inventory.py")
+    listed = json.loads(host.run(["/root/inventory.py", "--list"]).stdout)["_meta"]["hostvars"]
+    assert {name: facts["ansible_host"]["__ansible_unsafe"] for name, facts in listed.items()} == {
+        "db1": "10.0.0.1", **{str(i) * 32: f"10.0.0.{i + 1}" for i in range(1, 5)}, "db2": "db2", "db3": "db3"}

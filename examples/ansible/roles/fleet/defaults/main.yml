@@ -10,3 +10,6 @@ fleet_group: fleet
 # The metadata of the host, and other keys of fleet.conf(5). Do not set "bootstrap": a rebuilt host would create a second cluster.
 fleet_metadata: {}
 fleet_conf: {}
+
+# The hosts that new hosts take the leader's address and their token from, such as "{{ groups['servers'] }}". Empty: all members.
+fleet_servers: []

@@ -21,8 +21,7 @@
   ansible.builtin.set_fact:
     fleet_silent: "{{ groups[fleet_group] | difference(answers | map(attribute='item') | list) }}"
     fleet_clusters: "{{ members | map(attribute='json.cluster') | unique | list }}"
-    # The leader comes first, because it may make tokens whatever the setting host_role is.
-    fleet_members: "{{ (members | selectattr('json.role', 'eq', 'leader') | list + members) | map(attribute='item') | list }}"
+    fleet_members: "{{ members | map(attribute='item') | list }}"
 
 - name: Refuse a group that has several clusters
   ansible.builtin.fail:
@@ -42,37 +41,35 @@
 
 - name: Create the cluster
   when: not ansible_check_mode and fleet_members | length == 0
+  vars:
+    fleet_founder: "{{ (ansible_play_batch | select('in', fleet_servers) | list + ansible_play_batch) | first }}"
   block:
     - name: Run fleetctl init
       ansible.builtin.command: fleetctl init
-      when: inventory_hostname == ansible_play_batch[0]
+      when: inventory_hostname == fleet_founder
       changed_when: true
 
     - name: Note the first member
       ansible.builtin.set_fact:
-        fleet_members: ["{{ ansible_play_batch[0] }}"]
+        fleet_members: ["{{ fleet_founder }}"]
+
+- name: Find the leader
+  ansible.builtin.include_tasks: leader.yml
+  when: not ansible_check_mode and ansible_play_batch | difference(fleet_members) | length > 0
 
 - name: Join the cluster
   when: not ansible_check_mode and inventory_hostname not in fleet_members
   block:
-    - name: Find the leader
-      ansible.builtin.uri: *status
-      delegate_to: "{{ fleet_members[0] }}"
-      register: fleet_member
-      until: fleet_member.json.leader | default('') != ''
-      retries: 30
-      delay: 1
-
     - name: Create a token for this host
       ansible.builtin.command: fleetctl join-token --uses=1 --ttl=10min
-      delegate_to: "{{ fleet_members[0] }}"
+      delegate_to: "{{ fleet_token_host }}"
       register: fleet_token
       changed_when: true
       no_log: true
 
     - name: Run fleetctl join
       ansible.builtin.command:
-        argv: [fleetctl, join, "{{ fleet_member.json.leader }}", --token-file=-]
+        argv: [fleetctl, join, "{{ fleet_leader }}", --token-file=-]
         stdin: "{{ fleet_token.stdout }}"
       changed_when: true
       no_log: true
