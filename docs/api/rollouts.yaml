@@ -124,6 +124,7 @@ components:
         updated: {$ref: CountOrNull, description: "The instances with the new revision."}
         healthyInstances: {$ref: CountOrNull, description: "The healthy ones among those."}
         waitsFor: {type: string}
+        currentReason: {type: string, description: "Only if the rollout is paused and all instances are up again: says so, with the reason."}
         need: {$ref: Need}
         labels: {$ref: Labels}
         units:

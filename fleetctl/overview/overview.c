@@ -275,7 +275,10 @@ static void print_in_progress(const struct overview *o)
 static char *rollout_text(const json_t *rollout)
 {
     const char *state = ctl_api_text(rollout, "state"), *waits = ctl_api_text(rollout, "waitsFor"),
-               *why = waits[0] != '\0' ? waits : ctl_api_text(rollout, "reason");
+               *current = ctl_api_text(rollout, "currentReason"),
+               *why = waits[0] != '\0'     ? waits
+                      : current[0] != '\0' ? current
+                                           : ctl_api_text(rollout, "reason");
     const json_t *healthy = json_object_get(rollout, "healthyInstances"),
                  *all = json_object_get(rollout, "instances");
     const json_int_t revision = json_integer_value(json_object_get(rollout, "revision"));

@@ -276,6 +276,8 @@ struct scheduler_progress {
 /* False: the unit has no rollout, or this host does not lead. */
 bool scheduler_rollout_progress(const struct scheduler *scheduler, const char *unit,
                                 struct scheduler_progress *ret);
+/* The reason of a rollout's pause, with what has become of it since. The caller owns the text. */
+char *scheduler_pause_text(const struct scheduler *scheduler, const char *unit, const char *reason);
 /* An instance of a rollout, or a global unit on one machine. */
 struct scheduler_instance {
     const char *state; /* "healthy", "starting", "failed" or "unheard". */

@@ -131,6 +131,13 @@ json_t *api_rollout_json(const struct api_request *request, const struct registr
     set_count(json, "updated", known, progress.updated);
     set_count(json, "healthyInstances", known, progress.healthy);
     set_text(json, "waitsFor", known && runs ? progress.waits_for : "");
+    if (registry_newest_revision(unit)->state == ROLLOUT_PAUSED) {
+        _cleanup_(freep) char *text =
+            scheduler_pause_text(api_scheduler(request), unit->name, registry_newest_revision(unit)->reason);
+
+        if (!streq(text, registry_newest_revision(unit)->reason))
+            set_text(json, "currentReason", text);
+    }
     api_labels_set(json, unit);
     return json;
 }

@@ -62,7 +62,12 @@ char *problem_kind_summary(enum problem_kind kind, const char *subject)
     return fill_in(rows[kind].summary, "", subject);
 }
 
+char *problem_advice(const char *command, const char *subject)
+{
+    return fill_in(command, strchr(subject, '\\') != NULL ? "'" : "", subject);
+}
+
 char *problem_kind_advice(enum problem_kind kind, const char *subject)
 {
-    return fill_in(rows[kind].advice, strchr(subject, '\\') != NULL ? "'" : "", subject);
+    return problem_advice(rows[kind].advice, subject);
 }

@@ -41,3 +41,5 @@ int problem_kind_from_string(const char *name);
 /* The caller owns these texts. The subject is quoted for a shell in the advice, if it needs that. */
 char *problem_kind_summary(enum problem_kind kind, const char *subject);
 char *problem_kind_advice(enum problem_kind kind, const char *subject);
+/* The same for another command, with "%s" in the place of the subject. */
+char *problem_advice(const char *command, const char *subject);

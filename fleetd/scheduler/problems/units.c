@@ -17,33 +17,35 @@
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/problems/restarts.h"
 #include "fleetd/scheduler/reboots/instances.h"
+#include "fleetd/scheduler/rollouts/rollouts.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/reboots/reboots.h"
 
 /* ---- what the registry knows ---- */
 
-/* A pause by a user, or after the canary step, is no problem. */
 static const struct registry_revision *stuck_rollout(const struct registry_unit *unit)
 {
     const struct registry_revision *rollout = registry_rollout(unit);
 
-    return rollout != NULL && rollout->state == ROLLOUT_PAUSED &&
-                   (rollout->failed.count > 0 || rollout->paused_for_needs != 0 || rollout->stalled_ms != 0)
-               ? rollout
-               : NULL;
+    return rollout != NULL && rollout_is_paused_by_fault(rollout) ? rollout : NULL;
 }
 
-static void find_stuck_rollout(const struct registry_unit *unit, struct findings *out)
+static void find_stuck_rollout(const struct scheduler *scheduler, const struct registry_unit *unit,
+                               struct findings *out)
 {
     const struct registry_revision *rollout = stuck_rollout(unit);
+    _cleanup_(freep) char *reason = NULL;
     struct finding *finding;
 
     if (rollout == NULL)
         return;
+    reason = scheduler_pause_text(scheduler, unit->name, rollout->reason);
     finding = findings_add(out, PROBLEM_ROLLOUT_STUCK, "",
-                           xasprintf("revision %u is paused: %s", rollout->number, rollout->reason));
+                           xasprintf("revision %u is paused: %s", rollout->number, reason));
     finding->since_wall_ms = rollout->changed_wall_ms;
-    if (registry_revision_before(unit) == NULL) /* There is nothing to roll back to. */
+    if (scheduler_pause_outlook(scheduler, unit->name) == PAUSE_CAUSE_GONE)
+        finding->advice = problem_advice("fleetctl resume %s", unit->name);
+    else if (registry_revision_before(unit) == NULL) /* There is nothing to roll back to. */
         finding->advice = problem_kind_advice(PROBLEM_UNIT_FAILED, unit->name);
 }
 
@@ -519,7 +521,7 @@ void problems_find_in_unit(const struct scheduler *scheduler, const char *name, 
     const struct registry_unit *unit = registry_unit(scheduler->registry, name);
 
     if (unit != NULL) {
-        find_stuck_rollout(unit, out);
+        find_stuck_rollout(scheduler, unit, out);
         find_failed_run(scheduler, unit, out);
     }
     if (unit == NULL || unit->desired == UNIT_STATE_INACTIVE)

@@ -547,6 +547,41 @@ static void finish_later(const struct review *r, struct steps *steps)
     rollout_step_done(&step);
 }
 
+bool rollout_is_paused_by_fault(const struct registry_revision *rollout)
+{
+    return rollout->state == ROLLOUT_PAUSED &&
+           (rollout->failed.count > 0 || rollout->paused_for_needs != 0 || rollout->stalled_ms != 0);
+}
+
+/* A rollout that waits for its Needs= continues by itself. */
+static enum pause_outlook find_outlook(const struct review *r)
+{
+    const struct strlist *failed = &r->rollout->failed;
+    bool is_proven = true;
+
+    if (!rollout_is_paused_by_fault(r->rollout) || r->rollout->paused_for_needs != 0 || r->count == 0 ||
+        registry_wanted_state(r->unit) != UNIT_STATE_LAUNCHED)
+        return PAUSE_STANDS;
+    for (size_t i = 0; i < r->count; i++) {
+        const struct rollout_instance *instance = &r->instances[i];
+
+        if (instance->state != INSTANCE_GOOD || instance->halted)
+            return PAUSE_STANDS;
+        if (instance->outdated && (failed->count == 0 || strlist_has(failed, instance->target)))
+            is_proven = false;
+    }
+    return is_proven ? PAUSE_CAUSE_GONE : PAUSE_UNTRIED;
+}
+
+static void note_outlook(const struct review *r)
+{
+    const enum pause_outlook outlook = find_outlook(r);
+
+    if (outlook != r->view->outlook)
+        scheduler_mark(r->scheduler, r->unit->name);
+    r->view->outlook = outlook;
+}
+
 static void take_step(struct review *r, struct steps *steps)
 {
     const bool may_step = !r->scheduler->proposals[PROPOSAL_ROLLOUTS].in_flight && steps->bytes < STEPS_BYTES;
@@ -554,6 +589,7 @@ static void take_step(struct review *r, struct steps *steps)
     const size_t before = steps->body.n_changes;
 
     note_numbers(r);
+    note_outlook(r);
     rollout_review_requests(r);
     if (r->rollout->state == ROLLOUT_RUNNING && may_step)
         decide(r, steps);
@@ -659,6 +695,25 @@ bool scheduler_rollout_progress(const struct scheduler *scheduler, const char *u
     *ret = (struct scheduler_progress){
         .count = view->count, .updated = view->updated, .healthy = view->good, .waits_for = view->waits_for};
     return true;
+}
+
+enum pause_outlook scheduler_pause_outlook(const struct scheduler *scheduler, const char *unit)
+{
+    const struct rollout_view *view = agenda_find_view(scheduler, unit);
+
+    return view != NULL ? view->outlook : PAUSE_STANDS;
+}
+
+char *scheduler_pause_text(const struct scheduler *scheduler, const char *unit, const char *reason)
+{
+    switch (scheduler_pause_outlook(scheduler, unit)) {
+    case PAUSE_CAUSE_GONE:
+        return xasprintf("the cause is gone, and 'fleetctl resume' is due (it was: %s)", reason);
+    case PAUSE_UNTRIED:
+        return xasprintf("all instances are up now, and 'fleetctl resume' tries again (the cause was: %s)",
+                         reason);
+    default: return xstrdup(reason);
+    }
 }
 
 bool scheduler_instance(const struct scheduler *scheduler, const char *unit, const char *machine_id,

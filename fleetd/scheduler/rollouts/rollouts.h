@@ -12,6 +12,13 @@
 
 #define ROLLOUT_FAILED_MAX 5u /* How many failed instances the registry notes. */
 
+/* What has become of the cause of a rollout's pause. */
+enum pause_outlook {
+    PAUSE_STANDS,     /* The cause lasts, the pause is planned, or the rollout is not paused. */
+    PAUSE_UNTRIED,    /* All instances are up, but only another update can show whether the cause is gone. */
+    PAUSE_CAUSE_GONE, /* The instances that caused the pause are healthy with the new revision. */
+};
+
 /* What the scheduler remembers of a rollout. */
 struct rollout_view {
     char *unit;
@@ -28,6 +35,7 @@ struct rollout_view {
     uint64_t before_ms;  /* How long it had got no further then: under earlier leaders. */
     bool counted;        /* The numbers above are known. */
     char *waits_for;     /* What the rollout waits for; "": nothing. */
+    enum pause_outlook outlook;
     struct instance_watch *watches;
     uint64_t due_ms;     /* Of its next review; UINT64_MAX: it is not on the agenda. */
     bool all_stale;      /* A global unit has changed on all machines. */
@@ -41,3 +49,8 @@ void scheduler_drive_rollouts(struct scheduler *scheduler, struct effects *out);
 void scheduler_end_rollout_steps(struct scheduler *scheduler, bool applied, struct effects *out);
 uint64_t scheduler_rollouts_deadline_ms(const struct scheduler *scheduler); /* When to call it again. */
 void scheduler_forget_rollouts(struct scheduler *scheduler);
+
+/* Whether the rollout is paused because of a fault. A pause by a user, or after the canary step, is none. */
+bool rollout_is_paused_by_fault(const struct registry_revision *rollout);
+
+enum pause_outlook scheduler_pause_outlook(const struct scheduler *scheduler, const char *unit);

@@ -560,6 +560,47 @@ static void test_rollout_without_progress(void **state)
     world_done(&w);
 }
 
+static void test_pause_whose_cause_has_gone(void **state)
+{
+    struct world w;
+
+    three_replicas(&w, FIRST);
+    user_applies(&w, WEB, SECOND "UpdateOnFailure=pause\n");
+    advance(&w, 500);
+    fails(&w, placed_on(&w, "web@1.service"), "web@1.service", "failed");
+    advance(&w, 3000);
+    assert_null(strstr(first(&w, PROBLEM_ROLLOUT_STUCK)->reason, "resume"));
+    all_report(&w, "active");
+    advance(&w, 20000);
+    for (int leader = 0; leader < 2; leader++) {
+        assert_non_null(strstr(first(&w, PROBLEM_ROLLOUT_STUCK)->reason, "the cause is gone"));
+        assert_string_equal(first(&w, PROBLEM_ROLLOUT_STUCK)->advice, "fleetctl resume web@.service");
+        leads(&w);
+        all_call(&w);
+        advance(&w, 20000);
+    }
+    fails(&w, placed_on(&w, "web@1.service"), "web@1.service", "failed");
+    advance(&w, 3000);
+    assert_null(strstr(first(&w, PROBLEM_ROLLOUT_STUCK)->reason, "resume"));
+    world_done(&w);
+}
+
+/* The reason was no failure, so nothing shows that the other instances can be updated. */
+static void test_stall_whose_instances_are_up_again(void **state)
+{
+    struct world w;
+
+    three_replicas(&w, FIRST);
+    user_applies(&w, WEB, SECOND);
+    advance(&w, ROLLOUT_STALL_START_MS + 60000);
+    assert_null(strstr(first(&w, PROBLEM_ROLLOUT_STUCK)->reason, "resume"));
+    all_report(&w, "active");
+    advance(&w, 20000);
+    assert_non_null(strstr(first(&w, PROBLEM_ROLLOUT_STUCK)->reason,
+                           "all instances are up now, and 'fleetctl resume' tries again (the cause was: no"));
+    world_done(&w);
+}
+
 static void test_drain_is_no_problem(void **state)
 {
     struct world w;
@@ -791,6 +832,8 @@ int main(void)
         cmocka_unit_test(test_healthy_rollout_and_planned_pauses_are_no_problem),
         cmocka_unit_test(test_rollout_that_fails),
         cmocka_unit_test(test_rollout_without_progress),
+        cmocka_unit_test(test_pause_whose_cause_has_gone),
+        cmocka_unit_test(test_stall_whose_instances_are_up_again),
         cmocka_unit_test(test_drain_is_no_problem),
         cmocka_unit_test(test_units_are_folded_into_a_lost_machine),
         cmocka_unit_test(test_hung_and_missing_machines),

@@ -358,6 +358,11 @@ bool scheduler_rollout_progress(const struct scheduler *scheduler, const char *u
     return scheduler->rolls;
 }
 
+char *scheduler_pause_text(const struct scheduler *scheduler, const char *unit, const char *reason)
+{
+    return xstrdup(reason);
+}
+
 void need_cause_add_unit(const struct scheduler *scheduler, const struct registry_unit *unit,
                          struct need_cause *cause)
 {
