@@ -320,10 +320,12 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/systemd/bus.c fleetd/agent/systemd/bus.h \
 	fleetd/agent/systemd/call.c fleetd/agent/systemd/call.h \
 	fleetd/agent/systemd/connection.c fleetd/agent/systemd/connection.h \
+	fleetd/agent/systemd/exit_cause.c fleetd/agent/systemd/exit_cause.h \
 	fleetd/agent/systemd/failure_reason.c fleetd/agent/systemd/failure_reason.h \
 	fleetd/agent/systemd/journal_fields.c fleetd/agent/systemd/journal_fields.h \
 	fleetd/agent/systemd/jobs.c fleetd/agent/systemd/jobs.h \
 	fleetd/agent/systemd/link.c fleetd/agent/systemd/link.h \
+	fleetd/agent/systemd/oom.c fleetd/agent/systemd/oom.h \
 	fleetd/agent/systemd/signals.c fleetd/agent/systemd/signals.h \
 	fleetd/agent/systemd/states.c fleetd/agent/systemd/states.h \
 	fleetd/agent/systemd/unload.c fleetd/agent/systemd/unload.h \

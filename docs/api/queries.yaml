@@ -209,6 +209,7 @@ components:
                   result: {type: string}
                   error: {type: string}
                   skipped: {type: string}
+                  lastExit: {type: string, description: "How the service ended before systemd restarted it (Restart=)."}
                   hash: {type: string}
                   generation: {$ref: Count}
                   launched: {type: boolean}

@@ -238,13 +238,16 @@ static void print_warnings(const json_t *machine)
 static void print_fleet(const json_t *answer, const json_t *machine)
 {
     _cleanup_(freep) char *desired = plain(answer, "desiredState"), *reason = plain(answer, "reason"),
-                          *error = plain(json_object_get(machine, "fleet"), "error");
+                          *error = plain(json_object_get(machine, "fleet"), "error"),
+                          *last_exit = plain(json_object_get(machine, "fleet"), "lastExit");
 
     printf("      Fleet: %s%s%s%s\n", desired, reason[0] != '\0' ? " (" : "", reason,
            reason[0] != '\0' ? ")" : "");
     if (error[0] != '\0' && !is_error_in_reason(answer, machine))
         printf("             %s\n", error);
     print_warnings(machine);
+    if (last_exit[0] != '\0')
+        printf("  Last exit: %s\n", last_exit);
 }
 
 static void print_image(const json_t *answer)

@@ -26,6 +26,7 @@
 #include "fleetd/agent/prepare/step.h"
 #include "fleetd/agent/prepare/tokens.h"
 #include "fleetd/agent/systemd/call.h"
+#include "fleetd/agent/systemd/exit_cause.h"
 #include "fleetd/agent/systemd/jobs.h"
 #include "fleetd/agent/systemd/link.h"
 #include "fleetd/agent/systemd/states.h"
@@ -261,7 +262,7 @@ void agent_report_unit(const struct agent *agent, const struct local_unit *unit,
         .hash = unit->file_hash,
         .generation = unit->lease_ended || unit->timer.held_ms != 0 ? 0 : unit->record.generation,
         .result = unit->record.result,
-        .error = unit->error != NULL ? unit->error : "",
+        .error = exit_cause_error(unit),
         .preparing = "",
         .ports = unit->file_hash[0] != '\0' ? &ports : NULL,
         .deferred = unit->update.waits && unit->watch != NULL ? unit->generation : 0,
@@ -279,8 +280,10 @@ void agent_report_unit(const struct agent *agent, const struct local_unit *unit,
         .timer_held_ms = unit->timer.held_ms,
     };
     _cleanup_(strlist_done) struct strlist granted = {0};
-    _cleanup_(freep) char *absent = NULL, *warning = NULL;
+    _cleanup_(freep) char *absent = NULL, *warning = NULL, *last_exit = NULL;
 
+    if (unit->exit.cause != NULL)
+        report.last_exit = last_exit = xasprintf("%s: %s", unit->last_exit, unit->exit.cause);
     if (unit->file_hash[0] != '\0')
         grant_read(unit->file_text, unit->file_text_size, &granted);
     report.credentials_since = grant_newest(&granted);
@@ -459,7 +462,8 @@ static void reports_flush(struct agent *agent)
         bool gone = is_gone(unit);
 
         next = unit->unreported_next;
-        if (!gone && (!unit->known || unit->reason_pending || systemd_runs_is_asked(unit)))
+        if (!gone &&
+            (!unit->known || unit->reason_pending || unit->exit.is_pending || systemd_runs_is_asked(unit)))
             continue; /* Its states or the reason of its error will follow. */
         DL_DELETE2(agent->unreported, unit, unreported_prev, unreported_next);
         unit->unreported = false;
@@ -477,6 +481,7 @@ void agent_reconcile(uv_idle_t *idle)
     struct agent *agent = idle->data;
 
     uv_idle_stop(idle);
+    systemd_runs_step(agent);
     if (agent->attached)
         agent_templates_step(agent);
     if (agent->attached)

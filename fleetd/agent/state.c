@@ -64,6 +64,7 @@ void agent_unit_free(struct agent *agent, struct local_unit *unit)
     free(unit->file_text);
     free(unit->error);
     free(unit->bare_error);
+    free(unit->exit.cause);
     free(unit->skipped);
     free(unit->watch);
     free(unit->timer.starts);
@@ -185,6 +186,15 @@ void agent_unit_set_error(struct agent *agent, struct local_unit *unit, const ch
     unit->error_kind = AGENT_ERROR_OTHER;
     unit->reason_pending = false; /* That search is about the earlier error. */
     free(TAKE_PTR(unit->bare_error));
+    agent_unit_mark_unreported(agent, unit);
+}
+
+void agent_unit_set_exit_cause(struct agent *agent, struct local_unit *unit, const char *cause)
+{
+    if (cause == NULL && unit->exit.cause == NULL)
+        return;
+    free(unit->exit.cause);
+    unit->exit.cause = xstrdup(cause);
     agent_unit_mark_unreported(agent, unit);
 }
 

@@ -87,6 +87,13 @@ enum agent_error {
     AGENT_ERROR_AFTER_START, /* It ends when the unit leaves the state "failed". */
 };
 
+/* The cause of a service's last exit (systemd/exit_cause.h). */
+struct exit_cause {
+    uint64_t id;     /* Tells one exit from the next. */
+    char *cause;     /* NULL: none is known. */
+    bool is_pending; /* The journal is being searched for the cause: the unit's report waits. */
+};
+
 struct local_unit {
     char *name;
     UT_hash_handle hh;
@@ -166,7 +173,8 @@ struct local_unit {
     uint64_t unready_run; /* The last run whose health check did not pass in time. */
     char last_exit[160];  /* How its main process has last ended; "": unknown. */
     int exit_status;      /* Its exit status, if that is the whole result; otherwise 0. */
-    char *skipped;        /* The condition for which systemd has skipped the start; NULL: none. */
+    struct exit_cause exit;
+    char *skipped; /* The condition for which systemd has skipped the start; NULL: none. */
 
     /* systemd's view of the unit. */
     bool known;           /* The states are current. */
@@ -294,6 +302,7 @@ void agent_unit_set_state(struct agent *agent, struct local_unit *unit, char wor
                           const char *value);
 void agent_unit_set_inactive(struct agent *agent, struct local_unit *unit);
 void agent_unit_set_error(struct agent *agent, struct local_unit *unit, const char *error); /* NULL: none. */
+void agent_unit_set_exit_cause(struct agent *agent, struct local_unit *unit, const char *cause);
 
 /* An operation has failed: reports and logs the error, and starts the unit's retry pause, each twice as long
  * as the one before it. */

@@ -361,6 +361,12 @@ void failure_reason_ask(struct agent *agent, struct local_unit *unit, uint64_t s
 {
 }
 
+void failure_reason_ask_oom(struct agent *agent, struct local_unit *unit, uint64_t since_us,
+                            const char *cause)
+{
+    unit->exit.is_pending = false;
+}
+
 void failure_reason_drop(struct agent *agent)
 {
 }

@@ -367,3 +367,12 @@ void sim_uv_done(struct sim_host *host)
     host->dues = NULL;
     host->due_count = host->due_capacity = 0;
 }
+
+/* A simulated loop runs until its host stops it, so references mean nothing. */
+void uv_ref(uv_handle_t *handle)
+{
+}
+
+void uv_unref(uv_handle_t *handle)
+{
+}

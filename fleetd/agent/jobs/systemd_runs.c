@@ -134,6 +134,8 @@ static void answer(struct agent *agent, struct run_question *question)
     if (question->answers < ANSWERS) /* The connection was lost. */
         question->end.commands_succeeded = false;
     run_end_explain(&question->end, &question->run);
+    if (unit != NULL && unit->exit.cause != NULL && question->run.result == RUN_FAILED)
+        snprintf(question->run.reason, sizeof question->run.reason, "%s", unit->exit.cause);
     if (!question->is_retried)
         agent_runs_add(agent, &question->run, false);
     free(question);
@@ -166,9 +168,34 @@ static bool read_commands_succeeded(sd_bus_message *m)
     return r == 0;
 }
 
+void systemd_runs_step(struct agent *agent)
+{
+    struct run_question *question, *next;
+
+    LL_FOREACH_SAFE (agent->run_questions, question, next) {
+        const struct local_unit *unit = agent_find(agent, question->run.unit);
+
+        if (question->answers < ANSWERS)
+            return;
+        if (unit != NULL && unit->exit.is_pending)
+            continue;
+        LL_DELETE(agent->run_questions, question);
+        answer(agent, question);
+    }
+}
+
+static struct run_question *first_unanswered(const struct agent *agent)
+{
+    struct run_question *question = agent->run_questions;
+
+    while (question->answers == ANSWERS)
+        question = question->next;
+    return question;
+}
+
 static void on_answer(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
 {
-    struct run_question *question = call->agent->run_questions;
+    struct run_question *question = first_unanswered(call->agent);
     struct agent_run *run = &question->run;
     struct run_end *end = &question->end;
     const char *text;
@@ -191,10 +218,7 @@ static void on_answer(struct systemd_call *call, sd_bus_message *m, const sd_bus
         run->memory_peak = number;
     if (index >= 6)
         end->commands_succeeded = end->commands_succeeded && error == NULL && read_commands_succeeded(m);
-    if (question->answers < ANSWERS)
-        return;
-    LL_DELETE(call->agent->run_questions, question);
-    answer(call->agent, question);
+    systemd_runs_step(call->agent);
 }
 
 static void ask(struct agent *agent, struct local_unit *unit)

@@ -97,4 +97,7 @@ bool systemd_runs_is_asked(const struct local_unit *unit);
 
 /* The connection to systemd is lost: open questions have no answers, and runs may end unseen. */
 void systemd_runs_drop(struct agent *agent);
+
+/* Records the failed runs that have waited for the cause of their exit (systemd/exit_cause.h). */
+void systemd_runs_step(struct agent *agent);
 void systemd_runs_doubt(struct local_unit *unit);

@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/agent/prepare/tokens.h"
 #include "fleetd/agent/trees/trees.h"
 #include "units/files/manifest.h"
 #include "units/instances.h"
@@ -98,6 +99,16 @@ static void collect(struct agent *agent, const struct strlist *used)
 {
     if (agent->trees != NULL)
         trees_collect(agent->trees, used);
+}
+
+bool prepare_files_restore(struct agent *agent, const struct local_unit *unit)
+{
+    _cleanup_(strlist_done) struct strlist tokens = {0}, hashes = {0};
+
+    written_unit_tokens(unit->file_text, unit->file_text_size, &tokens);
+    prepare_select_tokens(&tokens, prepare_files_step.name, &hashes);
+    return agent->trees != NULL && hashes.count > 0 && file_hash_is_valid(hashes.items[0]) &&
+           trees_restore(agent->trees, hashes.items[0]);
 }
 
 const struct prepare_step prepare_files_step = {

@@ -16,6 +16,7 @@
 #include "fleetd/agent/containers/last_words.h"
 #include "fleetd/agent/containers/notes.h"
 #include "fleetd/agent/systemd/journal_fields.h"
+#include "fleetd/agent/systemd/oom.h"
 
 /* journald has read systemd's messages after this time at the latest. */
 #define WAIT_US UINT64_C(300000)
@@ -28,6 +29,10 @@ struct question {
     bool is_container;
     uint64_t start_us; /* When the agent has started the unit; 0: unknown. */
     char *reason;      /* The answer; NULL: none was found. */
+
+    /* A question about the OOM killer has these instead of an error. */
+    char *oom_cause;       /* The reason, if the journal confirms it. */
+    uint64_t run, exit_id; /* Of the unit, when the question was asked. */
 };
 
 struct failure_reason {
@@ -45,6 +50,7 @@ static void why_free(struct failure_reason *why)
         free(why->questions[i].unit);
         free(why->questions[i].error);
         free(why->questions[i].reason);
+        free(why->questions[i].oom_cause);
     }
     free(why->questions);
     free(why);
@@ -150,9 +156,14 @@ static void on_work(uv_work_t *work)
     if (sd_journal_open(&journal, SD_JOURNAL_LOCAL_ONLY | SD_JOURNAL_SYSTEM) < 0)
         return; /* The errors stay without a reason. */
     for (size_t i = 0; i < why->count; i++) {
-        answer(journal, &why->questions[i], deadline_us);
-        if (why->questions[i].is_container)
-            add_last_words(journal, &why->questions[i]);
+        struct question *q = &why->questions[i];
+
+        if (q->oom_cause == NULL)
+            answer(journal, q, deadline_us);
+        else if (oom_is_logged(journal, q->unit, q->run, q->since_us, deadline_us))
+            q->reason = xstrdup(q->oom_cause);
+        if (q->is_container)
+            add_last_words(journal, q);
     }
     sd_journal_close(journal);
 }
@@ -190,6 +201,18 @@ static void explain(struct agent *agent, const struct question *q)
     unit->error = error;
 }
 
+static void explain_exit(struct agent *agent, const struct question *q)
+{
+    struct local_unit *unit = agent_find(agent, q->unit);
+
+    if (unit == NULL || unit->exit.id != q->exit_id)
+        return;
+    unit->exit.is_pending = false;
+    if (q->reason != NULL)
+        agent_unit_set_exit_cause(agent, unit, q->reason);
+    agent_wake(agent);
+}
+
 static void start(struct agent *agent);
 
 static void on_done(uv_work_t *work, int status)
@@ -199,7 +222,10 @@ static void on_done(uv_work_t *work, int status)
 
     agent->why_works = false;
     for (size_t i = 0; i < why->count && !agent->closing; i++)
-        explain(agent, &why->questions[i]);
+        if (why->questions[i].oom_cause != NULL)
+            explain_exit(agent, &why->questions[i]);
+        else
+            explain(agent, &why->questions[i]);
     why_free(why);
     if (agent->closing)
         agent_part_closed(agent);
@@ -217,26 +243,41 @@ static void start(struct agent *agent)
         abort(); /* Fails only without a callback. */
 }
 
-void failure_reason_ask(struct agent *agent, struct local_unit *unit, uint64_t since_us)
+/* Takes over the question's texts. */
+static void ask(struct agent *agent, const struct question *q)
 {
     struct failure_reason *why = agent->why;
 
-    if (unit->reason_pending || unit->bare_error != NULL || unit->error == NULL)
-        return;
     if (why == NULL) {
         why = agent->why = NEW0(struct failure_reason);
         why->agent = agent;
     }
     GROW(why->questions, why->capacity, why->count + 1);
-    why->questions[why->count++] =
-        (struct question){.unit = xstrdup(unit->name),
-                          .error = xstrdup(unit->error),
-                          .since_us = since_us,
-                          .is_container = container_is_unit(unit->file_text, unit->file_text_size),
-                          .start_us = unit->asked_us};
-    unit->reason_pending = true;
+    why->questions[why->count++] = *q;
     if (!agent->why_works)
         start(agent);
+}
+
+void failure_reason_ask(struct agent *agent, struct local_unit *unit, uint64_t since_us)
+{
+    if (unit->reason_pending || unit->bare_error != NULL || unit->error == NULL)
+        return;
+    unit->reason_pending = true;
+    ask(agent, &(struct question){.unit = xstrdup(unit->name),
+                                  .error = xstrdup(unit->error),
+                                  .since_us = since_us,
+                                  .is_container = container_is_unit(unit->file_text, unit->file_text_size),
+                                  .start_us = unit->asked_us});
+}
+
+void failure_reason_ask_oom(struct agent *agent, struct local_unit *unit, uint64_t since_us,
+                            const char *cause)
+{
+    ask(agent, &(struct question){.unit = xstrdup(unit->name),
+                                  .since_us = since_us,
+                                  .oom_cause = xstrdup(cause),
+                                  .run = unit->run,
+                                  .exit_id = unit->exit.id});
 }
 
 void failure_reason_drop(struct agent *agent)

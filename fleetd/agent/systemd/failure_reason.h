@@ -12,5 +12,10 @@
 /* Adds to the unit's error what the journal has about the unit since 'since_us' (CLOCK_MONOTONIC). */
 void failure_reason_ask(struct agent *agent, struct local_unit *unit, uint64_t since_us);
 
+/* Makes 'cause' the cause of the unit's last exit, if the journal has an OOM kill in this run since
+ * 'since_us'. Ends unit->exit.is_pending. */
+void failure_reason_ask_oom(struct agent *agent, struct local_unit *unit, uint64_t since_us,
+                            const char *cause);
+
 /* Drops the questions that no thread works on yet. */
 void failure_reason_drop(struct agent *agent);

@@ -22,6 +22,7 @@
 #include "fleetd/agent/jobs/timers.h"
 #include "fleetd/agent/local_unit.h"
 #include "fleetd/agent/systemd/call.h"
+#include "fleetd/agent/systemd/exit_cause.h"
 #include "fleetd/agent/systemd/failure_reason.h"
 
 #define UNIT_PATH "/org/freedesktop/systemd1/unit"
@@ -322,13 +323,15 @@ static int on_timer(sd_bus_message *m, void *data, sd_bus_error *ret_error)
     return 0;
 }
 
-/* The properties of a service in PropertiesChanged. Valid as long as the message. */
+/* The properties of a service in PropertiesChanged or GetAll. Valid as long as the message. */
 struct service_changes {
+    const char *id; /* Only from GetAll. */
     bool has_restarts;
     uint32_t restarts;
     const char *result;      /* NULL: the signal does not have it. */
     const char *status_text; /* The same. */
     int code, status;        /* Of the main process, as in waitid(2); 0: it has not ended. */
+    uint64_t exit_us;
 };
 
 static void read_service_changes(sd_bus_message *m, struct service_changes *ret)
@@ -337,7 +340,7 @@ static void read_service_changes(sd_bus_message *m, struct service_changes *ret)
     int r = 0;
 
     *ret = (struct service_changes){0};
-    if (sd_bus_message_skip(m, "s") < 0 || sd_bus_message_enter_container(m, 'a', "{sv}") < 0)
+    if (sd_bus_message_enter_container(m, 'a', "{sv}") < 0)
         return;
     while (r >= 0 && sd_bus_message_enter_container(m, 'e', "sv") > 0 &&
            sd_bus_message_read(m, "s", &name) >= 0) {
@@ -352,6 +355,10 @@ static void read_service_changes(sd_bus_message *m, struct service_changes *ret)
             r = sd_bus_message_read(m, "v", "i", &ret->code);
         } else if (streq(name, "ExecMainStatus")) {
             r = sd_bus_message_read(m, "v", "i", &ret->status);
+        } else if (streq(name, "ExecMainExitTimestampMonotonic")) {
+            r = sd_bus_message_read(m, "v", "t", &ret->exit_us);
+        } else if (streq(name, "Id")) {
+            r = sd_bus_message_read(m, "v", "s", &ret->id);
         } else {
             r = sd_bus_message_skip(m, "v");
         }
@@ -371,13 +378,14 @@ static bool has_missed_readiness(struct local_unit *unit)
 
 /* systemd forgets how a process has ended when it restarts the service. It sends this signal before the one
  * with the unit's new state, which causes the report. */
-static void note_exit(struct local_unit *unit, const struct service_changes *c)
+static void note_exit(struct agent *agent, struct local_unit *unit, const struct service_changes *c)
 {
     static const char *const obvious[] = {"success", "exit-code", "signal", "core-dump"};
     int size = 0;
 
     if (c->result == NULL || (c->code == 0 && streq(c->result, "success")))
         return;
+    exit_cause_find(agent, unit, &(struct service_exit){c->result, c->code, c->status, c->exit_us});
     unit->exit_status = c->code == CLD_EXITED && STR_INDEX(obvious, c->result) >= 0 ? c->status : 0;
     if (streq(c->result, "watchdog") && c->status_text != NULL &&
         str_has_prefix(c->status_text, HEALTH_FAILED_STATUS)) {
@@ -406,10 +414,10 @@ static int on_service(sd_bus_message *m, void *data, sd_bus_error *ret_error)
     struct local_unit *unit = signalled_unit(agent, m);
     struct service_changes c;
 
-    if (unit == NULL)
+    if (unit == NULL || sd_bus_message_skip(m, "s") < 0)
         return 0;
     read_service_changes(m, &c);
-    note_exit(unit, &c);
+    note_exit(agent, unit, &c);
     if (!c.has_restarts || c.restarts == unit->record.restarts)
         return 0;
     /* In other states the number is from before the agent began, or was reset. */
@@ -421,6 +429,28 @@ static int on_service(sd_bus_message *m, void *data, sd_bus_error *ret_error)
     agent_unit_save_record(agent, unit);
     agent_unit_mark_unreported(agent, unit);
     return 0;
+}
+
+static void on_recalled(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
+{
+    struct service_changes c;
+    struct local_unit *unit;
+
+    if (error != NULL)
+        return;
+    read_service_changes(m, &c);
+    unit = c.id != NULL ? agent_find(call->agent, c.id) : NULL;
+    if (unit == NULL || unit->is_host_unit)
+        return;
+    note_exit(call->agent, unit, &c);
+    agent_unit_mark_unreported(call->agent, unit);
+}
+
+void systemd_recall_exit(struct agent *agent, const struct local_unit *unit)
+{
+    if (unit->last_exit[0] == '\0' && str_has_suffix(unit->name, ".service") &&
+        (streq(unit->sub_state, "failed") || streq(unit->sub_state, "auto-restart")))
+        systemd_send(agent, systemd_new_get_all(agent, unit->name, ""), on_recalled, NULL, 0);
 }
 
 /* systemd unloads stopped units, and during a reload all units for a moment. A failed unit that is

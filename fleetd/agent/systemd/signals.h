@@ -7,3 +7,6 @@
 
 /* Subscribes to the signals on a new connection. Returns a negative errno on failure. */
 int systemd_signals_match(struct agent *agent, sd_bus *sd);
+
+/* Asks how a failed service has ended, if the agent has missed the signal: fleetd was not running then. */
+void systemd_recall_exit(struct agent *agent, const struct local_unit *unit);

@@ -12,6 +12,7 @@
 #include "fleetd/agent/jobs/timers.h"
 #include "fleetd/agent/local_unit.h"
 #include "fleetd/agent/systemd/call.h"
+#include "fleetd/agent/systemd/signals.h"
 
 /* Receives the text of the unit's load error, for the report. */
 static void on_load_error(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
@@ -43,6 +44,7 @@ static void set_states(struct agent *agent, struct local_unit *unit, const struc
     agent_unit_set_state(agent, unit, unit->active_state, row->active_state);
     agent_unit_set_state(agent, unit, unit->sub_state, row->sub_state);
     unit->known = true;
+    systemd_recall_exit(agent, unit);
     systemd_runs_note_states(agent, unit, "", 0);
     unit->job_id = row->job_id;
     unit->job = row->job_id == 0                        ? AGENT_JOB_NONE

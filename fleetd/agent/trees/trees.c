@@ -13,11 +13,13 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/log.h"
 #include "base/times.h"
 #include "fleetd/agent/trees/tree_disk.h"
 #include "protocol/decode.h"
 
 #define PAUSE_MS      3000u
+#define CHECK_MS      5000u
 #define DOWNLOADS_MAX 8u /* At once, for one tree. */
 
 struct tree_request {
@@ -31,6 +33,7 @@ struct tree {
     struct trees *trees;
     char hash[FILE_HASH_SIZE];
     struct tree_request *requests;
+    struct tree_request *restoring; /* One of them, while a tree that has vanished is fetched again. */
     enum tree_status status;
     char *text;
     uint64_t paused_until_ms;
@@ -52,10 +55,11 @@ struct download {
     struct download *prev, *next;
 };
 
-/* What the thread does: it builds 'tree', or else it sweeps. */
+/* What the thread does: it builds 'tree', or checks 'checked', or else it sweeps. */
 struct job {
     uv_work_t work;
     struct tree *tree;
+    struct strlist checked, missing; /* Hashes of trees. */
     struct strlist keep;
     struct strlist verified; /* Large files that need not be read again. */
     int result;
@@ -70,6 +74,8 @@ struct trees {
     struct tree *by_hash, *unready;
     struct download *downloads;
     char asked[FILE_HASH_SIZE]; /* The manifest whose reply is awaited; "": none. */
+    struct strlist kept;        /* The trees that trees_collect() has left on the disk; sorted. */
+    uint64_t check_ms;          /* When they are checked next. */
     bool is_working, must_sweep, has_swept;
     struct job job;
     void (*closed)(void *data); /* NULL until trees_close(). */
@@ -80,8 +86,10 @@ static void on_timer(uv_timer_t *timer);
 
 static void step_soon(struct trees *trees)
 {
-    if (trees->closed == NULL)
-        uv_timer_start(&trees->timer, on_timer, 0, 0);
+    if (trees->closed != NULL)
+        return;
+    uv_ref((uv_handle_t *)&trees->timer);
+    uv_timer_start(&trees->timer, on_timer, 0, 0);
 }
 
 static void __attribute__((format(printf, 3, 4)))
@@ -108,6 +116,8 @@ static void pause_tree(struct tree *tree)
 
 static void fail(struct tree *tree, const char *why)
 {
+    if (tree->restoring != NULL && !streq(tree->text, why))
+        log_warn("Cannot restore %s/%s: %s", tree->trees->directory, tree->hash, why);
     pause_tree(tree);
     set_status(tree, TREE_FAILED, "%s", why);
 }
@@ -251,6 +261,13 @@ static void tree_free(struct tree *tree)
     free(tree);
 }
 
+/* May free the tree. */
+static void end_restoring(struct tree *tree)
+{
+    if (tree->restoring != NULL)
+        tree_request_release(TAKE_PTR(tree->restoring));
+}
+
 static bool is_being_built(const struct tree *tree)
 {
     return tree->trees->is_working && tree->trees->job.tree == tree;
@@ -306,8 +323,11 @@ static void on_work(uv_work_t *work)
 
     if (job->tree != NULL)
         job->result = build(trees->directory, job);
-    else
+    else if (job->checked.count == 0)
         tree_disk_sweep(trees->directory, &job->keep);
+    for (size_t i = 0; i < job->checked.count; i++)
+        if (!tree_disk_has(trees->directory, job->checked.items[i]))
+            strlist_add(&job->missing, job->checked.items[i]);
 }
 
 static void end_build(struct trees *trees, struct tree *tree)
@@ -327,6 +347,7 @@ static void end_build(struct trees *trees, struct tree *tree)
         forget_reply(tree);
         DL_DELETE(trees->unready, tree);
         set_status(tree, TREE_READY, "ready");
+        end_restoring(tree);
     }
 }
 
@@ -337,6 +358,7 @@ static void on_timer_closed(uv_handle_t *handle)
     void *data = trees->closed_data;
 
     assert(trees->by_hash == NULL);
+    strlist_done(&trees->kept);
     free(trees->directory);
     free(trees);
     closed(data);
@@ -349,11 +371,31 @@ static void on_work_done(uv_work_t *work, int status)
     trees->is_working = false;
     strlist_done(&trees->job.keep);
     strlist_done(&trees->job.verified);
+    for (size_t i = 0; i < trees->job.missing.count && trees->closed == NULL; i++)
+        if (strlist_sorted_has(&trees->kept, trees->job.missing.items[i]))
+            trees_restore(trees, trees->job.missing.items[i]);
+    strlist_done(&trees->job.checked);
+    strlist_done(&trees->job.missing);
     if (trees->job.tree != NULL)
         end_build(trees, trees->job.tree);
     if (trees->closed != NULL)
         uv_close((uv_handle_t *)&trees->timer, on_timer_closed);
     step_soon(trees);
+}
+
+static void queue_job(struct trees *trees)
+{
+    trees->is_working = true;
+    if (uv_queue_work(trees->timer.loop, &trees->job.work, on_work, on_work_done) < 0)
+        abort(); /* Fails only without a callback. */
+}
+
+static void begin_check(struct trees *trees)
+{
+    trees->job = (struct job){.work.data = trees};
+    strlist_copy(&trees->job.checked, &trees->kept);
+    trees->check_ms = now_ms() + CHECK_MS;
+    queue_job(trees);
 }
 
 /* 'tree' NULL: sweeps, and keeps the large files of the trees that are not built yet. */
@@ -366,9 +408,7 @@ static void begin_job(struct trees *trees, struct tree *tree)
         for (size_t i = 0; i < t->manifest.count; i++)
             if (t->manifest.entries[i].is_large)
                 strlist_take(&trees->job.keep, large_name(&t->manifest.entries[i]));
-    trees->is_working = true;
-    if (uv_queue_work(trees->timer.loop, &trees->job.work, on_work, on_work_done) < 0)
-        abort(); /* Fails only without a callback. */
+    queue_job(trees);
 }
 
 /* ---- the step ---- */
@@ -401,6 +441,13 @@ static void on_timer(uv_timer_t *timer)
         if (tree->paused_until_ms > now && tree->paused_until_ms < next_ms)
             next_ms = tree->paused_until_ms;
     }
+    if (next_ms == UINT64_MAX) /* The checks alone do not keep the loop running. */
+        uv_unref((uv_handle_t *)timer);
+    if (trees->kept.count > 0 && !trees->is_working) {
+        if (trees->check_ms <= now)
+            begin_check(trees);
+        next_ms = trees->check_ms < next_ms ? trees->check_ms : next_ms;
+    }
     if (next_ms != UINT64_MAX)
         uv_timer_start(timer, on_timer, next_ms - now, 0);
 }
@@ -421,8 +468,12 @@ struct trees *trees_new(uv_loop_t *loop, const char *directory, const struct tre
 
 void trees_close(struct trees *trees, void (*done)(void *data), void *data)
 {
+    struct tree *tree, *next;
+
     trees->closed = done;
     trees->closed_data = data;
+    HASH_ITER (hh, trees->by_hash, tree, next)
+        end_restoring(tree);
     uv_timer_stop(&trees->timer);
     if (!trees->is_working)
         uv_close((uv_handle_t *)&trees->timer, on_timer_closed);
@@ -482,22 +533,61 @@ enum tree_status tree_request_status(const struct tree_request *request, const c
     return request->tree->status;
 }
 
+static void ignore_wake(void *data)
+{
+}
+
+bool trees_restore(struct trees *trees, const char *hash)
+{
+    const struct tree *known = find(trees, hash);
+    struct tree_request *request;
+
+    if (known != NULL && known->status != TREE_READY)
+        return true;
+    if (tree_disk_has(trees->directory, hash))
+        return false;
+    log_warn("%s/%s has vanished, with the files of a unit: fetching them again", trees->directory, hash);
+    request = trees_request(trees, hash, ignore_wake, NULL);
+    if (request->tree->status == TREE_READY)
+        tree_request_release(request);
+    else
+        request->tree->restoring = request;
+    return true;
+}
+
+static bool is_wanted(const struct trees *trees, const struct strlist *used, const char *hash)
+{
+    return find(trees, hash) != NULL || strlist_sorted_has(used, hash);
+}
+
 /* The names go at once, so that no later request finds a tree that the thread is about to delete. */
 void trees_collect(struct trees *trees, const struct strlist *used)
 {
-    _cleanup_(strlist_done) struct strlist hashes = {0};
+    _cleanup_(strlist_done) struct strlist hashes = {0}, before = trees->kept;
+    struct tree *tree, *next;
 
+    HASH_ITER (hh, trees->by_hash, tree, next)
+        if (!strlist_sorted_has(used, tree->hash))
+            end_restoring(tree);
+    trees->kept = (struct strlist){0};
     tree_disk_list(trees->directory, &hashes);
+    strlist_sort(&hashes);
+    for (size_t i = 0; i < before.count; i++) /* A tree may have vanished since the last check. */
+        if (!strlist_sorted_has(&hashes, before.items[i]) && is_wanted(trees, used, before.items[i]))
+            strlist_add(&trees->kept, before.items[i]);
     for (size_t i = 0; i < hashes.count; i++) {
-        if (find(trees, hashes.items[i]) != NULL || strlist_sorted_has(used, hashes.items[i]))
+        if (is_wanted(trees, used, hashes.items[i])) {
+            strlist_add(&trees->kept, hashes.items[i]);
             continue;
+        }
         tree_disk_discard(trees->directory, hashes.items[i]);
         trees->must_sweep = true;
     }
+    strlist_sort(&trees->kept);
     /* An earlier fleetd may have left something behind. */
     trees->must_sweep = trees->must_sweep || !trees->has_swept;
     trees->has_swept = true;
-    if (trees->must_sweep)
+    if (trees->must_sweep || trees->kept.count > 0)
         step_soon(trees);
 }
 

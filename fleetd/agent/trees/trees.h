@@ -57,8 +57,12 @@ void tree_request_release(struct tree_request *request);
 /* *ret_text says what the tree waits for, or why it has failed. It is borrowed until the loop runs again. */
 enum tree_status tree_request_status(const struct tree_request *request, const char **ret_text);
 
-/* Deletes the trees that have no request and are not in 'used', which is sorted. */
+/* Deletes the trees that have no request and are not in 'used', which is sorted. The others are checked
+ * every few seconds, and restored if they vanish: a mount may hide them, or somebody may delete them. */
 void trees_collect(struct trees *trees, const struct strlist *used);
+
+/* Returns whether a tree that is in use has vanished, and then fetches it again. */
+bool trees_restore(struct trees *trees, const char *hash);
 
 void trees_receive(struct trees *trees, const Fleet__FilesReply *reply);
 
