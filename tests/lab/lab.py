@@ -16,6 +16,8 @@ Three kinds of process serve a lab, each with one job:
      `- keeper  owns the mounts and the network namespace with the switch (a bridge); sleeps
     supervisor  one per running host: makes the host, then is the parent of its PID 1
 
+A lab can have virtual machines, too: see vm.py.
+
 Invariants:
 - Nothing is mounted in the machine's mount namespace and nothing added to its network: all of it lives in the
   keeper's namespaces and goes when they go.
@@ -50,9 +52,10 @@ from disks import make_disks  # noqa: E402
 from host import HOST_ENVIRONMENT, CommandFailed, Host  # noqa: E402
 from kernel import (PYTHON, REMOVE_DEADLINE_S, LabError, ProcessRecord, cgroup_name, is_running,  # noqa: E402
                     loop_devices_of, process_record, start_time, wait_until)
+from vm import VM, serve_addresses  # noqa: E402
 
 # All that a test needs comes from here.
-__all__ = ["CommandFailed", "Host", "Lab", "LabError", "loop_devices_of", "start_time", "wait_until"]
+__all__ = ["CommandFailed", "Host", "Lab", "LabError", "VM", "loop_devices_of", "start_time", "wait_until"]
 
 JANITOR = Path(__file__).resolve().parent / "harness/janitor.py"
 # Not /tmp: that is often a tmpfs, and the hosts' disks should be disks.
@@ -71,12 +74,13 @@ class Lab:
     disk_mb     puts every host's /var/lib/fleet on an ext4 file system of this size; or a dict from host number to
                 size, for some of them
     directory   where to keep it; must not exist. By default a new one in BASE_DIR
+    vms         so many virtual machines follow the other hosts; 'vm_image' is their image (vm_image.py)
     """
 
     def __init__(self, hosts: int = 3, build: Path | None = None, disk_mb: int | dict[int, int] | None = None,
-                 directory: Path | None = None) -> None:
-        if not 1 <= hosts <= HOSTS_MAX:
-            raise LabError(f"a lab has 1 to {HOSTS_MAX} hosts, not {hosts}")
+                 directory: Path | None = None, vms: int = 0, vm_image: Path | None = None) -> None:
+        if not 1 <= hosts + vms <= HOSTS_MAX:
+            raise LabError(f"a lab has 1 to {HOSTS_MAX} hosts, not {hosts + vms}")
         if os.geteuid() != 0:
             raise LabError("the lab needs root")
         self.build = build
@@ -95,13 +99,19 @@ class Lab:
         self.owner = process_record(os.getpid())
         self.hosts = [Host(self, number, uuid.uuid4().hex) for number in range(1, hosts + 1)]
         self.disk_mb = disk_mb if isinstance(disk_mb, dict) else {h.number: disk_mb for h in self.hosts if disk_mb}
+        self.hosts += [VM(self, hosts + number, uuid.uuid4().hex) for number in range(1, vms + 1)]
         self.save()
         with defer_signals():
             self._start_janitor()
         try:
             self._start_keeper()
-            for host in self.hosts:
+            for host in self.hosts[:hosts]:
                 make_disks(self, host)
+            for vm in self.vms:
+                assert vm_image is not None
+                vm.make(vm_image)
+            if vms:
+                serve_addresses(self)
             for host in self.hosts:
                 host.boot_begin()
             for host in self.hosts:
@@ -132,6 +142,10 @@ class Lab:
         raise LabError(f"there is no {name} in {self.dir}, only {', '.join(host.name for host in self.hosts)}")
 
     @property
+    def vms(self) -> list[VM]:
+        return [host for host in self.hosts if isinstance(host, VM)]
+
+    @property
     def keeper_pid(self) -> int:
         if not is_running(self.keeper):
             raise LabError(f"the lab in {self.dir} is not running")
@@ -149,7 +163,8 @@ class Lab:
                  "build": str(self.build) if self.build else None,
                  "hosts": [{"number": h.number, "name": h.name, "ip": h.ip, "ip6": h.ip6, "machine_id": h.machine_id,
                             "process": h.process, "is_cut": h.is_cut, "deaf_to": sorted(h.deaf_to),
-                            "mute_to": sorted(h.mute_to), "loss_percent": h.loss_percent} for h in self.hosts]}
+                            "mute_to": sorted(h.mute_to), "loss_percent": h.loss_percent, "is_vm": isinstance(h, VM)}
+                           for h in self.hosts]}
         fresh = self.dir / f"state.json.{threading.get_ident()}~"
         fresh.write_text(json.dumps(state, indent=1) + "\n")
         fresh.rename(self.dir / "state.json")
@@ -166,7 +181,8 @@ class Lab:
         lab.held, lab.owner, lab.keeper, lab._janitor = state["held"], state["owner"], state["keeper"], None
         lab.hosts = []
         for known in state["hosts"]:
-            host = Host(lab, known["number"], known["machine_id"])
+            host = (VM if known["is_vm"] else Host)(lab, known["number"], known["machine_id"])
+            host.ip = known["ip"]
             host.process, host.is_cut, host.loss_percent = known["process"], known["is_cut"], known["loss_percent"]
             host.deaf_to, host.mute_to = set(known["deaf_to"]), set(known["mute_to"])
             host._filtered = bool(host.deaf_to or host.mute_to or host.loss_percent)
@@ -217,8 +233,8 @@ class Lab:
         for host in self.hosts:
             for supervisor in host._supervisors:
                 supervisor.wait(REMOVE_DEADLINE_S)
-                assert supervisor.stdout is not None
-                supervisor.stdout.close()
+                if supervisor.stdout is not None:
+                    supervisor.stdout.close()
         if janitor.returncode != 0:
             raise LabError(f"the lab in {self.dir} could not be removed: {errors}")
 

@@ -21,6 +21,7 @@ import subprocess
 import sys
 import tempfile
 import uuid
+from collections.abc import Callable
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent / "harness"))
@@ -96,13 +97,18 @@ def installed(release: str, arch: str = "") -> Path:
     if not re.fullmatch(r"[a-z0-9]*", arch):
         raise LabError(f"an architecture has a name like arm64, not {arch!r}")
     packages = cross_packages(arch) if arch else packages_for("long", "containers")
-    name = f"{arch}-{release}" if arch else release
-    root = CACHE / f"{name}-{hashlib.sha256(' '.join(packages).encode()).hexdigest()[:12]}"
+    return cached(f"{arch}-{release}" if arch else release, " ".join(packages), f"{arch}lock",
+                  lambda root: install(release, packages, root))
+
+
+def cached(name: str, recipe: str, lock_name: str, make: Callable[[Path], None]) -> Path:
+    """A directory in CACHE. 'make' creates it once for each recipe, and those of other recipes are removed when unused."""
+    root = CACHE / f"{name}-{hashlib.sha256(recipe.encode()).hexdigest()[:12]}"
     CACHE.mkdir(mode=0o700, parents=True, exist_ok=True)  # There are setuid programs in it.
-    with open(CACHE / f"{arch}lock", "w") as lock:
+    with open(CACHE / lock_name, "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not root.exists():
-            install(release, packages, root)
+            make(root)
             for old in CACHE.glob(f"{name}-*"):
                 if old != root:
                     remove_unused(old)

@@ -42,9 +42,11 @@ sys.dont_write_bytecode = not sys.pycache_prefix  # The checkout may belong to s
 import patience  # noqa: E402  (the path comes first)
 import release  # noqa: E402
 import sanitizers  # noqa: E402
+import vm_image  # noqa: E402
 from fleet import TOP, Cluster  # noqa: E402
 from lab import BASE_DIR, Lab, LabError, exit_on_signals  # noqa: E402
 from testing import Needs, NotHere  # noqa: E402
+from vm_fleet import add_vms  # noqa: E402
 
 JOURNAL_LINES = 150
 DISTURBED_S = 1.0  # Of a test's time: then its failure is not taken for the product's.
@@ -114,7 +116,8 @@ class Stage:
     """A lab, and a cluster in it when a test asks for one; for one test, or in turn for those of a SHARED module."""
 
     def __init__(self, needs: Needs, build: Path) -> None:
-        self.lab = Lab(needs.hosts, build=build, disk_mb=needs.disk_mb)
+        self.lab = Lab(needs.hosts, build=build, disk_mb=needs.disk_mb, vms=needs.vms,
+                       vm_image=vm_image.built() if needs.vms else None)
         self.needs = needs
         self.cluster: Cluster | None = None
         self.reported = ""
@@ -125,6 +128,7 @@ class Stage:
             self.cluster = Cluster(self.lab, conf=self.needs.conf,
                                    hosts=self.lab.hosts[:self.needs.hosts - self.needs.spare])
             self.cluster.start()
+            add_vms(self.cluster, self.lab.vms)
         function(**{name: getattr(self, name) for name in wanted})
 
     def reports(self) -> str:

@@ -367,13 +367,16 @@ class Host:
                 f"{rules(self.deaf_to, 'saddr')}{loss}}}\n"
                 "chain out {\ntype filter hook output priority 0\noifname lo accept\n"
                 f"{rules(self.mute_to, 'daddr')}}}\n}}\n")
-        result = subprocess.run(["nsenter", f"--net=/proc/{self.pid1}/ns/net", "--", "nft", "-f", "-"], input=text,
-                                text=True, capture_output=True)
+        result = subprocess.run(self._network_command(["nft", "-f", "-"]), input=text, text=True, capture_output=True)
         if result.returncode != 0:
             raise LabError(f"nft: {result.stderr.strip()}")
         self._filtered = True
 
     _filtered = False
+
+    def _network_command(self, argv: Sequence[str]) -> list[str]:
+        """Like command(), but it works in a frozen host, too."""
+        return ["nsenter", f"--net=/proc/{self.pid1}/ns/net", "--", *argv]
 
 
 class CommandFailed(subprocess.CalledProcessError):

@@ -25,6 +25,7 @@ class Needs:
 
     hosts: int = 3
     spare: int = 0  # So many of them, the last ones, are left without fleet: for Cluster.add().
+    vms: int = 0  # Virtual machines, which follow the hosts in lab.hosts. They install the Debian package.
     deadline_s: float = 120
     disk_mb: int | dict[int, int] | None = None
     conf: dict[str, str] = field(default_factory=dict)  # For fleet.conf on every host.
