@@ -21,6 +21,7 @@ fleetd_leader_libleader_a_SOURCES = \
 	fleetd/leader/lease_grants.c fleetd/leader/lease_grants.h \
 	fleetd/leader/members.c fleetd/leader/members.h \
 	fleetd/leader/prober.c fleetd/leader/prober.h \
+	fleetd/leader/images/resolve.c fleetd/leader/images/resolve.h \
 	fleetd/leader/reboots/orders.c fleetd/leader/reboots/orders.h \
 	fleetd/leader/registrations.c fleetd/leader/registrations.h \
 	fleetd/leader/relocation.c fleetd/leader/relocation.h \
@@ -113,7 +114,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/homes/clean.c \
 	fleetd/api/homes/homes.c fleetd/api/homes/homes.h \
 	fleetd/api/homes/move.c \
-	fleetd/api/images/digests.c fleetd/api/images/digests.h fleetd/api/images/pull.c \
+	fleetd/api/images/digests.c fleetd/api/images/digests.h fleetd/api/images/pull.c fleetd/api/images/pull.h \
 	fleetd/api/labels.c fleetd/api/labels.h \
 	fleetd/api/metrics.c fleetd/api/metrics.h \
 	fleetd/api/older_leader.c fleetd/api/older_leader.h \
@@ -433,6 +434,10 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/placement/plan.c fleetd/scheduler/placement/plan.h \
 	fleetd/scheduler/placement/recheck.c fleetd/scheduler/placement/recheck.h \
 	fleetd/scheduler/placement/trial_plan.c \
+	fleetd/scheduler/images/disputes.c fleetd/scheduler/images/disputes.h \
+	fleetd/scheduler/images/inquiry.c fleetd/scheduler/images/inquiry.h \
+	fleetd/scheduler/images/query.c fleetd/scheduler/images/query.h \
+	fleetd/scheduler/images/registry_auth.c fleetd/scheduler/images/registry_auth.h \
 	fleetd/scheduler/prepare/digests.c fleetd/scheduler/prepare/digests.h \
 	fleetd/scheduler/prepare/old_copy.c fleetd/scheduler/prepare/old_copy.h \
 	fleetd/scheduler/prepare/requests.c fleetd/scheduler/prepare/requests.h \

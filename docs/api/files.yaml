@@ -212,9 +212,10 @@ paths:
   /fleet/v1/pull:
     post:
       operationId: pullImage
-      summary: Let a machine pull an image by its tag, and return the digest
+      summary: Let machines pull an image by its tag, and return the digest
       description: >-
-        Changes no unit. To run the digest, store the container with the option Digest= in its section X-Fleet-Quadlet.
+        Changes no unit. To run the digest, store the container with the option Digest= in its section X-Fleet-Quadlet,
+        and with a ResolvedBy= there for each item of resolvedBy. Without these, the digest binds all machines.
         While the response has pending, repeat the request with its machineID.
       x-role: operator
       requestBody:
@@ -225,18 +226,21 @@ paths:
           properties:
             image: {type: string}
             unit: {type: string, description: "Prefers a machine of this unit."}
-            machineID: {type: string, description: "Prefers this machine."}
-            options: {type: array, items: {$ref: UnitOption}, description: "Of the container. Flags such as --tls-verify in PodmanArgs= apply."}
+            machineID: {type: string, description: "Prefers this machine, if it fits the unit."}
+            options: {type: array, items: {$ref: UnitOption}, description: "Of the container. Flags such as --tls-verify in PodmanArgs= apply. Only machines that fit these options are asked."}
       responses:
         200:
-          description: The digest, or that the pull goes on.
+          description: The digest; or that the pull goes on; or only a warning, if no machine fits a unit that is not stored yet.
           schema:
             type: object
             properties:
               machineID: {type: string}
               digest: {type: string}
               pending: {type: boolean}
-        409: {$ref: Failure, description: "The pull has failed, or no machine has Podman."}
+              trusted: {type: boolean, description: "The machine may keep the cluster's data, so the digest serves other units, too."}
+              resolvedBy: {type: array, items: {type: string}, description: "The ids of the machines that have named the digest."}
+              warning: {type: string}
+        409: {$ref: Failure, description: "The pull has failed, machines name different digests, or no machine fits."}
 
 components:
   schemas:

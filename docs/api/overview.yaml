@@ -120,6 +120,7 @@ components:
         quadletFile: {type: string, description: "This and the next two members are as in Unit."}
         image: {type: string}
         imageDigest: {type: string}
+        imageResolvedBy: {type: array, items: {type: string}}
         global: {type: boolean}
         job: {type: boolean}
         replicas: {$ref: Count}

@@ -167,6 +167,7 @@ components:
         quadletFile: {type: string, description: "Of a container or pod: the name of its Quadlet file."}
         image: {type: string, description: "Of a container: its Image=."}
         imageDigest: {type: string, description: "The digest that this revision runs, once a machine has resolved the tag."}
+        imageResolvedBy: {type: array, items: {type: string}, description: "The ids of the machines that have named that digest."}
         hash: {type: string}
         target: {type: string, description: "The machine on which the unit is placed."}
         global: {type: boolean}

@@ -85,6 +85,7 @@ components:
           quadletFile: {type: string, description: "Of a container or pod: the name of its Quadlet file."}
           image: {type: string, description: "Of a container: its Image=."}
           imageDigest: {type: string, description: "The digest that this revision runs, once a machine has resolved the tag."}
+          imageResolvedBy: {type: array, items: {type: string}, description: "The ids of the machines that have named that digest."}
           hash: {type: string}
           state:
             type: string
@@ -159,7 +160,7 @@ components:
             required: [name, event, at]
             properties:
               name: {type: string}
-              event: {type: string, enum: [started, stopped, unloaded, restarted, scaled, placed, unplaced, destroyed]}
+              event: {type: string, enum: [started, stopped, unloaded, restarted, scaled, placed, unplaced, destroyed, resolved]}
               at: {$ref: Time}
               machineID: {type: string}
               user: {type: string}

@@ -198,6 +198,7 @@ components:
         quadletFile: {type: string, description: "Of a container or pod: the name of its Quadlet file."}
         image: {type: string, description: "Of a container: its Image=."}
         imageDigest: {type: string, description: "The digest that this revision runs, once a machine has resolved the tag."}
+        imageResolvedBy: {type: array, items: {type: string}, description: "The ids of the machines that have named that digest."}
         generation: {$ref: Count, description: "Increases with every change that is requested for the unit."}
         reason: {type: string, description: "Explains the placement, or why there is none."}
         labels: {$ref: Labels}

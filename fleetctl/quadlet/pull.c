@@ -12,7 +12,7 @@
 
 /* Each request waits for a moment. The next one names the machine, which goes on with the same pull. */
 static int resolve(struct ctl *ctl, const struct apply_file *file, const struct requirements *requirements,
-                   json_t *digests, struct err *err)
+                   json_t *replies, struct err *err)
 {
     const char *image = requirements->quadlet->image, *unit = file->name;
     const uint64_t end_ms = now_ms() + prepare_timeout_ms(&requirements->prepare);
@@ -28,8 +28,11 @@ static int resolve(struct ctl *ctl, const struct apply_file *file, const struct 
             return err_set(err, -EPROTO, "--pull requires fleet 2.10.0 or newer on all machines");
         if (r < 0)
             return err_prefix(err, r == -EEXIST ? -EINVAL : r, "image %s of unit %s", image, unit);
-        if (quadlet_digest_is_valid(ctl_api_text(reply, "digest")))
-            return json_object_set(digests, image, json_object_get(reply, "digest"));
+        if (ctl_api_text(reply, "warning")[0] != '\0')
+            print_warning("image %s of unit %s: %s", image, unit, ctl_api_text(reply, "warning"));
+        if (quadlet_digest_is_valid(ctl_api_text(reply, "digest")) ||
+            ctl_api_text(reply, "warning")[0] != '\0')
+            return json_object_set(replies, image, reply);
         if (!json_is_true(json_object_get(reply, "pending")))
             return err_set(err, -EPROTO, "image %s of unit %s: the response has no digest", image, unit);
         if (is_first)
@@ -40,9 +43,26 @@ static int resolve(struct ctl *ctl, const struct apply_file *file, const struct 
                    unit);
 }
 
+/* The machines that fit one unit have no say for another one, unless they are trusted. */
+static bool serves_all_units(const json_t *reply)
+{
+    return json_object_get(reply, "digest") != NULL && !json_is_false(json_object_get(reply, "trusted"));
+}
+
+static void set_digest(struct unit_file *file, const json_t *reply)
+{
+    const json_t *machine_id;
+    size_t i;
+
+    quadlet_set_digest(file, ctl_api_text(reply, "digest"));
+    json_array_foreach (json_object_get(reply, "resolvedBy"), i, machine_id)
+        if (json_is_string(machine_id))
+            unit_file_add(file, QUADLET_SECTION, QUADLET_RESOLVER_OPTION, json_string_value(machine_id));
+}
+
 int pull_images(struct apply_files *files, struct ctl *ctl, struct err *err)
 {
-    _cleanup_(json_decrefp) json_t *digests = json_object(); /* By image. */
+    _cleanup_(json_decrefp) json_t *replies = json_object(); /* By image. */
 
     for (size_t i = 0; i < files->count; i++) {
         struct apply_file *file = &files->items[i];
@@ -57,13 +77,13 @@ int pull_images(struct apply_files *files, struct ctl *ctl, struct err *err)
                               r->quadlet->image);
             continue;
         }
-        if (json_object_get(digests, image) == NULL) {
-            const int code = resolve(ctl, file, r, digests, err);
+        if (!serves_all_units(json_object_get(replies, image))) {
+            const int code = resolve(ctl, file, r, replies, err);
 
             if (code < 0)
                 return code;
         }
-        quadlet_set_digest(file->local->file, ctl_api_text(digests, image));
+        set_digest(file->local->file, json_object_get(replies, image));
     }
     return 0;
 }

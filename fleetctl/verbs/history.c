@@ -53,6 +53,20 @@ static char *cell_digest(struct ctl *ctl, const json_t *entity)
     return xasprintf("%.*s", ctl->options.full ? INT_MAX : (int)strlen("sha256:") + 12, digest);
 }
 
+static char *cell_resolved_by(struct ctl *ctl, const json_t *entity)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+    json_t *machine_id;
+    size_t i;
+
+    json_array_foreach (json_object_get(entity, "imageResolvedBy"), i, machine_id) {
+        _cleanup_(json_decrefp) json_t *machine = json_pack("{s:O}", "machineID", machine_id);
+
+        strlist_take(&names, listing_hostname(ctl, machine));
+    }
+    return strlist_join(&names, ",");
+}
+
 static char *cell_hash(struct ctl *ctl, const json_t *entity)
 {
     return xasprintf("%.*s", ctl->options.full ? 40 : 7, ctl_api_text(entity, "hash"));
@@ -111,8 +125,9 @@ static const struct listing rollouts = {rollout_fields, ARRAY_SIZE(rollout_field
                                         "unit,revision,state,progress,changed?,reason"};
 
 static const struct listing_field history_fields[] = {
-    {"revision", cell_revision}, {"state", cell_state},   {"created", cell_created}, {"user", cell_user},
-    {"message", cell_message},   {"reason", cell_reason}, {"hash", cell_hash},       {"digest", cell_digest},
+    {"revision", cell_revision}, {"state", cell_state},     {"created", cell_created},
+    {"user", cell_user},         {"message", cell_message}, {"reason", cell_reason},
+    {"hash", cell_hash},         {"digest", cell_digest},   {"resolved-by", cell_resolved_by},
 };
 
 static const struct listing revisions = {history_fields, ARRAY_SIZE(history_fields),

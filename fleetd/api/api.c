@@ -13,6 +13,7 @@
 #include "fleetd/api/admin/backup.h"
 #include "fleetd/api/authorize.h"
 #include "fleetd/api/events/events.h"
+#include "fleetd/api/images/pull.h"
 #include "fleetd/api/overview/overview.h"
 #include "fleetd/api/placement/cluster.h"
 #include "fleetd/api/plan/plan.h"
@@ -294,6 +295,7 @@ void api_free(struct api *api)
     api_backup_end_all(api);
     api_cluster_forget(api);
     api_overview_forget(api);
+    api_pull_forget(api);
     api_restart_free(api);
     catalog_free(api->catalog);
     free(api->cluster_metrics);

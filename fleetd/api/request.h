@@ -51,6 +51,7 @@ struct api_hosts;
 struct api_overview;
 struct api_pipe;
 struct api_plan;
+struct api_pull;
 struct api_wait;
 struct api_wait_name;
 
@@ -137,6 +138,7 @@ struct api {
     struct api_hosts *following; /* Requests that follow a journal. */
     struct api_pipe *pipes;      /* Open exchanges with the pipes of jobs. */
     struct api_plan *plans;      /* Those that have a next step. */
+    struct api_pull *pulls;      /* Those whose clients are to ask again. */
     struct api_cluster_wait *cluster_waits;
     struct api_events_read *event_reads; /* Those that wait. */
     struct api_cluster_pages *cluster_pages;

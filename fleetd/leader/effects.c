@@ -2,6 +2,7 @@
 #include <config.h>
 
 #include "fleetd/leader/effects.h"
+#include "fleetd/leader/images/resolve.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -434,6 +435,7 @@ void leader_carry_out(struct leader *leader, struct effects *effects)
                           "the machine was silent for too long, or is not a member");
             break;
         case EFFECT_PREPARE: do_prepare(leader, effect); break;
+        case EFFECT_RESOLVE: leader_resolve_image(leader, effect); break;
         case EFFECT_RUNS_NOTED: do_runs_noted(leader, effect); break;
         case EFFECT_SHUTDOWN_READY: do_shutdown_ready(leader, effect); break;
         case EFFECT_SERVICES:

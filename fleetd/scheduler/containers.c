@@ -4,7 +4,7 @@
 #include "fleetd/scheduler/containers.h"
 
 #include "base/alloc.h"
-#include "fleetd/scheduler/credentials.h"
+#include "fleetd/scheduler/images/registry_auth.h"
 #include "raftstore/registry/addresses.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/images/digests.h"
@@ -28,14 +28,14 @@ void pod_list_members(const struct registry_unit *pod, const struct registry_con
 }
 
 /* A rollback to any revision of the history finds its image on the machine. */
-static void add_kept_images(const struct registry_unit *owner, struct strlist *ret)
+static void add_kept_images(const struct registry_unit *owner, const char *machine_id, struct strlist *ret)
 {
     for (size_t i = 0; i < owner->revision_count; i++) {
         const struct registry_content *content = owner->revisions[i].content;
         const struct requirements *r = registry_requirements(owner, content);
         const char *digest = r->quadlet != NULL && r->quadlet->image_kind == QUADLET_IMAGE_DIGEST
                                  ? strchr(r->quadlet->image, '@') + 1
-                                 : registry_digest_of(content, r);
+                                 : registry_digest_on(content, r, machine_id);
 
         if (digest[0] != '\0' && !strlist_has(ret, digest))
             strlist_add(ret, digest);
@@ -63,19 +63,23 @@ void share_container_fill(const struct registry *registry, const char *machine_i
 
     if (requirements == NULL || requirements->quadlet == NULL)
         return;
-    ret->image_digest = (char *)registry_digest_of(content, requirements);
+    ret->image_digest = (char *)registry_digest_on(content, requirements, machine_id);
     if (quadlet_pulls(requirements->quadlet))
-        ret->registry_auth = share_registry_auth(registry, machine_id);
+        lists->registry_auth = registry_auth_for(registry, machine_id, requirements->quadlet->image);
+    if (lists->registry_auth != NULL)
+        ret->registry_auth =
+            (ProtobufCBinaryData){strlen(lists->registry_auth), (uint8_t *)lists->registry_auth};
     add_needed_hosts(registry, &requirements->service.needs, &lists->needed_hosts);
     ret->needed_hosts = lists->needed_hosts.items;
     ret->n_needed_hosts = lists->needed_hosts.count;
-    add_kept_images(registry_history_owner(registry, unit), &lists->kept_images);
+    add_kept_images(registry_history_owner(registry, unit), machine_id, &lists->kept_images);
     ret->kept_images = lists->kept_images.items;
     ret->n_kept_images = lists->kept_images.count;
 }
 
 void share_container_done(struct share_container *lists)
 {
+    free(lists->registry_auth);
     strlist_done(&lists->kept_images);
     strlist_done(&lists->needed_hosts);
 }

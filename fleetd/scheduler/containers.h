@@ -12,6 +12,7 @@ void pod_list_members(const struct registry_unit *pod, const struct registry_con
 /* The lists that a ShareUnit borrows. */
 struct share_container {
     struct strlist kept_images, needed_hosts;
+    char *registry_auth;
 };
 
 /* Fills the members of 'ret' for the revision 'content' of the unit, if that is a Quadlet file. */

@@ -78,15 +78,6 @@ void share_credentials_of_template(const struct registry *registry, const char *
     fill(registry, machine_id, NULL, &template->requirements->credentials, ret);
 }
 
-ProtobufCBinaryData share_registry_auth(const struct registry *registry, const char *machine_id)
-{
-    const struct registry_credential *credential = registry_credential(registry, QUADLET_REGISTRY_AUTH);
-
-    if (!registry_credential_is_set(credential) || !registry_credential_allows(credential, machine_id))
-        return (ProtobufCBinaryData){0};
-    return (ProtobufCBinaryData){.len = credential->size, .data = credential->value};
-}
-
 void share_credentials_done(struct share_credentials *credentials)
 {
     free(credentials->messages);

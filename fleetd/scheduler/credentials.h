@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The credentials in a share. This is the only place where a value leaves the registry for a machine. A
- * machine gets a value only if the registry says that it runs a revision that needs it, or if the leader has
- * chosen it to prepare one: its reports do not count. */
+/* The credentials in a share. Only here and in images/registry_auth.h does a value leave the registry for a
+ * machine. A machine gets a value only if the registry says that it runs a revision that needs it, or if the
+ * leader has chosen it to prepare one: its reports do not count. */
 #pragma once
 
 #include "raftstore/registry/registry.h"
@@ -28,8 +28,6 @@ void share_credentials_to_prepare(const struct registry *registry, const char *m
 /* For a template that systemd instantiates for a unit that the machine is assigned. */
 void share_credentials_of_template(const struct registry *registry, const char *machine_id,
                                    const struct registry_unit *template, struct share_credentials *ret);
-/* The credential for the machine's pulls of images; empty: there is none that it may get. Borrowed. */
-ProtobufCBinaryData share_registry_auth(const struct registry *registry, const char *machine_id);
 
 void share_credentials_done(struct share_credentials *credentials);
 

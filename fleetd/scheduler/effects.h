@@ -41,6 +41,9 @@ enum effect_kind {
     /* Send machine_id a share that asks it to prepare names[0] (scheduler_prepared_hash()). 'request' is the
      * request's number; 0: the request ends. */
     EFFECT_PREPARE,
+    /* Ask machine_id for the digest of the image in the unit file with the hash names[1], a revision of
+     * names[0]. Then call scheduler_take_pull_reply(). */
+    EFFECT_RESOLVE,
     EFFECT_RUNS_NOTED, /* Tell machine_id that the registry has its runs 'invocations'. */
     EFFECT_LOG, /* Write 'text' to the journal: a decision that was carried out. It is about machine_id and
                    names[0], if these are set. */

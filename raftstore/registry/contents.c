@@ -62,6 +62,7 @@ static void free_if_unused(struct registry_content *content)
 {
     if (content->references > 0 || content->pins > 0)
         return;
+    free(content->resolutions);
     free(content->record);
     free((char *)content->text);
     free(content);

@@ -69,6 +69,8 @@ static unsigned level_of_changes(const Fleet__ChangeMachines *command)
 
 static unsigned level_of_unit(const Fleet__UnitChange *change)
 {
+    if (change->n_resolutions > 0)
+        return FEATURE_LEVEL_RESOLUTIONS;
     if (change->is_quadlet || change->digest[0] != '\0')
         return FEATURE_LEVEL_CONTAINERS;
     if (change->is_application)
@@ -170,7 +172,8 @@ unsigned level_of_command(const Fleet__Command *command)
     case FLEET__COMMAND__BODY_NOTE_EVENTS: return FEATURE_LEVEL_EVENTS;
     case FLEET__COMMAND__BODY_CHANGE_HOMES: return FEATURE_LEVEL_APPLICATIONS;
     case FLEET__COMMAND__BODY_CHANGE_REBOOTS: return FEATURE_LEVEL_REBOOTS;
-    case FLEET__COMMAND__BODY_PIN_IMAGES: return FEATURE_LEVEL_CONTAINERS;
+    case FLEET__COMMAND__BODY_PIN_IMAGES:
+        return command->pin_images->n_resolutions > 0 ? FEATURE_LEVEL_RESOLUTIONS : FEATURE_LEVEL_CONTAINERS;
     case FLEET__COMMAND__BODY__NOT_SET:
     case _FLEET__COMMAND__BODY__CASE_IS_INT_SIZE: break;
     }

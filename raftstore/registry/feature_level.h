@@ -50,6 +50,8 @@
 #define FEATURE_LEVEL_APPLICATIONS 9u
 /* Units can be Quadlet files, and their revisions have the digests of images. */
 #define FEATURE_LEVEL_CONTAINERS 10u
+/* The registry records which machines have named the digest of an image. */
+#define FEATURE_LEVEL_RESOLUTIONS 11u
 /* The registry has the queue of rolling reboots. */
 #define FEATURE_LEVEL_REBOOTS 10u
 /* A failed run, too, gives a loaded sticky unit its home. */

@@ -52,6 +52,8 @@ struct registry_content {
     unsigned pins;                    /* By snapshots that are being written. They keep only the memory. */
     struct registry_file *manifest;   /* files.h; NULL: the unit has no files. */
     char digest[QUADLET_DIGEST_SIZE]; /* Of its image (images/digests.h); "": none. It is set only once. */
+    struct registry_resolution *resolutions; /* The digests that machines have named, the oldest first. */
+    size_t resolution_count, resolution_capacity;
     uint8_t *record; /* The content as a snapshot record, with the record's length before it. */
     size_t record_size;
     UT_hash_handle hh;

@@ -349,6 +349,8 @@ static int restore_record(struct registry *registry, const Fleet__SnapshotRecord
     case FLEET__SNAPSHOT_RECORD__RECORD_EVENT: return registry_restore_event(registry, record->event, err);
     case FLEET__SNAPSHOT_RECORD__RECORD_HOME: return registry_restore_home(registry, record->home, err);
     case FLEET__SNAPSHOT_RECORD__RECORD_DIGEST: return registry_restore_digest(registry, record->digest, err);
+    case FLEET__SNAPSHOT_RECORD__RECORD_RESOLUTION:
+        return registry_restore_resolution(registry, record->resolution, err);
     case FLEET__SNAPSHOT_RECORD__RECORD_REBOOT: return registry_restore_reboot(registry, record->reboot, err);
     case FLEET__SNAPSHOT_RECORD__RECORD_PROBLEM:
         return registry_restore_problem(registry, record->problem, err);
@@ -447,6 +449,8 @@ static int restore_all(struct registry *registry, Fleet__SnapshotHeader *header,
         r = restore_records(registry, reader, header->reboots, FLEET__SNAPSHOT_RECORD__RECORD_REBOOT);
     if (r >= 0)
         r = restore_records(registry, reader, header->digests, FLEET__SNAPSHOT_RECORD__RECORD_DIGEST);
+    if (r >= 0)
+        r = restore_records(registry, reader, header->resolutions, FLEET__SNAPSHOT_RECORD__RECORD_RESOLUTION);
     if (r >= 0)
         r = restore_records(registry, reader, header->addresses, FLEET__SNAPSHOT_RECORD__RECORD_ADDRESS);
     return r;

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "raftstore/registry/file_state.h"
+#include "raftstore/registry/images/digests.h"
 #include "raftstore/registry/registry.h"
 #include "raftstore/registry/snapshots/sealing.h"
 #include "raftstore/registry/state.h"
@@ -445,6 +446,21 @@ static void add_digests(struct strbuf *to, const struct registry *registry)
     }
 }
 
+static void add_resolutions(struct strbuf *to, const struct registry *registry)
+{
+    Fleet__ImageResolution message;
+    Fleet__SnapshotRecord record = FLEET__SNAPSHOT_RECORD__INIT;
+
+    record.record_case = FLEET__SNAPSHOT_RECORD__RECORD_RESOLUTION;
+    record.resolution = &message;
+    for (struct registry_content *content = registry->contents; content != NULL; content = content->hh.next)
+        for (size_t i = 0; i < content->resolution_count; i++) {
+            registry_resolution_message(&content->resolutions[i], &message);
+            message.hash = content->hash;
+            add_record(to, &record);
+        }
+}
+
 static void add_reboots(struct strbuf *to, const struct registry *registry)
 {
     Fleet__SnapshotReboot message;
@@ -628,8 +644,10 @@ static void make_header(struct registry_snapshot *snapshot, const struct registr
     message.problems = HASH_COUNT(registry->problems);
     message.homes = HASH_COUNT(registry->homes) + HASH_COUNT(registry->orphan_homes);
     for (const struct registry_content *content = registry->contents; content != NULL;
-         content = content->hh.next)
+         content = content->hh.next) {
         message.digests += content->digest[0] != '\0';
+        message.resolutions += content->resolution_count;
+    }
     message.reboots = HASH_COUNT(registry->reboots.entries);
     message.addresses = HASH_COUNT(registry->addresses);
     authorities.issuing = &issuing;
@@ -685,6 +703,7 @@ static struct registry_snapshot *snapshot_begin(struct registry *registry, bool 
     add_homes(&tail, registry);
     add_reboots(&tail, registry);
     add_digests(&tail, registry);
+    add_resolutions(&tail, registry);
     for (const struct registry_address *address = registry->addresses; address != NULL;
          address = address->hh.next)
         add_address(&tail, address);

@@ -225,6 +225,7 @@ void quadlet_set_digest(struct unit_file *file, const char *digest)
 {
     _cleanup_(freep) char *image = quadlet_last(file, "Container", "Image");
 
+    unit_file_remove(file, QUADLET_SECTION, QUADLET_RESOLVER_OPTION);
     unit_file_remove(file, QUADLET_SECTION, QUADLET_TAG_OPTION);
     unit_file_remove(file, QUADLET_SECTION, QUADLET_DIGEST_OPTION);
     if (digest[0] == '\0')

@@ -23,10 +23,12 @@
 #define QUADLET_SECRET_PREFIX "secret:"
 
 /* Further options of QUADLET_SECTION. */
-#define QUADLET_DIGEST_OPTION "Digest"     /* The tag was resolved again, to this digest. */
-#define QUADLET_TAG_OPTION    "DigestOf"   /* The Image= that was resolved; absent: the present one. */
-#define QUADLET_VOLUME_OPTION "VolumeName" /* "FILE NAME": the VolumeName= of a .volume file. */
-#define QUADLET_MEMBER_OPTION "Member"     /* Of a pod: the service of one of its containers. */
+#define QUADLET_DIGEST_OPTION "Digest"   /* The tag was resolved again, to this digest. */
+#define QUADLET_TAG_OPTION    "DigestOf" /* The Image= that was resolved; absent: the present one. */
+/* Only in requests: a machine that has named that digest. The leader takes these lines out. */
+#define QUADLET_RESOLVER_OPTION "ResolvedBy"
+#define QUADLET_VOLUME_OPTION   "VolumeName" /* "FILE NAME": the VolumeName= of a .volume file. */
+#define QUADLET_MEMBER_OPTION   "Member"     /* Of a pod: the service of one of its containers. */
 
 #define QUADLET_VALUES_MAX 256u  /* Values of one option. */
 #define QUADLET_VALUE_MAX  4096u /* Bytes of a value, with each '%' counted as the longest name. */

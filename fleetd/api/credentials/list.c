@@ -24,6 +24,10 @@ static void add_user(const struct api_request *request, const struct registry_un
     const struct registry *registry = api_registry(request);
     _cleanup_(credential_list_done) struct credential_list used = {0};
 
+    if (quadlet_pulls(requirements->quadlet) &&
+        registry_credential_is_set(registry_credential(registry, QUADLET_REGISTRY_AUTH)))
+        json_object_set_new(json_object_get(users_of(all, QUADLET_REGISTRY_AUTH), "units"),
+                            registry_history_owner(registry, unit)->name, json_true());
     registry_credentials_for(registry, &requirements->credentials, &used);
     for (size_t i = 0; i < used.count; i++) {
         const json_t *users = users_of(all, used.items[i]->name);

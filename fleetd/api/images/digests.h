@@ -11,6 +11,10 @@
 void api_image_set_text(const struct registry *registry, const char *name, struct unit_file *file,
                         struct api_text *text);
 
-/* Adds "quadletFile", "image" and "imageDigest" of a revision of the unit, as far as it has them. */
+/* The change borrows the digest and the resolutions of the text. */
+void api_image_fill_change(const struct api_text *text, Fleet__UnitChange *change);
+
+/* Adds "quadletFile", "image", "imageDigest" and "imageResolvedBy" of a revision of the unit, as far as it
+ * has them. */
 void api_image_describe(json_t *json, const struct registry_unit *unit,
                         const struct registry_content *content);

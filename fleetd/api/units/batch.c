@@ -2,6 +2,7 @@
 /* POST /units: changes many units in one command. The first error refuses the request, and names its unit. */
 #include <config.h>
 
+#include "fleetd/api/images/digests.h"
 #include "fleetd/api/units/batch.h"
 
 #include "base/alloc.h"
@@ -182,7 +183,7 @@ static void fill_change(const struct batch *batch, const struct item *item, Flee
     change->scale = item->replicas != UINT64_MAX;
     change->replicas = change->scale ? (uint32_t)item->replicas : 0;
     change->has_text = item->text.text != NULL;
-    change->digest = (char *)item->text.digest;
+    api_image_fill_change(&item->text, change);
     if (change->has_text)
         change->text = (ProtobufCBinaryData){.len = item->text.size, .data = (uint8_t *)item->text.text};
     if (!item->destroy)

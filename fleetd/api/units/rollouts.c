@@ -294,7 +294,7 @@ static json_t *event_json(const struct registry_event *event)
     json_t *json = json_object();
 
     http_json_set_text(json, "name", event->unit);
-    http_json_set_text(json, "event", event_kind_to_string(event->kind) + strlen("unit."));
+    http_json_set_text(json, "event", strchr(event_kind_to_string(event->kind), '.') + 1);
     http_json_set_text(json, "machineID", event->machine_id);
     http_json_set_text(json, "user", event->user);
     http_json_set_text(json, "reason", event->reason);
@@ -309,7 +309,8 @@ static json_t *events_json(const struct registry *registry, const struct registr
     json_t *events = json_array();
 
     for (const struct registry_event *event = registry_events(registry); event != NULL; event = event->next)
-        if (event_kind_is_history(event->kind) && is_about(event, unit)) {
+        if ((event_kind_is_history(event->kind) || event->kind == EVENT_IMAGE_RESOLVED) &&
+            is_about(event, unit)) {
             if (json_array_size(events) == EVENTS_SHOWN_MAX)
                 json_array_remove(events, 0);
             json_array_append_new(events, event_json(event));

@@ -58,6 +58,9 @@ void api_text_done(struct api_text *text)
 {
     free(text->text);
     text->text = NULL;
+    while (text->resolution_count > 0)
+        fleet__image_resolution__free_unpacked(text->resolutions[--text->resolution_count], NULL);
+    free(TAKE_PTR(text->resolutions));
 }
 
 int api_change_check_name(const struct registry *registry, const char *name, struct err *err)

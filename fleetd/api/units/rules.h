@@ -24,7 +24,9 @@ struct api_text {
     char *text;
     size_t size;
     char hash[UNIT_HASH_SIZE];
-    char digest[QUADLET_DIGEST_SIZE]; /* Of its image, from the unit's present file; "": unknown. */
+    char digest[QUADLET_DIGEST_SIZE];     /* Of its image, for all machines; "": unknown. */
+    Fleet__ImageResolution **resolutions; /* The machines that have named a digest of its image. */
+    size_t resolution_count;
 };
 void api_text_set(struct api_text *text, const struct unit_file *file);
 void api_text_done(struct api_text *text);

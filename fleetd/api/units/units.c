@@ -345,7 +345,7 @@ static int put_check_peers(const struct api_request *request, const struct requi
 static void set_text(Fleet__UnitChange *change, const struct put *put)
 {
     change->has_text = put->file->count > 0;
-    change->digest = (char *)put->text.digest;
+    api_image_fill_change(&put->text, change);
     change->text = (ProtobufCBinaryData){.len = put->text.size, .data = (uint8_t *)put->text.text};
 }
 

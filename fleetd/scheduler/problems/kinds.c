@@ -28,6 +28,8 @@ static const struct problem_kind_row rows[PROBLEM_KIND_COUNT] = {
                                "fleetctl reboot --resume"},
     [PROBLEM_VOTER_AWAY] = {"voter-away", SEVERITY_WARNING, "the voter %s is unreachable",
                             "fleetctl list-members"},
+    [PROBLEM_IMAGE_DISPUTED] = {"image-disputed", SEVERITY_WARNING, "machines disagree on the image of %s",
+                                "fleetctl events --kind=image"},
     [PROBLEM_NO_SPARE_ROOM] = {"no-spare-room", SEVERITY_WARNING, "no spare capacity for a machine loss",
                                "fleetctl plan --lose-any"},
     [PROBLEM_DISK_LOW] = {"disk-low", SEVERITY_WARNING, "%s is low on disk space", "fleetctl ssh %s df -h"},

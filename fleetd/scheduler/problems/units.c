@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/scheduler/copies.h"
+#include "fleetd/scheduler/images/disputes.h"
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/moves/drain.h"
 #include "fleetd/scheduler/moves/failure_limit.h"
@@ -523,6 +524,7 @@ void problems_find_in_unit(const struct scheduler *scheduler, const char *name, 
     if (unit != NULL) {
         find_stuck_rollout(scheduler, unit, out);
         find_failed_run(scheduler, unit, out);
+        scheduler_find_dispute(scheduler, unit, out);
     }
     if (unit == NULL || unit->desired == UNIT_STATE_INACTIVE)
         find_in_unwanted(scheduler, name, out);
@@ -537,7 +539,8 @@ bool problems_unit_is_plainly_well(const struct scheduler *scheduler, const char
     const struct registry_unit *unit = registry_unit(scheduler->registry, name);
     const struct host *host = unit != NULL ? host_find(scheduler->hosts, unit->target) : NULL;
 
-    if (unit == NULL || stuck_rollout(unit) != NULL || failed_run(unit) != NULL)
+    if (unit == NULL || stuck_rollout(unit) != NULL || failed_run(unit) != NULL ||
+        scheduler_find_dispute(scheduler, unit, NULL))
         return false;
     if (unit->desired == UNIT_STATE_INACTIVE)
         return registry_first_copy(unit) == NULL && !unit->was_global && !unit->requirements->global;

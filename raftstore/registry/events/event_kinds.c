@@ -36,6 +36,7 @@ static const struct {
     [EVENT_ROLLOUT_FAILED] = {"rollout.failed", SEVERITY_ERROR},
     [EVENT_ROLLOUT_REPLACED] = {"rollout.replaced", SEVERITY_INFO},
     [EVENT_RUN_FAILED] = {"run.failed", SEVERITY_ERROR},
+    [EVENT_IMAGE_RESOLVED] = {"image.resolved", SEVERITY_INFO},
     [EVENT_ORDER_SENT] = {"order.sent", SEVERITY_INFO},
     [EVENT_MACHINE_JOINED] = {"machine.joined", SEVERITY_INFO},
     [EVENT_MACHINE_REBOOTED] = {"machine.rebooted", SEVERITY_INFO},

@@ -78,6 +78,8 @@ enum registry_event_kind {
     EVENT_REBOOT_FAILED,
     EVENT_REBOOT_CANCELLED,
     EVENT_REBOOT_RESUMED,
+
+    EVENT_IMAGE_RESOLVED, /* Since FEATURE_LEVEL_RESOLUTIONS. */
     EVENT_KIND_COUNT,
 };
 
@@ -88,7 +90,8 @@ const char *event_kind_to_string(enum registry_event_kind kind); /* "unit.starte
 bool event_kind_from_string(const char *name, enum registry_event_kind *ret);
 enum severity event_kind_severity(enum registry_event_kind kind);
 
-/* Whether "fleetctl history" shows this kind. Only these kinds exist below FEATURE_LEVEL_EVENTS. */
+/* Whether the kind is a change of a unit's desired state or place. Only these exist below
+ * FEATURE_LEVEL_EVENTS. */
 static inline bool event_kind_is_history(enum registry_event_kind kind)
 {
     return kind <= EVENT_DESTROYED;

@@ -5,7 +5,10 @@
 
 #include <errno.h>
 
+#include "base/alloc.h"
 #include "raftstore/registry/state.h"
+
+#define EVENTS_MAX 8u /* For one unit file. Each machine of a global unit may get a resolution. */
 
 const struct registry_content *registry_content_by_hash(const struct registry *registry, const char *hash)
 {
@@ -20,41 +23,154 @@ const char *registry_digest_of(const struct registry_content *content,
 {
     if (content == NULL || !quadlet_has_tag(requirements->quadlet))
         return "";
-    return requirements->quadlet->digest[0] != '\0' ? requirements->quadlet->digest : content->digest;
+    /* With resolutions, the file's Digest= line is the word of a machine, and not of a user. */
+    return content->digest[0] != '\0' || content->resolution_count > 0 ? content->digest
+                                                                       : requirements->quadlet->digest;
+}
+
+const char *registry_digest_on(const struct registry_content *content,
+                               const struct requirements *requirements, const char *machine_id)
+{
+    const char *digest = registry_digest_of(content, requirements);
+    const struct registry_resolution *own =
+        digest[0] == '\0' && content != NULL ? registry_resolution_of(content, machine_id) : NULL;
+
+    return own != NULL ? own->digest : digest;
+}
+
+const char *registry_digest_shown(const struct registry_content *content,
+                                  const struct requirements *requirements)
+{
+    const char *digest = registry_digest_of(content, requirements);
+
+    return digest[0] == '\0' && content != NULL && content->resolution_count > 0
+               ? content->resolutions[content->resolution_count - 1].digest
+               : digest;
+}
+
+const struct registry_resolution *registry_resolution_of(const struct registry_content *content,
+                                                         const char *machine_id)
+{
+    for (size_t i = 0; i < content->resolution_count; i++)
+        if (streq(content->resolutions[i].machine_id, machine_id))
+            return &content->resolutions[i];
+    return NULL;
+}
+
+const struct registry_resolution *registry_resolution_with(const struct registry_content *content,
+                                                           const char *digest,
+                                                           const struct registry_resolution *after)
+{
+    for (size_t i = after != NULL ? (size_t)(after - content->resolutions) : content->resolution_count;
+         i-- > 0;)
+        if (streq(content->resolutions[i].digest, digest))
+            return &content->resolutions[i];
+    return NULL;
+}
+
+bool registry_believes_digests(const struct registry *registry, const char *machine_id)
+{
+    const struct registry_machine *machine = registry_machine(registry, machine_id);
+
+    return machine != NULL && machine->registered && (machine->trusted || registry_trusts_all(registry));
+}
+
+void registry_resolution_message(const struct registry_resolution *resolution, Fleet__ImageResolution *ret)
+{
+    fleet__image_resolution__init(ret);
+    ret->machine_id = (char *)resolution->machine_id;
+    ret->digest = (char *)resolution->digest;
+    ret->version = resolution->version;
+}
+
+/* ---- changes ---- */
+
+static struct registry_content *find(struct registry *registry, const char *hash)
+{
+    return (struct registry_content *)registry_content_by_hash(registry, hash);
 }
 
 /* The first digest counts. Returns whether this one does. */
-static bool pin(struct registry *registry, const char *hash, const char *digest)
+static bool pin(struct registry_content *content, const char *digest)
 {
-    struct registry_content *content = (struct registry_content *)registry_content_by_hash(registry, hash);
-
     if (content == NULL || content->digest[0] != '\0' || !quadlet_digest_is_valid(digest))
         return false;
     memcpy(content->digest, digest, sizeof content->digest);
     return true;
 }
 
+/* The first resolution of each machine counts. Returns whether this one does. */
+static bool record(const struct registry *registry, struct registry_content *content,
+                   const Fleet__ImageResolution *message)
+{
+    struct registry_resolution resolution = {.version = message->version ?: registry->version};
+
+    if (content == NULL || strlen(message->machine_id) != MACHINE_ID_SIZE - 1 ||
+        !quadlet_digest_is_valid(message->digest) ||
+        registry_resolution_of(content, message->machine_id) != NULL)
+        return false;
+    memcpy(resolution.machine_id, message->machine_id, sizeof resolution.machine_id);
+    memcpy(resolution.digest, message->digest, sizeof resolution.digest);
+    GROW(content->resolutions, content->resolution_capacity, content->resolution_count + 1);
+    content->resolutions[content->resolution_count++] = resolution;
+    return true;
+}
+
+static void record_and_note(struct registry *registry, struct registry_content *content, const char *unit,
+                            const Fleet__ImageResolution *message)
+{
+    if (!record(registry, content, message) || message->version != 0 ||
+        content->resolution_count > EVENTS_MAX)
+        return;
+    if (content->digest[0] == '\0')
+        registry_note(registry, EVENT_IMAGE_RESOLVED, unit, message->machine_id,
+                      "%s, only for this machine until another one confirms it", message->digest);
+    else if (streq(content->digest, message->digest))
+        registry_note(registry, EVENT_IMAGE_RESOLVED, unit, message->machine_id, "%s", message->digest);
+    else
+        registry_note(registry, EVENT_IMAGE_RESOLVED, unit, message->machine_id,
+                      "%s, but the revision runs %s: check the registry mirrors of this machine",
+                      message->digest, content->digest);
+}
+
 int registry_apply_pin_images(struct registry *registry, const Fleet__PinImages *command)
 {
     registry->version++;
     for (size_t i = 0; i < command->n_images; i++)
-        pin(registry, command->images[i]->hash, command->images[i]->digest);
+        pin(find(registry, command->images[i]->hash), command->images[i]->digest);
+    for (size_t i = 0; i < command->n_resolutions; i++)
+        record_and_note(registry, find(registry, command->resolutions[i]->hash),
+                        command->resolutions[i]->unit, command->resolutions[i]);
     return 0;
 }
 
 void registry_pin_change(struct registry *registry, const Fleet__UnitChange *change)
 {
+    struct registry_content *content;
     char hash[UNIT_HASH_SIZE];
 
-    if (change->digest[0] == '\0' || !change->has_text)
+    if ((change->digest[0] == '\0' && change->n_resolutions == 0) || !change->has_text)
         return;
     unit_hash((const char *)change->text.data, change->text.len, hash);
-    pin(registry, hash, change->digest);
+    content = find(registry, hash);
+    if (content == NULL || content->digest[0] != '\0')
+        return;
+    pin(content, change->digest);
+    for (size_t i = 0; i < change->n_resolutions; i++)
+        record_and_note(registry, content, change->name, change->resolutions[i]);
 }
 
 int registry_restore_digest(struct registry *registry, const Fleet__ImageDigest *message, struct err *err)
 {
-    if (!pin(registry, message->hash, message->digest))
+    if (!pin(find(registry, message->hash), message->digest))
         return err_set(err, -EBADMSG, "the snapshot has an invalid digest of an image");
+    return 0;
+}
+
+int registry_restore_resolution(struct registry *registry, const Fleet__ImageResolution *message,
+                                struct err *err)
+{
+    if (!record(registry, find(registry, message->hash), message))
+        return err_set(err, -EBADMSG, "the snapshot has an invalid resolution of an image");
     return 0;
 }

@@ -4,6 +4,7 @@
 
 #include "base/alloc.h"
 #include "fleetd/api/units/rules.h"
+#include "raftstore/registry/images/digests.h"
 #include "tests/unit/support/api-world.h"
 
 #define WEB                       "web.service"
@@ -161,6 +162,100 @@ static void test_a_machine_with_podman_pulls(void **state)
     assert_error(world, 409, "the pull has failed on beta: the session has ended");
 }
 
+#define ID_C      "cccccccccccccccccccccccccccccccc"
+#define ANSWER(c) "{\"digest\":\"" DIGEST(c) "\"}"
+#define PULL(more, options) \
+    "{\"image\":\"example.org/web:1\",\"unit\":\"" WEB "\"," more OPTIONS("1", options) "}"
+#define BY(id) AND("X-Fleet-Quadlet", "ResolvedBy", id)
+
+static void add_workers(struct world *world)
+{
+    add_machine(world, ID_A, "alpha", "10.0.0.1", 1);
+    add_machine(world, ID_B, "beta", "10.0.0.2", 2);
+    add_machine(world, ID_C, "gamma", "10.0.0.3", 3);
+    set_setting(world, "host_role", "none");
+    has_podman(world, ID_A);
+    has_podman(world, ID_B);
+}
+
+static void begins_pull(struct world *world, const char *body, size_t asked_count, const char *first_asked)
+{
+    ask_raw(world, &(struct ask){"POST", V1 "/pull", .body = body, .content_type = "application/json",
+                                 .content_type_count = 1});
+    assert_int_equal(world->asked_count, asked_count);
+    assert_string_equal(world->asked[0].machine_id, first_asked);
+}
+
+static void test_only_a_machine_that_fits_pulls(void **state)
+{
+    struct world *world = *state;
+
+    add_workers(world);
+    begins_pull(world,
+                PULL("\"machineID\":\"" ID_A "\",", AND("X-Fleet", "MachineMetadata", "hostname=beta")), 1,
+                ID_B);
+    unit_answers(world, ANSWER("b"), NULL);
+    assert_has(world, "\"resolvedBy\":[\"" ID_B "\"]");
+    assert_lacks(world, "warning");
+
+    ask(world, "POST", V1 "/pull", PULL("", AND("X-Fleet", "MachineID", "gamma")));
+    assert_has(world, "its first machine will resolve the tag");
+    applies(world, APPLY("1", ""), "created", "");
+    ask(world, "POST", V1 "/pull", PULL("", AND("X-Fleet", "MachineID", "gamma")));
+    assert_error(world, 409, "no machine that responds fits the unit");
+}
+
+static void test_workers_confirm_a_pull(void **state)
+{
+    struct world *world = *state;
+
+    add_workers(world);
+    begins_pull(world, PULL("", ""), 2, ID_A);
+    unit_answers(world, ANSWER("a"), NULL);
+    unit_answers(world, "{\"pending\":true}", NULL);
+    assert_has(world, "\"pending\":true");
+    begins_pull(world, PULL("\"machineID\":\"" ID_B "\",", ""), 1, ID_B);
+    unit_answers(world, ANSWER("b"), NULL);
+    assert_error(world, 409, "alpha has resolved the tag to " DIGEST("a") ", but beta to " DIGEST("b"));
+
+    begins_pull(world, PULL("", ""), 2, ID_A);
+    unit_answers(world, NULL, "no route");
+    unit_answers(world, ANSWER("b"), NULL);
+    assert_has(world, "only beta has named a digest; the pull has failed on alpha: no route");
+
+    has_podman(world, ID_C);
+    begins_pull(world, PULL("", ""), 2, ID_A);
+    unit_answers(world, ANSWER("a"), NULL);
+    unit_answers(world, ANSWER("b"), NULL);
+    unit_answers(world, ANSWER("b"), NULL);
+    assert_has(world, "\"resolvedBy\":[\"" ID_B "\",\"" ID_C "\"]");
+}
+
+static const char *digest_on(struct world *world, const char *machine_id)
+{
+    const struct registry_unit *unit = registry_unit(world->registry, WEB);
+
+    return registry_digest_on(unit->content, unit->requirements, machine_id);
+}
+
+static void test_the_pull_of_one_worker_binds_only_that_worker(void **state)
+{
+    struct world *world = *state;
+
+    add_workers(world);
+    applies(world, APPLY("1", PULLED("a") BY(ID_A)), "created", DIGEST("a"));
+    assert_has(world, "\"imageResolvedBy\":[\"" ID_A "\"]");
+    assert_lacks(world, "\"ResolvedBy\"");
+    applies(world, APPLY("1", PULLED("a") BY(ID_A)), "unchanged", DIGEST("a"));
+    applies(world, APPLY("1", AND("X-Fleet", "Labels", "a=b")), "changed", DIGEST("a"));
+    assert_string_equal(digest_on(world, ID_A), DIGEST("a"));
+    assert_string_equal(digest_on(world, ID_B), "");
+    applies(world, APPLY("1", PULLED("b") BY(ID_A) BY(ID_B)), "changed", DIGEST("b"));
+    assert_string_equal(digest_on(world, ID_C), DIGEST("b"));
+    ask(world, "GET", V1 "/history/" WEB, NULL);
+    assert_has(world, "\"event\":\"resolved\",\"machineID\":\"" ID_B);
+}
+
 #define CONTAINER(unit, name, more)                                                                   \
     "{\"name\":\"" unit ".service\",\"apply\":true,\"desiredState\":\"loaded\",\"options\":[" OPTION( \
         "Container", "Image", "example.org/web:1") AND("Container", "ContainerName", name)            \
@@ -208,6 +303,9 @@ int main(void)
         NEWEST(test_refusals),
         cmocka_unit_test(test_older_clusters_refuse_containers),
         NEWEST(test_a_machine_with_podman_pulls),
+        NEWEST(test_only_a_machine_that_fits_pulls),
+        NEWEST(test_workers_confirm_a_pull),
+        NEWEST(test_the_pull_of_one_worker_binds_only_that_worker),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

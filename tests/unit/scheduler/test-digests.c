@@ -9,7 +9,11 @@
 
 #include <cmocka.h>
 
+#include "base/alloc.h"
 #include "fleetd/scheduler/containers.h"
+#include "fleetd/scheduler/images/registry_auth.h"
+#include "fleetd/scheduler/prepare/digests.h"
+#include "fleetd/scheduler/problems/problems.h"
 #include "tests/unit/support/rollout-world.h"
 #include "tests/unit/support/scheduler-world-parts.h"
 
@@ -108,6 +112,230 @@ static void a_rollout_resolves_ahead_and_a_rollback_has_the_old_digest(void **st
     world_done(&w);
 }
 
+/* ---- machines that are not trusted ---- */
+
+#define ONE "one.service"
+#define ONE_TEXT(rules) \
+    "[Container]\nImage=example.org/web:1\n[X-Fleet-Quadlet]\nFile=one.container\n[X-Fleet]\n" rules
+
+/* 'podman': the machines that have it. 'trusted' may be NULL. */
+static void begin_with_workers(struct world *w, const char *podman, const char *trusted, const char *text)
+{
+    Fleet__MachineChange change = FLEET__MACHINE_CHANGE__INIT;
+
+    three_machines(w);
+    raise_level(w);
+    cluster_sets(w, "host_role", "none");
+    for (const char *name = podman; *name != '\0'; name++)
+        gets_metadata(w, (char[]){*name, '\0'}, "podman", "5.4.2");
+    if (trusted != NULL) {
+        change.machine_id = machine_of(w, trusted)->id;
+        change.trusted = true;
+        change_machine(w, &change);
+    }
+    user_submits(w, ONE, text, LAUNCHED);
+    world_forget(w);
+}
+
+static void names(struct world *w, const char *name, const char *digest)
+{
+    const struct machine *m = machine_of(w, name);
+    Fleet__ImageDigest resolved = FLEET__IMAGE_DIGEST__INIT;
+    Fleet__UnitReport report = FLEET__UNIT_REPORT__INIT, *reports[] = {&report};
+    struct effects effects = {0};
+
+    resolved.hash = (char *)registry_unit(w->registry, ONE)->content->hash;
+    resolved.digest = (char *)digest;
+    report.name = ONE;
+    report.resolved = &resolved;
+    scheduler_session_report(w->scheduler, m->id, m->session, reports, 1, w->now_ms, &effects);
+    carry_out(w, &effects);
+}
+
+/* Only this machine was asked since the last call. 'digest' NULL: its pull fails. */
+static void is_asked(struct world *w, const char *name, const char *digest)
+{
+    _cleanup_(freep) char *json = xasprintf("{\"digest\":\"%s\"}", digest ?: "");
+    Fleet__HostReply reply = FLEET__HOST_REPLY__INIT;
+
+    assert_int_equal(w->resolving.count, 1);
+    assert_string_equal(w->resolving.items[0], machine_of(w, name)->id);
+    world_forget(w);
+    reply.json = (ProtobufCBinaryData){strlen(json), (uint8_t *)json};
+    scheduler_take_pull_reply(w->scheduler, machine_of(w, name)->id,
+                              registry_unit(w->registry, ONE)->content->hash, digest != NULL ? &reply : NULL);
+    advance(w, 1);
+}
+
+static void assert_gets(struct world *w, const char *name, const char *digest)
+{
+    const struct registry_unit *unit = registry_unit(w->registry, ONE);
+    _cleanup_(share_container_done) struct share_container lists = {0};
+    Fleet__ShareUnit share = FLEET__SHARE_UNIT__INIT;
+
+    share_container_fill(w->registry, machine_of(w, name)->id, unit, unit->content, &lists, &share);
+    assert_string_equal(share.image_digest, digest);
+}
+
+/* "": there is none. */
+static const char *dispute(struct world *w)
+{
+    const struct problem *problem;
+
+    advance(w, 5000);
+    problem = scheduler_problems(w->scheduler, PROBLEM_IMAGE_DISPUTED);
+    return problem != NULL ? problem->reason : "";
+}
+
+static void a_workers_digest_reaches_no_other_machine(void **state)
+{
+    struct world w;
+
+    begin_with_workers(&w, "abc", "a", ONE_TEXT("Global=yes\n"));
+    names(&w, "c", DIGEST("c"));
+    assert_gets(&w, "a", "");
+    assert_gets(&w, "b", "");
+    names(&w, "b", DIGEST("c")); /* Two workers do not outvote a trusted machine. */
+    assert_gets(&w, "a", "");
+    is_asked(&w, "a", DIGEST("a"));
+    assert_int_equal(w.shares, 3);
+    assert_gets(&w, "c", DIGEST("a"));
+    assert_string_equal(dispute(&w), ""); /* No machine has run the other image. */
+    world_done(&w);
+}
+
+static void two_workers_must_agree(void **state)
+{
+    struct world w;
+
+    begin_with_workers(&w, "abc", NULL, ONE_TEXT(""));
+    names(&w, "a", DIGEST("a"));
+    is_asked(&w, "b", DIGEST("b"));
+    assert_gets(&w, "a", "");
+    is_asked(&w, "c", DIGEST("b"));
+    assert_gets(&w, "a", DIGEST("b"));
+    world_done(&w);
+}
+
+static void workers_decide_if_the_trusted_machine_cannot_pull(void **state)
+{
+    struct world w;
+
+    begin_with_workers(&w, "abc", "c", ONE_TEXT(""));
+    names(&w, "a", DIGEST("a"));
+    is_asked(&w, "c", NULL);
+    is_asked(&w, "b", DIGEST("a"));
+    assert_gets(&w, "c", DIGEST("a"));
+    world_done(&w);
+}
+
+static void the_only_machine_that_fits_starts_at_once(void **state)
+{
+    struct world w;
+
+    begin_with_workers(&w, "abc", "a", ONE_TEXT("MachineMetadata=disk=ssd\n"));
+    gets_metadata(&w, "c", "disk", "ssd");
+    world_forget(&w);
+    names(&w, "c", DIGEST("c"));
+    assert_int_equal(w.resolving.count, 0);
+    assert_int_equal(w.shares, 1);
+    assert_gets(&w, "c", DIGEST("c"));
+    is_restored(&w, "c"); /* From a snapshot. */
+    assert_gets(&w, "c", DIGEST("c"));
+    assert_gets(&w, "a", "");
+    world_done(&w);
+}
+
+static void a_failover_confirms_the_digest(void **state)
+{
+    struct world w;
+
+    begin_with_workers(&w, "a", NULL, ONE_TEXT(""));
+    names(&w, "a", DIGEST("a"));
+    gets_metadata(&w, "b", "podman", "5.4.2");
+    loses_power(&w, "a");
+    advance(&w, 3 * (uint64_t)TTL_MS);
+    assert_string_equal(placed_on(&w, ONE), "b");
+    assert_gets(&w, "b", "");
+    names(&w, "b", DIGEST("a"));
+    assert_gets(&w, "c", DIGEST("a"));
+    world_done(&w);
+}
+
+static void a_disagreement_is_a_problem_and_stops_nothing(void **state)
+{
+    struct world w;
+
+    begin_with_workers(&w, "ab", NULL, ONE_TEXT(""));
+    names(&w, "a", DIGEST("a"));
+    is_asked(&w, "b", DIGEST("b"));
+    assert_gets(&w, "a", DIGEST("a"));
+    assert_gets(&w, "b", DIGEST("b"));
+    assert_gets(&w, "c", "");
+    assert_non_null(strstr(dispute(&w), registry_machine(w.registry, machine_of(&w, "a")->id)->hostname));
+    assert_non_null(strstr(dispute(&w), " has resolved example.org/web:1 to sha256:a123456789ab, but "));
+    assert_non_null(strstr(dispute(&w), "b to sha256:b123456789ab"));
+    is_removed(&w, "b");
+    assert_string_equal(dispute(&w), "");
+    world_done(&w);
+}
+
+static void a_silent_machine_delays_no_start_for_long(void **state)
+{
+    struct world w;
+
+    begin_with_workers(&w, "ab", "b", ONE_TEXT(""));
+    names(&w, "a", DIGEST("a"));
+    advance(&w, DIGEST_WAIT_MS);
+    assert_gets(&w, "a", DIGEST("a"));
+    assert_gets(&w, "b", "");
+    is_asked(&w, "b", DIGEST("b"));
+    assert_gets(&w, "a", DIGEST("b"));
+    assert_non_null(strstr(dispute(&w), "counts from the next start"));
+    user_restarts(&w, ONE);
+    assert_string_equal(dispute(&w), "");
+    world_done(&w);
+}
+
+static void a_machine_that_cannot_get_the_unit_is_not_asked(void **state)
+{
+    struct world w;
+
+    begin_with_workers(&w, "abc", NULL, ONE_TEXT("MachineOf=anchor.service\n"));
+    user_submits(&w, "anchor.service", ON_C, LAUNCHED);
+    names(&w, "c", DIGEST("c"));
+    assert_int_equal(w.resolving.count, 0);
+    assert_gets(&w, "c", DIGEST("c"));
+    world_done(&w);
+}
+
+static void a_machine_gets_only_the_login_for_its_image(void **state)
+{
+    static const char all[] =
+        "{\"auths\":{\"example.org\":1,\"example.org/team\":2,\"example.org:5000\":3,"
+        "\"https://index.docker.io/v1/\":4},\"credHelpers\":{\"ecr.example\":\"x\"},\"other\":5}";
+    static const struct {
+        const char *image, *sent;
+    } cases[] = {
+        {"example.org/web:1", "{\"auths\":{\"example.org\":1}}"},
+        {"docker://example.org/teamwork@" DIGEST("a"), "{\"auths\":{\"example.org\":1}}"},
+        {"example.org/team/web:%H", "{\"auths\":{\"example.org/team\":2}}"},
+        {"example.org/${TEAM}/web", "{\"auths\":{\"example.org/team\":2,\"example.org\":1}}"},
+        {"example.org:5000/web:1", "{\"auths\":{\"example.org:5000\":3}}"},
+        {"docker.io/library/nginx", "{\"auths\":{\"https://index.docker.io/v1/\":4}}"},
+        {"nginx:1", "{\"auths\":{\"https://index.docker.io/v1/\":4}}"},
+        {"ecr.example/web", "{\"credHelpers\":{\"ecr.example\":\"x\"}}"},
+        {"example.org.example.net/web", ""},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(freep) char *sent = registry_auth_select(all, strlen(all), cases[i].image);
+
+        assert_string_equal(sent ?: "", cases[i].sent);
+    }
+    assert_null(registry_auth_select("no JSON", strlen("no JSON"), "example.org/web"));
+}
+
 #define POD "shop-pod.service"
 #define APP "app.service"
 #define POD_TEXT(n)                                                       \
@@ -147,6 +375,15 @@ int main(void)
         cmocka_unit_test(the_first_report_counts_and_all_machines_hear_of_it),
         cmocka_unit_test(only_a_machine_of_the_unit_is_believed),
         cmocka_unit_test(a_rollout_resolves_ahead_and_a_rollback_has_the_old_digest),
+        cmocka_unit_test(a_workers_digest_reaches_no_other_machine),
+        cmocka_unit_test(two_workers_must_agree),
+        cmocka_unit_test(workers_decide_if_the_trusted_machine_cannot_pull),
+        cmocka_unit_test(the_only_machine_that_fits_starts_at_once),
+        cmocka_unit_test(a_failover_confirms_the_digest),
+        cmocka_unit_test(a_disagreement_is_a_problem_and_stops_nothing),
+        cmocka_unit_test(a_silent_machine_delays_no_start_for_long),
+        cmocka_unit_test(a_machine_that_cannot_get_the_unit_is_not_asked),
+        cmocka_unit_test(a_machine_gets_only_the_login_for_its_image),
         cmocka_unit_test(a_pod_takes_a_container_back_whose_rollout_is_done),
     };
 

@@ -37,6 +37,7 @@ void world_forget(struct world *w)
     w->schedules = w->shares = w->drops = w->logs = w->placements = w->moves = w->marks = w->leases = 0;
     w->records = w->noted = w->told = 0;
     strlist_done(&w->settled);
+    strlist_done(&w->resolving);
     strlist_done(&w->answer);
     for (size_t i = 0; i < MACHINES_ALL; i++)
         strlist_done(&w->machines[i].templates);

@@ -99,8 +99,9 @@ struct world {
     bool refuse_lease;         /* The next SetLease command is refused. */
     bool refuse_marks;         /* PROPOSAL_MACHINES has no effect on the registry. */
     unsigned rollout_steps, schedules, shares, drops, logs, placements, moves, marks, leases, records,
-        noted;              /* Effects since world_forget(). */
-    struct strlist settled; /* Names in EFFECT_SETTLED since world_forget(). */
+        noted;                /* Effects since world_forget(). */
+    struct strlist resolving; /* The machines in EFFECT_RESOLVE since world_forget(). */
+    struct strlist settled;   /* Names in EFFECT_SETTLED since world_forget(). */
     struct watched watched[16];
     size_t watched_count;
     struct strlist answer; /* Of the last EFFECT_ANSWER. */
