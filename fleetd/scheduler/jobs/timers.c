@@ -112,15 +112,18 @@ static const struct registry_unit *job_of(const struct registry *registry, const
 
 /* The job's newest run for this trigger of its timer; NULL: none has ended. The run may have been on another
  * machine: the timer has moved since. A timer never goes on before its last trigger, so the clocks can be
- * compared. */
-static const struct registry_run *run_of_trigger(const struct registry_unit *job,
+ * compared. But a run that claims an end in the future is not the run of all triggers until then. */
+static const struct registry_run *run_of_trigger(const struct scheduler *scheduler,
+                                                 const struct registry_unit *job,
                                                  const struct registry_timer *trigger)
 {
+    const uint64_t latest_ms = scheduler->now_ms + (uint64_t)scheduler->wall_offset_ms + TIMER_AHEAD_MS;
+
     for (size_t i = job->runs.count; i-- > 0;) {
         const struct registry_run *run = &job->runs.items[i];
 
         if (run->planned_wall_ms == trigger->planned_wall_ms ||
-            run->end_wall_ms >= trigger->triggered_wall_ms)
+            (run->end_wall_ms >= trigger->triggered_wall_ms && run->end_wall_ms <= latest_ms))
             return run;
     }
     return NULL;
@@ -139,7 +142,7 @@ static const struct registry_unit *started_job(const struct scheduler *scheduler
 bool scheduler_timer_is_interrupted(const struct scheduler *scheduler, const struct registry_unit *timer)
 {
     const struct registry_unit *job = started_job(scheduler, timer);
-    const struct registry_run *run = job != NULL ? run_of_trigger(job, &timer->runs.timer) : NULL;
+    const struct registry_run *run = job != NULL ? run_of_trigger(scheduler, job, &timer->runs.timer) : NULL;
 
     return job != NULL && (run == NULL || run->result == RUN_INTERRUPTED);
 }
@@ -148,7 +151,7 @@ bool scheduler_timer_lacks_run(const struct scheduler *scheduler, const struct r
 {
     const struct registry_unit *job = started_job(scheduler, timer);
 
-    return job != NULL && run_of_trigger(job, &timer->runs.timer) == NULL &&
+    return job != NULL && run_of_trigger(scheduler, job, &timer->runs.timer) == NULL &&
            !scheduler_is_at_work(scheduler, job);
 }
 
@@ -164,7 +167,7 @@ static bool has_ended_after_all(const struct scheduler *scheduler, const struct 
     if (job == NULL || forgotten->planned_wall_ms <= timer->runs.timer.planned_wall_ms ||
         forgotten->planned_wall_ms > wall_ms + TIMER_AHEAD_MS)
         return false;
-    run = run_of_trigger(job, forgotten);
+    run = run_of_trigger(scheduler, job, forgotten);
     return run != NULL && run->result != RUN_INTERRUPTED;
 }
 

@@ -222,8 +222,7 @@ void scheduler_session_preparation(struct scheduler *scheduler, const char *mach
                                    struct effects *out)
 {
     struct host *host = host_of_session(scheduler, machine_id, session_id);
-    const char *hash = host != NULL ? scheduler_prepared_hash(scheduler, machine_id, report->unit) : NULL;
-    const bool resolves = hash != NULL && report->resolved != NULL && streq(report->resolved->hash, hash);
+    const bool resolves = host != NULL && prepare_request_takes_digest(scheduler, host, report);
 
     if (host == NULL || !(prepare_request_update(scheduler, host, report) || resolves))
         return;

@@ -11,6 +11,8 @@
 
 /* The leader has asked for the first reports, the begin and the end. The machine pays for further ones. */
 #define FREE_UPDATES 2u
+/* Reports of a digest that count for one request. They wait for no budget, and each may cause a share. */
+#define DIGESTS_MAX 3u
 
 static char *key_of(const char *unit, const char *machine_id)
 {
@@ -148,6 +150,18 @@ bool prepare_request_update(struct scheduler *scheduler, const struct host *host
     request->state = state;
     free(request->text);
     request->text = xstrndup(report->text, strnlen(report->text, REPORT_ERROR_MAX));
+    return true;
+}
+
+bool prepare_request_takes_digest(struct scheduler *scheduler, const struct host *host,
+                                  const Fleet__PreparationReport *report)
+{
+    struct prepare_request *request = find_on(scheduler, report->unit, host->id);
+
+    if (request == NULL || report->resolved == NULL || !streq(report->resolved->hash, request->hash) ||
+        request->digest_count == DIGESTS_MAX)
+        return false;
+    request->digest_count++;
     return true;
 }
 

@@ -20,7 +20,7 @@ struct prepare_request {
     uint64_t session_id; /* In which it was sent. */
     uint64_t number;     /* The machine's reports repeat it. */
     enum request_state state;
-    unsigned update_count;
+    unsigned update_count, digest_count;
     char *text;      /* The progress, or the reason of the failure; never NULL. */
     bool is_avoided; /* The unit avoids the machine because of this failure. */
     UT_hash_handle hh;
@@ -55,6 +55,10 @@ void prepare_requests_repeat(struct scheduler *scheduler);
 /* Stores a host's report. Returns whether it has changed a request. */
 bool prepare_request_update(struct scheduler *scheduler, const struct host *host,
                             const Fleet__PreparationReport *report);
+
+/* Whether the report names a digest for the revision of a request, and that counts. */
+bool prepare_request_takes_digest(struct scheduler *scheduler, const struct host *host,
+                                  const Fleet__PreparationReport *report);
 
 /* "preparing on HOST: ...". The caller owns the text. 'request' may be NULL. */
 char *prepare_request_progress(const struct scheduler *scheduler, const char *machine_id,

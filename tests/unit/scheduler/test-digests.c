@@ -112,6 +112,23 @@ static void a_rollout_resolves_ahead_and_a_rollback_has_the_old_digest(void **st
     world_done(&w);
 }
 
+static void repeated_reports_of_a_digest_get_few_shares(void **state)
+{
+    struct world w;
+    uint64_t before;
+
+    begin(&w);
+    resolves(&w, "a", "web@1.service", DIGEST("a"), false);
+    all_report(&w, "active");
+    advance(&w, 5000);
+    user_applies(&w, WEB, CONTAINER("2"));
+    before = machine_of(&w, "a")->shares_taken;
+    for (unsigned i = 0; i < 100; i++)
+        resolves(&w, "a", "web@1.service", DIGEST("b"), true);
+    assert_in_range(machine_of(&w, "a")->shares_taken - before, 1, 10);
+    world_done(&w);
+}
+
 /* ---- machines that are not trusted ---- */
 
 #define ONE "one.service"
@@ -375,6 +392,7 @@ int main(void)
         cmocka_unit_test(the_first_report_counts_and_all_machines_hear_of_it),
         cmocka_unit_test(only_a_machine_of_the_unit_is_believed),
         cmocka_unit_test(a_rollout_resolves_ahead_and_a_rollback_has_the_old_digest),
+        cmocka_unit_test(repeated_reports_of_a_digest_get_few_shares),
         cmocka_unit_test(a_workers_digest_reaches_no_other_machine),
         cmocka_unit_test(two_workers_must_agree),
         cmocka_unit_test(workers_decide_if_the_trusted_machine_cannot_pull),

@@ -131,6 +131,17 @@ static void a_lost_job_is_repeated(void **state)
     world_done(&w);
 }
 
+static void a_run_in_the_future_hides_no_lost_job(void **state)
+{
+    struct world w;
+
+    running(&w, JOB);
+    succeeds(&w, "a", 100);
+    goes_elsewhere(&w);
+    assert_int_equal(remembered(&w), HOUR);
+    world_done(&w);
+}
+
 static void a_job_that_has_ended_is_not(void **state)
 {
     struct world w;
@@ -323,6 +334,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_lost_job_is_repeated),
+        cmocka_unit_test(a_run_in_the_future_hides_no_lost_job),
         cmocka_unit_test(a_job_that_has_ended_is_not),
         cmocka_unit_test(a_service_that_is_no_job_is_not),
         cmocka_unit_test(a_run_that_begins_with_a_drain_finishes_and_is_not_repeated),
