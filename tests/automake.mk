@@ -68,6 +68,7 @@ tests_sim_test_sim_SOURCES = \
 	tests/sim/sim-laws-processes.c \
 	tests/sim/sim-laws.c tests/sim/sim-laws.h \
 	tests/sim/sim-liar.c tests/sim/sim-liar-run.c tests/sim/sim-liar.h \
+	tests/sim/sim-liar-fields.c tests/sim/sim-liar-fields.h tests/unit/support/machine-fields.c \
 	tests/sim/sim-log.c \
 	tests/sim/sim-members.c \
 	tests/sim/sim-menu.c tests/sim/sim-menu.h \

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The liar has the identity of a member, and speaks the session protocol itself. Its messages are
  * well-formed, and their contents are arbitrary. It knows the whole registry, so it lies about real units
- * with plausible generations. It changes its tactic every few seconds, and removes no unit that it is told to
- * remove.
+ * with plausible generations. Fields without such a lie get arbitrary values (sim-liar-fields.h). It changes
+ * its tactic every few seconds, and removes no unit that it is told to remove.
  *
  * Simulated clusters are insecure, so each machine is an administrator. Therefore the liar only reads through
  * the API, and asks for no other number of voters. The unit tests of access cover that. */
@@ -19,15 +19,15 @@
 #include "base/hex.h"
 #include "base/times.h"
 #include "net/cluster_port.h"
+#include "tests/sim/sim-liar-fields.h"
 
 #define TICK_MS     10u
 #define BEAT_MS     1000u
+#define VISIT_MS    2000u
 #define TACTIC_MS   6000u
 #define REPORTS_MAX 24u
 #define LIES_MAX    30u /* Runs in one report. */
 #define YEAR_MS     (UINT64_C(365) * 24 * 3600 * 1000)
-
-#define ONE_OF(list) ((list)[sim_random(ARRAY_SIZE(list))])
 
 static struct {
     struct sim_host *host;
@@ -35,64 +35,25 @@ static struct {
     struct conn *conn; /* NULL: there is none. */
     bool open;
     uint64_t tactic_until_ms, beat_ms;
-    unsigned kind;     /* Of most messages of the present tactic. */
-    unsigned per_1000; /* In how many of 1000 ticks it sends one. */
-    bool silent;       /* It sends no heartbeats either. */
-    void **memory;     /* Of the message that is being built. */
-    size_t memory_count, memory_capacity;
+    unsigned kind;      /* Of most messages of the present tactic. */
+    unsigned per_1000;  /* In how many of 1000 ticks it sends one. */
+    bool silent;        /* It sends no heartbeats either. */
+    struct conn *visit; /* A connection beside its session; NULL: there is none. */
+    uint64_t visit_ms;  /* When the next one is due. */
 } liar;
 
 /* ---- values ---- */
-
-static void *keep(void *memory)
-{
-    GROW(liar.memory, liar.memory_capacity, liar.memory_count + 1);
-    return liar.memory[liar.memory_count++] = memory;
-}
-
-static void *part_new(const ProtobufCMessageDescriptor *descriptor)
-{
-    void *part = keep(xcalloc(1, descriptor->sizeof_message));
-
-    protobuf_c_message_init(descriptor, part);
-    return part;
-}
 
 static bool coin(void)
 {
     return sim_random(2) == 0;
 }
 
-static uint64_t some_number(uint64_t plausible)
-{
-    const uint64_t numbers[] = {plausible, plausible, plausible,  plausible + 1,         0,
-                                1,         INT64_MAX, UINT64_MAX, sim_random(UINT64_MAX)};
-
-    return ONE_OF(numbers);
-}
-
 static uint64_t some_time(void)
 {
     static const uint64_t ahead_ms[] = {0, 5000, 1800000, 1800000, 100 * YEAR_MS};
 
-    return some_number(wall_ms() + ONE_OF(ahead_ms));
-}
-
-static ProtobufCBinaryData some_bytes(size_t plausible)
-{
-    const size_t size = sim_random(8) > 0 ? plausible : sim_random(40);
-    uint8_t *bytes = keep(xcalloc(size + 1, 1));
-
-    for (size_t i = 0; i < size; i++)
-        bytes[i] = (uint8_t)sim_random(256);
-    return (ProtobufCBinaryData){.len = size, .data = bytes};
-}
-
-static char *some_text(const char *plausible)
-{
-    static const char *const odd[] = {"", "\n\033[2J", "../x.service", "%s%n", "unknown.service", "x@.timer"};
-
-    return (char *)(sim_random(10) > 0 ? plausible : ONE_OF(odd));
+    return lie_number(wall_ms() + ONE_OF(ahead_ms));
 }
 
 static const struct sim_host *some_host(void)
@@ -104,15 +65,15 @@ static const struct sim_host *some_host(void)
 
 static Fleet__Run *some_run(const struct registry_unit *unit)
 {
-    Fleet__Run *run = part_new(&fleet__run__descriptor);
+    Fleet__Run *run = lie_new(&fleet__run__descriptor);
 
-    run->invocation = some_bytes(INVOCATION_SIZE);
+    run->invocation = lie_bytes(INVOCATION_SIZE);
     run->result = (Fleet__RunResult)sim_random(6);
-    run->unit = some_text(unit->name);
-    run->machine_id = some_text(some_host()->machine_id);
-    run->hash = some_text(unit->content->hash);
-    run->reason = some_text("it says so");
-    run->generation = some_number(unit->generation);
+    run->unit = lie_text(unit->name);
+    run->machine_id = lie_text(some_host()->machine_id);
+    run->hash = lie_text(unit->content->hash);
+    run->reason = lie_text("it says so");
+    run->generation = lie_number(unit->generation);
     run->planned_wall_ms = some_time();
     run->begin_wall_ms = some_time();
     run->end_wall_ms = some_time();
@@ -121,13 +82,13 @@ static Fleet__Run *some_run(const struct registry_unit *unit)
 
 static Fleet__DynamicPort **some_ports(size_t *ret_count)
 {
-    Fleet__DynamicPort **ports = keep(xcalloc(2, sizeof *ports));
+    Fleet__DynamicPort **ports = lie_keep(xcalloc(2, sizeof *ports));
 
     *ret_count = sim_random(3);
     for (size_t i = 0; i < *ret_count; i++) {
-        ports[i] = part_new(&fleet__dynamic_port__descriptor);
-        ports[i]->announced = (uint32_t)some_number(80);
-        ports[i]->port = (uint32_t)some_number(20000);
+        ports[i] = lie_new(&fleet__dynamic_port__descriptor);
+        ports[i]->announced = (uint32_t)lie_number(80);
+        ports[i]->port = (uint32_t)lie_number(20000);
     }
     return ports;
 }
@@ -135,29 +96,29 @@ static Fleet__DynamicPort **some_ports(size_t *ret_count)
 static Fleet__UnitReport *some_report(const struct registry_unit *unit)
 {
     static const char *const states[] = {"active", "active", "active", "activating", "inactive", "failed"};
-    Fleet__UnitReport *report = part_new(&fleet__unit_report__descriptor);
+    Fleet__UnitReport *report = lie_new(&fleet__unit_report__descriptor);
 
-    report->name = some_text(unit->name);
-    report->load_state = some_text("loaded");
-    report->active_state = some_text(ONE_OF(states));
-    report->sub_state = some_text(coin() ? "running" : "auto-restart");
-    report->hash = some_text(unit->content->hash);
-    report->result = some_text("done");
-    report->error = some_text("");
+    report->name = lie_text(unit->name);
+    report->load_state = lie_text("loaded");
+    report->active_state = lie_text(ONE_OF(states));
+    report->sub_state = lie_text(coin() ? "running" : "auto-restart");
+    report->hash = lie_text(unit->content->hash);
+    report->result = lie_text("done");
+    report->error = lie_text("");
     report->ports = some_ports(&report->n_ports);
-    report->generation = some_number(unit->generation);
-    report->asked = some_number(unit->generation);
-    report->run = some_number(1);
+    report->generation = lie_number(unit->generation);
+    report->asked = lie_number(unit->generation);
+    report->run = lie_number(1);
     report->launched = sim_random(4) > 0;
     report->gone = sim_random(20) == 0;
-    report->after_share = some_number(0);
+    report->after_share = lie_number(0);
     report->present_run = coin() ? some_run(unit) : NULL;
     report->n_ended_runs = sim_random(4) == 0 ? sim_random(LIES_MAX) : 0;
-    report->ended_runs = keep(xcalloc(LIES_MAX, sizeof(Fleet__Run *)));
+    report->ended_runs = lie_keep(xcalloc(LIES_MAX, sizeof(Fleet__Run *)));
     for (size_t i = 0; i < report->n_ended_runs; i++)
         report->ended_runs[i] = some_run(unit);
     if (coin()) {
-        report->timer = part_new(&fleet__timer_report__descriptor);
+        report->timer = lie_new(&fleet__timer_report__descriptor);
         report->timer->planned_wall_ms = some_time();
         report->timer->triggered_wall_ms = some_time();
         report->timer->next_wall_ms = some_time();
@@ -170,7 +131,7 @@ static Fleet__UnitReport **some_reports(size_t most, size_t *ret_count)
 {
     size_t count;
     const struct registry_unit *const *units = registry_units(sim_truth(), &count);
-    Fleet__UnitReport **reports = keep(xcalloc(most, sizeof(Fleet__UnitReport *)));
+    Fleet__UnitReport **reports = lie_keep(xcalloc(most, sizeof(Fleet__UnitReport *)));
 
     *ret_count = count > 0 ? sim_random(most + 1) : 0;
     for (size_t i = 0; i < *ret_count; i++)
@@ -183,36 +144,33 @@ static Fleet__UnitReport **some_reports(size_t most, size_t *ret_count)
 static Fleet__RegisterMachine *some_machine(void)
 {
     static const char *const addresses[] = {"10.0.0.200", "127.0.0.1", "169.254.7.7", "::1", "224.0.0.1"};
-    Fleet__RegisterMachine *machine = part_new(&fleet__register_machine__descriptor);
-    Fleet__Label *role = part_new(&fleet__label__descriptor);
+    Fleet__RegisterMachine *machine = lie_new(&fleet__register_machine__descriptor);
+    Fleet__Label *role = lie_new(&fleet__label__descriptor);
 
-    role->key = some_text("role");
-    role->value = some_text("web");
+    role->key = lie_text("role");
+    role->value = lie_text("web");
     machine->machine_id = sim_random(20) > 0 ? liar.host->machine_id : (char *)some_host()->machine_id;
-    machine->hostname = some_text(some_host()->name);
-    machine->public_ip = some_text(ONE_OF(addresses));
-    machine->cluster_address = some_text(some_host()->address);
+    machine->hostname = lie_text(some_host()->name);
+    machine->public_ip = lie_text(ONE_OF(addresses));
+    machine->cluster_address = lie_text(some_host()->address);
     machine->server_id = sim_random(20) > 0 ? liar.host->member.server_id : some_host()->member.server_id;
-    machine->version = some_text(PACKAGE_VERSION);
+    machine->version = lie_text(PACKAGE_VERSION);
     machine->boot_id = liar.host->boot_id;
     machine->level = FEATURE_LEVEL - (sim_random(20) == 0);
-    machine->disable_engine = coin();
-    machine->no_store = coin();
-    machine->joins = coin();
-    machine->metadata = keep(xmemdup(&role, sizeof(Fleet__Label *)));
+    machine->metadata = lie_keep(xmemdup(&role, sizeof(Fleet__Label *)));
     machine->n_metadata = 1;
     return machine;
 }
 
 static Fleet__HostCapacity *some_capacity(void)
 {
-    Fleet__HostCapacity *capacity = part_new(&fleet__host_capacity__descriptor);
+    Fleet__HostCapacity *capacity = lie_new(&fleet__host_capacity__descriptor);
 
-    capacity->installed_memory = some_number(1u << 30);
-    capacity->memory = some_number(1u << 30);
-    capacity->other_memory = some_number(0);
-    capacity->cpu = (uint32_t)some_number(400);
-    capacity->other_cpu = (uint32_t)some_number(0);
+    capacity->installed_memory = lie_number(1u << 30);
+    capacity->memory = lie_number(1u << 30);
+    capacity->other_memory = lie_number(0);
+    capacity->cpu = (uint32_t)lie_number(400);
+    capacity->other_cpu = (uint32_t)lie_number(0);
     return capacity;
 }
 
@@ -220,8 +178,6 @@ static void fill_open(Fleet__SessionOpen *open)
 {
     open->session_id = 1 + sim_random(UINT64_MAX - 1);
     open->machine = some_machine();
-    open->complete = coin();
-    open->answers = coin();
     open->shutting_down = sim_random(4) == 0;
     open->capacity = coin() ? some_capacity() : NULL;
     open->reports = some_reports(REPORTS_MAX, &open->n_reports);
@@ -230,10 +186,8 @@ static void fill_open(Fleet__SessionOpen *open)
 /* Two heartbeats in a row must agree on the clock before the leader believes it. */
 static void fill_heartbeat(Fleet__Heartbeat *heartbeat)
 {
-    heartbeat->sequence = some_number(1);
-    heartbeat->share_version = some_number(1);
-    heartbeat->lease = coin();
-    heartbeat->urgent = coin();
+    heartbeat->sequence = lie_number(1);
+    heartbeat->share_version = lie_number(1);
     heartbeat->wall_ms =
         sim_random(8) > 0 ? wall_ms() + sim.now_ms / (4 * TICK_MS) % 2 * YEAR_MS : some_time();
 }
@@ -244,27 +198,26 @@ static void fill_request(Fleet__ApiRequest *request)
                                         "/fleet/v1/status/p0.service"};
 
     request->id = sim_random(50);
-    request->method = some_text("GET");
-    request->path = some_text(ONE_OF(paths));
-    request->body = some_bytes(0);
-    request->request_id = some_bytes(REQUEST_ID_SIZE);
-    request->waited_ms = some_number(0);
-    request->sent_version = some_number(0);
+    request->method = lie_text("GET");
+    request->path = lie_text(ONE_OF(paths));
+    request->body = lie_bytes(0);
+    request->request_id = lie_bytes(REQUEST_ID_SIZE);
+    request->waited_ms = lie_number(0);
+    request->sent_version = lie_number(0);
 }
 
 static void fill_watch(Fleet__WatchServices *watch)
 {
     static const char *const names[] = {"p0", "g0", "h00.machine", "nothing"};
-    char *name = some_text(ONE_OF(names));
+    char *name = lie_text(ONE_OF(names));
 
-    watch->added = watch->removed = keep(xmemdup(&name, sizeof name));
+    watch->added = watch->removed = lie_keep(xmemdup(&name, sizeof name));
     watch->n_added = coin();
     watch->n_removed = coin();
-    watch->forwards = coin();
 }
 
-/* Fills the one member of 'message' that is set. False: the liar does not know this kind. */
-static bool fill(Fleet__SessionUp *message)
+/* Makes the one member of 'message' that is set plausible enough to pass the leader's first checks. */
+static void fill(Fleet__SessionUp *message)
 {
     switch (message->message_case) {
     case FLEET__SESSION_UP__MESSAGE_OPEN: fill_open(message->open); break;
@@ -277,56 +230,38 @@ static bool fill(Fleet__SessionUp *message)
     case FLEET__SESSION_UP__MESSAGE_API_CANCEL: message->api_cancel->id = sim_random(50); break;
     case FLEET__SESSION_UP__MESSAGE_HOST_REPLY:
         message->host_reply->id = sim_random(50);
-        message->host_reply->json = some_bytes(2);
+        message->host_reply->json = lie_bytes(2);
         break;
     case FLEET__SESSION_UP__MESSAGE_CHANGE_SETTINGS:
         message->change_settings->voters = liar.host->voters;
         break;
-    case FLEET__SESSION_UP__MESSAGE_GOODBYE: break;
-    case FLEET__SESSION_UP__MESSAGE_SHUTDOWN: message->shutdown->begins = coin(); break;
-    case FLEET__SESSION_UP__MESSAGE_CERTIFICATE_REQUEST:
-        message->certificate_request->request = some_bytes(30);
-        break;
     case FLEET__SESSION_UP__MESSAGE_CAPACITY: message->capacity = some_capacity(); break;
     case FLEET__SESSION_UP__MESSAGE_WATCH_SERVICES: fill_watch(message->watch_services); break;
-    case FLEET__SESSION_UP__MESSAGE_FILES_REQUEST:
-        message->files_request->manifest_hash = some_text("0");
-        break;
-    case FLEET__SESSION_UP__MESSAGE_PREPARATION:
-        message->preparation->unit = some_text("a.service");
-        message->preparation->request = some_number(1);
-        message->preparation->state = (Fleet__PreparationState)sim_random(4);
-        message->preparation->text = some_text("running");
-        break;
-    case FLEET__SESSION_UP__MESSAGE_UNDECODED:
-        message->undecoded->kind = some_text("share");
-        message->undecoded->size = some_number(1);
-        break;
-    default: return false;
+    case FLEET__SESSION_UP__MESSAGE_PREPARATION: message->preparation->unit = lie_text("x0.service"); break;
+    default: break;
     }
-    return true;
 }
 
-/* Builds a message of the kind with this field number, and sends it. False: the liar does not know the kind.
- */
-static bool say(unsigned kind)
+static void send_lie(struct conn *conn, const void *message)
+{
+    uint8_t *bytes = lie_keep(xmalloc(protobuf_c_message_get_packed_size(message) + 1));
+
+    conn_send(conn, bytes, protobuf_c_message_pack(message, bytes));
+    lies_note_sent(message);
+    lie_free_all();
+}
+
+/* Sends a message of the kind with this field number. */
+static void say(unsigned kind)
 {
     const ProtobufCFieldDescriptor *field =
         protobuf_c_message_descriptor_get_field(&fleet__session_up__descriptor, kind);
     Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
-    bool known;
 
     message.message_case = (Fleet__SessionUp__MessageCase)kind;
-    message.open = part_new(field->descriptor); /* All members of the union are pointers to messages. */
-    known = fill(&message);
-    if (liar.open) {
-        uint8_t *bytes = keep(xmalloc(fleet__session_up__get_packed_size(&message)));
-
-        conn_send(liar.conn, bytes, fleet__session_up__pack(&message, bytes));
-    }
-    while (liar.memory_count > 0)
-        free(liar.memory[--liar.memory_count]);
-    return known;
+    message.open = lie_new(field->descriptor); /* All members of the union are pointers to messages. */
+    fill(&message);
+    send_lie(liar.conn, &message);
 }
 
 static unsigned some_kind(void)
@@ -350,6 +285,61 @@ static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome
 {
     liar.conn = NULL;
     liar.open = false;
+}
+
+/* Without certificates, only its honesty keeps it from greeting as another machine. */
+void sim_liar_greets(Fleet__Hello *hello)
+{
+    const Fleet__Hello honest = *hello;
+
+    *hello = *(Fleet__Hello *)lie_new(&fleet__hello__descriptor);
+    hello->protocol = honest.protocol;
+    hello->purpose = honest.purpose;
+    hello->cluster_id = honest.cluster_id;
+    hello->server_id = honest.server_id;
+    hello->machine_id = honest.machine_id;
+    lies_note_sent(hello);
+}
+
+static void on_visit_open(struct conn *conn, const Fleet__Welcome *welcome, void *data)
+{
+    Fleet__JoinRequest *request = lie_new(&fleet__join_request__descriptor);
+
+    request->machine = some_machine();
+    request->machine->machine_id = liar.host->machine_id;
+    request->machine->server_id = liar.host->member.server_id;
+    send_lie(conn, request);
+}
+
+static void on_visit_close(struct conn *conn, const char *reason, const Fleet__Welcome *refusal, void *data)
+{
+    liar.visit = NULL;
+}
+
+/* It joins again, as itself. */
+static void visit(void)
+{
+    static const struct conn_callbacks callbacks = {
+        .on_open = on_visit_open, .on_message = on_message, .on_close = on_visit_close};
+
+    if (sim.now_ms < liar.visit_ms || sim_leader() == NULL)
+        return;
+    liar.visit_ms = sim.now_ms + VISIT_MS;
+    if (liar.visit != NULL)
+        conn_close(liar.visit, "another visit");
+    else
+        liar.visit =
+            port_dial(liar.port, sim_leader()->address, FLEET__PURPOSE__PURPOSE_JOIN, 0, &callbacks, NULL);
+}
+
+/* Whatever its tactics are, it sends each field. */
+static void say_the_unsent(void)
+{
+    const ProtobufCFieldDescriptor *field =
+        protobuf_c_message_descriptor_get_field(&fleet__session_up__descriptor, some_kind());
+
+    if (lies_lack(&fleet__session_up__descriptor, field))
+        say(field->id);
 }
 
 static void choose_tactic(void)
@@ -377,6 +367,7 @@ static void act(void *data)
         choose_tactic();
     if (liar.silent)
         return;
+    visit();
     if (liar.conn == NULL && sim_leader() != NULL)
         liar.conn =
             port_dial(liar.port, sim_leader()->address, FLEET__PURPOSE__PURPOSE_SESSION, 0, &callbacks, NULL);
@@ -386,6 +377,8 @@ static void act(void *data)
     }
     if (liar.open && sim_random(1000) < liar.per_1000)
         say(sim_random(50) > 0 ? liar.kind : some_kind());
+    else if (liar.open)
+        say_the_unsent();
 }
 
 static void on_tick(void *data, bool lost)
@@ -397,14 +390,6 @@ static void on_tick(void *data, bool lost)
 }
 
 /* ---- beginning and end ---- */
-
-static void check_kinds(void *data)
-{
-    for (unsigned i = 0; i < fleet__session_up__descriptor.n_fields; i++)
-        if (!say(fleet__session_up__descriptor.fields[i].id))
-            sim_fail("the liar cannot send SessionUp.%s: add it to fill()",
-                     fleet__session_up__descriptor.fields[i].name);
-}
 
 void sim_liar_begin(struct sim_host *host)
 {
@@ -421,7 +406,10 @@ void sim_liar_begin(struct sim_host *host)
     memset(&liar, 0, sizeof liar);
     liar.host = host;
     liar.port = port_new(&host->loop, &identity, &callbacks, NULL);
-    sim_turn(host, check_kinds, NULL);
+    free(lies_take_unsent()); /* Of a run that has failed. */
+    lies_expect(&fleet__hello__descriptor);
+    lies_expect(&fleet__join_request__descriptor);
+    lies_expect(&fleet__session_up__descriptor);
     sim_after(TICK_MS, SIM_NOBODY, NULL, on_tick, NULL);
 }
 
@@ -437,6 +425,12 @@ static void close_port(void *data)
 
 void sim_liar_end(void)
 {
+    _cleanup_(freep) char *unsent = lies_take_unsent();
+
     sim_turn(liar.host, close_port, NULL);
-    free(TAKE_PTR(liar.memory));
+    lie_free_all();
+    if (unsent[0] != '\0')
+        sim_fail(
+            "the liar has never sent %s: give each a value other than its default in tests/sim/sim-liar.c",
+            unsent);
 }

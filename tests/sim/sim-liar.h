@@ -7,7 +7,10 @@
 
 /* Replaces the fleetd of a member by the liar, until sim_liar_end(). */
 void sim_liar_begin(struct sim_host *host);
+/* Fails the run if the liar has left out a field of its messages. */
 void sim_liar_end(void);
+/* Falsifies the liar's greeting, which is valid until its next message. */
+void sim_liar_greets(Fleet__Hello *hello);
 
 /* Runs the seed. Returns false if a law was broken; sim.fault names it. */
 bool sim_liar_run(uint64_t seed);

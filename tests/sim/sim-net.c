@@ -18,7 +18,7 @@
 #include "net/cluster_port.h"
 #include "pki/pki.h"
 #include "protocol/limits.h"
-#include "tests/sim/sim.h"
+#include "tests/sim/sim-liar.h"
 
 #define USER_TIMEOUT_MS 10000u
 #define DIAL_TIMEOUT_MS 5000u
@@ -387,6 +387,8 @@ static void hello(struct conn *dialled)
     message.machine_id = (char *)identity->machine_id;
     message.boot_id.data = (uint8_t *)identity->boot_id;
     message.boot_id.len = sizeof identity->boot_id;
+    if (dialled->host->lies)
+        sim_liar_greets(&message);
     if (dialled->purpose != FLEET__PURPOSE__PURPOSE_JOIN &&
         (!port->identity.has_cluster ||
          memcmp(identity->cluster_id, port->identity.cluster_id, sizeof identity->cluster_id) != 0))

@@ -2,6 +2,7 @@ UNIT_TESTS += \
 	tests/unit/protocol/test-backup-file \
 	tests/unit/protocol/test-decode \
 	tests/unit/protocol/test-every-message \
+	tests/unit/protocol/test-machine-fields \
 	tests/unit/protocol/test-report-pieces \
 	tests/unit/protocol/test-watch
 
