@@ -353,6 +353,29 @@ static void a_machine_gets_only_the_login_for_its_image(void **state)
     assert_null(registry_auth_select("no JSON", strlen("no JSON"), "example.org/web"));
 }
 
+static void an_assignment_has_no_login_for_another_registry(void **state)
+{
+    static const char all[] = "{\"auths\":{\"example.org\":\"ours\",\"example.net\":\"theirs\"}}";
+    _cleanup_(share_container_done) struct share_container lists = {0};
+    Fleet__SetCredential body = FLEET__SET_CREDENTIAL__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    Fleet__ShareUnit share = FLEET__SHARE_UNIT__INIT;
+    const struct registry_unit *unit;
+    struct world w;
+
+    begin(&w);
+    body.name = QUADLET_REGISTRY_AUTH;
+    body.value = (ProtobufCBinaryData){strlen(all), (uint8_t *)all};
+    command.body_case = FLEET__COMMAND__BODY_SET_CREDENTIAL;
+    command.set_credential = &body;
+    applies(&w, &command);
+    unit = registry_unit(w.registry, "web@1.service");
+    share_container_fill(w.registry, unit->target, unit, unit->content, &lists, &share);
+    assert_non_null(memmem(share.registry_auth.data, share.registry_auth.len, "ours", strlen("ours")));
+    assert_null(memmem(share.registry_auth.data, share.registry_auth.len, "theirs", strlen("theirs")));
+    world_done(&w);
+}
+
 #define POD "shop-pod.service"
 #define APP "app.service"
 #define POD_TEXT(n)                                                       \
@@ -402,6 +425,7 @@ int main(void)
         cmocka_unit_test(a_silent_machine_delays_no_start_for_long),
         cmocka_unit_test(a_machine_that_cannot_get_the_unit_is_not_asked),
         cmocka_unit_test(a_machine_gets_only_the_login_for_its_image),
+        cmocka_unit_test(an_assignment_has_no_login_for_another_registry),
         cmocka_unit_test(a_pod_takes_a_container_back_whose_rollout_is_done),
     };
 
