@@ -6,6 +6,10 @@
 #define MS_PER_MACHINE 1u /* About the leader's time for one TLS handshake. */
 #define GROWTH_MS      2000u
 
+/* Each session counts as growth once in a term. Only after this many have ended, as in a network partition,
+ * do they count again. */
+#define MASS_SESSIONS 32u
+
 uint64_t reconnects_spread_ms(size_t machine_count, uint64_t ttl_ms)
 {
     const uint64_t spread_ms = (uint64_t)machine_count * MS_PER_MACHINE;
@@ -27,7 +31,8 @@ uint64_t reconnects_excused_ms(struct reconnects *reconnects, bool port_busy, si
     reconnects->checked_ms = now_ms;
     if (port_busy && session_count > reconnects->most_sessions)
         reconnects->grown_ms = now_ms;
-    if (!port_busy || session_count > reconnects->most_sessions)
+    if (session_count > reconnects->most_sessions ||
+        (!port_busy && session_count + MASS_SESSIONS <= reconnects->most_sessions))
         reconnects->most_sessions = session_count;
     if (port_busy && reconnects->grown_ms != 0 && reconnects->grown_ms + GROWTH_MS > until_ms)
         until_ms = reconnects->grown_ms + GROWTH_MS;

@@ -11,7 +11,7 @@
 struct reconnects {
     uint64_t spread_end_ms; /* Hosts of the previous leader make their first call before this time. */
     uint64_t checked_ms;
-    size_t most_sessions; /* Since the port became busy. */
+    size_t most_sessions; /* In this term, or since many sessions have ended. */
     uint64_t grown_ms;    /* When that number last grew. */
 };
 
@@ -22,7 +22,7 @@ uint64_t reconnects_spread_ms(size_t machine_count, uint64_t ttl_ms);
 void reconnects_begin(struct reconnects *reconnects, uint64_t spread_ms, uint64_t now_ms);
 
 /* Returns how much of the time since the previous call is excused for machines without a session. 'port_busy'
- * is port_is_busy(). That excuses time only while the number of sessions grows, so strangers who keep the
- * port busy cannot hide a dead machine. */
+ * is port_is_busy(). That excuses time only while the number of sessions reaches new highs. So neither
+ * strangers who keep the port busy nor a machine that comes and goes can hide a dead machine. */
 uint64_t reconnects_excused_ms(struct reconnects *reconnects, bool port_busy, size_t session_count,
                                uint64_t now_ms);

@@ -54,12 +54,40 @@ static void test_a_flood_hides_no_dead_machine(void **state)
     assert_int_equal(excused_ms(4, 60, flapping), 3000);
 }
 
+/* Eight times: 'leaving' of 100 sessions end while the port is calm, and open again while it is busy. */
+static uint64_t excused_for_returns_ms(size_t leaving)
+{
+    struct reconnects reconnects;
+    uint64_t now_ms = BEGIN_MS, sum_ms = 0;
+
+    reconnects_begin(&reconnects, 0, now_ms);
+    reconnects_excused_ms(&reconnects, false, 100, now_ms += 1000);
+    for (unsigned i = 0; i < 8; i++) {
+        sum_ms += reconnects_excused_ms(&reconnects, false, 100 - leaving, now_ms += 1000);
+        sum_ms += reconnects_excused_ms(&reconnects, true, 100, now_ms += 1000);
+    }
+    return sum_ms;
+}
+
+static void test_a_machine_that_comes_and_goes_excuses_no_time(void **state)
+{
+    assert_int_equal(excused_for_returns_ms(1), 0);
+    assert_int_equal(excused_for_returns_ms(10), 0);
+}
+
+static void test_machines_are_excused_after_a_partition(void **state)
+{
+    assert_int_equal(excused_for_returns_ms(60), 8000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_an_idle_leader_excuses_only_the_spread),
         cmocka_unit_test(test_machines_are_excused_while_others_get_in),
         cmocka_unit_test(test_a_flood_hides_no_dead_machine),
+        cmocka_unit_test(test_a_machine_that_comes_and_goes_excuses_no_time),
+        cmocka_unit_test(test_machines_are_excused_after_a_partition),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -36,6 +36,7 @@ struct lab {
         unsigned boots;
         enum reboot_answer answer;
         bool lags;          /* As a voter. */
+        bool lost_systemd;  /* It says so in its heartbeats. */
         bool keeps_flag;    /* It has /run/reboot-required after every boot. */
         const char *broken; /* This unit fails there. */
     } hosts[MACHINES_ALL];
@@ -73,6 +74,7 @@ static void works(struct lab *lab, size_t i)
     struct machine *m = &lab->w.machines[i];
 
     health.reboot_required = lab->hosts[i].keeps_flag;
+    health.systemd_lost = lab->hosts[i].lost_systemd;
     scheduler_set_health(lab->w.scheduler, m->id, &health);
     for (size_t k = m->count; k-- > 0;) {
         _cleanup_(freep) char *unit = xstrdup(m->items[k].unit);
@@ -426,6 +428,21 @@ static void test_nothing_begins_while_a_machine_or_voter_is_away(void **state)
     world_done(&lab.w);
 }
 
+static void test_a_worker_holds_the_queue_until_it_is_removed(void **state)
+{
+    struct lab lab;
+
+    begin(&lab, 4, 3);
+    lab.hosts[3].lost_systemd = true;
+    user_queues(&lab, "b", 0);
+    passes(&lab, 10 * TTL_MS);
+    assert_entry(&lab, 'b', REBOOT_QUEUED, "systemd is unreachable on host-d");
+    is_removed(&lab.w, "d");
+    ends(&lab);
+    assert_string_equal(lab.orders, "b");
+    world_done(&lab.w);
+}
+
 static void test_the_order_is_checked_again(void **state)
 {
     struct lab lab;
@@ -727,6 +744,7 @@ int main(void)
         cmocka_unit_test(test_parallel_reboots_do_not_engage_the_brake),
         cmocka_unit_test(test_units_prefer_machines_that_are_done),
         cmocka_unit_test(test_nothing_begins_while_a_machine_or_voter_is_away),
+        cmocka_unit_test(test_a_worker_holds_the_queue_until_it_is_removed),
         cmocka_unit_test(test_the_order_is_checked_again),
         cmocka_unit_test(test_a_machine_with_a_job_is_passed_over),
         cmocka_unit_test(test_a_rollout_goes_first),
