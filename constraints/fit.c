@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "units/credentials/missing.h"
 
 #define SHORT_ID_SIZE 8
 
@@ -145,21 +146,28 @@ static void explain_metadata(const struct requirements_metadata *wanted, const c
                     wanted->key);
 }
 
-const char *fit_denied_credential(const struct plan_machine *m, const struct requirements *r)
+struct plan_denial fit_denied_credential(const struct plan_machine *m, const struct requirements *r,
+                                         bool placed)
 {
     if (r->credentials.count == 0 || m->denied_credential == NULL)
-        return NULL;
-    return m->denied_credential(m->credential_data, r, m->id);
+        return (struct plan_denial){0};
+    return m->denied_credential(m->credential_data, r, m->id, placed || r->global);
 }
 
-static enum fit fit_credentials(const struct plan_machine *m, const struct requirements *r,
-                                struct strbuf *why)
+static enum fit fit_credentials(const struct cluster *c, const struct requirements *r, uint32_t machine,
+                                bool placed, struct strbuf *why)
 {
-    const char *denied = fit_denied_credential(m, r);
+    const struct plan_denial denial = fit_denied_credential(c->machines[machine], r, placed);
+    _cleanup_(freep) char *text = NULL;
 
-    if (denied != NULL && why != NULL)
-        strbuf_addf(why, "credential %s is limited to other machines (set-credential --only-on)", denied);
-    return denied != NULL ? FIT_CREDENTIAL : FIT_YES;
+    if (denial.credential == NULL)
+        return FIT_YES;
+    if (why != NULL) {
+        text = denial.is_lapsed ? credential_lapsed_text(denial.credential, cluster_machine_name(c, machine))
+                                : credential_missing_text(denial.credential, CREDENTIAL_NOT_ALLOWED);
+        strbuf_add(why, text);
+    }
+    return FIT_CREDENTIAL;
 }
 
 bool fit_has_metadata(const struct plan_machine *m, const struct requirements *r)
@@ -194,5 +202,5 @@ enum fit fit_machine(const struct cluster *c, const struct requirements *r, uint
             explain_metadata(&r->metadata[i], value, why);
         return FIT_METADATA;
     }
-    return fit_credentials(c->machines[machine], r, why);
+    return fit_credentials(c, r, machine, placed, why);
 }

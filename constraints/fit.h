@@ -47,8 +47,9 @@ enum fit fit_machine(const struct cluster *c, const struct requirements *r, uint
 /* Checks only MachineMetadata. */
 bool fit_has_metadata(const struct plan_machine *m, const struct requirements *r);
 
-/* The name of a credential that the unit needs and the machine may not get; or NULL. */
-const char *fit_denied_credential(const struct plan_machine *m, const struct requirements *r);
+/* Which credential keeps the unit off the machine, if any. 'placed': the unit is there. */
+struct plan_denial fit_denied_credential(const struct plan_machine *m, const struct requirements *r,
+                                         bool placed);
 
 /* "zone=a or zone=b". The caller owns it. */
 char *fit_metadata_text(const struct requirements_metadata *wanted);

@@ -324,7 +324,7 @@ static char *unmet_option(const struct cluster *c, const struct requirements *r)
     for (uint32_t m = 0; m < c->machine_count; m++)
         if (fit_machine(c, r, m, false, NULL) == FIT_CREDENTIAL)
             return xasprintf("both access to credential %s and what the unit requires",
-                             fit_denied_credential(c->machines[m], r));
+                             fit_denied_credential(c->machines[m], r, false).credential);
     if (r->quadlet != NULL && !any_fits(c, &(struct requirements){.quadlet = r->quadlet}))
         return xstrdup("Podman with the Quadlet generator");
     if (!any_fits(c, &id))

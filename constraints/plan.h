@@ -26,9 +26,14 @@ struct plan_capacity {
     unsigned cpus;      /* How many it has; 0 means 1. */
 };
 
-/* Returns the name of a credential that the unit needs and the machine may not get; or NULL. */
-typedef const char *plan_denied_credential(const void *data, const struct requirements *requirements,
-                                           const char *machine);
+struct plan_denial {
+    const char *credential; /* One that the unit needs and the machine may not get; NULL: there is none. */
+    bool is_lapsed;         /* The machine could get it before it joined anew. */
+};
+
+/* 'stays': the unit may be running on the machine already. */
+typedef struct plan_denial plan_denied_credential(const void *data, const struct requirements *requirements,
+                                                  const char *machine, bool stays);
 
 /* A machine that is neither available nor lost keeps its units, and gets no new ones. */
 struct plan_machine {

@@ -327,6 +327,24 @@ static void add_port(const struct planner *p, uint32_t id, struct strbuf *text)
     ports_explain(p, id, machine, NULL, text);
 }
 
+/* Appends how to readmit the first machine that lacks a credential only because it has joined anew. */
+static void add_lapsed_credential(const struct planner *p, uint32_t id, struct strbuf *text)
+{
+    const struct cluster *c = &p->cluster;
+    const struct requirements *r = c->units[id].facts->requirements;
+
+    for (size_t i = 0; i < c->machine_count; i++) {
+        const uint32_t m = c->by_id.items[i];
+
+        if (planner_fit(p, id, m) == FIT_CREDENTIAL &&
+            fit_denied_credential(c->machines[m], r, false).is_lapsed) {
+            strbuf_add(text, "; ");
+            fit_machine(c, r, m, false, text);
+            return;
+        }
+    }
+}
+
 /* "0 of 3 machines fit (2 MachineMetadata, 1 Conflicts)" */
 static char *count_reasons(struct planner *p, uint32_t id)
 {
@@ -348,6 +366,8 @@ static char *count_reasons(struct planner *p, uint32_t id)
         add_help(p, id, &b);
     else if (counts[FIT_PORT] > 0)
         add_port(p, id, &b);
+    if (counts[FIT_CREDENTIAL] > 0)
+        add_lapsed_credential(p, id, &b);
     return strbuf_take(&b);
 }
 

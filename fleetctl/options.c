@@ -156,6 +156,8 @@ static const struct row {
      "read the value from this file (default: stdin)"},
     {"only-on", 0, LIST, OPTION_CREDENTIAL, FIELD(only_on), "MACHINE,...",
      "give the value only to these machines ('*': to all)"},
+    {"readmit", 0, LIST, OPTION_CREDENTIAL, FIELD(readmit), "MACHINE,...",
+     "keep the value; send it to machines that joined with a new key"},
     {"no-restart", 0, BOOL, OPTION_CREDENTIAL, FIELD(no_restart), NULL,
      "let running units keep the old value"},
     {"with-credentials", 0, BOOL, OPTION_WITH_CREDENTIALS, FIELD(with_credentials), NULL,
@@ -739,6 +741,7 @@ void ctl_options_done(struct ctl_options *o)
     strlist_done(&o->labels);
     strlist_done(&o->revisions);
     strlist_done(&o->only_on);
+    strlist_done(&o->readmit);
     strlist_done(&o->properties);
     strlist_done(&o->run.environment);
     strlist_done(&o->events.kinds);

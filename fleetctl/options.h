@@ -167,11 +167,11 @@ struct ctl_options {
     int to;                       /* A revision; 0: not given. */
     struct strlist revisions;     /* --revision */
     bool generated;
-    int max_moves;          /* 0: not given. */
-    bool once;              /* This and the next two: for top. */
-    int iterations;         /* 0: not given. */
-    uint64_t delay_ms;      /* 0: not given. */
-    struct strlist only_on; /* Each may be several machines with commas. */
+    int max_moves;                   /* 0: not given. */
+    bool once;                       /* This and the next two: for top. */
+    int iterations;                  /* 0: not given. */
+    uint64_t delay_ms;               /* 0: not given. */
+    struct strlist only_on, readmit; /* Each may be several machines with commas. */
     bool no_restart, with_credentials;
     struct run_options run;
     struct events_options events;

@@ -7,6 +7,7 @@ fleetd_leader_libleader_a_SOURCES = \
 	fleetd/leader/certificates.c fleetd/leader/certificates.h \
 	fleetd/leader/commands.c fleetd/leader/commands.h \
 	fleetd/leader/downlink.c fleetd/leader/downlink.h \
+	fleetd/leader/early_lapse.c fleetd/leader/early_lapse.h \
 	fleetd/leader/effects.c fleetd/leader/effects.h \
 	fleetd/leader/feature_level.c fleetd/leader/feature_level.h \
 	fleetd/leader/files/small_files.c fleetd/leader/files/small_files.h \

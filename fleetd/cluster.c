@@ -272,6 +272,8 @@ static int on_accept(struct conn *conn, const Fleet__Hello *hello, const struct 
     if (hello->purpose == FLEET__PURPOSE__PURPOSE_FILE_TRANSFER ||
         hello->purpose == FLEET__PURPOSE__PURPOSE_FILE_STORE) {
         r = admission_check_peer(cluster->parts->leader, conn, hello, err);
+        if (r >= 0 && store_leader_silent_ms(cluster->store) < LEADERLESS_MS)
+            r = admission_check_present_key(cluster->parts->leader, conn, hello->machine_id, err);
         return r < 0 ? r : file_store_accept(cluster->parts->file_store, conn, hello, ret, ret_data, err);
     }
     if (!store_leads(cluster->store)) {

@@ -67,6 +67,7 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/machines.c \
 	raftstore/registry/new_history.c \
 	raftstore/registry/peers.c raftstore/registry/peers.h \
+	raftstore/registry/events/hostnames.c \
 	raftstore/registry/events/problems.c raftstore/registry/events/problems.h \
 	raftstore/registry/record_runs.c \
 	raftstore/registry/registry.c raftstore/registry/registry.h \
@@ -75,6 +76,7 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/rollouts.c \
 	raftstore/registry/rotation.c raftstore/registry/rotation.h \
 	raftstore/registry/runs.c raftstore/registry/runs.h \
+	raftstore/registry/scopes.c raftstore/registry/scopes.h \
 	raftstore/registry/security.c raftstore/registry/security.h \
 	raftstore/registry/servers.h \
 	raftstore/registry/settings.c raftstore/registry/settings.h \

@@ -173,7 +173,12 @@ paths:
               $ref: Strings
               description: >-
                 The machines that may get the value. An empty array allows all machines, and without this member the limit stays.
-                Changing the limit needs the role admin.
+                Changing the limit needs the role admin. It readmits the machines that it names.
+            readmit:
+              $ref: Strings
+              description: >-
+                Machines of the limit that have joined with a new key, and may get the stored value again. The body then has neither
+                value nor onlyOn. It needs the role admin.
       responses:
         200:
           description: The credential is set.
@@ -265,7 +270,8 @@ components:
         version: {$ref: Count}
         changed: {$ref: Time}
         user: {type: string}
-        onlyOn: {$ref: Strings, description: "The IDs of the only machines that may get the value."}
+        onlyOn: {$ref: Strings, description: "The IDs of the only machines that may get the value, unless they have lapsed."}
+        lapsed: {$ref: Strings, description: "Those of onlyOn that have joined with a new key or were removed, and do not get the value."}
         units: {$ref: Strings, description: "The first 1000 units that use the credential."}
         unitCount: {$ref: Count}
         outdated: {$ref: Strings, description: "The first 1000 instances that run with an older value."}

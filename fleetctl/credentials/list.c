@@ -3,12 +3,15 @@
 #include <config.h>
 
 #include <errno.h>
+#include <string.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetctl/output/listing.h"
 #include "fleetctl/verbs.h"
 #include "units/requirements.h"
+
+#define SHORT_ID_SIZE 8
 
 LISTING_TEXT_CELL(cell_name, "name")
 LISTING_TEXT_CELL(cell_state, "state")
@@ -24,16 +27,33 @@ static char *cell_changed(struct ctl *ctl, const json_t *entity)
     return listing_moment(entity, "changed");
 }
 
+static bool is_lapsed(const json_t *entity, const json_t *id)
+{
+    const json_t *lapsed;
+    size_t i;
+
+    json_array_foreach (json_object_get(entity, "lapsed"), i, lapsed)
+        if (json_equal(lapsed, id))
+            return true;
+    return false;
+}
+
+/* A lapsed entry has no host name, because that is now the name of another installation. */
 static char *cell_only_on(struct ctl *ctl, const json_t *entity)
 {
     struct strbuf text = {0};
     const json_t *id;
     size_t i;
 
-    json_array_foreach (json_object_get(entity, "onlyOn"), i, id)
-        if (json_is_string(id))
-            strbuf_addf(&text, "%s%s", i > 0 ? "," : "",
-                        ctl->options.full ? json_string_value(id) : ctl_hostname(ctl, json_string_value(id)));
+    json_array_foreach (json_object_get(entity, "onlyOn"), i, id) {
+        const char *whole = json_string_value(id), *comma = i > 0 ? "," : "";
+
+        if (whole != NULL && is_lapsed(entity, id))
+            strbuf_addf(&text, "%s%.*s(lapsed)", comma,
+                        ctl->options.full ? (int)strlen(whole) : SHORT_ID_SIZE, whole);
+        else if (whole != NULL)
+            strbuf_addf(&text, "%s%s", comma, ctl->options.full ? whole : ctl_hostname(ctl, whole));
+    }
     return strbuf_take(&text);
 }
 

@@ -40,6 +40,23 @@ static int add_scope(struct ctl *ctl, json_t *body)
     return machine_read_ids(ctl, &words, json_object_get(body, "onlyOn"));
 }
 
+/* Adds "readmit" to the body. Returns an enum ctl_exit. */
+static int add_readmitted(struct ctl *ctl, json_t *body)
+{
+    const struct strlist *given = &ctl->options.readmit;
+    _cleanup_(strlist_done) struct strlist words = {0};
+
+    for (size_t i = 0; i < given->count; i++)
+        strlist_add_split(&words, given->items[i], ',');
+    if (words.count == 0 || ctl->options.only_on.count > 0 || ctl->options.file != NULL) {
+        print_error("fleetctl set-credential: --readmit needs machines, and cannot be combined with "
+                    "--only-on or --file");
+        return CTL_EXIT_USAGE;
+    }
+    json_object_set_new(body, "readmit", json_array());
+    return machine_read_ids(ctl, &words, json_object_get(body, "readmit"));
+}
+
 static int add_value(const struct ctl *ctl, const char *name, json_t *body, struct err *err)
 {
     _cleanup_(credential_value_done) struct strbuf value = {0}, text = {0};
@@ -119,6 +136,7 @@ static bool check_name(const char *verb, const char *name)
 int verb_set_credential(struct ctl *ctl, const struct strlist *args)
 {
     const char *name = args->items[0];
+    const bool readmits = ctl->options.readmit.count > 0;
     _cleanup_(json_decrefp) json_t *body = json_object(), *answer = NULL;
     _cleanup_(freep) char *escaped = ctl_api_escape(name), *path = xasprintf("credentials/%s", escaped);
     struct err err = {0};
@@ -134,13 +152,13 @@ int verb_set_credential(struct ctl *ctl, const struct strlist *args)
     r = ctl_api_check_private(ctl->api, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error setting credential %s", name);
-    r = add_scope(ctl, body);
+    r = readmits ? add_readmitted(ctl, body) : add_scope(ctl, body);
     if (r != CTL_EXIT_DONE)
         return r;
     json_object_set_new(body, "noRestart", json_boolean(ctl->options.no_restart));
     if (ctl->options.message != NULL)
         json_object_set_new(body, "message", json_string(ctl->options.message));
-    r = add_value(ctl, name, body, &err);
+    r = readmits ? 0 : add_value(ctl, name, body, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error setting credential %s", name);
     r = ctl_api_call(ctl->api, "PUT", path, body, 0, &answer, &err);

@@ -34,6 +34,7 @@ struct api_backend {
     /* For GET /members: the servers, like store_servers(), and the leader's server id. */
     size_t (*servers)(struct store_server *servers, size_t max, void *data);
     uint64_t (*leader_id)(void *data);
+    const char *(*machine_id)(void *data); /* Of this host; may be NULL. */
     /* The facts about the voters (raftstore/voters.h), borrowed for the moment; NULL if this host does not
      * lead. hand_over() gives leadership to one of the servers. */
     const struct voters_facts *(*voters)(void *data);
@@ -118,6 +119,9 @@ enum access_certificate api_certificate_here(const struct registry *registry, ui
  * host has the cluster's data. */
 enum pki_role api_host_role(const struct registry *registry, const struct store_server *servers, size_t count,
                             const char *machine_id);
+
+/* Whether a request that changes the credential is under way. */
+bool api_changes_credential(const struct api *api, const char *name);
 
 /* Whether the request has a deadline of its own, which may be far away. */
 bool api_request_lasts(const Fleet__ApiRequest *request);

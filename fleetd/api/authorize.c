@@ -6,6 +6,7 @@
 #include "base/cleanup.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/clients.h"
+#include "raftstore/registry/peers.h"
 #include "raftstore/registry/security.h"
 
 _Static_assert(CLIENT_NAME_BYTES == PKI_ID_SIZE && CLIENT_SERIAL_BYTES == PKI_SERIAL_SIZE &&
@@ -45,7 +46,8 @@ enum pki_role api_host_role(const struct registry *registry, const struct store_
         return PKI_ROLE_NONE;
     for (size_t i = 0; i < count; i++)
         if (servers[i].id == machine->server_id &&
-            (servers[i].role == SERVER_VOTER || servers[i].role == SERVER_STANDBY))
+            (servers[i].role == SERVER_VOTER || servers[i].role == SERVER_STANDBY) &&
+            peers_machine_of_server(registry, servers[i].id) == machine)
             return PKI_ROLE_ADMIN;
     return (enum pki_role)registry_setting_number(registry, SETTING_HOST_ROLE);
 }
@@ -69,13 +71,23 @@ static bool is_removed(const struct api *api, const struct registry *registry, c
            scheduler_awaits_removed(api->backend.scheduler(api->data), machine_id);
 }
 
+/* The leader has the data, whatever other machine an older version has given its server id. So an
+ * administrator can remove that machine. */
+static enum pki_role role_of_via(const struct api *api, const struct registry *registry, const char *via)
+{
+    struct store_server servers[RAFT_SERVERS_MAX];
+
+    if (api->backend.machine_id != NULL && streq(api->backend.machine_id(api->data), via))
+        return PKI_ROLE_ADMIN;
+    return api_host_role(registry, servers, api->backend.servers(servers, RAFT_SERVERS_MAX, api->data), via);
+}
+
 int api_admit(const struct api_request *request, enum pki_role needed, struct err *err)
 {
     const struct api *api = request->api;
     const struct registry *registry = api_registry(request);
     struct access_facts facts = {
         .secure = api->backend.secure(api->data), .via = "", .via_role = PKI_ROLE_ADMIN};
-    struct store_server servers[RAFT_SERVERS_MAX];
     uint64_t now = api->backend.wall_ms(api->data);
 
     if (request->via != NULL) {
@@ -83,8 +95,7 @@ int api_admit(const struct api_request *request, enum pki_role needed, struct er
             return err_set(err, -EACCES,
                            "this machine was removed from the cluster, so its requests are refused");
         facts.via = host_name(registry, request->via);
-        facts.via_role = api_host_role(
-            registry, servers, api->backend.servers(servers, RAFT_SERVERS_MAX, api->data), request->via);
+        facts.via_role = role_of_via(api, registry, request->via);
     }
     facts.certificate =
         request->via == NULL

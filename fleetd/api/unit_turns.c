@@ -106,6 +106,14 @@ int api_turn_take(struct api_request *request, const Fleet__ApiRequest *message,
     return 0;
 }
 
+bool api_turn_is_taken(const struct api *api, const char *name)
+{
+    const struct api_turn_queue *queue;
+
+    HASH_FIND_STR(api->turn_queues, name, queue);
+    return queue != NULL;
+}
+
 bool api_turn_waits(const struct api_turn *turn)
 {
     return turn != NULL && turn->message != NULL;

@@ -19,6 +19,9 @@
  * 'message'; -ENOSPC if too many requests wait. */
 int api_turn_take(struct api_request *request, const Fleet__ApiRequest *message, const struct strlist *units);
 
+/* Whether a request has the turn of this name. */
+bool api_turn_is_taken(const struct api *api, const char *name);
+
 /* Whether the turn is still to come. 'turn' may be NULL. */
 bool api_turn_waits(const struct api_turn *turn);
 

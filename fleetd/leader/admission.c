@@ -23,6 +23,7 @@
 #include "fleetd/leader/state.h"
 #include "fleetd/security/authority.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/credentials.h"
 #include "raftstore/registry/peers.h"
 #include "raftstore/registry/reboots/reboots.h"
 
@@ -282,6 +283,8 @@ static int check_open(struct leader *leader, const struct conn *conn, struct err
         r = admission_check_peer_key(conn, server_id, err, leader);
     if (r >= 0 && conn_purpose(conn) == FLEET__PURPOSE__PURPOSE_RAFT)
         r = check_server(leader, name->id, server_id, err);
+    if (r >= 0 && store_leads(leader->store))
+        r = admission_check_present_key(leader, conn, name->id, err);
     return r;
 }
 
@@ -321,6 +324,48 @@ int admission_check_key(const struct leader *leader, const struct conn *conn, co
         "machine %s is a member of this cluster with another key: if this is that host, move its data "
         "directory away and let it join again",
         machine_id);
+}
+
+int admission_check_present_key(const struct leader *leader, const struct conn *conn, const char *machine_id,
+                                struct err *err)
+{
+    const struct registry_machine *machine = registry_machine(store_registry(leader->store), machine_id);
+
+    return machine != NULL ? admission_check_key(leader, conn, machine_id, machine->server_id, err) : 0;
+}
+
+/* An earlier leader may have given the order, and the old server may have been added again since. But that
+ * server cannot have caught up, so it has no vote. */
+static bool may_have_discarded(const struct registry *registry, const struct store_server *servers,
+                               size_t count, const struct registry_machine *machine)
+{
+    for (size_t i = 0; i < count; i++)
+        if (servers[i].id == machine->server_id && servers[i].role == SERVER_VOTER)
+            return false;
+    return registry_has_credentials(registry);
+}
+
+int admission_check_server_id(const struct leader *leader, const struct registry_machine *machine,
+                              uint64_t server_id, struct err *err)
+{
+    const struct registry *registry = store_registry(leader->store);
+    struct store_server servers[RAFT_SERVERS_MAX];
+    const size_t count = store_servers(leader->store, servers, RAFT_SERVERS_MAX);
+    int r;
+
+    if (!peers_is_server_of(registry, machine, server_id))
+        return err_set(err, -EACCES, "machine %s is not a member of this cluster", machine->id);
+    if (server_id == machine->server_id)
+        return 0;
+    r = may_have_discarded(registry, servers, count, machine)
+            ? peers_check_new_server(registry, servers, count, machine->id, server_id, err)
+            : err_set(err, -EACCES, "no leader has told it to discard its log");
+    if (r < 0)
+        return err_prefix(err, -EACCES,
+                          "machine %s must move its data directory away and join again, because it may not "
+                          "change its server id",
+                          machine->id);
+    return 0;
 }
 
 int admission_check_removed_key(const struct registry_removed *removed, const struct conn *conn,

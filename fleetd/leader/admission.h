@@ -33,6 +33,14 @@ int admission_check_peer(const struct leader *leader, const struct conn *conn, c
 /* Checks that the peer has the key that the registry has for this machine and server id. */
 int admission_check_key(const struct leader *leader, const struct conn *conn, const char *machine_id,
                         uint64_t server_id, struct err *err);
+/* The same for whatever server id the peer names. Only for a host whose registry is current: another one may
+ * not know that the machine has joined anew. */
+int admission_check_present_key(const struct leader *leader, const struct conn *conn, const char *machine_id,
+                                struct err *err);
+/* Checks the server id of a member's session or registration: its own, or its next one if a leader can have
+ * told it to discard its log and no other server has that id. */
+int admission_check_server_id(const struct leader *leader, const struct registry_machine *machine,
+                              uint64_t server_id, struct err *err);
 /* Checks the key of a removed machine that reports the units that it still has. */
 int admission_check_removed_key(const struct registry_removed *removed, const struct conn *conn,
                                 struct err *err);

@@ -77,6 +77,13 @@ static uint64_t backend_leader_id(void *data)
     return store_leader_id(leader->store);
 }
 
+static const char *backend_machine_id(void *data)
+{
+    const struct leader *leader = data;
+
+    return local_machine_member(leader->machine)->machine_id;
+}
+
 static const struct voters_facts *backend_voters(void *data)
 {
     struct leader *leader = data;
@@ -133,6 +140,7 @@ const struct api_backend leader_api_backend = {
     .secure = backend_secure,
     .servers = backend_servers,
     .leader_id = backend_leader_id,
+    .machine_id = backend_machine_id,
     .voters = backend_voters,
     .hand_over = backend_hand_over,
     .ask = backend_ask,

@@ -19,10 +19,12 @@
 #include "fleetd/journal/message_ids.h"
 #include "fleetd/leader/admission.h"
 #include "fleetd/leader/commands.h"
+#include "fleetd/leader/early_lapse.h"
 #include "fleetd/leader/host_names.h"
 #include "fleetd/leader/state.h"
 #include "fleetd/security/authority.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/peers.h"
 
 /* ---- the token ---- */
 
@@ -72,28 +74,18 @@ static int check_not_awaited(const struct leader *leader, const Fleet__RegisterM
 
 /* Server ids are never used twice. The Raft configuration may still contain the id of a machine that was
  * removed, or has joined anew. Another machine with this id would count as that server, and be trusted like
- * it (api_host_role()). */
+ * it (api_host_role()). A machine may join again with its own id: our answer was lost, or its certificate has
+ * ended. */
 static int check_server_id_is_new(const struct leader *leader, const Fleet__RegisterMachine *machine,
                                   struct err *err)
 {
-    const struct registry *registry = store_registry(leader->store);
-    const struct registry_machine *known = registry_machine(registry, machine->machine_id), *const * machines;
-    const struct registry_removed *removed = registry_removed_server(registry, machine->server_id);
     struct store_server servers[RAFT_SERVERS_MAX];
-    size_t count = store_servers(leader->store, servers, RAFT_SERVERS_MAX), machine_count;
-    bool used = removed != NULL && !streq(removed->machine_id, machine->machine_id);
+    const size_t count = store_servers(leader->store, servers, RAFT_SERVERS_MAX);
+    struct err why = {0};
+    const int r = peers_check_new_server(store_registry(leader->store), servers, count, machine->machine_id,
+                                         machine->server_id, &why);
 
-    if (known != NULL && known->registered && known->server_id == machine->server_id)
-        return 0; /* The machine joins again: our answer was lost, or its certificate has ended. */
-    machines = registry_machines(registry, &machine_count);
-    for (size_t i = 0; i < machine_count; i++)
-        used = used || machines[i]->server_id == machine->server_id;
-    for (size_t i = 0; i < count; i++)
-        used = used || servers[i].id == machine->server_id;
-    return used ? err_set(err, -EINVAL,
-                          "server id %016" PRIx64 " is or was in use: restart fleetd on that host",
-                          machine->server_id)
-                : 0;
+    return r < 0 ? err_set(err, r, "%s: restart fleetd on that host", why.text) : 0;
 }
 
 /* Other hosts could not reach a machine with the address of a service. */
@@ -128,21 +120,29 @@ static int check_is_free(struct leader *leader, const Fleet__RegisterMachine *ma
     return r < 0 ? r : check_server_id_is_new(leader, machine, err);
 }
 
-/* Machine ids are no secrets: with a token, any host could claim to be an existing machine. */
-static int check_same_key(const struct registry *registry, const Fleet__RegisterMachine *machine,
-                          const struct pki_blob *certificate, struct err *err)
+/* Machine ids and server ids are no secrets: with a token, any host could claim to be an existing machine.
+ * Only its key shows that it is, and a host with another key inherits nothing. */
+static int check_key(struct leader *leader, const Fleet__RegisterMachine *machine,
+                     const struct pki_blob *certificate, struct err *err)
 {
+    const struct registry *registry = store_registry(leader->store);
+    const struct registry_machine *known = registry_machine(registry, machine->machine_id);
+    Fleet__RegisterMachine joining = *machine;
     struct pki_info info;
-    int r = pki_read(certificate->data, certificate->size, &info, err);
+    const int r = pki_read(certificate->data, certificate->size, &info, err);
 
-    if (r >= 0 && !registry_key_fits(registry_machine(registry, machine->machine_id), machine->server_id,
-                                     info.key_id, sizeof info.key_id))
-        r = err_set(
+    if (r < 0)
+        return r;
+    if (known != NULL && known->server_id == machine->server_id &&
+        !peers_is_member(registry, known->id, known->server_id, info.key_id))
+        return err_set(
             err, -EACCES,
             "machine %s is a member with another key: if this is that host, move its data directory away "
             "and let it join as a new one",
             machine->machine_id);
-    return r;
+    joining.joins = true;
+    joining.key = (ProtobufCBinaryData){.len = sizeof info.key_id, .data = info.key_id};
+    return early_lapse_check(leader, &joining, err);
 }
 
 /* The certificate has the name that the machine gets. */
@@ -182,7 +182,7 @@ static int check(struct leader *leader, const Fleet__JoinRequest *request, struc
     if (r >= 0 && registry_is_secure(registry))
         r = certify(registry, request, now, &ret->certificate, err);
     if (r >= 0 && ret->certificate.size > 0)
-        r = check_same_key(registry, request->machine, &ret->certificate, err);
+        r = check_key(leader, request->machine, &ret->certificate, err);
     if (r < 0)
         pki_blob_done(&ret->certificate); /* The host will not get it. */
     else if (cleaned)

@@ -9,7 +9,7 @@
 #include "fleetd/leader/leader_proof.h"
 #include "fleetd/leader/state.h"
 #include "protocol/limits.h"
-#include "raftstore/registry/security.h"
+#include "raftstore/registry/peers.h"
 
 /* Keeps the decoded key: decoding it for each connection would be most of the work. */
 static const struct pki_key *authority_key(struct leader *leader, const struct registry_authority *authority)
@@ -76,31 +76,34 @@ static bool is_server(const struct leader *leader, uint64_t server_id)
 /* Whether a server that has shown no proof is known to keep the data. A new standby has no proof, because it
  * has no data yet. Nor has any server after a power cut of all hosts: without a leader nobody knows which
  * entries are committed, so nobody has applied any. */
-static bool is_known_keeper(const struct leader *leader, const char *machine_id, uint64_t server_id)
+static bool is_known_keeper(const struct leader *leader, const struct pki_info *peer, uint64_t server_id)
 {
-    const struct registry_machine *machine = registry_machine(store_registry(leader->store), machine_id);
-    const struct member *member = local_machine_member(leader->machine);
+    const struct registry_machine *machine =
+        peers_machine_of_server(store_registry(leader->store), server_id);
 
-    /* The server id must fit, too: a machine id is no secret, and may belong to another host by now. */
     if (!is_server(leader, server_id))
         return false;
-    if (strlist_has(&member->keepers, machine_id))
+    /* The key must fit: both ids are public, and another host may have joined with the machine id by now. */
+    if (known_members_is_keeper(leader->machine, peer->name.id, peer->key_id))
         return true;
+    if (machine != NULL)
+        return streq(machine->id, peer->name.id) &&
+               registry_key_fits(machine, server_id, peer->key_id, sizeof peer->key_id);
     /* This host has no list yet if its power was cut in the first second of its log. */
-    return member->keepers.count == 0 || (machine != NULL && machine->server_id == server_id);
+    return local_machine_member(leader->machine)->keepers.count == 0;
 }
 
 int leader_proof_check_server(const struct conn *conn, uint64_t server_id, struct err *err, void *data)
 {
     const struct leader *leader = data;
-    const struct pki_name *name = conn_peer_name(conn);
+    const struct pki_info *peer = conn_peer_info(conn);
 
-    if (name == NULL || conn_peer_proved(conn)) /* Without TLS there are no proofs. */
+    if (peer == NULL || conn_peer_proved(conn)) /* Without TLS there are no proofs. */
         return 0;
-    if (leader->store != NULL && is_known_keeper(leader, name->id, server_id))
+    if (leader->store != NULL && is_known_keeper(leader, peer, server_id))
         return 0;
     return err_set(err, -EACCES,
                    "machine %s claims to be Raft server %016llx, but is not known as a voter or standby and "
                    "has sent no proof",
-                   name->id, (unsigned long long)server_id);
+                   peer->name.id, (unsigned long long)server_id);
 }

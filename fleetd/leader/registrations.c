@@ -16,7 +16,6 @@
 #include "fleetd/leader/state.h"
 #include "fleetd/scheduler/discovery/records.h"
 #include "protocol/decode.h"
-#include "raftstore/registry/peers.h"
 
 struct registration {
     struct leader *leader;
@@ -130,12 +129,13 @@ static bool propose_machine(struct registration *registration, const Fleet__Regi
     update.key = (ProtobufCBinaryData){0};
     if (shown != NULL) /* The key that the session has proved. */
         update.key = (ProtobufCBinaryData){.len = sizeof shown->key_id, .data = (uint8_t *)shown->key_id};
-    if (known == NULL || !peers_is_server_of(store_registry(leader->store), known, machine->server_id) ||
-        machine_equals(known, &update))
+    if (known == NULL || machine_equals(known, &update))
         return false;
     update.joins = false; /* Only the leader admits hosts. */
     update.join_token = (char *)protobuf_c_empty_string;
-    r = admission_check_machine(leader, machine, &err);
+    r = admission_check_server_id(leader, known, machine->server_id, &err);
+    if (r >= 0)
+        r = admission_check_machine(leader, machine, &err);
     if (r < 0) {
         admission_log(leader, NULL, "Machine %s: %s", machine->machine_id, err_text(&err, r));
         return false;

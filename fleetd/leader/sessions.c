@@ -20,7 +20,6 @@
 #include "fleetd/scheduler/problems/problems.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/credentials.h"
-#include "raftstore/registry/peers.h"
 
 /* ---- the machine's budget ---- */
 
@@ -381,9 +380,11 @@ int leader_accept_session(struct leader *leader, struct conn *conn, const Fleet_
     }
     if (removed != NULL)
         return err_set(err, -EAGAIN, "machine %s is being removed", hello->machine_id);
-    if (machine == NULL || !peers_is_server_of(store_registry(leader->store), machine, hello->server_id))
+    if (machine == NULL)
         return err_set(err, -EACCES, "machine %s is not a member of this cluster", hello->machine_id);
-    r = admission_check_key(leader, conn, hello->machine_id, machine->server_id, err);
+    r = admission_check_server_id(leader, machine, hello->server_id, err);
+    if (r >= 0)
+        r = admission_check_present_key(leader, conn, machine->id, err);
     if (r < 0)
         return r;
     *ret = downlink_accept(leader->downlink, conn, machine->id, ret_data);

@@ -16,6 +16,7 @@
 #include "fleetd/leader/state.h"
 #include "fleetd/scheduler/events/notes.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/peers.h"
 #include "raftstore/registry/reboots/reboots.h"
 #include "raftstore/voters.h"
 
@@ -223,7 +224,8 @@ static bool trust_keepers(struct voting *voting)
         return false;
     for (size_t i = 0; i < count && body.n_changes < RAFT_SERVERS_MAX; i++) {
         if (machines[i]->trusted || machines[i]->vote == VOTE_NEVER ||
-            find_server(voting, machines[i]->server_id) == NULL)
+            find_server(voting, machines[i]->server_id) == NULL ||
+            peers_machine_of_server(registry, machines[i]->server_id) != machines[i])
             continue;
         list[body.n_changes] = &changes[body.n_changes];
         fleet__machine_change__init(&changes[body.n_changes]);
@@ -282,12 +284,10 @@ static const char *role_text(enum server_role role)
 static const char *machine_of_server(const struct registry *registry, uint64_t server_id)
 {
     const struct registry_removed *removed = registry_removed_server(registry, server_id);
-    size_t count;
-    const struct registry_machine *const *machines = registry_machines(registry, &count);
+    const struct registry_machine *machine = peers_machine_of_server(registry, server_id);
 
-    for (size_t i = 0; i < count; i++)
-        if (machines[i]->server_id == server_id)
-            return machines[i]->id;
+    if (machine != NULL)
+        return machine->id;
     return removed != NULL ? removed->machine_id : "";
 }
 

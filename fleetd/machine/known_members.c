@@ -3,6 +3,8 @@
 
 #include "fleetd/machine/known_members.h"
 
+#include "base/alloc.h"
+#include "base/cleanup.h"
 #include "base/log.h"
 #include "fleetd/machine/state.h"
 
@@ -44,10 +46,42 @@ bool known_members_set(struct local_machine *machine, const struct strlist *addr
     return true;
 }
 
-void known_members_set_keepers(struct local_machine *machine, const struct strlist *machine_ids)
+/* ---- keepers ---- */
+
+void known_members_set_keepers(struct local_machine *machine, const struct strlist *machine_ids,
+                               const struct strlist *keys)
 {
-    if (set_list(&machine->member.keepers, machine_ids))
+    const bool has_other_keys = set_list(&machine->member.keeper_keys, keys);
+
+    if (set_list(&machine->member.keepers, machine_ids) || has_other_keys)
         save(machine);
+}
+
+char *known_members_format_key(const char *machine_id, const uint8_t key[FINGERPRINT_SIZE])
+{
+    char hex[2 * FINGERPRINT_SIZE + 1];
+
+    id_to_hex(key, FINGERPRINT_SIZE, hex);
+    return xasprintf("%s:%s", machine_id, hex);
+}
+
+const char *known_members_find_key(const struct local_machine *machine, const char *machine_id)
+{
+    const struct strlist *keys = &machine->member.keeper_keys;
+
+    for (size_t i = 0; i < keys->count; i++)
+        if (str_has_prefix(keys->items[i], machine_id))
+            return keys->items[i];
+    return NULL;
+}
+
+bool known_members_is_keeper(const struct local_machine *machine, const char *machine_id,
+                             const uint8_t key[FINGERPRINT_SIZE])
+{
+    const char *saved = known_members_find_key(machine, machine_id);
+    _cleanup_(freep) char *shown = known_members_format_key(machine_id, key);
+
+    return strlist_has(&machine->member.keepers, machine_id) && (saved == NULL || streq(saved, shown));
 }
 
 /* ---- whom to ask ---- */

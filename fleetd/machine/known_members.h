@@ -17,8 +17,18 @@ bool known_members_set(struct local_machine *machine, const struct strlist *addr
 /* Whether these are the addresses, in any order. */
 bool known_members_are(const struct local_machine *machine, const struct strlist *addresses);
 
-/* Replaces the machine ids of those that keep the data, and saves them. An empty list changes nothing. */
-void known_members_set_keepers(struct local_machine *machine, const struct strlist *machine_ids);
+/* Replaces the machines that keep the data and their keys, and saves them. An empty list changes nothing. */
+void known_members_set_keepers(struct local_machine *machine, const struct strlist *machine_ids,
+                               const struct strlist *keys);
+
+/* An item of the member's 'keeper_keys'. The caller owns it. */
+char *known_members_format_key(const char *machine_id, const uint8_t key[FINGERPRINT_SIZE]);
+/* The saved item for this keeper; NULL: its key is not known. Borrowed. */
+const char *known_members_find_key(const struct local_machine *machine, const char *machine_id);
+
+/* Whether the list of keepers has this machine, and no other key for it. */
+bool known_members_is_keeper(const struct local_machine *machine, const char *machine_id,
+                             const uint8_t key[FINGERPRINT_SIZE]);
 
 /* Reads both lists from the store, if this host takes part in consensus. Returns whether the addresses have
  * changed. */

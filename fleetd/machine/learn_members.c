@@ -2,10 +2,11 @@
 /* Reads from the store which machines keep the cluster's data, and where they are. */
 #include <config.h>
 
+#include "base/cleanup.h"
 #include "fleetd/machine/known_members.h"
 #include "fleetd/machine/state.h"
 #include "protocol/limits.h"
-#include "raftstore/registry/registry.h"
+#include "raftstore/registry/peers.h"
 #include "raftstore/store.h"
 
 /* Whether known_members_learn() has saved these servers already, from the same version of the registry. */
@@ -27,21 +28,28 @@ static void learn_keepers(struct local_machine *machine, const struct registry *
                           const struct store_server *servers, size_t count)
 {
     const struct strlist *known = &machine->member.keepers;
-    struct strlist keepers = {0};
-    size_t machine_count;
-    const struct registry_machine *const *machines = registry_machines(registry, &machine_count);
+    _cleanup_(strlist_done) struct strlist keepers = {0}, keys = {0};
 
-    for (size_t i = 0; i < machine_count; i++)
-        for (size_t j = 0; j < count; j++)
-            if (machines[i]->server_id == servers[j].id)
-                strlist_add(&keepers, machines[i]->id);
+    for (size_t i = 0; i < count; i++) {
+        const struct registry_machine *keeper = peers_machine_of_server(registry, servers[i].id);
+
+        if (keeper != NULL)
+            strlist_add(&keepers, keeper->id);
+        if (keeper != NULL && registry_has_key(keeper))
+            strlist_take(&keys, known_members_format_key(keeper->id, keeper->key));
+    }
     /* Some servers may belong to machines that the registry does not have yet, as long as entries of the log
      * are not applied: keep the old list's machines, too. */
-    for (size_t i = 0; i < known->count && keepers.count < count; i++)
-        if (!strlist_has(&keepers, known->items[i]))
-            strlist_add(&keepers, known->items[i]);
-    known_members_set_keepers(machine, &keepers);
-    strlist_done(&keepers);
+    for (size_t i = 0; i < known->count && keepers.count < count; i++) {
+        const char *key = known_members_find_key(machine, known->items[i]);
+
+        if (strlist_has(&keepers, known->items[i]))
+            continue;
+        strlist_add(&keepers, known->items[i]);
+        if (key != NULL)
+            strlist_add(&keys, key);
+    }
+    known_members_set_keepers(machine, &keepers, &keys);
 }
 
 bool known_members_learn(struct local_machine *machine, const struct store *store)

@@ -236,7 +236,7 @@ int local_machine_save_next_server(const struct local_machine *machine, struct e
 
     next.server_id = server_id_next(next.server_id);
     next.has_log = next.founder = false;
-    next.keepers = (struct strlist){0};
+    next.keepers = next.keeper_keys = (struct strlist){0};
     return member_save(machine->config->data_dir, &next, err);
 }
 

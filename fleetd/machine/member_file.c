@@ -51,6 +51,7 @@ void member_done(struct member *member)
 {
     strlist_done(&member->peers);
     strlist_done(&member->keepers);
+    strlist_done(&member->keeper_keys);
 }
 
 struct loading {
@@ -94,6 +95,8 @@ static int on_line(void *data, const char *section, const char *key, const char 
         member->removed = streq(value, "yes");
     } else if (streq(key, "keeper") && id_from_hex(value, keeper, sizeof keeper)) {
         strlist_add(&member->keepers, value);
+    } else if (streq(key, "keeper_key") && value[strspn(value, "0123456789abcdef:")] == '\0') {
+        strlist_add(&member->keeper_keys, value);
     } else if (streq(key, "peer") && address_parse(value, &address, NULL) >= 0) {
         strlist_add(&member->peers, value); /* Earlier versions saved any address that a leader had sent. */
     }
@@ -201,6 +204,8 @@ int member_save(const char *data_dir, const struct member *member, struct err *e
         strbuf_addf(&text, "peer = %s\n", member->peers.items[i]);
     for (size_t i = 0; i < member->keepers.count; i++)
         strbuf_addf(&text, "keeper = %s\n", member->keepers.items[i]);
+    for (size_t i = 0; i < member->keeper_keys.count; i++)
+        strbuf_addf(&text, "keeper_key = %s\n", member->keeper_keys.items[i]);
     if (member->has_log)
         strbuf_add(&text, "has_log = yes\n");
     if (member->history.recoveries > 0) {

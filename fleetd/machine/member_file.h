@@ -21,7 +21,8 @@ struct member {
     struct cluster_history history; /* The history of the data that the host follows. */
     bool has_log;                   /* The host keeps a log. If it is empty, it was lost. */
     struct strlist peers;           /* Addresses to ask for the leader, as a leader has sent them last. */
-    struct strlist keepers; /* The machines that keep the cluster's data, if this host is one of them. */
+    struct strlist keepers;     /* The machines that keep the cluster's data, if this host is one of them. */
+    struct strlist keeper_keys; /* "MACHINE-ID:KEY" in hex, for each of them whose key is known. */
 };
 
 /* Fails with -ENOENT if this host belongs to no cluster; with a text, with -EBADMSG if the file is damaged,

@@ -47,7 +47,10 @@ static void fill(const struct registry *registry, const char *machine_id, const 
             continue;
         bytes += credential->size;
         if (!registry_credential_allows(credential, machine_id)) {
-            message->state = FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_NOT_ALLOWED;
+            /* NOT_ALLOWED also revokes the value that the host has. */
+            message->state = scope_is_lapsed(scope_state_of(&credential->only_on, machine_id))
+                                 ? FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_LAPSED
+                                 : FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_NOT_ALLOWED;
         } else if (bytes > CREDENTIALS_UNIT_MAX || /* The share must fit into a frame. */
                    (unit != NULL && !is_recorded(unit, machine_id, credential->name))) {
             message->state = FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_WITHHELD;

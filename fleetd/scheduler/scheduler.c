@@ -356,8 +356,10 @@ void scheduler_registry_changed(struct scheduler *scheduler, const struct regist
     if (changes->everything) {
         service_index_all(scheduler);
         scheduler_want_review(scheduler);
-        for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+        for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
             scheduler_mark_held(scheduler, host);
+            problems_note_machine(scheduler->problems, host->id);
+        }
     }
     if (changes->everything || changes->settings)
         settings_changed(scheduler, out);

@@ -780,6 +780,28 @@ static void note_missing_credential(struct scheduler_status *status, const struc
     }
 }
 
+/* So does a unit that has stayed on a machine whose entry in a scope has lapsed. */
+static void note_lapsed_credential(struct scheduler_status *status, const struct scheduler *scheduler,
+                                   const struct registry_unit *unit)
+{
+    const struct host *host = unit != NULL ? host_find(scheduler->hosts, unit->target) : NULL;
+    const struct scheduler_report *report = host != NULL ? host_report(host, unit->name) : NULL;
+    const struct registry_credential *denied;
+    const char *hostname;
+
+    if (report == NULL || report->preparing[0] == '\0' || status->outcome != OUTCOME_WAITING ||
+        status->advice != NULL)
+        return;
+    denied =
+        registry_denied_credential(scheduler->registry, &unit->requirements->credentials, host->id, false);
+    if (denied == NULL || !scope_is_lapsed(scope_state_of(&denied->only_on, host->id)))
+        return;
+    hostname = scheduler_hostname(scheduler, host->id);
+    status->blocked = true;
+    status->advice = xasprintf("fleetctl set-credential %s --readmit=%s", denied->name, hostname);
+    set_outcome(status, OUTCOME_WAITING, credential_lapsed_text(denied->name, hostname));
+}
+
 struct scheduler_status *scheduler_status_with(const struct scheduler *scheduler, const char *name,
                                                size_t machines_max)
 {
@@ -811,6 +833,7 @@ struct scheduler_status *scheduler_status_with(const struct scheduler *scheduler
     else
         status_unplaced(status, scheduler, unit, machines_max);
     note_missing_credential(status, scheduler, unit);
+    note_lapsed_credential(status, scheduler, unit);
     if (scheduler->leads && machines_max > 0)
         scheduler_add_unreachable(scheduler, name, &status->unheard);
     return status;

@@ -50,35 +50,56 @@ bool registry_credential_has_value(const struct registry_credential *credential,
            (size == 0 || memeql_sec(credential->value, value, size) != 0);
 }
 
-bool registry_credential_has_scope(const struct registry_credential *credential,
-                                   const struct strlist *sorted_ids)
+bool registry_credential_has_scope(const struct registry_credential *credential, const struct strlist *scope)
 {
-    if (credential == NULL || credential->only_on.count != sorted_ids->count)
-        return credential == NULL && sorted_ids->count == 0;
-    for (size_t i = 0; i < sorted_ids->count; i++)
-        if (!streq(credential->only_on.items[i], sorted_ids->items[i]))
+    if (credential == NULL || credential->only_on.count != scope->count)
+        return credential == NULL && scope->count == 0;
+    for (size_t i = 0; i < scope->count; i++)
+        if (!streq(credential->only_on.items[i], scope->items[i]))
             return false;
     return true;
 }
 
 bool registry_credential_allows(const struct registry_credential *credential, const char *machine_id)
 {
-    return credential->only_on.count == 0 || strlist_has(&credential->only_on, machine_id);
+    return scope_state_of(&credential->only_on, machine_id) == SCOPE_INSIDE;
+}
+
+/* The order of the scoped credentials differs after a snapshot, so an answer must not depend on it. */
+static const struct registry_credential *first_by_name(const struct registry_credential *first,
+                                                       const struct registry_credential *other)
+{
+    return first == NULL || strcmp(other->name, first->name) < 0 ? other : first;
 }
 
 const struct registry_credential *registry_denied_credential(const struct registry *registry,
                                                              const struct credential_uses *uses,
-                                                             const char *machine_id)
+                                                             const char *machine_id, bool stays)
 {
     const struct registry_credential *denied = NULL;
 
-    /* The first one by name, because the order of the list differs after a snapshot. */
+    for (const struct registry_credential *scoped = registry->credentials.scoped; scoped != NULL;
+         scoped = scoped->scoped_next) {
+        const enum scope_state state = credential_uses_have(uses, scoped->name)
+                                           ? scope_state_of(&scoped->only_on, machine_id)
+                                           : SCOPE_INSIDE;
+
+        if (state != SCOPE_INSIDE && !(stays && state == SCOPE_LAPSED_IN_USE))
+            denied = first_by_name(denied, scoped);
+    }
+    return denied;
+}
+
+const struct registry_credential *registry_lapsed_credential(const struct registry *registry,
+                                                             const char *machine_id)
+{
+    const struct registry_credential *lapsed = NULL;
+
     for (const struct registry_credential *scoped = registry->credentials.scoped; scoped != NULL;
          scoped = scoped->scoped_next)
-        if (credential_uses_have(uses, scoped->name) && !registry_credential_allows(scoped, machine_id) &&
-            (denied == NULL || strcmp(scoped->name, denied->name) < 0))
-            denied = scoped;
-    return denied;
+        if (scope_is_lapsed(scope_state_of(&scoped->only_on, machine_id)))
+            lapsed = first_by_name(lapsed, scoped);
+    return lapsed;
 }
 
 unsigned registry_compactions_due(const struct registry *registry)
@@ -243,15 +264,43 @@ static void begin_change(struct registry *registry, struct registry_credential *
         }
 }
 
-static void change_scope(struct registry *registry, struct registry_credential *credential, char *const *ids,
-                         size_t count)
+/* The leader may have checked the command before a join that the log has before it. So a lapsed entry of
+ * 'before' stays lapsed, unless the command readmits the machine. */
+static void keep_lapsed(struct strlist *scope, const struct strlist *before,
+                        const Fleet__SetCredential *command)
+{
+    const struct strlist readmitted = {.items = command->readmitted, .count = command->n_readmitted};
+    char id[MACHINE_ID_SIZE];
+
+    for (size_t i = 0; i < before->count; i++) {
+        const enum scope_state state = scope_read_entry(before->items[i], id);
+
+        if (!strlist_has(&readmitted, id))
+            scope_lapse(scope, id, state);
+    }
+}
+
+/* 'command' NULL: the credential has no scope from now on. */
+static void change_scope(struct registry *registry, struct registry_credential *credential,
+                         const Fleet__SetCredential *command)
 {
     _cleanup_(strlist_done) struct strlist before = {0};
 
     strlist_copy(&before, &credential->only_on);
-    set_scope(registry, credential, ids, count);
+    set_scope(registry, credential, command != NULL ? command->only_on : NULL,
+              command != NULL ? command->n_only_on : 0);
+    if (command != NULL && registry->level >= FEATURE_LEVEL_IDENTITY)
+        keep_lapsed(&credential->only_on, &before, command);
     if (!registry_credential_has_scope(credential, &before))
         registry->changes.everything = true; /* Other machines may fit its units now. */
+}
+
+void registry_credentials_lapse(struct registry *registry, const char *machine_id, enum scope_state state)
+{
+    for (struct registry_credential *scoped = registry->credentials.scoped; scoped != NULL;
+         scoped = scoped->scoped_next)
+        if (scope_lapse(&scoped->only_on, machine_id, state))
+            registry->changes.everything = true;
 }
 
 int registry_check_credential(const struct registry *registry, const char *name, size_t size, size_t machines,
@@ -298,7 +347,7 @@ int registry_apply_set_credential(struct registry *registry, const Fleet__SetCre
     if (credential == NULL)
         credential = add(registry, command->name);
     begin_change(registry, credential, command->user, is_new);
-    change_scope(registry, credential, command->only_on, command->n_only_on);
+    change_scope(registry, credential, command);
     if (is_new) {
         set_value(registry, credential, &command->value);
         credential->state = FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_SET;
@@ -318,7 +367,7 @@ int registry_apply_remove_credential(struct registry *registry, const Fleet__Rem
         return registry_refuse(registry, -ENOENT, "credential %s does not exist", command->name);
     registry->version++;
     begin_change(registry, credential, command->user, true);
-    change_scope(registry, credential, NULL, 0);
+    change_scope(registry, credential, NULL);
     set_value(registry, credential, NULL);
     credential->state = FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_REMOVED;
     registry_note(registry, EVENT_CREDENTIAL_REMOVED, "", "", "%s", credential->name);

@@ -15,6 +15,7 @@
 #include "base/err.h"
 #include "base/str.h"
 #include "protocol/fleet.pb-c.h"
+#include "raftstore/registry/scopes.h"
 #include "units/credentials/uses.h"
 
 #define CREDENTIALS_MAX       4096u               /* Names. Removed ones make room for new ones. */
@@ -32,7 +33,7 @@ struct registry_credential {
     Fleet__CredentialState state; /* SET, REMOVED or NOT_RESTORED. */
     uint8_t *value;               /* NULL unless it is set. */
     size_t size;
-    struct strlist only_on; /* The sorted ids of the machines that may get it; none: all. */
+    struct strlist only_on; /* Its scope (scopes.h). */
     unsigned version;       /* Counts its values, from 1. */
     uint64_t since;         /* The registry's version when it got this value. */
     uint64_t wall_ms;       /* When it was last changed. */
@@ -63,14 +64,18 @@ void registry_credentials_for(const struct registry *registry, const struct cred
 bool registry_credential_is_set(const struct registry_credential *credential);
 bool registry_credential_has_value(const struct registry_credential *credential, const void *value,
                                    size_t size);
-bool registry_credential_has_scope(const struct registry_credential *credential,
-                                   const struct strlist *sorted_ids);
+bool registry_credential_has_scope(const struct registry_credential *credential, const struct strlist *scope);
 
 bool registry_credential_allows(const struct registry_credential *credential, const char *machine_id);
 
-/* A credential that the unit needs and that the machine may not get; or NULL. */
+/* A credential that the unit needs and that the machine may not get; or NULL. 'stays': the unit is on the
+ * machine already, so SCOPE_LAPSED_IN_USE is enough. */
 const struct registry_credential *registry_denied_credential(const struct registry *registry,
                                                              const struct credential_uses *uses,
+                                                             const char *machine_id, bool stays);
+
+/* The first credential, by name, in whose scope the machine's entry has lapsed; or NULL. */
+const struct registry_credential *registry_lapsed_credential(const struct registry *registry,
                                                              const char *machine_id);
 
 /* Whether the registry can store a value of this size for this number of machines: -EINVAL, -E2BIG or

@@ -61,6 +61,9 @@
 /* A former voter or standby discards its log, and stays a member with its next server id. */
 #define FEATURE_LEVEL_DISCARD    10u
 #define FEATURE_LEVEL_MORE_UNITS 9u /* See level_units_max(). */
+/* The registry keeps server ids apart (peers.h), and a host that joins anew inherits neither the credentials
+ * nor the events of its machine id (scopes.h). */
+#define FEATURE_LEVEL_IDENTITY 11u
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */

@@ -129,6 +129,17 @@ static int check_machine_id(struct registry *registry, const char *id)
     return 0;
 }
 
+/* The leader has checked this, too, but without the registrations that were under way. */
+static int check_server_id(struct registry *registry, const Fleet__RegisterMachine *command)
+{
+    struct err err = {0};
+
+    if (registry->level < FEATURE_LEVEL_IDENTITY ||
+        peers_check_new_server(registry, NULL, 0, command->machine_id, command->server_id, &err) >= 0)
+        return 0;
+    return registry_refuse(registry, -EINVAL, "%s", err.text);
+}
+
 /* Called before the machine gets the command's values. */
 static void note_registration(struct registry *registry, const struct registry_machine *machine,
                               const Fleet__RegisterMachine *command)
@@ -158,9 +169,14 @@ int registry_apply_register_machine(struct registry *registry, const Fleet__Regi
 
     if (r >= 0)
         r = registry_check_join(registry, command, wall_ms);
+    if (r >= 0)
+        r = check_server_id(registry, command);
     if (r < 0)
         return r;
     registry->version++;
+    if (registry->level >= FEATURE_LEVEL_IDENTITY)
+        registry_credentials_lapse(registry, command->machine_id, scope_state_after(registry, command));
+    registry_events_keep_hostname(registry, command->machine_id, command->hostname);
     machine = registry_machine_get(registry, command->machine_id);
     if (!command->joins && peers_is_server_of(registry, machine, command->server_id))
         machine->server_id = command->server_id; /* It keeps its key, and stays trusted. */
@@ -209,6 +225,8 @@ int registry_apply_remove_machine(struct registry *registry, const Fleet__Remove
     /* Older versions do not remember removed machines, and let them register again. */
     if (registry->level >= 1)
         remember_removed(registry, machine, wall_ms);
+    if (registry->level >= FEATURE_LEVEL_IDENTITY && registry_is_secure(registry))
+        registry_credentials_lapse(registry, machine->id, SCOPE_LAPSED);
     registry_reboot_note_removal(registry, machine);
     registry_machine_remove(registry, machine);
     registry_machine_changed(registry, command->machine_id);

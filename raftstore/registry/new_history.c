@@ -46,6 +46,16 @@ static void begin_machine(struct registry_machine *machine, uint64_t server_id)
     machine->daemon_stopped = false;
 }
 
+/* The other hosts join a restored cluster with new keys, and nothing tells them from hosts with a copy of
+ * their machine id. The administrator has chosen this host for the restore, so it stays in its scopes. */
+static void lapse_awaited(struct registry *registry)
+{
+    for (const struct registry_machine *machine = registry->machines; machine != NULL;
+         machine = machine->hh.next)
+        if (machine->awaited)
+            registry_credentials_lapse(registry, machine->id, SCOPE_LAPSED_IN_USE);
+}
+
 void registry_renew(struct registry *registry, const struct registry_renewal *renewal)
 {
     struct registry_machine *own;
@@ -57,6 +67,8 @@ void registry_renew(struct registry *registry, const struct registry_renewal *re
     NAME_HASH_FIND(registry->machines, renewal->machine_id, own);
     if (own != NULL)
         begin_machine(own, renewal->server_id);
+    if (registry_is_secure(registry))
+        lapse_awaited(registry);
     registry->wall_ms = renewal->wall_ms;
     if (renewal->cluster_id != NULL)
         registry_note(registry, EVENT_CLUSTER_RESTORED, "", renewal->machine_id, "from a backup");

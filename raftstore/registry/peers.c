@@ -7,6 +7,14 @@
 #include <inttypes.h>
 
 #include "base/str.h"
+#include "raftstore/registry/state.h"
+
+#define STEP_INVERSE UINT64_C(0x71de83e19937733d)
+_Static_assert(((SERVER_ID_STEP * STEP_INVERSE) & INT64_MAX) == 1, "it undoes a multiplication by the step");
+
+/* A machine's server id reserves this many next ids. Otherwise a host could join with one of them, and lock
+ * the machine out when it discards its log. Two random ids are this close once in 2^42 pairs. */
+#define RESERVED_STEPS (UINT64_C(1) << 20)
 
 bool peers_is_member(const struct registry *registry, const char *machine_id, uint64_t server_id,
                      const uint8_t key[FINGERPRINT_SIZE])
@@ -23,6 +31,50 @@ bool peers_is_server_of(const struct registry *registry, const struct registry_m
     return machine->registered && (server_id == machine->server_id ||
                                    (registry_level(registry) >= FEATURE_LEVEL_DISCARD && !machine->awaited &&
                                     server_id == server_id_next(machine->server_id)));
+}
+
+const struct registry_machine *peers_machine_of_server(const struct registry *registry, uint64_t server_id)
+{
+    const struct registry_machine *found = NULL;
+
+    for (const struct registry_machine *machine = registry->machines; machine != NULL;
+         machine = machine->hh.next) {
+        if (!machine->registered || machine->server_id != server_id)
+            continue;
+        if (found != NULL)
+            return NULL;
+        found = machine;
+    }
+    return found;
+}
+
+/* Whether at most 'steps' calls of server_id_next() lead from one id to the other. */
+static bool are_near(uint64_t a, uint64_t b, uint64_t steps)
+{
+    return (((a - b) * STEP_INVERSE + steps) & INT64_MAX) <= 2 * steps;
+}
+
+int peers_check_new_server(const struct registry *registry, const struct store_server *servers, size_t count,
+                           const char *machine_id, uint64_t server_id, struct err *err)
+{
+    const struct registry_machine *known = registry_machine(registry, machine_id);
+    const uint64_t own = known != NULL && known->registered ? known->server_id : 0;
+    const uint64_t steps = own != 0 && server_id == server_id_next(own) ? 0 : RESERVED_STEPS;
+    bool used = false;
+
+    if (server_id == own)
+        return 0;
+    for (const struct registry_machine *other = registry->machines; other != NULL; other = other->hh.next)
+        used =
+            used || (other != known && other->server_id != 0 && are_near(other->server_id, server_id, steps));
+    for (const struct registry_removed *other = registry->removed; other != NULL; other = other->hh.next)
+        used =
+            used || (are_near(other->server_id, server_id, steps) && !streq(other->machine_id, machine_id));
+    for (size_t i = 0; i < count; i++)
+        used = used || are_near(servers[i].id, server_id, steps);
+    return used
+               ? err_set(err, -EINVAL, "server id %016" PRIx64 " is or was in use, or is reserved", server_id)
+               : 0;
 }
 
 int peers_check_server(const struct registry *registry, const char *machine_id, uint64_t server_id,

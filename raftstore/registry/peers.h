@@ -9,12 +9,24 @@
 
 #include "base/err.h"
 #include "raftstore/registry/security.h"
+#include "raftstore/registry/servers.h"
 
 /* Whether the machine proved its membership with its own key: the registry has this machine with this server
  * id and this key. Somebody who has stolen the authority's key can sign a certificate for any machine, but
  * not for a member's key. */
 bool peers_is_member(const struct registry *registry, const char *machine_id, uint64_t server_id,
                      const uint8_t key[FINGERPRINT_SIZE]);
+
+/* The machine that has this server id. NULL: none has, or several have. A registry below
+ * FEATURE_LEVEL_IDENTITY may have several, and then nothing says which of them is the server. */
+const struct registry_machine *peers_machine_of_server(const struct registry *registry, uint64_t server_id);
+
+/* Whether a registration may give the machine this server id. -EINVAL with a text.
+ *
+ * The id must not belong to another machine, to a removed machine, or to one of 'servers', the Raft
+ * configuration. Unless it is the machine's next id, it must also be far from their next and former ids. */
+int peers_check_new_server(const struct registry *registry, const struct store_server *servers, size_t count,
+                           const char *machine_id, uint64_t server_id, struct err *err);
 
 /* Whether this is the machine's server id, or the one that it has after discarding its log. */
 bool peers_is_server_of(const struct registry *registry, const struct registry_machine *machine,

@@ -19,11 +19,13 @@ enum vote_wish {
     VOTE_NEVER,
 };
 
+#define SERVER_ID_STEP UINT64_C(0x1e3779b97f4a7c15)
+
 /* The id of a server after it has discarded its log (docs/design/consensus.md §5.1). The host and the leader
  * compute the same one. Like all server ids, it has 63 bits and is not 0. */
 static inline uint64_t server_id_next(uint64_t id)
 {
-    const uint64_t next = (id + UINT64_C(0x1e3779b97f4a7c15)) & INT64_MAX;
+    const uint64_t next = (id + SERVER_ID_STEP) & INT64_MAX;
 
     return next != 0 ? next : 1;
 }

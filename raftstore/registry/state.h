@@ -241,6 +241,11 @@ void registry_event_queue_messages(const struct registry *registry, struct event
 void registry_restore_event_queues(struct registry *registry, const Fleet__SnapshotHeader *header);
 int registry_restore_event(struct registry *registry, const Fleet__SnapshotEvent *message, struct err *err);
 
+/* ---- hostnames.c ---- */
+
+/* Called before a machine gets this host name. Its events keep the name that it has had. */
+void registry_events_keep_hostname(struct registry *registry, const char *machine_id, const char *new_name);
+
 /* ---- problems.c ---- */
 
 int registry_apply_note_events(struct registry *registry, const Fleet__NoteEvents *command);
@@ -436,6 +441,8 @@ void registry_clients_clear(struct registry *registry);
 int registry_apply_set_credential(struct registry *registry, const Fleet__SetCredential *command);
 int registry_apply_remove_credential(struct registry *registry, const Fleet__RemoveCredential *command);
 int registry_apply_compact_log(struct registry *registry);
+/* Calls scope_lapse() for each credential. */
+void registry_credentials_lapse(struct registry *registry, const char *machine_id, enum scope_state state);
 /* Borrows from 'credential'. */
 void registry_credential_message(const struct registry_credential *credential, bool with_value,
                                  Fleet__SnapshotCredential *ret);

@@ -60,6 +60,7 @@ static void check_same(const char *directory, const struct member *member)
     assert(again.history.recoveries == member->history.recoveries);
     check_lists(&again.peers, &member->peers);
     check_lists(&again.keepers, &member->keepers);
+    check_lists(&again.keeper_keys, &member->keeper_keys);
     member_done(&again);
 }
 

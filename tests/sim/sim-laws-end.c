@@ -127,7 +127,8 @@ static bool has_open_machine(const struct registry_unit *unit)
     for (size_t i = 0; i < count; i++)
         if (machine_availability_in_effect(machines[i]) == MACHINE_ACTIVE &&
             (home == NULL || streq(home->machine_id, machines[i]->id)) &&
-            registry_denied_credential(laws.truth, &unit->requirements->credentials, machines[i]->id) == NULL)
+            registry_denied_credential(laws.truth, &unit->requirements->credentials, machines[i]->id,
+                                       false) == NULL)
             return true;
     return false;
 }

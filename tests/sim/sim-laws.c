@@ -48,6 +48,8 @@
  *
  * 16. What systemd refuses because of the host's state is never told as a failure of the unit.
  *
+ * 32. No two machines ever have one server id, even if one of them was removed.
+ *
  * sim-liar-run.c has laws 17 to 20, and swarm/swarm.h laws 21 to 25. sim_law_converged() checks the state
  * after the faults. */
 #include <config.h>
@@ -400,6 +402,25 @@ void sim_law_removed(const struct sim_host *host, const struct member *member)
         sim_fail("law 11: %s takes itself for removed, and was not", host->name);
 }
 
+/* ---- law 32 ---- */
+
+static void check_server_ids(void)
+{
+    size_t count;
+    const struct registry_machine *const *machines = registry_machines(laws.truth, &count);
+
+    for (size_t i = 0; i < count; i++) {
+        const struct registry_removed *removed = registry_removed_server(laws.truth, machines[i]->server_id);
+        const char *other = removed != NULL ? removed->machine_id : NULL;
+
+        for (size_t j = 0; j < i; j++)
+            if (machines[j]->server_id == machines[i]->server_id)
+                other = machines[j]->id;
+        if (other != NULL && !machines[i]->awaited)
+            sim_fail("law 32: machines %s and %s have one server id", machines[i]->id, other);
+    }
+}
+
 /* ---- committed commands ---- */
 
 static void note_version(const char *name)
@@ -461,6 +482,8 @@ void sim_law_committed(const uint8_t *bytes, size_t size, uint64_t term)
     applied = result->status == 0;
     assert(registry_find_outdated(laws.truth) == NULL);
     check_request(command, result);
+    if (command->body_case == FLEET__COMMAND__BODY_REGISTER_MACHINE)
+        check_server_ids();
     sim_note_places();
     sim_law_applied(NULL, laws.truth);
     if (command->body_case == FLEET__COMMAND__BODY_CHANGE_METADATA ||

@@ -5,6 +5,14 @@
 
 #include "base/alloc.h"
 
+char *credential_lapsed_text(const char *name, const char *machine)
+{
+    return xasprintf(
+        "credential %s is limited to an earlier installation of %s, which has joined with a new key "
+        "(if you trust this host: fleetctl set-credential %s --readmit=%s)",
+        name, machine, name, machine);
+}
+
 char *credential_missing_text(const char *name, enum credential_state state)
 {
     switch (state) {
@@ -17,6 +25,10 @@ char *credential_missing_text(const char *name, enum credential_state state)
                          name, name);
     case CREDENTIAL_NOT_ALLOWED:
         return xasprintf("credential %s is limited to other machines (set-credential --only-on)", name);
+    case CREDENTIAL_LAPSED:
+        return xasprintf(
+            "credential %s is limited to an earlier installation of this machine (set-credential --readmit)",
+            name);
     default: return xasprintf("credential %s is missing: the leader has not sent it to this machine", name);
     }
 }

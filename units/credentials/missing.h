@@ -10,7 +10,10 @@ enum credential_state {
     CREDENTIAL_NOT_RESTORED,
     CREDENTIAL_NOT_ALLOWED,
     CREDENTIAL_WITHHELD,
+    CREDENTIAL_LAPSED = 500,
 };
 
 /* "credential db was removed (to add it: ...)". The caller owns the text. */
 char *credential_missing_text(const char *name, enum credential_state state);
+/* The same for CREDENTIAL_LAPSED, with the machine's name. */
+char *credential_lapsed_text(const char *name, const char *machine);

@@ -11,20 +11,31 @@
 #include "fleetd/api/authorize.h"
 #include "fleetd/api/credentials/users.h"
 #include "fleetd/api/routes.h"
+#include "fleetd/api/unit_turns.h"
 #include "fleetd/api/units/apply.h"
 #include "fleetd/http/json.h"
 #include "raftstore/registry/replicas.h"
+#include "units/credentials/missing.h"
 
 #define USERS_NAMED_MAX 5u /* In an error. */
 
-/* Waits for earlier changes of the credential and of its units. No unit has a name with a blank. */
+#define TURN_NAME "credential %s" /* No unit has a name with a blank. */
+
+bool api_changes_credential(const struct api *api, const char *name)
+{
+    _cleanup_(freep) char *turn = xasprintf(TURN_NAME, name);
+
+    return api_turn_is_taken(api, turn);
+}
+
+/* Waits for earlier changes of the credential and of its units. */
 static bool take_turn(struct api_request *request, const Fleet__ApiRequest *message,
                       const struct strlist *users)
 {
     _cleanup_(strlist_done) struct strlist names = {0};
 
     strlist_copy(&names, users);
-    strlist_take(&names, xasprintf("credential %s", request->name));
+    strlist_take(&names, xasprintf(TURN_NAME, request->name));
     return api_request_take_turn(request, message, &names);
 }
 
@@ -60,23 +71,50 @@ static json_t *user_json(const struct api_request *request, const struct registr
     return json;
 }
 
-static json_t *first_warnings(const struct registry *registry)
+static void add_first_warnings(const struct registry *registry, json_t *warnings)
 {
-    json_t *warnings = json_pack("[s]", "every operator can read a credential through a unit, and root of a "
-                                        "voter or standby can read all of them from its disk");
-
+    json_array_append_new(warnings,
+                          json_string("every operator can read a credential through a unit, and root of a "
+                                      "voter or standby can read all of them from its disk"));
     if (registry_trusts_all(registry))
         json_array_append_new(warnings, json_string("root of every machine can read all credentials while "
                                                     "host_role is admin (to limit that: fleetctl set "
                                                     "host_role=viewer, and --only-on)"));
-    return warnings;
+}
+
+/* Names the machines of the scope that get no value. Also those that "onlyOn" has readmitted, because a
+ * script may repeat it without knowing that a host has joined anew. */
+static void add_scope_warnings(const struct registry *registry, const struct credential_change *change,
+                               const struct registry_credential *credential, json_t *warnings)
+{
+    char id[MACHINE_ID_SIZE];
+
+    for (size_t i = 0; credential != NULL && i < credential->only_on.count; i++) {
+        const bool is_lapsed = scope_is_lapsed(scope_read_entry(credential->only_on.items[i], id));
+        const struct registry_machine *machine = registry_machine(registry, id);
+        _cleanup_(freep) char *text = NULL;
+
+        if (machine == NULL || !machine->registered)
+            continue;
+        if (machine->awaited)
+            text = xasprintf("%s has not joined the restored cluster (after that: fleetctl set-credential %s "
+                             "--readmit=%s)",
+                             machine->hostname, change->name, machine->hostname);
+        else if (is_lapsed)
+            text = credential_lapsed_text(change->name, machine->hostname);
+        else if (change->has_scope && strlist_has(&change->readmitted, id))
+            text = xasprintf("%s has joined with a new key since it was last named, and gets the value again",
+                             machine->hostname);
+        if (text != NULL)
+            json_array_append_new(warnings, http_json_text(text));
+    }
 }
 
 static void answer_set(struct api_request *request, const struct credential_change *change)
 {
     const struct registry *registry = api_registry(request);
     const struct registry_credential *credential = registry_credential(registry, change->name);
-    json_t *json = json_object(), *units = json_array();
+    json_t *json = json_object(), *units = json_array(), *warnings = json_array();
 
     http_json_set_text(json, "name", change->name);
     json_object_set_new(json, "valueChanged", json_boolean(change->is_new_value));
@@ -91,7 +129,9 @@ static void answer_set(struct api_request *request, const struct credential_chan
     }
     http_json_set_array(json, "units", units);
     if (change->is_first)
-        http_json_set_array(json, "warnings", first_warnings(registry));
+        add_first_warnings(registry, warnings);
+    add_scope_warnings(registry, change, credential, warnings);
+    http_json_set_array(json, "warnings", warnings);
     api_answer_json(request, json);
 }
 
@@ -102,7 +142,8 @@ static void on_set(struct api_request *request, const struct registry_result *re
     /* The request's id does not depend on the body, so the command may have counted as a repetition. */
     if (result->status != 0)
         api_answer_refused(request, result);
-    else if (!registry_credential_has_value(registry_credential(api_registry(request), change->name),
+    else if (change->value != NULL &&
+             !registry_credential_has_value(registry_credential(api_registry(request), change->name),
                                             change->value, change->size))
         api_answer_error(request, 409,
                          "credential %s has another value now: it was changed again, or the request's "
@@ -162,6 +203,8 @@ static void propose_set(struct api_request *request, const struct credential_cha
     body.value = (ProtobufCBinaryData){.len = change->size, .data = change->value};
     body.only_on = change->only_on.items;
     body.n_only_on = change->only_on.count;
+    body.readmitted = change->readmitted.items;
+    body.n_readmitted = change->readmitted.count;
     body.user = user;
     if (count > 0) {
         body.effect_case = FLEET__SET_CREDENTIAL__EFFECT_RESTARTS;

@@ -7,10 +7,13 @@
 
 struct credential_change {
     const char *name; /* Borrowed from the request. */
-    uint8_t *value;
+    uint8_t *value;   /* NULL until the check: the value stays. */
     size_t size;
     bool has_scope;         /* The body has "onlyOn". */
-    struct strlist only_on; /* Sorted machine ids. After the check also if the scope stays. */
+    struct strlist only_on; /* Sorted machine ids. After the check: the new scope, also if it stays. */
+    /* The ids of "readmit"; then the body has no value. After the check: all whose entries no longer lapse.
+     */
+    struct strlist readmitted;
     bool no_restart;
     char *message;
 

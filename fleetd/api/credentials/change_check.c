@@ -25,23 +25,77 @@ int credential_change_check_access(const struct api_request *request, struct err
     return 0;
 }
 
-/* Machines choose their own names and metadata, so only an administrator may say which of them are trusted.
- */
-static int check_scope(const struct api_request *request, const struct credential_change *change,
-                       struct err *err)
+/* "readmit" changes only the entries that it names. */
+static int readmit(const struct registry *registry, const struct registry_credential *old,
+                   struct credential_change *change, struct err *err)
 {
-    const int r = api_admit(request, PKI_ROLE_ADMIN, err);
+    if (old == NULL || old->state == FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_REMOVED)
+        return err_set(err, -EINVAL, "it does not exist");
+    if (!registry_credential_is_set(old))
+        return err_set(err, -EINVAL, "it has no value since the restore: set the value, with --only-on");
+    for (size_t i = 0; i < change->readmitted.count; i++) {
+        const char *id = change->readmitted.items[i];
+        const struct registry_machine *machine = registry_machine(registry, id);
 
-    if (r < 0)
-        return err_prefix(err, r, "cannot change the machines of credential %s", change->name);
+        if (machine == NULL || !machine->registered)
+            return err_set(err, -EINVAL, "machine %zu of \"readmit\" is not in the cluster", i + 1);
+        if (scope_state_of(&old->only_on, id) == SCOPE_OUTSIDE)
+            return err_set(err, -EINVAL, "its limit never had %s: set it again, with --only-on",
+                           machine->hostname);
+        if (machine->awaited)
+            return err_set(err, -EINVAL, "%s has not joined the restored cluster: readmit it after that",
+                           machine->hostname);
+        scope_set(&change->only_on, id, SCOPE_INSIDE);
+    }
+    change->value = xmemdup(old->value, old->size);
+    change->size = old->size;
+    return 0;
+}
+
+/* "onlyOn" names the present installations. A machine that has not joined a restored cluster has none. */
+static int name_machines(const struct registry *registry, struct credential_change *change, struct err *err)
+{
     for (size_t i = 0; i < change->only_on.count; i++) {
-        const struct registry_machine *machine =
-            registry_machine(api_registry(request), change->only_on.items[i]);
+        const struct registry_machine *machine = registry_machine(registry, change->only_on.items[i]);
 
         if (machine == NULL || !machine->registered)
             return err_set(err, -EINVAL, "machine %zu of \"onlyOn\" is not in the cluster", i + 1);
+        if (machine->awaited)
+            scope_set(&change->only_on, machine->id, SCOPE_LAPSED_IN_USE);
     }
     return 0;
+}
+
+static void find_readmitted(const struct registry_credential *old, struct credential_change *change)
+{
+    char id[MACHINE_ID_SIZE];
+
+    strlist_done(&change->readmitted);
+    for (size_t i = 0; old != NULL && i < change->only_on.count; i++)
+        if (scope_read_entry(change->only_on.items[i], id) == SCOPE_INSIDE &&
+            scope_is_lapsed(scope_state_of(&old->only_on, id)))
+            strlist_add(&change->readmitted, id);
+}
+
+/* Makes the new scope. Machines choose their own names and metadata, so only an administrator may say which
+ * of them are trusted. */
+static int make_scope(const struct api_request *request, const struct registry_credential *old,
+                      struct credential_change *change, struct err *err)
+{
+    int r = 0;
+
+    if (!change->has_scope && old != NULL)
+        strlist_copy(&change->only_on, &old->only_on);
+    if (change->readmitted.count > 0)
+        r = readmit(api_registry(request), old, change, err);
+    else if (change->has_scope && !registry_credential_has_scope(old, &change->only_on))
+        r = name_machines(api_registry(request), change, err);
+    if (r < 0)
+        return r;
+    find_readmitted(old, change);
+    change->is_new_scope = !registry_credential_has_scope(old, &change->only_on);
+    r = change->is_new_scope ? api_admit(request, PKI_ROLE_ADMIN, err) : 0;
+    return r < 0 ? err_prefix(err, r, "cannot change the machines of credential %s", change->name) : 0;
 }
 
 /* The facts of the machines that may get a credential. */
@@ -60,8 +114,8 @@ static void allowed_machines_done(struct allowed_machines *allowed)
 }
 
 /* The stored machines of the credential itself do not count any more. */
-static const char *other_denied_credential(const void *data, const struct requirements *requirements,
-                                           const char *machine)
+static struct plan_denial other_denied_credential(const void *data, const struct requirements *requirements,
+                                                  const char *machine, bool stays)
 {
     const struct allowed_machines *allowed = data;
     _cleanup_(credential_list_done) struct credential_list needed = {0};
@@ -70,8 +124,8 @@ static const char *other_denied_credential(const void *data, const struct requir
     for (size_t i = 0; i < needed.count; i++)
         if (!streq(needed.items[i]->name, allowed->name) &&
             !registry_credential_allows(needed.items[i], machine))
-            return needed.items[i]->name;
-    return NULL;
+            return (struct plan_denial){.credential = needed.items[i]->name};
+    return (struct plan_denial){0};
 }
 
 static void find_allowed(const struct registry *registry, const struct credential_change *change,
@@ -83,7 +137,7 @@ static void find_allowed(const struct registry *registry, const struct credentia
     ret->name = change->name;
     ret->facts.machines = ret->machines = machine_facts_new(registry, &ret->labels, &count);
     for (size_t i = 0; i < count; i++) {
-        if (!strlist_has(&change->only_on, ret->machines[i].id))
+        if (scope_state_of(&change->only_on, ret->machines[i].id) != SCOPE_INSIDE)
             continue;
         ret->machines[i].denied_credential = other_denied_credential;
         ret->machines[i].credential_data = ret;
@@ -97,8 +151,7 @@ static int check_place(const struct credential_change *change, const struct allo
 {
     _cleanup_(freep) char *unmet = NULL;
 
-    if (change->only_on.count == 0 || instance->target[0] == '\0' ||
-        strlist_has(&change->only_on, instance->target))
+    if (instance->target[0] == '\0' || scope_state_of(&change->only_on, instance->target) != SCOPE_OUTSIDE)
         return 0;
     unmet = plan_unmet_option(&allowed->facts, instance->requirements);
     if (unmet == NULL)
@@ -153,17 +206,14 @@ int credential_change_check(const struct api_request *request, struct credential
     _cleanup_(allowed_machines_done) struct allowed_machines allowed = {0};
     int r = registry_check_credential(registry, change->name, change->size, change->only_on.count, err);
 
+    if (r >= 0)
+        r = make_scope(request, old, change, err);
     if (r < 0)
         return r;
-    if (!change->has_scope && old != NULL)
-        strlist_copy(&change->only_on, &old->only_on);
     change->is_first = !registry_has_credentials(registry);
     change->is_new_value = !registry_credential_has_value(old, change->value, change->size);
-    change->is_new_scope = !registry_credential_has_scope(old, &change->only_on);
-    if (change->is_new_scope) {
-        r = check_scope(request, change, err);
+    if (change->is_new_scope)
         find_allowed(registry, change, &allowed);
-    }
     for (size_t i = 0; i < change->users.count && r >= 0; i++) {
         const struct registry_unit *unit = registry_unit(registry, change->users.items[i]);
 

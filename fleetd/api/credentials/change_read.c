@@ -24,6 +24,7 @@ void credential_change_free(void *data)
     free(change->value);
     free(change->message);
     strlist_done(&change->only_on);
+    strlist_done(&change->readmitted);
     strlist_done(&change->users);
     strlist_done(&change->restarts);
     free(change);
@@ -46,24 +47,23 @@ static int read_value(struct credential_change *change, const json_t *value, str
     return 0;
 }
 
-static int read_scope(struct credential_change *change, const json_t *ids, struct err *err)
+static int read_ids(const json_t *body, const char *key, struct strlist *ret, struct err *err)
 {
-    const json_t *id;
+    const json_t *ids = http_json_get(body, key), *id;
     size_t i;
 
-    change->has_scope = ids != NULL;
     if (json_array_size(ids) > CREDENTIAL_SCOPE_MAX)
         return err_set(err, -E2BIG, "a credential can be limited to at most %u machines",
                        CREDENTIAL_SCOPE_MAX);
     if (ids != NULL && !json_is_array(ids))
-        return err_set(err, -EINVAL, "\"onlyOn\" must be an array of machine IDs");
+        return err_set(err, -EINVAL, "\"%s\" must be an array of machine IDs", key);
     json_array_foreach (ids, i, id) {
-        if (json_string_length(id) != MACHINE_ID_SIZE - 1)
-            return err_set(err, -EINVAL, "\"onlyOn\" must be an array of machine IDs");
-        if (!strlist_has(&change->only_on, json_string_value(id)))
-            strlist_add(&change->only_on, json_string_value(id));
+        if (json_string_length(id) != MACHINE_ID_SIZE - 1 || strchr(json_string_value(id), ':') != NULL)
+            return err_set(err, -EINVAL, "\"%s\" must be an array of machine IDs", key);
+        if (!strlist_has(ret, json_string_value(id)))
+            strlist_add(ret, json_string_value(id));
     }
-    strlist_sort(&change->only_on);
+    strlist_sort(ret);
     return 0;
 }
 
@@ -82,6 +82,15 @@ int credential_change_read(struct credential_change *change, const Fleet__ApiReq
     if (http_json_get_string(body, "message", &text, &quoting) < 0 || strlen(text) > MESSAGE_MAX)
         return err_set(err, -EINVAL, "\"message\" must be a string of at most %u bytes", MESSAGE_MAX);
     change->message = xstrdup(text);
-    r = read_scope(change, http_json_get(body, "onlyOn"), err);
-    return r < 0 ? r : read_value(change, http_json_get(body, "value"), err);
+    change->has_scope = http_json_get(body, "onlyOn") != NULL;
+    r = read_ids(body, "onlyOn", &change->only_on, err);
+    if (r >= 0)
+        r = read_ids(body, "readmit", &change->readmitted, err);
+    if (r < 0)
+        return r;
+    if (change->readmitted.count == 0)
+        return read_value(change, http_json_get(body, "value"), err);
+    if (change->has_scope || http_json_get(body, "value") != NULL)
+        return err_set(err, -EINVAL, "\"readmit\" cannot be combined with \"value\" or \"onlyOn\"");
+    return 0;
 }

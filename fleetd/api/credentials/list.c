@@ -77,16 +77,21 @@ static const char *state_word(const struct registry_credential *credential)
 
 static json_t *credential_json(const struct registry_credential *credential, const json_t *users)
 {
-    json_t *json = json_object(), *only_on = json_array();
+    json_t *json = json_object(), *only_on = json_array(), *lapsed = json_array();
+    char id[MACHINE_ID_SIZE];
 
     http_json_set_text(json, "name", credential->name);
     http_json_set_text(json, "state", state_word(credential));
     http_json_set_count(json, "version", credential->version);
     http_json_set_count(json, "changed", credential->wall_ms);
     http_json_set_text(json, "user", credential->user);
-    for (size_t i = 0; i < credential->only_on.count; i++)
-        json_array_append_new(only_on, http_json_text(credential->only_on.items[i]));
+    for (size_t i = 0; i < credential->only_on.count; i++) {
+        if (scope_is_lapsed(scope_read_entry(credential->only_on.items[i], id)))
+            json_array_append_new(lapsed, http_json_text(id));
+        json_array_append_new(only_on, http_json_text(id));
+    }
     http_json_set_array(json, "onlyOn", only_on);
+    http_json_set_array(json, "lapsed", lapsed);
     set_names(json, users, "units", "unitCount");
     set_names(json, users, "outdated", "outdatedCount");
     return json;

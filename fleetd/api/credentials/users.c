@@ -64,6 +64,7 @@ static void add_warning(json_t *warnings, char *text)
 json_t *credential_warnings(const struct api_request *request, const char *unit, const char *machine_id)
 {
     const struct registry_unit *stored = registry_unit(api_registry(request), unit);
+    const struct registry_machine *machine = registry_machine(api_registry(request), machine_id);
     const struct scheduler_report *report = scheduler_report(api_scheduler(request), machine_id, unit);
     _cleanup_(credential_list_done) struct credential_list needed = {0};
     json_t *warnings = json_array();
@@ -82,6 +83,8 @@ json_t *credential_warnings(const struct api_request *request, const char *unit,
         if (!registry_credential_is_set(credential))
             add_warning(warnings,
                         credential_missing_text(credential->name, (enum credential_state)credential->state));
+        else if (machine != NULL && scope_is_lapsed(scope_state_of(&credential->only_on, machine_id)))
+            add_warning(warnings, credential_lapsed_text(credential->name, machine->hostname));
         else if (report_lacks_value(report, credential))
             add_warning(warnings, xasprintf("it is outdated: it gets version %u of credential %s at its next "
                                             "restart (fleetctl restart)",

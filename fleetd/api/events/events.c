@@ -31,16 +31,6 @@ struct api_events_read {
 
 /* ---- responses ---- */
 
-static const char *hostname_of(const struct registry *registry, const char *machine_id)
-{
-    const struct registry_machine *machine = registry_machine(registry, machine_id);
-    const struct registry_removed *removed = registry_removed(registry, machine_id);
-
-    if (machine != NULL)
-        return machine->hostname;
-    return removed != NULL ? removed->hostname : "";
-}
-
 static void set_cursor(json_t *json, const struct event_cursor *cursor)
 {
     _cleanup_(freep) char *text = event_cursor_format(cursor);
@@ -61,7 +51,7 @@ static json_t *event_json(const struct registry *registry, const struct registry
     http_json_set_text(json, "problem", event->problem);
     http_json_set_text(json, "unit", event->unit);
     http_json_set_text(json, "machineID", event->machine_id);
-    http_json_set_text(json, "hostname", hostname_of(registry, event->machine_id));
+    http_json_set_text(json, "hostname", registry_event_hostname(registry, event));
     http_json_set_text(json, "user", event->user);
     http_json_set_text(json, "reason", reason);
     set_cursor(json, &cursor);

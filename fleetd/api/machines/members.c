@@ -13,6 +13,7 @@
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/peers.h"
 
 /* ---- the list ---- */
 
@@ -175,17 +176,6 @@ void api_members_get(struct api_request *request)
 
 /* ---- leadership ---- */
 
-static const struct registry_machine *machine_of_server(const struct api_request *request, uint64_t server_id)
-{
-    size_t count;
-    const struct registry_machine *const *machines = registry_machines(api_registry(request), &count);
-
-    for (size_t i = 0; i < count; i++)
-        if (machines[i]->server_id == server_id)
-            return machines[i];
-    return NULL;
-}
-
 /* Reads the old leader and the new one; NULL: any machine. */
 static int read_transfer(const struct api_request *request, const json_t *body, const char **ret_from,
                          const struct registry_machine **ret_to, struct err *err)
@@ -228,7 +218,8 @@ void api_leadership_post(struct api_request *request, const Fleet__ApiRequest *m
     json_t *answer;
     int r = http_json_parse_object(message->body.data, message->body.len, &body, &err);
 
-    leader = machine_of_server(request, request->api->backend.leader_id(request->api->data));
+    leader =
+        peers_machine_of_server(api_registry(request), request->api->backend.leader_id(request->api->data));
     r = r < 0 ? err_prefix(&err, r, "unable to decode body") : read_transfer(request, body, &from, &to, &err);
     if (r >= 0 && leader != NULL && streq(leader->id, from) && to != leader) {
         r = api_hand_over(request, to, &err);

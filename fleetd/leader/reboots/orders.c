@@ -10,23 +10,13 @@
 #include "fleetd/leader/effects.h"
 #include "fleetd/leader/state.h"
 #include "fleetd/scheduler/reboots/queue.h"
+#include "raftstore/registry/peers.h"
 
 #define ORDER_MS 30000u /* The time for a host's answer. */
 /* A voter answers several times a second. One that has been silent for this long may have just died. */
 #define CURRENT_MS 1500u
 
 /* ---- voters ---- */
-
-static const struct registry_machine *machine_of_server(const struct leader *leader, uint64_t server_id)
-{
-    size_t count;
-    const struct registry_machine *const *machines = registry_machines(store_registry(leader->store), &count);
-
-    for (size_t i = 0; i < count; i++)
-        if (machines[i]->server_id == server_id)
-            return machines[i];
-    return NULL;
-}
 
 struct heirs {
     uint64_t ids[RAFT_SERVERS_MAX];
@@ -43,7 +33,8 @@ static void find_heirs(const struct leader *leader, const struct voters_facts *f
     if (voters_heirs(facts, 0, able.ids, &able.count, &err) < 0)
         return;
     for (size_t i = 0; i < able.count; i++) {
-        const struct registry_reboot *reboot = machine_of_server(leader, able.ids[i])->reboot;
+        const struct registry_reboot *reboot =
+            peers_machine_of_server(store_registry(leader->store), able.ids[i])->reboot;
 
         if (reboot == NULL)
             ret->ids[ret->count++] = able.ids[i];
@@ -59,7 +50,8 @@ static void describe_voters(const struct leader *leader, const struct voters_fac
 {
     for (size_t i = 0; i < facts->server_count && ret->voter_count < REBOOT_VOTERS_MAX; i++) {
         const struct store_server *server = &facts->servers[i];
-        const struct registry_machine *machine = machine_of_server(leader, server->id);
+        const struct registry_machine *machine =
+            peers_machine_of_server(store_registry(leader->store), server->id);
 
         if (server->role == SERVER_VOTER)
             ret->voters[ret->voter_count++] = (struct reboot_voter){

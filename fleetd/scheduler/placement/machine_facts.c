@@ -6,13 +6,15 @@
 #include "base/alloc.h"
 #include "raftstore/registry/credentials.h"
 
-static const char *denied_credential(const void *registry, const struct requirements *requirements,
-                                     const char *machine)
+static struct plan_denial denied_credential(const void *registry, const struct requirements *requirements,
+                                            const char *machine, bool stays)
 {
     const struct registry_credential *denied =
-        registry_denied_credential(registry, &requirements->credentials, machine);
+        registry_denied_credential(registry, &requirements->credentials, machine, stays);
 
-    return denied != NULL ? denied->name : NULL;
+    if (denied == NULL)
+        return (struct plan_denial){0};
+    return (struct plan_denial){denied->name, scope_is_lapsed(scope_state_of(&denied->only_on, machine))};
 }
 
 struct plan_machine machine_facts_of(const struct registry *registry, const struct registry_machine *machine,

@@ -12,7 +12,10 @@
 #include "fleetd/scheduler/liveness/unreachable.h"
 #include "fleetd/scheduler/problems/subjects.h"
 #include "raftstore/registry/clients.h"
+#include "raftstore/registry/credentials.h"
+#include "raftstore/registry/peers.h"
 #include "raftstore/registry/reboots/reboots.h"
+#include "units/credentials/missing.h"
 
 #define RENEWAL_MS 60000u /* How long the renewal of a certificate may take. */
 
@@ -97,6 +100,17 @@ static void find_failed_reboot(const struct scheduler *scheduler, const char *ma
             ->since_wall_ms = reboot->since_wall_ms;
 }
 
+static void find_lapsed_credential(const struct scheduler *scheduler, const struct registry_machine *machine,
+                                   struct findings *out)
+{
+    const struct registry_credential *lapsed =
+        machine->awaited ? NULL : registry_lapsed_credential(scheduler->registry, machine->id);
+
+    if (lapsed != NULL)
+        findings_add(out, PROBLEM_CREDENTIAL_LAPSED, machine->id,
+                     credential_lapsed_text(lapsed->name, scheduler_hostname(scheduler, machine->id)));
+}
+
 void problems_find_in_machine(const struct scheduler *scheduler, const char *machine_id, struct findings *out)
 {
     const struct registry_machine *machine = registry_machine(scheduler->registry, machine_id);
@@ -109,6 +123,7 @@ void problems_find_in_machine(const struct scheduler *scheduler, const char *mac
         find_silence(scheduler, machine, host, out);
     if (host->state != MACHINE_LOST)
         find_in_health(machine, host, out);
+    find_lapsed_credential(scheduler, machine, out);
 }
 
 /* A certificate that ends with its CA cannot be renewed. */
@@ -129,17 +144,6 @@ enum voter_state problems_voter_state(const struct scheduler *scheduler, uint64_
     return scheduler->now_ms < scheduler->problems->lead_ms + scheduler->ttl_ms ? VOTER_UNKNOWN : VOTER_AWAY;
 }
 
-static const struct registry_machine *machine_of_server(const struct scheduler *scheduler, uint64_t server_id)
-{
-    size_t count;
-    const struct registry_machine *const *machines = registry_machines(scheduler->registry, &count);
-
-    for (size_t i = 0; i < count; i++)
-        if (machines[i]->server_id == server_id)
-            return machines[i];
-    return NULL;
-}
-
 /* A voter needs a moment after its boot until the leader hears its server. */
 static bool is_rebooting_voter(const struct registry_machine *machine)
 {
@@ -152,8 +156,9 @@ size_t problems_count_rebooting_voters(const struct scheduler *scheduler)
     size_t count = 0;
 
     for (size_t i = 0; i < health->voter_count; i++)
-        count += problems_voter_state(scheduler, health->voters[i].silent_ms) == VOTER_AWAY &&
-                 is_rebooting_voter(machine_of_server(scheduler, health->voters[i].server_id));
+        count +=
+            problems_voter_state(scheduler, health->voters[i].silent_ms) == VOTER_AWAY &&
+            is_rebooting_voter(peers_machine_of_server(scheduler->registry, health->voters[i].server_id));
     return count;
 }
 
@@ -167,7 +172,8 @@ static void find_in_voters(const struct scheduler *scheduler, const struct clust
     for (size_t i = 0; i < health->voter_count; i++) {
         const enum voter_state state = problems_voter_state(scheduler, health->voters[i].silent_ms);
         const struct registry_machine *machine =
-            state != VOTER_PRESENT ? machine_of_server(scheduler, health->voters[i].server_id) : NULL;
+            state != VOTER_PRESENT ? peers_machine_of_server(scheduler->registry, health->voters[i].server_id)
+                                   : NULL;
 
         if (machine != NULL && state == VOTER_UNKNOWN)
             findings_add_unknown(out, PROBLEM_VOTER_AWAY, machine->id);

@@ -176,6 +176,7 @@ static struct registry_event *copy_event(const struct registry_event *what, bool
     event->user = copy_text(what->user, cuts ? EVENT_USER_MAX : SIZE_MAX);
     event->reason = copy_text(what->reason, cuts ? EVENT_REASON_MAX : SIZE_MAX);
     event->problem = copy_text(what->problem, PROBLEM_KIND_MAX);
+    event->former_hostname = copy_text(what->former_hostname, SIZE_MAX);
     return event;
 }
 
@@ -191,6 +192,7 @@ void registry_event_free(struct registry_event *event)
     free(event->user);
     free(event->reason);
     free(event->problem);
+    free(event->former_hostname);
     free(event);
 }
 
@@ -280,6 +282,7 @@ void registry_event_message(const struct registry_event *event, Fleet__SnapshotE
     ret->user = event->user;
     ret->reason = event->reason;
     ret->problem = event->problem;
+    ret->former_hostname = event->former_hostname;
 }
 
 void registry_event_queue_messages(const struct registry *registry, struct event_queue_messages *messages,
@@ -324,7 +327,8 @@ int registry_restore_event(struct registry *registry, const Fleet__SnapshotEvent
                                    .machine_id = message->machine_id,
                                    .user = message->user,
                                    .reason = message->reason,
-                                   .problem = message->problem};
+                                   .problem = message->problem,
+                                   .former_hostname = message->former_hostname};
     const bool is_in_order = registry->level >= FEATURE_LEVEL_EVENTS
                                  ? event.number > registry->last_event_number
                                  : event.number == 0;

@@ -37,6 +37,7 @@ struct registry_event {
     char *user;                         /* Who wanted it; "": the leader has decided or seen it. */
     char *reason;                       /* "": none is known. */
     char *problem;                      /* The kind of the problem that has begun or ended. */
+    char *former_hostname;              /* The machine's name at that time; "": it still has that name. */
     struct registry_event *prev, *next; /* In its queue. The first one's 'prev' is the last one. */
 };
 
@@ -48,6 +49,9 @@ void registry_event_free(struct registry_event *event);
 const struct registry_event *registry_events(const struct registry *registry);
 /* Whether the ring of units is full, so that events may have been dropped from it. */
 bool registry_events_are_full(const struct registry *registry);
+
+/* The name that the event's machine had at that time; "": unknown. Borrowed. */
+const char *registry_event_hostname(const struct registry *registry, const struct registry_event *event);
 
 uint64_t registry_last_event_number(const struct registry *registry); /* 0: there is none. */
 

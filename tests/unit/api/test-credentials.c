@@ -463,6 +463,137 @@ static void test_an_insecure_cluster_restores_no_values(void **state)
     assert_false(registry_credential_is_set(registry_credential(world->registry, "db")));
 }
 
+/* ---- hosts that join anew ---- */
+
+#define READMIT(id) "{\"readmit\":[\"" id "\"]}"
+#define BOTH        ",\"onlyOn\":[\"" ID_A "\",\"" ID_B "\"]"
+
+/* 'key': each byte of the key's digest. */
+static void joins(struct world *world, const char *hostname, uint64_t server_id, char key,
+                  const char *boot_id)
+{
+    Fleet__RegisterMachine body = FLEET__REGISTER_MACHINE__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    uint8_t digest[FINGERPRINT_SIZE];
+
+    memset(digest, key, sizeof digest);
+    body.machine_id = (char *)ID_A;
+    body.hostname = (char *)hostname;
+    body.boot_id = (char *)boot_id;
+    body.server_id = server_id;
+    body.joins = true;
+    body.key = (ProtobufCBinaryData){.len = sizeof digest, .data = digest};
+    command.body_case = FLEET__COMMAND__BODY_REGISTER_MACHINE;
+    command.register_machine = &body;
+    world_apply(world, &command);
+}
+
+static bool allows(const struct world *world, const char *machine_id)
+{
+    return registry_credential_allows(registry_credential(world->registry, "db"), machine_id);
+}
+
+static void readmit_as(struct world *world, enum pki_role role, const char *body)
+{
+    ask_as(world, role, (struct ask){.method = "PUT", .path = V1 "/credentials/db", .body = body});
+}
+
+static void test_a_scope_names_an_installation(void **state)
+{
+    struct world *world = *state;
+
+    joins(world, "host-a", 1, 'k', "boot");
+    set(world, "db", SECRET, BOTH);
+    apply(world, "web.service", USES("db"));
+    place(world, "web.service", ID_A);
+    joins(world, "host-a", 1, 'k', "boot");                 /* Its certificate has expired. */
+    joins(world, "host-a", server_id_next(1), 'k', "boot"); /* It has also discarded its log. */
+    assert_true(allows(world, ID_A));
+
+    joins(world, "copy", 7, 'x', "other boot");
+    assert_false(allows(world, ID_A));
+    assert_true(allows(world, ID_B));
+    assert_int_not_equal(state_in_share(world, ID_A, "web.service", "web.service"),
+                         FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_SET);
+    restore(world, registry_snapshot_new(world->registry));
+    set_as(world, PKI_ROLE_OPERATOR, "db", SECRET "2", "");
+    assert_has(world, "fleetctl set-credential db --readmit=copy");
+    set_as(world, PKI_ROLE_OPERATOR, "db", SECRET "2", BOTH);
+    assert_int_equal(world->status, 403);
+    readmit_as(world, PKI_ROLE_OPERATOR, READMIT(ID_A));
+    assert_int_equal(world->status, 403);
+    call(world, "GET", V1 "/credentials", NULL, NULL);
+    assert_has(world, "\"lapsed\":[\"" ID_A "\"]");
+    assert_false(allows(world, ID_A));
+
+    readmit_as(world, PKI_ROLE_ADMIN, READMIT(ID_A));
+    assert_has(world, "\"valueChanged\":false,\"version\":2");
+    assert_true(allows(world, ID_A) && allows(world, ID_B));
+}
+
+static void test_only_a_listed_machine_is_readmitted(void **state)
+{
+    struct world *world = *state;
+
+    readmit_as(world, PKI_ROLE_ADMIN, READMIT(ID_A));
+    assert_error(world, 400, "it does not exist");
+    set(world, "db", SECRET, ONLY_ON(ID_B));
+    readmit_as(world, PKI_ROLE_ADMIN, READMIT(ID_A));
+    assert_error(world, 400, "its limit never had host-a");
+    set_as(world, PKI_ROLE_ADMIN, "db", "two", ",\"readmit\":[\"" ID_B "\"]");
+    assert_has(world, "cannot be combined");
+    restore(world, registry_snapshot_for_backup(world->registry));
+    readmit_as(world, PKI_ROLE_ADMIN, READMIT(ID_B));
+    assert_error(world, 400, "it has no value since the restore");
+}
+
+static void test_a_removed_machine_is_outside_with_any_key(void **state)
+{
+    struct world *world = *state;
+
+    joins(world, "host-a", 1, 'k', "boot");
+    set(world, "db", SECRET, ONLY_ON(ID_A));
+    remove_machine(world, ID_A);
+    joins(world, "host-a", 7, 'k', "boot");
+    assert_false(allows(world, ID_A) || allows(world, ID_B));
+    set(world, "db", SECRET, ONLY_ON(ID_A));
+    assert_has(world, "host-a has joined with a new key since it was last named");
+    assert_true(allows(world, ID_A));
+}
+
+/* The leader has copied the scope into a command, and a join is before that command in the log. */
+static void test_a_concurrent_change_readmits_nobody(void **state)
+{
+    struct world *world = *state;
+    Fleet__SetCredential body = FLEET__SET_CREDENTIAL__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    char *ids[] = {(char *)ID_A};
+
+    set(world, "db", SECRET, ONLY_ON(ID_A));
+    joins(world, "copy", 7, 'x', "");
+    body.name = (char *)"db";
+    body.only_on = ids;
+    body.n_only_on = 1;
+    command.body_case = FLEET__COMMAND__BODY_SET_CREDENTIAL;
+    command.set_credential = &body;
+    world_apply(world, &command);
+    assert_false(allows(world, ID_A));
+}
+
+static void test_events_keep_the_host_name(void **state)
+{
+    struct world *world = *state;
+
+    joins(world, "second", 7, 'x', "");
+    remove_machine(world, ID_A);
+    joins(world, "third", 8, 'y', "");
+    restore(world, registry_snapshot_new(world->registry));
+    call(world, "GET", V1 "/events", "kind=machine.joined", NULL);
+    assert_has(world, "\"hostname\":\"host-a\"");
+    assert_has(world, "\"hostname\":\"second\"");
+    assert_has(world, "\"hostname\":\"third\"");
+}
+
 static void test_a_refused_value_is_not_proposed(void **state)
 {
     struct world *world = *state;
@@ -502,6 +633,11 @@ int main(void)
         CASE(test_the_registry_decides_who_gets_a_value),
         CASE(test_snapshots_and_backups),
         CASE(test_an_insecure_cluster_restores_no_values),
+        CASE(test_a_scope_names_an_installation),
+        CASE(test_only_a_listed_machine_is_readmitted),
+        CASE(test_a_removed_machine_is_outside_with_any_key),
+        CASE(test_a_concurrent_change_readmits_nobody),
+        CASE(test_events_keep_the_host_name),
         CASE(test_a_refused_value_is_not_proposed),
     };
 

@@ -49,6 +49,7 @@ static void fill(struct member *member)
     strlist_add(&member->peers, "[fd00::2]:7390");
     strlist_add(&member->peers, longest_address());
     strlist_add(&member->keepers, "fedcba9876543210fedcba9876543210");
+    strlist_add(&member->keeper_keys, "fedcba9876543210fedcba9876543210:0a1b");
 }
 
 static char *get(size_t *ret_size)
@@ -99,6 +100,7 @@ static void test_round_trip(void **state)
     assert_string_equal(read.peers.items[1], "[fd00::2]:7390");
     assert_string_equal(read.peers.items[2], longest_address());
     assert_int_equal(read.keepers.count, 1);
+    assert_string_equal(read.keeper_keys.items[0], "fedcba9876543210fedcba9876543210:0a1b");
     assert_int_equal(stat(path, &st), 0);
     assert_int_equal(st.st_mode & 0777, 0600);
     member_done(&read);

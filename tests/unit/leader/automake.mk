@@ -14,4 +14,5 @@ UNIT_TESTS += \
 tests_unit_leader_test_admission_SOURCES = tests/unit/leader/test-admission.c tests/unit/support/fake-scheduler.c
 tests_unit_leader_test_certificates_LDFLAGS = -Wl,--wrap=now_ms,--wrap=wall_ms
 tests_unit_leader_test_effects_LDFLAGS = -Wl,--wrap=downlink_send,--wrap=store_registry
+tests_unit_leader_test_leader_proof_LDFLAGS = -Wl,--wrap=local_machine_save
 tests_unit_leader_test_relocation_LDFLAGS = -Wl,--wrap=now_ms

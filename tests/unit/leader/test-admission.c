@@ -15,6 +15,7 @@
 #include "base/str.h"
 #include "fleetd/leader/admission.h"
 #include "fleetd/leader/commands.h"
+#include "fleetd/leader/early_lapse.h"
 #include "fleetd/leader/join_requests.h"
 #include "fleetd/leader/leader_proof.h"
 #include "fleetd/leader/state.h"
@@ -137,6 +138,11 @@ bool store_leads(const struct store *store)
 }
 
 bool downlink_test(struct downlink *downlink, const char *machine_id)
+{
+    abort();
+}
+
+int early_lapse_check(struct leader *leader, const Fleet__RegisterMachine *joining, struct err *err)
 {
     abort();
 }
@@ -601,6 +607,57 @@ static void test_a_server_id_is_not_used_twice(void **state)
     assert_int_equal(join_server_of(STRANGER, "", SERVER_A, &err), -EINVAL);
 }
 
+static int takes_next_id(const char *id, const char *why)
+{
+    const struct registry_machine *machine = registry_machine(w.registry, id);
+    struct err err = {0};
+    const int r = admission_check_server_id(&w.leader, machine, server_id_next(machine->server_id), &err);
+
+    if (strstr(err.text, why) == NULL)
+        fail_msg("%s", err.text);
+    return r;
+}
+
+/* The leader checks this at level 10, too, where the registry does not. */
+static void test_who_may_take_its_next_server_id(void **state)
+{
+    Fleet__SetLevel level = FLEET__SET_LEVEL__INIT;
+    Fleet__SetCredential credential = FLEET__SET_CREDENTIAL__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    level.level = FEATURE_LEVEL_DISCARD;
+    command.body_case = FLEET__COMMAND__BODY_SET_LEVEL;
+    command.set_level = &level;
+    registry_take(w.registry, &command, 0);
+    joins(STRANGER, STRANGE, key_a);
+    assert_int_equal(takes_next_id(STRANGER, "no leader has told it"), -EACCES);
+    credential.name = (char *)"db";
+    command.body_case = FLEET__COMMAND__BODY_SET_CREDENTIAL;
+    command.set_credential = &credential;
+    registry_take(w.registry, &command, 0);
+    assert_int_equal(takes_next_id(STRANGER, ""), 0);
+    assert_int_equal(takes_next_id(A, "no leader has told it"), -EACCES);
+    w.servers[1].role = SERVER_STANDBY; /* It was added again while its fleetd restarted. */
+    assert_int_equal(takes_next_id(A, ""), 0);
+
+    joins(A, server_id_next(STRANGE), key_a);
+    assert_int_equal(takes_next_id(STRANGER, "is or was in use"), -EACCES);
+    joins(A, ANEW, key_b);
+    assert_int_equal(takes_next_id(STRANGER, ""), 0);
+    w.servers[1].id = server_id_next(STRANGE); /* Only the configuration has it. */
+    assert_int_equal(takes_next_id(STRANGER, "is or was in use"), -EACCES);
+}
+
+/* Otherwise it would get what the leader sends to the new installation. */
+static void test_the_session_of_a_former_installation_ends(void **state)
+{
+    const struct pretence it = session();
+
+    assert_true(goes_on(&it));
+    joins(A, ANEW, key_b);
+    assert_ends(&it, "is a member of this cluster with another key");
+}
+
 /* More are never kept, so it would be new, and registered again, whenever it speaks. */
 static void test_a_machine_that_trusts_too_many_authorities(void **state)
 {
@@ -728,6 +785,8 @@ int main(void)
         TEST(test_the_former_key_opens_nothing),
         TEST(test_a_machine_that_has_joined_since),
         TEST(test_a_server_id_is_not_used_twice),
+        TEST(test_who_may_take_its_next_server_id),
+        TEST(test_the_session_of_a_former_installation_ends),
         TEST(test_a_machine_that_trusts_too_many_authorities),
         TEST(test_what_a_host_says_is_cleaned),
         TEST(test_a_certificate_leaves_an_odd_name_out),

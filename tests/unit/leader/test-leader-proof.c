@@ -38,14 +38,14 @@ static struct world {
     struct registry *registry;
     struct store_server servers[2]; /* The configuration of the consensus. */
     size_t server_count;
-    struct pki_name peer; /* Who calls, by its certificate... */
+    struct pki_info peer; /* Who calls, by its certificate... */
     bool tls, proved;     /* ...if it has one; and whether it has proved that it has the data. */
     unsigned complaints;
 } w;
 
 /* ---- what it touches ---- */
 
-const struct pki_name *conn_peer_name(const struct conn *conn)
+const struct pki_info *conn_peer_info(const struct conn *conn)
 {
     return w.tls ? &w.peer : NULL;
 }
@@ -68,6 +68,20 @@ size_t store_servers(const struct store *store, struct store_server *servers, si
     memcpy(servers, w.servers, w.server_count * sizeof *servers);
     return w.server_count;
 }
+
+enum store_role store_role(const struct store *store)
+{
+    return STORE_FOLLOWER;
+}
+
+/* NOLINTBEGIN(bugprone-reserved-identifier): the linker's --wrap chooses this name. */
+int __wrap_local_machine_save(const struct local_machine *machine, struct err *err);
+
+int __wrap_local_machine_save(const struct local_machine *machine, struct err *err)
+{
+    return 0;
+}
+/* NOLINTEND(bugprone-reserved-identifier) */
 
 static void sink(int priority, const char *message, const char *const *fields)
 {
@@ -119,6 +133,7 @@ static void rotate(Fleet__RotationStep step)
         authority_next_done(&next);
 }
 
+/* With the peer's key. */
 static void registers(const char *machine_id, uint64_t server_id)
 {
     Fleet__RegisterMachine body = FLEET__REGISTER_MACHINE__INIT;
@@ -126,6 +141,7 @@ static void registers(const char *machine_id, uint64_t server_id)
 
     body.machine_id = (char *)machine_id;
     body.server_id = server_id;
+    body.key = (ProtobufCBinaryData){.len = sizeof w.peer.key_id, .data = w.peer.key_id};
     command.body_case = FLEET__COMMAND__BODY_REGISTER_MACHINE;
     command.register_machine = &body;
     registry_take(w.registry, &command, NOW_MS);
@@ -136,7 +152,7 @@ static int setup(void **state)
     w = (struct world){
         .servers = {{.id = SERVER_A, .role = SERVER_VOTER}, {.id = SERVER_B, .role = SERVER_VOTER}},
         .server_count = 2,
-        .peer = {.kind = PKI_MACHINE, .id = ID_A},
+        .peer = {.name = {.kind = PKI_MACHINE, .id = ID_A}, .key_id = "key of A"},
         .tls = true};
     log_set_sink(sink);
     w.registry = registry_new();
@@ -163,7 +179,7 @@ static int speaks_as(uint64_t server_id)
 
     if (r < 0) {
         assert_int_equal(r, -EACCES);
-        assert_non_null(strstr(err.text, w.peer.id));
+        assert_non_null(strstr(err.text, w.peer.name.id));
         assert_non_null(strstr(err.text, "has sent no proof"));
     }
     return r;
@@ -221,6 +237,29 @@ static void test_a_new_standby(void **state)
     registers(ID_A, SERVER_A);
     assert_int_equal(speaks_as(SERVER_A), 0);
     assert_int_equal(speaks_as(SERVER_B), -EACCES); /* That is somebody else. */
+}
+
+/* Another host has joined with the machine id of a voter, and claims that voter's server id. */
+static void test_a_keeper_is_known_by_its_key(void **state)
+{
+    const struct pki_info voter = w.peer;
+
+    w.servers[0].address = "10.0.0.1:7390";
+    w.servers[1].address = "10.0.0.2:7390";
+    registers(ID_A, SERVER_A);
+    known_members_learn(&w.machine, w.leader.store);
+    w.peer.key_id[0]++;
+    assert_int_equal(speaks_as(SERVER_A), -EACCES);
+    registers(ID_A, STRANGE);
+    known_members_learn(&w.machine, w.leader.store);
+    assert_int_equal(speaks_as(SERVER_A), -EACCES);
+
+    registry_free(w.registry); /* After a power cut, only the member file knows. */
+    w.registry = registry_new();
+    known_members_learn(&w.machine, w.leader.store);
+    assert_int_equal(speaks_as(SERVER_A), -EACCES);
+    w.peer = voter;
+    assert_int_equal(speaks_as(SERVER_A), 0);
 }
 
 static void test_no_list_yet(void **state)
@@ -311,6 +350,7 @@ int main(void)
         TEST(test_a_keeper_as_a_server_that_is_none),
         TEST(test_another_machine_as_a_server),
         TEST(test_a_new_standby),
+        TEST(test_a_keeper_is_known_by_its_key),
         TEST(test_no_list_yet),
         TEST(test_a_host_without_data_believes_nobody_unproved),
         TEST(test_who_has_no_key_proves_nothing),

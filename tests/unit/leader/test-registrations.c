@@ -3,6 +3,7 @@
  * last thing said is what the registry has in the end. The store is pretended, the registry is real. */
 #include <config.h>
 
+#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -89,6 +90,12 @@ int admission_check_machine(const struct leader *leader, const Fleet__RegisterMa
                             struct err *err)
 {
     return 0;
+}
+
+int admission_check_server_id(const struct leader *leader, const struct registry_machine *machine,
+                              uint64_t server_id, struct err *err)
+{
+    return server_id == machine->server_id ? 0 : -EACCES;
 }
 
 bool admission_clean_machine(Fleet__RegisterMachine *machine)
@@ -263,6 +270,16 @@ static void test_a_replacement_gets_the_name_of_the_removed_machine(void **state
     assert_string_equal(known(B)->hostname, "web1");
 }
 
+static void test_a_refused_server_id_is_not_proposed(void **state)
+{
+    Fleet__RegisterMachine machine = FLEET__REGISTER_MACHINE__INIT;
+
+    machine.machine_id = (char *)A;
+    machine.server_id = known(B)->server_id;
+    registrations_update(&w.leader, &machine);
+    assert_int_equal(w.proposed, 0);
+}
+
 static void test_a_goodbye_is_noted_once(void **state)
 {
     for (unsigned i = 0; i < TIMES; i++)
@@ -333,6 +350,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_host_name_stays_with_its_machine, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_replacement_gets_the_name_of_the_removed_machine, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(test_a_refused_server_id_is_not_proposed, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_goodbye_is_noted_once, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_goodbye_waits_for_the_rest, setup, teardown),
         cmocka_unit_test_setup_teardown(test_what_was_refused_is_noted_later, setup, teardown),

@@ -5,6 +5,7 @@
 #include <errno.h>
 
 #include "base/cleanup.h"
+#include "fleetd/api/api.h"
 #include "raftstore/registry/peers.h"
 #include "tests/unit/support/cluster-world.h"
 
@@ -135,6 +136,110 @@ static void test_a_machine_without_its_log_keeps_its_key(void **state)
     assert_false(peers_is_server_of(registry, registry_machine(registry, A), 1));
 }
 
+/* ---- no two machines have one server id ---- */
+
+static void set_level(struct registry *registry, unsigned level)
+{
+    Fleet__SetLevel body = FLEET__SET_LEVEL__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    body.level = level;
+    command.body_case = FLEET__COMMAND__BODY_SET_LEVEL;
+    command.set_level = &body;
+    registry_take(registry, &command, 0);
+}
+
+static int registers(struct registry *registry, const char *id, uint64_t server_id, bool is_join)
+{
+    Fleet__RegisterMachine body = FLEET__REGISTER_MACHINE__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    _cleanup_(freep) uint8_t *bytes = NULL;
+    size_t size;
+
+    body.machine_id = (char *)id;
+    body.server_id = server_id;
+    body.joins = is_join;
+    command.body_case = FLEET__COMMAND__BODY_REGISTER_MACHINE;
+    command.register_machine = &body;
+    assert_int_equal(command_encode(&command, &bytes, &size), 0);
+    return registry_apply(registry, bytes, size)->status;
+}
+
+/* An older version has let B join with the id before that of the voter A. */
+static struct registry *one_step_apart(void)
+{
+    struct registry *registry = secure_registry("root");
+    Fleet__Setting setting = FLEET__SETTING__INIT, *settings[] = {&setting};
+    Fleet__ChangeSettings body = FLEET__CHANGE_SETTINGS__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    set_level(registry, FEATURE_LEVEL_DISCARD);
+    setting.name = (char *)"host_role";
+    setting.value = (char *)"none";
+    body.changes = settings;
+    body.n_changes = 1;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_SETTINGS;
+    command.change_settings = &body;
+    registry_take(registry, &command, 0);
+    joins(registry, A, server_id_next(1), key_a);
+    joins(registry, B, 1, key_b);
+    return registry;
+}
+
+static enum pki_role role_of(const struct registry *registry, const char *id)
+{
+    const struct store_server voter = {.id = server_id_next(1), .role = SERVER_VOTER};
+
+    return api_host_role(registry, &voter, 1, id);
+}
+
+static void test_the_next_id_may_be_taken(void **state)
+{
+    _cleanup_(registry_freep) struct registry *registry = one_step_apart();
+
+    set_level(registry, FEATURE_LEVEL);
+    assert_int_equal(registers(registry, B, server_id_next(1), false), -EINVAL);
+    assert_int_equal(registers(registry, B, server_id_next(1), true), -EINVAL);
+    assert_int_equal(role_of(registry, A), PKI_ROLE_ADMIN);
+    assert_int_equal(role_of(registry, B), PKI_ROLE_NONE);
+    assert_int_equal(registers(registry, B, 1, false), 0);
+    is_removed(registry, A);
+    assert_int_equal(registers(registry, B, server_id_next(1), false), -EINVAL);
+    assert_int_equal(role_of(registry, B), PKI_ROLE_NONE);
+}
+
+/* Older replicas accept the command, so this one must, too. */
+static void test_a_shared_server_id_gives_no_role(void **state)
+{
+    _cleanup_(registry_freep) struct registry *registry = one_step_apart();
+
+    assert_int_equal(registers(registry, B, server_id_next(1), false), 0);
+    assert_int_equal(role_of(registry, B), PKI_ROLE_NONE);
+    is_removed(registry, B);
+    assert_int_equal(role_of(registry, A), PKI_ROLE_ADMIN);
+}
+
+static void test_a_server_id_reserves_its_neighbours(void **state)
+{
+    _cleanup_(registry_freep) struct registry *registry = secure_registry("root");
+    const uint64_t first = UINT64_C(0x0123456789abcdef);
+    uint64_t id = first;
+
+    set_level(registry, FEATURE_LEVEL);
+    joins(registry, A, first, key_a);
+    assert_int_equal(registers(registry, B, first | UINT64_C(1) << 63, true), -EINVAL);
+    for (uint64_t steps = 0; steps <= 100000; steps = 2 * steps + 1) {
+        assert_int_equal(registers(registry, B, (first + steps * SERVER_ID_STEP) & INT64_MAX, true), -EINVAL);
+        assert_int_equal(registers(registry, B, (first - steps * SERVER_ID_STEP) & INT64_MAX, true), -EINVAL);
+    }
+    assert_int_equal(registers(registry, B, first + 1, true), 0);
+    for (unsigned i = 0; i < 10; i++) {
+        id = server_id_next(id);
+        assert_int_equal(registers(registry, A, id, false), 0);
+    }
+    assert_true(peers_is_member(registry, A, id, key_a));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -142,6 +247,9 @@ int main(void)
         cmocka_unit_test(test_a_server_id_is_one_machines_for_ever),
         cmocka_unit_test(test_who_joins_anew_is_another_server),
         cmocka_unit_test(test_a_machine_without_its_log_keeps_its_key),
+        cmocka_unit_test(test_the_next_id_may_be_taken),
+        cmocka_unit_test(test_a_shared_server_id_gives_no_role),
+        cmocka_unit_test(test_a_server_id_reserves_its_neighbours),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

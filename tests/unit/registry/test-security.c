@@ -143,9 +143,12 @@ static int register_machine(struct registry *registry, const char *id, uint64_t 
     return apply(registry, &command, wall_ms)->status;
 }
 
+/* ID_A is server 1. Each other machine has a server id of its own. */
 static int join(struct registry *registry, const char *id, const char *token)
 {
-    return register_machine(registry, id, 1, true, token, NOW_MS);
+    const uint64_t server_id = streq(id, ID_A) ? 1 : 100 + strtoull(id + strlen(id) - 8, NULL, 16);
+
+    return register_machine(registry, id, server_id, true, token, NOW_MS);
 }
 
 static int remove_machine(struct registry *registry, const char *id)

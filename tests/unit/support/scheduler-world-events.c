@@ -93,7 +93,8 @@ void registers(struct world *w, const char *name, const char *metadata)
     }
     body.machine_id = id;
     body.hostname = host;
-    body.server_id = 1 + (uint64_t)name[0];
+    for (const char *letter = name; *letter != '\0'; letter++) /* Each machine needs its own. */
+        body.server_id = (body.server_id * 131 + 1 + (uint64_t)*letter) & INT64_MAX;
     body.boot_id = (char *)BOOT;
     body.level = w->level;
     body.joins = true; /* The machine may have been removed before. */
