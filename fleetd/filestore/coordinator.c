@@ -81,6 +81,16 @@ static void drop_removed(struct coordinator *c)
             drop(c, peer, "the machine was removed");
 }
 
+/* A host reports all its files when it connects again. */
+static void drop_half_listed(struct coordinator *c)
+{
+    struct peer *peer, *next;
+
+    DL_FOREACH_SAFE (c->peers, peer, next)
+        if (catalog_host_must_relist(c->catalog, peer->server_id, now_ms()))
+            drop(c, peer, "it is to report its files again");
+}
+
 /* ---- orders ---- */
 
 static void send_order(const struct peer *peer, Fleet__StoreOrderKind kind, const struct file_id *id,
@@ -150,6 +160,7 @@ void coordinator_tick(struct coordinator *c)
 {
     if (c->store == NULL)
         return;
+    drop_half_listed(c);
     step(c);
     if (++c->ticks % PING_TICKS != 0)
         return;
@@ -228,7 +239,7 @@ int coordinator_accept(struct coordinator *c, struct conn *conn, const Fleet__He
     if (!catalog_add_host(c->catalog, &view, hello->server_id,
                           machine->hostname[0] != '\0' ? machine->hostname : machine->id,
                           machine->cluster_address))
-        return err_set(err, -EAGAIN, "too many hosts are receiving uploads");
+        return err_set(err, -EAGAIN, "too many hosts are receiving uploads, or this one connects too often");
     peer = NEW0(struct peer);
     *peer = (struct peer){.coordinator = c, .conn = conn, .server_id = hello->server_id};
     memcpy(peer->machine_id, machine->id, sizeof peer->machine_id);

@@ -4,12 +4,15 @@
 #include "fleetd/filestore/serve.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <string.h>
 
+#include <uthash.h>
 #include <utlist.h>
 
 #include "base/alloc.h"
 #include "base/heap.h"
+#include "base/str.h"
 #include "base/times.h"
 #include "fleetd/filestore/disk.h"
 #include "fleetd/filestore/message.h"
@@ -21,6 +24,10 @@
 #define IDLE_MS      60000u
 #define REQUESTS_MAX (2 * TRANSFER_WINDOW)
 
+/* Of one machine. fleetd has six readers at most, besides those that a reboot has left behind. */
+#define MACHINE_READERS_MAX 16u
+#define MACHINE_SENDING_MAX 3u
+
 /* IDLE -> WAITING for its turn -> READING from the disk -> SENDING -> IDLE or WAITING */
 enum reader_state { READER_IDLE, READER_WAITING, READER_READING, READER_SENDING };
 
@@ -29,20 +36,34 @@ struct wanted_piece {
     uint64_t offset;
 };
 
+/* A machine with at least one reader. */
+struct client {
+    char *name;
+    struct reader *waiting;
+    unsigned reader_count, sending;
+    bool is_due; /* A reader waits, and the machine may have another piece. */
+    struct client *prev, *next;
+    UT_hash_handle hh;
+};
+
 struct reader {
     struct file_server *server;
+    struct client *client;
     struct conn *conn; /* NULL: it has closed during READING. */
     enum reader_state state;
     uint64_t since_ms;
     struct wanted_piece requests[REQUESTS_MAX]; /* The oldest first. */
     unsigned request_count;
+    struct wanted_piece sent; /* It was sent all of this file before this offset. */
     struct reader *prev, *next, *prev_waiting, *next_waiting;
 };
 
 struct file_server {
     struct disk_queue *queue;
     struct local_store *store;
-    struct reader *readers, *waiting;
+    struct reader *readers;
+    struct client *clients; /* By name. */
+    struct client *due;     /* In the order of their turns. */
     unsigned reader_count, sending;
 };
 
@@ -55,26 +76,47 @@ struct read_job {
     uint8_t bytes[];
 };
 
+static void set_due(struct file_server *server, struct client *client, bool is_due)
+{
+    if (client->is_due && !is_due)
+        DL_DELETE(server->due, client);
+    if (!client->is_due && is_due)
+        DL_APPEND(server->due, client);
+    client->is_due = is_due;
+}
+
 static void set_state(struct reader *reader, enum reader_state state)
 {
     struct file_server *server = reader->server;
+    struct client *client = reader->client;
 
     if (reader->state == READER_WAITING)
-        DL_DELETE2(server->waiting, reader, prev_waiting, next_waiting);
+        DL_DELETE2(client->waiting, reader, prev_waiting, next_waiting);
     if (state == READER_WAITING)
-        DL_APPEND2(server->waiting, reader, prev_waiting, next_waiting);
-    server->sending -= reader->state >= READER_READING;
-    server->sending += state >= READER_READING;
+        DL_APPEND2(client->waiting, reader, prev_waiting, next_waiting);
+    server->sending -= client->sending;
+    client->sending -= reader->state >= READER_READING;
+    client->sending += state >= READER_READING;
+    server->sending += client->sending;
+    set_due(server, client, client->waiting != NULL && client->sending < MACHINE_SENDING_MAX);
     reader->state = state;
     reader->since_ms = now_ms();
 }
 
 static void reader_free(struct reader *reader)
 {
+    struct file_server *server = reader->server;
+    struct client *client = reader->client;
+
     set_state(reader, READER_IDLE);
-    DL_DELETE(reader->server->readers, reader);
-    reader->server->reader_count--;
+    DL_DELETE(server->readers, reader);
+    server->reader_count--;
     free(reader);
+    if (--client->reader_count > 0)
+        return;
+    HASH_DEL(server->clients, client);
+    free(client->name);
+    free(client);
 }
 
 static void take_turns(struct file_server *server);
@@ -86,6 +128,17 @@ static int read_piece(struct disk_job *base)
     return job->path == NULL
                ? -ENOENT
                : disk_read_path(job->path, job->piece.offset, job->bytes, job->size, &base->err);
+}
+
+static bool was_sent_until(const struct reader *reader, const struct file_id *id, uint64_t offset)
+{
+    return reader->sent.offset == offset && streq(reader->sent.id.name, id->name);
+}
+
+static void note_sent(struct reader *reader, const struct wanted_piece *piece, size_t size)
+{
+    if (piece->offset == 0 || was_sent_until(reader, &piece->id, piece->offset))
+        reader->sent = (struct wanted_piece){piece->id, piece->offset + size};
 }
 
 static void on_read(struct disk_job *base)
@@ -103,12 +156,14 @@ static void on_read(struct disk_job *base)
         take_turns(server);
         return;
     }
-    if (base->r == -ENOENT)
+    if (base->r == -ENOENT) {
         piece.absent = true;
-    else if (base->r < 0)
+    } else if (base->r < 0) {
         piece.error = base->err.text;
-    else
+    } else {
         piece.data = (ProtobufCBinaryData){.len = job->size, .data = job->bytes};
+        note_sent(reader, &job->piece, job->size);
+    }
     set_state(reader, READER_SENDING);
     message_send(reader->conn, &piece);
 }
@@ -135,8 +190,12 @@ static void begin_reading(struct reader *reader)
 
 static void take_turns(struct file_server *server)
 {
-    while (server->waiting != NULL && server->sending < SENDING_MAX)
-        begin_reading(server->waiting);
+    while (server->due != NULL && server->sending < SENDING_MAX) {
+        struct client *client = server->due;
+
+        set_due(server, client, false); /* Its next turn comes after those of all other machines. */
+        begin_reading(client->waiting);
+    }
 }
 
 static bool take_request(struct reader *reader, const Fleet__PieceRequest *request)
@@ -147,7 +206,10 @@ static bool take_request(struct reader *reader, const Fleet__PieceRequest *reque
         reader->request_count == REQUESTS_MAX)
         return false;
     if (request->damaged) {
-        local_store_suspect(reader->server->store, &id);
+        /* Only a reader of the whole file can know, and it has paid for one verification. */
+        if (was_sent_until(reader, &id, id.size))
+            local_store_suspect(reader->server->store, &id);
+        reader->sent = (struct wanted_piece){0};
         return true;
     }
     reader->requests[reader->request_count++] = (struct wanted_piece){id, request->offset};
@@ -188,18 +250,42 @@ static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome
     take_turns(server);
 }
 
+/* A peer chooses the server id in its greeting, so that counts only in an insecure cluster. */
+static struct client *get_client(struct file_server *server, const struct conn *conn)
+{
+    const struct pki_name *certified = conn_peer_name(conn);
+    _cleanup_(freep) char *name =
+        certified != NULL ? xstrdup(certified->id) : xasprintf("%" PRIx64, conn_peer_server_id(conn));
+    struct client *client;
+
+    HASH_FIND_STR(server->clients, name, client);
+    if (client == NULL) {
+        client = NEW0(struct client);
+        client->name = TAKE_PTR(name);
+        HASH_ADD_KEYPTR(hh, server->clients, client->name, strlen(client->name), client);
+    }
+    return client;
+}
+
 int file_server_accept(struct file_server *server, struct conn *conn, const struct conn_callbacks **ret,
                        void **ret_data, struct err *err)
 {
     static const struct conn_callbacks callbacks = {
         .on_message = on_message, .on_drain = on_drain, .on_close = on_close};
+    struct client *client;
     struct reader *reader;
 
     if (!local_store_is_loaded(server->store))
         return err_set(err, -EAGAIN, "fleetd is starting there");
     if (server->reader_count >= READERS_MAX)
         return err_set(err, -EAGAIN, "%u hosts are fetching files there, which is the limit", READERS_MAX);
+    client = get_client(server, conn);
+    if (client->reader_count >= MACHINE_READERS_MAX)
+        return err_set(err, -EAGAIN, "this machine has %u connections for files there, which is the limit",
+                       MACHINE_READERS_MAX);
+    client->reader_count++;
     reader = NEW0(struct reader);
+    reader->client = client;
     reader->server = server;
     reader->conn = conn;
     reader->since_ms = now_ms();

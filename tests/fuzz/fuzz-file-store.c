@@ -61,6 +61,11 @@ const struct pki_name *conn_peer_name(const struct conn *conn)
     return NULL;
 }
 
+uint64_t conn_peer_server_id(const struct conn *conn)
+{
+    return 1;
+}
+
 bool conn_peer_proved(const struct conn *conn)
 {
     return false;

@@ -5,12 +5,17 @@
 #include <sys/param.h>
 
 #include "base/alloc.h"
+#include "base/hash_free.h"
 #include "fleetd/filestore/catalog/state.h"
 
 #define KEEPER_PLACES       16u /* Hosts without a part in consensus leave this many places free. */
 #define HOST_FILES_MAX      (2 * (size_t)CATALOG_FILES_MAX) /* Unused files stay for a while. */
 #define RETRY_MS            1000u
 #define RETRY_DOUBLINGS_MAX 5u
+
+/* For hosts without a part in consensus. */
+#define CONNECTION_COST 10u /* Its end has all files walked. A report that needs a step at once costs 1. */
+#define RELIST_MS       (CATALOG_UNUSED_MS + 10000u) /* The unwanted files are removed by then. */
 
 struct catalog *catalog_new(void)
 {
@@ -25,6 +30,7 @@ void catalog_reset(struct catalog *catalog)
         free(catalog->hosts[i].name);
         free(catalog->hosts[i].address);
     }
+    HASH_FREE_ALL(catalog->budgets, free);
     *catalog = (struct catalog){0};
 }
 
@@ -69,32 +75,55 @@ bool catalog_add_host(struct catalog *catalog, const struct catalog_view *view, 
                       const char *name, const char *address)
 {
     catalog_remove_host(catalog, server_id, view->now_ms);
+    if (!is_server(view, server_id) && !catalog_charge(catalog, server_id, CONNECTION_COST, view->now_ms))
+        return false;
+    if (!catalog->scanned)
+        catalog_decide(catalog, view, 0);
     for (unsigned i = is_server(view, server_id) ? 0 : KEEPER_PLACES; i < CATALOG_HOSTS_MAX; i++)
         if (catalog->hosts[i].server_id == 0) {
             catalog->hosts[i] = (struct catalog_host){
                 .server_id = server_id, .name = xstrdup(name), .address = xstrdup(address)};
+            catalog->keepers = catalog_roles(catalog, view).keepers;
             return true;
         }
     return false;
 }
 
+static bool is_keeper(const struct catalog *catalog, unsigned place)
+{
+    return (catalog->keepers & host_bit(place)) != 0;
+}
+
+/* The host of an upload may have files that a client is about to reserve again, or that are to be removed. So
+ * the catalog notes some of them. Returns false for the others. */
+static bool note_unwanted(struct catalog_host *host, uint64_t now_ms)
+{
+    if (host->unwanted_count++ == CATALOG_UNWANTED_MAX)
+        host->relist_ms = now_ms + RELIST_MS;
+    return host->unwanted_count <= CATALOG_UNWANTED_MAX;
+}
+
 bool catalog_host_has(struct catalog *catalog, uint64_t server_id, const struct file_id *id, uint64_t now_ms)
 {
     const int place = catalog_host_place(catalog, server_id);
-    struct catalog_file *file;
+    struct catalog_file *file = catalog_find(catalog, id);
+    const bool is_wanted = file != NULL && (file->kept || file->use != USE_NONE);
 
-    if (place < 0)
+    if (place < 0 ||
+        (!is_keeper(catalog, place) && !is_wanted && !note_unwanted(&catalog->hosts[place], now_ms)))
         return true;
     if (catalog->hosts[place].file_count >= HOST_FILES_MAX ||
-        (HASH_COUNT(catalog->files) >= 2 * HOST_FILES_MAX && catalog_find(catalog, id) == NULL))
+        (HASH_COUNT(catalog->files) >= 2 * HOST_FILES_MAX && file == NULL))
         return false;
     file = catalog_get(catalog, id, now_ms);
     catalog_set_holder(catalog, file, place, true);
     catalog_set_fetcher(catalog, file, place, false);
     file->failed &= ~host_bit(place);
-    file->retry_ms = 0; /* There is a new source. */
-    file->failures = 0;
-    catalog->changed = true;
+    if (is_keeper(catalog, place) || (is_wanted && catalog_charge(catalog, server_id, 1, now_ms))) {
+        file->retry_ms = 0; /* There is a new source. */
+        file->failures = 0;
+        catalog->changed = true;
+    }
     return true;
 }
 
@@ -105,7 +134,7 @@ void catalog_host_listed(struct catalog *catalog, uint64_t server_id)
     if (place < 0)
         return;
     catalog->hosts[place].listed = true;
-    catalog->changed = true;
+    catalog->changed = catalog->changed || is_keeper(catalog, place);
 }
 
 void catalog_host_lost(struct catalog *catalog, uint64_t server_id, const struct file_id *id)
@@ -116,7 +145,7 @@ void catalog_host_lost(struct catalog *catalog, uint64_t server_id, const struct
     if (place < 0 || file == NULL)
         return;
     catalog_set_holder(catalog, file, place, false);
-    catalog->changed = true;
+    catalog->changed = catalog->changed || is_keeper(catalog, place);
 }
 
 void catalog_host_failed(struct catalog *catalog, uint64_t server_id, const struct file_id *id,
@@ -138,6 +167,13 @@ void catalog_host_failed(struct catalog *catalog, uint64_t server_id, const stru
 }
 
 /* ---- questions ---- */
+
+bool catalog_host_must_relist(const struct catalog *catalog, uint64_t server_id, uint64_t now_ms)
+{
+    const int place = catalog_host_place(catalog, server_id);
+
+    return place >= 0 && catalog->hosts[place].relist_ms != 0 && now_ms >= catalog->hosts[place].relist_ms;
+}
 
 bool catalog_has_changed(const struct catalog *catalog)
 {

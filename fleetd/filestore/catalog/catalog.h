@@ -15,6 +15,9 @@
 #define CATALOG_FILES_MAX 65536u /* Files that are kept. */
 #define CATALOG_HOLD_MS   30000u /* A reservation lasts this long, unless its client repeats it. */
 #define CATALOG_UNUSED_MS 60000u /* A file that nothing uses is removed after this time. */
+/* Of one connection of a host that is no voter or standby: the files that are noted although they are neither
+ * reserved nor in use. */
+#define CATALOG_UNWANTED_MAX 4096u
 
 #define CATALOG_NOT_INFORMED "too few voters have reported their files to the leader so far; retry later"
 
@@ -41,7 +44,8 @@ void catalog_reset(struct catalog *catalog); /* This host no longer leads. */
 
 /* ---- what hosts report ---- */
 
-/* A host has connected. Its earlier reports are forgotten. False: too many hosts are connected. */
+/* A host has connected. Its earlier reports are forgotten. False: too many hosts are connected, or this one
+ * connects too often. */
 bool catalog_add_host(struct catalog *catalog, const struct catalog_view *view, uint64_t server_id,
                       const char *name, const char *address);
 void catalog_remove_host(struct catalog *catalog, uint64_t server_id, uint64_t now_ms);
@@ -53,6 +57,9 @@ void catalog_host_failed(struct catalog *catalog, uint64_t server_id, const stru
                          const char *reason, uint64_t now_ms);
 
 /* ---- questions ---- */
+
+/* Whether reports of the host were ignored, and it is time that it connects again and repeats them. */
+bool catalog_host_must_relist(const struct catalog *catalog, uint64_t server_id, uint64_t now_ms);
 
 enum catalog_state {
     CATALOG_MISSING, /* No connected host has the file, or only one from which the voters cannot fetch it. */

@@ -30,17 +30,25 @@ static bool is_busy(const struct catalog_host *host, enum urgency urgency)
     return host->fetching >= CATCH_UP_FETCHES_MAX || host->fetching_bytes >= CATCH_UP_BYTES_MAX;
 }
 
+/* Each host begins with another source. */
+static void add_sources(const struct catalog *catalog, uint64_t holders, unsigned place, struct strlist *ret)
+{
+    for (unsigned i = 1; i < CATALOG_HOSTS_MAX; i++) {
+        const unsigned source = (place + i) % CATALOG_HOSTS_MAX;
+
+        if ((holders & host_bit(source)) != 0)
+            strlist_add(ret, catalog->hosts[source].address);
+    }
+}
+
+/* Any other host may claim a file and then send it slowly, so voters and standbys come first. */
 static void order_fetch(struct catalog *catalog, struct catalog_file *file, unsigned place,
                         const struct catalog_orders *orders)
 {
     _cleanup_(strlist_done) struct strlist sources = {0};
 
-    for (unsigned i = 1; i < CATALOG_HOSTS_MAX; i++) { /* Each host begins with another source. */
-        const unsigned source = (place + i) % CATALOG_HOSTS_MAX;
-
-        if ((file->holders & host_bit(source)) != 0)
-            strlist_add(&sources, catalog->hosts[source].address);
-    }
+    add_sources(catalog, file->holders & catalog->keepers, place, &sources);
+    add_sources(catalog, file->holders & ~catalog->keepers, place, &sources);
     catalog_set_fetcher(catalog, file, place, true);
     orders->fetch(catalog->hosts[place].server_id, &file->id, &sources, orders->data);
 }
@@ -84,6 +92,8 @@ bool catalog_step(struct catalog *catalog, const struct catalog_view *view,
     const struct catalog_roles roles = catalog_roles(catalog, view);
 
     catalog->changed = false;
+    catalog->keepers = roles.keepers;
+    catalog_forget_full_budgets(catalog, view->now_ms);
     if (catalog->scanned && catalog->files == NULL)
         return false;
     catalog_decide(catalog, view, SCAN_MS);

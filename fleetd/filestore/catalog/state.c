@@ -5,6 +5,8 @@
 
 #include "base/alloc.h"
 
+static const struct budget_rate host_rate = {.burst = 200, .refill_ms = 20000};
+
 int catalog_host_place(const struct catalog *catalog, uint64_t server_id)
 {
     for (unsigned i = 0; server_id != 0 && i < CATALOG_HOSTS_MAX; i++)
@@ -93,4 +95,28 @@ void catalog_set_fetcher(struct catalog *catalog, struct catalog_file *file, uns
         host->fetching--;
         host->fetching_bytes -= file->id.size;
     }
+}
+
+bool catalog_charge(struct catalog *catalog, uint64_t server_id, uint32_t cost, uint64_t now_ms)
+{
+    struct catalog_budget *budget;
+
+    HASH_FIND(hh, catalog->budgets, &server_id, sizeof server_id, budget);
+    if (budget == NULL) {
+        budget = NEW0(struct catalog_budget);
+        budget->server_id = server_id;
+        HASH_ADD(hh, catalog->budgets, server_id, sizeof server_id, budget);
+    }
+    return budget_take(&budget->tokens, host_rate, cost, now_ms);
+}
+
+void catalog_forget_full_budgets(struct catalog *catalog, uint64_t now_ms)
+{
+    struct catalog_budget *budget, *next;
+
+    HASH_ITER (hh, catalog->budgets, budget, next)
+        if (budget_is_full(&budget->tokens, now_ms)) {
+            HASH_DEL(catalog->budgets, budget);
+            free(budget);
+        }
 }

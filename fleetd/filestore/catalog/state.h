@@ -3,6 +3,7 @@
  * retention.c decides which files are kept, and replication.c where they belong. */
 #pragma once
 
+#include "base/budget.h"
 #include "fleetd/filestore/catalog/catalog.h"
 
 /* A set of hosts is a uint64_t, in which bit N stands for catalog.hosts[N]. */
@@ -34,11 +35,22 @@ struct catalog_host {
     size_t file_count;
     unsigned fetching; /* Open orders, and their bytes. */
     uint64_t fetching_bytes;
+    size_t unwanted_count; /* Its reports of files that were neither reserved nor in use. */
+    uint64_t relist_ms;    /* When it is to report the files again that were ignored; 0: none was. */
+};
+
+/* What a host without a part in consensus may cause. It outlasts the host's connections. */
+struct catalog_budget {
+    uint64_t server_id;
+    struct budget tokens;
+    UT_hash_handle hh;
 };
 
 struct catalog {
     struct catalog_file *files;
     struct catalog_host hosts[CATALOG_HOSTS_MAX];
+    uint64_t keepers; /* As in struct catalog_roles, when a host was last added, or at the last step. */
+    struct catalog_budget *budgets;
     bool changed;
     uint64_t awaited_until_ms; /* Until then, servers that are not connected may be about to report. */
 
@@ -84,6 +96,10 @@ struct catalog_file *catalog_get(struct catalog *catalog, const struct file_id *
 void catalog_forget(struct catalog *catalog, struct catalog_file *file);
 void catalog_set_holder(struct catalog *catalog, struct catalog_file *file, unsigned place, bool holds);
 void catalog_set_fetcher(struct catalog *catalog, struct catalog_file *file, unsigned place, bool fetches);
+
+/* Takes tokens from the budget of a host without a part in consensus. False: it has too few. */
+bool catalog_charge(struct catalog *catalog, uint64_t server_id, uint32_t cost, uint64_t now_ms);
+void catalog_forget_full_budgets(struct catalog *catalog, uint64_t now_ms);
 
 /* ---- retention.c ---- */
 

@@ -6,6 +6,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
@@ -646,6 +647,100 @@ static void test_names(void **state)
     assert_false(file_id_parse(id.name, &parsed));
 }
 
+static struct file_id invented(unsigned number)
+{
+    char hash[FILE_HASH_SIZE];
+    struct file_id id;
+
+    snprintf(hash, sizeof hash, "7%063x", number);
+    assert_true(file_id_make(hash, SIZE, &id));
+    return id;
+}
+
+static void test_invented_files_of_a_worker_cause_no_work(void **state)
+{
+    struct file_id id;
+
+    release(0, true);
+    connects(5);
+    step();
+    for (unsigned i = 0; i < 100000; i++) {
+        id = invented(i);
+        assert_true(catalog_host_has(w.catalog, 5, &id, w.now_ms));
+    }
+    assert_false(catalog_has_changed(w.catalog));
+    assert_int_equal(catalog_status(w.catalog, view(), &id).state, CATALOG_MISSING);
+    assert_int_equal(reserve(1, false), 0);
+    receives(5, 1);
+    pass(3000);
+    assert_string_equal(holders(1), "1234");
+    assert_false(catalog_host_must_relist(w.catalog, 5, w.now_ms));
+    pass(2 * CATALOG_UNUSED_MS);
+    assert_true(catalog_host_must_relist(w.catalog, 5, w.now_ms));
+    connects(5);
+    assert_false(catalog_host_must_relist(w.catalog, 5, UINT64_MAX));
+}
+
+static void test_the_reports_and_connections_of_a_worker_have_a_budget(void **state)
+{
+    const struct file_id id = id_of(0);
+    unsigned steps = 0, connections = 0;
+
+    release(0, true);
+    connects(5);
+    for (unsigned i = 0; i < 10000; i++) {
+        receives(5, 0);
+        catalog_host_lost(w.catalog, 5, &id);
+        catalog_host_listed(w.catalog, 5);
+        steps += catalog_has_changed(w.catalog);
+        catalog_step(w.catalog, view(), &orders);
+    }
+    assert_in_range(steps, 1, 200);
+    w.now_ms += 5000;
+    for (unsigned i = 0; i < 1000; i++)
+        connections += catalog_add_host(w.catalog, view(), 5, "node", "node:7390");
+    assert_in_range(connections, 1, 20);
+    connects(6);
+    for (unsigned i = 0; i < 1000; i++)
+        connects(4);
+}
+
+/* The host reports the file before the client has repeated its reservation. */
+static void test_an_upload_through_a_worker_outlasts_the_leader(void **state)
+{
+    connects(5);
+    assert_int_equal(reserve(0, false), 0);
+    receives(5, 0);
+    new_leader();
+    for (unsigned host = 5; host > 0; host--)
+        connects(host);
+    pass(5000);
+    assert_string_equal(holders(0), "5");
+    assert_int_equal(reserve(0, false), 0);
+    pass(3000);
+    assert_string_equal(holders(0), "1234");
+}
+
+static void assert_worker_is_last(uint64_t host, const struct file_id *id, const struct strlist *sources,
+                                  void *data)
+{
+    assert_string_equal(sources->items[sources->count - 1], "worker:7390");
+    ++*(unsigned *)data;
+}
+
+static void test_a_worker_is_the_last_source(void **state)
+{
+    const struct file_id id = id_of(0);
+    unsigned count = 0;
+
+    release(0, true);
+    assert_true(catalog_add_host(w.catalog, view(), 5, "worker", "worker:7390"));
+    receives(5, 0);
+    catalog_host_lost(w.catalog, 4, &id);
+    catalog_step(w.catalog, view(), &(struct catalog_orders){assert_worker_is_last, on_remove, &count});
+    assert_int_equal(count, 1);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -665,6 +760,10 @@ int main(void)
         TEST(test_voters_change_only_when_the_files_are_safe),
         TEST(test_a_former_voter_keeps_the_last_copy),
         TEST(test_an_acknowledged_file_stays_on_two_voters),
+        TEST(test_invented_files_of_a_worker_cause_no_work),
+        TEST(test_the_reports_and_connections_of_a_worker_have_a_budget),
+        TEST(test_an_upload_through_a_worker_outlasts_the_leader),
+        TEST(test_a_worker_is_the_last_source),
         cmocka_unit_test(test_names),
     };
 

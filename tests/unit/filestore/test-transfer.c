@@ -18,6 +18,7 @@
 #include "base/times.h"
 #include "fleetd/filestore/disk.h"
 #include "fleetd/filestore/download.h"
+#include "fleetd/filestore/message.h"
 #include "fleetd/filestore/serve.h"
 
 #define SIZE        (20 * FILE_PIECE_SIZE + 17)
@@ -31,6 +32,7 @@ struct host {
     struct downloads *downloads;
     struct port *port;
     unsigned lost, accepted;
+    bool never_drains; /* For the connections that it accepts from now on. */
 };
 
 static uv_loop_t loop;
@@ -101,10 +103,17 @@ static void on_lost(const struct file_id *file, void *data)
 static int on_accept(struct conn *conn, const Fleet__Hello *hello, const struct conn_callbacks **ret,
                      void **ret_data, char *leader_address, struct err *err, void *data)
 {
+    static struct conn_callbacks without_drain;
     struct host *host = data;
+    const int r = file_server_accept(host->server, conn, ret, ret_data, err);
 
     host->accepted++;
-    return file_server_accept(host->server, conn, ret, ret_data, err);
+    if (r == 0 && host->never_drains) {
+        without_drain = **ret;
+        without_drain.on_drain = NULL;
+        *ret = &without_drain;
+    }
+    return r;
 }
 
 static void start_hosts(void)
@@ -357,6 +366,103 @@ static void test_a_cancelled_download_is_silent(void **state)
     assert_int_equal(fetch(), 0);
 }
 
+/* A connection from the third host to the second one, which the test drives itself. */
+static struct caller {
+    struct conn *conn;
+    bool is_open, is_closed;
+    unsigned pieces;
+} callers[100];
+
+static void on_caller_open(struct conn *conn, const Fleet__Welcome *welcome, void *data)
+{
+    ((struct caller *)data)->is_open = true;
+}
+
+static void on_caller_piece(struct conn *conn, const uint8_t *piece, size_t size, void *data)
+{
+    ((struct caller *)data)->pieces++;
+}
+
+static void on_caller_close(struct conn *conn, const char *reason, const Fleet__Welcome *refusal, void *data)
+{
+    *(struct caller *)data = (struct caller){.is_closed = true};
+}
+
+static void call(struct caller *caller)
+{
+    static const struct conn_callbacks callbacks = {
+        .on_open = on_caller_open, .on_message = on_caller_piece, .on_close = on_caller_close};
+
+    *caller = (struct caller){0};
+    caller->conn = port_dial(hosts[2].port, port_listening(hosts[1].port),
+                             FLEET__PURPOSE__PURPOSE_FILE_TRANSFER, 0, &callbacks, caller);
+    RUN_UNTIL(caller->is_open || caller->is_closed);
+}
+
+static void send_request(struct caller *caller, uint64_t offset, bool damaged)
+{
+    Fleet__PieceRequest request = FLEET__PIECE_REQUEST__INIT;
+
+    request.file = id.name;
+    request.offset = offset;
+    request.damaged = damaged;
+    message_send(caller->conn, &request);
+}
+
+static void read_from(struct caller *caller, uint64_t offset)
+{
+    for (; offset < id.size; offset += FILE_PIECE_SIZE) {
+        const unsigned before = caller->pieces;
+
+        send_request(caller, offset, false);
+        RUN_UNTIL(caller->pieces > before);
+    }
+}
+
+/* The source never learns that these readers have taken a piece, and no time passes in which it ends them. */
+static void test_idle_readers_of_one_machine_delay_no_other(void **state)
+{
+    unsigned open = 0;
+
+    put(&hosts[1], "", SIZE, false, 0);
+    start_hosts();
+    hosts[1].never_drains = true;
+    for (struct caller *caller = callers; caller < callers + ARRAY_SIZE(callers); caller++) {
+        call(caller);
+        open += caller->is_open;
+        send_request(caller, 0, false);
+    }
+    hosts[1].never_drains = false;
+    assert_int_equal(fetch(), 0);
+    assert_in_range(open, 6, 16);
+}
+
+static void test_all_readers_of_one_machine_get_their_turn(void **state)
+{
+    put(&hosts[1], "", SIZE, false, 0);
+    start_hosts();
+    for (size_t i = 0; i < 12; i++)
+        call(&callers[i]);
+    for (size_t i = 0; i < (size_t)12 * TRANSFER_WINDOW; i++)
+        send_request(&callers[i % 12], 0, false);
+    for (size_t i = 0; i < 12; i++)
+        RUN_UNTIL(callers[i].pieces == TRANSFER_WINDOW);
+}
+
+static void test_only_a_reader_of_the_whole_file_can_complain(void **state)
+{
+    put(&hosts[1], "", SIZE, true, 0);
+    start_hosts();
+    call(&callers[0]);
+    send_request(&callers[0], 0, true);
+    read_from(&callers[0], FILE_PIECE_SIZE);
+    send_request(&callers[0], 0, true);
+    read_from(&callers[0], 0); /* A verification would have ended meanwhile. */
+    assert_int_equal(hosts[1].lost, 0);
+    send_request(&callers[0], 0, true);
+    RUN_UNTIL(hosts[1].lost == 1);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -372,6 +478,9 @@ int main(void)
         TEST(test_abandoned_parts_are_removed),
         TEST(test_the_disk_keeps_space_for_raft),
         TEST(test_a_cancelled_download_is_silent),
+        TEST(test_idle_readers_of_one_machine_delay_no_other),
+        TEST(test_all_readers_of_one_machine_get_their_turn),
+        TEST(test_only_a_reader_of_the_whole_file_can_complain),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
