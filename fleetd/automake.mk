@@ -366,6 +366,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/checked_report.c fleetd/scheduler/checked_report.h \
 	fleetd/scheduler/checked_report_fields.h \
 	fleetd/scheduler/effects.c fleetd/scheduler/effects.h \
+	fleetd/scheduler/events/charges.c fleetd/scheduler/events/charges.h \
 	fleetd/scheduler/events/crashes.c fleetd/scheduler/events/crashes.h \
 	fleetd/scheduler/events/notes.c fleetd/scheduler/events/notes.h \
 	fleetd/scheduler/gate.c fleetd/scheduler/gate.h \
@@ -389,6 +390,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/separated_units.c fleetd/scheduler/separated_units.h \
 	fleetd/scheduler/state.c fleetd/scheduler/state.h \
 	fleetd/scheduler/status.c fleetd/scheduler/status.h \
+	fleetd/scheduler/own_files.c fleetd/scheduler/own_files.h \
 	fleetd/scheduler/templates.c fleetd/scheduler/templates.h \
 	fleetd/scheduler/turn.c fleetd/scheduler/turn.h \
 	fleetd/scheduler/containers.c fleetd/scheduler/containers.h \

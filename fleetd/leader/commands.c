@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "fleetd/journal/fatal.h"
 #include "fleetd/leader/state.h"
+#include "fleetd/scheduler/events/charges.h"
 
 void leader_log_outcome(enum store_outcome outcome, const struct registry_result *result, const char *reason,
                         void *data)
@@ -18,6 +19,16 @@ void leader_log_outcome(enum store_outcome outcome, const struct registry_result
         log_warn("A change of the registry was refused: %s", result->text);
 }
 
+void leader_propose_for_machine(struct leader *leader, const Fleet__Command *command, store_done *done,
+                                void *data)
+{
+    Fleet__Command charged = *command;
+
+    scheduler_charge_events(leader->scheduler, &charged);
+    store_propose(leader->store, &charged, done, data);
+    strlist_done(&(struct strlist){.items = charged.muted, .count = charged.n_muted});
+}
+
 void leader_register(struct leader *leader, const Fleet__RegisterMachine *machine, store_done *done,
                      void *data)
 {
@@ -25,7 +36,7 @@ void leader_register(struct leader *leader, const Fleet__RegisterMachine *machin
 
     command.body_case = FLEET__COMMAND__BODY_REGISTER_MACHINE;
     command.register_machine = (Fleet__RegisterMachine *)machine;
-    store_propose(leader->store, &command, done, data);
+    leader_propose_for_machine(leader, &command, done, data);
 }
 
 bool leader_cluster_exists(const struct leader *leader)

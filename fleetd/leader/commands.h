@@ -8,6 +8,10 @@
 void leader_log_outcome(enum store_outcome outcome, const struct registry_result *result, const char *reason,
                         void *data);
 
+/* Like store_propose(), for a command that a machine's word causes. The machine pays for its events. */
+void leader_propose_for_machine(struct leader *leader, const Fleet__Command *command, store_done *done,
+                                void *data);
+
 /* Registers a machine, or what is new about it. */
 void leader_register(struct leader *leader, const Fleet__RegisterMachine *machine, store_done *done,
                      void *data);

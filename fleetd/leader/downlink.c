@@ -24,6 +24,7 @@
 #include "protocol/decode.h"
 #include "protocol/limits.h"
 #include "protocol/report_pieces.h"
+#include "units/files/manifest.h"
 
 #define OPENING_MS 10000u
 
@@ -32,8 +33,15 @@
 #define BACKLOG_UNPRIVILEGED_MAX (8u * 1024 * 1024)
 #define BACKLOG_PRIVILEGED_MAX   (128u * 1024 * 1024)
 
+/* While more assignments and replies wait for a host, its messages wait, too, because they can cause more. */
+#define BACKLOG_NORMAL_MAX ((size_t)8 * 1024 * 1024)
+
+/* A heartbeat costs a reply, and perhaps a request for a lease. Further ones only show that the host lives.
+ */
+static const struct budget_rate heartbeat_rate = {.burst = 1000, .refill_ms = 5000};
+
 /* Watched names have a budget of their own, because any user of a host can cause them, and must not delay the
- * host's reports. A message costs WATCH_COST, and one more for each added name. */
+ * host's reports. A message costs WATCH_COST, and one more for each added name and each KiB of the reply. */
 #define WATCH_COST 4u
 static const struct budget_rate watch_rate = {.burst = 4 * SERVICES_WATCHED_MAX, .refill_ms = 16000};
 
@@ -63,7 +71,9 @@ struct link {
     struct relayed *relayed;
     struct outbox outbox;
     struct inbox watches; /* WatchServices messages that wait for 'watch_budget'. */
-    struct budget watch_budget, refusal_budget;
+    struct budget watch_budget, refusal_budget, heartbeat_budget;
+    bool is_watching;                     /* apply_watch() runs. */
+    char wanted_manifest[FILE_HASH_SIZE]; /* Of the latest FilesRequest, until its reply; "": none. */
     struct opening_reports opening;
     struct link *prev, *next;
     UT_hash_handle hh; /* Of the downlink's 'open' or 'unopened', unless it is closing. */
@@ -101,12 +111,19 @@ static void link_close(struct link *link, const char *why)
     conn_close(link->conn, why);
 }
 
+/* Follows each use of the outbox, and returns 'succeeded'. */
+static bool check_outbox(struct link *link, bool succeeded)
+{
+    if (succeeded)
+        throttled_hold(link->throttled, outbox_normal_bytes(&link->outbox) > BACKLOG_NORMAL_MAX);
+    else
+        link_close(link, "it does not read the leader's messages");
+    return succeeded;
+}
+
 static bool send_with(struct link *link, const Fleet__SessionDown *message, enum outbox_priority priority)
 {
-    if (!link->closing && outbox_send(&link->outbox, message, priority))
-        return true;
-    link_close(link, "it does not read the leader's messages");
-    return false;
+    return check_outbox(link, !link->closing && outbox_send(&link->outbox, message, priority));
 }
 
 static bool send_down(struct link *link, const Fleet__SessionDown *message)
@@ -119,8 +136,31 @@ static bool send_down(struct link *link, const Fleet__SessionDown *message)
 
 static void flush(struct link *link)
 {
-    if (!link->closing && !outbox_flush(&link->outbox))
-        link_close(link, "it does not read the leader's messages");
+    check_outbox(link, !link->closing && outbox_flush(&link->outbox));
+}
+
+/* ---- files ---- */
+
+/* The reply is made only when no earlier one waits in the outbox. */
+static void send_wanted_files(struct link *link)
+{
+    char hash[FILE_HASH_SIZE];
+
+    if (link->wanted_manifest[0] == '\0' || link->closing || outbox_normal_bytes(&link->outbox) > 0)
+        return;
+    memcpy(hash, link->wanted_manifest, sizeof hash);
+    link->wanted_manifest[0] = '\0';
+    if (!link->downlink->callbacks.on_files_request(link->machine_id, hash, link->downlink->data))
+        memcpy(link->wanted_manifest, hash, sizeof hash);
+}
+
+/* fleetd awaits the reply before its next request. So a request replaces one that still waits. */
+static void on_files_request(struct link *link, const Fleet__FilesRequest *request)
+{
+    if (!file_hash_is_valid(request->manifest_hash))
+        return;
+    memcpy(link->wanted_manifest, request->manifest_hash, sizeof link->wanted_manifest);
+    send_wanted_files(link);
 }
 
 /* ---- API requests ---- */
@@ -215,8 +255,10 @@ static void apply_watch(const Fleet__SessionUp *up, void *data)
     budget_charge(&link->watch_budget, watch_rate, WATCH_COST + (uint32_t)message->n_added, now_ms());
     for (size_t i = 0; i < message->n_removed; i++)
         record_queue_forget(&link->outbox.records, message->removed[i]);
+    link->is_watching = true;
     link->downlink->callbacks.on_watch_services(link->machine_id, link->session_id, message,
                                                 link->downlink->data);
+    link->is_watching = false;
 }
 
 static bool may_watch(const struct link *link)
@@ -324,8 +366,11 @@ static void on_heartbeat(struct link *link, const Fleet__Heartbeat *heartbeat)
     Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
     Fleet__Heartbeat answer = *heartbeat;
 
+    if (!budget_take(&link->heartbeat_budget, heartbeat_rate, 1, now_ms()))
+        return;
     message.message_case = FLEET__SESSION_DOWN__MESSAGE_HEARTBEAT;
     message.heartbeat = &answer;
+    answer.base.n_unknown_fields = 0;
     answer.version = link->downlink->callbacks.version(link->downlink->data);
     answer.wall_ms = 0;
     answer.health = NULL;
@@ -334,6 +379,7 @@ static void on_heartbeat(struct link *link, const Fleet__Heartbeat *heartbeat)
     answer.reconnect_ms = link->downlink->reconnect_ms;
     send_down(link, &message);
     flush(link); /* A busy connection may never drain. */
+    send_wanted_files(link);
     if (heartbeat->wall_ms != 0)
         link->downlink->callbacks.on_clock(link->machine_id, heartbeat->wall_ms, link->downlink->data);
     if (link->downlink->callbacks.on_health != NULL)
@@ -436,9 +482,7 @@ static void dispatch(const Fleet__SessionUp *message, void *data)
                                            downlink->data);
         break;
     case FLEET__SESSION_UP__MESSAGE_WATCH_SERVICES: on_watch_services(link, message); break;
-    case FLEET__SESSION_UP__MESSAGE_FILES_REQUEST:
-        downlink->callbacks.on_files_request(link->machine_id, message->files_request, downlink->data);
-        break;
+    case FLEET__SESSION_UP__MESSAGE_FILES_REQUEST: on_files_request(link, message->files_request); break;
     case FLEET__SESSION_UP__MESSAGE_UNDECODED: on_host_undecoded(link, message->undecoded); break;
     default: break; /* A message of a newer version. */
     }
@@ -491,6 +535,7 @@ static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome
 static void on_drain(struct conn *conn, void *data)
 {
     flush(data);
+    send_wanted_files(data);
 }
 
 static const struct conn_callbacks conn_callbacks = {
@@ -604,6 +649,8 @@ void downlink_send_services(struct downlink *downlink, const char *machine_id, c
 
     if (link == NULL)
         return;
+    if (link->is_watching)
+        budget_charge(&link->watch_budget, watch_rate, (uint32_t)(size / 1024), now_ms());
     record_queue_add(&link->outbox.records, bytes, size);
     flush(link);
 }

@@ -48,7 +48,8 @@ struct downlink_callbacks {
     void (*on_closed)(const char *machine_id, uint64_t session_id, void *data);
     void (*on_certificate_request)(const char *machine_id, const Fleet__CertificateRequest *request,
                                    void *data);
-    void (*on_files_request)(const char *machine_id, const Fleet__FilesRequest *request, void *data);
+    /* Sends the reply for this manifest. False: not yet, so the call is repeated later. */
+    bool (*on_files_request)(const char *machine_id, const char *hash, void *data);
     void (*on_machine)(const Fleet__RegisterMachine *machine, void *data);
     void (*on_settings)(const char *machine_id, const Fleet__ChangeSettings *settings, void *data);
     /* An API request that this machine passes on; like api_handle(). */

@@ -160,7 +160,7 @@ static void propose_stop(struct registration *registration)
     command.body_case = FLEET__COMMAND__BODY_CHANGE_MACHINES;
     command.change_machines = &body;
     registration->stopping = true;
-    store_propose(registration->leader->store, &command, on_applied, registration);
+    leader_propose_for_machine(registration->leader, &command, on_applied, registration);
 }
 
 static void registration_free(struct registration *registration)

@@ -328,11 +328,9 @@ static void on_api_cancel(uint64_t handle, void *data)
         api_cancel(leader->api, handle);
 }
 
-static void on_files_request(const char *machine_id, const Fleet__FilesRequest *request, void *data)
+static bool on_files_request(const char *machine_id, const char *hash, void *data)
 {
-    struct leader *leader = data;
-
-    small_files_send(leader->downlink, store_registry(leader->store), machine_id, request);
+    return small_files_send(data, machine_id, hash);
 }
 
 static uint64_t on_version(void *data)

@@ -18,7 +18,7 @@ struct throttled {
     void *data;
     struct inbox inbox;
     bool begun; /* Its first message, which opens the session, was passed on. */
-    bool floods;
+    bool floods, is_held;
     struct throttled *prev, *next;
 };
 
@@ -30,6 +30,8 @@ struct throttle_work {
 
 static uint64_t ready_ms(const struct throttled *link)
 {
+    if (link->is_held)
+        return UINT64_MAX;
     return link->throttle->callbacks->ready_ms(link->machine_id, link->throttle->data);
 }
 
@@ -86,6 +88,11 @@ void throttled_receive(struct throttled *link, const Fleet__SessionUp *message, 
         hold_back(link, message, bytes, size);
     else
         pass_on(message, link);
+}
+
+void throttled_hold(struct throttled *link, bool is_held)
+{
+    link->is_held = is_held;
 }
 
 void throttled_free(struct throttled *link)

@@ -43,6 +43,8 @@ struct throttled *throttled_new(struct throttle *throttle, const char *machine_i
 /* Delivers the message now or later. 'bytes' are its encoded form, which is kept if it must wait. */
 void throttled_receive(struct throttled *link, const Fleet__SessionUp *message, const uint8_t *bytes,
                        size_t size);
+/* While a connection is held, its messages wait as if the budget were in debt. */
+void throttled_hold(struct throttled *link, bool is_held);
 /* Drops the messages that wait. The host reports all its units again in its next session. */
 void throttled_free(struct throttled *link);
 

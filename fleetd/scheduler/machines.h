@@ -125,7 +125,9 @@ struct host {
     size_t stray_count;
     struct host_gate gate;
     struct budget budget;                  /* machine_budget.h */
+    struct budget file_budget;             /* own_files.h */
     struct budget unit_events, own_events; /* events/notes.h */
+    bool is_stop_muted;                    /* The latest stop of its fleetd has no event. */
 
     size_t open_run_count; /* Its ended runs that the registry does not have yet (runs.h). */
     struct host_run *global_runs;

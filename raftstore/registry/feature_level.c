@@ -144,6 +144,8 @@ static unsigned level_of_settings(const Fleet__ChangeSettings *command)
 /* The switch has no default, so the compiler demands a case for each new command. */
 unsigned level_of_command(const Fleet__Command *command)
 {
+    if (command->n_muted > 0)
+        return FEATURE_LEVEL_EVENT_ORIGINS;
     switch (command->body_case) {
     case FLEET__COMMAND__BODY_CREATE_CLUSTER:
     case FLEET__COMMAND__BODY_REGISTER_MACHINE:

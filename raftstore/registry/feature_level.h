@@ -58,6 +58,10 @@
 #define FEATURE_LEVEL_HOME_OF_RUN 10u
 /* The event of the latest backup stays in its ring. */
 #define FEATURE_LEVEL_LAST_BACKUP 10u
+/* Events are kept by their origin, and a command can leave out those of a machine. */
+#define FEATURE_LEVEL_EVENT_ORIGINS 11u
+/* A machine gets only the small files of its own revisions, and asks again after a refusal. */
+#define FEATURE_LEVEL_OWN_FILES 11u
 /* A former voter or standby discards its log, and stays a member with its next server id. */
 #define FEATURE_LEVEL_DISCARD    10u
 #define FEATURE_LEVEL_MORE_UNITS 9u /* See level_units_max(). */

@@ -140,23 +140,35 @@ static int check_server_id(struct registry *registry, const Fleet__RegisterMachi
     return registry_refuse(registry, -EINVAL, "%s", err.text);
 }
 
+struct machine_news registry_machine_news(const struct registry_machine *machine,
+                                          const Fleet__RegisterMachine *message)
+{
+    return (struct machine_news){
+        .boot = machine->boot_id[0] != '\0' && message->boot_id[0] != '\0' &&
+                !streq(machine->boot_id, message->boot_id),
+        .version = !streq(machine->version, message->version),
+        .name = !streq(machine->hostname, message->hostname) ||
+                !streq(machine->cluster_address, message->cluster_address),
+    };
+}
+
 /* Called before the machine gets the command's values. */
 static void note_registration(struct registry *registry, const struct registry_machine *machine,
                               const Fleet__RegisterMachine *command)
 {
+    const struct machine_news news = registry_machine_news(machine, command);
+
     if (!machine->registered || machine->awaited || machine->server_id != command->server_id) {
         registry_note(registry, EVENT_MACHINE_JOINED, "", machine->id, "%s at %s%s%s", command->hostname,
                       command->cluster_address, command->join_token[0] != '\0' ? ", with join token " : "",
                       command->join_token);
         return;
     }
-    if (machine->boot_id[0] != '\0' && command->boot_id[0] != '\0' &&
-        !streq(machine->boot_id, command->boot_id))
+    if (news.boot)
         registry_note(registry, EVENT_MACHINE_REBOOTED, "", machine->id, "%s", "");
-    if (!streq(machine->version, command->version))
+    if (news.version)
         registry_note(registry, EVENT_MACHINE_CHANGED, "", machine->id, "runs fleet %s", command->version);
-    if (!streq(machine->hostname, command->hostname) ||
-        !streq(machine->cluster_address, command->cluster_address))
+    if (news.name)
         registry_note(registry, EVENT_MACHINE_CHANGED, "", machine->id, "is now %s at %s", command->hostname,
                       command->cluster_address);
 }

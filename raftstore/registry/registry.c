@@ -78,6 +78,8 @@ static int apply_set_level(struct registry *registry, const Fleet__SetLevel *com
     set_level(registry, command->level);
     if (before < FEATURE_LEVEL_EVENTS && registry->level >= FEATURE_LEVEL_EVENTS)
         registry_events_begin(registry);
+    if (before < FEATURE_LEVEL_EVENT_ORIGINS && registry->level >= FEATURE_LEVEL_EVENT_ORIGINS)
+        registry_events_requeue(registry);
     if (before < FEATURE_LEVEL_APPLICATIONS && registry->level >= FEATURE_LEVEL_APPLICATIONS)
         registry_settings_keep_old_defaults(registry);
     if (registry->level > before)
@@ -213,9 +215,12 @@ const struct registry_result *registry_apply(struct registry *registry, const vo
     if (earlier == NULL) {
         registry->wall_ms = command->wall_ms;
         registry->user = command->user;
+        registry->muted = command->muted;
+        registry->muted_count = command->n_muted;
         registry->applying = true;
         registry->last.status = apply_body(registry, command);
         registry->user = NULL;
+        registry->muted_count = 0;
         registry_index_changes(registry);
         registry->applying = false;
         registry_close_units(registry);

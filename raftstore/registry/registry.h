@@ -256,6 +256,14 @@ const struct registry_unit *registry_unit(const struct registry *registry, const
 /* Also machines that are not registered. */
 const struct registry_machine *registry_machine(const struct registry *registry, const char *id);
 
+/* The changes in a member's registration that get an event each. */
+struct machine_news {
+    bool boot, version;
+    bool name; /* Its host name or cluster address. */
+};
+struct machine_news registry_machine_news(const struct registry_machine *machine,
+                                          const Fleet__RegisterMachine *message);
+
 /* Whether the machine may have a unit of this name: the machine was given the unit and has not reported that
  * it is gone. Destroyed units count as long as the registry remembers them. */
 bool registry_may_have_had(const struct registry *registry, const char *unit, const char *machine_id);

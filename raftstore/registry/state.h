@@ -40,8 +40,13 @@ struct event_drop {
     uint64_t displaced_by; /* The number of the event that took its place. */
 };
 
-struct event_queue {
+struct event_ring {
     struct registry_event *events; /* Oldest first. */
+    size_t count;
+};
+
+struct event_queue {
+    struct registry_event *events; /* Oldest first, linked by 'queue_next'. */
     size_t count;
     struct event_drop dropped;
 };
@@ -62,8 +67,10 @@ struct registry {
     uint8_t cluster_id[CLUSTER_ID_SIZE];
     struct cluster_history history;
     uint64_t version;
-    uint64_t wall_ms; /* The leader's wall clock when it received the command that is being applied. */
-    const char *user; /* Who has asked for that command; NULL or "": no user has. */
+    uint64_t wall_ms;   /* The leader's wall clock when it received the command that is being applied. */
+    const char *user;   /* Who has asked for that command; NULL or "": no user has. */
+    char *const *muted; /* Its Command.muted. */
+    size_t muted_count;
     unsigned level;
     bool behind;
     struct registry_setting *settings; /* By name. */
@@ -81,6 +88,7 @@ struct registry {
     struct request *requests;         /* Oldest first: uthash keeps the order of insertion. */
     struct destroyed_unit *destroyed; /* Oldest first. */
     struct strlist destroyed_jobs;    /* Those that had succeeded (job_state.h). Oldest first. */
+    struct event_ring event_rings[EVENT_RING_COUNT];
     struct event_queue event_queues[EVENT_QUEUE_COUNT];
     uint64_t last_event_number;
     struct registry_problem *problems; /* Oldest first. */
@@ -220,13 +228,15 @@ void registry_change_content(struct registry *registry, const Fleet__UnitChange 
 
 /* ---- events.c ---- */
 
-/* Stores a copy with the next number and the command's time. Drops the oldest event if the ring is full. */
+/* Stores a copy with the next number and the command's time. Drops an old event if the ring is full. */
 void registry_event_add(struct registry *registry, const struct registry_event *what);
 /* The same with the command's user. 'unit' and 'machine_id' may be "". The format gives the reason. */
 void registry_note(struct registry *registry, enum registry_event_kind kind, const char *unit,
                    const char *machine_id, const char *format, ...) __attribute__((format(printf, 5, 6)));
 /* The cluster has reached FEATURE_LEVEL_EVENTS: numbers the events that it has. */
 void registry_events_begin(struct registry *registry);
+/* The cluster has reached FEATURE_LEVEL_EVENT_ORIGINS: moves the events that it has to their new queues. */
+void registry_events_requeue(struct registry *registry);
 void registry_events_clear(struct registry *registry);
 
 struct event_queue_messages {

@@ -70,6 +70,25 @@ def test_crashes_and_the_actions_of_users_are_listed(cluster: Cluster) -> None:
 
 
 @lab_test(long=True)
+def test_timers_that_keep_failing_hide_no_other_failure(cluster: Cluster) -> None:
+    host = cluster.hosts[-1]
+    failing = ("[Unit]\nStartLimitIntervalSec=0\n[Service]\nType=oneshot\nExecStart=/bin/false\n"
+               f"[X-Fleet]\nMachineID={host.name}\n")
+    names = [f"noisy{number}" for number in range(8)]
+    for name in names:
+        host.write(f"/root/noisy/{name}.service", failing)
+        host.write(f"/root/noisy/{name}.timer", "[Timer]\nOnActiveSec=100ms\nOnUnitInactiveSec=300ms\nAccuracySec=1ms\n")
+    cluster.ctl(host, "apply", "--no-block", "/root/noisy")
+    wait_until(lambda: [event["kind"] for event in events(cluster, host, "--kind=run.failed,events.omitted")], 200,
+               "the budget to end", accept=lambda kinds: "events.omitted" in kinds or len(kinds) > 450)
+    assert events(cluster, host, "--kind=events.omitted")
+    host.write("/root/nightly.service", failing + "RunOnce=yes\n")
+    cluster.ctl(host, "start", "--no-block", "/root/nightly.service")
+    wait_until(lambda: events(cluster, host, "nightly", "--kind=run.failed"), 30, "the failure of another job")
+    cluster.ctl(host, "destroy", "nightly", *(f"{name}.{kind}" for name in names for kind in ("timer", "service")))
+
+
+@lab_test(long=True)
 def test_the_example_sends_webhooks_and_repeats_one_that_failed(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     host.write("/root/receiver.py", RECEIVER)

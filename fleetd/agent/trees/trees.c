@@ -602,7 +602,10 @@ void trees_receive(struct trees *trees, const Fleet__FilesReply *reply)
     step_soon(trees);
     if (tree == NULL || tree->status == TREE_READY || tree->reply != NULL)
         return;
-    if (reply->manifest.len == 0) {
+    if (reply->refused) { /* A new leader may be about to request the revision again. */
+        pause_tree(tree);
+        set_status(tree, TREE_WAITING, "the leader has not assigned these files to this machine; retrying");
+    } else if (reply->manifest.len == 0) {
         fail(tree, "the cluster no longer has the files of this revision");
     } else if (check_reply(reply, &tree->manifest, &err) < 0) {
         forget_reply(tree);

@@ -50,7 +50,8 @@ static bool ends_placement(enum registry_event_kind kind)
 
 bool past_machines_knows(const struct registry *registry, const char *unit)
 {
-    for (const struct registry_event *event = registry_events(registry); event != NULL; event = event->next)
+    for (const struct registry_event *event = registry_events_without_gaps(registry); event != NULL;
+         event = event->next)
         if (ends_placement(event->kind) && streq(event->unit, unit))
             return true;
     return false;
@@ -73,7 +74,7 @@ void past_machines_add_removed_replicas(const struct registry *registry, struct 
     for (size_t i = 0; i < units->count; i++)
         if (stands_for_replicas(registry, units->items[i]))
             strlist_add(&templates, units->items[i]);
-    for (const struct registry_event *event = registry_events(registry);
+    for (const struct registry_event *event = registry_events_without_gaps(registry);
          event != NULL && templates.count > 0 && units->count < API_UNITS_ASKED_MAX; event = event->next) {
         _cleanup_(freep) char *template = unit_name_template(event->unit);
 
@@ -97,7 +98,8 @@ void past_machines_add(struct past_machines *past, const struct registry *regist
 
     if (unit_name_is_template(unit))
         return;
-    for (const struct registry_event *event = registry_events(registry); event != NULL; event = event->next) {
+    for (const struct registry_event *event = registry_events_without_gaps(registry); event != NULL;
+         event = event->next) {
         if (!ends_placement(event->kind) || !streq(event->unit, unit))
             continue;
         if (event->wall_ms >= since_wall_ms && machine_id == NULL)

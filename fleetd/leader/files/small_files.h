@@ -2,8 +2,7 @@
 /* Sends a manifest and its small files to a machine that asks for them (docs/design/files.md). */
 #pragma once
 
-#include "fleetd/leader/downlink.h"
-#include "raftstore/registry/registry.h"
+#include "fleetd/leader/state.h"
 
-void small_files_send(struct downlink *downlink, const struct registry *registry, const char *machine_id,
-                      const Fleet__FilesRequest *request);
+/* For downlink_callbacks.on_files_request. */
+bool small_files_send(struct leader *leader, const char *machine_id, const char *hash);

@@ -34,4 +34,10 @@ bool outbox_send(struct outbox *outbox, const Fleet__SessionDown *message, enum 
 /* Gives the connection as much as it should hold. Returns false like outbox_send(). */
 bool outbox_flush(struct outbox *outbox);
 
+/* The bytes of the waiting messages with OUTBOX_NORMAL. */
+static inline size_t outbox_normal_bytes(const struct outbox *outbox)
+{
+    return outbox->bytes - outbox->last_bytes;
+}
+
 void outbox_done(struct outbox *outbox);

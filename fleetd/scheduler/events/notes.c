@@ -14,7 +14,11 @@
 static const struct budget_rate unit_rate = {.burst = 300, .refill_ms = 600000};
 static const struct budget_rate machine_rate = {.burst = 30, .refill_ms = 600000};
 
-/* A count of omitted events is worth no command of its own before this time is over. */
+/* A repeated event leaves this part of the budget, so that it cannot hide the first failure of another unit.
+ */
+#define RESERVE_DIVISOR 6u
+
+/* The time between two counts of omitted events. */
 #define OMITTED_WAIT_MS 60000u
 
 /* What the registry is to say of a problem. */
@@ -43,17 +47,31 @@ static bool records_events(const struct scheduler *scheduler)
     return scheduler->leads && registry_level(scheduler->registry) >= FEATURE_LEVEL_EVENTS;
 }
 
-/* Charges an event to the machine that it is about, or else to the machine of its unit. */
-static bool charge(const struct scheduler *scheduler, const char *unit_name, const char *machine_id)
+/* Charges events to the machine that they are about, or else to the machine of their unit. */
+static bool charge(const struct scheduler *scheduler, const char *unit_name, const char *machine_id,
+                   unsigned count, bool is_repeated)
 {
     const struct registry_unit *unit = registry_unit(scheduler->registry, unit_name);
     struct host *host =
         host_find(scheduler->hosts, machine_id[0] == '\0' && unit != NULL ? unit->target : machine_id);
+    const struct budget_rate rate = unit_name[0] != '\0' ? unit_rate : machine_rate;
+    const uint32_t reserve = is_repeated ? rate.burst / RESERVE_DIVISOR : 0;
+    struct budget *budget;
 
     if (host == NULL)
         return true;
-    return unit_name[0] != '\0' ? budget_take(&host->unit_events, unit_rate, 1, scheduler->now_ms)
-                                : budget_take(&host->own_events, machine_rate, 1, scheduler->now_ms);
+    budget = unit_name[0] != '\0' ? &host->unit_events : &host->own_events;
+    return budget_ready_ms(budget, rate, count + reserve) <= scheduler->now_ms &&
+           budget_take(budget, rate, count, scheduler->now_ms);
+}
+
+bool scheduler_admit_events(struct scheduler *scheduler, const char *unit, const char *machine_id,
+                            unsigned count, bool is_repeated)
+{
+    if (count == 0 || charge(scheduler, unit, machine_id, count, is_repeated))
+        return true;
+    scheduler->notes->omitted += count;
+    return false;
 }
 
 /* ---- events ---- */
@@ -65,7 +83,7 @@ static bool has_space(const struct scheduler *scheduler, const struct registry_e
     if (event->kind != EVENT_CRASHED)
         return notes->event_count < NOTES_QUEUED_MAX;
     return notes->event_count - notes->events_in_flight < NOTES_PER_COMMAND_MAX &&
-           charge(scheduler, event->unit, event->machine_id);
+           charge(scheduler, event->unit, event->machine_id, 1, false);
 }
 
 void scheduler_note_event(struct scheduler *scheduler, const struct registry_event *event)
@@ -76,8 +94,7 @@ void scheduler_note_event(struct scheduler *scheduler, const struct registry_eve
     if (!records_events(scheduler))
         return;
     if (!has_space(scheduler, event)) {
-        if (notes->omitted++ == notes->omitted_in_flight)
-            notes->omitted_due_ms = scheduler->now_ms + OMITTED_WAIT_MS;
+        notes->omitted++;
         return;
     }
     copy = registry_event_copy(event);
@@ -226,7 +243,8 @@ static void add_problems(struct scheduler *scheduler, bool of_units, Fleet__Note
 
         if ((problem->unit[0] != '\0') != of_units)
             continue;
-        if (!change->ended && (space == 0 || !charge(scheduler, problem->unit, problem->machine_id)))
+        if (!change->ended &&
+            (space == 0 || !charge(scheduler, problem->unit, problem->machine_id, 1, false)))
             continue;
         space -= !change->ended;
         add_problem(change, body);
@@ -245,10 +263,12 @@ void scheduler_propose_notes(struct scheduler *scheduler, struct effects *out)
     add_events(notes, &body);
     add_problems(scheduler, false, &body);
     add_problems(scheduler, true, &body);
-    if (body.n_events + body.n_problems == 0 &&
-        (notes->omitted == 0 || scheduler->now_ms < notes->omitted_due_ms))
+    if (notes->omitted > 0 && scheduler->now_ms >= notes->omitted_due_ms) {
+        body.omitted = notes->omitted_in_flight = notes->omitted;
+        notes->omitted_due_ms = scheduler->now_ms + OMITTED_WAIT_MS;
+    }
+    if (body.n_events + body.n_problems + body.omitted == 0)
         return;
-    body.omitted = notes->omitted_in_flight = notes->omitted;
     command = scheduler_propose(scheduler, PROPOSAL_NOTES, out);
     command->body_case = FLEET__COMMAND__BODY_NOTE_EVENTS;
     command->note_events = xmemdup(&body, sizeof body);
@@ -281,7 +301,8 @@ uint64_t scheduler_notes_deadline_ms(const struct scheduler *scheduler)
     const uint64_t retry_ms = proposal_next_ms(&scheduler->proposals[PROPOSAL_NOTES]);
     const uint64_t next_ms = retry_ms > notes->next_ms ? retry_ms : notes->next_ms;
 
-    if (notes->events != NULL || notes->changes != NULL)
+    if (notes->events != NULL || notes->changes != NULL ||
+        (notes->omitted > 0 && notes->omitted_due_ms <= scheduler->now_ms))
         return next_ms > scheduler->now_ms ? next_ms : scheduler->now_ms;
     if (notes->omitted == 0)
         return UINT64_MAX;

@@ -3,7 +3,7 @@
  * queues them, and proposes one NoteEvents command a second at most. No decision waits for that command.
  *
  * A host can make its units fail at will. So each machine has a budget: beyond it, its crashes are only
- * counted, and its problems are recorded later.
+ * counted, and its problems are recorded later. The events of other commands share the budget (charges.h).
  *
  * These functions may be called at any time. They do nothing unless this host leads a cluster with
  * FEATURE_LEVEL_EVENTS. All texts are copied. */
@@ -32,6 +32,10 @@ uint64_t scheduler_problem_since(const struct scheduler *scheduler, const char *
 /* ---- for the scheduler ---- */
 
 struct notes *notes_new(void);
+/* Charges events of a unit, or of the machine itself if 'unit' is "". False: the budget is spent, and they
+ * are counted as omitted. Repeated events cannot take all of the budget. */
+bool scheduler_admit_events(struct scheduler *scheduler, const char *unit, const char *machine_id,
+                            unsigned count, bool is_repeated);
 void scheduler_propose_notes(struct scheduler *scheduler, struct effects *out);
 void scheduler_end_notes(struct scheduler *scheduler, bool applied, struct effects *out);
 uint64_t scheduler_notes_deadline_ms(const struct scheduler *scheduler);

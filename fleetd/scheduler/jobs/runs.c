@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/hex.h"
 #include "base/numbering.h"
+#include "fleetd/scheduler/events/charges.h"
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/jobs/state.h"
 #include "fleetd/scheduler/jobs/timers.h"
@@ -439,7 +440,7 @@ void scheduler_propose_runs(struct scheduler *scheduler, struct effects *out)
         /* The outcome of each run decides what the next one means. */
         if (open->in_flight)
             continue;
-        bytes += RUN_BYTES + strlen(run->what.unit) + strlen(run->what.run.reason);
+        bytes += RUN_BYTES + 2 * strlen(run->what.unit) + strlen(run->what.run.reason);
         if (bytes > COMMAND_BYTES && body.n_runs > 0)
             break;
         PROPOSAL_APPEND(&body, runs) = run_message_new(&run->what, is_final(scheduler, unit, &run->what.run));
@@ -452,6 +453,7 @@ void scheduler_propose_runs(struct scheduler *scheduler, struct effects *out)
     command = scheduler_propose(scheduler, PROPOSAL_RUNS, out);
     command->body_case = FLEET__COMMAND__BODY_RECORD_RUNS;
     command->record_runs = xmemdup(&body, sizeof body);
+    scheduler_charge_events(scheduler, command);
 }
 
 void scheduler_end_runs(struct scheduler *scheduler, bool applied, struct effects *out)

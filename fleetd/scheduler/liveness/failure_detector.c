@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/events/charges.h"
 #include "fleetd/scheduler/liveness/holders.h"
 #include "raftstore/registry/feature_level.h"
 #include "raftstore/registry/reboots/reboots.h"
@@ -455,6 +456,7 @@ void scheduler_propose_lost(struct scheduler *scheduler, struct effects *out)
     command = scheduler_propose(scheduler, PROPOSAL_MACHINES, out);
     command->body_case = FLEET__COMMAND__BODY_CHANGE_MACHINES;
     command->change_machines = xmemdup(&body, sizeof body);
+    scheduler_charge_events(scheduler, command);
 }
 
 /* ---- time ---- */

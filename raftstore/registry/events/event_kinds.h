@@ -15,6 +15,14 @@ enum severity {
     SEVERITY_COUNT,
 };
 
+/* Who can cause an event that names no user. Events of one origin cannot displace all those of another. */
+enum event_origin {
+    ORIGIN_LEADER,  /* The leader has decided or seen it. */
+    ORIGIN_USER,    /* It follows from the request of a user. */
+    ORIGIN_MACHINE, /* A machine has reported it, and can do that at will. */
+    ORIGIN_TOKEN,   /* The holder of a join token. */
+};
+
 enum registry_event_kind {
     /* The history of a unit. The numbers are those of EventKind in protocol/fleet.proto. */
     EVENT_STARTED,
@@ -89,6 +97,7 @@ bool severity_from_string(const char *word, enum severity *ret);
 const char *event_kind_to_string(enum registry_event_kind kind); /* "unit.started". Static. */
 bool event_kind_from_string(const char *name, enum registry_event_kind *ret);
 enum severity event_kind_severity(enum registry_event_kind kind);
+enum event_origin event_kind_origin(enum registry_event_kind kind);
 
 /* Whether the kind is a change of a unit's desired state or place. Only these exist below
  * FEATURE_LEVEL_EVENTS. */

@@ -2,7 +2,7 @@
 /* What has happened in the cluster, in order, and who wanted it (docs/design/events.md). Pure.
  *
  * All events share one sequence of numbers. They are kept in two rings, so that many jobs do not displace the
- * loss of a machine. The ring of the cluster has two queues, so that hosts do not displace what users did.
+ * loss of a machine. Each ring has a queue for each origin, so that hosts do not displace what users did.
  *
  * Below FEATURE_LEVEL_EVENTS there is only the history of units, without numbers. */
 #pragma once
@@ -13,16 +13,28 @@
 #include "raftstore/registry/events/event_kinds.h"
 
 #define REGISTRY_EVENTS_MAX         10000u /* Events of units. */
-#define REGISTRY_CLUSTER_EVENTS_MAX 2000u  /* All others. Each of their queues is sure of one half. */
+#define REGISTRY_CLUSTER_EVENTS_MAX 2000u  /* All others. */
 #define EVENT_REASON_MAX            512u   /* In bytes. A longer text is cut. */
 #define EVENT_USER_MAX              256u
 
 struct registry;
 
+enum event_ring_id {
+    EVENT_RING_UNITS,
+    EVENT_RING_CLUSTER,
+    EVENT_RING_COUNT,
+};
+
+/* Snapshots have the queues in this order. */
 enum event_queue_id {
-    EVENT_QUEUE_UNITS,
-    EVENT_QUEUE_AUDIT,   /* Other events that have a user. */
-    EVENT_QUEUE_CLUSTER, /* The rest. */
+    EVENT_QUEUE_UNITS,   /* The rest of the ring of units. */
+    EVENT_QUEUE_AUDIT,   /* The users' events in the ring of the cluster. */
+    EVENT_QUEUE_CLUSTER, /* The rest of that ring. */
+    /* Since FEATURE_LEVEL_EVENT_ORIGINS. */
+    EVENT_QUEUE_UNIT_AUDIT,   /* The users' events in the ring of units. */
+    EVENT_QUEUE_UNIT_REPORTS, /* ORIGIN_MACHINE in the ring of units. */
+    EVENT_QUEUE_REPORTS,      /* ORIGIN_MACHINE in the ring of the cluster. */
+    EVENT_QUEUE_JOINS,        /* ORIGIN_TOKEN. */
     EVENT_QUEUE_COUNT,
 };
 
@@ -38,7 +50,8 @@ struct registry_event {
     char *reason;                       /* "": none is known. */
     char *problem;                      /* The kind of the problem that has begun or ended. */
     char *former_hostname;              /* The machine's name at that time; "": it still has that name. */
-    struct registry_event *prev, *next; /* In its queue. The first one's 'prev' is the last one. */
+    struct registry_event *prev, *next; /* In its ring. The first one's 'prev' is the last one. */
+    struct registry_event *queue_prev, *queue_next;
 };
 
 /* A copy whose texts are within their limits. */
@@ -47,6 +60,8 @@ void registry_event_free(struct registry_event *event);
 
 /* The oldest event of a unit; 'next' leads to the newest. NULL: there is none. */
 const struct registry_event *registry_events(const struct registry *registry);
+/* The same, but without the old events that have outlasted later placements or changes of units. */
+const struct registry_event *registry_events_without_gaps(const struct registry *registry);
 /* Whether the ring of units is full, so that events may have been dropped from it. */
 bool registry_events_are_full(const struct registry *registry);
 
@@ -61,10 +76,10 @@ uint64_t registry_events_kept_since_ms(const struct registry *registry);
 /* Whether an event after number 'after' was dropped since the last event had number 'seen'. */
 bool registry_events_dropped(const struct registry *registry, uint64_t after, uint64_t seen);
 
-/* A position between two events of all queues. It is valid until the next command. */
+/* A position between two events of both rings. It is valid until the next command. */
 struct event_reader {
     const struct registry *registry;
-    const struct registry_event *before[EVENT_QUEUE_COUNT]; /* The last one before it; NULL: none. */
+    const struct registry_event *before[EVENT_RING_COUNT]; /* The last one before it; NULL: none. */
 };
 
 /* Sets the position behind event number 'after'. Takes a step for each later event. */

@@ -27,8 +27,8 @@ void registry_events_keep_hostname(struct registry *registry, const char *machin
 
     if (registry->level < FEATURE_LEVEL_IDENTITY || name[0] == '\0' || streq(name, new_name))
         return;
-    for (size_t i = 0; i < EVENT_QUEUE_COUNT; i++)
-        for (struct registry_event *event = registry->event_queues[i].events; event != NULL;
+    for (size_t i = 0; i < EVENT_RING_COUNT; i++)
+        for (struct registry_event *event = registry->event_rings[i].events; event != NULL;
              event = event->next)
             if (event->former_hostname[0] == '\0' && streq(event->machine_id, machine_id))
                 registry_set_string(&event->former_hostname, name);

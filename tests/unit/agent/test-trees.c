@@ -301,6 +301,22 @@ static void test_a_new_leader_is_asked_again(void **state)
     tree_request_release(two);
 }
 
+static void test_a_refusal_fails_no_rollout(void **state)
+{
+    struct world *world = *state;
+    struct tree_request *one = trees_request(world->trees, world->samples[0].hash, ignore, NULL);
+    Fleet__FilesReply message = FLEET__FILES_REPLY__INIT;
+
+    settle(world);
+    message.manifest_hash = world->samples[0].hash;
+    message.refused = true;
+    trees_receive(world->trees, &message);
+    assert_status(one, TREE_WAITING, "has not assigned these files");
+    settle(world);
+    assert_int_equal(world->asks, 2);
+    tree_request_release(one);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -313,6 +329,7 @@ int main(void)
         TEST(test_a_source_that_is_away_fails_no_rollout),
         TEST(test_failures),
         TEST(test_a_new_leader_is_asked_again),
+        TEST(test_a_refusal_fails_no_rollout),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

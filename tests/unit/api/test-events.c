@@ -316,7 +316,98 @@ static void test_noise_does_not_displace_what_matters(void **state)
     crash(world, 3 * REGISTRY_EVENTS_MAX);
     assert_kinds(world, "kind=machine&kind=token", "machine.lost token.created");
     note(world, 3 * REGISTRY_CLUSTER_EVENTS_MAX, event_of("machine.rebooted", "", "", ""));
+    note(world, 3 * REGISTRY_CLUSTER_EVENTS_MAX, event_of("machine.joined", "", "", ""));
+    assert_kinds(world, "kind=machine.lost&kind=token", "machine.lost token.created");
+    note(world, 3 * REGISTRY_CLUSTER_EVENTS_MAX, event_of("leader.changed", "", "", ""));
     assert_kinds(world, "kind=machine.lost&kind=token", "token.created");
+}
+
+/* An administrator destroys a unit. Then one machine fails 20,000 runs, and changes its name 3,000 times. */
+static void destroy_before_a_flood(struct world *world, unsigned level_of_flood)
+{
+    add_machine(world, ID_B, "node2", "10.0.0.2", 2);
+    add_machine(world, ID_A, "node1", "10.0.0.1", 1);
+    put(world, "web.service", "{\"desiredState\":\"launched\"," PLAIN "}", 201);
+    ask_raw(world, &(struct ask){.method = "DELETE", .path = V1 "/units/web.service"});
+    put(world, "job.service", "{\"desiredState\":\"loaded\"," PLAIN "}", 201);
+    place(world, "job.service", ID_A);
+    set_level(world, level_of_flood);
+    for (unsigned i = 0; i < 20000; i++) {
+        char invocation[INVOCATION_SIZE + 1];
+
+        snprintf(invocation, sizeof invocation, "%016u", i);
+        record_run(world, "job.service", invocation, FLEET__RUN_RESULT__RUN_RESULT_FAILED, 1);
+    }
+    for (unsigned i = 0; i < 3000; i++)
+        add_machine(world, ID_A, i % 2 == 0 ? "other" : "node1", "10.0.0.1", 1);
+}
+
+static void test_a_machine_displaces_no_change_and_no_join(void **state)
+{
+    struct world *world = *state;
+
+    set_level(world, FEATURE_LEVEL_EVENT_ORIGINS - 1);
+    destroy_before_a_flood(world, FEATURE_LEVEL_EVENT_ORIGINS);
+    for (unsigned i = 0; i < 2; i++) {
+        assert_kinds(world, "kind=machine.joined&kind=unit.destroyed&kind=unit.placed",
+                     "machine.joined machine.joined unit.destroyed unit.placed");
+        reload(world);
+        crash(world, REGISTRY_EVENTS_MAX);
+    }
+    note(world, 3 * REGISTRY_EVENTS_MAX, event_of("unit.unplaced", "job.service", "", ""));
+    assert_kinds(world, "kind=unit.destroyed&kind=unit.placed", "unit.destroyed");
+}
+
+/* Replicas of the older version drop the oldest events. */
+static void test_an_older_level_keeps_its_queues_and_its_gaps(void **state)
+{
+    struct world *world = *state;
+    struct page page;
+
+    set_level(world, FEATURE_LEVEL_EVENT_ORIGINS - 1);
+    page = read_after(world, "", "", 200);
+    destroy_before_a_flood(world, FEATURE_LEVEL_EVENT_ORIGINS - 1);
+    reload(world);
+    assert_kinds(world, "kind=machine.joined&kind=unit.destroyed", "");
+    set_level(world, FEATURE_LEVEL_EVENT_ORIGINS);
+    reload(world);
+    read_after(world, page.cursor, "", 410);
+}
+
+static void test_a_reader_learns_of_a_gap_behind_kept_events(void **state)
+{
+    struct world *world = *state;
+    struct page page = read_after(world, "", "", 200);
+    json_int_t last = 0;
+    size_t count = 0;
+
+    for (unsigned i = 0; i < 3; i++) {
+        note(world, 1, event_of("unit.destroyed", "x.service", "root", ""));
+        crash(world, REGISTRY_EVENTS_MAX / 2);
+    }
+    reload(world);
+    page = read_after(world, page.cursor, "", 410);
+    do {
+        page = read_after(world, page.cursor, "", 200);
+        assert_true(page.first > last);
+        assert_true(count > 0 || str_has_prefix(page.kinds, "unit.destroyed unit.destroyed unit.crashed"));
+        last = page.last;
+        count += page.count;
+    } while (page.more);
+    assert_int_equal(count, REGISTRY_EVENTS_MAX);
+    assert_int_equal(last, registry_last_event_number(world->registry));
+}
+
+static void test_the_history_of_placements_begins_after_the_last_gap(void **state)
+{
+    struct world *world = *state;
+
+    note(world, 1, event_of("unit.placed", "x.service", "root", ""));
+    crash(world, REGISTRY_EVENTS_MAX);
+    assert_ptr_equal(registry_events_without_gaps(world->registry), registry_events(world->registry));
+    note(world, REGISTRY_EVENTS_MAX, event_of("unit.placed", "x.service", "", ""));
+    assert_string_equal(registry_events(world->registry)->user, "root");
+    assert_string_equal(registry_events_without_gaps(world->registry)->user, "");
 }
 
 static void test_the_latest_backup_outlasts_its_ring(void **state)
@@ -392,6 +483,10 @@ int main(void)
         NEWEST(test_a_cursor_does_not_outlive_a_recovery_or_a_restore),
         NEWEST(test_the_numbers_give_the_order_when_the_clock_jumps_back),
         NEWEST(test_noise_does_not_displace_what_matters),
+        TEST(test_a_machine_displaces_no_change_and_no_join),
+        TEST(test_an_older_level_keeps_its_queues_and_its_gaps),
+        NEWEST(test_a_reader_learns_of_a_gap_behind_kept_events),
+        NEWEST(test_the_history_of_placements_begins_after_the_last_gap),
         TEST(test_the_latest_backup_outlasts_its_ring),
         NEWEST(test_100000_events_leave_memory_and_snapshot_at_their_bound),
         TEST(test_the_events_of_an_older_cluster_get_numbers),

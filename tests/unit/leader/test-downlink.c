@@ -3,6 +3,7 @@
 #include <config.h>
 
 #include <errno.h>
+#include <malloc.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -19,8 +20,10 @@
 #include "fleetd/leader/inbox.h"
 #include "fleetd/leader/throttle.h"
 #include "fleetd/scheduler/machine_budget.h"
+#include "net/frame.h"
 #include "protocol/limits.h"
 #include "tests/unit/support/port-world.h"
+#include "units/files/manifest.h"
 
 /* A leader that takes everybody in, but a second host of a machine that has a session. */
 struct leader {
@@ -30,9 +33,11 @@ struct leader {
     struct throttle throttle;
     unsigned heard, reports, batches, charged, floods;
     bool in_debt;
-    unsigned accepted, sessions, closed, requests, watched, openings;
-    uint64_t last; /* Session that was opened, ... */
-    bool refuses;  /* ...and whether the next one is: -EEXIST. */
+    unsigned accepted, sessions, closed, requests, watched, openings, files;
+    bool withholds_files;
+    size_t reply_size; /* Of the reply to each batch of reports, and to each watch; 0: there is none. */
+    uint64_t last;     /* Session that was opened, ... */
+    bool refuses;      /* ...and whether the next one is: -EEXIST. */
 };
 
 static int on_opening(const Fleet__RegisterMachine *machine, struct err *err, void *data)
@@ -74,11 +79,36 @@ static void charge(const char *machine_id, unsigned cost, void *data)
     ((struct leader *)data)->charged += cost;
 }
 
+static void send_bytes(struct leader *leader, const char *machine_id, size_t size)
+{
+    static uint8_t bytes[MANIFEST_SIZE_MAX + MANIFEST_SMALL_BYTES_MAX];
+    Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
+    Fleet__FilesReply reply = FLEET__FILES_REPLY__INIT;
+
+    reply.manifest = (ProtobufCBinaryData){.len = size, .data = bytes};
+    message.message_case = FLEET__SESSION_DOWN__MESSAGE_FILES_REPLY;
+    message.files_reply = &reply;
+    assert_true(downlink_send(leader->downlink, machine_id, &message));
+}
+
+static bool on_files_request(const char *machine_id, const char *hash, void *data)
+{
+    struct leader *leader = data;
+
+    if (leader->withholds_files)
+        return false;
+    leader->files++;
+    send_bytes(leader, machine_id, MANIFEST_SIZE_MAX + MANIFEST_SMALL_BYTES_MAX);
+    return true;
+}
+
 static void on_reports(const char *machine_id, uint64_t session_id, const Fleet__Reports *reports, void *data)
 {
     struct leader *leader = data;
 
     leader->batches++;
+    if (leader->reply_size > 0)
+        send_bytes(leader, machine_id, leader->reply_size);
     for (size_t i = 0; i < reports->n_reports; i++)
         assert_int_equal(reports->reports[i]->generation, ++leader->reports);
 }
@@ -126,7 +156,19 @@ static void on_api_cancel(uint64_t handle, void *data)
 static void on_watch_services(const char *machine_id, uint64_t session_id,
                               const Fleet__WatchServices *message, void *data)
 {
-    ((struct leader *)data)->watched++;
+    struct leader *leader = data;
+    _cleanup_(freep) char *text = xcalloc(1, leader->reply_size + 1);
+    _cleanup_(freep) uint8_t *bytes = xmalloc(leader->reply_size + 64);
+    Fleet__ServiceRecord record = FLEET__SERVICE_RECORD__INIT, *list[] = {&record};
+    Fleet__ServiceRecords records = FLEET__SERVICE_RECORDS__INIT;
+
+    leader->watched++;
+    record.address = memset(text, 'x', leader->reply_size);
+    records.records = list;
+    records.n_records = 1;
+    if (leader->reply_size > 0)
+        downlink_send_services(leader->downlink, machine_id, bytes,
+                               fleet__service_records__pack(&records, bytes));
 }
 
 static void leader_init(struct leader *leader, struct fixture *f)
@@ -138,6 +180,7 @@ static void leader_init(struct leader *leader, struct fixture *f)
                                                         .on_api_request = on_api_request,
                                                         .on_api_cancel = on_api_cancel,
                                                         .on_reports = on_reports,
+                                                        .on_files_request = on_files_request,
                                                         .on_watch_services = on_watch_services,
                                                         .version = version};
     static const struct port_callbacks port_callbacks = {.on_accept = on_accept};
@@ -608,6 +651,163 @@ static void test_refused_openings_have_a_budget(void **state)
     leader_done(&leader, &end, 1);
 }
 
+/* The message of a machine that fits into a few bytes. */
+static size_t pack(Fleet__SessionUp__MessageCase kind, uint8_t *ret)
+{
+    Fleet__RegisterMachine machine = FLEET__REGISTER_MACHINE__INIT;
+    Fleet__SessionOpen open = FLEET__SESSION_OPEN__INIT;
+    Fleet__FilesRequest request = FLEET__FILES_REQUEST__INIT;
+    Fleet__Reports reports = FLEET__REPORTS__INIT;
+    Fleet__WatchServices watch = FLEET__WATCH_SERVICES__INIT;
+    Fleet__Heartbeat heartbeat = FLEET__HEARTBEAT__INIT;
+    Fleet__ApiRequest api_request = FLEET__API_REQUEST__INIT;
+    Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
+    struct port_identity identity = identity_of(9);
+    char hash[FILE_HASH_SIZE];
+
+    file_hash("", 0, hash);
+    request.manifest_hash = hash;
+    machine.machine_id = identity.machine_id;
+    open.machine = &machine;
+    open.session_id = api_request.id = 1;
+    message.message_case = kind;
+    switch (kind) {
+    case FLEET__SESSION_UP__MESSAGE_OPEN: message.open = &open; break;
+    case FLEET__SESSION_UP__MESSAGE_FILES_REQUEST: message.files_request = &request; break;
+    case FLEET__SESSION_UP__MESSAGE_REPORTS: message.reports = &reports; break;
+    case FLEET__SESSION_UP__MESSAGE_WATCH_SERVICES: message.watch_services = &watch; break;
+    case FLEET__SESSION_UP__MESSAGE_HEARTBEAT: message.heartbeat = &heartbeat; break;
+    default: message.api_request = &api_request; break;
+    }
+    return fleet__session_up__pack(&message, ret);
+}
+
+static void send_kind(struct end *end, Fleet__SessionUp__MessageCase kind)
+{
+    uint8_t bytes[256];
+
+    assert_int_equal(conn_send(end->conn, bytes, pack(kind, bytes)), 0);
+}
+
+static void write_kind(struct raw *raw, Fleet__SessionUp__MessageCase kind)
+{
+    uint8_t bytes[256];
+    const size_t size = pack(kind, bytes + FRAME_HEADER_SIZE);
+
+    frame_header_put(bytes, size);
+    raw_write(raw, bytes, FRAME_HEADER_SIZE + size);
+}
+
+static size_t heap_bytes(void)
+{
+    return mallinfo2().uordblks + mallinfo2().hblkhd;
+}
+
+/* A machine that reads nothing sends 1000 such messages. Returns by how much the leader's memory grows. */
+static size_t flood_unread(struct leader *leader, Fleet__SessionUp__MessageCase kind)
+{
+    struct fixture *f = leader->f;
+    struct port *server = f->server;
+    struct port_identity identity = identity_of(9);
+    struct raw raw = {.no_reading = true};
+    size_t size, before, after;
+    _cleanup_(freep) uint8_t *hello = hello_frame(&identity, FLEET__PURPOSE__PURPOSE_SESSION, 1, &size);
+
+    f->server = leader->port;
+    raw_connect(f, &raw);
+    f->server = server;
+    WAIT(f, raw.connected);
+    raw_write(&raw, hello, size);
+    WAIT(f, leader->accepted == 1);
+    write_kind(&raw, FLEET__SESSION_UP__MESSAGE_OPEN);
+    WAIT(f, leader->sessions == 1);
+    before = heap_bytes();
+    for (unsigned i = 1; i <= 1000; i++) {
+        write_kind(&raw, kind);
+        write_kind(&raw, FLEET__SESSION_UP__MESSAGE_API_REQUEST); /* It never waits. */
+        WAIT(f, leader->requests == i || leader->closed > 0);
+        throttle_step(&leader->throttle);
+    }
+    assert_int_equal(leader->closed, 0);
+    after = heap_bytes();
+    raw_done(f, &raw);
+    leader_done(leader, NULL, 0);
+    return after > before ? after - before : 0;
+}
+
+static void test_unread_files_do_not_pile_up(void **state)
+{
+    struct leader leader;
+
+    leader_init(&leader, *state);
+    assert_in_range(flood_unread(&leader, FLEET__SESSION_UP__MESSAGE_FILES_REQUEST), 0, 4 * 1024 * 1024);
+    assert_in_range(leader.files, 1, 50); /* The kernel has the others. */
+}
+
+static void test_unread_replies_hold_back_further_messages(void **state)
+{
+    struct leader leader;
+
+    leader_init(&leader, *state);
+    leader.reply_size = (size_t)256 * 1024;
+    assert_in_range(flood_unread(&leader, FLEET__SESSION_UP__MESSAGE_REPORTS), 0, 12 * 1024 * 1024);
+    assert_in_range(leader.batches, 1, 300);
+}
+
+/* fleetd asks again as soon as it has a reply, also behind more assignments than hold back its messages. */
+static void test_a_machine_that_reads_gets_all_its_files(void **state)
+{
+    struct end end = {0};
+    struct leader leader;
+
+    begin_in_debt(&leader, *state, &end);
+    leader.in_debt = false;
+    leader.withholds_files = true;
+    send_kind(&end, FLEET__SESSION_UP__MESSAGE_FILES_REQUEST);
+    WAIT(leader.f, leader.heard == 1);
+    leader.withholds_files = false;
+    for (unsigned i = 0; i < 30; i++)
+        send_bytes(&leader, identity_of(2).machine_id, MANIFEST_SIZE_MAX);
+    send_report(&end, 1, "");
+    WAIT(leader.f, end.messages == 31);
+    for (unsigned i = 1; i <= 20; i++) {
+        send_kind(&end, FLEET__SESSION_UP__MESSAGE_FILES_REQUEST);
+        WAIT(leader.f, (throttle_step(&leader.throttle), end.messages == 31 + i));
+    }
+    assert_int_equal(leader.reports, 1);
+    leader_done(&leader, &end, 1);
+}
+
+static void test_large_records_cost_the_budget_of_watches(void **state)
+{
+    struct end end = {0};
+    struct leader leader;
+
+    begin_in_debt(&leader, *state, &end);
+    leader.reply_size = (size_t)512 * 1024;
+    for (unsigned i = 0; i < 2000; i++)
+        send_kind(&end, FLEET__SESSION_UP__MESSAGE_WATCH_SERVICES);
+    WAIT(leader.f, leader.heard == 2000);
+    assert_in_range(leader.watched, 100, 1000);
+    leader_done(&leader, &end, 1);
+}
+
+static void test_a_flood_of_heartbeats_gets_few_replies(void **state)
+{
+    enum { COUNT = 50000 };
+    struct end end = {0};
+    struct leader leader;
+
+    begin_in_debt(&leader, *state, &end);
+    for (unsigned i = 0; i < COUNT; i++)
+        send_kind(&end, FLEET__SESSION_UP__MESSAGE_HEARTBEAT);
+    WAIT(leader.f, leader.heard == COUNT);
+    send_bytes(&leader, identity_of(2).machine_id, MANIFEST_SIZE_MAX); /* Behind all replies. */
+    WAIT(leader.f, end.bytes >= MANIFEST_SIZE_MAX);
+    assert_in_range(end.messages, 1000, COUNT / 2);
+    leader_done(&leader, &end, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -626,6 +826,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_only_heartbeats_pass_when_the_slice_is_used, setup, teardown),
         cmocka_unit_test_setup_teardown(test_refused_openings_have_a_budget, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_flood_ends_no_session, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_unread_files_do_not_pile_up, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_unread_replies_hold_back_further_messages, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_machine_that_reads_gets_all_its_files, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_large_records_cost_the_budget_of_watches, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_flood_of_heartbeats_gets_few_replies, setup, teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

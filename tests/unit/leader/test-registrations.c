@@ -41,7 +41,8 @@ static struct world {
 
 /* ---- what it touches ---- */
 
-void store_propose(struct store *store, const Fleet__Command *command, store_done *done, void *data)
+void leader_propose_for_machine(struct leader *leader, const Fleet__Command *command, store_done *done,
+                                void *data)
 {
     struct proposal *proposal = &w.queue[w.queued++];
     Fleet__Command stamped = *command;
@@ -61,7 +62,7 @@ void leader_register(struct leader *leader, const Fleet__RegisterMachine *machin
 
     command.body_case = FLEET__COMMAND__BODY_REGISTER_MACHINE;
     command.register_machine = (Fleet__RegisterMachine *)machine;
-    store_propose(leader->store, &command, done, data);
+    leader_propose_for_machine(leader, &command, done, data);
 }
 
 const struct registry *store_registry(const struct store *store)

@@ -21,6 +21,7 @@ UNIT_TESTS += \
 	tests/unit/scheduler/test-moving \
 	tests/unit/scheduler/test-needs \
 	tests/unit/scheduler/test-notes \
+	tests/unit/scheduler/test-own-files \
 	tests/unit/scheduler/test-prepare \
 	tests/unit/scheduler/test-problems \
 	tests/unit/scheduler/test-queue \

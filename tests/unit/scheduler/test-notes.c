@@ -10,9 +10,10 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/events/charges.h"
 #include "fleetd/scheduler/events/crashes.h"
 #include "fleetd/scheduler/events/notes.h"
-#include "tests/unit/support/scheduler-world.h"
+#include "tests/unit/support/rollout-world.h"
 
 #define KIND "invented" /* The leader's own problems do not count in these tests. */
 
@@ -183,8 +184,132 @@ static void test_one_machine_cannot_fill_the_list(void **state)
     advance(&w, 1000);
     assert_in_range(count(&w, EVENT_CRASHED), 300, 360);
     assert_in_range(count(&w, EVENT_PROBLEM_BEGAN), 30, 36);
-    assert_in_range(count(&w, EVENT_OMITTED), 1, 61);
+    assert_in_range(count(&w, EVENT_OMITTED), 1, 3);
     assert_int_equal(count(&w, EVENT_BACKUP_MADE), 1);
+    world_done(&w);
+}
+
+static void fail_runs(struct world *w, const char *machine, const char *unit, unsigned times)
+{
+    for (unsigned i = 0; i < times; i++) {
+        job_ends(w, machine, unit, FLEET__RUN_RESULT__RUN_RESULT_FAILED);
+        advance(w, 100);
+    }
+}
+
+static void begin_with_jobs(struct world *w)
+{
+    begin(w);
+    user_submits(w, "noisy.service", ON_A, LOADED);
+    user_submits(w, "backup.service", ON_A, LOADED);
+    user_submits(w, "far.service", ON_B, LOADED);
+}
+
+static void test_failed_runs_share_the_budget_of_their_machine(void **state)
+{
+    struct world w;
+    unsigned before;
+
+    begin_with_jobs(&w);
+    raise_level(&w);
+    fail_runs(&w, "a", "noisy.service", 1000);
+    assert_int_equal(registry_unit(w.registry, "noisy.service")->runs.all, 1000);
+    assert_in_range(count(&w, EVENT_RUN_FAILED), 250, 350);
+    assert_in_range(count(&w, EVENT_OMITTED), 1, 2);
+
+    /* That hides neither the first failure of another unit, nor a problem, nor those of another machine. */
+    before = count(&w, EVENT_RUN_FAILED);
+    fail_runs(&w, "a", "backup.service", 1);
+    problem_begins(&w, "x.service", "", SEVERITY_ERROR);
+    fail_runs(&w, "b", "far.service", 20);
+    assert_int_equal(count(&w, EVENT_RUN_FAILED), before + 21);
+    assert_int_equal(count(&w, EVENT_PROBLEM_BEGAN), 1);
+    world_done(&w);
+}
+
+static void test_an_older_level_records_each_failed_run(void **state)
+{
+    struct world w;
+
+    begin_with_jobs(&w);
+    fail_runs(&w, "a", "noisy.service", 400);
+    assert_int_equal(count(&w, EVENT_RUN_FAILED), 400);
+    world_done(&w);
+}
+
+/* As the leader proposes it. */
+static void apply_charged(struct world *w, Fleet__Command *command)
+{
+    scheduler_charge_events(w->scheduler, command);
+    assert_true(command->n_muted == 0 || level_of_command(command) == FEATURE_LEVEL_EVENT_ORIGINS);
+    applies(w, command);
+    strlist_done(&(struct strlist){.items = command->muted, .count = command->n_muted});
+}
+
+static void reregisters(struct world *w, const char *version, const char *boot_id)
+{
+    const struct registry_machine *known = registry_machine(w->registry, machine_of(w, "c")->id);
+    Fleet__RegisterMachine body = FLEET__REGISTER_MACHINE__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    body.machine_id = machine_of(w, "c")->id;
+    body.hostname = (char *)"host-c";
+    body.server_id = known->server_id;
+    body.version = (char *)version;
+    body.boot_id = (char *)boot_id;
+    command.body_case = FLEET__COMMAND__BODY_REGISTER_MACHINE;
+    command.register_machine = &body;
+    apply_charged(w, &command);
+    assert_string_equal(known->version, version);
+}
+
+static void test_registrations_share_the_budget_of_their_machine(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    raise_level(&w);
+    for (unsigned i = 0; i < 100; i++)
+        reregisters(&w, "", BOOT); /* Without an event, they cost nothing. */
+    for (unsigned i = 0; i < 3000; i++)
+        reregisters(&w, i % 2 == 0 ? "1" : "", BOOT);
+    assert_in_range(count(&w, EVENT_MACHINE_CHANGED), 20, 30);
+    reregisters(&w, "", "another");
+    assert_int_equal(count(&w, EVENT_MACHINE_REBOOTED), 1);
+    for (unsigned i = 0; i < 100; i++)
+        reregisters(&w, "", i % 2 == 0 ? BOOT : "another");
+    assert_in_range(count(&w, EVENT_MACHINE_REBOOTED), 1, 10);
+    advance(&w, 2000);
+    assert_int_equal(count(&w, EVENT_OMITTED), 1);
+    world_done(&w);
+}
+
+static void test_stops_and_returns_are_left_out_in_pairs(void **state)
+{
+    Fleet__MachineChange change = FLEET__MACHINE_CHANGE__INIT, *list[] = {&change};
+    Fleet__ChangeMachines body = FLEET__CHANGE_MACHINES__INIT;
+    struct world w;
+
+    begin(&w);
+    raise_level(&w);
+    change.machine_id = machine_of(&w, "c")->id;
+    change.daemon = FLEET__DAEMON_STATE__DAEMON_STOPPED;
+    body.changes = list;
+    body.n_changes = 1;
+    for (unsigned i = 0; i < 100; i++) {
+        Fleet__Command command = FLEET__COMMAND__INIT;
+
+        command.body_case = FLEET__COMMAND__BODY_CHANGE_MACHINES;
+        command.change_machines = &body;
+        session_ends(&w, "c");
+        apply_charged(&w, &command);
+        assert_true(registry_machine(w.registry, change.machine_id)->daemon_stopped);
+        opens_session(&w, "c");
+        advance(&w, 6000);
+        assert_false(registry_machine(w.registry, change.machine_id)->daemon_stopped);
+    }
+    assert_in_range(count(&w, EVENT_MACHINE_STOPPED), 10, 30);
+    assert_int_equal(count(&w, EVENT_MACHINE_BACK), count(&w, EVENT_MACHINE_STOPPED));
     world_done(&w);
 }
 
@@ -197,6 +322,10 @@ int main(void)
         cmocka_unit_test(test_a_problem_is_announced_once_and_keeps_its_time),
         cmocka_unit_test(test_many_problems_are_delayed_and_bounded),
         cmocka_unit_test(test_one_machine_cannot_fill_the_list),
+        cmocka_unit_test(test_failed_runs_share_the_budget_of_their_machine),
+        cmocka_unit_test(test_an_older_level_records_each_failed_run),
+        cmocka_unit_test(test_registrations_share_the_budget_of_their_machine),
+        cmocka_unit_test(test_stops_and_returns_are_left_out_in_pairs),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
