@@ -76,6 +76,7 @@ fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/queries/unit_properties.c fleetd/worker/queries/unit_properties.h \
 	fleetd/worker/queries/unit_queries.c fleetd/worker/queries/unit_queries.h \
 	fleetd/worker/queries/unit_state.c fleetd/worker/queries/unit_state.h \
+	fleetd/worker/clean/state_tree.c fleetd/worker/clean/state_tree.h \
 	fleetd/worker/queries/unit_status.c fleetd/worker/queries/unit_status.h \
 	fleetd/worker/shutdown/delay.c fleetd/worker/shutdown/delay.h \
 	fleetd/worker/shutdown/logind.c fleetd/worker/shutdown/logind.h \
@@ -278,6 +279,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/files/edited_files.c fleetd/agent/files/edited_files.h \
 	fleetd/agent/files/environment.c fleetd/agent/files/environment.h \
 	fleetd/agent/files/host_unit.c fleetd/agent/files/host_unit.h \
+	fleetd/agent/files/host_dropins.c fleetd/agent/files/host_dropins.h \
 	fleetd/agent/files/log_limit.c fleetd/agent/files/log_limit.h \
 	fleetd/agent/files/templates.c fleetd/agent/files/templates.h \
 	fleetd/agent/files/unit_files.c fleetd/agent/files/unit_files.h \
@@ -302,6 +304,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/lease/lease.c fleetd/agent/lease/lease.h \
 	fleetd/agent/lease/page.c fleetd/agent/lease/page.h \
 	fleetd/agent/ports/port_map.c fleetd/agent/ports/port_map.h \
+	fleetd/agent/ports/listener.c fleetd/agent/ports/listener.h \
 	fleetd/agent/ports/port_pool.c fleetd/agent/ports/port_pool.h \
 	fleetd/agent/ports/port_probe.c fleetd/agent/ports/port_probe.h \
 	fleetd/agent/ports/ports.c fleetd/agent/ports/ports.h \
@@ -312,6 +315,8 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/prepare/helper.c fleetd/agent/prepare/helper.h \
 	fleetd/agent/prepare/helper_io.c fleetd/agent/prepare/helper_io.h \
 	fleetd/agent/prepare/helper_unit.c fleetd/agent/prepare/helper_unit.h \
+	fleetd/agent/prepare/settings.c fleetd/agent/prepare/settings.h \
+	fleetd/agent/sandbox.c fleetd/agent/sandbox.h \
 	fleetd/agent/prepare/phase.c fleetd/agent/prepare/phase.h \
 	fleetd/agent/prepare/state_check.c fleetd/agent/prepare/state_check.h \
 	fleetd/agent/prepare/step.c fleetd/agent/prepare/step.h \
@@ -517,6 +522,11 @@ libexec_PROGRAMS += fleetd/fleet-health
 fleetd_fleet_health_SOURCES = fleetd/agent/health/checker.c
 fleetd_fleet_health_LDADD = fleetd/agent/libagent.a units/libunits.a base/libbase.a
 fleetd_fleet_health_LDFLAGS = $(AM_LDFLAGS) $(STATIC_LDFLAGS)
+
+# Deletes state directories for "fleetctl clean", outside of fleetd's sandbox.
+libexec_PROGRAMS += fleetd/fleet-clean
+fleetd_fleet_clean_SOURCES = fleetd/worker/clean/clean.c
+fleetd_fleet_clean_LDADD = fleetd/worker/libworker.a units/libunits.a base/libbase.a $(NETTLE_LIBS)
 
 # Holds the standard streams of a job of "fleetctl run --pipe", without fleetd.
 libexec_PROGRAMS += fleetd/fleet-pipe

@@ -3,11 +3,13 @@
 
 #include "units/exec_line.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <string.h>
 
 #include "base/cleanup.h"
 #include "base/utf8.h"
+#include "units/xfleet.h"
 
 /* Appends the percent sign at 'p'. */
 static void add_percent(struct strbuf *b, const char *p, bool instance)
@@ -102,4 +104,28 @@ int exec_line_new(const struct strlist *command, bool instance, char **ret, stru
     }
     *ret = strbuf_take(&b);
     return 0;
+}
+
+bool exec_line_has_separator(const char *command)
+{
+    char quote = '\0';
+
+    for (const char *p = command; *p != '\0'; p++) {
+        if (*p == '\\' && p[1] != '\0' && p[1] != '\n')
+            p++;
+        else if (quote != '\0' && *p == quote)
+            quote = '\0';
+        else if (quote == '\0' && (*p == '"' || *p == '\''))
+            quote = *p;
+        else if (quote == '\0' && isspace((unsigned char)*p) && p[1] == ';' && isspace((unsigned char)p[2]))
+            return true;
+    }
+    return false;
+}
+
+bool exec_line_is_privileged(const char *command)
+{
+    _cleanup_(freep) char *line = xfleet_join_lines(command);
+
+    return memchr(line, '+', strspn(line, "@-:+!|")) != NULL && !exec_line_has_separator(line);
 }

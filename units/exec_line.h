@@ -18,3 +18,9 @@ char *exec_line_escape(const char *value, bool instance);
 /* The value of ExecStart= for a command with its arguments. Fails with -EINVAL if systemd cannot run a
  * program of such a name. */
 int exec_line_new(const struct strlist *command, bool instance, char **ret, struct err *err);
+
+/* Whether the value has several commands: a ";" as a word of its own, outside of quotes. */
+bool exec_line_has_separator(const char *command);
+
+/* Whether the value is a single command with the prefix "+". */
+bool exec_line_is_privileged(const char *command);

@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/str.h"
+#include "units/exec_line.h"
 #include "units/files/path_warnings.h"
 #include "units/health/warning.h"
 #include "units/name.h"
@@ -557,6 +558,15 @@ static void check_paths(struct finder *f, const struct unit_option *option)
         warn(f, option, what, xstrdup(suggestion));
 }
 
+static void check_prepare(struct finder *f, const struct unit_option *option)
+{
+    if (f->requirements->quadlet != NULL && streq(option->section, XFLEET_SECTION) &&
+        streq(option->name, "ExecPrepare") && option->value[0] != '\0' &&
+        !exec_line_is_privileged(option->value))
+        warn(f, option, xstrdup("ExecPrepare= runs as root on the host, outside of the container"),
+             xstrdup("if that is meant, put + before the command"));
+}
+
 /* For warnings that have a file of their own, and depend on [X-Fleet]. */
 static void check_with(struct finder *f, const struct unit_option *option,
                        char *(*find)(const struct unit_file *, const struct requirements *,
@@ -614,6 +624,7 @@ void unit_warnings_find(const struct unit_file *file, const char *name, struct u
         else
             check_unknown(&f, option);
         check_paths(&f, option);
+        check_prepare(&f, option);
         check_with(&f, option, health_warning);
         check_with(&f, option, plain_run_warning);
     }

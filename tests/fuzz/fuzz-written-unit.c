@@ -15,7 +15,7 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     _cleanup_(written_unit_done) struct written_unit unit = {0};
-    _cleanup_(strlist_done) struct strlist tokens = {0}, found = {0};
+    _cleanup_(strlist_done) struct strlist tokens = {0}, found = {0}, commands = {0};
     _cleanup_(unit_file_freep) struct unit_file *file = NULL;
     _cleanup_(freep) char *written = NULL;
     char hash[UNIT_HASH_SIZE], again[UNIT_HASH_SIZE];
@@ -25,7 +25,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     written_unit_tokens(text, size, &tokens);
     if (unit_file_parse(text, size, &file, NULL) < 0)
         return 0;
-    free(helper_unit_for_commands("a-b@1.service", file, NULL, true));
+    helper_unit_find_commands(file, 0, &commands);
+    if (commands.count > 0)
+        free(helper_unit_for_commands("a-b@1.service", file, &commands, NULL, true));
     free(helper_unit_for_surge("a-b@1.service", file, "A=1\n", NULL));
     port_map_of_file(text, size);
     written_unit_set_directory(&unit, "/files");

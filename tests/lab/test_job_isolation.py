@@ -236,7 +236,7 @@ def start_as_version_2_6(cluster: Cluster, name: str) -> None:
     command = host.read(f"{LINKS}/{recorder}").splitlines()[-1].removeprefix("ExecStart=-")
     host.systemctl("cancel", host.show(recorder, "Job"))
     host.run(["rm", f"{LINKS}/{recorder}"])
-    host.write(dropin, f"{header.replace('form=3', 'form=2')}\n\n[Service]\nExecStartPost=-+{command}\n")
+    host.write(dropin, f"{header.replace('form=4', 'form=2')}\n\n[Service]\nExecStartPost=-+{command}\n")
     host.systemctl("daemon-reload")
 
 

@@ -14,13 +14,13 @@ SHARED = True
 NEEDS = Needs(hosts=3, deadline_s=180)
 
 
-def start(cluster: Cluster, name: str, service: dict[str, str] = {}) -> tuple[Host, Host]:
+def start(cluster: Cluster, name: str, service: dict[str, str] = {}, directory: str = "") -> tuple[Host, Host]:
     """Starts a unit that adds a line to its state at each start. Returns its home and another host."""
     host = cluster.hosts[0]
     cluster.ctl(host, "start", write_service(host, f"{name}.service", service={"StateDirectory": name, **service},
                                              execstart="/bin/sh -c 'echo %H >>$STATE_DIRECTORY/starts; exec sleep infinity'"))
     [home] = cluster.wait_active(f"{name}.service")
-    wait_until(lambda: starts(home, name), 10, "the unit's data")
+    wait_until(lambda: starts(home, directory or name), 10, "the unit's data")
     time.sleep(2)  # After a second the cluster expects the directory.
     return home, cluster.others_of(home)[0]
 
@@ -112,6 +112,23 @@ def test_clean_empties_a_linked_or_mounted_directory(cluster: Cluster) -> None:
 
 
 @lab_test(long=True)
+def test_clean_follows_no_link_of_the_services_user(cluster: Cluster) -> None:
+    home, other = start(cluster, "pg", {"StateDirectory": "pg/15/main", "User": "daemon"}, "pg/15/main")
+    cluster.ctl(other, "destroy", "pg")
+    home.write("/srv/other/15/main/data", "")
+    home.run(["chown", "-R", "daemon", "/var/lib/pg"])
+    for level in ("/15/main", "/15", ""):
+        link = f"/var/lib/pg{level}"
+        home.run(["sh", "-c", f"mv {link} {link}.old && ln -s /srv/other{level} {link} && chown -h daemon {link}"])
+        refused = said(cluster, other, "clean", "--what=state", "pg")
+        assert refused.startswith("1:") and f"{link} is a link" in refused, refused
+        home.run(["sh", "-c", f"rm {link} && mv {link}.old {link} && ls /srv/other/15/main/data /var/lib/pg/15/main/starts"])
+    home.run(["chmod", "-R", "u=,go=", "/var/lib/pg/15"])
+    cluster.ctl(other, "clean", "--what=state", "pg")
+    assert home.run(["find", "/var/lib/pg"]).stdout.split() == ["/var/lib/pg", "/var/lib/pg/15"]
+
+
+@lab_test(long=True)
 def test_clean_spares_what_is_mounted_below_the_directory(cluster: Cluster) -> None:
     home, other = start(cluster, "outer")
     cluster.ctl(other, "destroy", "outer")
@@ -120,6 +137,9 @@ def test_clean_spares_what_is_mounted_below_the_directory(cluster: Cluster) -> N
     refused = said(cluster, other, "clean", "--what=state", "outer")
     assert refused.startswith("1:") and "a mount below its state directory" in refused, refused
     assert "is not deleted" in refused and "unknown" not in refused, refused
+    home.run(["ls", "/srv/shared/data", "/var/lib/outer/starts"])
+    home.run(["sh", "-c", "mv /var/lib/outer '/srv/other disk' && ln -s '/srv/other disk' /var/lib/outer"])
+    assert "/srv/other disk/shared is a mount below" in said(cluster, other, "clean", "--what=state", "outer")
     home.run(["ls", "/srv/shared/data", "/var/lib/outer/starts"])
 
 

@@ -16,6 +16,7 @@
 #include "fleetd/agent/credentials/credstore.h"
 #include "fleetd/agent/credentials/values.h"
 #include "fleetd/agent/files/aliases.h"
+#include "fleetd/agent/files/host_dropins.h"
 #include "fleetd/agent/files/host_unit.h"
 #include "fleetd/agent/files/log_limit.h"
 #include "fleetd/agent/files/unit_files.h"
@@ -202,6 +203,17 @@ int agent_files_remove(int fd, const char *name, struct err *err)
 }
 
 /* ---- units of the hosts' own: there are none ---- */
+
+bool host_unit_search_path(bool user, struct strlist *ret)
+{
+    return true;
+}
+
+int host_dropins_read(const struct dropin_search *search, struct host_dropins *ret, struct err *err)
+{
+    ret->options = unit_file_new();
+    return 0;
+}
 
 struct host_unit host_unit_find(const char *links, const char *directory, const char *name, bool user)
 {

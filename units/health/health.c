@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/str.h"
 #include "base/times.h"
+#include "units/exec_line.h"
 #include "units/health/target.h"
 #include "units/requirements.h"
 #include "units/text.h"
@@ -29,30 +30,12 @@ const char *health_parse_url(struct requirements *r, const char *value)
     return value[0] != '\0' ? health_target_check(value) : NULL;
 }
 
-/* Whether it has a ";" as a word of its own, outside of quotes. */
-static bool has_separator(const char *command)
-{
-    char quote = '\0';
-
-    for (const char *p = command; *p != '\0'; p++) {
-        if (*p == '\\' && p[1] != '\0' && p[1] != '\n')
-            p++;
-        else if (quote != '\0' && *p == quote)
-            quote = '\0';
-        else if (quote == '\0' && (*p == '"' || *p == '\''))
-            quote = *p;
-        else if (quote == '\0' && isspace((unsigned char)*p) && p[1] == ';' && isspace((unsigned char)p[2]))
-            return true;
-    }
-    return false;
-}
-
 const char *health_parse_command(struct requirements *r, const char *value)
 {
     replace(&r->health.command, value);
     if (value[0] != '\0' && !isalnum((unsigned char)value[0]) && strchr("/%$\"'", value[0]) == NULL)
         return "expected a command without a prefix such as + or -";
-    if (has_separator(value))
+    if (exec_line_has_separator(value))
         return "expected one command; for several, use sh -c";
     return NULL;
 }

@@ -71,6 +71,10 @@ char *health_warning(const struct unit_file *file, const struct requirements *r,
     text = kind == XFLEET_HEALTH_CHECK && r->health.url != NULL ? url_warning(file, r, ret_suggestion) : NULL;
     if (text != NULL)
         return text;
+    if (kind == XFLEET_EXEC_HEALTH_CHECK && r->quadlet != NULL) {
+        *ret_suggestion = "use HealthCmd= in [Container], which runs inside of it";
+        return xstrdup("ExecHealthCheck= runs as root on the host, outside of the container");
+    }
     if (!restarts_after_watchdog(file)) {
         *ret_suggestion = "add Restart=on-failure to [Service]";
         return xstrdup("the service is stopped when its health check fails, and not restarted");

@@ -12,10 +12,20 @@
 #include "fleetd/agent/containers/secrets.h"
 #include "fleetd/agent/containers/sweep.h"
 #include "fleetd/agent/containers/unit_image.h"
+#include "fleetd/agent/prepare/settings.h"
+#include "fleetd/agent/sandbox.h"
 
 static bool applies(const struct revision *revision)
 {
     return revision->requirements->quadlet != NULL;
+}
+
+static bool may_read_environment_files(const struct preparation *p)
+{
+    _cleanup_(unit_file_freep) struct unit_file *settings = settings_peek(p);
+
+    return sandbox_inherits(PROCESS_PODMAN, settings,
+                            &(struct unit_option){.section = "Service", .name = "EnvironmentFile"});
 }
 
 static struct container_state *state_new(const struct preparation *p)
@@ -23,6 +33,8 @@ static struct container_state *state_new(const struct preparation *p)
     struct container_state *state = NEW0(struct container_state);
 
     podman_options_read(&state->options, p->revision.file, p->name, p->written.directory);
+    if (state->options.environment_files.count > 0 && !may_read_environment_files(p))
+        strlist_done(&state->options.environment_files);
     return state;
 }
 

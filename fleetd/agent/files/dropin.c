@@ -17,16 +17,19 @@
 #include "fleetd/agent/files/log_limit.h"
 #include "fleetd/agent/files/unit_files.h"
 #include "fleetd/agent/jobs/recorder_name.h"
+#include "fleetd/agent/sandbox.h"
+#include "units/exec_line.h"
 
 #define FILE_NAME "50-fleet.conf"
 #define HEADER    "# Made by fleetd. token=%" PRIu64 " stop_ms=%" PRIu64 " form=%d"
 #define JOB       " job=%" PRIu64 " hash=%s"
 #define EARLIER   " earlier=%s/%" PRIu64 "/%s"
 
-/* The version of the text below. fleetd 2.0 wrote none. Form 2 added a command to jobs. */
+/* The version of the text below. fleetd 2.0 wrote none. Form 2 added a command to jobs. The recorder of form
+ * 3 had all of root's privileges. */
 static int form_of(const struct agent_dropin *dropin)
 {
-    return dropin->job > 0 ? 3 : 2;
+    return dropin->job > 0 ? 4 : 2;
 }
 
 static char *folder_of(const char *directory, const char *unit)
@@ -96,13 +99,20 @@ static void add_argument(struct strbuf *text, const char *path)
  * shutdown, and it never delays the job. A stop lets it finish: SIGCONT does not end it. */
 static void add_recorder(struct strbuf *text, const char *unit, const struct agent_dropin *dropin)
 {
+    const char *slash = strrchr(dropin->notes, '/'); /* The recorder may have to create the directory. */
+    _cleanup_(freep) char *parent = xstrndup(dropin->notes,
+                                             slash != NULL ? (size_t)(slash - dropin->notes) + 1 : 0),
+                          *writable = exec_line_quote(parent, false);
+
     strbuf_addf(text,
                 "# Made by fleetd.\n[Unit]\nDescription=Record the success of %s\n"
                 "Requires=%s\nAfter=%s local-fs.target\nDefaultDependencies=no\nIgnoreOnIsolate=yes\n"
                 "RefuseManualStop=yes\nStartLimitIntervalSec=0\nCollectMode=inactive-or-failed\n"
-                "\n[Service]\nType=oneshot\nKillSignal=SIGCONT\nTimeoutSec=90s\nNoNewPrivileges=yes\n"
-                "SyslogLevel=err\nLogLevelMax=err\nExecStart=-" LIBEXEC_DIR "/fleet-job-done",
+                "\n[Service]\nType=oneshot\nKillSignal=SIGCONT\nTimeoutSec=90s\n"
+                "SyslogLevel=err\nLogLevelMax=err\n",
                 unit, unit, unit);
+    sandbox_add_limits(text, PROCESS_RECORDER, writable);
+    strbuf_add(text, "ExecStart=-" LIBEXEC_DIR "/fleet-job-done");
     add_argument(text, dropin->notes);
     add_argument(text, unit);
     strbuf_addf(text, " %" PRIu64 " %s", dropin->job, dropin->hash);

@@ -106,6 +106,16 @@ static void free_search(char **search)
     free(search);
 }
 
+bool host_unit_search_path(bool user, struct strlist *ret)
+{
+    char **search = search_path(user);
+
+    for (char **item = search; search != NULL && *item != NULL; item++)
+        strlist_add(ret, *item);
+    free_search(search);
+    return ret->count > 0;
+}
+
 struct host_unit host_unit_find(const char *links, const char *directory, const char *name, bool user)
 {
     _cleanup_(freep) char *own = xasprintf("%s/%s", directory, name), *template = unit_name_template(name);

@@ -6,6 +6,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "base/str.h"
+
 struct host_unit {
     char *path;    /* NULL: there is none. */
     bool wins;     /* systemd prefers it to the cluster's file, which cannot replace it. */
@@ -15,6 +17,9 @@ struct host_unit {
      * it runs. */
     bool used;
 };
+
+/* The directories in which systemd looks for unit files. Returns false if they are unknown. */
+bool host_unit_search_path(bool user, struct strlist *ret);
 
 /* 'links' is the directory into which systemd links the cluster's units, 'directory' that of their files.
  * Links from one to the other are not found; nor is a permanent mask, because systemd reports that one

@@ -28,6 +28,7 @@
 #include "base/times.h"
 #include "fleetd/agent/health/probe.h"
 #include "fleetd/agent/health/status.h"
+#include "fleetd/agent/ports/listener.h"
 
 /* Priorities for the journal (sd-daemon(3)). */
 #define ERROR   "<3>"
@@ -44,6 +45,7 @@ struct checker {
     char **command; /* NULL: none. */
     uint64_t interval_ms, timeout_ms;
     unsigned long retries;
+    bool owns_port;      /* Only the service itself may respond at the address. */
     bool ends_with_main; /* systemd does not end the unit's other processes. */
     pid_t main_pid;      /* 0: the unit has no main process. */
     int main_fd;         /* Readable when it has ended; -1: none. */
@@ -122,6 +124,8 @@ static char *check(const struct checker *c)
 
     if (c->url != NULL && probe_target(&c->target, c->timeout_ms, &err) < 0)
         return xasprintf("%s: %s", c->url, err.text);
+    if (c->owns_port && port_listener(c->target.port, NULL) == LISTENER_STRANGER)
+        return xasprintf("%s: a process outside of the service listens on this port", c->url);
     if (c->command != NULL && probe_command(c->command, c->timeout_ms, &err) < 0)
         return xasprintf("%s: %s", c->command[0], err.text);
     return NULL;
@@ -261,9 +265,13 @@ static int set_url(struct checker *c, const char *url, struct err *err)
 static int parse_arguments(struct checker *c, int argc, char **argv, struct err *err)
 {
     static const struct option options[] = {
-        {"url", required_argument, NULL, 'u'},     {"interval", required_argument, NULL, 'i'},
-        {"timeout", required_argument, NULL, 't'}, {"retries", required_argument, NULL, 'r'},
-        {"end-with-main", no_argument, NULL, 'e'}, {0},
+        {"url", required_argument, NULL, 'u'},
+        {"interval", required_argument, NULL, 'i'},
+        {"timeout", required_argument, NULL, 't'},
+        {"retries", required_argument, NULL, 'r'},
+        {"end-with-main", no_argument, NULL, 'e'},
+        {"own-port", no_argument, NULL, 'o'},
+        {0},
     };
     int option, r = 0;
 
@@ -274,6 +282,7 @@ static int parse_arguments(struct checker *c, int argc, char **argv, struct err 
         case 't': r = duration_parse(optarg, &c->timeout_ms, err); break;
         case 'r': c->retries = strtoul(optarg, NULL, 10); break;
         case 'e': c->ends_with_main = true; break;
+        case 'o': c->owns_port = true; break;
         default: r = err_set(err, -EINVAL, "unknown option");
         }
     c->command = optind < argc ? argv + optind : NULL;

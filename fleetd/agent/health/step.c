@@ -4,6 +4,9 @@
 #include "fleetd/agent/health/step.h"
 
 #include "base/cleanup.h"
+#include "fleetd/agent/prepare/settings.h"
+#include "fleetd/agent/sandbox.h"
+#include "units/xfleet.h"
 
 #define CHECKER       LIBEXEC_DIR "/fleet-health"
 #define BOUND_CHECKER "/run/fleet-health" /* In a root of the unit's own, /run is writable for systemd. */
@@ -21,6 +24,29 @@ static bool is_set(const struct unit_file *file, const char *name)
 static bool applies(const struct revision *revision)
 {
     return health_is_checked(&revision->requirements->health);
+}
+
+/* The cluster refuses this option in the unit file, but does not see the host's drop-ins. */
+static enum prepare_result prepare(struct preparation *p, void **state)
+{
+    const bool has_command = p->revision.requirements->health.command != NULL;
+    _cleanup_(unit_file_freep) struct unit_file *settings =
+        has_command && !p->is_carried_out ? settings_peek(p) : NULL;
+
+    if (settings != NULL && xfleet_is_true(option(settings, "PermissionsStartOnly")))
+        return prepare_fail(p,
+                            "a drop-in of the host sets PermissionsStartOnly=yes, so ExecHealthCheck= would "
+                            "run as root: put + before the commands that need privileges instead");
+    return PREPARE_DONE;
+}
+
+/* A check of a fixed port may be meant for another unit, such as a socket or a backend. */
+static bool checks_dynamic_port(const struct revision *revision)
+{
+    const char *url = revision->requirements->health.url;
+
+    return revision->requirements->service.dynamic && url != NULL && !sandbox_leaves_group(revision->file) &&
+           (strstr(url, ":$PORT") != NULL || strstr(url, ":${PORT") != NULL);
 }
 
 /* Returns the checker's path within the unit's sandbox. */
@@ -43,8 +69,9 @@ static void write_unit(const struct preparation *p, const void *state, struct wr
     const char *checker = make_checker_reachable(file, unit), *mode = option(file, "KillMode");
     const bool spares_checker = streq(mode, "process") || streq(mode, "none");
 
-    written_unit_add(unit, "Service", "ExecStartPost", "%s%s %s", checker,
-                     spares_checker ? " --end-with-main" : "", arguments);
+    written_unit_add(unit, "Service", "ExecStartPost", "%s%s%s %s", checker,
+                     spares_checker ? " --end-with-main" : "",
+                     checks_dynamic_port(&p->revision) ? " --own-port" : "", arguments);
     written_unit_add(unit, "Service", "NotifyAccess", "all");
     /* Usually the checker gets SIGTERM as the first step of a stop. */
     if (spares_checker || p->revision.requirements->quadlet != NULL || streq(mode, "mixed") ||
@@ -55,4 +82,5 @@ static void write_unit(const struct preparation *p, const void *state, struct wr
                                  is_set(file, "KillSignal") ? option(file, "KillSignal") : "SIGTERM");
 }
 
-const struct prepare_step health_step = {.name = "health", .applies = applies, .write = write_unit};
+const struct prepare_step health_step = {
+    .name = "health", .applies = applies, .prepare = prepare, .write = write_unit};

@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
 #include "fleetd/agent/local_unit.h"
+#include "fleetd/agent/sandbox.h"
 #include "fleetd/agent/systemd/call.h"
 
 /* ---- the gate ---- */
@@ -36,6 +37,7 @@ static void append_gate(sd_bus_message *m, const struct local_unit *unit)
     sd_bus_message_append(m, "(sv)", "DefaultDependencies", "b", false);
     sd_bus_message_append(m, "(sv)", "CollectMode", "s", "inactive-or-failed");
     sd_bus_message_append(m, "(sv)", "Type", "s", "oneshot");
+    sandbox_append_limits(m, PROCESS_GATE);
     sd_bus_message_append(m, "(sv)", "ExecStart", "a(sasb)", 1, "tail", 4, "tail", pid, "-f", "/dev/null",
                           true);
     sd_bus_message_close_container(m);

@@ -14,7 +14,6 @@
 #include "base/log.h"
 
 #define LOCAL_PORT_RANGE "/proc/sys/net/ipv4/ip_local_port_range"
-#define TCP_LISTEN_STATE 0x0a
 
 /* Without SO_REUSEADDR, connections in TIME_WAIT count, too: the service may not set that option. A host
  * without IPv6 has all ports free there. */
@@ -35,33 +34,6 @@ bool port_is_free(unsigned port)
 {
     return can_bind(AF_INET, SOCK_STREAM, port) && can_bind(AF_INET, SOCK_DGRAM, port) &&
            can_bind(AF_INET6, SOCK_STREAM, port) && can_bind(AF_INET6, SOCK_DGRAM, port);
-}
-
-/* A line is "N: ADDRESS:PORT ADDRESS:PORT STATE ...", in hex. Listening sockets come first, so the many
- * connections of a busy host are not read. */
-static bool lists_listener(FILE *table, unsigned port)
-{
-    char line[512];
-
-    if (fgets(line, sizeof line, table) == NULL)
-        return false;
-    while (fgets(line, sizeof line, table) != NULL) {
-        char local[8], state[4];
-
-        if (sscanf(line, "%*s %*[^:]:%4s %*s %2s", local, state) != 2 ||
-            strtoul(state, NULL, 16) != TCP_LISTEN_STATE)
-            break;
-        if (strtoul(local, NULL, 16) == port)
-            return true;
-    }
-    return false;
-}
-
-bool port_has_listener(unsigned port)
-{
-    _cleanup_(fclosep) FILE *v4 = fopen("/proc/self/net/tcp", "re"), *v6 = fopen("/proc/self/net/tcp6", "re");
-
-    return v4 == NULL || lists_listener(v4, port) || (v6 != NULL && lists_listener(v6, port));
 }
 
 void port_check_range(unsigned first, unsigned last)

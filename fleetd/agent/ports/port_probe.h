@@ -7,8 +7,5 @@
 /* Whether a service could bind the port on all addresses, for TCP and UDP. */
 bool port_is_free(unsigned port);
 
-/* Whether a TCP socket listens on the port, at any address. True if that cannot be found out. */
-bool port_has_listener(unsigned port);
-
 /* Logs a warning if the kernel uses ports of this range for outgoing connections. */
 void port_check_range(unsigned first, unsigned last);

@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/agent/ports/listener.h"
 #include "fleetd/agent/ports/port_map.h"
 #include "fleetd/agent/ports/port_probe.h"
 #include "fleetd/agent/prepare/tokens.h"
@@ -82,7 +83,7 @@ static struct agent_ports present_ports(const struct preparation *p)
              (streq(unit->active_state, "inactive") || streq(unit->active_state, "failed") ||
               str_has_prefix(unit->sub_state, "auto-restart"));
     for (size_t i = 0; i < present.count; i++)
-        if (!starts || !port_has_listener(present.items[i].port))
+        if (!starts || port_listener(present.items[i].port, p->name) == LISTENER_NONE)
             port_map_add(&kept, present.items[i].announced, present.items[i].port);
     return kept;
 }

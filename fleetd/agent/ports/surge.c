@@ -10,10 +10,12 @@
 #include "base/log.h"
 #include "fleetd/agent/containers/service.h"
 #include "fleetd/agent/lease/lease.h"
+#include "fleetd/agent/ports/listener.h"
 #include "fleetd/agent/ports/port_map.h"
-#include "fleetd/agent/ports/port_probe.h"
 #include "fleetd/agent/ports/ports.h"
 #include "fleetd/agent/prepare/helper_unit.h"
+#include "fleetd/agent/prepare/settings.h"
+#include "fleetd/agent/sandbox.h"
 #include "units/restart.h"
 
 /* A report needs some milliseconds to reach the rules of all hosts. The rest is for a busy cluster, and for
@@ -44,6 +46,7 @@ struct surge {
     uint64_t until_ms; /* The end of a state that lasts for a fixed time. */
     char hash[UNIT_HASH_SIZE];
     struct agent_ports ports;
+    bool leaves_group; /* Its sockets cannot be told from a stranger's. */
     struct surge *prev, *next;
 };
 
@@ -106,11 +109,20 @@ static bool has_ended(const struct surge *surge)
     return surge->helper->state == HELPER_EXPLAINING || surge->helper->state == HELPER_FAILED;
 }
 
-static bool listens(const struct agent_ports *ports, const struct service_rules *rules)
+/* Returns the first port on which a stranger listens; 0: none. */
+static unsigned find_stolen(const struct agent_ports *ports, const char *service)
+{
+    for (size_t i = 0; i < ports->count; i++)
+        if (port_listener(ports->items[i].port, service) == LISTENER_STRANGER)
+            return ports->items[i].port;
+    return 0;
+}
+
+static bool listens(const struct agent_ports *ports, const struct service_rules *rules, const char *service)
 {
     const unsigned port = port_map_first_tcp(ports, rules);
 
-    return port == 0 || port_has_listener(port);
+    return port == 0 || port_listener(port, service) != LISTENER_NONE;
 }
 
 static bool is_at_rest(const struct local_unit *unit)
@@ -134,7 +146,8 @@ static bool needs_no_surge(const struct local_unit *unit)
         return true;
     requirements = requirements_new(file, unit->name);
     ports = port_map_of_file(unit->file_text, unit->file_text_size);
-    return listens(&ports, &requirements->service);
+    return listens(&ports, &requirements->service, unit->name) &&
+           (sandbox_leaves_group(file) || find_stolen(&ports, unit->name) == 0);
 }
 
 /* A surge copy has no lease, so it cannot serve for a later revision that must run only once. */
@@ -223,14 +236,6 @@ static bool interrupts_service(const struct preparation *p, const struct unit_fi
             unit_difference(present, written) == UNIT_DIFFERS_INSIDE);
 }
 
-static bool would_disturb(const struct local_unit *unit, const struct unit_file *written)
-{
-    _cleanup_(unit_file_freep) struct unit_file *present = NULL;
-
-    return unit_file_parse(unit->file_text, unit->file_text_size, &present, NULL) >= 0 &&
-           helper_unit_surge_takes_directories(unit->name, present, written);
-}
-
 static int render(const struct preparation *p, struct unit_file **ret, struct err *err)
 {
     _cleanup_(freep) char *text = NULL;
@@ -240,11 +245,11 @@ static int render(const struct preparation *p, struct unit_file **ret, struct er
 }
 
 /* The ports are the helper's tokens, not the unit's. */
-static enum prepare_result start(struct preparation *p, struct unit_file *written, void **state)
+static enum prepare_result start(struct preparation *p, struct unit_settings *settings, void **state)
 {
     _cleanup_(written_unit_done) struct written_unit variables = {0};
     _cleanup_(strlist_done) struct strlist tokens = {0};
-    _cleanup_(freep) char *text = NULL;
+    _cleanup_(freep) char *service = NULL, *text = NULL;
     const size_t own_count = p->tokens.count;
     struct agent_ports ports = {0};
 
@@ -256,10 +261,12 @@ static enum prepare_result start(struct preparation *p, struct unit_file *writte
         free(p->tokens.items[--p->tokens.count]);
     port_map_write(&ports, &p->revision.requirements->service, &variables);
     if (p->revision.requirements->quadlet != NULL)
-        container_rename_surge(written);
-    text = helper_unit_for_surge(p->name, written, p->assignment.environment, variables.added);
+        container_rename_surge(settings->file);
+    service = helper_unit_for_surge(p->name, settings->file, p->assignment.environment, variables.added);
+    text = xasprintf("%s%s", settings->masks, service);
     *state = surge_new(p->agent, p->unit, p->revision.hash, text, &tokens);
     p->unit->surge->preparation = p;
+    p->unit->surge->leaves_group = sandbox_leaves_group(settings->file);
     agent_unit_log(p->unit, LOG_INFO, "starting a surge copy of its new revision");
     return prepare_wait(p, "starting a surge copy");
 }
@@ -267,6 +274,8 @@ static enum prepare_result start(struct preparation *p, struct unit_file *writte
 static enum prepare_result begin(struct preparation *p, void **state)
 {
     _cleanup_(unit_file_freep) struct unit_file *written = NULL;
+    _cleanup_(unit_settings_done) struct unit_settings settings = {0};
+    enum prepare_result result;
     struct err err = {0};
     int r;
 
@@ -279,7 +288,11 @@ static enum prepare_result begin(struct preparation *p, void **state)
     if (!interrupts_service(p, written) ||
         (p->unit->surge != NULL && serves(p->unit->surge) && !needs_no_surge(p->unit)))
         return PREPARE_DONE;
-    if (would_disturb(p->unit, written)) {
+    result = settings_get(p, &settings);
+    if (result != PREPARE_DONE)
+        return result;
+    if (settings.present != NULL &&
+        helper_unit_surge_takes_directories(p->name, settings.present, settings.file)) {
         agent_unit_log(p->unit, LOG_WARNING,
                        "restarting it without a surge copy, which would run as another user and take over "
                        "its directories");
@@ -287,7 +300,7 @@ static enum prepare_result begin(struct preparation *p, void **state)
     }
     if (p->unit->surge != NULL)
         return prepare_wait(p, "waiting for the previous surge copy to stop");
-    return start(p, written, state);
+    return start(p, &settings, state);
 }
 
 static enum prepare_result wait_until_due(struct preparation *p, const struct surge *surge, const char *text)
@@ -310,16 +323,24 @@ static enum prepare_result prepare(struct preparation *p, void **state)
 {
     const struct requirements *requirements = p->revision.requirements;
     struct surge *surge = *state;
+    bool is_listening;
+    unsigned stolen;
 
     if (surge != NULL && (p->unit == NULL || p->assignment.desired != UNIT_STATE_LAUNCHED))
         release(p, TAKE_PTR(*state));
     if (*state == NULL)
         return begin(p, state);
+    /* In this order, a socket that appears in between is not taken for the surge copy's. */
+    is_listening = listens(&surge->ports, &requirements->service, surge->helper->name);
+    stolen = surge->leaves_group ? 0 : find_stolen(&surge->ports, surge->helper->name);
+    if (stolen != 0 && !serves(surge))
+        return prepare_fail(
+            p, "a process outside of the surge copy listens on its port %u: find it with ss -ltnp", stolen);
     if (surge->helper->state == HELPER_FAILED)
         return prepare_fail(p, "the new revision failed beside the old one: %s", surge->helper->failure);
     if (surge->helper->state != HELPER_UP)
         return prepare_wait(p, "starting a surge copy");
-    if (surge->state == SURGE_STARTING && !listens(&surge->ports, &requirements->service)) {
+    if (surge->state == SURGE_STARTING && !is_listening) {
         prepare_wake_in(p, POLL_MS);
         return prepare_wait(p, "waiting for the surge copy to listen on port %u ($PORT)",
                             port_map_first_tcp(&surge->ports, &requirements->service));

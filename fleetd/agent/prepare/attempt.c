@@ -97,6 +97,7 @@ static void rewind_steps(struct preparation *p)
         p->deadline_ms = uv_now(p->agent->loop) + prepare_timeout_ms(&p->revision.requirements->prepare);
     p->result = PREPARE_WAITING;
     p->step = 0;
+    p->dropins.is_answered = false;
     p->agent->prepare.collect_due = p->agent->prepare.collect_due || p->tokens.count > 0;
     for (size_t i = 0; i < p->tokens.count; i++)
         if (!strlist_has(&p->earlier_tokens, p->tokens.items[i]))
@@ -273,6 +274,7 @@ void preparation_free(struct preparation *p)
     written_unit_done(&p->written);
     strlist_done(&p->tokens);
     strlist_done(&p->earlier_tokens);
+    strlist_done(&p->dropins.paths);
     free(p->name);
     free(p->progress);
     free(p->failure);

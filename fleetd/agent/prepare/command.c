@@ -8,9 +8,15 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/agent/prepare/helper_unit.h"
+#include "fleetd/agent/prepare/settings.h"
+#include "fleetd/agent/sandbox.h"
+#include "units/exec_line.h"
 
+/* Commands with and without "+" need different services, so they run in groups. */
 struct command_state {
-    struct helper *helper; /* NULL: the commands have succeeded. */
+    struct helper *helper; /* Of the present group; NULL: none runs. */
+    size_t next;           /* The index of the first command of the next group. */
+    bool is_confined;      /* The present group runs in a sandbox. */
 };
 
 static bool applies(const struct revision *revision)
@@ -23,59 +29,52 @@ static void on_change(void *data)
     prepare_wake(data);
 }
 
-static bool keeps_user(const struct local_unit *unit, const struct unit_file *written)
-{
-    _cleanup_(unit_file_freep) struct unit_file *present = NULL;
-
-    return unit == NULL || unit->file_hash[0] == '\0' ||
-           unit_file_parse(unit->file_text, unit->file_text_size, &present, NULL) < 0 ||
-           helper_unit_keeps_user(present, written);
-}
-
-static int start_commands(struct preparation *p, struct command_state **ret, struct err *err)
+static enum prepare_result start_group(struct preparation *p, struct command_state *state)
 {
     _cleanup_(freep) char *name = prepare_helper_name(HELPER_PREPARE, p->name), *text = NULL, *service = NULL;
-    _cleanup_(unit_file_freep) struct unit_file *written = NULL;
-    int r = prepare_render(p, &text, err);
+    _cleanup_(unit_settings_done) struct unit_settings settings = {0};
+    _cleanup_(strlist_done) struct strlist commands = {0};
+    const enum prepare_result result = settings_get(p, &settings);
 
-    if (r >= 0)
-        r = unit_file_parse(text, strlen(text), &written, err);
-    if (r < 0)
-        return r;
-    service = helper_unit_for_commands(p->name, written, p->assignment.environment,
-                                       keeps_user(agent_find(p->agent, p->name), written));
-    free(text);
-    /* Only the helper of the same revision is adopted. */
-    text = xasprintf("# revision=%s\n%s", p->revision.hash, service);
-    *ret = NEW0(struct command_state);
-    (*ret)->helper = helper_start(p->agent, name, text, &p->tokens, on_change, p);
-    return 0;
+    if (result != PREPARE_DONE)
+        return result;
+    helper_unit_find_commands(settings.file, state->next, &commands);
+    if (commands.count == 0)
+        return prepare_fail(p, "its ExecPrepare= is missing in the written unit");
+    service = helper_unit_for_commands(p->name, settings.file, &commands, p->assignment.environment,
+                                       settings.present == NULL ||
+                                           helper_unit_keeps_user(settings.present, settings.file));
+    /* Only the helper of the same revision and group is adopted. */
+    text =
+        xasprintf("%s# revision=%s command=%zu\n%s", settings.masks, p->revision.hash, state->next, service);
+    state->helper = helper_start(p->agent, name, text, &p->tokens, on_change, p);
+    state->next += commands.count;
+    state->is_confined = !exec_line_is_privileged(commands.items[0]) && sandbox_confines(settings.file);
+    return prepare_wait(p, "running ExecPrepare=");
 }
 
 static enum prepare_result prepare(struct preparation *p, void **data)
 {
     const struct local_unit *unit = agent_find(p->agent, p->name);
     struct command_state *state = *data;
-    struct err err = {0};
 
     if (state == NULL) {
-        int r;
-
         if (unit != NULL &&
             (streq(unit->file_hash, p->revision.hash) || streq(unit->hash, p->revision.hash)) &&
             unit->desired != AGENT_DESIRED_ABSENT)
             return PREPARE_DONE;
-        r = start_commands(p, &state, &err);
-        if (r < 0)
-            return prepare_fail(p, "%s", err_text(&err, r));
-        *data = state;
+        *data = state = NEW0(struct command_state);
     }
     if (state->helper != NULL && state->helper->state == HELPER_UP)
         helper_stop(p->agent, TAKE_PTR(state->helper));
     if (state->helper == NULL)
-        return PREPARE_DONE;
+        return state->next < p->revision.requirements->prepare.commands.count ? start_group(p, state)
+                                                                              : PREPARE_DONE;
     if (state->helper->state == HELPER_FAILED)
-        return prepare_fail(p, "ExecPrepare= failed: %s", state->helper->failure);
+        return prepare_fail(p, "ExecPrepare= failed%s: %s",
+                            state->is_confined ? " in the unit's sandbox (a + before the command lifts it)"
+                                               : "",
+                            state->helper->failure);
     return prepare_wait(p, "running ExecPrepare=");
 }
 

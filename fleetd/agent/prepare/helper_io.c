@@ -15,6 +15,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/file.h"
 #include "fleetd/agent/files/unit_files.h"
 #include "fleetd/agent/prepare/helper.h"
 #include "fleetd/agent/systemd/journal_fields.h"
@@ -44,6 +45,27 @@ static char *read_own(int directory, const char *name)
     return TAKE_PTR(text);
 }
 
+/* A link to /dev/null in the helper's own drop-in directory hides the file of that name. */
+static int set_masks(const char *directory, const char *name, const char *text, bool present, struct err *err)
+{
+    _cleanup_(freep) char *folder = xasprintf("%s/%s.d", directory, name);
+
+    if (present && str_has_prefix(text, HELPER_MASK))
+        file_make_directory(folder);
+    for (; str_has_prefix(text, HELPER_MASK) && strchr(text, '\n') != NULL; text = strchr(text, '\n') + 1) {
+        const char *mask = text + strlen(HELPER_MASK);
+        _cleanup_(freep) char *path = xasprintf("%s/%.*s", folder, (int)strcspn(mask, "\n"), mask);
+
+        if (!present)
+            unlink(path);
+        else if (symlink("/dev/null", path) < 0 && errno != EEXIST)
+            return err_set(err, -errno, "cannot create %s: %s", path, strerror(errno));
+    }
+    if (!present)
+        rmdir(folder);
+    return 0;
+}
+
 int helper_file_write(const char *directory, const char *name, const char *text, const struct strlist *tokens,
                       struct err *err)
 {
@@ -58,7 +80,12 @@ int helper_file_write(const char *directory, const char *name, const char *text,
     old = read_own(fd, name);
     if (old == NULL && faccessat(fd, name, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
         return err_set(err, -EEXIST, "%s/%s exists already", directory, name);
+    helper_file_remove(directory, name);
     r = agent_files_write(fd, name, file, strlen(file), false, err);
+    if (r >= 0)
+        r = set_masks(directory, name, text, true, err);
+    if (r < 0)
+        helper_file_remove(directory, name);
     agent_files_touch(fd);
     return r;
 }
@@ -68,8 +95,10 @@ void helper_file_remove(const char *directory, const char *name)
     _cleanup_(closep) int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     _cleanup_(freep) char *text = fd >= 0 ? read_own(fd, name) : NULL;
 
-    if (text != NULL)
-        unlinkat(fd, name, 0);
+    if (text == NULL)
+        return;
+    set_masks(directory, name, strchr(text, '\n') + 1, false, NULL);
+    unlinkat(fd, name, 0);
 }
 
 void helper_files_scan(const char *directory, helper_file_found *found, void *data)

@@ -9,6 +9,10 @@
 #include "base/err.h"
 #include "base/str.h"
 
+/* The text of a helper may begin with such lines. Each names a drop-in for all services that must not apply
+ * to the helper. */
+#define HELPER_MASK "# mask="
+
 /* 'directory' is a part of systemd's search path. Refuses to replace a file that is no helper's. */
 int helper_file_write(const char *directory, const char *name, const char *text, const struct strlist *tokens,
                       struct err *err);

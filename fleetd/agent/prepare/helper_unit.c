@@ -9,11 +9,15 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/agent/prepare/written_unit.h"
+#include "fleetd/agent/sandbox.h"
+#include "units/exec_line.h"
 #include "units/name.h"
+#include "units/prepare/rules.h"
 #include "units/xfleet.h"
 
-#define USER_NAME_MAX 31 /* systemd's limit for the name of a dynamic user. */
-#define SURGE_SUFFIX  ".surge"
+#define USER_NAME_MAX  31 /* systemd's limit for the name of a dynamic user. */
+#define SURGE_SUFFIX   ".surge"
+#define PREPARE_SUFFIX ".prepare"
 
 static char *prefix_of(const char *unit)
 {
@@ -22,17 +26,31 @@ static char *prefix_of(const char *unit)
     return xstrndup(unit, unit_name_split(unit, &parts) >= 0 ? parts.prefix_size : strlen(unit));
 }
 
-/* The helper has another prefix than the unit, so the specifiers that depend on it are replaced here. */
-static char *serialize_for(const char *unit, const struct unit_file *file)
+static char *as_path(const char *part)
 {
-    _cleanup_(freep) char *text = unit_file_serialize(file, NULL), *prefix = prefix_of(unit),
-                          *path = xstrdup(prefix),
-                          *stem = xstrndup(unit, (size_t)(strrchr(unit, '.') - unit));
-    const char *last = strrchr(prefix, '-') != NULL ? strrchr(prefix, '-') + 1 : prefix;
+    char *path = xstrdup(part);
 
     for (char *c = strchr(path, '-'); c != NULL; c = strchr(c, '-'))
         *c = '/';
-    return written_unit_expand(text, "nNpPjJ", (const char *const[]){unit, stem, prefix, path, last, last});
+    return path;
+}
+
+/* The helper has another prefix than the unit, so the specifiers that depend on it are replaced here. It has
+ * the unit's instance name, unless that is too long, or the unit is no service. */
+static char *serialize_for(const char *kind, const char *unit, const struct unit_file *file)
+{
+    _cleanup_(freep) char *text = unit_file_serialize(file, NULL), *prefix = prefix_of(unit),
+                          *path = as_path(prefix),
+                          *stem = xstrndup(unit, (size_t)(strrchr(unit, '.') - unit)),
+                          *instance = unit_name_instance_of(unit), *instance_path = as_path(instance),
+                          *helper = prepare_helper_name(kind, unit), *own = unit_name_instance_of(helper),
+                          *file_name = xasprintf("/%s", instance[0] != '\0' ? instance_path : path);
+    const char *last = strrchr(prefix, '-') != NULL ? strrchr(prefix, '-') + 1 : prefix;
+    const char *letters = !streq(own, instance) ? "nNpPjJfiI" : instance[0] == '\0' ? "nNpPjJf" : "nNpPjJ";
+
+    return written_unit_expand(
+        text, letters,
+        (const char *const[]){unit, stem, prefix, path, last, last, file_name, instance, instance_path});
 }
 
 static bool is_user_name(const char *name)
@@ -51,17 +69,21 @@ static bool has_implied_user(const struct unit_file *file)
            unit_file_last(file, "Service", "User")[0] == '\0';
 }
 
-/* Adds the defaults that systemd would take from the unit's name. Returns false if the helper gets another
- * dynamic user than the unit. */
-static bool add_identity(struct unit_file *file, const char *unit, const struct unit_file *written)
+/* Whether the helper gets another dynamic user than the unit. */
+static bool has_other_user(const char *unit, const struct unit_file *settings)
 {
     _cleanup_(freep) char *prefix = prefix_of(unit);
 
-    if (!has_implied_user(written))
-        return true;
-    if (is_user_name(prefix))
+    return has_implied_user(settings) && !is_user_name(prefix);
+}
+
+/* Adds the user that systemd would take from the unit's name. It comes after a drop-in's empty User=. */
+static void add_identity(struct unit_file *file, const char *unit, const struct unit_file *settings)
+{
+    _cleanup_(freep) char *prefix = prefix_of(unit);
+
+    if (has_implied_user(settings) && is_user_name(prefix))
         unit_file_add(file, "Service", "User", prefix);
-    return is_user_name(prefix);
 }
 
 /* The unit itself has them in a drop-in. They are defaults, so they come first. */
@@ -74,83 +96,11 @@ static void add_needs(struct unit_file *file, const char *needs)
         unit_file_add(file, "Service", "Environment", lines.items[i]);
 }
 
-static bool is_passed_to_commands(const char *name)
+/* ---- runtime directories ---- */
+
+/* As they are written. */
+static void find_runtime_directories(const struct unit_file *written, struct strlist *ret)
 {
-    static const char *const names[] = {
-        "DynamicUser",
-        "Environment",
-        "EnvironmentFile",
-        "ExecSearchPath",
-        "Group",
-        "ImportCredential",
-        "LoadCredential",
-        "LoadCredentialEncrypted",
-        "NoNewPrivileges",
-        "PassEnvironment",
-        "SetCredential",
-        "SetCredentialEncrypted",
-        "SupplementaryGroups",
-        "SyslogIdentifier",
-        "UMask",
-        "UnsetEnvironment",
-        "User",
-    };
-
-    return STR_INDEX(names, name) >= 0;
-}
-
-/* systemd gives these directories to the service's user. */
-static bool is_directory(const char *name)
-{
-    return str_has_prefix(name, "StateDirectory") || str_has_prefix(name, "CacheDirectory");
-}
-
-char *helper_unit_for_commands(const char *unit, const struct unit_file *written, const char *needs,
-                               bool keeps_user)
-{
-    _cleanup_(unit_file_freep) struct unit_file *file = unit_file_new();
-    const char *directory = unit_file_last(written, "Service", "WorkingDirectory");
-    bool has_directories;
-
-    unit_file_add(file, "Unit", "Description", "Prepare %n");
-    unit_file_add(file, "Unit", "CollectMode", "inactive-or-failed");
-    unit_file_add(file, "Unit", "StartLimitIntervalSec", "0");
-    unit_file_add(file, "Service", "Type", "oneshot");
-    unit_file_add(file, "Service", "RemainAfterExit", "yes"); /* For a fleetd that has missed its end. */
-    unit_file_add(file, "Service", "TimeoutStopSec", "10s");
-    add_needs(file, needs);
-    has_directories = add_identity(file, unit, written) && keeps_user;
-    if (directory[0] != '\0') { /* A command may have to create it. */
-        _cleanup_(freep) char *optional = xasprintf("-%s", directory + (directory[0] == '-'));
-
-        unit_file_add(file, "Service", "WorkingDirectory", optional);
-    }
-    for (size_t i = 0; i < written->count; i++) {
-        const struct unit_option *option = &written->options[i];
-
-        if (streq(option->section, XFLEET_SECTION) && streq(option->name, "ExecPrepare"))
-            unit_file_add(file, "Service", "ExecStart", option->value);
-        else if (streq(option->section, "Service") &&
-                 (is_passed_to_commands(option->name) || (has_directories && is_directory(option->name))))
-            unit_file_add(file, "Service", option->name, option->value);
-    }
-    return serialize_for(unit, file);
-}
-
-static bool is_passed_to_surge(const struct unit_option *option)
-{
-    static const char *const names[] = {
-        "After", "JoinsNamespaceOf", "Requires", "RequiresMountsFor", "Requisite", "Wants", "WantsMountsFor"};
-
-    return streq(option->section, "Service") ||
-           (streq(option->section, "Unit") && STR_INDEX(names, option->name) >= 0);
-}
-
-/* The runtime directories that systemd removes when the unit stops, as they are written. */
-static void find_removed_directories(const struct unit_file *written, struct strlist *ret)
-{
-    if (xfleet_is_true(unit_file_last(written, "Service", "RuntimeDirectoryPreserve")))
-        return;
     for (size_t i = 0; i < written->count; i++) {
         const struct unit_option *option = &written->options[i];
 
@@ -183,8 +133,8 @@ static size_t match_directory(const char *at, const struct strlist *directories)
     return 0;
 }
 
-/* Lets the paths in a value lead to the surge copy's own runtime directories. */
-static char *redirect_paths(const char *value, const struct strlist *directories)
+/* Lets the paths in a value lead to the helper's own runtime directories. */
+static char *redirect_paths(const char *value, const struct strlist *directories, const char *suffix)
 {
     struct strbuf text = {0};
 
@@ -192,53 +142,143 @@ static char *redirect_paths(const char *value, const struct strlist *directories
         const size_t size = match_directory(at, directories);
 
         strbuf_add_bytes(&text, at, size > 0 ? size : 1);
-        strbuf_add(&text, size > 0 ? SURGE_SUFFIX : "");
+        strbuf_add(&text, size > 0 ? suffix : "");
         at += size > 0 ? size : 1;
     }
     return strbuf_take(&text);
 }
 
-/* The unit's restart removes its runtime directories, and two copies cannot share a socket or a PID file. So
- * the surge copy gets its own. It may still write to the unit's, which a configuration file may name. */
-static void add_runtime_directories(struct unit_file *file, const struct strlist *directories)
+/* systemd removes a runtime directory when either service stops, and two copies cannot share a socket or a
+ * PID file. So the helper gets its own. It may still write to the unit's, which a configuration file may
+ * name. */
+static void add_runtime_directories(struct unit_file *file, const struct strlist *directories,
+                                    const char *suffix)
 {
+    /* Otherwise ReadWritePaths= would only give the helper a mount namespace that the unit does not have. */
+    const bool is_read_only = streq(unit_file_last(file, "Service", "ProtectSystem"), "strict") ||
+                              xfleet_is_true(unit_file_last(file, "Service", "DynamicUser")) ||
+                              unit_file_last(file, "Service", "ReadOnlyPaths")[0] != '\0';
+
     if (directories->count > 0)
         unit_file_add(file, "Service", "RuntimeDirectory", "");
     for (size_t i = 0; i < directories->count; i++) {
-        _cleanup_(freep) char *own = xasprintf("\"%s" SURGE_SUFFIX "\"", directories->items[i]),
+        _cleanup_(freep) char *own = xasprintf("\"%s%s\"", directories->items[i], suffix),
                               *shared = xasprintf("\"-%%t/%s\"", directories->items[i]);
 
         unit_file_add(file, "Service", "RuntimeDirectory", own);
-        unit_file_add(file, "Service", "ReadWritePaths", shared);
+        if (is_read_only)
+            unit_file_add(file, "Service", "ReadWritePaths", shared);
     }
 }
 
-char *helper_unit_for_surge(const char *unit, const struct unit_file *written, const char *needs,
+/* ---- ExecPrepare= ---- */
+
+void helper_unit_find_commands(const struct unit_file *settings, size_t first, struct strlist *ret)
+{
+    _cleanup_(strlist_done) struct strlist all = {0};
+
+    for (size_t i = 0; i < settings->count; i++) {
+        const struct unit_option *option = &settings->options[i];
+
+        if (!streq(option->section, XFLEET_SECTION) || !streq(option->name, "ExecPrepare"))
+            continue;
+        if (option->value[0] == '\0')
+            strlist_done(&all);
+        else
+            strlist_add(&all, option->value);
+    }
+    for (size_t i = first;
+         i < all.count && exec_line_is_privileged(all.items[i]) == exec_line_is_privileged(all.items[first]);
+         i++)
+        strlist_add(ret, all.items[i]);
+}
+
+/* systemd gives these directories to the service's user. */
+static bool is_owned_directory(const char *name)
+{
+    return str_has_prefix(name, "StateDirectory") || str_has_prefix(name, "CacheDirectory") ||
+           str_has_prefix(name, "LogsDirectory");
+}
+
+/* The commands and their variables still name the runtime directory of the running revision. The sandbox
+ * cannot, because that directory is missing before the first start. */
+static void add_to_commands(struct unit_file *file, const struct unit_option *option,
+                            const struct strlist *directories)
+{
+    const char *name = option->name, *written = option->value;
+    _cleanup_(freep) char *value = NULL;
+
+    if (streq(name, "WorkingDirectory") && written[0] != '\0') /* A command may have to create it. */
+        value = xasprintf("-%s", written + (written[0] == '-'));
+    else if (str_has_suffix(name, "Paths") || streq(name, "RootDirectory"))
+        value = redirect_paths(written, directories, PREPARE_SUFFIX);
+    if (!streq(name, "RuntimeDirectoryPreserve"))
+        unit_file_add(file, streq(option->section, "Unit") ? "Unit" : "Service", name,
+                      value != NULL ? value : written);
+}
+
+char *helper_unit_for_commands(const char *unit, const struct unit_file *settings,
+                               const struct strlist *commands, const char *needs, bool keeps_user)
+{
+    const enum process_kind kind =
+        exec_line_is_privileged(commands->items[0]) ? PROCESS_PREPARE_LIFTED : PROCESS_PREPARE;
+    const bool has_directories = keeps_user && !has_other_user(unit, settings);
+    _cleanup_(unit_file_freep) struct unit_file *file = unit_file_new();
+    _cleanup_(strlist_done) struct strlist directories = {0};
+
+    find_runtime_directories(settings, &directories);
+    unit_file_add(file, "Unit", "Description", "Prepare %n");
+    unit_file_add(file, "Unit", "CollectMode", "inactive-or-failed");
+    unit_file_add(file, "Unit", "StartLimitIntervalSec", "0");
+    unit_file_add(file, "Service", "Type", "oneshot");
+    unit_file_add(file, "Service", "RemainAfterExit", "yes"); /* For a fleetd that has missed its end. */
+    unit_file_add(file, "Service", "TimeoutStopSec", "10s");
+    add_needs(file, needs);
+    for (size_t i = 0; i < settings->count; i++) {
+        const struct unit_option *option = &settings->options[i];
+
+        if (sandbox_inherits(kind, settings, option) &&
+            (has_directories || !is_owned_directory(option->name)))
+            add_to_commands(file, option, &directories);
+    }
+    add_identity(file, unit, settings);
+    add_runtime_directories(file, &directories, PREPARE_SUFFIX);
+    for (size_t i = 0; i < commands->count; i++)
+        unit_file_add(file, "Service", "ExecStart", commands->items[i]);
+    return serialize_for(HELPER_PREPARE, unit, file);
+}
+
+/* ---- the surge copy ---- */
+
+char *helper_unit_for_surge(const char *unit, const struct unit_file *settings, const char *needs,
                             const struct unit_file *variables)
 {
     _cleanup_(unit_file_freep) struct unit_file *file = unit_file_new();
     _cleanup_(strlist_done) struct strlist directories = {0};
 
-    find_removed_directories(written, &directories);
+    if (!xfleet_is_true(unit_file_last(settings, "Service", "RuntimeDirectoryPreserve")))
+        find_runtime_directories(settings, &directories);
     unit_file_add(file, "Unit", "Description", "Surge copy of %n");
     unit_file_add(file, "Unit", "CollectMode", "inactive-or-failed");
     unit_file_add(file, "Unit", "StartLimitIntervalSec", "0");
     add_needs(file, needs);
-    add_identity(file, unit, written);
-    for (size_t i = 0; i < written->count; i++) {
-        const struct unit_option *option = &written->options[i];
-        _cleanup_(freep) char *value = redirect_paths(option->value, &directories);
+    for (size_t i = 0; i < settings->count; i++) {
+        const struct unit_option *option = &settings->options[i];
+        _cleanup_(freep) char *value = redirect_paths(option->value, &directories, SURGE_SUFFIX);
 
-        if (is_passed_to_surge(option))
+        if (sandbox_inherits(PROCESS_SURGE, settings, option))
             unit_file_add(file, option->section, option->name, value);
     }
+    add_identity(file, unit, settings);
     for (size_t i = 0; variables != NULL && i < variables->count; i++)
         unit_file_add(file, "Service", variables->options[i].name, variables->options[i].value);
     unit_file_add(file, "Service", "Restart", "no");
     unit_file_add(file, "Service", "RestartForceExitStatus", "");
-    add_runtime_directories(file, &directories);
-    return serialize_for(unit, file);
+    add_runtime_directories(file, &directories, SURGE_SUFFIX);
+    return serialize_for(HELPER_SURGE, unit, file);
 }
+
+/* ---- a change of the user ---- */
 
 bool helper_unit_keeps_user(const struct unit_file *before, const struct unit_file *after)
 {
@@ -255,9 +295,8 @@ bool helper_unit_surge_takes_directories(const char *unit, const struct unit_fil
 {
     static const char *const names[] = {"RuntimeDirectory", "StateDirectory", "CacheDirectory",
                                         "LogsDirectory"};
-    _cleanup_(freep) char *prefix = prefix_of(unit);
 
-    if (helper_unit_keeps_user(before, after) && (!has_implied_user(after) || is_user_name(prefix)))
+    if (helper_unit_keeps_user(before, after) && !has_other_user(unit, after))
         return false;
     for (size_t i = 0; i < ARRAY_SIZE(names); i++)
         if (unit_file_last(before, "Service", names[i])[0] != '\0' &&

@@ -1,19 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The unit file of a helper (helper.h), derived from the written unit of the unit that it serves.
- * 'needs' has the variables of its Needs=, a line for each, or is NULL. Pure. */
+/* The unit file of a helper (helper.h), derived from the settings of the unit that it serves (settings.h).
+ * sandbox.h decides which of them it gets. 'needs' has the variables of its Needs=, a line for each, or is
+ * NULL. Pure. */
 #pragma once
 
+#include "base/str.h"
 #include "units/file.h"
 
-/* A service that runs the ExecPrepare= commands with the unit's user, environment and credentials. It has no
- * other setting of the unit: the running revision must not notice it. So it gets the state and cache
- * directories only with 'keeps_user'. The caller owns the text. */
-char *helper_unit_for_commands(const char *unit, const struct unit_file *written, const char *needs,
-                               bool keeps_user);
+/* The commands of ExecPrepare= from the index 'first' on, as long as all of them have a "+", or none. */
+void helper_unit_find_commands(const struct unit_file *settings, size_t first, struct strlist *ret);
+
+/* A service that runs these commands, at least one. The running revision must not notice it. So it has its
+ * own runtime directories, and gets the unit's other directories only with 'keeps_user'. The caller owns the
+ * text. */
+char *helper_unit_for_commands(const char *unit, const struct unit_file *settings,
+                               const struct strlist *commands, const char *needs, bool keeps_user);
 
 /* A second service like the unit, with the further options 'variables'. It is never restarted, and starts or
  * stops no other unit except those that it requires. The caller owns the text. */
-char *helper_unit_for_surge(const char *unit, const struct unit_file *written, const char *needs,
+char *helper_unit_for_surge(const char *unit, const struct unit_file *settings, const char *needs,
                             const struct unit_file *variables);
 
 /* Whether both unit files run as the same user and group. */

@@ -29,6 +29,13 @@ enum prepare_result {
     PREPARE_FAILED,
 };
 
+/* The drop-ins with which systemd has loaded the unit (settings.h). */
+struct dropin_query {
+    uint64_t call; /* The tag of the call under way; 0: none. */
+    bool is_answered;
+    struct strlist paths;
+};
+
 /* Steps read the first four fields. The rest belongs to phase.c. */
 struct preparation {
     struct agent *agent;
@@ -56,6 +63,7 @@ struct preparation {
     char *failure;                    /* Of the last attempt, until one succeeds; NULL: none. */
     char *text;                       /* The written unit, when all steps are done. */
     char digest[QUADLET_DIGEST_SIZE]; /* Of the image's tag, while the leader is to record it; or "". */
+    struct dropin_query dropins;
     bool woken;
     bool unlimited;       /* The deadline does not count at present. */
     uint64_t deadline_ms; /* Of the attempt; after a failure, when the next one begins. */

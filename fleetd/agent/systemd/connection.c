@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/str.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
+#include "fleetd/agent/prepare/settings.h"
 #include "fleetd/agent/systemd/call.h"
 #include "fleetd/agent/systemd/signals.h"
 
@@ -68,6 +69,7 @@ void agent_detach(struct agent *agent)
     systemd_calls_drop(agent);
     systemd_runs_drop(agent);
     helpers_connection_lost(agent);
+    settings_connection_lost(agent);
     free(TAKE_PTR(agent->owner));
     agent->sd = NULL;
     agent->reloading = false;

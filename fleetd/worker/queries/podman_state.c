@@ -29,6 +29,7 @@ bool script_confirms(struct podman_asker *asker, const char *script, const char 
     const struct unit_order order = {.units = &unit,
                                      .unit_count = 1,
                                      .command = &argv,
+                                     .kind = PROCESS_QUERY,
                                      .until_ms = asker->until_ms,
                                      .cancel_fd = asker->cancel_fd};
 

@@ -15,6 +15,7 @@
 
 #include "base/err.h"
 #include "base/str.h"
+#include "fleetd/agent/sandbox.h"
 #include "protocol/fleet.pb-c.h"
 
 struct unit_order {
@@ -29,6 +30,8 @@ struct unit_order {
      * 'before' waits for its end. NULL: none. */
     const struct strlist *command;
     const char *before;
+    enum process_kind kind; /* Of the command. */
+    const int *error_fd;    /* Gets its standard error; NULL: the journal does. */
 };
 
 /* *ret is an object that the caller owns: {NAME: {"error":"..."}, ...}. A unit without an error was handled.

@@ -5,6 +5,7 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <sys/stat.h>
 
@@ -89,7 +90,7 @@ json_t *unit_state_find(sd_bus *bus, const Fleet__HostRequest *request, int canc
     return found;
 }
 
-/* The unit's user owns the outer directory, and could replace a part of the inner one's path by a link. */
+/* Such a directory goes with the outer one. */
 static bool is_inside_another(const Fleet__HostRequest *request, const char *name)
 {
     for (size_t i = 0; i < request->n_state_directories; i++)
@@ -99,37 +100,12 @@ static bool is_inside_another(const Fleet__HostRequest *request, const char *nam
     return false;
 }
 
-/* The scripts get the names of state directories. They have no "${" or "$$", which systemd would replace. */
-#define FOR_EACH_PATH(body)                                            \
-    "for name; do\n"                                                   \
-    "public=" STATE_ROOT "$name private=" STATE_PRIVATE_ROOT "$name\n" \
-    "for path in \"$public\" \"$private\"; do\n"                       \
-    "real=$(readlink -m \"$path\")\n" body "done; done"
-
-/* What is mounted below a state directory is not the unit's. rm does not notice a bind mount. */
-static const char no_mounts_script[] =
-    FOR_EACH_PATH("! findmnt --list -n -o TARGET | grep -F \"$real/\" || exit\n");
-
-/* An administrator may have made the directory a mount point, or a link to another disk: that stays, and is
- * emptied. systemd's link to the private directory goes. So does a link of another user, which may lead
- * anywhere. */
-static const char delete_script[] =
-    FOR_EACH_PATH("if [ \"$path\" = \"$public\" ] && [ \"$real\" = \"$(readlink -m \"$private\")\" ]; then\n"
-                  "    rm -f \"$path\"\n"
-                  "elif [ -L \"$path\" ] && [ -z \"$(find \"$path\" -prune -uid 0)\" ]; then\n"
-                  "    rm -f \"$path\"\n"
-                  "elif [ -L \"$path\" ] || mountpoint -q \"$path\"; then\n"
-                  "    cd \"$path\" && find . -xdev -mindepth 1 ! -path ./lost+found -delete\n"
-                  "else\n"
-                  "    rm -rf --one-file-system \"$path\"\n"
-                  "fi || exit\n");
-
-static int make_command(const Fleet__HostRequest *request, const char *script, struct strlist *argv,
+/* A valid name has no "$", which systemd would replace. */
+static int make_command(const Fleet__HostRequest *request, const char *verb, struct strlist *argv,
                         struct err *err)
 {
-    strlist_add_split(argv, "/bin/sh -c", ' ');
-    strlist_add(argv, script);
-    strlist_add(argv, "clean");
+    strlist_add(argv, LIBEXEC_DIR "/fleet-clean");
+    strlist_add(argv, verb);
     for (size_t i = 0; i < request->n_state_directories; i++) {
         const char *name = request->state_directories[i];
 
@@ -155,28 +131,50 @@ static int check_stopped(sd_bus *bus, const char *unit, struct err *err)
                : err_set(err, -EBUSY, "the unit is still %s there", state);
 }
 
+/* The command has ended, so its message is in the pipe. */
+static int explain_failure(int pipe, const char *unit, const char *error, struct err *err)
+{
+    char text[ERR_TEXT_MAX];
+    const ssize_t size = read(pipe, text, sizeof text - 1);
+
+    if (size <= 0)
+        return err_set(err, -EIO, "%s (see journalctl -u %s there)", error, unit);
+    text[size - (text[size - 1] == '\n')] = '\0';
+    for (char *c = text; *c != '\0'; c++) /* The service's user has chosen the names of the files. */
+        *c = (char)(*c >= ' ' && *c < 0x7f ? *c : '?');
+    return err_set(err, -EIO, "%s", text);
+}
+
 /* Runs a command in a temporary service, before which the unit does not start. */
-static int run_command(sd_bus *bus, const Fleet__HostRequest *request, const struct strlist *argv,
-                       size_t number, int cancel_fd, struct err *err)
+static int run_command(sd_bus *bus, const Fleet__HostRequest *request, enum process_kind kind,
+                       const struct strlist *argv, size_t number, int cancel_fd, struct err *err)
 {
     _cleanup_(freep) char *name =
         xasprintf("fleetd-clean-%" PRIu64 "-%" PRIu64 "-%zu.service", now_ms(), request->id, number);
     _cleanup_(http_json_decrefp) json_t *answers = NULL;
+    _cleanup_(closep) int reader = -1, writer = -1;
     const struct unit_order order = {.units = &name,
                                      .unit_count = 1,
                                      .command = argv,
                                      .before = request->unit,
+                                     .kind = kind,
+                                     .error_fd = kind == PROCESS_CLEAN ? &writer : NULL,
                                      .until_ms = now_ms() + API_ORDER_WAIT_MS_MAX,
                                      .cancel_fd = cancel_fd};
     const char *error;
-    int r = check_stopped(bus, request->unit, err);
+    int ends[2], r;
 
+    if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) < 0)
+        return err_set(err, -errno, "cannot create a pipe: %s", strerror(errno));
+    reader = ends[0];
+    writer = ends[1];
+    r = check_stopped(bus, request->unit, err);
     if (r >= 0)
         r = unit_order_run(bus, &order, &answers, err);
     if (r < 0)
         return r;
     error = json_string_value(json_object_get(json_object_get(answers, name), "error"));
-    return error != NULL ? err_set(err, -EIO, "%s (see journalctl -u %s there)", error, name) : 0;
+    return error != NULL ? explain_failure(reader, name, error, err) : 0;
 }
 
 /* Without --force, Podman refuses a volume that another container uses. */
@@ -192,23 +190,22 @@ static int delete_volume(sd_bus *bus, const Fleet__HostRequest *request, size_t 
     strlist_add_split(&argv, "/bin/sh -c", ' ');
     strlist_add(&argv, "podman volume exists \"$0\"; test $? = 1 || exec podman volume rm \"$0\"");
     strlist_add(&argv, name);
-    r = run_command(bus, request, &argv, 1 + index, cancel_fd, err);
+    r = run_command(bus, request, PROCESS_QUERY, &argv, 1 + index, cancel_fd, err);
     return r < 0 ? err_prefix(err, r, "cannot remove the volume %s", name) : 0;
 }
 
 int unit_state_delete(sd_bus *bus, const Fleet__HostRequest *request, int cancel_fd, struct err *err)
 {
     _cleanup_(strlist_done) struct strlist check = {0}, argv = {0};
-    int r = make_command(request, delete_script, &argv, err);
+    int r = make_command(request, "delete", &argv, err);
 
     if (r >= 0)
-        r = make_command(request, no_mounts_script, &check, err);
+        r = make_command(request, "check", &check, err);
     if (r >= 0)
-        r = run_command(bus, request, &check, 1 + request->n_state_directories, cancel_fd, err);
-    if (r == -EIO)
-        return err_prefix(err, r, "cannot rule out a mount below its state directory (findmnt lists them)");
+        r = run_command(bus, request, PROCESS_CLEAN, &check, 1 + request->n_state_directories, cancel_fd,
+                        err);
     for (size_t i = 0; i < request->n_state_directories && r >= 0; i++)
         if (volume_of(request->state_directories[i]) != NULL)
             r = delete_volume(bus, request, i, cancel_fd, err);
-    return r < 0 ? r : run_command(bus, request, &argv, 0, cancel_fd, err);
+    return r < 0 ? r : run_command(bus, request, PROCESS_CLEAN, &argv, 0, cancel_fd, err);
 }

@@ -14,5 +14,5 @@
 json_t *unit_state_find(sd_bus *bus, const Fleet__HostRequest *request, int cancel_fd);
 
 /* Deletes the request's directories, unless its unit runs here. fleetd's sandbox cannot, so a temporary
- * service does it. That also works for a unit that systemd no longer has. */
+ * service runs fleet-clean. That also works for a unit that systemd no longer has. */
 int unit_state_delete(sd_bus *bus, const Fleet__HostRequest *request, int cancel_fd, struct err *err);

@@ -117,6 +117,8 @@ class Cluster:
             host.install(build / "fleetd/fleet-job-done", f"{helpers_directory(build)}/fleet-job-done")
         if (build / "fleetd/fleet-health").exists():  # Versions before 2.9 have none.
             host.install(build / "fleetd/fleet-health", f"{helpers_directory(build)}/fleet-health")
+        if (build / "fleetd/fleet-clean").exists():  # Versions before 2.11 have none.
+            host.install(build / "fleetd/fleet-clean", f"{helpers_directory(build)}/fleet-clean")
         if (build / "fleetd/fleet-pipe").exists():  # Versions before 2.8 have none.
             host.install(build / "fleetd/fleet-pipe", "/usr/libexec/fleet-pipe")
             for name in ("fleet-pipe@.service", "fleet-pipe-once@.service"):

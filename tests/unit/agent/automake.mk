@@ -2,6 +2,7 @@ UNIT_TESTS += \
 	tests/unit/agent/test-containers \
 	tests/unit/agent/test-edited-files \
 	tests/unit/agent/test-files \
+	tests/unit/agent/test-host-dropins \
 	tests/unit/agent/test-lease \
 	tests/unit/agent/test-plan \
 	tests/unit/agent/test-ports \

@@ -12,6 +12,7 @@
 #include <cmocka.h>
 
 #include "base/alloc.h"
+#include "fleetd/agent/ports/listener.h"
 #include "fleetd/agent/ports/port_map.h"
 #include "fleetd/agent/ports/port_pool.h"
 #include "fleetd/agent/ports/port_probe.h"
@@ -82,9 +83,9 @@ static void the_probe_sees_bound_and_listening_sockets(void **state)
     const unsigned port = bind_any(tcp);
 
     assert_false(port_is_free(port)); /* As the source port of a connection. */
-    assert_false(port_has_listener(port));
+    assert_int_equal(port_listener(port, NULL), LISTENER_NONE);
     assert_int_equal(listen(tcp, 1), 0);
-    assert_true(port_has_listener(port));
+    assert_int_equal(port_listener(port, NULL), LISTENER_OWN);
     assert_false(port_is_free(bind_any(udp)));
 }
 

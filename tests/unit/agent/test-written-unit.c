@@ -12,6 +12,7 @@
 #include "base/alloc.h"
 #include "fleetd/agent/prepare/helper_unit.h"
 #include "fleetd/agent/prepare/written_unit.h"
+#include "fleetd/agent/sandbox.h"
 
 #define STORED "[Service]\nExecStart=%Y/web 100%%Y %i\nEnvironment=A=own\n"
 
@@ -92,26 +93,97 @@ static void bad_additions_are_refused(void **state)
     "RuntimeDirectory=web\nStandardOutput=truncate:/log\nWorkingDirectory=/srv\n[Install]\nWantedBy=x" \
     "\n[X-Fleet]\nExecPrepare=/pull %n %i %j\nExecPrepare=-/check\n"
 
+/* The service for the group of commands that begins with 'first'. */
+static char *commands_of(const char *unit, const struct unit_file *file, size_t first, bool keeps_user)
+{
+    _cleanup_(strlist_done) struct strlist commands = {0};
+
+    helper_unit_find_commands(file, first, &commands);
+    return helper_unit_for_commands(unit, file, &commands, NULL, keeps_user);
+}
+
 static void commands_get_the_identity_and_nothing_that_the_old_revision_uses(void **state)
 {
     _cleanup_(unit_file_freep) struct unit_file *file = parse(SERVICE);
-    _cleanup_(freep) char *text = helper_unit_for_commands("my-web@1.service", file, NULL, true);
+    _cleanup_(freep) char *text = commands_of("my-web@1.service", file, 0, true);
 
-    assert_non_null(strstr(text,
-                           "User=my-web\nWorkingDirectory=-/srv\nDynamicUser=yes\nEnvironment=A=my-web\n"
-                           "StateDirectory=web\nExecStart=/pull my-web@1.service %i web\n"
-                           "ExecStart=-/check\n"));
-    assert_null(strstr(text, "RuntimeDirectory"));
+    assert_non_null(strstr(text, "DynamicUser=yes\nEnvironment=A=my-web\nStateDirectory=web\n"));
+    assert_non_null(strstr(
+        text, "WorkingDirectory=-/srv\nUser=my-web\nRuntimeDirectory=\nRuntimeDirectory=\"web.prepare\"\n"));
+    assert_non_null(strstr(text, "ExecStart=/pull my-web@1.service %i web\nExecStart=-/check\n"));
+    assert_null(strstr(text, "ExecStart=/web"));
     assert_null(strstr(text, "truncate"));
     assert_null(strstr(text, "WantedBy"));
+}
+
+static void commands_get_every_option_of_the_sandbox_unless_they_have_a_plus(void **state)
+{
+    static const struct {
+        const char *section, *line;
+        bool confined, lifted;
+    } cases[] = {
+        {"Service", "CapabilityBoundingSet=", true, false},
+        {"Service", "ProtectionOfTheFuture=yes", true, false},
+        {"Service", "ExecPaths=/usr", true, false},
+        {"Service", "RootDirectory=/jail", true, false},
+        {"Service", "RootDirectory=/jail\nRootDirectoryStartOnly=yes", false, false},
+        {"Service", "IPAddressDeny=any", true, false},
+        {"Service", "MemoryMax=1G", true, false},
+        {"Unit", "JoinsNamespaceOf=vpn.service", true, false},
+        {"Socket", "ProtectSystem=strict", true, false},
+        {"Socket", "User=a", true, true},
+        {"Service", "LoadCredential=a:/b", true, true},
+        {"Service", "LogsDirectory=a", true, true},
+        {"Socket", "ListenStream=80", false, false},
+        {"Unit", "Requires=db.service", false, false},
+        {"Service", "ExecStopPost=/stop", false, false},
+        {"Service", "PIDFile=/run/a.pid", false, false},
+        {"Service", "SuccessExitStatus=1", false, false},
+        {"Service", "FailureAction=reboot", false, false},
+        {"Service", "KillMode=none", false, false},
+        {"Service", "RuntimeDirectoryPreserve=yes", false, false},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(freep) char *text = xasprintf(
+            "[%s]\n%s\n[X-Fleet]\nExecPrepare=+/a ; /b\nExecPrepare=-+/c\n", cases[i].section, cases[i].line);
+        _cleanup_(unit_file_freep) struct unit_file *file = parse(text);
+        _cleanup_(freep) char *confined = commands_of("a.service", file, 0, true),
+                              *lifted = commands_of("a.service", file, 1, true);
+
+        if ((strstr(confined, cases[i].line) != NULL) != cases[i].confined ||
+            (strstr(lifted, cases[i].line) != NULL) != cases[i].lifted)
+            fail_msg("%s:\n%s\n%s", cases[i].line, confined, lifted);
+        assert_true(str_has_suffix(confined, "\nExecStart=+/a ; /b\n"));
+        assert_true(str_has_suffix(lifted, "\nExecStart=-+/c\n") && strstr(lifted, "/a ;") == NULL);
+    }
+}
+
+static void a_helper_without_the_instance_name_gets_its_value(void **state)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file =
+        parse("[Service]\nUser=%i\n[X-Fleet]\nExecPrepare=/a\n");
+    _cleanup_(freep) char *name = xasprintf("%0240d@web.service", 0),
+                          *text = commands_of(name, file, 0, true);
+
+    assert_non_null(strstr(text, "User=web\n"));
+}
+
+static void roots_podman_reads_no_file_of_another_users_service(void **state)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = parse("[Service]\nEnvironmentFile=/srv/env\n");
+
+    assert_true(sandbox_inherits(PROCESS_PODMAN, file, &file->options[0]));
+    unit_file_add(file, "Service", "User", "daemon");
+    assert_false(sandbox_inherits(PROCESS_PODMAN, file, &file->options[0]));
 }
 
 static void another_user_gets_no_state_directory(void **state)
 {
     _cleanup_(unit_file_freep) struct unit_file *file = parse(SERVICE),
                                                 *other = parse(SERVICE "[Service]\nUser=other\n");
-    _cleanup_(freep) char *changed = helper_unit_for_commands("web.service", file, NULL, false),
-                          *unnamed = helper_unit_for_commands("web.v2.service", file, NULL, true);
+    _cleanup_(freep) char *changed = commands_of("web.service", file, 0, false),
+                          *unnamed = commands_of("web.v2.service", file, 0, true);
 
     assert_true(helper_unit_keeps_user(file, file));
     assert_false(helper_unit_keeps_user(file, other));
@@ -127,6 +199,9 @@ int main(void)
         cmocka_unit_test(the_header_names_the_revision_until_the_file_is_edited),
         cmocka_unit_test(bad_additions_are_refused),
         cmocka_unit_test(commands_get_the_identity_and_nothing_that_the_old_revision_uses),
+        cmocka_unit_test(commands_get_every_option_of_the_sandbox_unless_they_have_a_plus),
+        cmocka_unit_test(a_helper_without_the_instance_name_gets_its_value),
+        cmocka_unit_test(roots_podman_reads_no_file_of_another_users_service),
         cmocka_unit_test(another_user_gets_no_state_directory),
     };
 

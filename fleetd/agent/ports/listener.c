@@ -1,0 +1,196 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/ports/listener.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/inet_diag.h>
+#include <linux/magic.h>
+#include <linux/rtnetlink.h>
+#include <linux/sock_diag.h>
+#include <netinet/in.h>
+#include <stdint.h>
+#include <sys/socket.h>
+#include <sys/vfs.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/str.h"
+
+#define TCP_LISTEN_STATE 0x0a
+#define ROOT_GROUP_ID    1 /* Old kernels name it for all sockets if the controller net_cls is in use. */
+#define GROUP_DEPTH_MAX  16
+#define REPLY_SIZE       32768
+
+struct listening {
+    uid_t uid;
+    uint64_t group; /* The inode of its control group; 0: unknown. */
+};
+
+struct listenings {
+    struct listening *items;
+    size_t count, capacity;
+};
+
+static void add(struct listenings *found, uid_t uid, uint64_t group)
+{
+    GROW(found->items, found->capacity, found->count + 1);
+    found->items[found->count++] = (struct listening){uid, group};
+}
+
+/* ---- sockets ---- */
+
+static void add_reply(struct nlmsghdr *header, unsigned port, struct listenings *found)
+{
+    struct inet_diag_msg *reply = NLMSG_DATA(header);
+    int left = (int)(header->nlmsg_len - NLMSG_LENGTH(sizeof *reply));
+    uint64_t group = 0;
+
+    for (struct rtattr *item = (struct rtattr *)(reply + 1); RTA_OK(item, left); item = RTA_NEXT(item, left))
+        if (item->rta_type == INET_DIAG_CGROUP_ID && RTA_PAYLOAD(item) == sizeof group)
+            memcpy(&group, RTA_DATA(item), sizeof group);
+    if (ntohs(reply->id.idiag_sport) == port)
+        add(found, reply->idiag_uid, group != ROOT_GROUP_ID ? group : 0);
+}
+
+/* sock_diag(7). */
+static bool ask_kernel(uint8_t family, unsigned port, struct listenings *found)
+{
+    const struct {
+        struct nlmsghdr header;
+        struct inet_diag_req_v2 body;
+    } query = {
+        {.nlmsg_len = sizeof query,
+         .nlmsg_type = SOCK_DIAG_BY_FAMILY,
+         .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP},
+        {.sdiag_family = family,
+         .sdiag_protocol = IPPROTO_TCP,
+         .idiag_states = 1u << TCP_LISTEN_STATE,
+         .id.idiag_sport = htons((uint16_t)port)},
+    };
+    _cleanup_(closep) int fd = socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
+    _cleanup_(freep) struct nlmsghdr *buffer = xmalloc(REPLY_SIZE);
+    ssize_t size;
+
+    if (fd < 0 || send(fd, &query, sizeof query, 0) < 0)
+        return false;
+    while ((size = recv(fd, buffer, REPLY_SIZE, MSG_DONTWAIT)) > 0)
+        for (struct nlmsghdr *header = buffer; NLMSG_OK(header, (size_t)size);
+             header = NLMSG_NEXT(header, size)) {
+            if (header->nlmsg_type != SOCK_DIAG_BY_FAMILY) /* The end, or an error. Both begin with a code. */
+                return *(const int *)NLMSG_DATA(header) == 0;
+            add_reply(header, port, found);
+        }
+    return false;
+}
+
+/* For a sandbox without AF_NETLINK. A line is "N: ADDRESS:PORT ADDRESS:PORT STATE QUEUES TIMER RETRIES UID
+ * ...". Listening sockets come first, so the many connections of a busy host are not read. */
+static bool read_table(const char *path, unsigned port, struct listenings *found)
+{
+    _cleanup_(fclosep) FILE *table = fopen(path, "re");
+    char line[512], local[8], state[4], uid[12];
+
+    if (table == NULL || fgets(line, sizeof line, table) == NULL)
+        return false;
+    while (fgets(line, sizeof line, table) != NULL &&
+           sscanf(line, "%*s %*[^:]:%4s %*s %2s %*s %*s %*s %11s", local, state, uid) == 3 &&
+           strtoul(state, NULL, 16) == TCP_LISTEN_STATE)
+        if (strtoul(local, NULL, 16) == port)
+            add(found, (uid_t)strtoul(uid, NULL, 10), 0);
+    return true;
+}
+
+/* ---- control groups ---- */
+
+struct group_search {
+    const char *service;
+    uint64_t group;
+    bool has_service; /* The service's group was seen. */
+};
+
+static bool is_container(const char *name)
+{
+    return (str_has_prefix(name, "libpod") || str_has_prefix(name, "docker")) &&
+           !str_has_suffix(name, ".service") && !str_has_suffix(name, ".slice");
+}
+
+/* Whether the group is below 'name', and part of the service or of a container. Outside of these only slices
+ * are searched, in which only root can make a group. */
+static bool search_below(int parent, const char *name, bool is_inside, unsigned depth,
+                         struct group_search *search)
+{
+    const int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    _cleanup_(closedirp) DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
+    const struct dirent *entry;
+
+    while (dir != NULL && depth < GROUP_DEPTH_MAX && (entry = readdir(dir)) != NULL) {
+        const char *child = entry->d_name;
+        /* systemd puts "_" before a name that could be one of the kernel's. */
+        const bool is_service = streq(child + (child[0] == '_'), search->service),
+                   counts = is_inside || is_service || is_container(child);
+
+        if (entry->d_type != DT_DIR || streq(child, ".") || streq(child, ".."))
+            continue;
+        search->has_service = search->has_service || is_service;
+        if ((counts && entry->d_ino == search->group) || ((counts || str_has_suffix(child, ".slice")) &&
+                                                          search_below(fd, child, counts, depth + 1, search)))
+            return true;
+    }
+    return false;
+}
+
+static const char *hierarchy(void)
+{
+    struct statfs st;
+
+    return statfs("/sys/fs/cgroup", &st) == 0 && st.f_type == CGROUP2_SUPER_MAGIC ? "/sys/fs/cgroup"
+                                                                                  : "/sys/fs/cgroup/unified";
+}
+
+/* Returns NULL if the sandbox hides it. */
+static char *own_service(void)
+{
+    _cleanup_(fclosep) FILE *file = fopen("/proc/self/cgroup", "re");
+    _cleanup_(strlist_done) struct strlist parts = {0};
+    char line[1024];
+
+    while (file != NULL && fgets(line, sizeof line, file) != NULL)
+        if (str_has_prefix(line, "0::")) {
+            line[strcspn(line, "\n")] = '\0';
+            strlist_add_split(&parts, line, '/');
+        }
+    for (size_t i = 0; i < parts.count; i++)
+        if (str_has_suffix(parts.items[i], ".service"))
+            return xstrdup(parts.items[i] + (parts.items[i][0] == '_'));
+    return NULL;
+}
+
+static bool is_strangers(const struct listening *listening, const char *service)
+{
+    struct group_search search = {.service = service, .group = listening->group};
+
+    if (listening->uid == 0 ||
+        (search.group != 0 && service != NULL && search_below(AT_FDCWD, hierarchy(), false, 0, &search)))
+        return false;
+    /* Without the group, the user decides. A service of root's may have become any user. */
+    return search.has_service || (geteuid() != 0 && listening->uid != geteuid());
+}
+
+enum listener port_listener(unsigned port, const char *service)
+{
+    _cleanup_(freep) char *own = service == NULL ? own_service() : NULL;
+    struct listenings found = {0};
+    const bool is_known = ask_kernel(AF_INET, port, &found) || read_table("/proc/self/net/tcp", port, &found);
+    enum listener result;
+
+    if (!ask_kernel(AF_INET6, port, &found))
+        read_table("/proc/self/net/tcp6", port, &found);
+    result = found.count == 0 && is_known ? LISTENER_NONE : LISTENER_OWN;
+    for (size_t i = 0; i < found.count && result == LISTENER_OWN; i++)
+        if (is_strangers(&found.items[i], service != NULL ? service : own))
+            result = LISTENER_STRANGER;
+    free(found.items);
+    return result;
+}

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds out whose socket listens on a TCP port. A dynamic port is in a public file before the service binds
+ * it, so any user of the host can be faster. No packet is sent. The health checker uses this, too. */
+#pragma once
+
+enum listener {
+    LISTENER_NONE,
+    LISTENER_OWN, /* Also if that cannot be found out. */
+    LISTENER_STRANGER,
+};
+
+/* A socket is the service's own if a process of its control group has made it. So is one of root or of a
+ * container, because systemd and container engines listen for a service. One stranger's socket, at any
+ * address, decides. 'service' NULL: the caller's own service. */
+enum listener port_listener(unsigned port, const char *service);

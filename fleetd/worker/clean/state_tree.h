@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Deletes a state directory as root, although the service's user may own parts of its path, and may change
+ * them meanwhile. The path is walked by descriptors. A link is followed only
+ * if root owns it, and only root can write to the directories above it. */
+#pragma once
+
+#include <stdbool.h>
+
+#include "base/err.h"
+
+/* Deletes ROOT/NAME, and ROOT/private/NAME of DynamicUser=. A mount point, or the target of root's link, is
+ * emptied and stays. Refuses any other link on the way, and a mount below the directory. With 'only_check',
+ * it deletes nothing. 'root' itself is trusted. */
+int state_tree_delete(const char *root, const char *name, bool only_check, struct err *err);
