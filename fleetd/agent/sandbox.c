@@ -140,9 +140,12 @@ bool sandbox_confines(const struct unit_file *settings)
     return xfleet_is_true(unit_file_last(settings, "Service", "DynamicUser"));
 }
 
-bool sandbox_leaves_group(const struct unit_file *settings)
+bool sandbox_has_outside_sockets(const struct unit_file *settings)
 {
-    return unit_file_last(settings, "Service", "PAMName")[0] != '\0';
+    const char *stored = unit_file_last(settings, "Service", "FileDescriptorStoreMax");
+
+    return unit_file_last(settings, "Service", "PAMName")[0] != '\0' ||
+           (stored[0] != '\0' && !streq(stored, "0"));
 }
 
 /* A user's systemd has no privileges to take away, and would fail in the attempt. */

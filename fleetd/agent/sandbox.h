@@ -32,8 +32,9 @@ bool sandbox_inherits(enum process_kind kind, const struct unit_file *settings,
 /* Whether a "+" before a command of ExecPrepare= lifts more than the user. */
 bool sandbox_confines(const struct unit_file *settings);
 
-/* Whether the service's processes leave its control group, for that of a login session. */
-bool sandbox_leaves_group(const struct unit_file *settings);
+/* Whether the service may have sockets of another control group: of its login session, or of its previous
+ * run. */
+bool sandbox_has_outside_sockets(const struct unit_file *settings);
 
 /* The limits of a process that has none of the unit's settings: as lines of [Service], or as properties of a
  * transient service. 'writable' is a word in systemd's syntax, the only directory that the process writes. */

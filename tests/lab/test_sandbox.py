@@ -282,10 +282,10 @@ def test_a_strangers_socket_is_not_the_surge_copys(cluster: Cluster) -> None:
 
 @lab_test(long=True)
 def test_a_strangers_socket_passes_no_health_check(cluster: Cluster) -> None:
-    """The second checker cannot ask the kernel for control groups, so the user decides."""
+    """The last checker cannot ask the kernel for control groups, so the user decides."""
     host = set_up(cluster)
     check = ["Announce=8080", "DynamicPort=yes", "HealthCheck=tcp://localhost:${PORT}"]
-    for unit, user, option in (("open.service", "nobody", "Delegate=yes"),
+    for unit, user, option in (("open.service", "nobody", "Delegate=yes"), ("plain.service", "root", ""),
                                ("closed.service", "daemon", "RestrictAddressFamilies=AF_UNIX AF_INET")):
         host.write("/run/hold", "")
         succeeds(apply(cluster, unit, ["User=nobody", option, SERVES], check, "--no-block"))
@@ -296,3 +296,14 @@ def test_a_strangers_socket_passes_no_health_check(cluster: Cluster) -> None:
         host.run(["rm", "/run/hold"])
         cluster.wait_active(unit)
         cluster.ctl(host, "destroy", unit)
+
+
+@lab_test(long=True)
+def test_a_socket_unit_passes_the_health_check_of_its_service(cluster: Cluster) -> None:
+    host = set_up(cluster)
+    host.write("/root/early/early.socket", "[Socket]\nListenStream=7001\n")
+    host.write("/root/early/early.service", "[Service]\nUser=nobody\nExecStart=/bin/sleep infinity\n"
+                                            "[X-Fleet]\nHealthCheck=tcp://localhost:7001\n")
+    cluster.ctl(host, "apply", "/root/early")
+    host.systemctl("start", "early.service")
+    cluster.ctl(host, "destroy", "early.socket", "early.service")

@@ -41,12 +41,16 @@ static enum prepare_result prepare(struct preparation *p, void **state)
 }
 
 /* A check of a fixed port may be meant for another unit, such as a socket or a backend. */
-static bool checks_dynamic_port(const struct revision *revision)
+static bool checks_own_port(const struct preparation *p)
 {
-    const char *url = revision->requirements->health.url;
+    const char *url = p->revision.requirements->health.url;
+    _cleanup_(unit_file_freep) struct unit_file *settings = NULL;
 
-    return revision->requirements->service.dynamic && url != NULL && !sandbox_leaves_group(revision->file) &&
-           (strstr(url, ":$PORT") != NULL || strstr(url, ":${PORT") != NULL);
+    if (!p->revision.requirements->service.dynamic || url == NULL ||
+        (strstr(url, ":$PORT") == NULL && strstr(url, ":${PORT") == NULL))
+        return false;
+    settings = settings_peek(p);
+    return !sandbox_has_outside_sockets(settings);
 }
 
 /* Returns the checker's path within the unit's sandbox. */
@@ -70,8 +74,8 @@ static void write_unit(const struct preparation *p, const void *state, struct wr
     const bool spares_checker = streq(mode, "process") || streq(mode, "none");
 
     written_unit_add(unit, "Service", "ExecStartPost", "%s%s%s %s", checker,
-                     spares_checker ? " --end-with-main" : "",
-                     checks_dynamic_port(&p->revision) ? " --own-port" : "", arguments);
+                     spares_checker ? " --end-with-main" : "", checks_own_port(p) ? " --own-port" : "",
+                     arguments);
     written_unit_add(unit, "Service", "NotifyAccess", "all");
     /* Usually the checker gets SIGTERM as the first step of a stop. */
     if (spares_checker || p->revision.requirements->quadlet != NULL || streq(mode, "mixed") ||

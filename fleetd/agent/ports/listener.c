@@ -107,6 +107,7 @@ static bool read_table(const char *path, unsigned port, struct listenings *found
 struct group_search {
     const char *service;
     uint64_t group;
+    bool is_roots;    /* The socket is. */
     bool has_service; /* The service's group was seen. */
 };
 
@@ -116,7 +117,14 @@ static bool is_container(const char *name)
            !str_has_suffix(name, ".service") && !str_has_suffix(name, ".slice");
 }
 
-/* Whether the group is below 'name', and part of the service or of a container. Outside of these only slices
+/* Whether root's processes in this group listen on behalf of services: systemd, and container engines. */
+static bool is_manager(const char *name)
+{
+    return streq(name, "init.scope") || str_has_suffix(name, ".socket") || strstr(name, "docker") != NULL ||
+           strstr(name, "podman") != NULL || strstr(name, "containerd") != NULL;
+}
+
+/* Whether the group is below 'name', and counts as the service's. Outside of these only slices
  * are searched, in which only root can make a group. */
 static bool search_below(int parent, const char *name, bool is_inside, unsigned depth,
                          struct group_search *search)
@@ -129,7 +137,8 @@ static bool search_below(int parent, const char *name, bool is_inside, unsigned 
         const char *child = entry->d_name;
         /* systemd puts "_" before a name that could be one of the kernel's. */
         const bool is_service = streq(child + (child[0] == '_'), search->service),
-                   counts = is_inside || is_service || is_container(child);
+                   counts = is_inside || is_service || is_container(child) ||
+                            (search->is_roots && is_manager(child));
 
         if (entry->d_type != DT_DIR || streq(child, ".") || streq(child, ".."))
             continue;
@@ -169,13 +178,13 @@ static char *own_service(void)
 
 static bool is_strangers(const struct listening *listening, const char *service)
 {
-    struct group_search search = {.service = service, .group = listening->group};
+    struct group_search search = {
+        .service = service, .group = listening->group, .is_roots = listening->uid == 0};
 
-    if (listening->uid == 0 ||
-        (search.group != 0 && service != NULL && search_below(AT_FDCWD, hierarchy(), false, 0, &search)))
+    if (search.group != 0 && service != NULL && search_below(AT_FDCWD, hierarchy(), false, 0, &search))
         return false;
     /* Without the group, the user decides. A service of root's may have become any user. */
-    return search.has_service || (geteuid() != 0 && listening->uid != geteuid());
+    return search.has_service || (!search.is_roots && geteuid() != 0 && listening->uid != geteuid());
 }
 
 enum listener port_listener(unsigned port, const char *service)

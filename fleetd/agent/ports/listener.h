@@ -9,7 +9,7 @@ enum listener {
     LISTENER_STRANGER,
 };
 
-/* A socket is the service's own if a process of its control group has made it. So is one of root or of a
- * container, because systemd and container engines listen for a service. One stranger's socket, at any
- * address, decides. 'service' NULL: the caller's own service. */
+/* A socket is the service's own if a process of its control group has made it. So is one of a container, of a
+ * container engine or of systemd, which listen for services. One stranger's socket, at any address, decides.
+ * 'service' NULL: the caller's own service. */
 enum listener port_listener(unsigned port, const char *service);

@@ -46,7 +46,7 @@ struct surge {
     uint64_t until_ms; /* The end of a state that lasts for a fixed time. */
     char hash[UNIT_HASH_SIZE];
     struct agent_ports ports;
-    bool leaves_group; /* Its sockets cannot be told from a stranger's. */
+    bool has_outside_sockets; /* Its sockets cannot be told from a stranger's. */
     struct surge *prev, *next;
 };
 
@@ -147,7 +147,7 @@ static bool needs_no_surge(const struct local_unit *unit)
     requirements = requirements_new(file, unit->name);
     ports = port_map_of_file(unit->file_text, unit->file_text_size);
     return listens(&ports, &requirements->service, unit->name) &&
-           (sandbox_leaves_group(file) || find_stolen(&ports, unit->name) == 0);
+           (sandbox_has_outside_sockets(file) || find_stolen(&ports, unit->name) == 0);
 }
 
 /* A surge copy has no lease, so it cannot serve for a later revision that must run only once. */
@@ -266,7 +266,7 @@ static enum prepare_result start(struct preparation *p, struct unit_settings *se
     text = xasprintf("%s%s", settings->masks, service);
     *state = surge_new(p->agent, p->unit, p->revision.hash, text, &tokens);
     p->unit->surge->preparation = p;
-    p->unit->surge->leaves_group = sandbox_leaves_group(settings->file);
+    p->unit->surge->has_outside_sockets = sandbox_has_outside_sockets(settings->file);
     agent_unit_log(p->unit, LOG_INFO, "starting a surge copy of its new revision");
     return prepare_wait(p, "starting a surge copy");
 }
@@ -332,7 +332,7 @@ static enum prepare_result prepare(struct preparation *p, void **state)
         return begin(p, state);
     /* In this order, a socket that appears in between is not taken for the surge copy's. */
     is_listening = listens(&surge->ports, &requirements->service, surge->helper->name);
-    stolen = surge->leaves_group ? 0 : find_stolen(&surge->ports, surge->helper->name);
+    stolen = surge->has_outside_sockets ? 0 : find_stolen(&surge->ports, surge->helper->name);
     if (stolen != 0 && !serves(surge))
         return prepare_fail(
             p, "a process outside of the surge copy listens on its port %u: find it with ss -ltnp", stolen);
