@@ -1,6 +1,11 @@
 # The client. All but main() is a library, so that tests can reach it.
 noinst_LIBRARIES += fleetctl/libfleetctl.a
 fleetctl_libfleetctl_a_SOURCES = \
+	fleetctl/check_host/check_host.c \
+	fleetctl/check_host/checks.c fleetctl/check_host/checks.h \
+	fleetctl/check_host/facts.c fleetctl/check_host/facts.h \
+	fleetctl/check_host/firewall.c fleetctl/check_host/firewall.h \
+	fleetctl/check_host/member.c fleetctl/check_host/member.h \
 	fleetctl/credentials/list.c \
 	fleetctl/credentials/set.c \
 	fleetctl/credentials/value.c fleetctl/credentials/value.h \
@@ -41,6 +46,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/quadlet/pods.c fleetctl/quadlet/pods.h \
 	fleetctl/quadlet/pull.c fleetctl/quadlet/pull.h \
 	fleetctl/quadlet/stored_names.c fleetctl/quadlet/stored_names.h \
+	fleetctl/program.c fleetctl/program.h \
 	fleetctl/revisions.c fleetctl/revisions.h \
 	fleetctl/verbs.c fleetctl/verbs.h \
 	fleetctl/changes/apply_files.c fleetctl/changes/apply_files.h \

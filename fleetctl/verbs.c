@@ -41,6 +41,13 @@ const struct verb verbs[] = {
      1, 1, "One file must be provided", OPTION_VERIFY | OPTION_WITH_CREDENTIALS, false, verb_backup},
     {"cat", VERBS_UNITS, "UNIT|PATTERN...", "Show stored unit files", NULL, 1, ANY,
      "One unit file must be provided", OPTION_LABEL | OPTION_REVISION | OPTION_GENERATED, false, verb_cat},
+    {"check-host", VERBS_MACHINES, "[MEMBER]", "Check whether this host is fit for a cluster",
+     "Checks systemd, Podman, the clock, the disk, the firewall, names and more, and gives a remedy for each "
+     "finding. "
+     "Changes nothing. Needs root to read the firewall. With the address of a member, also tries to connect "
+     "to it. "
+     "Exits with 1 if a check is unfit.",
+     0, 1, NULL, OPTION_OUTPUT, false, verb_check_host},
     {"clean", VERBS_UNITS, "UNIT...", "Delete the state directories of stopped units",
      "Deletes the directories of StateDirectory= on the machine that has the unit's data. The unit is then "
      "no longer bound to that machine. Needs --what=state. Also works for a destroyed unit.",
@@ -354,6 +361,7 @@ static bool came_later(const char *name)
 {
     static const char *const names[] = {
         "apply",
+        "check-host",
         "clean",
         "dashboard",
         "diff",

@@ -49,6 +49,7 @@ const struct verb *verb_find(const char *word, struct err *err);
 verb_run verb_apply;
 verb_run verb_backup;
 verb_run verb_cat;
+verb_run verb_check_host;
 verb_run verb_clean;
 verb_run verb_client_cert;
 verb_run verb_confirm_lost;

@@ -21,6 +21,7 @@ fleetd_leader_libleader_a_SOURCES = \
 	fleetd/leader/leader_proof.c fleetd/leader/leader_proof.h \
 	fleetd/leader/lease_grants.c fleetd/leader/lease_grants.h \
 	fleetd/leader/members.c fleetd/leader/members.h \
+	fleetd/leader/port_checks.c fleetd/leader/port_checks.h \
 	fleetd/leader/prober.c fleetd/leader/prober.h \
 	fleetd/leader/images/resolve.c fleetd/leader/images/resolve.h \
 	fleetd/leader/reboots/orders.c fleetd/leader/reboots/orders.h \
@@ -64,6 +65,7 @@ fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/pipe/buffers.c fleetd/worker/pipe/buffers.h \
 	fleetd/worker/pipe/message.c fleetd/worker/pipe/message.h \
 	fleetd/worker/pipe/query.c fleetd/worker/pipe/query.h \
+	fleetd/worker/queries/connect.c fleetd/worker/queries/connect.h \
 	fleetd/worker/queries/journal_entry.c fleetd/worker/queries/journal_entry.h \
 	fleetd/worker/queries/journal_streams.c fleetd/worker/queries/journal_streams.h \
 	fleetd/worker/queries/journal_sync.c fleetd/worker/queries/journal_sync.h \
@@ -138,6 +140,8 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/machines/machines.c fleetd/api/machines/machines.h \
 	fleetd/api/machines/members.c fleetd/api/machines/members.h \
 	fleetd/api/machines/metadata.c \
+	fleetd/api/machines/port_checks.c \
+	fleetd/api/machines/port_query.c fleetd/api/machines/port_query.h \
 	fleetd/api/machines/removal.c \
 	fleetd/api/monitoring/cluster_metrics.c fleetd/api/monitoring/cluster_metrics.h \
 	fleetd/api/monitoring/exposition.c fleetd/api/monitoring/exposition.h \
@@ -455,6 +459,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/scenarios/prospects.c fleetd/scheduler/scenarios/prospects.h \
 	fleetd/scheduler/scenarios/scenario.c fleetd/scheduler/scenarios/scenario.h \
 	fleetd/scheduler/scenarios/spare_room.c fleetd/scheduler/scenarios/spare_room.h \
+	fleetd/scheduler/problems/cluster_ports.c fleetd/scheduler/problems/cluster_ports.h \
 	fleetd/scheduler/problems/conditions.c fleetd/scheduler/problems/conditions.h \
 	fleetd/scheduler/problems/findings.c fleetd/scheduler/problems/findings.h \
 	fleetd/scheduler/problems/kinds.c fleetd/scheduler/problems/kinds.h \

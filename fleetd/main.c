@@ -8,6 +8,8 @@
 
 #include <uv.h>
 
+#include "base/alloc.h"
+#include "base/cleanup.h"
 #include "base/heap.h"
 #include "base/log.h"
 #include "fleetd/config/command_line.h"
@@ -15,7 +17,9 @@
 #include "fleetd/daemon.h"
 #include "fleetd/journal/journal.h"
 #include "fleetd/machine/data_lock.h"
+#include "fleetd/machine/last_ip.h"
 #include "fleetd/membership/recovery.h"
+#include "fleetd/status.h"
 
 /* Voters and standbys have the authority's private key in their memory. If LimitCORE= is 0, as in the
  * packaged fleetd.service, no core file may be written. The limit alone does not ensure that: with a program
@@ -49,6 +53,31 @@ static int repair(const struct options *options)
     if (r < 0)
         fprintf(stderr, "%s\n", err_text(&err, r));
     return r < 0 || fflush(stdout) != 0 ? EXIT_FAILURE : EXIT_SUCCESS;
+}
+
+/* For fleetctl check-host while fleetd does not run. A mistake in a file is an error here. */
+static int show_host(const char *config_file)
+{
+    _cleanup_(freep) char *text = NULL;
+    struct identity identity = {0};
+    struct config config;
+    struct err err = {0};
+    json_t *json;
+    const int r = config_load_strict(config_file, &config, &err);
+
+    if (r < 0) {
+        fprintf(stderr, "%s\n", err_text(&err, r));
+        return EXIT_FAILURE;
+    }
+    identity.public_ip =
+        config.public_ip[0] != '\0' ? xstrdup(config.public_ip) : identity_detect_ip("/proc/net/route");
+    last_ip_restore(&config, &identity);
+    json = status_config_json(&config, identity.public_ip);
+    text = json_dumps(json, JSON_INDENT(2));
+    json_decref(json);
+    identity_done(&identity);
+    config_done(&config);
+    return puts(text) < 0 || fflush(stdout) != 0 ? EXIT_FAILURE : EXIT_SUCCESS;
 }
 
 static int run(const char *config_file)
@@ -102,6 +131,7 @@ int main(int argc, char **argv)
     case OPTIONS_HELP: options_usage(stdout, argv[0]); return EXIT_SUCCESS;
     case OPTIONS_RECOVER:
     case OPTIONS_RESTORE: return repair(&options);
+    case OPTIONS_SHOW_HOST: return show_host(options.config_file);
     case OPTIONS_RUN: break;
     }
     return run(options.config_file);

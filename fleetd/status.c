@@ -14,9 +14,11 @@
 #include "base/str.h"
 #include "base/times.h"
 #include "base/utf8.h"
+#include "fleetd/http/json.h"
 #include "fleetd/membership/moved_address.h"
 #include "fleetd/membership/removal.h"
 #include "fleetd/parts.h"
+#include "net/address.h"
 #include "raftstore/store.h"
 
 struct status {
@@ -148,6 +150,17 @@ uint64_t status_known_version(const struct parts *parts)
     return sent > own ? sent : own;
 }
 
+json_t *status_config_json(const struct config *config, const char *public_ip)
+{
+    struct address listen = {0};
+
+    address_parse(config->cluster_listen, &listen, NULL);
+    return json_pack("{s:o, s:i, s:i, s:i, s:o, s:o}", "publicIP", http_json_text(public_ip), "clusterPort",
+                     listen.port, "firstDynamicPort", (int)config->first_dynamic_port, "lastDynamicPort",
+                     (int)config->last_dynamic_port, "dataDir", http_json_text(config->data_dir),
+                     "filesDirectory", http_json_text(config->files_directory));
+}
+
 char *status_json(const struct parts *parts)
 {
     const struct store *store = leader_store(parts->leader);
@@ -178,6 +191,8 @@ char *status_json(const struct parts *parts)
                   "machines", (json_int_t)machines, "session", worker_is_connected(parts->worker), "systemd",
                   agent_bus_connected(worker_agent(parts->worker)), "trouble", trouble);
     json_object_set_new(body, "retrySince", json_integer((json_int_t)status_known_version(parts)));
+    json_object_set_new(body, "config",
+                        status_config_json(parts->config, local_machine_identity(parts->machine)->public_ip));
     text = json_dumps(body, JSON_COMPACT | JSON_SORT_KEYS);
     json_decref(body);
     return text;

@@ -5,6 +5,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include <jansson.h>
+
+struct config;
 struct parts;
 struct status;
 
@@ -22,3 +25,6 @@ char *status_json(const struct parts *parts); /* The caller owns it. */
 
 /* The latest version of the registry that this host knows, from its own copy or the leader; 0: none. */
 uint64_t status_known_version(const struct parts *parts);
+
+/* The settings that "fleetctl check-host" judges. The caller owns the object. */
+json_t *status_config_json(const struct config *config, const char *public_ip);

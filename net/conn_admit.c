@@ -15,6 +15,7 @@
 #include <utlist.h>
 
 #include "base/cleanup.h"
+#include "base/log.h"
 #include "net/conn_state.h"
 #include "net/tls_alert.h"
 
@@ -158,7 +159,8 @@ static void sort_in(struct conn *conn)
     if (size < 0 && (errno == EAGAIN || errno == EINTR))
         return;
     if (size <= 0) {
-        port_log_stranger(port, conn->peer, "the other side disconnected without sending anything");
+        /* The machines check each other's port like this. */
+        log_debug("connection from %s: closed without sending anything", conn->peer);
         conn_shut(conn, "closed by the peer before the greeting");
         return;
     }

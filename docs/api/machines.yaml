@@ -42,6 +42,41 @@ paths:
       responses:
         204: {$ref: Done}
 
+  /fleet/v1/port-checks/{id}:
+    get:
+      operationId: checkPorts
+      summary: Let another machine connect to the ports of a machine
+      description: >-
+        Tries the cluster port, port 29999 as a sample of the dynamic ports, and the announced TCP ports of the machine's active
+        services, at the addresses that the machine has registered. Nothing is sent on the connections.
+      x-role: operator
+      parameters:
+        - {name: id, in: path, required: true, schema: {type: string}}
+      responses:
+        200:
+          description: The results.
+          schema:
+            type: object
+            required: [from, fromIP, ports, more]
+            properties:
+              from: {type: string, description: "The host name of the machine that has tried."}
+              fromIP: {type: string}
+              time: {$ref: Count, description: "Its clock, in milliseconds since 1970."}
+              more: {type: boolean, description: "The machine has more than the 32 ports that were tried."}
+              ports:
+                type: array
+                items:
+                  type: object
+                  required: [purpose, unit, address, result]
+                  properties:
+                    purpose: {type: string, enum: [cluster, dynamic, announced]}
+                    unit: {type: string}
+                    address: {type: string}
+                    result: {type: string, enum: [open, refused, timed out, unreachable, unknown]}
+        409:
+          description: No other machine is ready, or it has not responded.
+          schema: {$ref: Error}
+
   /fleet/v1/machines/{id}:
     delete:
       operationId: removeMachine

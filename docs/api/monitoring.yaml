@@ -224,4 +224,14 @@ components:
         machines: {$ref: Count}
         session: {type: boolean, description: "The machine is connected to the leader."}
         trouble: {type: string, description: "Why it is not."}
+        config:
+          type: object
+          description: The settings of fleet.conf that fleetctl check-host judges.
+          properties:
+            publicIP: {type: string, description: "As set or detected; empty if there is none."}
+            clusterPort: {$ref: Count}
+            firstDynamicPort: {$ref: Count}
+            lastDynamicPort: {$ref: Count}
+            dataDir: {type: string}
+            filesDirectory: {type: string}
         systemd: {type: boolean, description: "systemd is reachable."}

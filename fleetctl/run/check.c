@@ -4,77 +4,27 @@
 #include "fleetctl/run/check.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <poll.h>
-#include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"
-#include "base/times.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/program.h"
 
 #define CHECK_MS 5000
-#define TEXT_MAX (64 * 1024)
-
-/* Starts "systemd-analyze verify" with its messages on 'fd'. */
-static int start(const char *path, int fd, pid_t *ret)
-{
-    char *const words[] = {(char *)"systemd-analyze",       (char *)"verify", (char *)"--man=no",
-                           (char *)"--recursive-errors=no", (char *)path,     NULL};
-    char *const environment[] = {(char *)"SYSTEMD_LOG_COLOR=0", (char *)"SYSTEMD_LOG_TARGET=console",
-                                 (char *)"PATH=/usr/bin:/bin", NULL};
-    posix_spawn_file_actions_t files;
-    int r;
-
-    posix_spawn_file_actions_init(&files);
-    posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-    posix_spawn_file_actions_adddup2(&files, fd, STDOUT_FILENO);
-    posix_spawn_file_actions_adddup2(&files, fd, STDERR_FILENO);
-    r = posix_spawnp(ret, words[0], &files, NULL, words, environment);
-    posix_spawn_file_actions_destroy(&files);
-    return -r;
-}
-
-/* Reads until the end, but not for ever. */
-static void read_text(int fd, struct strbuf *text)
-{
-    const uint64_t end_ms = now_ms() + CHECK_MS;
-    struct pollfd readable = {.fd = fd, .events = POLLIN};
-    char bytes[4096];
-    ssize_t size;
-
-    while (text->size < TEXT_MAX && now_ms() < end_ms && poll(&readable, 1, CHECK_MS) > 0) {
-        size = read(fd, bytes, sizeof bytes);
-        if (size <= 0)
-            return;
-        strbuf_add_bytes(text, bytes, (size_t)size);
-    }
-}
 
 static void analyze(const char *path, struct strbuf *text)
 {
-    int ends[2];
-    pid_t pid;
+    const char *const words[] = {"systemd-analyze",       "verify", "--man=no",
+                                 "--recursive-errors=no", path,     NULL};
+    const char *const environment[] = {"SYSTEMD_LOG_COLOR=0", "SYSTEMD_LOG_TARGET=console",
+                                       "PATH=/usr/bin:/bin", NULL};
 
-    if (pipe2(ends, O_CLOEXEC) < 0)
-        return;
-    if (start(path, ends[1], &pid) < 0) {
-        closep(&ends[0]);
-        closep(&ends[1]);
-        return;
-    }
-    closep(&ends[1]);
-    read_text(ends[0], text);
-    closep(&ends[0]);
-    kill(pid, SIGKILL); /* It has ended, unless it hangs. */
-    waitpid(pid, NULL, 0);
+    program_run(words, environment, CHECK_MS, text, text);
 }
 
 /* Finds the line of the unit file that 'message' is about ("PATH:7: why"). */

@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetctl/check_host/member.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/verbs/rebalance_hint.h"
@@ -18,7 +19,6 @@
 #define DEADLINE_MS    30000u
 #define GRACE_MS       5000u /* For fleetd's own answer at the deadline, which has the reason. */
 #define TOKEN_FILE_MAX 4096u
-#define DEFAULT_PORT   "7390"
 
 static uint64_t deadline_of(const struct ctl *ctl)
 {
@@ -56,16 +56,6 @@ int verb_init(struct ctl *ctl, const struct strlist *args)
 }
 
 /* ---- join ---- */
-
-/* Returns 'address' with the default port 7390 if it has none. An IPv6 address needs brackets. */
-static char *with_port(const char *address)
-{
-    const char *bracket = strrchr(address, ']'), *colon = strrchr(address, ':');
-
-    if (colon == NULL || (bracket != NULL && colon < bracket))
-        return xasprintf("%s:" DEFAULT_PORT, address);
-    return xstrdup(address);
-}
 
 /* Reads the token from a file: on the command line, all users of this computer could read it. */
 static int read_token(const char *path, char token[TOKEN_FILE_MAX], struct err *err)
@@ -116,7 +106,7 @@ int verb_join(struct ctl *ctl, const struct strlist *args)
             return ctl_fail(&err, r, "Error joining");
     }
     for (size_t i = 0; i < args->count; i++) {
-        _cleanup_(freep) char *address = with_port(args->items[i]);
+        _cleanup_(freep) char *address = member_with_port(args->items[i]);
 
         json_array_append_new(addresses, json_string(address));
     }

@@ -73,6 +73,8 @@ static const struct route routes[] = {
      .methods = {{"POST", PKI_ROLE_OPERATOR, API_ORDER, api_orders_begin, api_units_ask}}},
     {"explain", ITEM, .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_explain_get}},
      .schedulers = true},
+    {"port-checks", ITEM,
+     .methods = {{"GET", PKI_ROLE_OPERATOR, API_WAIT, api_port_checks_begin, api_port_checks_get}}},
     {"availability", COLLECTION,
      .methods = {{"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_machines_availability, NULL}}},
     {"confirm-lost", COLLECTION,

@@ -38,6 +38,10 @@ void api_clients_get(struct api_request *request);
 void api_clients_post(struct api_request *request, const Fleet__ApiRequest *message);
 void api_client_delete(struct api_request *request, const Fleet__ApiRequest *message);
 
+/* machines/port_checks.c */
+void api_port_checks_begin(struct api_request *request, const Fleet__ApiRequest *message);
+void api_port_checks_get(struct api_request *request);
+
 /* homes/ */
 void api_homes_get(struct api_request *request);
 void api_homes_post(struct api_request *request, const Fleet__ApiRequest *message);

@@ -34,6 +34,9 @@ static bool is_option(const char *name, const char *option)
 
 static int set_action(struct options *options, enum options_action action, struct err *err)
 {
+    if (options->action != OPTIONS_RUN &&
+        (options->action == OPTIONS_SHOW_HOST || action == OPTIONS_SHOW_HOST))
+        return err_set(err, -EINVAL, "--show-host goes with --config only");
     if (options->action != OPTIONS_RUN)
         return err_set(err, -EINVAL, "--recover-quorum and --restore cannot be given together");
     options->action = action;
@@ -57,6 +60,8 @@ static int parse_option(const char *name, char **argv, int *i, struct options *o
         return set_action(options, OPTIONS_RESTORE, err);
     } else if (streq(name, "recover-quorum")) {
         return set_action(options, OPTIONS_RECOVER, err);
+    } else if (streq(name, "show-host")) {
+        return set_action(options, OPTIONS_SHOW_HOST, err);
     } else if (streq(name, "show")) {
         options->show = true;
     } else if (streq(name, "yes")) {
@@ -69,7 +74,8 @@ static int parse_option(const char *name, char **argv, int *i, struct options *o
 
 static int check_options(const struct options *options, struct err *err)
 {
-    if (options->action == OPTIONS_RUN && (options->show || options->yes))
+    if ((options->action == OPTIONS_RUN || options->action == OPTIONS_SHOW_HOST) &&
+        (options->show || options->yes))
         return err_set(err, -EINVAL, "--%s goes with --recover-quorum%s only", options->show ? "show" : "yes",
                        options->show ? " and --restore" : "");
     if (options->action == OPTIONS_RESTORE && options->yes)
@@ -115,6 +121,7 @@ void options_usage(FILE *stream, const char *argv0)
             "The fleet daemon: joins this host's systemd into a cluster.\n"
             "\n"
             "  --config FILE  read FILE and FILE.d/*.conf instead of " CONFIG_FILE_DEFAULT "\n"
+            "  --show-host    print the address, ports and directories that fleetd would use\n"
             "  --version      print the version and exit\n"
             "  -h, --help     print this and exit\n"
             "\n"

@@ -9,10 +9,11 @@
 
 enum options_action {
     OPTIONS_RUN,
-    OPTIONS_VERSION, /* --version, -version, or the word "version". */
-    OPTIONS_HELP,    /* --help, -help, -h. */
-    OPTIONS_RECOVER, /* --recover-quorum */
-    OPTIONS_RESTORE, /* --restore FILE */
+    OPTIONS_VERSION,   /* --version, -version, or the word "version". */
+    OPTIONS_HELP,      /* --help, -help, -h. */
+    OPTIONS_RECOVER,   /* --recover-quorum */
+    OPTIONS_RESTORE,   /* --restore FILE */
+    OPTIONS_SHOW_HOST, /* --show-host */
 };
 
 struct options {

@@ -19,6 +19,7 @@
 #include "fleetd/leader/feature_level.h"
 #include "fleetd/leader/join_requests.h"
 #include "fleetd/leader/members.h"
+#include "fleetd/leader/port_checks.h"
 #include "fleetd/leader/reboots/orders.h"
 #include "fleetd/leader/sessions.h"
 #include "fleetd/leader/state.h"
@@ -147,6 +148,7 @@ static void do_chores(struct leader *leader)
     leader_apply_changes(leader);
     removals_tick(leader->removals);
     report_cluster_health(leader);
+    leader_check_ports(leader);
     leader_drive_reboots(leader);
 }
 

@@ -62,6 +62,7 @@ struct leader {
     unsigned founding_voters; /* For the cluster that this host founds; 0: as the configuration says. */
     bool registry_changed;    /* The registry has changed since leader_apply_changes() was called last. */
     bool level_busy;          /* A command that raises the feature level is under way. */
+    uint64_t port_check_turn; /* Chooses the machine that tries this host's cluster port next. */
     struct reconnects reconnects;
     struct registration *registrations;
     struct strlist announced; /* Members' addresses that all hosts with a session know from this leader. */

@@ -83,6 +83,14 @@ struct host_health {
     uint64_t disk_free;   /* With 'disk_low': in bytes. */
 };
 
+/* What other machines have found of a machine's cluster port (problems/cluster_ports.h). */
+struct port_health {
+    uint64_t due_ms;   /* Of the next check. */
+    bool is_open;      /* The last check has succeeded. */
+    unsigned failures; /* In a row. */
+    char failure[200]; /* The last one, for people. */
+};
+
 struct host {
     char id[MACHINE_ID_SIZE];
     struct host_index *index;
@@ -114,6 +122,7 @@ struct host {
 
     struct machine_capacity capacity; /* As it was last told. */
     struct host_health health;
+    struct port_health port;
 
     enum host_shutdown shutdown;
     uint64_t shutdown_ms;      /* When the shutdown was announced. */

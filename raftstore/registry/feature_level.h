@@ -68,6 +68,8 @@
 /* The registry keeps server ids apart (peers.h), and a host that joins anew inherits neither the credentials
  * nor the events of its machine id (scopes.h). */
 #define FEATURE_LEVEL_IDENTITY 11u
+/* HOST_QUESTION_CONNECT, and the problem port-unreachable. */
+#define FEATURE_LEVEL_PORT_CHECKS 11u
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */

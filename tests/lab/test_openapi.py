@@ -46,6 +46,7 @@ fleetctl set failure_limit_burst=7 && fleetctl list-settings && fleetctl backup 
 fleetctl client-cert laptop --role=viewer && fleetctl list-client-certs && fleetctl revoke-client-cert laptop
 fleetctl join-token --revoke=$(fleetctl join-token --list --no-legend --fields=id)
 fleetctl rotate-authority && fleetctl rotate-authority --status
+fleetctl check-host || test $? = 1
 fleetctl promote node2 && fleetctl transfer-leadership
 for path in units/db.service state/db.service status/db.service journal/db.service; do api GET /fleet/v1/$path; done
 api GET /fleet/v1/units?stale=yes

@@ -675,6 +675,25 @@ static bool is_heartbeat(const struct conn *conn, const void *bytes, size_t size
     return conn->purpose == FLEET__PURPOSE__PURPOSE_SESSION && kind_of(bytes, size) == heartbeat;
 }
 
+/* An idle cluster also checks its ports. A reply or a cancellation follows only a query, which counts if it
+ * is another one. */
+static bool is_port_check(const struct conn *conn, const void *bytes, size_t size)
+{
+    Fleet__SessionDown *down;
+    bool is_check;
+
+    if (conn->purpose != FLEET__PURPOSE__PURPOSE_SESSION)
+        return false;
+    if (conn->dialled)
+        return kind_of(bytes, size) == FLEET__SESSION_UP__MESSAGE_HOST_REPLY;
+    if (kind_of(bytes, size) != FLEET__SESSION_DOWN__MESSAGE_HOST_REQUEST)
+        return kind_of(bytes, size) == FLEET__SESSION_DOWN__MESSAGE_HOST_CANCEL;
+    down = fleet__session_down__unpack(NULL, size, bytes);
+    is_check = down->host_request->question == FLEET__HOST_QUESTION__HOST_QUESTION_CONNECT;
+    fleet__session_down__free_unpacked(down, NULL);
+    return is_check;
+}
+
 size_t conn_queued(const struct conn *conn)
 {
     return 0;
@@ -688,7 +707,7 @@ int conn_send(struct conn *conn, const void *bytes, size_t size)
         return -EMSGSIZE;
     if (sim_dies_here())
         return 0;
-    if (sim.calm && !is_heartbeat(conn, bytes, size))
+    if (sim.calm && !is_heartbeat(conn, bytes, size) && !is_port_check(conn, bytes, size))
         sim.messages++;
     put(conn, (struct frame){.kind = FRAME_DATA, .bytes = xmemdup(bytes, size), .size = size});
     return 0;

@@ -10,6 +10,7 @@
 #include "base/times.h"
 #include "fleetd/scheduler/liveness/failure_detector.h"
 #include "fleetd/scheduler/liveness/unreachable.h"
+#include "fleetd/scheduler/problems/cluster_ports.h"
 #include "fleetd/scheduler/problems/subjects.h"
 #include "raftstore/registry/clients.h"
 #include "raftstore/registry/credentials.h"
@@ -121,6 +122,8 @@ void problems_find_in_machine(const struct scheduler *scheduler, const char *mac
         return;
     if (!machine_is_down_as_planned(machine))
         find_silence(scheduler, machine, host, out);
+    if (host->state != MACHINE_LOST)
+        problems_find_in_cluster_port(host, out);
     if (host->state != MACHINE_LOST)
         find_in_health(machine, host, out);
     find_lapsed_credential(scheduler, machine, out);

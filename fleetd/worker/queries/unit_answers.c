@@ -14,6 +14,7 @@
 #include "base/times.h"
 #include "fleetd/agent/credentials/credstore.h"
 #include "fleetd/http/json.h"
+#include "fleetd/worker/queries/connect.h"
 #include "fleetd/worker/queries/journal_sync.h"
 #include "fleetd/worker/queries/podman_state.h"
 #include "fleetd/worker/queries/run_streams.h"
@@ -362,6 +363,10 @@ int unit_answer(const Fleet__HostRequest *request, bool user, int cancel_fd, jso
         return reboot(&asked, ret, err);
     if (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_REBOOT_REQUIRED)
         return read_reboot_required(ret);
+    if (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_CONNECT) {
+        *ret = connect_answer(request, cancel_fd);
+        return 0;
+    }
     if (asked.unit_count > API_UNITS_ASKED_MAX)
         return err_set(err, -E2BIG, "the query names %zu units, the limit is %u", asked.unit_count,
                        API_UNITS_ASKED_MAX);

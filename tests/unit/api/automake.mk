@@ -14,6 +14,7 @@ API_TESTS = \
 	tests/unit/api/test-metrics \
 	tests/unit/api/test-monitoring \
 	tests/unit/api/test-openapi \
+	tests/unit/api/test-port-checks \
 	tests/unit/api/test-preview \
 	tests/unit/api/test-quota \
 	tests/unit/api/test-rebalance \

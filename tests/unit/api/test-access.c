@@ -222,6 +222,7 @@ static const struct {
     {"POST", "homes", false, OPERATE},
     {"POST", "clean", false, OPERATE},
     {"POST", "pull", false, OPERATE},
+    {"GET", "port-checks", true, OPERATE},
     {"GET", "runs", false, VIEWER},
     {"GET", "timers", false, VIEWER},
     {"GET", "cluster", false, VIEWER},

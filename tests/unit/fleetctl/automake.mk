@@ -2,6 +2,7 @@ UNIT_TESTS += $(FLEETCTL_TESTS)
 FLEETCTL_TESTS = \
 	tests/unit/fleetctl/test-apply-files \
 	tests/unit/fleetctl/test-args \
+	tests/unit/fleetctl/test-check-host \
 	tests/unit/fleetctl/test-output \
 	tests/unit/fleetctl/test-ssh
 # They link the client, and nothing of fleetd.

@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/problems/cluster_ports.h"
 #include "fleetd/scheduler/problems/conditions.h"
 #include "fleetd/scheduler/problems/machines.h"
 #include "fleetd/scheduler/problems/subjects.h"
@@ -684,6 +685,37 @@ static void test_health_of_a_host(void **state)
     world_done(&w);
 }
 
+/* Makes the checks that are due, for a time. They fail for the machine 'closed'. */
+static void checks_ports(struct world *w, const char *closed, uint64_t ms)
+{
+    for (uint64_t passed = 0; passed < ms; passed += 1000) {
+        const struct registry_machine *machine = scheduler_take_port_check(w->scheduler, w->now_ms);
+
+        if (machine != NULL)
+            scheduler_port_checked(w->scheduler, machine->id,
+                                   machine->id[0] == closed[0] ? "it timed out" : NULL, w->now_ms);
+        advance(w, 1000);
+    }
+}
+
+static void test_closed_cluster_port(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    checks_ports(&w, "b", PORT_CHECK_AGAIN_MS); /* One failure is no problem. */
+    assert_problems(&w, "");
+    checks_ports(&w, "", PORT_CHECK_AGAIN_MS);
+    checks_ports(&w, "b", PORT_CHECK_INTERVAL_MS + 2 * (uint64_t)PORT_CHECK_AGAIN_MS);
+    assert_problems(&w, "port-unreachable b");
+    leads(&w);
+    all_call(&w);
+    assert_problems_for(&w, 2000, "port-unreachable b"); /* Until the new leader knows better. */
+    checks_ports(&w, "", PORT_CHECK_AGAIN_MS);
+    assert_problems(&w, "");
+    world_done(&w);
+}
+
 static void test_voters(void **state)
 {
     struct cluster_health health = {.voter_count = 3};
@@ -838,6 +870,7 @@ int main(void)
         cmocka_unit_test(test_units_are_folded_into_a_lost_machine),
         cmocka_unit_test(test_hung_and_missing_machines),
         cmocka_unit_test(test_health_of_a_host),
+        cmocka_unit_test(test_closed_cluster_port),
         cmocka_unit_test(test_voters),
         cmocka_unit_test(test_certificates),
         cmocka_unit_test(test_election_neither_ends_nor_begins_a_problem),

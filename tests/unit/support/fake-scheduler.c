@@ -358,6 +358,12 @@ bool scheduler_rollout_progress(const struct scheduler *scheduler, const char *u
     return scheduler->rolls;
 }
 
+/* No report has dynamic ports. */
+unsigned reported_port(const struct reported_ports *ports, unsigned announced)
+{
+    return 0;
+}
+
 char *scheduler_pause_text(const struct scheduler *scheduler, const char *unit, const char *reason)
 {
     return xstrdup(reason);

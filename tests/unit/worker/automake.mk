@@ -1,4 +1,5 @@
 UNIT_TESTS += \
+	tests/unit/worker/test-connect \
 	tests/unit/worker/test-journal-entry \
 	tests/unit/worker/test-journal-streams \
 	tests/unit/worker/test-measure \

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The checks of "fleetctl check-host": from the facts to a verdict for each. Pure. A check is "ok" only if
+ * the facts show that; without them it is "unchecked". */
+#pragma once
+
+#include "fleetctl/check_host/facts.h"
+
+#define CHECK_OK        "ok"
+#define CHECK_UNCHECKED "unchecked"
+#define CHECK_WARNING   "warning" /* fleet works, but one of its features does not. */
+#define CHECK_UNFIT     "unfit"
+
+/* Returns an array of {"name", "state", "message", "remedy"}, always with the same names. Only a check that
+ * is ok has an empty remedy. */
+json_t *checks_run(const struct host_facts *facts);

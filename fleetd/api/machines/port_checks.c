@@ -1,0 +1,132 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* GET /port-checks/ID lets another machine connect to the ports of a machine. It changes nothing. */
+#include <config.h>
+
+#include "base/alloc.h"
+#include "fleetd/api/machines/port_query.h"
+#include "fleetd/api/queries/ask.h"
+#include "fleetd/api/routes.h"
+#include "fleetd/http/json.h"
+#include "protocol/port_check.h"
+
+struct port_checks {
+    struct api_request *request;
+    struct strlist addresses;
+    json_t *answer, *ports; /* 'answer' has 'ports', which has an item for each address. */
+    struct api_ask *ask;
+};
+
+static void port_checks_free(void *data)
+{
+    struct port_checks *checks = data;
+
+    api_ask_cancel(checks->ask);
+    strlist_done(&checks->addresses);
+    json_decref(checks->answer);
+    free(checks);
+}
+
+static void add_address(struct port_checks *checks, const char *purpose, const char *unit,
+                        const char *address)
+{
+    if (checks->addresses.count == PORT_CHECKS_MAX) {
+        json_object_set_new(checks->answer, "more", json_true());
+        return;
+    }
+    strlist_add(&checks->addresses, address);
+    json_array_append_new(checks->ports, json_pack("{s:s, s:s, s:o}", "purpose", purpose, "unit", unit,
+                                                   "address", http_json_text(address)));
+}
+
+static void add_port(struct port_checks *checks, const char *purpose, const char *unit, const char *ip,
+                     unsigned port)
+{
+    _cleanup_(freep) char *address = xasprintf(strchr(ip, ':') != NULL ? "[%s]:%u" : "%s:%u", ip, port);
+
+    add_address(checks, purpose, unit, address);
+}
+
+/* Leaves sockets out, because a connection would start their services. */
+static void add_announced(struct port_checks *checks, const struct registry_machine *machine)
+{
+    size_t count;
+    const struct registry_unit *const *units = registry_units(api_registry(checks->request), &count);
+
+    for (size_t i = 0; i < count; i++) {
+        const struct service_rules *service = &units[i]->requirements->service;
+        const struct scheduler_report *report =
+            service->port_count > 0 && str_has_suffix(units[i]->name, ".service")
+                ? scheduler_report(api_scheduler(checks->request), machine->id, units[i]->name)
+                : NULL;
+
+        if (report == NULL || !streq(report->active_state, "active"))
+            continue;
+        for (const struct announced_port *p = service->ports; p < service->ports + service->port_count; p++) {
+            const unsigned port = service->dynamic ? reported_port(&report->ports, p->port) : p->port;
+
+            if (!p->udp && port != 0)
+                add_port(checks, "announced", units[i]->name, machine->public_ip, port);
+        }
+    }
+}
+
+static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
+{
+    struct port_checks *checks = data;
+    _cleanup_(http_json_decrefp) json_t *said = port_query_parse(reply);
+    const json_int_t time = json_integer_value(json_object_get(said, "time"));
+
+    checks->ask = NULL;
+    if (reply == NULL) {
+        api_answer_error(checks->request, 409, "%s could not try the ports: %s",
+                         json_string_value(json_object_get(checks->answer, "from")), why);
+        return;
+    }
+    for (size_t i = 0; i < checks->addresses.count; i++)
+        http_json_set_text(json_array_get(checks->ports, i), "result", port_query_result(said, i));
+    if (time > 0)
+        http_json_set_count(checks->answer, "time", (uint64_t)time);
+    api_answer_json(checks->request, json_incref(checks->answer));
+}
+
+void api_port_checks_begin(struct api_request *request, const Fleet__ApiRequest *message)
+{
+    struct port_checks *checks = NEW0(struct port_checks);
+
+    checks->request = request;
+    request->work = checks;
+    request->work_free = port_checks_free;
+}
+
+void api_port_checks_get(struct api_request *request)
+{
+    const struct api *api = request->api;
+    const struct registry_machine *machine = registry_machine(api_registry(request), request->name), *source;
+    struct port_checks *checks = request->work;
+    Fleet__HostRequest query;
+    struct err err = {0};
+    int r;
+
+    if (checks->answer != NULL)
+        return;
+    if (machine == NULL || !machine->registered) {
+        api_answer_error(request, 404, "machine does not exist");
+        return;
+    }
+    source = port_query_source(api_registry(request), api_scheduler(request),
+                               api->backend.leader_id(api->data), machine, request->handle);
+    if (source == NULL) {
+        api_answer_error(request, 409, "no other machine is ready and has fleet 2.11 or later");
+        return;
+    }
+    checks->ports = json_array();
+    checks->answer = json_pack("{s:o, s:o, s:o, s:b}", "from", http_json_text(source->hostname), "fromIP",
+                               http_json_text(source->public_ip), "ports", checks->ports, "more", false);
+    add_address(checks, "cluster", "", machine->cluster_address);
+    add_port(checks, "dynamic", "", machine->public_ip, PORT_CHECK_DYNAMIC);
+    add_announced(checks, machine);
+    query = port_query(&checks->addresses);
+    r = api_ask(request, source->id, &query, PORT_CHECK_REPLY_MS, on_reply, checks, &checks->ask, &err);
+    if (r < 0)
+        api_answer_failure(request, r, &err);
+}
