@@ -21,10 +21,11 @@
 #define GUIDE        "docs/guide/network.md"
 #define AS_ROOT      "run fleetctl check-host as root"
 #define WHEN_JOINED  "run fleetctl check-host again when this host and another one are ready in a cluster"
-#define NEW_ID       "rm /etc/machine-id && systemd-machine-id-setup, and reboot"
 #define NEEDS_CONFIG "install fleetd, correct its fleet.conf, or " AS_ROOT
 #define USE_NTP      "timedatectl set-ntp true, or install chrony"
 #define ANY_FIREWALL "in this host's firewall and in your provider's (" GUIDE ")"
+/* systemd-machine-id-setup would take the old ID from D-Bus's copy. */
+#define NEW_ID "rm -f /etc/machine-id /var/lib/dbus/machine-id && systemd-machine-id-setup, and reboot"
 
 static json_t *__attribute__((format(printf, 3, 4)))
 verdict(const char *state, const char *remedy, const char *format, ...)
