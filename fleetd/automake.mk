@@ -20,6 +20,7 @@ fleetd_leader_libleader_a_SOURCES = \
 	fleetd/leader/leader.c fleetd/leader/leader.h \
 	fleetd/leader/leader_proof.c fleetd/leader/leader_proof.h \
 	fleetd/leader/lease_grants.c fleetd/leader/lease_grants.h \
+	fleetd/leader/machine_list.c fleetd/leader/machine_list.h \
 	fleetd/leader/members.c fleetd/leader/members.h \
 	fleetd/leader/port_checks.c fleetd/leader/port_checks.h \
 	fleetd/leader/prober.c fleetd/leader/prober.h \
@@ -253,6 +254,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/reconcile.c fleetd/agent/reconcile.h \
 	fleetd/agent/state.c fleetd/agent/state.h \
 	fleetd/agent/state_file.c fleetd/agent/state_file.h \
+	fleetd/agent/containers/bridges.c fleetd/agent/containers/bridges.h \
 	fleetd/agent/containers/commands.c fleetd/agent/containers/commands.h \
 	fleetd/agent/containers/disk.c fleetd/agent/containers/disk.h \
 	fleetd/agent/containers/generator.c fleetd/agent/containers/generator.h \
@@ -312,6 +314,9 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/ports/port_pool.c fleetd/agent/ports/port_pool.h \
 	fleetd/agent/ports/port_probe.c fleetd/agent/ports/port_probe.h \
 	fleetd/agent/ports/ports.c fleetd/agent/ports/ports.h \
+	fleetd/agent/ports/private_ports.c fleetd/agent/ports/private_ports.h \
+	fleetd/agent/ports/private_state.h \
+	fleetd/agent/ports/private_step.c fleetd/agent/ports/private_step.h \
 	fleetd/agent/ports/surge.c fleetd/agent/ports/surge.h \
 	fleetd/agent/prepare/attempt.c fleetd/agent/prepare/attempt.h \
 	fleetd/agent/prepare/command.c fleetd/agent/prepare/command.h \

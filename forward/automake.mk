@@ -1,4 +1,4 @@
-# The rules for connections to service addresses.
+# The rules for connections to service addresses, and for private ports.
 noinst_LIBRARIES += forward/libforward.a
 forward_libforward_a_SOURCES = \
 	forward/flows.c forward/flows.h \
@@ -8,6 +8,8 @@ forward_libforward_a_SOURCES = \
 	forward/nft.c forward/nft.h \
 	forward/packet.c forward/packet.h \
 	forward/pools.c forward/pools.h \
+	forward/port_guard.c forward/port_guard.h \
+	forward/port_rules.c forward/port_rules.h \
 	forward/rules.c forward/rules.h \
 	forward/table_watch.c forward/table_watch.h
 
@@ -15,3 +17,7 @@ libexec_PROGRAMS += forward/fleet-forward
 forward_fleet_forward_SOURCES = forward/main.c
 forward_fleet_forward_LDADD = forward/libforward.a net/libnet.a protocol/libprotocol.a base/libbase.a \
 	$(PROTOBUF_C_LIBS) $(UV_LIBS) $(SYSTEMD_LIBS) $(MNL_LIBS)
+
+libexec_PROGRAMS += forward/fleet-ports
+forward_fleet_ports_SOURCES = forward/ports_main.c
+forward_fleet_ports_LDADD = forward/libforward.a base/libbase.a $(UV_LIBS) $(SYSTEMD_LIBS) $(MNL_LIBS)

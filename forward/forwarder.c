@@ -419,7 +419,7 @@ int forwarder_new(uv_loop_t *loop, const char *socket, struct err *err)
     if (r >= 0)
         r = kernel_new(loop, on_asked, self, &self->kernel, err);
     if (r >= 0)
-        r = table_watch_new(loop, on_damage, self, &self->table_watch, err);
+        r = table_watch_new(loop, "fleet", on_damage, self, &self->table_watch, err);
     if (r >= 0)
         r = hairpin_new(loop, &self->hairpin, err);
     if (r < 0)

@@ -12,8 +12,7 @@
 #include "base/alloc.h"
 #include "base/log.h"
 #include "base/str.h"
-
-#define BRIDGE_PREFIX "podman" /* Podman's bridges are podman0, podman1, ... */
+#include "protocol/private_ports.h"
 
 struct hairpin {
     struct mnl_socket *socket;
@@ -95,7 +94,7 @@ static int on_message(const struct nlmsghdr *message, void *data)
         link->ifi_family != AF_BRIDGE)
         return MNL_CB_OK;
     mnl_attr_parse(message, sizeof *link, on_attribute, &port);
-    if (port.is_off && if_indextoname(port.bridge, bridge) != NULL && str_has_prefix(bridge, BRIDGE_PREFIX))
+    if (port.is_off && if_indextoname(port.bridge, bridge) != NULL && str_has_prefix(bridge, PODMAN_BRIDGES))
         switch_on(data, link->ifi_index);
     return MNL_CB_OK;
 }

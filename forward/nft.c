@@ -34,6 +34,7 @@ struct nft {
     struct command *queue; /* The first one is being carried out. */
     struct strbuf answer;
     char buffer[4096];
+    unsigned closed_count; /* Of the three handles, after a failed start. */
 };
 
 /* ---- commands ---- */
@@ -124,8 +125,16 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *buffer)
 
 static void on_nft_exit(uv_process_t *process, int64_t status, int signal)
 {
-    log_error(PROGRAM " has exited (status %d, signal %d): restarting fleet-forward", (int)status, signal);
+    log_error(PROGRAM " has exited (status %d, signal %d): restarting", (int)status, signal);
     exit(EXIT_FAILURE);
+}
+
+static void on_closed(uv_handle_t *handle)
+{
+    struct nft *nft = handle->data;
+
+    if (++nft->closed_count == 3)
+        free(nft);
 }
 
 int nft_new(uv_loop_t *loop, struct nft **ret, struct err *err)
@@ -143,15 +152,19 @@ int nft_new(uv_loop_t *loop, struct nft **ret, struct err *err)
     uv_pipe_init(loop, &nft->input, 0);
     uv_pipe_init(loop, &nft->output, 0);
     uv_pipe_open(&nft->output, both[0]);
-    nft->output.data = nft;
+    nft->input.data = nft->output.data = nft->process.data = nft;
     stdio[0].flags = UV_CREATE_PIPE | UV_READABLE_PIPE;
     stdio[0].data.stream = (uv_stream_t *)&nft->input;
     stdio[1].flags = stdio[2].flags = UV_INHERIT_FD;
     stdio[1].data.fd = stdio[2].data.fd = both[1];
     r = uv_spawn(loop, &nft->process, &options);
     close(both[1]);
-    if (r < 0)
+    if (r < 0) {
+        uv_close((uv_handle_t *)&nft->input, on_closed);
+        uv_close((uv_handle_t *)&nft->output, on_closed);
+        uv_close((uv_handle_t *)&nft->process, on_closed);
         return err_set(err, r, "cannot run " PROGRAM " (%s): install nftables", uv_strerror(r));
+    }
     uv_read_start((uv_stream_t *)&nft->output, on_alloc, on_read);
     *ret = nft;
     return 0;

@@ -111,6 +111,7 @@ static bool set_targets(struct pool *pool, const Fleet__ServiceRecord *record, s
                         bool (*fits)(const Fleet__ServicePort *port, struct number number))
 {
     pool->target_count = 0;
+    pool->is_private = false;
     for (size_t i = 0; i < record->n_instances; i++) {
         const Fleet__ServiceInstance *instance = record->instances[i];
         const size_t before = pool->target_count;
@@ -122,6 +123,7 @@ static bool set_targets(struct pool *pool, const Fleet__ServiceRecord *record, s
                 return false;
             GROW(pool->targets, pool->target_capacity, pool->target_count + 1);
             pool->targets[pool->target_count++] = (struct pool_target){instance, instance->ports[j]->port};
+            pool->is_private = pool->is_private || instance->ports[j]->is_private;
         }
     }
     return true;

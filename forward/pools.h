@@ -18,6 +18,7 @@ struct pool_target {
 
 struct pool {
     bool udp;
+    bool is_private;      /* The port of some target is. */
     struct strlist ports; /* Of the service address, in decimal. No other pool of the protocol has them. */
     struct pool_target *targets;
     size_t target_count, target_capacity;

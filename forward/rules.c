@@ -103,6 +103,11 @@ char *rules_begin(const struct network *network)
     add_chain(&text, family, "unknown_service", "");
     add_rule(&text, family, "unknown_service", report);
     add_refusal(&text, family, "unknown_service");
+    /* Another host could route a service address here, and would reach the instance with our address. */
+    add_chain(&text, family, "private", "");
+    add_rule(&text, family, "private", "meta iif 0 return");
+    add_rule(&text, family, "private", "meta iifkind \"bridge\" return");
+    add_rule(&text, family, "private", "drop");
     add_chain(&text, family, "from_host", "filter hook output priority 0");
     add_rule(&text, family, "from_host", unknown);
     add_chain(&text, family, "from_container", "filter hook forward priority 0");
@@ -193,6 +198,8 @@ static void add_pool(struct strbuf *to, const struct network *network, const cha
             choice_add(&remote, address, target->port);
         }
     }
+    if (pool->is_private)
+        strbuf_addf(to, "%s jump private; ", head);
     if (own_address != NULL) {
         if (pool->udp) /* Rewriting its port would give a datagram without a checksum a wrong one. */
             add_dnat(to, head, "udp checksum 0 ", &all);

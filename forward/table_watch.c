@@ -24,6 +24,7 @@
 #define ATTRIBUTE_TABLE NFTA_TABLE_NAME
 
 struct table_watch {
+    const char *table;
     table_watch_on_damage *on_damage;
     void *data;
     struct mnl_socket *socket;
@@ -79,7 +80,7 @@ static int on_message(const struct nlmsghdr *message, void *data)
 
     /* Port 0 is the kernel, which deletes set elements that have timed out. */
     if (!is_deletion(message) || message->nlmsg_pid == 0 || message->nlmsg_pid == watch->own_port ||
-        !has_name(message, ATTRIBUTE_TABLE, "fleet"))
+        !has_name(message, ATTRIBUTE_TABLE, watch->table))
         return MNL_CB_OK;
     if (message->nlmsg_type == NFTABLES(NFT_MSG_DELCHAIN) &&
         has_name(message, NFTA_CHAIN_NAME, RULES_MARKER_CHAIN))
@@ -110,8 +111,8 @@ static void on_readable(uv_poll_t *poll, int status, int events)
     watch->damaged = false;
 }
 
-int table_watch_new(uv_loop_t *loop, table_watch_on_damage *on_damage, void *data, struct table_watch **ret,
-                    struct err *err)
+int table_watch_new(uv_loop_t *loop, const char *table, table_watch_on_damage *on_damage, void *data,
+                    struct table_watch **ret, struct err *err)
 {
     struct mnl_socket *socket = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC | SOCK_NONBLOCK);
     struct table_watch *watch;
@@ -124,7 +125,7 @@ int table_watch_new(uv_loop_t *loop, table_watch_on_damage *on_damage, void *dat
         return err_set(err, r, "cannot subscribe to nftables changes: %s", strerror(-r));
     }
     watch = NEW0(struct table_watch);
-    *watch = (struct table_watch){.on_damage = on_damage, .data = data, .socket = socket};
+    *watch = (struct table_watch){.table = table, .on_damage = on_damage, .data = data, .socket = socket};
     uv_poll_init(loop, &watch->poll, mnl_socket_get_fd(socket));
     watch->poll.data = watch;
     uv_poll_start(&watch->poll, UV_READABLE, on_readable);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Notices when another program deletes something from the nftables table "fleet".
+/* Notices when another program deletes something from one of our nftables tables.
  *
  * The kernel reports each change of the ruleset with the netlink port of the program that made it. Our own
  * nft identifies its port by deleting RULES_MARKER_CHAIN (rules.h). A large reload overflows the socket; the
@@ -14,5 +14,6 @@ struct table_watch;
 
 typedef void table_watch_on_damage(void *data);
 
-int table_watch_new(uv_loop_t *loop, table_watch_on_damage *on_damage, void *data, struct table_watch **ret,
-                    struct err *err);
+/* 'table' is borrowed. */
+int table_watch_new(uv_loop_t *loop, const char *table, table_watch_on_damage *on_damage, void *data,
+                    struct table_watch **ret, struct err *err);

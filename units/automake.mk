@@ -30,6 +30,7 @@ units_libunits_a_SOURCES = \
 	units/quadlet/names.c units/quadlet/names.h \
 	units/quadlet/pull_arguments.c units/quadlet/pull_arguments.h \
 	units/quadlet/plain_run.c units/quadlet/plain_run.h \
+	units/quadlet/ports.c units/quadlet/ports.h \
 	units/quadlet/quadlet.c units/quadlet/quadlet.h \
 	units/quadlet/rules.c units/quadlet/rules.h \
 	units/quadlet/values.c units/quadlet/values.h \

@@ -104,6 +104,15 @@ const char *service_parse_dynamic(struct requirements *r, const char *value)
     return r->service.dynamic || xfleet_is_false(value) ? NULL : "expected yes or no";
 }
 
+char *service_port_variable(const struct announced_port *port)
+{
+    char *name = xasprintf("PORT%s%s", port->name[0] != '\0' ? "_" : "", port->name);
+
+    for (char *c = name; *c != '\0'; c++)
+        *c = (char)(*c == '-' ? '_' : toupper((unsigned char)*c));
+    return name;
+}
+
 bool service_variables_differ(const struct service_rules *a, const struct service_rules *b)
 {
     if (!a->dynamic || !b->dynamic || a->port_count != b->port_count)

@@ -25,6 +25,7 @@ struct announced_port {
     char *name; /* "": it has none. */
     unsigned port;
     bool udp;
+    bool is_private; /* Of a container or pod: fleet publishes it on the host, and no PublishPort= does. */
 };
 
 struct service_rules {
@@ -55,6 +56,9 @@ static inline const struct announced_port *service_taken(const struct service_ru
     return index < rules->published_count ? &rules->published[index]
                                           : &rules->ports[index - rules->published_count];
 }
+
+/* The variable with the host's port: "PORT_NAME", or "PORT" for a port without a name. The caller owns it. */
+char *service_port_variable(const struct announced_port *port);
 
 /* Whether a process gets other $PORT variables by one of the rules than by the other. */
 bool service_variables_differ(const struct service_rules *a, const struct service_rules *b);

@@ -311,6 +311,10 @@ components:
               default: {type: string}
               limits: {type: string, description: "For people: the allowed values."}
               meaning: {type: string}
+              pending:
+                type: array
+                items: {type: string}
+                description: "Of private_ports, for people: the machines that may not follow the value yet, each with its reason."
 
     Backup:
       type: object

@@ -8,9 +8,14 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/network.h"
+#include "base/times.h"
 #include "fleetctl/output/listing.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
+#include "fleetctl/wait/pause.h"
+
+#define APPLY_MS 20000u /* How long the machines may take to follow a setting. */
+#define POLL_MS  200u
 
 LISTING_TEXT_CELL(cell_name, "name")
 LISTING_TEXT_CELL(cell_value, "value")
@@ -103,6 +108,50 @@ static void warn_of_public_network(const char *text)
                       text);
 }
 
+/* The machines that do not follow one of the changed settings yet, with their reasons. Borrowed. */
+static const json_t *find_pending(const json_t *values, const json_t *list, const char **ret_name)
+{
+    const json_t *setting;
+    size_t i;
+
+    json_array_foreach (list, i, setting) {
+        const json_t *pending = json_object_get(setting, "pending");
+
+        *ret_name = ctl_api_text(setting, "name");
+        if (json_object_get(values, *ret_name) != NULL && json_array_size(pending) > 0)
+            return pending;
+    }
+    return NULL;
+}
+
+static int wait_for_machines(struct ctl *ctl, const json_t *values, json_t *reply)
+{
+    _cleanup_(json_decrefp) json_t *list = json_incref(json_object_get(reply, "settings"));
+    const uint64_t end_ms = now_ms() + APPLY_MS;
+    const json_t *pending, *machine;
+    struct err err = {0};
+    const char *name;
+    size_t i;
+
+    while ((pending = find_pending(values, list, &name)) != NULL && now_ms() < end_ms &&
+           pause_ms(POLL_MS) >= 0) {
+        int r;
+
+        json_decref(TAKE_PTR(list));
+        r = ctl_read_all(ctl, "settings", "settings", false, &list, &err);
+        if (r < 0)
+            return fail(&err, r, "The setting is stored, but whether the machines follow it is unknown");
+    }
+    if (pending == NULL)
+        return CTL_EXIT_DONE;
+    print_error(
+        "%s is stored, but not all machines follow it yet. They keep trying; repeat this command to check:",
+        name);
+    json_array_foreach (pending, i, machine)
+        print_error("  %s", json_string_value(machine) ?: "");
+    return CTL_EXIT_FAILED;
+}
+
 int verb_set(struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(json_decrefp) json_t *values = json_object(), *body = NULL, *reply = NULL;
@@ -120,5 +169,5 @@ int verb_set(struct ctl *ctl, const struct strlist *args)
         return fail(&err, r, "Error changing the cluster's settings");
     say_each(values, reply);
     warn_of_public_network(ctl_api_text(values, "service_network"));
-    return CTL_EXIT_DONE;
+    return wait_for_machines(ctl, values, reply);
 }

@@ -20,6 +20,7 @@
 #include "fleetd/agent/jobs/systemd_runs.h"
 #include "fleetd/agent/jobs/timers.h"
 #include "fleetd/agent/local_unit.h"
+#include "fleetd/agent/ports/private_ports.h"
 #include "fleetd/agent/prepare/phase.h"
 #include "fleetd/agent/prepare/written_unit.h"
 #include "fleetd/agent/reconcile.h"
@@ -538,6 +539,7 @@ int agent_new(uv_loop_t *loop, const struct agent_config *config, const struct a
     agent->reconcile = on_reconcile;
     agent_runs_start(agent);
     containers_start(agent, config);
+    private_ports_start(agent, config);
     prepare_start(agent);
     agent->bus =
         bus_new(loop, config->user_bus ? BUS_SYSTEMD_USER : BUS_SYSTEMD, &agent_bus_callbacks, agent);

@@ -145,6 +145,8 @@ struct agent_config {
     const char *podman_version;
     const char *podman_directory;       /* "/run/fleet/podman" */
     const char *podman_owned_directory; /* "/var/lib/fleet/podman" */
+    /* Those of protocol/private_ports.h. Borrowed. NULL: this host cannot close ports. */
+    const char *ports_directory, *ports_status_directory;
     bool user_bus; /* systemd_user of the first fleet: the user's manager instead of the system's. */
 };
 

@@ -28,6 +28,7 @@
 #include "fleetd/agent/lease/lease.h"
 #include "fleetd/agent/plan.h"
 #include "fleetd/agent/ports/port_pool.h"
+#include "fleetd/agent/ports/private_state.h"
 #include "fleetd/agent/prepare/helper.h"
 #include "fleetd/agent/state_file.h"
 #include "fleetd/agent/systemd/bus.h"
@@ -237,6 +238,7 @@ struct agent {
     struct agent_podman podman;
     unsigned first_port, last_port; /* dynamic_ports */
     struct port_pool port_pool;
+    struct private_ports private_ports;
     struct surge *surges;
     struct run_question *run_questions; /* systemd is asked how these runs have failed. */
     struct local_unit *units;           /* uthash by name. */

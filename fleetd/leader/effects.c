@@ -464,6 +464,8 @@ void leader_apply_changes(struct leader *leader)
     scheduler_set_wall_clock(leader->scheduler, wall_ms(), now_ms());
     scheduler_registry_changed(leader->scheduler, &changes, now_ms(), &effects);
     removals_changed(leader->removals, &changes);
+    machine_list_note(leader->machine_list, store_registry(leader->store), &changes);
+    machine_list_flush(leader->machine_list, now_ms());
     registry_changes_done(&changes);
     leader_carry_out(leader, &effects);
     certifier_update(leader->certifier);

@@ -93,6 +93,18 @@ static void pace_reconnects(struct leader *leader)
         scheduler_excuse_waiting(leader->scheduler, excused_ms);
 }
 
+/* ---- private ports ---- */
+
+static void send_private_ports(const char *machine_id, const Fleet__PrivatePorts *ports, void *data)
+{
+    const struct leader *leader = data;
+    Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
+
+    message.message_case = FLEET__SESSION_DOWN__MESSAGE_PRIVATE_PORTS;
+    message.private_ports = (Fleet__PrivatePorts *)ports;
+    downlink_send(leader->downlink, machine_id, &message);
+}
+
 /* ---- once a second ---- */
 
 static uint64_t authority_end_ms(struct leader *leader)
@@ -141,6 +153,7 @@ static void do_chores(struct leader *leader)
     pace_reconnects(leader);
     feature_level_step(leader);
     leader_announce_members(leader);
+    machine_list_flush(leader->machine_list, now_ms());
     self = registry_machine(store_registry(leader->store), local_machine_member(leader->machine)->machine_id);
     if (self == NULL || !self->registered)
         leader_register(leader, local_machine_registration(leader->machine), leader_log_outcome, leader);
@@ -202,6 +215,7 @@ void leader_stop(struct leader *leader)
     scheduler_step_down(leader->scheduler);
     throttle_drop_deferred(&leader->throttle);
     lease_grants_yield(leader->lease_grants);
+    machine_list_reset(leader->machine_list);
     if (leader->api != NULL)
         api_yield(leader->api);
     downlink_drop_all(leader->downlink, "this host is no longer the leader");
@@ -298,6 +312,7 @@ void leader_prepare(struct leader *leader, struct port *port)
     leader->downlink = leader_downlink_new(leader);
     leader->lease_grants = lease_grants_new(leader);
     leader->host_clocks = host_clocks_new();
+    leader->machine_list = machine_list_new(send_private_ports, leader);
     leader->certifier = certifier_new(leader);
     leader->join_server = leader_join_server_new(leader);
     leader->voting = voting_new(leader);
@@ -352,6 +367,7 @@ void leader_free(struct leader *leader)
     throttle_drop_deferred(&leader->throttle);
     lease_grants_free(leader->lease_grants);
     host_clocks_free(leader->host_clocks);
+    machine_list_free(leader->machine_list);
     voting_free(leader->voting);
     if (leader->join_server != NULL)
         join_server_free(leader->join_server);

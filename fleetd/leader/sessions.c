@@ -160,6 +160,8 @@ static void on_session(const char *machine_id, uint64_t session_id, const Fleet_
     accepted.ttl_ms = leader->config->agent_ttl_ms;
     accepted.heartbeat_ms = leader->config->agent_ttl_ms / HEARTBEATS_PER_TTL;
     accepted.moves_on_shutdown = true;
+    accepted.private_ports =
+        machine_list_begin_session(leader->machine_list, store_registry(leader->store), machine_id);
     accepted.version = registry_version(store_registry(leader->store));
     accepted.members = members;
     accepted.n_members = count;
@@ -239,6 +241,9 @@ static void on_health(const char *machine_id, const Fleet__HostHealth *health, v
     struct leader *leader = data;
 
     scheduler_set_health(leader->scheduler, machine_id, health);
+    if (health != NULL && health->machines_digest != 0)
+        machine_list_ask(leader->machine_list, store_registry(leader->store), machine_id,
+                         health->machines_digest);
 }
 
 static void on_watch_services(const char *machine_id, uint64_t session_id,

@@ -17,6 +17,7 @@
 #include "fleetd/leader/join_server.h"
 #include "fleetd/leader/leader.h"
 #include "fleetd/leader/lease_grants.h"
+#include "fleetd/leader/machine_list.h"
 #include "fleetd/leader/prober.h"
 #include "fleetd/leader/registrations.h"
 #include "fleetd/leader/removals.h"
@@ -52,6 +53,7 @@ struct leader {
     struct voting *voting;
     struct prober *prober;
     struct host_clocks *host_clocks;
+    struct machine_list *machine_list;
 
     /* Made by leader_open(); NULL: this host keeps no copy of the cluster's data. */
     struct store *store;

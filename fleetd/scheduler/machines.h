@@ -79,8 +79,11 @@ struct host_run {
 struct host_health {
     bool known; /* This leader has had a heartbeat. */
     bool systemd_lost, disk_low, reboot_required;
-    bool renewal_overdue; /* Of its certificate. */
-    uint64_t disk_free;   /* With 'disk_low': in bytes. */
+    bool renewal_overdue;  /* Of its certificate. */
+    uint64_t disk_free;    /* With 'disk_low': in bytes. */
+    bool private_ports;    /* The value of the setting that it follows. */
+    unsigned open_ports;   /* Its private ports that other hosts can reach. */
+    char ports_error[200]; /* Why its rules are not as the setting says; "": they are. */
 };
 
 /* What other machines have found of a machine's cluster port (problems/cluster_ports.h). */

@@ -378,6 +378,10 @@ static void on_message(struct conn *conn, const uint8_t *bytes, size_t size, voi
     uplink->heard_ms = uv_now(uplink->loop);
     switch (message->message_case) {
     case FLEET__SESSION_DOWN__MESSAGE_ACCEPTED: on_accepted(uplink, message->accepted); break;
+    case FLEET__SESSION_DOWN__MESSAGE_PRIVATE_PORTS:
+        if (uplink->state == UPLINK_OPEN && uplink->callbacks.on_private_ports != NULL)
+            uplink->callbacks.on_private_ports(message->private_ports, uplink->data);
+        break;
     case FLEET__SESSION_DOWN__MESSAGE_MEMBERS:
         if (uplink->state == UPLINK_OPEN)
             uplink->callbacks.on_members(message->members, uplink->data);

@@ -31,6 +31,7 @@ struct uplink_callbacks {
     /* A negative errno ends the session: this host must not follow that leader. */
     int (*on_accepted)(const Fleet__SessionAccepted *accepted, void *data);
     void (*on_members)(const Fleet__Members *members, void *data); /* The cluster's members have changed. */
+    void (*on_private_ports)(const Fleet__PrivatePorts *message, void *data); /* May be NULL. */
     /* The units for this host. A negative errno ends the session; the next one begins with all reports. */
     int (*on_share)(const Fleet__Share *share, void *data);
     /* Called before a heartbeat is sent. Returns whether it must ask for a lease; on_lease() gets the

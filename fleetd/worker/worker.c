@@ -15,6 +15,7 @@
 #include "base/times.h"
 #include "fleetd/agent/files/dropin.h"
 #include "fleetd/agent/lease/page.h"
+#include "fleetd/agent/ports/private_ports.h"
 #include "fleetd/journal/message_ids.h"
 #include "fleetd/worker/discovery/names_note.h"
 #include "fleetd/worker/files.h"
@@ -24,6 +25,7 @@
 #include "fleetd/worker/shutdown/stand_in.h"
 #include "fleetd/worker/state.h"
 #include "protocol/decode.h"
+#include "protocol/private_ports.h"
 
 /* The agent's state file. It and the units directory are in memory: a reboot removes them together. */
 #define AGENT_STATE_NAME "agent.state"
@@ -144,6 +146,13 @@ static void on_members(const Fleet__Members *members, void *data)
     worker_set_members(data, members->addresses, members->n_addresses);
 }
 
+static void on_private_ports(const Fleet__PrivatePorts *message, void *data)
+{
+    const struct worker *worker = data;
+
+    private_ports_receive(worker->agent, message);
+}
+
 static int on_accepted(const Fleet__SessionAccepted *accepted, void *data)
 {
     const struct followed_leader leader = {.term = accepted->term, .recoveries = accepted->recoveries};
@@ -153,6 +162,8 @@ static int on_accepted(const Fleet__SessionAccepted *accepted, void *data)
         return -EXDEV;
     followed_leader_write(worker->directory, local_machine_member(worker->machine)->cluster_id, &leader);
     worker_set_members(worker, accepted->members, accepted->n_members);
+    private_ports_set_enabled(worker->agent, accepted->private_ports);
+    worker->asks_for_machines = false;
     worker_announce(worker); /* The registration may have changed while the session was opening. */
     shutdown_delay_accepted(worker->shutdown_delay, accepted->moves_on_shutdown);
     names_session_opened(worker->names);
@@ -270,6 +281,7 @@ static void fill_health(Fleet__HostHealth *health, void *data)
     health->disk_free = state->disk_low ? state->disk_free : 0;
     health->reboot_required = state->reboot_required;
     health->certificate_end_wall_ms = local_machine_credentials(worker->machine)->info.not_after_ms;
+    private_ports_fill_health(worker->agent, health);
 }
 
 static void on_lease(uint64_t sequence, uint64_t lease_ms, void *data)
@@ -375,6 +387,7 @@ void worker_connect(struct worker *worker, struct port *port)
         .on_open = on_open,
         .on_accepted = on_accepted,
         .on_members = on_members,
+        .on_private_ports = on_private_ports,
         .on_share = on_share,
         .on_heartbeat = on_heartbeat,
         .fill_health = fill_health,
@@ -416,6 +429,10 @@ void worker_turn(struct worker *worker)
     if (worker->uplink != NULL)
         uplink_continue(worker->uplink); /* systemd may have answered what runs here. */
     reports_send(worker);
+    if (!worker->asks_for_machines && worker_is_connected(worker) && private_ports_exist(worker->agent)) {
+        worker->asks_for_machines = true;
+        uplink_send_heartbeat(worker->uplink);
+    }
 }
 
 void worker_report_all(struct worker *worker)
@@ -469,6 +486,8 @@ int worker_start(struct worker *worker, struct err *err)
         .podman_version = local_machine_podman_version(worker->machine),
         .podman_directory = podman,
         .podman_owned_directory = owned,
+        .ports_directory = config->systemd_user ? NULL : PORTS_DIRECTORY,
+        .ports_status_directory = PORTS_STATUS_DIRECTORY,
         .user_bus = config->systemd_user,
     };
     int r = agent_new(worker->loop, &agent_config, &callbacks, worker, &worker->agent, err);

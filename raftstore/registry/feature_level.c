@@ -133,12 +133,24 @@ static unsigned level_of_schedule(const Fleet__Schedule *command)
     return 0;
 }
 
+unsigned level_of_switch(enum setting_id id)
+{
+    switch (id) {
+    case SETTING_STICKY_STATE: return FEATURE_LEVEL_APPLICATIONS;
+    case SETTING_PRIVATE_PORTS: return FEATURE_LEVEL_PRIVATE_PORTS;
+    default: return 0;
+    }
+}
+
 static unsigned level_of_settings(const Fleet__ChangeSettings *command)
 {
+    unsigned level = command->n_changes > 0 ? 1 : 0;
+    enum setting_id id;
+
     for (size_t i = 0; i < command->n_changes; i++)
-        if (streq(command->changes[i]->name, settings_row(SETTING_STICKY_STATE)->name))
-            return FEATURE_LEVEL_APPLICATIONS;
-    return command->n_changes > 0 ? 1 : 0;
+        if (settings_find(command->changes[i]->name, &id) && level_of_switch(id) > level)
+            level = level_of_switch(id);
+    return level;
 }
 
 /* The switch has no default, so the compiler demands a case for each new command. */

@@ -10,6 +10,7 @@
 #pragma once
 
 #include "protocol/fleet.pb-c.h"
+#include "raftstore/registry/settings.h"
 
 /* To add level N:
  * - Set FEATURE_LEVEL to N.
@@ -56,6 +57,8 @@
 #define FEATURE_LEVEL_REBOOTS 10u
 /* A failed run, too, gives a loaded sticky unit its home. */
 #define FEATURE_LEVEL_HOME_OF_RUN 10u
+/* The setting private_ports exists. */
+#define FEATURE_LEVEL_PRIVATE_PORTS 11u
 /* The event of the latest backup stays in its ring. */
 #define FEATURE_LEVEL_LAST_BACKUP 10u
 /* Events are kept by their origin, and a command can leave out those of a machine. */
@@ -81,6 +84,10 @@ const struct feature_level *level_row(unsigned level);
 
 /* The most units of a cluster. The registry creates no replicas beyond it, so all hosts must agree. */
 unsigned level_units_max(unsigned level);
+
+/* A switch is a setting that is "yes" in new clusters. It is "no" below this level, and stays so in a cluster
+ * that is upgraded. 0: the setting is no switch. */
+unsigned level_of_switch(enum setting_id id);
 
 /* The lowest feature level at which the leader may propose this command. */
 unsigned level_of_command(const Fleet__Command *command);

@@ -80,8 +80,7 @@ static int apply_set_level(struct registry *registry, const Fleet__SetLevel *com
         registry_events_begin(registry);
     if (before < FEATURE_LEVEL_EVENT_ORIGINS && registry->level >= FEATURE_LEVEL_EVENT_ORIGINS)
         registry_events_requeue(registry);
-    if (before < FEATURE_LEVEL_APPLICATIONS && registry->level >= FEATURE_LEVEL_APPLICATIONS)
-        registry_settings_keep_old_defaults(registry);
+    registry_settings_keep_old_defaults(registry, before);
     if (registry->level > before)
         registry_note(registry, EVENT_CLUSTER_UPGRADED, "", "", "to feature level %u", registry->level);
     /* Nothing has recorded why units are without a machine, and an upgrade must not fail their rollouts. */

@@ -47,6 +47,9 @@ static const struct setting rows[SETTING_COUNT] = {
     [SETTING_HOST_ROLE] = {"host_role", SETTING_WORD, ARRAY_SIZE(roles) - 1, 0, ARRAY_SIZE(roles) - 1, false,
                            "Highest role of callers on machines that do not store the cluster's data", roles,
                            NULL},
+    [SETTING_PRIVATE_PORTS] =
+        {"private_ports", SETTING_WORD, 1, 0, 1, false,
+         "Whether the announced ports of containers are closed to hosts outside the cluster", switches, NULL},
     [SETTING_REBALANCE_MOVES_PER_HOUR] = {"rebalance_moves_per_hour", SETTING_NUMBER, 0, 0, 3600, false,
                                           "Maximum automatic moves to less loaded machines per hour; 0: none",
                                           NULL, NULL},

@@ -25,6 +25,7 @@ enum setting_id {
     SETTING_FILE_STORE_SIZE,        /* The bytes of all files in the file store together. */
     /* The highest role (enum pki_role) of a request that comes through a host without the cluster's data. */
     SETTING_HOST_ROLE,
+    SETTING_PRIVATE_PORTS,            /* Whether only machines reach the ports that Announce= publishes. */
     SETTING_REBALANCE_MOVES_PER_HOUR, /* So many units the leader moves by itself in an hour; 0: none. */
     SETTING_SERVICE_NETWORK,          /* The network of the services' addresses; "": they have none. */
     SETTING_STICKY_STATE,             /* Whether a StateDirectory= makes a unit sticky (homes.h). */

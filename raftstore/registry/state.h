@@ -403,9 +403,8 @@ char *registry_settings_refusal(const struct registry *registry, Fleet__Setting 
 void registry_settings_init(struct registry *registry);
 void registry_settings_done(struct registry *registry);
 void registry_settings_change(struct registry *registry, const Fleet__ChangeSettings *command);
-/* The cluster has reached FEATURE_LEVEL_APPLICATIONS by an upgrade, which must not change where units may
- * run. */
-void registry_settings_keep_old_defaults(struct registry *registry);
+/* The feature level was raised. An upgrade must change no behaviour, so its new switches are "no". */
+void registry_settings_keep_old_defaults(struct registry *registry, unsigned old_level);
 void registry_setting_set(struct registry *registry, const char *name, const char *value);
 void registry_set_voters(struct registry *registry, uint32_t voters); /* 0: no change. */
 

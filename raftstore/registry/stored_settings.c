@@ -118,11 +118,15 @@ void registry_settings_change(struct registry *registry, const Fleet__ChangeSett
     registry->changes.settings = true;
 }
 
-void registry_settings_keep_old_defaults(struct registry *registry)
+void registry_settings_keep_old_defaults(struct registry *registry, unsigned old_level)
 {
-    if (registry->setting_count < SETTINGS_MAX)
-        registry_setting_set(registry, settings_row(SETTING_STICKY_STATE)->name, "no");
-    registry->changes.settings = true;
+    for (enum setting_id id = 0; id < SETTING_COUNT; id++) {
+        if (level_of_switch(id) <= old_level || level_of_switch(id) > registry->level)
+            continue;
+        if (registry->setting_count < SETTINGS_MAX)
+            registry_setting_set(registry, settings_row(id)->name, "no");
+        registry->changes.settings = true;
+    }
 }
 
 void registry_settings_init(struct registry *registry)
@@ -145,7 +149,7 @@ void registry_settings_done(struct registry *registry)
 uint64_t registry_setting_number(const struct registry *registry, enum setting_id id)
 {
     assert(id < SETTING_COUNT);
-    return registry->setting_numbers[id];
+    return registry->level < level_of_switch(id) ? 0 : registry->setting_numbers[id];
 }
 
 bool registry_trusts_all(const struct registry *registry)
@@ -159,7 +163,7 @@ char *registry_setting_text(const struct registry *registry, enum setting_id id)
     const char *value = registry_setting(registry, settings_row(id)->name);
     char *text;
 
-    if (id == SETTING_STICKY_STATE && registry->level < FEATURE_LEVEL_APPLICATIONS)
+    if (registry->level < level_of_switch(id))
         return settings_format(id, 0);
     return value != NULL && settings_normalise(id, value, &text, NULL) >= 0 ? text : settings_fallback(id);
 }

@@ -20,7 +20,7 @@ POLKITD = "/usr/lib/polkit-1/polkitd"
 
 # Ten times what systemd-analyze says. Who adds to it says why, in docs/guide/sandbox.md.
 EXPOSURE_MAX = {"fleetd.service": 22, "fleet-dns.service": 14, "fleet-forward.service": 16, "fleet-lease.service": 26, "fleet-resolver.service": 16,
-                "fleet-pipe@x.service": 20, "fleet-stand-in.service": 18}
+                "fleet-pipe@x.service": 20, "fleet-ports.service": 16, "fleet-stand-in.service": 18}
 
 
 def as_user(host: Host, user: str, *command: str) -> tuple[int, str]:

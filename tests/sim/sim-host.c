@@ -658,8 +658,11 @@ int __wrap_agent_new(uv_loop_t *loop, const struct agent_config *config,
                      const struct agent_callbacks *callbacks, void *data, struct agent **ret, struct err *err)
 {
     struct sim_host *host = loop->data;
-    int r = __real_agent_new(loop, config, callbacks, data, ret, err);
+    struct agent_config own = *config;
+    int r;
 
+    own.ports_directory = NULL; /* It is that of the real host. */
+    r = __real_agent_new(loop, &own, callbacks, data, ret, err);
     host->agent = r < 0 ? NULL : *ret;
     return r;
 }

@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "units/name.h"
 #include "units/options.h"
+#include "units/quadlet/ports.h"
 #include "units/text.h"
 
 #define STOP_TIMEOUT_DEFAULT_S 10u /* Podman's. */
@@ -68,20 +69,6 @@ static void imply_state(struct requirements *r, const struct unit_file *file)
     state->follows_setting = false;
 }
 
-static void imply_ports(struct service_rules *service, const struct quadlet *quadlet)
-{
-    for (size_t i = 0; i < quadlet->port_count; i++)
-        for (unsigned number = quadlet->ports[i].first;
-             number <= quadlet->ports[i].last && service->published_count < QUADLET_PORTS_MAX; number++) {
-            const struct announced_port port = {.name = "", .port = number, .udp = quadlet->ports[i].udp};
-
-            if (service_announces(service, &port))
-                continue;
-            GROW(service->published, service->published_capacity, service->published_count + 1);
-            service->published[service->published_count++] = port;
-        }
-}
-
 /* Memory=, or else Podman's --memory in PodmanArgs=. The caller owns it; "": there is none. */
 static char *memory_limit(const struct unit_file *file, const char *section)
 {
@@ -122,7 +109,7 @@ void quadlet_imply_rules(struct requirements *r, const struct unit_file *file)
     if (podman->values.count + podman->patterns.count == 0)
         strlist_add(&podman->patterns, "*");
     imply_state(r, file);
-    imply_ports(&r->service, r->quadlet);
+    quadlet_imply_ports(&r->service, r->quadlet, file);
     imply_reservation(r, file);
     for (size_t i = 0; i < r->quadlet->secrets.count; i++)
         credential_uses_add_secret(&r->credentials, r->quadlet->secrets.items[i]);

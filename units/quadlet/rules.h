@@ -7,8 +7,6 @@
 
 #include "units/file.h"
 
-#define QUADLET_PORTS_MAX 128u /* Further ports of a unit's ranges are not taken. */
-
 struct requirements;
 
 /* Adds the implied rules to 'r', whose 'quadlet' is set. Called after all options were read. */

@@ -7,6 +7,7 @@
 #include "units/name.h"
 #include "units/options.h"
 #include "units/quadlet/keys.h"
+#include "units/quadlet/ports.h"
 #include "units/quadlet/rules.h"
 #include "units/systemd_option.h"
 

@@ -86,7 +86,8 @@ static int update_input(struct preparation *p, struct container_state *state, st
         free(TAKE_PTR(state->service));
         strlist_done(&state->differing);
         state->next_resource = 0;
-        state->has_secrets = false;
+        strlist_done(&state->bridges);
+        state->has_bridges = state->has_secrets = false;
     }
     generator_input_done(&state->input);
     state->input = input;

@@ -6,8 +6,8 @@
 #include <errno.h>
 
 #include "base/alloc.h"
-#include "fleetd/agent/ports/port_map.h"
 #include "units/name.h"
+#include "units/quadlet/ports.h"
 #include "units/xfleet.h"
 
 /* The variables that fleet passes into a container. The unit's own Environment= and EnvironmentFile= win. */
@@ -239,49 +239,15 @@ static void copy_option(struct unit_file *to, const struct input_request *reques
         unit_file_add(to, "Container", "EnvironmentFile", VARIABLES_FILE);
 }
 
-static bool has_own_network(const struct quadlet *quadlet)
+static void publish_private_ports(struct unit_file *file, const struct service_rules *rules,
+                                  const char *section)
 {
-    for (size_t i = 0; i < quadlet->networks.count; i++)
-        if (streq(quadlet->networks.items[i], "container") ||
-            quadlet_kind_of(quadlet->networks.items[i]) == QUADLET_CONTAINER)
-            return false;
-    return quadlet_pod(quadlet) == NULL;
-}
-
-static bool can_publish(const struct quadlet *quadlet)
-{
-    return has_own_network(quadlet) && !strlist_has(&quadlet->networks, "host") &&
-           !strlist_has(&quadlet->networks, "none");
-}
-
-static bool is_published(const struct quadlet *quadlet, const struct announced_port *port)
-{
-    for (size_t i = 0; i < quadlet->port_count; i++)
-        if (quadlet->ports[i].udp == port->udp && quadlet->ports[i].first <= port->port &&
-            port->port <= quadlet->ports[i].last)
-            return true;
-    return false;
-}
-
-/* Dynamic ports are variables of the service, so that a surge copy can have others. */
-static void publish_announced_ports(struct unit_file *file, const struct input_request *request,
-                                    const char *section)
-{
-    const struct service_rules *rules = &request->requirements->service;
     _cleanup_(strlist_done) struct strlist published = {0};
 
-    quadlet_list(request->file, section, "PublishPort", &published);
     for (size_t i = 0; i < rules->port_count; i++) {
-        const struct announced_port *port = &rules->ports[i];
-        _cleanup_(freep) char *variable = port_map_variable(port),
-                              *inner = xasprintf("%u%s", port->port, port->udp ? "/udp" : ""),
-                              *first = xasprintf("${PORT}:%s", inner),
-                              *value = rules->dynamic ? xasprintf("${%s}:%s", variable, inner)
-                                                      : xasprintf("%u:%s", port->port, inner);
-        const bool is_there = rules->dynamic ? i == 0 && strlist_has(&published, first)
-                                             : is_published(request->requirements->quadlet, port);
+        _cleanup_(freep) char *value = quadlet_publish_value(rules, &rules->ports[i]);
 
-        if (!is_there && !strlist_has(&published, value))
+        if (rules->ports[i].is_private && !strlist_has(&published, value))
             add(file, section, "PublishPort", "%s", value);
         strlist_add(&published, value);
     }
@@ -299,8 +265,8 @@ static char *variables_text(const struct input_request *request)
     for (size_t i = 0; i < lines.count; i++)
         strbuf_addf(&text, "%.*s\n", (int)strcspn(lines.items[i], "="), lines.items[i]);
     for (size_t i = 0; i < rules->port_count && rules->dynamic; i++) {
-        _cleanup_(freep) char *variable = port_map_variable(&rules->ports[i]),
-                              *value = can_publish(request->requirements->quadlet)
+        _cleanup_(freep) char *variable = service_port_variable(&rules->ports[i]),
+                              *value = quadlet_can_publish(request->requirements->quadlet)
                                            ? xasprintf("=%u", rules->ports[i].port)
                                            : xstrdup("");
 
@@ -353,10 +319,9 @@ static int add_unit(struct generator_input *input, const struct input_request *r
         /* Otherwise the restart of its only container would stop the pod. */
         add(file, section, "PodmanArgs", "--exit-policy=continue");
     }
-    for (size_t i = 0; i < request->hosts->count && has_own_network(quadlet); i++)
+    for (size_t i = 0; i < request->hosts->count && quadlet_has_own_network(quadlet); i++)
         add(file, section, "PodmanArgs", "--add-host=%s", request->hosts->items[i]);
-    if (can_publish(quadlet))
-        publish_announced_ports(file, request, section);
+    publish_private_ports(file, &request->requirements->service, section);
     added = add_file(input, name, NULL);
     added->service = xstrdup(request->unit);
     return serialize(file, &added->text, err);

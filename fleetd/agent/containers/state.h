@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The state of the step "container" in one preparation. step.c calls the parts in this order:
  *
- *      volumes of a sticky unit --> image --> generator --> networks and volumes --> secrets
+ *      volumes of a sticky unit --> image --> generator --> networks and volumes --> bridges --> secrets
  *
  * Each call begins with the first part, so a part remembers that it is done. */
 #pragma once
@@ -26,6 +26,8 @@ struct container_state {
     size_t next_resource;     /* An index in 'input'. */
     struct strlist differing; /* The files of networks and volumes that the host has in another version. */
     bool has_secrets;
+    struct strlist bridges; /* Of all networks of Podman, if the unit names one. */
+    bool has_bridges;
 };
 
 /* Starts the task, unless it is under way. 'doing' is the progress, and 'what' follows "cannot" in the

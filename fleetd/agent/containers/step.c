@@ -4,6 +4,7 @@
 #include "fleetd/agent/containers/step.h"
 
 #include "base/alloc.h"
+#include "fleetd/agent/containers/bridges.h"
 #include "fleetd/agent/containers/generator.h"
 #include "fleetd/agent/containers/notes.h"
 #include "fleetd/agent/containers/owned.h"
@@ -41,8 +42,8 @@ static struct container_state *state_new(const struct preparation *p)
 static enum prepare_result prepare(struct preparation *p, void **state)
 {
     static enum prepare_result (*const parts[])(struct preparation * p, struct container_state * state) = {
-        container_check_volumes, container_get_image,      container_name_secrets,
-        container_generate,      container_make_resources, container_make_secrets,
+        container_check_volumes,  container_get_image,    container_name_secrets, container_generate,
+        container_make_resources, container_find_bridges, container_make_secrets,
     };
     enum prepare_result result = PREPARE_DONE;
 
@@ -67,6 +68,7 @@ static void release(struct preparation *p, void *data)
     generator_input_done(&state->input);
     strlist_done(&state->secrets);
     strlist_done(&state->differing);
+    strlist_done(&state->bridges);
     free(state->output);
     free(state->wanted);
     free(state->image_name);

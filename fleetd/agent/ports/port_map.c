@@ -3,8 +3,6 @@
 
 #include "fleetd/agent/ports/port_map.h"
 
-#include <ctype.h>
-
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "units/text.h"
@@ -60,21 +58,12 @@ struct agent_ports port_map_of_file(const char *text, size_t size)
     return port_map_of_tokens(&tokens, PORTS_STEP);
 }
 
-char *port_map_variable(const struct announced_port *port)
-{
-    char *name = xasprintf("PORT%s%s", port->name[0] != '\0' ? "_" : "", port->name);
-
-    for (char *c = name; *c != '\0'; c++)
-        *c = (char)(*c == '-' ? '_' : toupper((unsigned char)*c));
-    return name;
-}
-
 void port_map_write(const struct agent_ports *map, const struct service_rules *rules,
                     struct written_unit *unit)
 {
     for (size_t i = 0; i < rules->port_count; i++) {
         const unsigned port = port_map_find(map, rules->ports[i].port);
-        _cleanup_(freep) char *name = port_map_variable(&rules->ports[i]);
+        _cleanup_(freep) char *name = service_port_variable(&rules->ports[i]);
 
         if (i == 0)
             written_unit_add(unit, "Service", "Environment", "PORT=%u", port);

@@ -24,9 +24,6 @@ bool port_token_parse(const char *token, struct agent_port *ret);
 struct agent_ports port_map_of_tokens(const struct strlist *tokens, const char *step);
 struct agent_ports port_map_of_file(const char *text, size_t size);
 
-/* The variable with the host's port: "PORT_NAME", or "PORT" for a port without a name. The caller owns it. */
-char *port_map_variable(const struct announced_port *port);
-
 /* Adds $PORT and $PORT_NAME. */
 void port_map_write(const struct agent_ports *map, const struct service_rules *rules,
                     struct written_unit *unit);

@@ -13,6 +13,7 @@
 #include "fleetd/agent/ports/listener.h"
 #include "fleetd/agent/ports/port_map.h"
 #include "fleetd/agent/ports/ports.h"
+#include "fleetd/agent/ports/private_step.h"
 #include "fleetd/agent/prepare/helper_unit.h"
 #include "fleetd/agent/prepare/settings.h"
 #include "fleetd/agent/sandbox.h"
@@ -244,22 +245,29 @@ static int render(const struct preparation *p, struct unit_file **ret, struct er
     return r < 0 ? r : unit_file_parse(text, strlen(text), ret, err);
 }
 
-/* The ports are the helper's tokens, not the unit's. */
+/* The ports are the helper's tokens, not the unit's. Until it starts, the preparation keeps them. */
 static enum prepare_result start(struct preparation *p, struct unit_settings *settings, void **state)
 {
     _cleanup_(written_unit_done) struct written_unit variables = {0};
     _cleanup_(strlist_done) struct strlist tokens = {0};
     _cleanup_(freep) char *service = NULL, *text = NULL;
     const size_t own_count = p->tokens.count;
-    struct agent_ports ports = {0};
+    enum prepare_result result = ports_complete(p, &p->surge_ports);
 
-    if (ports_complete(p, &ports) == PREPARE_FAILED)
-        return PREPARE_FAILED;
+    if (result == PREPARE_DONE)
+        result = private_step_close(p, &p->surge_ports);
     strlist_copy(&tokens, &p->tokens);
     strlist_take(&tokens, xasprintf(REVISION_TOKEN "%s", p->revision.hash));
-    while (p->tokens.count > own_count)
-        free(p->tokens.items[--p->tokens.count]);
-    port_map_write(&ports, &p->revision.requirements->service, &variables);
+    while (p->tokens.count > own_count) {
+        _cleanup_(freep) char *token = p->tokens.items[--p->tokens.count];
+
+        if (!strlist_has(&p->earlier_tokens, token))
+            strlist_add(&p->earlier_tokens, token);
+    }
+    if (result != PREPARE_DONE)
+        return result;
+    port_map_write(&p->surge_ports, &p->revision.requirements->service, &variables);
+    p->surge_ports.count = 0;
     if (p->revision.requirements->quadlet != NULL)
         container_rename_surge(settings->file);
     service = helper_unit_for_surge(p->name, settings->file, p->assignment.environment, variables.added);

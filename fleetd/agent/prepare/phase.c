@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "fleetd/agent/containers/step.h"
 #include "fleetd/agent/jobs/placeholder.h"
+#include "fleetd/agent/ports/private_ports.h"
 #include "fleetd/agent/ports/surge.h"
 #include "fleetd/agent/prepare/attempt.h"
 #include "fleetd/agent/prepare/steps.h"
@@ -333,6 +334,8 @@ static uint64_t advance_all(struct agent *agent)
     }
     other_ms = surges_advance(agent);
     next_ms = other_ms < next_ms ? other_ms : next_ms;
+    other_ms = private_ports_advance(agent);
+    next_ms = other_ms < next_ms ? other_ms : next_ms;
     other_ms = containers_advance(agent);
     return other_ms < next_ms ? other_ms : next_ms;
 }
@@ -410,6 +413,7 @@ int prepare_close(struct agent *agent)
     }
     surges_close(agent);
     containers_close(agent);
+    private_ports_close(agent);
     uv_close((uv_handle_t *)&agent->prepare.timer, on_timer_closed);
     return 1 + helpers_close(agent);
 }

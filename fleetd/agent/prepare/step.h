@@ -36,12 +36,13 @@ struct dropin_query {
     struct strlist paths;
 };
 
-/* Steps read the first four fields. The rest belongs to phase.c. */
+/* Steps read the first five fields. The rest belongs to phase.c. */
 struct preparation {
     struct agent *agent;
     struct revision revision; /* Replaced when the leader sends it again: steps keep no pointer into it. */
     struct local_unit *unit;  /* The unit whose assignment waits for it; NULL: it is only prepared ahead. */
-    struct written_unit written; /* The additions of the steps that are done. */
+    struct written_unit written;    /* The additions of the steps that are done. */
+    struct agent_ports surge_ports; /* Chosen for a surge copy that has not started yet. */
 
     char *name;
     struct agent_unit assignment; /* A copy that owns its strings. */

@@ -8,16 +8,19 @@
 #include "fleetd/agent/credentials/step.h"
 #include "fleetd/agent/health/step.h"
 #include "fleetd/agent/ports/ports.h"
+#include "fleetd/agent/ports/private_step.h"
 #include "fleetd/agent/ports/surge.h"
 #include "fleetd/agent/prepare/command.h"
 #include "fleetd/agent/prepare/files.h"
 #include "fleetd/agent/prepare/state_check.h"
 
 /* ExecPrepare= comes after the steps whose results it may use, and before the pull, for which it may log
- * in or build the image. The surge copy runs the finished revision. */
+ * in or build the image. Ports are closed as late as possible, because the previous revision may publish
+ * them. The surge copy runs the finished revision. */
 static const struct prepare_step *const steps[] = {
-    &state_check_step, &prepare_files_step,   &prepare_credentials_step, &prepare_ports_step,
-    &health_step,      &prepare_command_step, &prepare_container_step,   &prepare_surge_step,
+    &state_check_step,       &prepare_files_step,   &prepare_credentials_step,
+    &prepare_ports_step,     &health_step,          &prepare_command_step,
+    &prepare_container_step, &prepare_private_step, &prepare_surge_step,
 };
 
 _Static_assert(ARRAY_SIZE(steps) <= PREPARE_STEPS_MAX, "a preparation has a state for each step");

@@ -15,7 +15,10 @@
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
 #include "fleetd/journal/message_ids.h"
+#include "fleetd/scheduler/problems/problems.h"
 #include "protocol/limits.h"
+
+#define PENDING_MAX 10u /* Machines that a response names. */
 
 /* ---- reading ---- */
 
@@ -54,6 +57,24 @@ static void add_unknown(const struct registry *registry, json_t *list)
     }
 }
 
+/* Names the machines that may not follow private_ports yet. */
+static void add_pending(const struct api_request *request, json_t *setting)
+{
+    size_t count, pending = 0;
+    const struct registry_machine *const *machines = registry_machines(api_registry(request), &count);
+    json_t *list = json_array();
+
+    for (size_t i = 0; i < count; i++) {
+        const char *obstacle = scheduler_ports_obstacle(api_scheduler(request), machines[i]);
+
+        if (obstacle != NULL && pending++ < PENDING_MAX)
+            json_array_append_new(list, json_sprintf("%s: %s", machines[i]->hostname, obstacle));
+    }
+    if (pending > PENDING_MAX)
+        json_array_append_new(list, json_sprintf("and %zu more machines", pending - PENDING_MAX));
+    http_json_set_array(setting, "pending", list);
+}
+
 void api_settings_get(struct api_request *request)
 {
     const struct registry *registry = api_registry(request);
@@ -61,6 +82,8 @@ void api_settings_get(struct api_request *request)
 
     for (size_t i = 0; i < SETTING_COUNT; i++)
         json_array_append_new(list, setting_json(registry, (enum setting_id)i));
+    if (scheduler_leads(api_scheduler(request)))
+        add_pending(request, json_array_get(list, SETTING_PRIVATE_PORTS));
     add_unknown(registry, list);
     http_json_set_array(json, "settings", list);
     api_answer_json(request, json);

@@ -361,7 +361,8 @@ static Fleet__ServiceInstance *new_instance(const struct registry *registry,
     return instance;
 }
 
-static void add_ports(Fleet__ServiceInstance *instance, const char *service, const struct place *place)
+static void add_ports(const struct registry *registry, Fleet__ServiceInstance *instance, const char *service,
+                      const struct place *place)
 {
     const struct service_rules *rules = place->rules;
 
@@ -375,6 +376,8 @@ static void add_ports(Fleet__ServiceInstance *instance, const char *service, con
         if (rules->dynamic)
             port->port = reported_port(place->ports, rules->ports[i].port);
         port->name = xstrdup(rules->ports[i].name);
+        port->is_private =
+            rules->ports[i].is_private && registry_setting_number(registry, SETTING_PRIVATE_PORTS) != 0;
         instance->ports[instance->n_ports++] = port;
     }
 }
@@ -389,7 +392,7 @@ static Fleet__ServiceInstance *new_unit_instance(const struct scheduler *schedul
     instance->unit = xstrdup(place->unit->name);
     if (unit_name_split(place->unit->name, &parts) == 0)
         instance->instance = xstrndup(parts.instance, parts.instance_size);
-    add_ports(instance, service, place);
+    add_ports(scheduler->registry, instance, service, place);
     return instance;
 }
 

@@ -26,6 +26,8 @@ static const struct problem_kind_row rows[PROBLEM_KIND_COUNT] = {
                                "fleetctl rollback %s"},
     [PROBLEM_REBOOT_FAILED] = {"reboot-failed", SEVERITY_ERROR, "the reboot of %s has failed",
                                "fleetctl reboot --resume"},
+    [PROBLEM_PORT_RULES_FAILED] = {"port-rules-failed", SEVERITY_ERROR, "%s does not follow private_ports",
+                                   "fleetctl ssh %s systemctl status fleet-ports"},
     [PROBLEM_VOTER_AWAY] = {"voter-away", SEVERITY_WARNING, "the voter %s is unreachable",
                             "fleetctl list-members"},
     [PROBLEM_IMAGE_DISPUTED] = {"image-disputed", SEVERITY_WARNING, "machines disagree on the image of %s",
@@ -40,6 +42,8 @@ static const struct problem_kind_row rows[PROBLEM_KIND_COUNT] = {
     [PROBLEM_DISK_LOW] = {"disk-low", SEVERITY_WARNING, "%s is low on disk space", "fleetctl ssh %s df -h"},
     [PROBLEM_CERTIFICATE_ENDING] = {"certificate-ending", SEVERITY_WARNING, "a certificate expires soon",
                                     "fleetctl ssh %s journalctl -e -u fleetd"},
+    [PROBLEM_PORTS_OPEN] = {"ports-open", SEVERITY_WARNING, "container ports of %s are open to all hosts",
+                            "fleetctl set private_ports=yes"},
 };
 
 const struct problem_kind_row *problem_kind_row(enum problem_kind kind)

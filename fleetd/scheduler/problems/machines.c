@@ -18,7 +18,8 @@
 #include "raftstore/registry/reboots/reboots.h"
 #include "units/credentials/missing.h"
 
-#define RENEWAL_MS 60000u /* How long the renewal of a certificate may take. */
+#define RENEWAL_MS    60000u /* How long the renewal of a certificate may take. */
+#define PORT_RULES_MS 10000u /* The same for a change of the rules for private ports. */
 
 static uint64_t wall_of(const struct scheduler *scheduler)
 {
@@ -70,6 +71,8 @@ static void find_in_health(const struct registry_machine *machine, const struct 
         findings_add_unknown(out, PROBLEM_SYSTEMD_UNREACHABLE, host->id);
         findings_add_unknown(out, PROBLEM_DISK_LOW, host->id);
         findings_add_unknown(out, PROBLEM_CERTIFICATE_ENDING, host->id);
+        findings_add_unknown(out, PROBLEM_PORT_RULES_FAILED, host->id);
+        findings_add_unknown(out, PROBLEM_PORTS_OPEN, host->id);
         return;
     }
     if (health->systemd_lost)
@@ -87,6 +90,17 @@ static void find_in_health(const struct registry_machine *machine, const struct 
         findings_add(out, PROBLEM_CERTIFICATE_ENDING, host->id,
                      xstrdup("the machine has not renewed its certificate"))
             ->grace_ms = RENEWAL_MS;
+    if (health->ports_error[0] != '\0')
+        findings_add(out, PROBLEM_PORT_RULES_FAILED, host->id,
+                     xasprintf("its containers' ports may be %s: %s",
+                               health->private_ports ? "open" : "closed", health->ports_error))
+            ->grace_ms = PORT_RULES_MS;
+    if (health->open_ports > 0)
+        findings_add(
+            out, PROBLEM_PORTS_OPEN, host->id,
+            xasprintf("private_ports is no, so Announce= opens %u port%s past the host's firewall; give "
+                      "public ones a PublishPort=, and close the others",
+                      health->open_ports, health->open_ports == 1 ? "" : "s"));
 }
 
 /* It outlasts the removal of the machine, because the queue stays halted. */

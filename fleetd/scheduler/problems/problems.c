@@ -5,6 +5,8 @@
 
 #include "fleetd/scheduler/problems/machines.h"
 #include "fleetd/scheduler/problems/subjects.h"
+#include "raftstore/registry/feature_level.h"
+#include "units/quadlet/quadlet.h"
 
 const struct problem *scheduler_problems(const struct scheduler *scheduler, enum problem_kind kind)
 {
@@ -33,6 +35,13 @@ size_t scheduler_affected_units(const struct scheduler *scheduler, const struct 
 
 /* ---- machines ---- */
 
+/* Keeps only printable ASCII. */
+static void copy_error(char *to, size_t size, const char *from)
+{
+    for (size_t i = 0; i + 1 < size && from[i] != '\0'; i++)
+        to[i] = (char)(from[i] >= ' ' && from[i] <= '~' ? from[i] : '?');
+}
+
 void scheduler_set_health(struct scheduler *scheduler, const char *machine_id,
                           const Fleet__HostHealth *message)
 {
@@ -46,11 +55,16 @@ void scheduler_set_health(struct scheduler *scheduler, const char *machine_id,
         health.disk_low = message->disk_low;
         health.disk_free = message->disk_free;
         health.reboot_required = message->reboot_required;
+        health.private_ports = message->private_ports;
+        health.open_ports = message->open_ports;
+        copy_error(health.ports_error, sizeof health.ports_error, message->ports_error);
         health.renewal_overdue = problems_renewal_is_overdue(scheduler, message->certificate_end_wall_ms);
     }
     /* Not at once: a machine may send any number of heartbeats. */
     if (health.systemd_lost != host->health.systemd_lost || health.disk_low != host->health.disk_low ||
         health.renewal_overdue != host->health.renewal_overdue ||
+        health.open_ports != host->health.open_ports ||
+        !streq(health.ports_error, host->health.ports_error) ||
         (!host->health.known && subject_find(scheduler->problems, SUBJECT_MACHINE, machine_id) != NULL))
         subject_enqueue(scheduler->problems, subject_get(scheduler->problems, SUBJECT_MACHINE, machine_id),
                         QUEUE_SOON, scheduler->now_ms);
@@ -62,6 +76,25 @@ bool scheduler_knows_health(const struct scheduler *scheduler, const char *machi
     const struct host *host = host_find(scheduler->hosts, machine_id);
 
     return host != NULL && host->state == MACHINE_READY && host->health.known;
+}
+
+const char *scheduler_ports_obstacle(const struct scheduler *scheduler,
+                                     const struct registry_machine *machine)
+{
+    const struct host *host = host_find(scheduler->hosts, machine->id);
+    bool has_podman = false;
+
+    for (size_t i = 0; i < machine->configured_label_count; i++)
+        has_podman = has_podman || streq(machine->configured_labels[i].key, QUADLET_MACHINE_KEY);
+    if (!machine->registered || !has_podman ||
+        registry_level(scheduler->registry) < FEATURE_LEVEL_PRIVATE_PORTS)
+        return NULL;
+    if (!scheduler_knows_health(scheduler, machine->id))
+        return "it does not respond";
+    if (host->health.private_ports !=
+        (registry_setting_number(scheduler->registry, SETTING_PRIVATE_PORTS) != 0))
+        return "it has not confirmed the setting";
+    return host->health.ports_error[0] != '\0' ? host->health.ports_error : NULL;
 }
 
 bool scheduler_reboot_required(const struct scheduler *scheduler, const char *machine_id)

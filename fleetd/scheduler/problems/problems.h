@@ -11,6 +11,7 @@
 #include "fleetd/scheduler/problems/kinds.h"
 #include "protocol/fleet.pb-c.h"
 
+struct registry_machine;
 struct scheduler;
 
 /* Kind, unit and machine identify a problem. Borrowed until the scheduler's next input. */
@@ -64,3 +65,6 @@ size_t scheduler_voter_count(const struct scheduler *scheduler, size_t *ret_away
 /* Whether the machine is ready, and has sent a heartbeat since it booted. */
 bool scheduler_knows_health(const struct scheduler *scheduler, const char *machine_id);
 bool scheduler_reboot_required(const struct scheduler *scheduler, const char *machine_id);
+/* Why the machine's ports may not be as private_ports says; NULL: they are. Borrowed. */
+const char *scheduler_ports_obstacle(const struct scheduler *scheduler,
+                                     const struct registry_machine *machine);

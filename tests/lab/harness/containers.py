@@ -144,9 +144,10 @@ def base_layer() -> bytes:
 class Image:
     """An OCI image whose web server answers "/" with 'page'. 'config' has keys such as "Volumes" or "Cmd"."""
 
-    def __init__(self, page: str, files: Mapping[str, str] = {}, config: Mapping[str, Any] = {}) -> None:
-        own = {"www/index.html": page + "\n", **files}
-        layers = [base_layer(), make_tar({name: text.encode() for name, text in own.items()})]
+    def __init__(self, page: str, files: Mapping[str, str | bytes] = {}, config: Mapping[str, Any] = {}) -> None:
+        own: dict[str, str | bytes] = {"www/index.html": page + "\n", **files}
+        layers = [base_layer(), make_tar({name: data.encode() if isinstance(data, str) else data
+                                          for name, data in own.items()})]
         self.blobs: dict[str, bytes] = {}
         described = self._add("config.v1+json", json.dumps({
             "architecture": ARCHITECTURE, "os": "linux", "config": {"Cmd": ["/bin/serve"], "Env": ["PATH=/bin"], **config},

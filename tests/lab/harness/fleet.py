@@ -119,6 +119,9 @@ class Cluster:
             host.install(build / "fleetd/fleet-health", f"{helpers_directory(build)}/fleet-health")
         if (build / "fleetd/fleet-clean").exists():  # Versions before 2.11 have none.
             host.install(build / "fleetd/fleet-clean", f"{helpers_directory(build)}/fleet-clean")
+        if (build / "forward/fleet-ports").exists():  # Versions before 2.11 have none.
+            host.install(build / "forward/fleet-ports", "/usr/libexec/fleet-ports")
+            host.install(DATA / "fleet-ports.service", "/etc/systemd/system/fleet-ports.service", 0o644)
         if (build / "fleetd/fleet-pipe").exists():  # Versions before 2.8 have none.
             host.install(build / "fleetd/fleet-pipe", "/usr/libexec/fleet-pipe")
             for name in ("fleet-pipe@.service", "fleet-pipe-once@.service"):

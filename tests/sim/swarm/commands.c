@@ -402,6 +402,7 @@ static const char *const setting_values[SETTING_COUNT][2] = {
     [SETTING_FAILURE_LIMIT_INTERVAL] = {"20s", "1h"},
     [SETTING_FILE_STORE_SIZE] = {"0", "1.5G"},
     [SETTING_HOST_ROLE] = {"admin", "admin"}, /* Simulated clusters are insecure. */
+    [SETTING_PRIVATE_PORTS] = {"yes", "no"},
     [SETTING_REBALANCE_MOVES_PER_HOUR] = {"3600", "0"},
     [SETTING_SERVICE_NETWORK] = {"10.99.0.0/24", "10.98.0.0/24"},
     [SETTING_STICKY_STATE] = {"no", "yes"},

@@ -762,7 +762,7 @@ static void test_settings_refused(void **state)
         {"{\"settings\":{\"voter\":3}}",
          "there is no setting \\\"voter\\\"; the settings are certificate_lifetime, dns_domain, "
          "failure_limit_burst, failure_limit_interval, file_store_size, host_role, "
-         "rebalance_moves_per_hour, service_network, sticky_state, voters, voters_grace and "
+         "private_ports, rebalance_moves_per_hour, service_network, sticky_state, voters, voters_grace and "
          "voters_spread_by\""},
         {"{\"settings\":{\"failure_limit_burst\":3,\"\":null}}",
          "there is no setting \\\"\\\"; the settings are"},
@@ -806,6 +806,8 @@ static void test_settings_refused(void **state)
     "{\"default\":\"admin\",\"limits\":\"none, viewer, operator or admin\",\"meaning\":\"Highest role of "   \
     "callers on machines that do not store the cluster's "                                                   \
     "data\",\"name\":\"host_role\",\"value\":\"admin\"},"                                                    \
+    "{\"default\":\"yes\",\"limits\":\"no or yes\",\"meaning\":\"Whether the announced ports of containers " \
+    "are closed to hosts outside the cluster\",\"name\":\"private_ports\",\"value\":\"no\"},"                \
     "{\"default\":\"0\",\"limits\":\"0 to 3600\",\"meaning\":\"Maximum automatic moves to less loaded "      \
     "machines per hour; 0: none\",\"name\":\"rebalance_moves_per_hour\",\"value\":\"0\"},"                   \
     "{\"default\":\"\",\"limits\":\"a network such as 10.96.0.0/16, or empty\",\"meaning\":\"Network for "   \

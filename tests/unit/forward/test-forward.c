@@ -13,6 +13,7 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "forward/packet.h"
+#include "forward/port_rules.h"
 #include "forward/rules.h"
 
 static struct network network_of(const char *text)
@@ -227,6 +228,25 @@ static void test_targets_of_packets(void **state)
     assert_false(packet_target(packet, 40, target));
 }
 
+static void test_private_ports_change_by_their_difference(void **state)
+{
+    _cleanup_(strlist_done) struct strlist old = {0}, new = {0};
+    _cleanup_(freep) char *rules = NULL;
+
+    strlist_add_split(&old, "host=tcp/80 host=udp/53 machine=10.0.0.1 machine=10.0.0.2", ' ');
+    strlist_add_split(
+        &new,
+        "bridge=shop0 checked host=tcp/80 machine=10.0.0.1 machine=fd00::3 "
+        "bridge=* bridge=a\"b host=tcp/ host=tcp/65536 host=sctp/1 host=tcp/1;x machine=0.0.0.0/0",
+        ' ');
+    strlist_sort(&new);
+    rules = port_rules_change(&old, &new);
+    assert_string_equal(rules, "delete element inet fleet_ports host_ports { udp . 53 }; "
+                               "delete element inet fleet_ports machines4 { 10.0.0.2 }; "
+                               "add element inet fleet_ports bridges { \"shop0\" }; "
+                               "add element inet fleet_ports machines6 { fd00::3 }; ");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -236,6 +256,7 @@ int main(void)
         cmocka_unit_test(test_each_instance_is_listed_once),
         cmocka_unit_test(test_served_addresses_are_found_again),
         cmocka_unit_test(test_targets_of_packets),
+        cmocka_unit_test(test_private_ports_change_by_their_difference),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -658,6 +658,8 @@ static void test_hung_and_missing_machines(void **state)
 
 static void tells(struct world *w, const char *name, Fleet__HostHealth health)
 {
+    if (health.ports_error == NULL)
+        health.ports_error = (char *)"";
     scheduler_set_health(w->scheduler, machine_of(w, name)->id, &health);
 }
 
@@ -713,6 +715,40 @@ static void test_closed_cluster_port(void **state)
     assert_problems_for(&w, 2000, "port-unreachable b"); /* Until the new leader knows better. */
     checks_ports(&w, "", PORT_CHECK_AGAIN_MS);
     assert_problems(&w, "");
+    world_done(&w);
+}
+
+static const char *obstacle_of(struct world *w, const char *name)
+{
+    return scheduler_ports_obstacle(w->scheduler, registry_machine(w->registry, machine_of(w, name)->id));
+}
+
+static void test_private_ports(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    registers(&w, "a", "podman=5.4.2");
+    tells(&w, "a", (Fleet__HostHealth){.open_ports = 2});
+    advance(&w, 2 * QUEUE_SOON_MS);
+    assert_problems(&w, "ports-open a");
+    assert_string_equal(first(&w, PROBLEM_PORTS_OPEN)->advice, "fleetctl set private_ports=yes");
+    assert_null(obstacle_of(&w, "a"));
+
+    cluster_sets(&w, "private_ports", "yes");
+    assert_string_equal(obstacle_of(&w, "a"), "it has not confirmed the setting");
+    assert_null(obstacle_of(&w, "b")); /* It has no Podman. */
+    tells(&w, "a", (Fleet__HostHealth){.private_ports = true, .ports_error = (char *)"no\nnft"});
+    assert_string_equal(obstacle_of(&w, "a"), "no?nft");
+    advance(&w, 15000);
+    assert_problems(&w, "port-rules-failed a");
+    tells(&w, "a", (Fleet__HostHealth){.private_ports = true});
+    advance(&w, 2 * QUEUE_SOON_MS);
+    assert_problems(&w, "");
+    assert_null(obstacle_of(&w, "a"));
+    loses_power(&w, "a");
+    advance(&w, 3 * TTL_MS);
+    assert_string_equal(obstacle_of(&w, "a"), "it does not respond");
     world_done(&w);
 }
 
@@ -871,6 +907,7 @@ int main(void)
         cmocka_unit_test(test_hung_and_missing_machines),
         cmocka_unit_test(test_health_of_a_host),
         cmocka_unit_test(test_closed_cluster_port),
+        cmocka_unit_test(test_private_ports),
         cmocka_unit_test(test_voters),
         cmocka_unit_test(test_certificates),
         cmocka_unit_test(test_election_neither_ends_nor_begins_a_problem),

@@ -536,6 +536,12 @@ bool scheduler_template_is_needed(const struct scheduler *scheduler, const char 
     return false;
 }
 
+const char *scheduler_ports_obstacle(const struct scheduler *scheduler,
+                                     const struct registry_machine *machine)
+{
+    return NULL;
+}
+
 bool scheduler_reboot_required(const struct scheduler *scheduler, const char *machine_id)
 {
     return false;

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps the private ports of this host closed (docs/design/private-ports.md). The agent has no right to
+ * change the packet filter: it writes a list (protocol/private_ports.h), starts fleet-ports, and reads its
+ * answer. */
+#pragma once
+
+#include "fleetd/agent/agent.h"
+#include "protocol/fleet.pb-c.h"
+
+#define PRIVATE_STEP "private" /* Its tokens are the entries of the list, and these two: */
+/* A written unit with Announce= lacks this token if a version before 2.11 has written it. */
+#define PRIVATE_CHECKED "checked"
+/* A revision that is prepared ahead closes no port yet, but needs a host that can. */
+#define PRIVATE_AHEAD "ahead"
+
+void private_ports_start(struct agent *agent, const struct agent_config *config);
+void private_ports_close(struct agent *agent);
+
+/* What the leader says. Before that, the list of the previous fleetd stays as it is. */
+void private_ports_set_enabled(struct agent *agent, bool enabled);
+void private_ports_receive(struct agent *agent, const Fleet__PrivatePorts *message);
+
+/* Adds a token of the step, or replaces all of them. */
+void private_ports_add(struct agent *agent, const char *token);
+void private_ports_collect(struct agent *agent, const struct strlist *used);
+
+/* Whether this host has private ports, open or closed. Then it needs the machines' addresses. */
+bool private_ports_exist(const struct agent *agent);
+
+/* 1: the kernel has the rules for all tokens. 0: not yet. Negative: *ret_error says why, until the next call
+ * of this module. */
+int private_ports_check(const struct agent *agent, const char **ret_error);
+
+/* Writes the list, and watches fleet-ports. Returns when to call it again. */
+uint64_t private_ports_advance(struct agent *agent);
+
+/* The message borrows its text. */
+void private_ports_fill_health(const struct agent *agent, Fleet__HostHealth *health);

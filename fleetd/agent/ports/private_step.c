@@ -1,0 +1,111 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/ports/private_step.h"
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/agent/ports/port_map.h"
+#include "fleetd/agent/ports/port_probe.h"
+#include "fleetd/agent/ports/private_ports.h"
+#include "protocol/private_ports.h"
+
+#define POLL_MS 10u
+
+void private_step_use(struct preparation *p, const char *token)
+{
+    _cleanup_(freep) char *word = xasprintf(PRIVATE_STEP ":%s", token);
+
+    if (!strlist_has(&p->tokens, word))
+        strlist_add(&p->tokens, word);
+    private_ports_add(p->agent, token);
+}
+
+static char *port_token(const char *kind, const struct announced_port *port, unsigned number)
+{
+    return xasprintf("%s%s/%u", kind, port->udp ? "udp" : "tcp", number);
+}
+
+static void use_port(struct preparation *p, const char *kind, const struct announced_port *port,
+                     unsigned number)
+{
+    _cleanup_(freep) char *token = port_token(kind, port, number);
+
+    private_step_use(p, token);
+}
+
+/* Whether a socket on the port is the unit's own. If it is that of sshd, for example, the container fails to
+ * start, and the rules must not lock the administrator out. */
+static bool owns_socket(const struct preparation *p, const struct announced_port *port)
+{
+    const struct local_unit *unit = p->unit;
+    _cleanup_(freep) char *token = port_token(PORTS_SOCKET, port, port->port);
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    _cleanup_(requirements_freep) struct requirements *present = NULL;
+
+    if (p->revision.requirements->service.dynamic || port_is_free(port->port))
+        return true;
+    if (unit->file_hash[0] == '\0' || unit_file_parse(unit->file_text, unit->file_text_size, &file, NULL) < 0)
+        return false;
+    present = requirements_new(file, unit->name);
+    return service_announces(&present->service, port) &&
+           (streq(unit->active_state, "active") || name_set_has(&p->agent->private_ports.entries, token));
+}
+
+/* Returns whether the revision has a private port. */
+static bool use_ports(struct preparation *p, const struct agent_ports *map)
+{
+    const struct service_rules *rules = &p->revision.requirements->service;
+    bool has_any = false;
+
+    for (size_t i = 0; i < rules->port_count; i++) {
+        const struct announced_port *port = &rules->ports[i];
+        const unsigned on_host = rules->dynamic ? port_map_find(map, port->port) : port->port;
+
+        if (!port->is_private)
+            continue;
+        has_any = true;
+        if (p->unit == NULL) {
+            private_step_use(p, PRIVATE_AHEAD);
+            continue;
+        }
+        use_port(p, PORTS_HOST, port, on_host);
+        use_port(p, PORTS_CONTAINER, port, port->port);
+        if (owns_socket(p, port))
+            use_port(p, PORTS_SOCKET, port, on_host);
+    }
+    return has_any;
+}
+
+enum prepare_result private_step_close(struct preparation *p, const struct agent_ports *map)
+{
+    const char *error;
+    int r;
+
+    if (!use_ports(p, map) || !p->agent->private_ports.enabled || p->is_carried_out)
+        return PREPARE_DONE;
+    r = private_ports_check(p->agent, &error);
+    if (r < 0)
+        return prepare_fail(
+            p, "cannot close its announced ports to hosts outside the cluster (private_ports): %s", error);
+    if (r > 0)
+        return PREPARE_DONE;
+    prepare_wake_in(p, POLL_MS);
+    return prepare_wait(p, "closing its announced ports");
+}
+
+static bool applies(const struct revision *revision)
+{
+    return revision->requirements->quadlet != NULL && revision->requirements->service.port_count > 0;
+}
+
+static enum prepare_result prepare(struct preparation *p, void **state)
+{
+    const struct agent_ports map = port_map_of_tokens(&p->tokens, PORTS_STEP);
+
+    prepare_use(p, PRIVATE_CHECKED);
+    return private_step_close(p, &map);
+}
+
+const struct prepare_step prepare_private_step = {
+    .name = PRIVATE_STEP, .applies = applies, .prepare = prepare, .collect = private_ports_collect};

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* How fleetd tells fleet-ports which ports to close (docs/design/private-ports.md).
+ *
+ * fleetd replaces the list, a file with one entry on each line, after a first line that names its version.
+ * fleet-ports answers in its status file: that first line, and below it the error if there was one. */
+#pragma once
+
+#include <stdint.h>
+
+#define PORTS_SERVICE          "fleet-ports.service"
+#define PORTS_DIRECTORY        "/run/fleet"
+#define PORTS_LIST             "private-ports"
+#define PORTS_STATUS_DIRECTORY "/run/fleet-ports" /* systemd removes it when the service ends. */
+#define PORTS_STATUS           "status"
+
+/* The kinds of entries. A port is written as "tcp/5432" or "udp/53". */
+#define PORTS_HOST      "host="      /* A port of the host that Podman translates to a container's. */
+#define PORTS_SOCKET    "socket="    /* The same port, if Podman's socket has it and no other program. */
+#define PORTS_CONTAINER "container=" /* The port at the container's own address. */
+#define PORTS_BRIDGE    "bridge="    /* A bridge of Podman whose name does not begin with PODMAN_BRIDGES. */
+#define PORTS_MACHINE   "machine="   /* The address of a machine. */
+
+#define PODMAN_BRIDGES "podman" /* By default, Podman's bridges are podman0, podman1, ... */
+
+/* The digest of a set of addresses is PORTS_NO_MACHINES plus the digest of each address. */
+#define PORTS_NO_MACHINES 1u
+uint64_t ports_address_digest(const char *address);
