@@ -17,11 +17,11 @@ def test_a_stale_mirror_of_a_worker_binds_nobody(cluster: Cluster) -> None:
     def ctl(*arguments: str, input: str | None = None) -> str:
         return cluster.ctl(voter, *arguments, input=input, timeout=120).stdout
 
-    voter = cluster.wait_leader()
-    worker, = cluster.others_of(voter)
+    worker, voter = sorted(cluster.hosts, key=lambda host: host.machine_id)  # The lowest id wins a tie.
+    first = give_podman(cluster, private=True)
+    ctl("promote", voter.name)
     ctl("demote", worker.name)
     ctl("set", "host_role=none")
-    first = give_podman(cluster, private=True)
     second = Registry(cluster.hosts[1])
     old, new = Image("old"), Image("new")
     image = first.push("web:1", new)

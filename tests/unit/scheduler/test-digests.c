@@ -314,6 +314,48 @@ static void a_silent_machine_delays_no_start_for_long(void **state)
     world_done(&w);
 }
 
+/* Older replicas know only a digest that binds all machines. */
+static void no_resolution_is_recorded_during_an_upgrade(void **state)
+{
+    Fleet__SetLevel body = FLEET__SET_LEVEL__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    struct world w;
+
+    three_machines(&w);
+    body.level = FEATURE_LEVEL_RESOLUTIONS - 1;
+    command.body_case = FLEET__COMMAND__BODY_SET_LEVEL;
+    command.set_level = &body;
+    applies(&w, &command);
+    cluster_sets(&w, "host_role", "none");
+    gets_metadata(&w, "a", "podman", "5.4.2");
+    gets_metadata(&w, "b", "podman", "5.4.2");
+    user_submits(&w, ONE, ONE_TEXT(""), LAUNCHED);
+    names(&w, "a", DIGEST("a"));
+    is_asked(&w, "b", NULL);
+    assert_gets(&w, "b", DIGEST("a"));
+    assert_int_equal(registry_unit(w.registry, ONE)->content->resolution_count, 0);
+    world_done(&w);
+}
+
+static void a_new_leader_asks_again(void **state)
+{
+    struct world w;
+
+    begin_with_workers(&w, "ab", "b", ONE_TEXT(""));
+    names(&w, "a", DIGEST("a"));
+    leads(&w);
+    opens_session(&w, "a");
+    world_forget(&w);
+    names(&w, "a", DIGEST("a"));
+    assert_int_equal(w.resolving.count, 0); /* The trusted machine has not called yet. */
+    assert_gets(&w, "a", "");
+    opens_session(&w, "b");
+    advance(&w, 1000);
+    is_asked(&w, "b", DIGEST("b"));
+    assert_gets(&w, "a", DIGEST("b"));
+    world_done(&w);
+}
+
 static void a_machine_that_cannot_get_the_unit_is_not_asked(void **state)
 {
     struct world w;
@@ -423,6 +465,8 @@ int main(void)
         cmocka_unit_test(a_failover_confirms_the_digest),
         cmocka_unit_test(a_disagreement_is_a_problem_and_stops_nothing),
         cmocka_unit_test(a_silent_machine_delays_no_start_for_long),
+        cmocka_unit_test(no_resolution_is_recorded_during_an_upgrade),
+        cmocka_unit_test(a_new_leader_asks_again),
         cmocka_unit_test(a_machine_that_cannot_get_the_unit_is_not_asked),
         cmocka_unit_test(a_machine_gets_only_the_login_for_its_image),
         cmocka_unit_test(an_assignment_has_no_login_for_another_registry),
