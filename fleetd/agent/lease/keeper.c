@@ -149,7 +149,7 @@ static bool kill_overdue(sd_bus *bus, char *const *units, uint64_t end_ms, uint6
     bool up = false;
 
     *ret_next_ms = UINT64_MAX;
-    for (size_t i = 0; units[i] != NULL; i++) {
+    for (size_t i = 0; units != NULL && units[i] != NULL; i++) { /* sd-bus has NULL for an empty list. */
         uint64_t kill_ms;
 
         if (!is_up(bus, units[i]))
