@@ -43,7 +43,7 @@ uninstall-hook:
 systemdsystemunit_DATA = data/installed/fleetd.service data/installed/fleet-dns.service \
 	data/installed/fleet-forward.service data/installed/fleet-lease.service data/installed/fleet-pipe@.service \
 	data/installed/fleet-ports.service data/installed/fleet-resolver.service data/installed/fleet-stand-in.service
-dist_systemdsystemunit_DATA = data/fleetd.socket data/fleet-forward.path data/fleet-mask-guard.service \
+dist_systemdsystemunit_DATA = data/fleetd.slice data/fleetd.socket data/fleet-forward.path data/fleet-mask-guard.service \
 	data/fleet-pipe-once@.service data/fleet-resolver.path
 networkdir = $(prefix)/lib/systemd/network
 dist_network_DATA = data/network/00-fleet.network

@@ -582,9 +582,9 @@ static void check_with(struct finder *f, const struct unit_option *option,
 /* These names were free in earlier versions, so they cannot be refused as those of unit_name_is_own() are. */
 static void check_name(struct finder *f)
 {
-    static const char *const taken[] = {"fleet-dns.service",   "fleet-forward.service",
-                                        "fleet-forward.path",  "fleet-resolver.service",
-                                        "fleet-resolver.path", "fleet-mask-guard.service"};
+    static const char *const taken[] = {
+        "fleet-dns.service",   "fleet-forward.service",    "fleet-forward.path", "fleet-resolver.service",
+        "fleet-resolver.path", "fleet-mask-guard.service", "fleetd.slice"};
     static const char *const prefixes[] = {HELPER_PREPARE, HELPER_SURGE, "fleet-job-done-"};
 
     if (f->name == NULL)

@@ -130,6 +130,7 @@ class Cluster:
             raise LabError(f"{self.service} does not exist: it is what starts fleetd on a host")
         host.install(self.service, "/etc/systemd/system/fleetd.service", 0o644)
         host.install(LEASE_SERVICE, "/etc/systemd/system/fleet-lease.service", 0o644)
+        host.install(DATA / "fleetd.slice", "/etc/systemd/system/fleetd.slice", 0o644)
         host.run(["ln", "-sfn", "fleetd.service", "/etc/systemd/system/fleet.service"])  # As "make install" does.
         if sanitizers.is_sanitized(build):
             sanitizers.install(host)
